@@ -32,7 +32,7 @@ export const CONFIGURATION_OPTIONS = {
     type: 'string',
     requiresArg: true,
     describe:
-      "Kubelet release whose rules apply, 1.33 to 1.38 [default: the Node's, the running kubelet's, the newest]",
+      "Kubelet release whose rules apply, 1.33 to 1.38 [default: the Node's, the running kubelet's, 1.37]",
   },
   config: {
     type: 'string',
@@ -67,7 +67,7 @@ export const POD_OPTIONS = {
     type: 'string',
     requiresArg: true,
     describe:
-      'PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
+      'PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, pods-api:SOCKET, cri:SOCKET',
   },
   'node-name': {
     type: 'string',

@@ -5,10 +5,11 @@ import { liveKubelet } from '../observe/node/kubelet-process.ts';
 import { isSocket, socketPath } from '../observe/node/runtime-socket.ts';
 import { isRemote, type PodSourceName, parseSourceName } from '../observe/pods/source-name.ts';
 import { apiPods } from '../peers/api/pod-informer.ts';
-import { type AutoSource, autoPods } from '../peers/auto-pods.ts';
+import { type AutoSource, autoPods, lastResort } from '../peers/auto-pods.ts';
 import { criPods } from '../peers/cri/cri-pods.ts';
 import { hasKubeletCredentials } from '../peers/kubelet/credentials.ts';
 import { kubeletPods } from '../peers/kubelet/kubelet-pods.ts';
+import { PODS_API_SOCKET } from '../peers/pods-api/pods-api.ts';
 import type { Clock, PodSource } from '../ports.ts';
 import { manifestPaths, type PodSetup, podsInManifests } from './pod-files.ts';
 import type { RemoteClients } from './remote-clients.ts';
@@ -38,21 +39,24 @@ function remotePods(name: PodSourceName, setup: PodSetup, clients: RemoteClients
   switch (name.kind) {
     case 'kubelet':
       return kubeletPods(clients.kubelet(name.url), { everyMs, clock });
-    case 'cri': {
-      const socket = socketPath(name.socket);
-      if (socket === undefined) {
-        throw new Failure(
-          EXIT.usage,
-          `cri:${name.socket} names no socket; give its path, such as cri:/run/containerd/containerd.sock`,
-        );
-      }
-      return runtimePods(socket, setup, clients);
-    }
+    case 'pods-api':
+      return clients.podsApi(namedSocket(name, PODS_API_SOCKET));
+    case 'cri':
+      return runtimePods(namedSocket(name, '/run/containerd/containerd.sock'), setup, clients);
     case 'api':
       return apiPods({ client: () => clients.api(), nodeName: clients.nodeName, clock });
     default:
       throw new Error(`${name.kind} is no source that is asked over a connection`);
   }
+}
+
+function namedSocket({ kind, socket }: Extract<PodSourceName, { socket: string }>, example: string): string {
+  const path = socketPath(socket);
+  if (path !== undefined) return path;
+  throw new Failure(
+    EXIT.usage,
+    `${kind}:${socket} names no socket; give its path, such as ${kind}:${example}`,
+  );
 }
 
 /** The runtime, combined with static pod manifests for what it does not know: requests and priorities. */
@@ -85,8 +89,14 @@ function manifestReader(setup: PodSetup, clock: Clock): () => PodSnapshot | unde
 function autoSource(setup: PodSetup, clients: RemoteClients): PodSource {
   const { clock } = clients.options;
   const { loop, pods, kubelet, runtime } = setup.nodeqos;
+  const manifests = localManifests(setup, clock);
   return autoPods({
-    sources: [localKubelet(setup, clients), localRuntime(setup, clients), localManifests(setup, clock)],
+    sources: [
+      localKubelet(setup, clients),
+      localRuntime(setup, clients),
+      lastResort(clients.podsApi(PODS_API_SOCKET), () => isSocket(PODS_API_SOCKET), manifests),
+      manifests,
+    ],
     everyMs: loop.intervalMs,
     deadlineMs: Math.max(kubelet.deadlineMs, runtime.deadlineMs * CALLS_PER_LIST),
     patienceMs: pods.maxAgeMs,

@@ -8,6 +8,7 @@ import type { PodSourceName } from '../observe/pods/source-name.ts';
 import { type ApiClient, apiClient } from '../peers/api/api-client.ts';
 import { type CriClient, criClient } from '../peers/cri/cri-client.ts';
 import { type KubeletClient, kubeletClient } from '../peers/kubelet/kubelet-client.ts';
+import { PodsApi } from '../peers/pods-api/pods-api.ts';
 import type { Clock } from '../ports.ts';
 import { hostPath } from './root.ts';
 
@@ -35,6 +36,7 @@ export class RemoteClients {
   readonly options: RemoteClientOptions;
   readonly #kubelets = new Map<string, KubeletClient>();
   readonly #runtimes = new Map<string, CriClient>();
+  readonly #podsApis = new Map<string, PodsApi>();
   #api: Promise<ApiClient> | undefined;
 
   constructor(options: RemoteClientOptions) {
@@ -84,6 +86,14 @@ export class RemoteClients {
     return client;
   }
 
+  podsApi(socket: string): PodsApi {
+    const { nodeqos, clock } = this.options;
+    const client =
+      this.#podsApis.get(socket) ?? new PodsApi({ socket, deadlineMs: nodeqos.kubelet.deadlineMs, clock });
+    this.#podsApis.set(socket, client);
+    return client;
+  }
+
   /** The socket of this node's runtime; undefined where there is none. */
   get runtimeSocket(): string | undefined {
     const { root, nodeqos, kubelet, source } = this.options;
@@ -103,6 +113,7 @@ export class RemoteClients {
   /** Closes all connections. */
   close(): void {
     for (const runtime of this.#runtimes.values()) runtime.close();
+    for (const podsApi of this.#podsApis.values()) podsApi.close();
     for (const kubelet of this.#kubelets.values()) kubelet.close();
   }
 

@@ -1,4 +1,5 @@
 // The thresholds in force on a node. Under the profile protect they depend on the node, which is read for them here.
+
 import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
 import type { NodeFacts } from '../../config/eviction/derived.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
@@ -9,6 +10,7 @@ import { type EvictionPolicy, evictionPolicy } from '../decide/eviction/state/po
 import { withCapacities } from '../decide/eviction/thresholds/thresholds.ts';
 import type { Compatibility } from '../decide/pods/resources.ts';
 import type { NodeObject, Readings } from '../model/node.ts';
+import { isClusterSource } from '../model/pod-source.ts';
 import { present } from '../observe/files/present.ts';
 import { liveKubelet } from '../observe/node/kubelet-process.ts';
 import type { Machine } from '../observe/node/machine.ts';
@@ -46,8 +48,7 @@ function impliesKubelet({ root, nodeqos, namedSource, nodeObject }: FactSources)
   const source = namedSource ?? nodeqos.pods.source;
   const { kubeletStartup, statsSummary } = root?.captured ?? {};
   return (
-    source === 'api' ||
-    source.startsWith('kubelet:') ||
+    isClusterSource(source) ||
     [nodeObject, kubeletStartup, statsSummary].some((evidence) => evidence !== undefined)
   );
 }

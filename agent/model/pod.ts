@@ -103,7 +103,7 @@ export interface Pod extends StatusRequests, Claiming {
   readonly isStatic: boolean;
   /** kubernetes.io/config.mirror is set. */
   readonly isMirror: boolean;
-  /** Its source does not report its priority, so it may be critical. */
+  /** Its source does not report its priority or its whole request, so it is not evicted. */
   readonly mayBeCritical?: true;
   /** Kind of the owner that controls it, such as DaemonSet; absent if nothing does. */
   readonly controllerKind?: string;

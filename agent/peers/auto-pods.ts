@@ -51,6 +51,28 @@ export function autoPods(options: AutoPodsOptions): PodSource {
   };
 }
 
+/**
+ * A source that is taken only where the manifests, which come after it, would miss a pod. Once it was taken it stays, so that
+ * it does not come and go with the node's last pod.
+ */
+export function lastResort(
+  source: PodSource<PodSnapshot>,
+  exists: () => boolean,
+  manifests: AutoSource,
+): AutoSource {
+  let isTaken = false;
+  return {
+    name: source.name,
+    list: async (signal) => {
+      if (!exists()) return undefined;
+      const listed = await source.list(signal);
+      isTaken ||=
+        listed.pods.some(({ isStatic }) => !isStatic) || (await manifests.list(signal)) === undefined;
+      return isTaken ? listed : undefined;
+    },
+  };
+}
+
 async function watch(
   options: AutoPodsOptions,
   onUpdate: (update: PodUpdate) => void,

@@ -24,6 +24,7 @@ kind: NodeQosConfiguration
 #  # else those manifests alone (staticPodPath of KubeletConfiguration), which are an incomplete pod list.
 #  # api: the API server; kubelet:https://HOST:10250; cri:/run/containerd/containerd.sock; file:PATH, a list that you
 #  # rewrite whenever it changes (kubectl get pods -o json); dir:PATH, manifests.
+#  # pods-api:/var/lib/kubelet/pods-api/pods-api.sock: a kubelet from 1.37, without credentials.
 #  source: auto
 #  # No pod is evicted while the pod list is older than this.
 #  maxAge: 5m

@@ -21,12 +21,12 @@ const kubeletConfiguration = z.strictObject({
 
 const pods = z.strictObject({
   source: textOf(
-    /^(?:auto|api|(?:file|dir|kubelet|cri):.+|[./].*)$/s,
-    'auto, api, file:PATH, dir:PATH, kubelet:URL, cri:SOCKET or a path',
+    /^(?:auto|api|(?:file|dir|kubelet|pods-api|cri):.+|[./].*)$/s,
+    'auto, api, file:PATH, dir:PATH, kubelet:URL, pods-api:SOCKET, cri:SOCKET or a path',
   )
     .default('auto')
     .describe(
-      'Where pods come from: auto (under profile protect the API server if there are credentials for it; else the local kubelet if it is reachable, else the container runtime, else the static pod manifests), api, kubelet:URL, cri:SOCKET, file:PATH (kubectl get pods -o json) or dir:PATH (manifests)',
+      'Where pods come from: auto (under profile protect the API server if there are credentials for it; else the local kubelet if it is reachable, else the container runtime, else the Pods API or the static pod manifests), api, kubelet:URL, pods-api:SOCKET, cri:SOCKET, file:PATH (kubectl get pods -o json) or dir:PATH (manifests)',
     ),
   maxAge: duration('above-zero')
     .prefault('5m')

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
-import { text } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 
 /** The tests' own client of the API server. It shares no code with the one under test. */
 export class Api {
@@ -31,6 +31,15 @@ export class Api {
     const answer = await text(response);
     if ((response.statusCode ?? 0) >= 300) throw new Error(`${method} ${path}: ${answer}`);
     return JSON.parse(answer) as T;
+  }
+
+  /** An object as protobuf, in the envelope that begins with `k8s`. */
+  async protobuf(path: string): Promise<Buffer> {
+    const headers = { Authorization: `Bearer ${this.#token}`, Accept: 'application/vnd.kubernetes.protobuf' };
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      request(`${this.#url}${path}`, { headers, agent: this.#agent }, resolve).on('error', reject).end();
+    });
+    return await buffer(response);
   }
 
   async list<T>(path: string): Promise<readonly T[]> {

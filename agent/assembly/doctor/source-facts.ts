@@ -12,11 +12,13 @@ import {
 } from '../../observe/doctor/access.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
 import { isSocket, runtimeSocket, socketPath } from '../../observe/node/runtime-socket.ts';
-import { isRemote, parseSourceName } from '../../observe/pods/source-name.ts';
+import { isRemote, type PodSourceName, parseSourceName } from '../../observe/pods/source-name.ts';
 import { readApiCredentials } from '../../peers/api/credentials.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '../../peers/https.ts';
 import { kubeletAddress } from '../../peers/kubelet/address.ts';
 import { hasKubeletCredentials } from '../../peers/kubelet/credentials.ts';
+import { PODS_API_REMEDY } from '../../peers/pods-api/failures.ts';
+import { PODS_API_SOCKET } from '../../peers/pods-api/pods-api.ts';
 import type { DoctorContext } from './context.ts';
 
 /** What probing the configured sources needs besides the context. */
@@ -45,7 +47,8 @@ export function probePodSource(context: DoctorContext, inputs: SourceInputs): So
     case 'kubelet':
       return probeKubelet(context, name.url, 'pods.source');
     case 'cri':
-      return probeSocket(context, name.socket);
+    case 'pods-api':
+      return probeSocket(context, name);
     case 'api':
       return probeApi(context, inputs);
   }
@@ -157,13 +160,19 @@ function probeKubelet(context: DoctorContext, url: string, setting: NamedPath['s
 }
 
 /** As for the CRI client, a socket in pods.source is a path on this machine under any root. */
-function probeSocket({ hasDacOverride }: DoctorContext, named: string): SourceFacts {
-  const path = socketPath(named);
-  const remedy = 'start the runtime, or set pods.source in nodeqos.yaml to where it listens';
-  if (path === undefined) return unavailable(`cri:${named} names no socket`, remedy);
+function probeSocket(
+  { hasDacOverride }: DoctorContext,
+  { kind, socket }: Extract<PodSourceName, { socket: string }>,
+): SourceFacts {
+  const path = socketPath(socket);
+  const remedy =
+    kind === 'cri'
+      ? 'start the runtime, or set pods.source in nodeqos.yaml to where it listens'
+      : PODS_API_REMEDY;
+  if (path === undefined) return unavailable(`${kind}:${socket} names no socket`, remedy);
   if (!isSocket(path)) return unavailable(`${path} is not a visible socket`, remedy);
   return writeAccessError(path, hasDacOverride) === undefined
-    ? available(`cri:${path}; not queried`)
+    ? available(`${kind}:${path}; not queried`)
     : unavailable(
         `this user may not open ${path}`,
         'run as root, or as a user of the group that owns the socket',
@@ -194,11 +203,17 @@ function probeApi(context: DoctorContext, { env, nodeName, kubeconfigError }: So
     : unavailable(`api: ${token} cannot be read`, remedy);
 }
 
-/** The source that `auto` would choose: the local kubelet, the local runtime, then files. */
+/** The source that `auto` would choose: the local kubelet, the local runtime, the Pods API, then files. */
 function probeAuto(context: DoctorContext): SourceFacts {
   const { root, configuration } = context;
-  const peer = root.kind === 'host' && !root.isFake ? localPeer(context) : undefined;
-  if (peer !== undefined) return available(`auto: ${peer}; not queried`, peer);
+  const isHost = root.kind === 'host' && !root.isFake;
+  const podsApi = isHost && isSocket(PODS_API_SOCKET) ? `pods-api:${PODS_API_SOCKET}` : undefined;
+  const peer = (isHost ? localPeer(context) : undefined) ?? podsApi;
+  const better =
+    podsApi !== undefined && peer?.startsWith('cri:') === true
+      ? `; pods.source: ${podsApi} would add requests and priorities`
+      : '';
+  if (peer !== undefined) return available(`auto: ${peer}; not queried${better}`, peer);
   if (root.isFake && root.files.readFile(PODS_FILE).kind === 'read') {
     return available(`auto: ${root.files.nameOf(PODS_FILE)}`);
   }

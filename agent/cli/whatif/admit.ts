@@ -37,7 +37,7 @@ export const admitCommand = defineCommand({
       requiresArg: true,
       coerce: singleValue<string>('pods'),
       describe:
-        'The pods that are on the node: PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
+        'The pods that are on the node: PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, pods-api:SOCKET, cri:SOCKET',
     },
     static: {
       type: 'boolean',

@@ -48,7 +48,7 @@ export const taintsCommand = defineCommand({
       type: 'string',
       requiresArg: true,
       describe:
-        'PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, cri:SOCKET',
+        'PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, pods-api:SOCKET, cri:SOCKET',
     },
     add: {
       type: 'string',

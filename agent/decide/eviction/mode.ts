@@ -1,5 +1,6 @@
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { AgentMode } from '../../model/agent-event.ts';
+import { isClusterSource } from '../../model/pod-source.ts';
 
 /** Whether evictions are enforced, and if not, why. */
 export interface EvictionMode {
@@ -138,7 +139,7 @@ export function fallbackEvictors(
 
 /** What `auto` means for a pod source. */
 export function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
-  if (podSource === 'api' || podSource.startsWith('kubelet:')) {
+  if (isClusterSource(podSource)) {
     return 'api';
   }
   return podSource.startsWith('cri:') ? 'cri' : 'cgroup';

@@ -1,3 +1,4 @@
+import { isClusterSource } from '../../model/pod-source.ts';
 import type { EvictionMode } from '../eviction/mode.ts';
 
 /** Whether taint evictions are enforced, and if not, why. */
@@ -27,7 +28,7 @@ export function taintEvictionMode(
   if (kubelet !== undefined) {
     return { evictions: 'dry', because: `${kubelet}, and a cluster has a controller that evicts for taints` };
   }
-  if (podSource === 'api' || podSource.startsWith('kubelet:')) {
+  if (isClusterSource(podSource)) {
     return {
       evictions: 'dry',
       because: `pods come from ${podSource}, and a cluster has a controller that evicts for taints`,

@@ -1,8 +1,8 @@
 import type { RuntimeAccess } from '../../../config/nodeqos/settings.ts';
 import { socketPath } from '../../observe/node/runtime-socket.ts';
 import type { Clock } from '../../ports.ts';
-import { type Called, CriConnection } from './connection.ts';
-import { ownError, RuntimeUnreachable } from './failures.ts';
+import { type Called, GrpcConnection } from '../grpc/connection.ts';
+import { failedCall, ownError, RuntimeUnreachable, timedOut } from './failures.ts';
 import type {
   ContainerDetail,
   RuntimeContainer,
@@ -21,7 +21,7 @@ import {
   sandboxesOf,
   type VersionResponse,
 } from './messages.ts';
-import type { CriCall } from './wire.ts';
+import { CRI_READING, CRI_SERVICE, type CriCall, criDescriptor } from './wire.ts';
 
 /** A container runtime client. Every call throws Failure: 69 if it is unreachable or fails, 77 if not permitted. */
 export interface CriClient {
@@ -65,7 +65,13 @@ export function criClient({ socket: endpoint, access, clock }: CriClientOptions)
   const { deadlineMs } = access;
   const socket = socketPath(endpoint) ?? endpoint;
   const name = `the container runtime at ${socket}`;
-  const connection = new CriConnection({ name, socket, clock });
+  const connection = new GrpcConnection<CriCall>({
+    socket,
+    clock,
+    service: { name: CRI_SERVICE, descriptor: criDescriptor(), reading: CRI_READING },
+    failed: (call, error) => failedCall({ name, socket, call }, error),
+    timedOut: (call, afterMs) => timedOut(name, call, afterMs),
+  });
 
   const called = async <R>(
     call: CriCall,

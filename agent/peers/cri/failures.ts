@@ -1,20 +1,7 @@
-import { statSync } from 'node:fs';
-import { errorCode, isPermission } from '../../../cgroup/disk/system-error.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import type { FailedCall } from '../grpc/connection.ts';
+import { MAX_RESPONSE_MIB, STATUS, socketFault, statusOf } from '../grpc/status.ts';
 import type { CriCall } from './wire.ts';
-
-/** The maximum response size, the same as the kubelet's. */
-export const MAX_RESPONSE_MIB = 16;
-
-/** The gRPC status codes handled here (grpc.io, Status Codes). */
-const STATUS = {
-  notFound: 5,
-  permissionDenied: 7,
-  resourceExhausted: 8,
-  unimplemented: 12,
-  unavailable: 14,
-  unauthenticated: 16,
-} as const;
 
 const SOCKET_HINT = 'name its socket in runtime.endpoint of nodeqos.yaml or after cri:';
 
@@ -29,10 +16,7 @@ export interface RequestContext {
 }
 
 /** Classifies a failed call. The runtime's error text is not passed on; it is in the runtime's log. */
-export function failedCall(
-  context: RequestContext,
-  error: unknown,
-): { readonly kind: 'gone' } | { readonly kind: 'error' | 'unreachable'; readonly failure: Failure } {
+export function failedCall(context: RequestContext, error: unknown): FailedCall {
   const { name, socket, call } = context;
   const unreachable = (failure: Failure): { readonly kind: 'unreachable'; readonly failure: Failure } => ({
     kind: 'unreachable',
@@ -84,36 +68,24 @@ export function timedOut(name: string, call: CriCall, deadlineMs: number): Failu
   );
 }
 
-function statusOf(error: unknown): number | undefined {
-  if (typeof error !== 'object' || error === null || !('code' in error)) return undefined;
-  return typeof error.code === 'number' ? error.code : undefined;
-}
-
-/**
- * Diagnoses an unreachable socket. Permission is judged by the error of connect(2), which gRPC reports only as text:
- * access(2) ignores capabilities, and would blame the service's user for the stale socket of a killed runtime.
- */
 function unreachableSocket(socket: string, error: unknown): Failure {
-  try {
-    if (!statSync(socket).isSocket()) {
+  switch (socketFault(socket, error)) {
+    case 'not-a-socket':
       return new Failure(EXIT.unavailable, `${socket} is not a socket; ${SOCKET_HINT}`);
-    }
-  } catch (statError) {
-    if (errorCode(statError) === 'ENOENT') {
+    case 'missing':
       return new Failure(
         EXIT.unavailable,
         `there is no socket of a container runtime at ${socket}; start the runtime, or ${SOCKET_HINT}`,
       );
-    }
+    case 'not-permitted':
+      return new Failure(
+        EXIT.notPermitted,
+        `the container runtime's socket ${socket} may not be used by this user; run nodeqos as root, or give its user the group of the socket`,
+      );
+    case 'silent':
+      return new Failure(
+        EXIT.unavailable,
+        `no response from the container runtime's socket ${socket}; start the runtime, or ${SOCKET_HINT}`,
+      );
   }
-  if (isPermission(/\bconnect (E[A-Z]+)/.exec(String(error))?.[1])) {
-    return new Failure(
-      EXIT.notPermitted,
-      `the container runtime's socket ${socket} may not be used by this user; run nodeqos as root, or give its user the group of the socket`,
-    );
-  }
-  return new Failure(
-    EXIT.unavailable,
-    `no response from the container runtime's socket ${socket}; start the runtime, or ${SOCKET_HINT}`,
-  );
 }

@@ -1,34 +1,10 @@
-import type { fromJSON } from '@grpc/proto-loader';
-
-/** What protobuf.js takes as a description of a service. */
-type Descriptor = Parameters<typeof fromJSON>[0];
-
-/** A field of a message, in the form of protobuf.js' descriptors. */
-interface WireField {
-  readonly type: string;
-  readonly id: number;
-  readonly rule?: 'repeated';
-  readonly keyType?: 'string';
-}
-
-function one(type: string, id: number): WireField {
-  return { type, id };
-}
-
-function many(type: string, id: number): WireField {
-  return { type, id, rule: 'repeated' };
-}
-
-/** A map of strings. */
-function texts(id: number): WireField {
-  return { type: 'string', id, keyType: 'string' };
-}
+import { type Descriptor, type Messages, many, mapOf, one, serviceDescriptor } from '../grpc/descriptor.ts';
 
 /**
  * The CRI runtime.v1 messages and fields that nodeqos uses; other fields on the wire are ignored. Field numbers are those
  * of k8s.io/cri-api, runtime/v1/api.proto.
  */
-export const CRI_MESSAGES: Readonly<Record<string, Readonly<Record<string, WireField>>>> = {
+export const CRI_MESSAGES: Messages = {
   VersionRequest: { version: one('string', 1) },
   VersionResponse: { runtime_name: one('string', 2), runtime_version: one('string', 3) },
 
@@ -39,8 +15,8 @@ export const CRI_MESSAGES: Readonly<Record<string, Readonly<Record<string, WireF
     metadata: one('PodSandboxMetadata', 2),
     state: one('int32', 3),
     created_at: one('int64', 4),
-    labels: texts(5),
-    annotations: texts(6),
+    labels: mapOf('string', 5),
+    annotations: mapOf('string', 6),
   },
   PodSandboxMetadata: {
     name: one('string', 1),
@@ -50,7 +26,7 @@ export const CRI_MESSAGES: Readonly<Record<string, Readonly<Record<string, WireF
   },
 
   PodSandboxStatusRequest: { pod_sandbox_id: one('string', 1), verbose: one('bool', 2) },
-  PodSandboxStatusResponse: { status: one('PodSandboxStatus', 1), info: texts(2) },
+  PodSandboxStatusResponse: { status: one('PodSandboxStatus', 1), info: mapOf('string', 2) },
   PodSandboxStatus: { linux: one('LinuxPodSandboxStatus', 6) },
   LinuxPodSandboxStatus: { namespaces: one('Namespace', 1) },
   Namespace: { options: one('NamespaceOption', 2) },
@@ -64,12 +40,12 @@ export const CRI_MESSAGES: Readonly<Record<string, Readonly<Record<string, WireF
     metadata: one('ContainerMetadata', 3),
     state: one('int32', 6),
     created_at: one('int64', 7),
-    annotations: texts(9),
+    annotations: mapOf('string', 9),
   },
   ContainerMetadata: { name: one('string', 1), attempt: one('uint32', 2) },
 
   ContainerStatusRequest: { container_id: one('string', 1), verbose: one('bool', 2) },
-  ContainerStatusResponse: { status: one('ContainerStatus', 1), info: texts(2) },
+  ContainerStatusResponse: { status: one('ContainerStatus', 1), info: mapOf('string', 2) },
   ContainerStatus: { resources: one('ContainerResources', 16) },
   ContainerResources: { linux: one('LinuxContainerResources', 1) },
   LinuxContainerResources: {
@@ -109,15 +85,10 @@ export const CRI_READING = { keepCase: true, defaults: true, longs: String } as 
 /** The description of the service, with these calls and messages. */
 export function criDescriptor(
   calls: readonly string[] = CRI_CALLS,
-  messages: typeof CRI_MESSAGES = CRI_MESSAGES,
+  messages: Messages = CRI_MESSAGES,
 ): Descriptor {
-  const methods = Object.fromEntries(
-    calls.map((name) => [
-      name,
-      { requestType: `${name}Request`, responseType: `${name}Response`, comment: '' },
-    ]),
+  const methods = calls.map(
+    (name) => [name, { requestType: `${name}Request`, responseType: `${name}Response` }] as const,
   );
-  const v1: NonNullable<Descriptor['nested']> = { RuntimeService: { methods } };
-  for (const [name, fields] of Object.entries(messages)) v1[name] = { fields };
-  return { nested: { runtime: { nested: { v1: { nested: v1 } } } } };
+  return serviceDescriptor(CRI_SERVICE, Object.fromEntries(methods), messages);
 }

@@ -123,11 +123,20 @@ function parsePodList(body: Buffer, name: string): PodSnapshot {
 
 function podOf(item: PlainValue, reading: PodReading, name: string): Pod {
   if (reading.ok) return reading.value;
+  throw unreadablePod(item, reading, name);
+}
+
+/** Failure 65 for a pod of a kubelet, which `name` describes. */
+export function unreadablePod(
+  item: PlainValue,
+  reading: Extract<PodReading, { ok: false }>,
+  name: string,
+): Failure {
   const metadata = asRecord(valueAt(asRecord(item), 'metadata'));
   const parts = [valueAt(metadata, 'namespace'), valueAt(metadata, 'name')].map(asString);
   const pod = parts.every((part) => part !== undefined) ? `the pod ${parts.join('/')}` : 'a pod';
   const path = reading.path.length === 0 ? '' : `${reading.path.join('.')}: `;
-  throw wrong(`${name} lists ${pod} that cannot be read (${path}${reading.message}); correct that pod`);
+  return wrong(`${name} lists ${pod} that cannot be read (${path}${reading.message}); correct that pod`);
 }
 
 function byName(one: Pod, other: Pod): number {

@@ -111,7 +111,7 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
 
   critical: ({ by }) => ({ why: criticalText(by), label: 'critical' }),
   'unknown-priority': () => ({
-    why: 'it may be critical, since the container runtime does not know its priority',
+    why: 'its source does not report its priority or its whole request',
     label: 'of unknown priority',
   }),
   protected: ({ by }) => ({ why: protectionText(by), label: 'protected' }),

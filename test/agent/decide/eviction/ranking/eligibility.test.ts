@@ -121,7 +121,7 @@ describe('eligible pods', () => {
     );
   });
   it.each([
-    [NODEQOS, 'it may be critical, since the container runtime does not know its priority'],
+    [NODEQOS, 'its source does not report its priority or its whole request'],
     [KUBELET, undefined],
   ])('a pod whose priority its source does not know, under %o', (more, reason) => {
     const { pod, usage } = memoryPod('web', 5, { terminating: true });

@@ -1,0 +1,59 @@
+import { EXIT, Failure } from '../../exit.ts';
+import type { FailedCall } from '../grpc/connection.ts';
+import { MAX_RESPONSE_MIB, STATUS, socketFault, statusOf } from '../grpc/status.ts';
+
+export const PODS_API_REMEDY =
+  'it needs a running kubelet of 1.37 or later with the feature gate PodsAPI; its socket is pods-api/pods-api.sock in the --root-dir';
+
+export function serverName(socket: string): string {
+  return `the kubelet's Pods API at ${socket}`;
+}
+
+/** Classifies a failed call. The kubelet's error text is not passed on; it is in its log. */
+export function failedCall(socket: string, error: unknown): FailedCall {
+  const name = serverName(socket);
+  const answered = (what: string): FailedCall => ({
+    kind: 'error',
+    failure: new Failure(EXIT.unavailable, `${name} ${what}`),
+  });
+  switch (statusOf(error)) {
+    case STATUS.unavailable:
+      return { kind: 'unreachable', failure: unreachableSocket(socket, error) };
+    case STATUS.failedPrecondition:
+      return answered(
+        'does not know all pods yet, as after a start; retrying, and its log says what it waits for',
+      );
+    case STATUS.resourceExhausted:
+      return answered(`gets too many requests, or has more than ${MAX_RESPONSE_MIB} MiB of pods; retrying`);
+    case STATUS.unimplemented:
+      return answered(`does not offer v1alpha1.Pods; ${PODS_API_REMEDY}`);
+    default:
+      return { kind: 'error', failure: brokenAnswer(socket) };
+  }
+}
+
+export function brokenAnswer(socket: string): Failure {
+  return new Failure(
+    EXIT.unavailable,
+    `${serverName(socket)} gave no complete list of pods; see the kubelet's log`,
+  );
+}
+
+export function timedOut(socket: string, deadlineMs: number): Failure {
+  const message = `${serverName(socket)} did not answer within ${deadlineMs / 1000} s; if it is only slow, raise kubelet.deadline`;
+  return new Failure(EXIT.unavailable, message);
+}
+
+function unreachableSocket(socket: string, error: unknown): Failure {
+  const fault = socketFault(socket, error);
+  const name = serverName(socket);
+  if (fault === 'not-permitted')
+    return new Failure(
+      EXIT.notPermitted,
+      `${name} may not be used by this user; run nodeqos as root or with CAP_DAC_OVERRIDE`,
+    );
+  const state = { missing: 'is not there', 'not-a-socket': 'is not a socket', silent: 'does not respond' }[
+    fault
+  ];
+  return new Failure(EXIT.unavailable, `${name} ${state}; ${PODS_API_REMEDY}`);
+}

@@ -1,0 +1,173 @@
+import { isDeepStrictEqual } from 'node:util';
+import { childController } from '../../deadline.ts';
+import { Failure } from '../../exit.ts';
+import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '../../ports.ts';
+import { byText, orderedBy } from '../../text/ordered-by.ts';
+import { GrpcConnection } from '../grpc/connection.ts';
+import { type DecodedPod, decodedPod } from './decoded-pod.ts';
+import { brokenAnswer, failedCall, serverName, timedOut } from './failures.ts';
+import {
+  EVENT_TYPE,
+  type ListPodsResponse,
+  PODS_SERVICE,
+  type PodsCall,
+  type WatchPodsEvent,
+} from './wire.ts';
+
+/** Where a kubelet with the default `--root-dir` listens. */
+export const PODS_API_SOCKET = '/var/lib/kubelet/pods-api/pods-api.sock';
+
+export interface PodsApiOptions {
+  readonly socket: string;
+  /** For a list, and for the first state of a watch. */
+  readonly deadlineMs: number;
+  readonly clock: Clock;
+}
+
+/** The shortest time between the starts of two watches. */
+const RETRY_MS = 1000;
+/** A watch has no heartbeat and its events no versions. Starting anew shows a kubelet that hangs, and mends a stale event. */
+const RESYNC_MS = 30_000;
+
+const BY_NAME = orderedBy<DecodedPod>(
+  byText(({ pod }) => pod.namespace),
+  byText(({ pod }) => pod.name),
+  byText(({ pod }) => pod.uid ?? ''),
+);
+
+/** The kubelet's local Pods API (KEP-4188) as a pod source. Nothing is loaded and nothing connected before the first call. */
+export class PodsApi implements PodSource<SourcedSnapshot> {
+  readonly name: string;
+  readonly #options: PodsApiOptions;
+  readonly #connection: GrpcConnection<PodsCall>;
+  #last: SourcedSnapshot | undefined;
+
+  constructor(options: PodsApiOptions) {
+    const { socket, clock } = options;
+    this.name = `pods-api:${socket}`;
+    this.#options = options;
+    this.#connection = new GrpcConnection({
+      socket,
+      clock,
+      service: PODS_SERVICE,
+      failed: (_, error) => failedCall(socket, error),
+      timedOut: (_, afterMs) => timedOut(socket, afterMs),
+    });
+  }
+
+  async list(signal: AbortSignal): Promise<SourcedSnapshot> {
+    const { socket, deadlineMs } = this.#options;
+    const called = await this.#connection.call<ListPodsResponse>({
+      call: 'ListPods',
+      request: {},
+      deadlineMs,
+      signal,
+    });
+    if (called.kind !== 'answer') throw called.kind === 'gone' ? brokenAnswer(socket) : called.failure;
+    const pods = (called.response.pods ?? []).map((message) => {
+      const decoded = decodedPod(message, serverName(socket));
+      if (decoded instanceof Failure) throw decoded;
+      return decoded;
+    });
+    return this.#snapshotOf(pods);
+  }
+
+  async watch(onUpdate: (update: PodUpdate) => void, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    let reported: SourcedSnapshot | string | undefined;
+    const onPods = (pods: readonly DecodedPod[]): void => {
+      const snapshot = this.#snapshotOf(pods);
+      if (snapshot !== reported) onUpdate({ kind: 'pods', snapshot });
+      reported = snapshot;
+    };
+    const isOver = (): boolean => signal.aborted;
+    while (!isOver()) {
+      const startMs = clock.nowMs();
+      const failure = await this.#watchOnce(onPods, signal);
+      if (isOver()) return;
+      if (failure !== undefined && failure.message !== reported) onUpdate({ kind: 'unavailable', failure });
+      reported = failure?.message ?? reported;
+      await clock.sleep(Math.max(0, RETRY_MS - (clock.nowMs() - startMs)), signal);
+    }
+  }
+
+  /** Closes the connection; a later call reconnects. */
+  close(): void {
+    this.#connection.close();
+  }
+
+  /**
+   * A watch begins with every pod, and only then has a list. Its end after that is no failure: a kubelet drops a client that
+   * falls behind, and the next watch tells whether it is down.
+   */
+  async #watchOnce(
+    onPods: (pods: readonly DecodedPod[]) => void,
+    signal: AbortSignal,
+  ): Promise<Failure | undefined> {
+    const { socket, deadlineMs, clock } = this.#options;
+    const over = childController(signal);
+    const watched = new WatchedPods(serverName(socket));
+    let failure: Failure | undefined;
+    const end = (reason?: Failure): void => {
+      failure ??= reason;
+      over.abort();
+    };
+    void clock.sleep(deadlineMs, over.signal).then(async () => {
+      if (over.signal.aborted) return;
+      if (watched.isComplete) await clock.sleep(RESYNC_MS, over.signal);
+      end(watched.isComplete ? undefined : timedOut(socket, deadlineMs));
+    });
+    const called = await this.#connection.stream(
+      { call: 'WatchPods', request: {}, signal: over.signal },
+      (event) => {
+        const unreadable = watched.apply(event as WatchPodsEvent);
+        if (unreadable !== undefined) end(unreadable);
+        else if (watched.isComplete) onPods(watched.pods);
+      },
+    );
+    over.abort();
+    // A connection on which nothing came may be dead.
+    if (failure !== undefined) this.close();
+    if (failure !== undefined || watched.isComplete) return failure;
+    return 'failure' in called ? called.failure : brokenAnswer(socket);
+  }
+
+  /** The previous snapshot if nothing that nodeqos reads has changed. */
+  #snapshotOf(decoded: readonly DecodedPod[]): SourcedSnapshot {
+    const sorted = decoded.toSorted(BY_NAME);
+    const snapshot = {
+      pods: sorted.map(({ pod }) => pod),
+      warnings: sorted.flatMap(({ warning }) => warning ?? []),
+      source: this.name,
+    };
+    if (this.#last === undefined || !isDeepStrictEqual(this.#last, snapshot)) this.#last = snapshot;
+    return this.#last;
+  }
+}
+
+/** The pods that the events of one watch add up to. */
+class WatchedPods {
+  isComplete = false;
+  readonly #server: string;
+  readonly #byUid = new Map<string | undefined, DecodedPod>();
+
+  constructor(server: string) {
+    this.#server = server;
+  }
+
+  get pods(): readonly DecodedPod[] {
+    return [...this.#byUid.values()];
+  }
+
+  /** Returns why a pod cannot be read. An event of an unknown type is skipped. */
+  apply({ type, pod = {} }: WatchPodsEvent): Failure | undefined {
+    if (type === EVENT_TYPE.initialSyncComplete) this.isComplete = true;
+    if (type !== EVENT_TYPE.added && type !== EVENT_TYPE.modified && type !== EVENT_TYPE.deleted)
+      return undefined;
+    const decoded = decodedPod(pod, this.#server);
+    if (decoded instanceof Failure) return decoded;
+    if (type === EVENT_TYPE.deleted) this.#byUid.delete(decoded.pod.uid);
+    else this.#byUid.set(decoded.pod.uid, decoded);
+    return undefined;
+  }
+}
