@@ -100,6 +100,8 @@ export interface PendingEviction {
   readonly shortage?: Shortage;
   /** When the evictor or the pod list reported it gone. Its usage still counts until the signal recovers. */
   readonly goneAtMs?: number;
+  /** Only its containers are gone: what its memory volumes hold is still coming back. */
+  readonly awaitsUnmount?: true;
 }
 
 /** Tracks a signal's recovery: `available` at the eviction, and in `back` the largest rise since. */

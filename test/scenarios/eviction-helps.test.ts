@@ -1,5 +1,6 @@
 // The tenth guarantee, story by story: an eviction must help, and one that would help is not withheld.
 import { describe, expect, it } from 'vitest';
+import { evictionEnded } from '../../agent/decide/eviction/pending/lifecycle.ts';
 import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
 import { container } from '../fakes/cluster/pods.ts';
 import { hard, Story, soft } from '../fakes/eviction/eviction.ts';
@@ -180,6 +181,20 @@ describe('page cache', () => {
 });
 
 describe('tmpfs that outlives the processes of an evicted pod', () => {
+  it('costs no bystander between the kill and the unmount by the kubelet', () => {
+    const story = storyOf();
+    const pods = [pod('leak', 1000), pod('bystander', 48)];
+    expect(tick(story, 0, 490, pods)).toEqual(['leak 1']);
+    const end = { outcome: { kind: 'gone' }, atMs: 200, awaitsUnmount: true } as const;
+    for (const order of story.orders) story.state = evictionEnded(story.state, order, end, story.policy);
+    expect(
+      tick(story, 0.3, 485, [
+        pod('leak', 1000, { metadata: { deletionTimestamp: '2026-01-01T00:00:00Z' } }),
+        pod('bystander', 48),
+      ]),
+    ).toEqual([]);
+  });
+
   it('does not get the pod evicted again and again', () => {
     const story = storyOf();
     const pods = [pod('loader', 0, { usage: { memoryWorkingSetBytes: 9000n * MI, taskCount: 0n } }), DB];

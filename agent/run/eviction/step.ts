@@ -231,12 +231,9 @@ export class EvictionStep {
     // Their memory is back, and must not count as coming back while the kubelet cleans up.
     const emptied = this.#running.takeEmptied();
     for (const { order, startedAtMs, emptiedAtMs: atMs } of emptied) {
-      this.#state = evictionEnded(
-        this.#state,
-        order,
-        { outcome: { kind: 'gone' }, atMs, startedAtMs },
-        policy,
-      );
+      const awaitsUnmount = order.pod.volumes.some(({ memoryBacked }) => memoryBacked);
+      const end = { outcome: { kind: 'gone' }, atMs, startedAtMs, awaitsUnmount } as const;
+      this.#state = evictionEnded(this.#state, order, end, policy);
     }
     const ended = this.#running.take();
     for (const eviction of ended) {

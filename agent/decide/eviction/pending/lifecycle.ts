@@ -1,9 +1,4 @@
-import type {
-  EvictionOrder,
-  EvictionOutcome,
-  PendingEviction,
-  UnfinishedEviction,
-} from '../../../model/eviction.ts';
+import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '../../../model/eviction.ts';
 import type { Observation } from '../../../model/observation.ts';
 import { availableInForce } from '../signals/own-pages.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
@@ -77,7 +72,7 @@ export function evictionEnded(
   if (outcome.kind === 'dry-run') return state;
   const backOffUntilMs = new Map(state.backOffUntilMs).set(podKey(order.pod), atMs + policy.backOffMs);
   if (isEvictorFailure(end)) backOffUntilMs.delete(podKey(order.pod));
-  const settling = settlingEviction(state, order, outcome, atMs);
+  const settling = settlingEviction(state, order, end);
   const isUnharmed =
     outcome.kind === 'refused' || (outcome.kind === 'unreachable' && outcome.wasAccepted !== true);
   return {
@@ -100,8 +95,7 @@ export function evictionWithdrawn(state: EvictionState, { pod, cause }: Eviction
 function settlingEviction(
   state: EvictionState,
   order: EvictionOrder,
-  outcome: EvictionOutcome,
-  atMs: number,
+  { outcome, atMs, awaitsUnmount }: AttemptEnd,
 ): readonly PendingEviction[] {
   const key = podKey(order.pod);
   const known = state.pending.find((eviction) => podKey(eviction) === key);
@@ -110,7 +104,7 @@ function settlingEviction(
   const late = state.backOffUntilMs.has(key) ? pendingEviction(order, atMs) : undefined;
   const eviction = known ?? late;
   if (outcome.kind !== 'gone' || eviction?.shortage === undefined) return [];
-  return [{ ...eviction, goneAtMs: atMs }];
+  return [{ ...eviction, goneAtMs: atMs, ...(awaitsUnmount === true && { awaitsUnmount }) }];
 }
 
 /** An eviction whose evictor has not returned yet. */

@@ -168,7 +168,7 @@ function withExpected(
     const before = countedMemoryBytes(atEviction, resident);
     // What its cgroup holds after it was gone stays: tmpfs, or containers restarted in place. A summary, which has no tasks, may be old.
     const stays = eviction.goneAtMs !== undefined && usage?.get(uid)?.taskCount !== undefined;
-    const isLeaving = uid === cgroupUid && !stays;
+    const isLeaving = uid === cgroupUid && (!stays || eviction.awaitsUnmount === true);
     const now = isLeaving ? undefined : countedMemoryBytes(usage?.get(uid) ?? {}, resident);
     if (before !== undefined) expected += before - (now ?? 0n);
   }

@@ -61,6 +61,8 @@ export function planAttempt(
 
 /** How and when an attempt ended. */
 export interface AttemptEnd {
+  /** Its containers were killed, and the kubelet has yet to unmount its memory volumes. */
+  readonly awaitsUnmount?: boolean;
   readonly outcome: EvictionOutcome;
   readonly atMs: number;
   /** Default: when it ended. */
