@@ -125,7 +125,7 @@ function requests({ requestBytes = 0n }: ContainerHistory): string {
 }
 
 /** The amounts that change. */
-export type Resize = Pick<ContainerHistory, 'requestBytes' | 'limitBytes'>;
+type Resize = Pick<ContainerHistory, 'requestBytes' | 'limitBytes'>;
 
 function fittingRequestBytes({ neededBytes }: ContainerHistory): bigint {
   return roundedUp(percentOf(neededBytes, MARGINS.request));

@@ -34,14 +34,15 @@ export function needOf(container: Pick<WatchedContainer, 'latest' | 'minute'>): 
 
 /**
  * A file also refaults if another cgroup had it before, as last night's backup did. So refaults count only for a container
- * that has much active page cache, or has read all its files several times over.
+ * that has much active page cache, has read all its files several times over, or has too little cache to show either.
  */
 function reusesFiles(sample: ContainerSample): boolean {
-  const { cacheBytes, activeCacheBytes, refaultedBytes } = sample;
+  const { currentBytes, cacheBytes, activeCacheBytes, refaultedBytes } = sample;
   const away = awayBytes(sample);
   return (
-    activeCacheBytes * THRASHING.cacheDivisor >= cacheBytes ||
-    (away !== undefined && refaultedBytes >= 2n * (cacheBytes + away))
+    activeCacheBytes * 4n >= cacheBytes ||
+    (away !== undefined && refaultedBytes >= 2n * (cacheBytes + away)) ||
+    cacheBytes * 8n < currentBytes
   );
 }
 

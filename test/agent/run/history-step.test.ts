@@ -156,7 +156,8 @@ describe('the history of a container', () => {
 
   it('counts page cache that is in use or read back, and none that is streamed', async () => {
     const node = new WatchedNode();
-    for (const name of ['stream', 'again', 'warm', 'scan', 'lookups']) node.add(podNamed(name), { anon: 10 });
+    for (const name of ['stream', 'again', 'warm', 'scan', 'lookups', 'squeezed'])
+      node.add(podNamed(name), { anon: 10 });
     for (let second = 1; second < 100; second += 1) {
       node.use('stream', { inactive: 240, reclaimed: 100 * second, atLimit: second });
       // The refaults of a file that another cgroup had lost.
@@ -173,6 +174,13 @@ describe('the history of a container', () => {
         reclaimed: 50 + 2 * second,
         atLimit: second,
       });
+      node.use('squeezed', {
+        anon: 250,
+        inactive: 6,
+        refaulted: second,
+        reclaimed: 100 + second,
+        atLimit: second,
+      });
       node.use('warm', { active: 90, inactive: 100 });
       // Round and round through 400Mi.
       node.use('scan', {
@@ -186,6 +194,7 @@ describe('the history of a container', () => {
     expect(await node.stored()).toMatchObject({
       stream: { neededBytes: mi(10) },
       again: { neededBytes: mi(10) },
+      squeezed: { neededBytes: mi(316) },
       lookups: { neededBytes: mi(300) },
       warm: { neededBytes: mi(100) },
       scan: { neededBytes: mi(410), thrashedAtBytes: mi(250), refaultedBytes: mi(9800) },

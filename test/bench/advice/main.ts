@@ -51,8 +51,9 @@ export async function main(args: readonly string[]): Promise<number> {
     );
     if (known !== undefined) return known;
     const result = { ...trial, ...(await machine.run(trial)) };
-    appendResult(results, result);
     console.error(`${Object.values(trial).join(' ')}: ${fateOf(result)}`);
+    // As in bench:workloads, a program that crashes by itself says nothing, and runs again on resuming.
+    if (result.pods[0]?.endedBy !== 'itself') appendResult(results, result);
     return result;
   };
   const rows: (readonly string[])[] = [];

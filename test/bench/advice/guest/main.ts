@@ -13,8 +13,6 @@ import type { Outcome, Program, Trial } from '../trials.ts';
 
 const SAMPLE_MS = 100;
 const LONGEST_MS = 300_000;
-/** A real service stays up, and the agent looks once a second. */
-const LINGER_MS = 1500;
 
 const PROGRAM_PLAYS: Readonly<Record<Program, Play>> = {
   ...PLAYS,
@@ -38,7 +36,8 @@ async function measure({ program, aim, ...size }: Trial): Promise<Outcome> {
     if (aim === 'check') await startReading(neighbour, 'reread');
     played = PROGRAM_PLAYS[program]({ subject, pods, agent, isAlone: false }).then(() => null, String);
     const seen = await watch(subject, played);
-    if (subject.isRunning) await sleep(LINGER_MS);
+    // A real service stays up, and so shows that it has stopped growing.
+    if (subject.isRunning && aim === 'watch') await sleep(seen.tookMs / 2);
     const results = pods.map((pod) => pod.result());
     return { ...seen, pods: results, agent: await agent.stop(), advice: await adviceOn(program) };
   });
