@@ -47,7 +47,7 @@ export const fakeTreeCommand = defineCommand({
   run: ({ pods, dir, driver, usage, memoryCapacity, kubeletConfig, kernel, nodeName }, io) => {
     const memoryCapacityBytes = capacityOf(memoryCapacity);
     const question = { pods, dir, driver, usage, memoryCapacityBytes, kubeletConfig, kernel, nodeName };
-    io.out(`${buildFakeTree(question)}\n`);
+    io.out(`${buildFakeTree(question, io)}\n`);
     return Promise.resolve(EXIT.ok);
   },
 });

@@ -16,7 +16,14 @@ import { requireCgroup2 } from '../observe/node/root.ts';
 import { podsInTree } from '../observe/pods/pods-in-tree.ts';
 import { kubeletSummaryText } from '../peers/kubelet/kubelet-summary.ts';
 import { type Configuration, loadConfiguration } from './configuration.ts';
-import { driverOf, machineOf, nodeObjectOf, systemWarnings, withKubeletsCapacity } from './machine.ts';
+import {
+  driverOf,
+  machineOf,
+  nodeObjectOf,
+  smallCapacityWarnings,
+  systemWarnings,
+  withKubeletsCapacity,
+} from './machine.ts';
 import { type PodSetup, podOrigin, podsInText, podsNotKnown } from './pod-files.ts';
 import { countedPods, listPodsOnce, withClients } from './pods.ts';
 import { type LoadContext, type NodeQuestion, type OnNodeQuestion } from './question.ts';
@@ -183,7 +190,11 @@ export function loadSetup(
       kubelet.hugepageGateStatedFalse === true ? { ...machine, hugepagesCountAsAvailable: true } : machine,
     layout,
     stats: statsSource(question.stats, { root, nodeqos }),
-    machineWarnings: [...machine.warnings, ...systemWarnings(nodeObject)],
+    machineWarnings: [
+      ...machine.warnings,
+      ...systemWarnings(nodeObject),
+      ...smallCapacityWarnings(question.machine.memoryCapacityBytes),
+    ],
     driverWarnings,
   };
 }

@@ -140,6 +140,13 @@ function misplacedPods(
   return cgroupRoot === undefined ? undefined : { cause: 'other-root', cgroupRoot };
 }
 
+/** Warns of a capacity that was typed without its unit. */
+export function smallCapacityWarnings(bytes: bigint | undefined): readonly Warning[] {
+  if (bytes === undefined || bytes >= 1n << 20n) return [];
+  const message = `--memory-capacity is in bytes, and ${bytes} is less than 1Mi; did you mean ${bytes}${bytes <= 1024n ? 'Gi' : 'Mi'}?`;
+  return [warning('capacity-doubtful', message)];
+}
+
 /** A cluster may have Windows nodes. */
 export function systemWarnings(node: NodeObject | undefined): readonly Warning[] {
   if (node?.operatingSystem === undefined || node.operatingSystem === 'linux') return [];

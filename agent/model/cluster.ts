@@ -43,6 +43,8 @@ interface PendingFields {
 
 /** A v1 Pod with what its scheduling and preemption need. */
 export interface SchedulingPod extends Pod, PendingFields {
+  /** Why the API would reject its manifest, with the place. */
+  readonly refusal?: string;
   /** spec.preemptionPolicy; absent reads as PreemptLowerPriority. */
   readonly preemptionPolicy?: PreemptionPolicy;
   /** `startTime` in Unix nanoseconds. */

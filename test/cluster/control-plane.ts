@@ -57,8 +57,8 @@ export class ControlPlane {
   }
 
   /** Only etcd and an API server that stores objects as they are given: no controllers, RBAC or audit log. */
-  static async startBare(): Promise<ControlPlane> {
-    return await ControlPlane.#start([], 'bare');
+  static async startBare(serverFlags: Flags = {}): Promise<ControlPlane> {
+    return await ControlPlane.#start([], 'bare', serverFlags);
   }
 
   /**
@@ -213,7 +213,6 @@ export class ControlPlane {
       'endpoint-reconciler-type': 'none',
       'token-auth-file': 'tokens.csv',
       'admission-control-config-file': 'admission.json',
-      ...this.#serverFlags,
       ...(this.#extent === 'bare'
         ? {
             'anonymous-auth': false,
@@ -232,6 +231,7 @@ export class ControlPlane {
         'kubelet-client-certificate': 'client.crt',
         'kubelet-client-key': 'client.key',
       }),
+      ...this.#serverFlags,
     });
     await this.#ready();
     if (this.#extent === 'bare') return;

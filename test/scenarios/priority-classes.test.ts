@@ -110,7 +110,9 @@ describe('a class that no input resolves', () => {
       metadata: { name: 'job' },
       spec: { schedulingPolicy: { gang: { minCount: 1 } } },
     };
-    const member = podDocument({ spec: { ...spec, schedulingGroup: { podGroupName: 'job' } } });
+    const member = podDocument({
+      spec: { ...spec, containers: [{ name: 'c' }], schedulingGroup: { podGroupName: 'job' } },
+    });
     const { status, stderr } = await run(
       'preempt',
       '--snapshot',

@@ -1,6 +1,6 @@
 import { type Warning } from '../../../cgroup/warning.ts';
 import { isFinished, podName } from '../../decide/pods/pod.ts';
-import { unresolvedClassRefusal } from '../../decide/pods/priority.ts';
+import { creationRefusal } from '../../decide/pods/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { type TaintMatch, taintMatch } from '../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../exit.ts';
@@ -93,7 +93,8 @@ function incomingPod(question: AdmitQuestion): {
       `${question.podFile}: pod ${podName(pod)} has ended; give one that is still to be admitted`,
     );
   }
-  const refusal = question.isStatic ? undefined : unresolvedClassRefusal(pod);
+  if (pod.refusal !== undefined) throw new Failure(EXIT.badData, pod.refusal);
+  const refusal = question.isStatic ? undefined : creationRefusal(pod);
   if (refusal !== undefined) throw new Failure(EXIT.badData, `${question.podFile}: ${refusal}`);
   const isAboutTheNode = ({ code }: Warning): boolean => code === 'node-not-in-snapshot';
   return {

@@ -17,6 +17,8 @@ import {
 } from '../../fake/fake-node.ts';
 import { withIdentities } from '../../fake/identities.ts';
 import { readUsage, type UsageByContainer } from '../../fake/memory-usage.ts';
+import { smallCapacityWarnings } from '../../inputs/machine.ts';
+import { type Io, reportWarnings } from '../../io.ts';
 import { type Pod } from '../../model/pod.ts';
 import { readInputFile } from '../../observe/files/input-file.ts';
 import { readPods } from '../../observe/pods/pod-files.ts';
@@ -33,10 +35,12 @@ interface FakeTreeQuestion {
 }
 
 /** `nodeqos fake-tree`. Returns the path of the pod file, whose IDs match the cgroup names. */
-export function buildFakeTree(question: FakeTreeQuestion): string {
+export function buildFakeTree(question: FakeTreeQuestion, io: Pick<Io, 'warn'>): string {
   const directory = resolve(question.dir);
   const state = stateOf(directory, question.dir);
-  const pods = withIdentities(readPods(question.pods, undefined, question.nodeName).pods);
+  const read = readPods(question.pods, undefined, question.nodeName);
+  reportWarnings(io, [...read.warnings, ...smallCapacityWarnings(question.memoryCapacityBytes)]);
+  const pods = withIdentities(read.pods);
   const counted = podsOfNode(pods, question.nodeName);
   if (!counted.ok) {
     throw new Failure(EXIT.badData, `${question.pods}: ${counted.message}`);

@@ -32,16 +32,20 @@ export type PreemptionQuestion =
  * Throws Failure 65, 66 and 77.
  */
 export function simulatePreemption(
-  question: PreemptionQuestion,
+  asked: PreemptionQuestion,
   snapshotFiles: readonly string[],
   onProgress?: (done: number) => void,
   compat?: string,
 ): PreemptionPlan {
   const read = readSnapshot(snapshotFiles, undefined, onProgress);
+  const question = asked.kind === 'group' ? asked : { ...asked, pod: orGenerated(asked.pod, read) };
   const snapshot = question.kind === 'group' ? read.snapshot : withTemplate(read, question.pod);
   const isNewer = compat === undefined ? hasNewerScheduler(snapshot) : compat === '1.38';
   const plan = planFor(question, isNewer ? asNewerSchedulerReads(snapshot) : snapshot);
-  if (!plan.ok) throw new Failure(EXIT.badData, `${snapshotFiles.join(', ')}: ${plan.message}`);
+  if (!plan.ok) {
+    const hasPlace = snapshot.pods.some(({ refusal }) => refusal === plan.message);
+    throw new Failure(EXIT.badData, hasPlace ? plan.message : `${snapshotFiles.join(', ')}: ${plan.message}`);
+  }
   return {
     ...plan.value,
     warnings: [
@@ -58,6 +62,15 @@ const ONE_REPLICA = warning(
   'one-replica',
   'the answer is for one new pod of this workload; whether further replicas fit was not tried',
 );
+
+/** `job` also names the object with `generateName: job-`. */
+function orGenerated(wanted: PodReference, { snapshot, templates }: SnapshotRead): PodReference {
+  const find = (name: string): PodReference | undefined => {
+    const isIt = (pod: PodReference): boolean => pod.name === name && pod.namespace === wanted.namespace;
+    return snapshot.pods.some(isIt) || templates.some(isIt) ? { ...wanted, name } : undefined;
+  };
+  return find(wanted.name) ?? find(`${wanted.name}-`) ?? wanted;
+}
 
 /** Adds a new pod of the workload that is asked about, unless a pod has that name. */
 function withTemplate({ snapshot, templates }: SnapshotRead, wanted: PodReference): ClusterSnapshot {

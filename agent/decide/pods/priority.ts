@@ -1,7 +1,7 @@
 import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
 import type { ShutdownGrace } from '../../../config/kubelet/settings.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import type { PreemptionPolicy, PriorityClass } from '../../model/cluster.ts';
+import type { PreemptionPolicy, PriorityClass, SchedulingPod } from '../../model/cluster.ts';
 import type { Pod } from '../../model/pod.ts';
 import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
 import { podName } from './pod.ts';
@@ -93,8 +93,9 @@ export function hasUnresolvedClass({ priority, priorityClassName }: StatedPriori
   return priority === undefined && priorityClassName !== undefined;
 }
 
-/** Why the API would not create a pod: its class does not exist. Undefined for any other, and for a static pod. */
-export function unresolvedClassRefusal(pod: Pod): string | undefined {
+/** Why the API would not create a pod: its manifest is invalid, or its class does not exist, which a static pod does not need. */
+export function creationRefusal(pod: SchedulingPod): string | undefined {
+  if (pod.refusal !== undefined) return pod.refusal;
   return hasUnresolvedClass(pod) && !pod.isStatic
     ? `pod ${podName(pod)}: there is no PriorityClass ${pod.priorityClassName ?? ''} in the input, and the API refuses a pod whose class does not exist; add what this prints: kubectl get priorityclasses -o yaml`
     : undefined;

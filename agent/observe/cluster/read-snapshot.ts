@@ -15,6 +15,7 @@ import { type ListFile, readListFile } from '../files/list-file.ts';
 import { findingOf } from '../files/manifest-objects.ts';
 import { progressOfFiles } from '../files/progress.ts';
 import { SnapshotCollector } from './collector.ts';
+import { RefusedPods } from './refused-pods.ts';
 import {
   InvalidListItem,
   SNAPSHOT_HINT,
@@ -34,6 +35,7 @@ export interface SnapshotRead {
 /**
  * Reads the files of a snapshot: objects, Lists or multiple documents, in JSON or YAML. Unused kinds are skipped with a
  * warning. Throws Failure: 66 and 77 for unreadable files, 65 for malformed objects and duplicate names or UIDs.
+ * A pod that the API would reject gets a `refusal` and a warning.
  */
 export function readSnapshot(
   paths: readonly string[],
@@ -65,9 +67,10 @@ interface Reading {
 
 function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
   const collected = new SnapshotCollector();
-  const warnings = inputs.flatMap((input) => collectFile(input, reading, collected));
+  const refused = new RefusedPods();
+  const warnings = inputs.flatMap((input) => collectFile(input, reading, collected, refused));
   const classes = knownClasses(collected.priorityClasses);
-  const pods = collected.pods.map((pod) => resolvedPod(pod, classes));
+  const pods = collected.pods.map((pod) => resolvedPod(refused.marked(pod, classes), classes));
   const podGroups = collected.podGroups.map((group) => resolvedGroup(group, classes));
   const compositePodGroups = collected.compositePodGroups.map((group) => resolvedGroup(group, classes));
   return {
@@ -84,8 +87,9 @@ function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
       storage: collected.storage,
       devices: collected.devices.collected(),
     },
-    templates: collected.templates.map((pod) => resolvedPod(pod, classes).value),
+    templates: collected.templates.map((pod) => resolvedPod(refused.marked(pod, classes), classes).value),
     warnings: [
+      ...refused.manifests.warnings,
       ...warnings,
       ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
       ...defaultClassWarnings(classes),
@@ -100,6 +104,7 @@ function collectFile(
   input: ListFile,
   { how, wanted }: Reading,
   collected: SnapshotCollector,
+  refused: RefusedPods,
 ): readonly Warning[] {
   const skipped: string[] = [];
   const documents = snapshotDocuments(input, how);
@@ -108,8 +113,12 @@ function collectFile(
   }
   for (const { document, items } of documents) {
     placed({ input, document, wanted }, () => {
-      for (const object of snapshotObjects(document.value, items, wanted)) {
+      for (const stated of snapshotObjects(document.value, items, wanted)) {
+        const object = refused.manifests.named(stated);
+        const pods = object.kind === 'Pod' ? collected.pods : collected.templates;
+        const next = pods.length;
         if (!addNamed(collected, object)) skipped.push(object.kind);
+        refused.check({ file: input.file, document, object }, pods[next]);
       }
     });
   }

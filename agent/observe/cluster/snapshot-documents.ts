@@ -33,7 +33,11 @@ export function snapshotDocuments(input: ListFile, how: 'by-pieces' | 'whole'): 
   if (input.items !== undefined) {
     return [{ document: withoutPositions(parseJson(input.text) ?? null), items: input.items }];
   }
-  const positionOf: StructuredDocument['positionOf'] = (path) => documentsOf(input)[0]?.positionOf(path);
+  let placed: StructuredDocument | undefined;
+  const positionOf: StructuredDocument['positionOf'] = (path) => {
+    placed ??= documentsOf(input)[0];
+    return placed?.positionOf(path);
+  };
   const list = how === 'whole' || input.text.length < LARGE_TEXT ? undefined : splitJsonList(input.text);
   if (list !== undefined) {
     return [

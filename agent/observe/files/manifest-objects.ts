@@ -1,4 +1,4 @@
-import type { Finding } from '../../../config/finding.ts';
+import type { Fault, Finding } from '../../../config/finding.ts';
 import type { KeyPath, StructuredDocument } from '../../../config/text/document.ts';
 import type { PlainValue } from '../../../config/text/plain-value.ts';
 import { FieldFault, Fields } from './fields.ts';
@@ -63,7 +63,11 @@ export function requireV1(object: Fields, kind: string): void {
 }
 
 /** The fault as a finding, positioned at the field or its nearest existing ancestor. */
-export function findingOf(file: string, document: StructuredDocument, fault: FieldFault): Finding {
+export function findingOf(
+  file: string,
+  document: StructuredDocument,
+  fault: Pick<Fault, 'path' | 'message'>,
+): Finding {
   const place = nearestPlace(document, fault.path);
   return { file, ...place, path: keyPathText(fault.path), message: fault.message };
 }

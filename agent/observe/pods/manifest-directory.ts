@@ -9,6 +9,7 @@ import { FieldFault } from '../files/fields.ts';
 import { failedRead, type InputTree } from '../files/input-file.ts';
 import { findingOf } from '../files/manifest-objects.ts';
 import { aboutToParse } from '../files/slow-input.ts';
+import { ManifestCheck } from '../manifests/manifest-check.ts';
 import { podOfDocument } from './pod-documents.ts';
 
 /** The most that the kubelet reads of one manifest, in characters here: 10 MiB. */
@@ -30,10 +31,11 @@ export function readManifestDirectory(
 ): PodSnapshot {
   const pods: Pod[] = [];
   const warnings: Warning[] = [];
+  const check = new ManifestCheck();
   const fileByPod = new Map<string, string>();
   for (const name of manifestNames(directory, tree)) {
     const path = `${directory}/${name}`;
-    const manifest = readManifest(path, tree);
+    const manifest = readManifest(path, tree, check);
     if (!manifest.ok) {
       warnings.push(warning('manifest-left-out', `left out of the manifests: ${manifest.message}`));
       continue;
@@ -48,7 +50,7 @@ export function readManifestDirectory(
       warnings.push(podWarning('manifest-duplicate', podName(pod), message));
     }
   }
-  return { pods, warnings };
+  return { pods, warnings: [...check.warnings, ...warnings] };
 }
 
 function manifestNames(directory: string, tree: InputTree): readonly string[] {
@@ -66,14 +68,14 @@ function manifestNames(directory: string, tree: InputTree): readonly string[] {
   }
 }
 
-function readManifest(path: string, tree: InputTree): Parsed<Pod> {
+function readManifest(path: string, tree: InputTree, check: ManifestCheck): Parsed<Pod> {
   const file = tree.nameOf(path);
   const read = tree.readFile(path);
   switch (read.kind) {
     case 'read':
       return read.text.length > MAX_MANIFEST_LENGTH
         ? refused(`${file}: it is longer than the 10 MiB that the kubelet reads of a manifest`)
-        : podOfText({ file, text: read.text });
+        : podOfText({ file, text: read.text }, check);
     case 'missing':
       return refused(`${file}: it went away while it was read`);
     case 'failed':
@@ -81,19 +83,23 @@ function readManifest(path: string, tree: InputTree): Parsed<Pod> {
   }
 }
 
-function podOfText(input: TextFile): Parsed<Pod> {
+function podOfText(input: TextFile, check: ManifestCheck): Parsed<Pod> {
   aboutToParse(input.text);
   const reading = readFirstDocument(input);
   if ('finding' in reading) {
     return refused(formatFinding(reading.finding));
   }
   const { document } = reading;
-  return document === undefined ? refused(`${input.file}: the file is empty`) : podAt(input.file, document);
+  return document === undefined
+    ? refused(`${input.file}: the file is empty`)
+    : podAt(input.file, document, check);
 }
 
-function podAt(file: string, document: StructuredDocument): Parsed<Pod> {
+function podAt(file: string, document: StructuredDocument, check: ManifestCheck): Parsed<Pod> {
   try {
-    return parsed(podOfDocument(document.value));
+    const pod = podOfDocument(document.value);
+    check.check({ file, document, object: { kind: 'Pod', value: document.value, path: [] } });
+    return parsed(pod);
   } catch (error) {
     if (error instanceof FieldFault) {
       return refused(formatFinding(findingOf(file, document, error)));

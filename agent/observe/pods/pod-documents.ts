@@ -21,6 +21,7 @@ import {
   POD_FILE_HINT,
   requireV1,
 } from '../files/manifest-objects.ts';
+import { ManifestCheck } from '../manifests/manifest-check.ts';
 import { PodGroupCollector } from './pod-groups.ts';
 import { readPod } from './podspec.ts';
 import { readPriorityClass } from './priority-classes.ts';
@@ -40,13 +41,15 @@ interface Collected {
   readonly groups: PodGroupCollector;
   readonly others: { readonly document: StructuredDocument; readonly object: ManifestObject }[];
   readonly amounts: SharedAmounts;
+  readonly manifests: ManifestCheck;
   holdsEmptyList: boolean;
 }
 
 /**
  * Reads the pods of a file: a Pod, a PodList, a List, or several such documents. A workload counts as one pod, unless its
  * own pods are there. PriorityClasses resolve priorities, and PodGroups and CompositePodGroups provide those of groups. Nodes
- * are skipped. Other kinds cause a warning, or an error if there are no pods. One malformed pod invalidates the file.
+ * are skipped. Other kinds cause a warning, or an error if there are no pods. One malformed pod invalidates the file; other
+ * mistakes in a manifest cause a warning.
  */
 export function readPodDocuments(input: ListFile): PodDocumentsReading {
   const reading = readObjectDocuments(input);
@@ -60,6 +63,7 @@ export function readPodDocuments(input: ListFile): PodDocumentsReading {
     groups: new PodGroupCollector(),
     others: [],
     amounts: new SharedAmounts(),
+    manifests: new ManifestCheck(),
     holdsEmptyList: false,
   };
   for (const document of reading.documents) {
@@ -73,14 +77,17 @@ export function readPodDocuments(input: ListFile): PodDocumentsReading {
     }
   }
   if (collected.pods.length === 0 && !collected.holdsEmptyList) {
-    return refusal(noPods(input.file, collected));
+    // A workload whose template is misspelt has no pod.
+    const finding = noPods(input.file, collected);
+    const mistakes = collected.manifests.warnings.map(({ message }) => message);
+    return { ok: false, message: [formatFinding(finding), ...mistakes].join('\n'), finding };
   }
   return { ok: true, value: snapshotOf(input.file, collected) };
 }
 
 function snapshotOf(
   file: string,
-  { pods, workloads, priorityClasses, groups, others }: Collected,
+  { pods, workloads, priorityClasses, groups, others, manifests }: Collected,
 ): PodSnapshot {
   const podsWithout = (some: readonly Workload[]): readonly Pod[] => {
     const templates = new Set(some.map(({ template }) => template));
@@ -94,6 +101,7 @@ function snapshotOf(
   return {
     pods: resolved.map(({ value }) => withGroupPriority(value, tree.value)),
     warnings: [
+      ...manifests.warnings,
       ...skipped(file, [...others, ...represented]),
       ...defaultClassWarnings(classes),
       // An unknown class is warned of later, and only for the pods of the node.
@@ -125,8 +133,10 @@ function collect(
   try {
     const { objects, isEmptyList } = objectsOf(document, items);
     collected.holdsEmptyList ||= isEmptyList;
-    for (const object of objects) {
+    for (const stated of objects) {
+      const object = collected.manifests.named(stated);
       collectObject(object, document, collected);
+      collected.manifests.check({ file, document, object: object });
     }
     return undefined;
   } catch (error) {

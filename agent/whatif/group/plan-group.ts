@@ -1,7 +1,7 @@
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { GroupTree } from '../../decide/pods/group-tree.ts';
 import { podName } from '../../decide/pods/pod.ts';
-import { unresolvedClassRefusal } from '../../decide/pods/priority.ts';
+import { creationRefusal } from '../../decide/pods/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '../../model/cluster.ts';
 import { clusterOf } from '../fit/cluster.ts';
@@ -59,7 +59,7 @@ export function planGroupPreemption(
   const top = tree.withAncestors(wanted.value).at(-1) ?? wanted.value;
   const root = hierarchyOf(top, snapshot);
   const pending = pendingOf(root);
-  const rejection = tooDeepText(root) ?? pending.flatMap((pod) => unresolvedClassRefusal(pod) ?? [])[0];
+  const rejection = tooDeepText(root) ?? pending.flatMap((pod) => creationRefusal(pod) ?? [])[0];
   if (rejection !== undefined) return refused(rejection);
   const answer =
     top === wanted.value

@@ -1,6 +1,6 @@
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { podName } from '../../decide/pods/pod.ts';
-import { priorityOf, unresolvedClassRefusal } from '../../decide/pods/priority.ts';
+import { creationRefusal, priorityOf } from '../../decide/pods/priority.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
 import { byNumber, reversed } from '../../text/ordered-by.ts';
 import { nodeWarnings } from '../fit/node-fit.ts';
@@ -30,7 +30,7 @@ export function planKubeletPreemption(
   if (pod === undefined) {
     return refused(`the snapshot holds no pod ${label}; name one that awaits admission`);
   }
-  const rejection = unresolvedClassRefusal(pod);
+  const rejection = creationRefusal(pod);
   if (rejection !== undefined) return refused(rejection);
   const why = notIncoming(pod, nodeName);
   return why === undefined

@@ -1,6 +1,6 @@
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { podName } from '../../decide/pods/pod.ts';
-import { unresolvedClassRefusal } from '../../decide/pods/priority.ts';
+import { creationRefusal } from '../../decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
 
 /** A pod's namespace and name. */
@@ -22,7 +22,7 @@ export function pendingPod(snapshot: ClusterSnapshot, wanted: PodReference): Par
   if (pod === undefined) return refused(`the snapshot holds no pod ${label}; name one that is pending`);
   const why = notPending(pod);
   if (why !== undefined) return refused(`pod ${label} is not pending: ${why}; name one that is`);
-  const rejection = unresolvedClassRefusal(pod);
+  const rejection = creationRefusal(pod);
   if (rejection !== undefined) return refused(rejection);
   return snapshot.nodes.length === 0 ? refused(NO_NODES) : parsed(pod);
 }

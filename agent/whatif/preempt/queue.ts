@@ -1,5 +1,5 @@
 import { podName } from '../../decide/pods/pod.ts';
-import { priorityOf, unresolvedClassRefusal } from '../../decide/pods/priority.ts';
+import { creationRefusal, priorityOf } from '../../decide/pods/priority.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
 import { byNumber, orderedBy, reversed } from '../../text/ordered-by.ts';
 import { type Cluster, withNomination, withPodBound, withPreemption } from '../fit/cluster.ts';
@@ -28,7 +28,7 @@ export function queueOf(
       isQueued(one, pod.schedulerName) &&
       !one.terminating &&
       BY_NAME(one, pod) !== 0 &&
-      unresolvedClassRefusal(one) === undefined,
+      creationRefusal(one) === undefined,
   );
   return {
     ahead: others.filter((one) => QUEUE_ORDER(one, pod) < 0).sort(orderedBy(QUEUE_ORDER, BY_NAME)),

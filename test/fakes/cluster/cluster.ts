@@ -91,7 +91,7 @@ export function budgetFor(
   return {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
-    metadata: { name, namespace: more.namespace ?? 'default' },
+    metadata: { name, namespace: more.namespace ?? 'default', resourceVersion: '1' },
     spec: { selector: { matchLabels } },
     status: { disruptionsAllowed, disruptedPods: Object.fromEntries(disrupted) },
   };

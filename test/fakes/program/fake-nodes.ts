@@ -72,6 +72,7 @@ items:
   metadata: {name: web, namespace: shop, uid: 0b0b0b0b-1111-4222-8333-444444444444}
   spec:
     nodeName: n1
+    runtimeClassName: sandbox
     overhead: {memory: 10Mi}
     containers:
     - {name: app, resources: {requests: {memory: 256Mi}, limits: {memory: 1Gi}}}

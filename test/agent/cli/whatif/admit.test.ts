@@ -6,9 +6,9 @@ import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 const pod = (name: string, memory: string, spec: object = {}, status: object = {}) => ({
   apiVersion: 'v1',
   kind: 'Pod',
-  metadata: { namespace: 'shop', name },
+  metadata: { namespace: 'shop', name, resourceVersion: '1' },
   spec: {
-    containers: [{ name: 'c', resources: { requests: { memory } } }],
+    containers: [{ name: 'c', resources: { requests: { memory: `${memory}Mi` } } }],
     resourceClaims: [{ name: 'gpu' }],
     ...spec,
   },
@@ -17,7 +17,7 @@ const pod = (name: string, memory: string, spec: object = {}, status: object = {
 const node = (more: object = {}) => ({
   kind: 'Node',
   metadata: { name: 'n1' },
-  status: { allocatable: { memory: '1000', pods: 9 } },
+  status: { allocatable: { memory: '1000Mi', pods: 9 } },
   ...more,
 });
 const CRITICAL_CLASS = {
@@ -33,7 +33,7 @@ beforeAll(() => {
     'node.json': node(),
     'tainted.json': node({ spec: { taints: [{ key: 'a', effect: 'NoExecute' }] } }),
     'silent.json': node({ status: {} }),
-    'uncounted.json': node({ status: { allocatable: { memory: '1000' } } }),
+    'uncounted.json': node({ status: { allocatable: { memory: '1000Mi' } } }),
     'pods.json': { kind: 'PodList', items: [pod('a', '600', { nodeName: 'n1', priority: 5 })] },
     'small.json': pod('new', '400'),
     'large.json': pod('new', '500', { tolerations: [{ operator: 'Gt' }] }),
@@ -92,7 +92,7 @@ describe('admit', () => {
     const { status, io } = await admit('large.json');
     expect([status, io.stdout]).toEqual([
       1,
-      "Pod shop/new would be rejected on node n1: OutOfmemory. Node didn't have enough resource: memory,\n  requested: 500, used: 600, capacity: 1000\nNot modelled, though the pod uses it: resource claims\n",
+      "Pod shop/new would be rejected on node n1: OutOfmemory. Node didn't have enough resource: memory,\n  requested: 524288000, used: 629145600, capacity: 1048576000\nNot modelled, though the pod uses it: resource claims\n",
     ]);
     expect(io.warnings).toEqual([
       'pod shop/new: its toleration of every key has no key and another operator than Exists, which the API refuses; it is treated as matching every key: write Exists or a key',

@@ -230,3 +230,60 @@ describe('taints', () => {
     });
   });
 });
+
+describe('a manifest that the API would reject', () => {
+  const misspelt = { containers: [{ name: 'c', resources: { request: { memory: '64Gi' } } }] };
+  const place = /objects\.json:1:\d+: items\[0\]\S+resources\.request: .* did you mean requests\?/;
+
+  it.each([COMMANDS.admit, COMMANDS.preempt, `${COMMANDS.preempt} --kubelet n1`])(
+    'gets no answer: %s',
+    async (line) => {
+      for (const object of [pod('web', misspelt), workload('CronJob', misspelt)]) {
+        const { status, stderr } = await ask(line, [object]);
+        expect([status, stderr]).toEqual([65, expect.stringMatching(place)]);
+      }
+    },
+  );
+
+  it.each([COMMANDS.qos, COMMANDS.taints, COMMANDS.qos.replace('qos', 'plan')])(
+    'gets a warning: %s',
+    async (line) => {
+      const { status, warnings } = await ask(line, [pod('web', misspelt)]);
+      expect([status, warnings]).toEqual([0, expect.arrayContaining([expect.stringMatching(place)])]);
+    },
+  );
+
+  it('is only warned of, and takes no room, where another pod is asked about', async () => {
+    const other = pod('other', { ...asking({ memory: '4Gi' }), priority: 9, nodeSelectors: {} });
+    expect(await ask(COMMANDS.preempt, [other, pod('web', asking({ memory: '1Gi' }))])).toMatchObject({
+      outcome: 'not-needed',
+      warnings: [expect.stringContaining('did you mean nodeSelector?')],
+    });
+  });
+
+  it.each([
+    [
+      'items[0].spec.priority: the API would reject Pod web: it states the priority 5',
+      pod('web', { priority: 5 }),
+      {},
+    ],
+    ['did you mean globalDefault?', pod('web'), { globaldefault: true }],
+  ])('is refused beside a class: %s', async (reason, object, more) => {
+    const { status, stderr } = await ask(COMMANDS.preempt, [object, { ...priorityClass('a', 1), ...more }]);
+    expect([status, stderr]).toEqual([65, expect.stringContaining(reason)]);
+  });
+});
+
+it.each([
+  pod('', {}, { generateName: 'web-' }),
+  workload('Job', undefined, { name: null, generateName: 'web-' }),
+])('takes a $kind with a generateName', async (object) => {
+  expect(await ask(COMMANDS.admit, [object])).toMatchObject({ admit: true, name: 'web-' });
+  expect(await ask(COMMANDS.preempt, [object])).toMatchObject({ outcome: 'not-needed' });
+  expect(await ask(`${COMMANDS.preempt}-`, [object])).toMatchObject({ outcome: 'not-needed' });
+});
+
+it('doubts a memory capacity without a unit', async () => {
+  const { warnings } = await ask('plan --offline --memory-capacity 16 --pods objects.json', [pod('web')]);
+  expect(warnings).toContainEqual(expect.stringContaining('did you mean 16Gi?'));
+});

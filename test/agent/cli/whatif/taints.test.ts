@@ -14,7 +14,7 @@ const NODE = {
 };
 const pod = (name: string, spec: object = {}, metadata: object = {}) => ({
   kind: 'Pod',
-  metadata: { namespace: 'shop', name, ...metadata },
+  metadata: { namespace: 'shop', name, resourceVersion: '1', ...metadata },
   spec: { nodeName: 'n1', containers: [{ name: 'c' }], ...spec },
 });
 const PODS = [

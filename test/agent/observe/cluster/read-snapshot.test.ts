@@ -35,7 +35,7 @@ const WANTED = 'a snapshot is what this prints: kubectl get nodes,pods,pdb,prior
 describe('what a snapshot may look like', () => {
   const names = ({ snapshot }: SnapshotRead): readonly (readonly string[])[] =>
     [snapshot.nodes, snapshot.pods, snapshot.budgets].map((all) => all.map(({ name }) => name));
-  const pod = 'apiVersion: v1\nkind: Pod\nmetadata: {name: a}\n';
+  const pod = 'apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec: {containers: [{name: c}]}\n';
 
   it.each([
     ['one object', [pod], [[], ['a'], []]],
@@ -48,13 +48,13 @@ describe('what a snapshot may look like', () => {
     [
       'a List of kinds',
       [
-        'kind: List\napiVersion: v1\nitems:\n- kind: Node\n  metadata: {name: n1}\n- kind: Pod\n  metadata: {name: a}\n',
+        'kind: List\napiVersion: v1\nitems:\n- kind: Node\n  metadata: {name: n1}\n- kind: Pod\n  metadata: {name: a}\n  spec: {containers: [{name: c}]}\n',
       ],
       [['n1'], ['a'], []],
     ],
     [
       'a list of one kind, which its items do not say',
-      ['{"kind":"PodList","items":[{"metadata":{"name":"a"}}]}'],
+      ['{"kind":"PodList","items":[{"metadata":{"name":"a"},"spec":{"containers":[{"name":"c"}]}}]}'],
       [[], ['a'], []],
     ],
     [
@@ -123,7 +123,7 @@ describe('priorities of a snapshot', () => {
   const bare = (name: string, spec: PlainRecord, metadata: PlainRecord = {}): PlainRecord => ({
     kind: 'Pod',
     metadata: { name, ...metadata },
-    spec,
+    spec: { containers: [{ name: 'c' }], ...spec },
   });
 
   it('a pod that is not admitted yet gets what admission would give it', () => {

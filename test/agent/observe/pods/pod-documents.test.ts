@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { podName } from '../../../../agent/decide/pods/pod.ts';
 import { readPodDocuments } from '../../../../agent/observe/pods/pod-documents.ts';
-import { podDocument } from '../../../fakes/cluster/pods.ts';
+import { podDocument as bareDocument, type PodParts } from '../../../fakes/cluster/pods.ts';
+
+const podDocument = (parts: PodParts = {}) =>
+  bareDocument({ ...parts, spec: { containers: [{ name: 'c' }], ...parts.spec } });
 
 const REMEDY =
   'expected a Pod, a PodList or a List with pods, as printed by: kubectl get pods --all-namespaces -o yaml';
@@ -22,6 +25,7 @@ const ONE = `apiVersion: v1
 kind: Pod
 metadata:
   name: one
+spec: {containers: [{name: c}]}
 `;
 
 describe('the pods of a file', () => {
@@ -37,7 +41,10 @@ describe('the pods of a file', () => {
   });
 
   it('are the items of a PodList, which need no kind', () => {
-    const items = [{ metadata: { name: 'b', namespace: 'x' } }, podDocument({ name: 'a' })];
+    const items = [
+      { metadata: { name: 'b', namespace: 'x' }, spec: { containers: [{ name: 'c' }] } },
+      podDocument({ name: 'a' }),
+    ];
     expect(read(json({ kind: 'PodList', apiVersion: 'v1', items }))).toEqual([['x/b', 'default/a']]);
   });
 
@@ -197,12 +204,12 @@ describe('a file that is refused', () => {
     [
       'a Deployment',
       'apiVersion: apps/v1\nkind: Deployment\n',
-      `pods.yaml:2:1: kind: found a Deployment; ${REMEDY}`,
+      `pods.yaml:2:1: kind: found a Deployment; ${REMEDY}\npods.yaml:1:1: spec: the API would reject Deployment: this field is required; add it`,
     ],
     [
       'a list of Deployments',
       'kind: List\nitems:\n- apiVersion: apps/v1\n  kind: Deployment\n',
-      `pods.yaml:4:3: items[0].kind: found a Deployment; ${REMEDY}`,
+      expect.stringContaining(`pods.yaml:4:3: items[0].kind: found a Deployment; ${REMEDY}\n`),
     ],
     [
       'an object without kind',

@@ -10,7 +10,7 @@ import { failedRead, readInputFile } from '../../../../agent/observe/files/input
 import { readPods } from '../../../../agent/observe/pods/pod-files.ts';
 import type { FileTree } from '../../../../cgroup/tree/file-tree.ts';
 
-const MANIFEST = 'apiVersion: v1\nkind: Pod\nmetadata:\n  name: etcd\n';
+const MANIFEST = 'apiVersion: v1\nkind: Pod\nspec: {containers: [{name: c}]}\nmetadata:\n  name: etcd\n';
 
 let folder = '';
 beforeEach(() => {
@@ -139,7 +139,10 @@ describe('the failures of a file that cannot be read', () => {
 describe('pods of a manifest folder', () => {
   it('are the files directly in it by name, links to files among them, as static pods', async () => {
     write('b.yaml', MANIFEST.replace('etcd', 'second'));
-    write('a.json', '{"kind":"Pod","apiVersion":"v1","metadata":{"name":"first","namespace":"kube-system"}}');
+    write(
+      'a.json',
+      '{"kind":"Pod","apiVersion":"v1","metadata":{"name":"first","namespace":"kube-system"},"spec":{"containers":[{"name":"c"}]}}',
+    );
     write('.hidden.yaml', MANIFEST);
     mkdirSync(join(folder, 'd.yaml'));
     writeFileSync(join(folder, 'd.yaml', 'below.yaml'), MANIFEST);
@@ -164,7 +167,10 @@ describe('pods of a manifest folder', () => {
   it('are static ones whatever the manifest says, and no taint drives them away', () => {
     const annotations =
       '  uid: my-own\n  annotations:\n    kubernetes.io/config.mirror: x\n    kubernetes.io/config.source: api\n';
-    write('etcd.yaml', `${MANIFEST}${annotations}spec:\n  tolerations:\n  - key: k\n    operator: Exists\n`);
+    write(
+      'etcd.yaml',
+      `${MANIFEST.replace(/spec.*\n/, '')}${annotations}spec:\n  tolerations:\n  - key: k\n    operator: Exists\n`,
+    );
     const [pod] = readPods(`dir:${folder}`).pods;
     expect(pod).toMatchObject({ uid: 'my-own', cgroupUid: 'my-own', isStatic: true, isMirror: false });
     expect(pod?.tolerations).toEqual([

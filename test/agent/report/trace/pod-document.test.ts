@@ -11,7 +11,8 @@ import { podOf } from '../../../fakes/cluster/pods.ts';
 function again(pods: readonly Pod[]): readonly Pod[] {
   const read = readPodDocuments({ file: 'pods.json', text: podListText(pods) });
   if (!read.ok) throw new Error(read.message);
-  expect(read.value.warnings).toEqual([]);
+  // The mistakes of a manifest are written down with it.
+  expect(read.value.warnings.filter(({ code }) => !code.startsWith('manifest-'))).toEqual([]);
   return read.value.pods;
 }
 

@@ -12,7 +12,7 @@ import {
 const ZONE = 'topology.kubernetes.io/zone';
 const object = (kind: string, name: string, rest: PlainRecord): PlainRecord => ({
   kind,
-  metadata: { name },
+  metadata: { name, resourceVersion: '1' },
   ...rest,
 });
 const inZone = (zone: string): PlainRecord => ({

@@ -4,7 +4,7 @@ import { planKubeletPreemption } from '../../../../agent/whatif/kubelet/plan-pre
 
 const pod = (name: string, requests: object, spec: object = {}, more: object = {}) => ({
   kind: 'Pod',
-  metadata: { namespace: 'ns', name, labels: { app: name } },
+  metadata: { namespace: 'ns', name, labels: { app: name }, resourceVersion: '1' },
   spec: { nodeName: 'n1', containers: [{ name: 'c', resources: { requests } }], ...spec },
   ...more,
 });

@@ -23,7 +23,7 @@ function split(...objects: readonly PlainRecord[]): readonly (readonly string[])
 const selectorOnly = (selector: PlainRecord | null): PlainRecord => ({
   apiVersion: 'policy/v1',
   kind: 'PodDisruptionBudget',
-  metadata: { name: 'any', namespace: 'default' },
+  metadata: { name: 'any', namespace: 'default', resourceVersion: '1' },
   spec: { selector },
   status: { disruptionsAllowed: 0 },
 });

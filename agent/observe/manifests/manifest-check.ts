@@ -1,0 +1,120 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { formatFinding } from '../../../config/finding.ts';
+import type { StructuredDocument } from '../../../config/text/document.ts';
+import { asRecord, asString, type PlainRecord, valueAt } from '../../../config/text/plain-value.ts';
+import { withoutPositions } from '../../../config/text/position.ts';
+import { Fields } from '../files/fields.ts';
+import { findingOf, type ManifestObject } from '../files/manifest-objects.ts';
+import { templatePod } from '../pods/workloads.ts';
+import { OBJECT_SHAPES } from './object-shapes.ts';
+import { timelessMistakes } from './resource-shapes.ts';
+import { caught, type Mistake, mistakesIn } from './shape.ts';
+
+/** An object with the place that it was read from. */
+export interface PlacedObject {
+  readonly file: string;
+  readonly document: StructuredDocument;
+  readonly object: ManifestObject;
+}
+
+/** Further mistakes are only counted, and get no line: finding one takes as long as the text before it. */
+const MAX_WARNINGS = 20;
+
+/** Finds what an API server would reject in the manifests of one input, and what cannot be meant. Throws nothing. */
+export class ManifestCheck {
+  readonly #warnings: Warning[] = [];
+  #count = 0;
+  readonly #generatedNames = new Map<string, number>();
+
+  get warnings(): readonly Warning[] {
+    const more = this.#count - this.#warnings.length;
+    return more === 0
+      ? this.#warnings
+      : [...this.#warnings, warning('manifest-mistakes', `the manifests have ${more} more of such mistakes`)];
+  }
+
+  /** Notes a warning for each mistake. Returns why the API would reject the object, if it would. */
+  check(placed: PlacedObject): string | undefined {
+    let refusal: string | undefined;
+    for (const mistake of mistakesOf(placed)) {
+      const isShown = this.#warnings.length < MAX_WARNINGS;
+      const message = mistakeText(
+        isShown ? placed : { ...placed, document: withoutPositions(null) },
+        mistake,
+      );
+      const isAccepted = mistake.isAccepted === true;
+      if (isShown)
+        this.#warnings.push(warning(isAccepted ? 'manifest-doubtful' : 'manifest-invalid', message));
+      if (!isAccepted) refusal ??= message;
+      this.#count += 1;
+    }
+    return refusal;
+  }
+
+  /** An object with only a generateName is named by that prefix, and further ones are numbered: `job-`, `job-2`. */
+  named<T extends ManifestObject>(object: T): T {
+    const metadata = metadataOf(object);
+    const prefix = asString(valueAt(metadata, 'generateName')) ?? '';
+    if (prefix === '' || (valueAt(metadata, 'name') ?? '') !== '') return object;
+    const key = `${asString(valueAt(metadata, 'namespace')) ?? 'default'}/${prefix}`;
+    const count = (this.#generatedNames.get(key) ?? 0) + 1;
+    this.#generatedNames.set(key, count);
+    const name = count === 1 ? prefix : `${prefix}${count}`;
+    return { ...object, value: { ...asRecord(object.value), metadata: { ...metadata, name } } };
+  }
+}
+
+function mistakesOf({ document, object }: PlacedObject): readonly Mistake[] {
+  const { kind, value, path } = object;
+  const [apiVersion, shape] = OBJECT_SHAPES.get(kind) ?? [];
+  if (shape === undefined) return [];
+  const isAlone = path.length === 0;
+  // A single object may have been saved to be edited. A list is what a cluster runs, and can be huge.
+  if (isFromCluster(object)) return isAlone ? caught(() => timelessMistakes(podSpecOf(object))) : [];
+  if ((valueAt(asRecord(value), 'apiVersion') ?? apiVersion) !== apiVersion)
+    return caught(() => timelessMistakes(podSpecOf(object)));
+  const twice = (isAlone ? document.duplicates : []).map(
+    (one): Mistake => ({
+      path: one.path,
+      message: 'this key is there twice, and only the last counts; remove one',
+      isAccepted: true,
+    }),
+  );
+  return [...caught(() => mistakesIn(new Fields(value, path), shape)), ...twice];
+}
+
+function podSpecOf(object: ManifestObject): Fields {
+  const pod = object.kind === 'Pod' ? object : templatePod(object);
+  return new Fields(pod?.value, pod?.path).map('spec');
+}
+
+/**
+ * Whether an API server or a kubelet has accepted the object. That may be of a newer release, with other fields and rules.
+ * A UID alone does not tell: people add one by hand, to name the cgroup.
+ */
+export function isFromCluster(object: ManifestObject): boolean {
+  const metadata = metadataOf(object);
+  const has = (record: PlainRecord | undefined, key: string): boolean => (valueAt(record, key) ?? '') !== '';
+  return (
+    has(metadata, 'creationTimestamp') ||
+    has(metadata, 'resourceVersion') ||
+    has(asRecord(valueAt(metadata, 'annotations')), 'kubernetes.io/config.source') ||
+    (has(metadata, 'uid') &&
+      Object.keys(asRecord(valueAt(asRecord(object.value), 'status')) ?? {}).length > 0)
+  );
+}
+
+function metadataOf({ value }: ManifestObject): PlainRecord | undefined {
+  return asRecord(valueAt(asRecord(value), 'metadata'));
+}
+
+/** `file:line:column: path: the API would reject Pod shop/web: message`. */
+export function mistakeText(
+  { file, document, object }: PlacedObject,
+  { path, message, isAccepted }: Mistake,
+): string {
+  const metadata = metadataOf(object);
+  const name = ['namespace', 'name'].flatMap((key) => asString(valueAt(metadata, key)) ?? []).join('/');
+  const subject = `${isAccepted === true ? '' : 'the API would reject '}${object.kind} ${name}`.trimEnd();
+  return formatFinding(findingOf(file, document, { path, message: `${subject}: ${message}` }));
+}

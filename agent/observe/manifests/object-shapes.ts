@@ -1,0 +1,97 @@
+import type { Fields } from '../files/fields.ts';
+import { LABEL_SELECTOR, LABELS } from './placement-shapes.ts';
+import { CLAIM_SPEC, METADATA, POD_SPEC, PREEMPTION_POLICY, TEMPLATE_METADATA } from './pod-shape.ts';
+import { type Check, integer, type Mistake, mistake, type Shape } from './shape.ts';
+
+function object(spec: Shape, metadata = METADATA): Shape {
+  return { fields: { metadata, spec }, others: 'apiVersion kind status', required: ['spec'] };
+}
+
+const TEMPLATE: Shape = { fields: { metadata: TEMPLATE_METADATA, spec: POD_SPEC }, required: ['spec'] };
+
+function workloadSpec(others: string, fields: Shape['fields'] = {}): Shape {
+  return {
+    fields: { template: TEMPLATE, selector: LABEL_SELECTOR, ...fields },
+    others,
+    required: ['template'],
+    rule: unselectedTemplate,
+  };
+}
+
+function unselectedTemplate(spec: Fields): readonly Mistake[] {
+  const labels = spec.map('template').map('metadata').texts('labels');
+  const selector = spec.map('selector');
+  // A ReplicationController has the labels alone.
+  const isPlain = !selector.has('matchLabels') && !selector.has('matchExpressions');
+  const wanted = isPlain ? selector : selector.map('matchLabels');
+  return wanted
+    .keys()
+    .flatMap((key) =>
+      mistake(
+        wanted,
+        key,
+        labels.get(key) !== (wanted.text(key) ?? '') && "the template's labels do not match; make them agree",
+      ),
+    );
+}
+
+const JOB_SPEC = workloadSpec(
+  `parallelism completions completionMode activeDeadlineSeconds backoffLimit backoffLimitPerIndex maxFailedIndexes
+  podFailurePolicy successPolicy podReplacementPolicy manualSelector ttlSecondsAfterFinished suspend managedBy scheduling`,
+);
+
+const CRON_JOB_SPEC: Shape = {
+  fields: { jobTemplate: { fields: { metadata: TEMPLATE_METADATA, spec: JOB_SPEC }, required: ['spec'] } },
+  others: `schedule timeZone startingDeadlineSeconds concurrencyPolicy suspend successfulJobsHistoryLimit
+    failedJobsHistoryLimit`,
+  required: ['jobTemplate'],
+};
+
+const ROLLOUT = 'minReadySeconds revisionHistoryLimit';
+
+const STATEFUL_SET_SPEC = workloadSpec(
+  `${ROLLOUT} replicas serviceName podManagementPolicy updateStrategy persistentVolumeClaimRetentionPolicy ordinals`,
+  { volumeClaimTemplates: [object(CLAIM_SPEC, TEMPLATE_METADATA)] },
+);
+
+const COUNT_OR_PERCENT: Check = (owner, key) => {
+  const value = owner.plain(key);
+  if (typeof value !== 'string') return integer(0)(owner, key);
+  const isPercent = /^\d+%$/.test(value) && Number.parseInt(value, 10) <= 100;
+  return mistake(owner, key, !isPercent && 'write a number without quotes, or a percentage up to 100%');
+};
+
+const BUDGET_SPEC: Shape = {
+  fields: { selector: LABEL_SELECTOR, minAvailable: COUNT_OR_PERCENT, maxUnavailable: COUNT_OR_PERCENT },
+  others: 'unhealthyPodEvictionPolicy',
+  rule: (spec) =>
+    mistake(
+      spec,
+      'maxUnavailable',
+      spec.has('minAvailable') && spec.has('maxUnavailable') && 'state either this or minAvailable',
+    ),
+};
+
+const PRIORITY_CLASS: Shape = {
+  fields: { metadata: METADATA, preemptionPolicy: PREEMPTION_POLICY },
+  others: 'apiVersion kind value globalDefault description',
+};
+
+/** The kinds that are checked. Other API groups have kinds of the same names, with other fields. */
+export const OBJECT_SHAPES: ReadonlyMap<string, readonly [apiVersion: string, shape: Shape]> = new Map([
+  // `nodeqos` is in the pods of captures and fake nodes.
+  ['Pod', ['v1', { ...object(POD_SPEC), others: 'apiVersion kind status nodeqos' }]],
+  [
+    'Deployment',
+    ['apps/v1', object(workloadSpec(`${ROLLOUT} replicas strategy paused progressDeadlineSeconds`))],
+  ],
+  ['ReplicaSet', ['apps/v1', object(workloadSpec('replicas minReadySeconds'))]],
+  ['ReplicationController', ['v1', object(workloadSpec('replicas minReadySeconds', { selector: LABELS }))]],
+  ['StatefulSet', ['apps/v1', object(STATEFUL_SET_SPEC)]],
+  ['DaemonSet', ['apps/v1', object(workloadSpec(`${ROLLOUT} updateStrategy`))]],
+  ['Job', ['batch/v1', object(JOB_SPEC)]],
+  ['CronJob', ['batch/v1', object(CRON_JOB_SPEC)]],
+  ['PersistentVolumeClaim', ['v1', object(CLAIM_SPEC)]],
+  ['PodDisruptionBudget', ['policy/v1', { ...object(BUDGET_SPEC, TEMPLATE_METADATA), required: [] }]],
+  ['PriorityClass', ['scheduling.k8s.io/v1', PRIORITY_CLASS]],
+]);

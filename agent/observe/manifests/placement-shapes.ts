@@ -1,0 +1,186 @@
+import { labelValueFault, qualifiedNameFault, TAINT_EFFECTS } from '../../../config/taints/taint.ts';
+import { strictInteger, TOLERATION_OPERATORS } from '../../decide/taints/tolerations.ts';
+import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
+import type { Fields } from '../files/fields.ts';
+import {
+  type Check,
+  doubt,
+  integer,
+  type Mistake,
+  mistake,
+  oneOf,
+  type Shape,
+  statedText,
+  text,
+  texts,
+} from './shape.ts';
+
+const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
+const PREFERRED = 'preferredDuringSchedulingIgnoredDuringExecution';
+const KEY = text(qualifiedNameFault);
+const WEIGHT = integer(1, 100);
+const POLICY = statedText(oneOf('Honor', 'Ignore'));
+const SET_OPERATORS = ['In', 'NotIn', 'Exists', 'DoesNotExist'];
+
+/** RFC 1123, for namespaces, containers and volumes. */
+export function dnsLabelFault(name: string): string | undefined {
+  return /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(name)
+    ? undefined
+    : `${JSON.stringify(name)} is not a name: lowercase letters, digits and - make one, at most 63 of them`;
+}
+
+export function subdomainFault(name: string): string | undefined {
+  return isDnsSubdomain(name)
+    ? undefined
+    : `${JSON.stringify(name)} is not a name: lowercase letters, digits, - and . make one`;
+}
+
+export const LABELS: Check = (owner, key) =>
+  [...owner.texts(key)].flatMap(([name, value]) =>
+    mistake(owner.map(key), name, qualifiedNameFault(name) ?? labelValueFault(value)),
+  );
+
+function requirement(operators: readonly string[], values: Check, key = KEY): Shape {
+  return {
+    fields: { key, operator: text(oneOf(...operators)), values },
+    required: ['key', 'operator'],
+    rule: valueCountMistakes,
+  };
+}
+
+function valueCountMistakes(one: Fields): readonly Mistake[] {
+  const operator = one.text('operator') ?? '';
+  const count = one.items('values').length;
+  if (operator.endsWith('In')) return mistake(one, 'values', count === 0 && `${operator} needs values`);
+  return operator === 'Gt' || operator === 'Lt'
+    ? mistake(one, 'values', count !== 1 && `${operator} needs exactly one value`)
+    : mistake(one, 'values', count > 0 && `${operator} takes no values; remove them, or write In`);
+}
+
+export const LABEL_SELECTOR: Shape = {
+  fields: { matchLabels: LABELS, matchExpressions: [requirement(SET_OPERATORS, texts(labelValueFault))] },
+};
+
+const NODE_NAME: Check = (owner, key) => {
+  const [name, second] = owner.textItems(key);
+  if (name === undefined) return [];
+  return mistake(owner, key, second === undefined ? subdomainFault(name) : 'a field takes exactly one value');
+};
+
+/** In a preference, the API only warns. */
+const PREFERRED_VALUES: Check = (owner, key) =>
+  owner.textItems(key).flatMap((value) => doubt(owner, key, labelValueFault(value)));
+
+function nodeTerm(values: Check): Shape {
+  return {
+    fields: {
+      matchExpressions: [requirement([...SET_OPERATORS, 'Gt', 'Lt'], values)],
+      matchFields: [requirement(['In', 'NotIn'], NODE_NAME, text(oneOf('metadata.name')))],
+    },
+  };
+}
+
+const POD_TERM: Shape = {
+  fields: {
+    labelSelector: LABEL_SELECTOR,
+    namespaceSelector: LABEL_SELECTOR,
+    namespaces: texts(dnsLabelFault),
+    topologyKey: KEY,
+    matchLabelKeys: texts(qualifiedNameFault),
+    mismatchLabelKeys: texts(qualifiedNameFault),
+  },
+  required: ['topologyKey'],
+  rule: keysWithoutSelector,
+};
+
+function keysWithoutSelector(term: Fields): readonly Mistake[] {
+  const hasKeys = term.items('matchLabelKeys').length + term.items('mismatchLabelKeys').length > 0;
+  if (term.has('labelSelector')) return [];
+  return hasKeys
+    ? mistake(term, 'labelSelector', 'label keys need this field; add it')
+    : doubt(term, 'labelSelector', 'without a selector no pod matches; add one');
+}
+
+const POD_AFFINITY: Shape = {
+  fields: {
+    [REQUIRED]: [POD_TERM],
+    [PREFERRED]: [
+      { fields: { weight: WEIGHT, podAffinityTerm: POD_TERM }, required: ['weight', 'podAffinityTerm'] },
+    ],
+  },
+};
+
+export const AFFINITY: Shape = {
+  fields: {
+    nodeAffinity: {
+      fields: {
+        [REQUIRED]: {
+          fields: { nodeSelectorTerms: [nodeTerm(texts(labelValueFault))] },
+          required: ['nodeSelectorTerms'],
+        },
+        [PREFERRED]: [
+          { fields: { weight: WEIGHT, preference: nodeTerm(PREFERRED_VALUES) }, required: ['weight'] },
+        ],
+      },
+    },
+    podAffinity: POD_AFFINITY,
+    podAntiAffinity: POD_AFFINITY,
+  },
+};
+
+export const SPREAD_CONSTRAINT: Shape = {
+  fields: {
+    maxSkew: integer(1),
+    minDomains: integer(1),
+    whenUnsatisfiable: text(oneOf('DoNotSchedule', 'ScheduleAnyway')),
+    labelSelector: LABEL_SELECTOR,
+    matchLabelKeys: texts(qualifiedNameFault),
+    nodeAffinityPolicy: POLICY,
+    nodeTaintsPolicy: POLICY,
+  },
+  others: 'topologyKey',
+  required: ['maxSkew', 'topologyKey', 'whenUnsatisfiable'],
+  rule: (one) => [
+    ...keysWithoutSelector(one),
+    ...mistake(
+      one,
+      'minDomains',
+      one.has('minDomains') &&
+        one.text('whenUnsatisfiable') !== 'DoNotSchedule' &&
+        'minDomains needs DoNotSchedule',
+    ),
+  ],
+};
+
+export const TOLERATION: Shape = {
+  fields: {
+    key: KEY,
+    operator: text(oneOf(...TOLERATION_OPERATORS.filter(Boolean))),
+    effect: text(oneOf(...TAINT_EFFECTS)),
+  },
+  others: 'value tolerationSeconds',
+  rule: (one) => {
+    const operator = one.text('operator') ?? 'Equal';
+    const hasSeconds = one.has('tolerationSeconds');
+    return [
+      ...mistake(
+        one,
+        'operator',
+        operator !== 'Exists' && one.text('key') === undefined && 'write Exists, or add a key',
+      ),
+      ...mistake(one, 'value', toleratedValueFault(operator, one.text('value') ?? '')),
+      ...mistake(
+        one,
+        'effect',
+        hasSeconds && one.text('effect') !== 'NoExecute' && 'tolerationSeconds needs NoExecute',
+      ),
+    ];
+  },
+};
+
+function toleratedValueFault(operator: string, value: string): string | false | undefined {
+  if (operator === 'Equal') return labelValueFault(value);
+  return operator === 'Exists'
+    ? value !== '' && 'Exists takes no value; remove it, or write Equal'
+    : strictInteger(value) === undefined && `${operator} needs a whole number without leading zeros`;
+}

@@ -1,0 +1,244 @@
+import { qualifiedNameFault } from '../../../config/taints/taint.ts';
+import type { Fields } from '../files/fields.ts';
+import {
+  AFFINITY,
+  dnsLabelFault,
+  LABEL_SELECTOR,
+  LABELS,
+  SPREAD_CONSTRAINT,
+  subdomainFault,
+  TOLERATION,
+} from './placement-shapes.ts';
+import { AMOUNTS, BYTES, CONTAINER_RESOURCES, POD_RESOURCES, podLevelMistakes } from './resource-shapes.ts';
+import {
+  type Check,
+  doubt,
+  integer,
+  type Mistake,
+  mistake,
+  oneOf,
+  repeated,
+  type Shape,
+  statedText,
+  text,
+  texts,
+} from './shape.ts';
+
+// The fields are those of Kubernetes 1.37, and of the releases before it.
+
+const SHORT_NAME = text(dnsLabelFault);
+const NAME = text(subdomainFault);
+const RESTART_POLICY = text(oneOf('Always', 'OnFailure', 'Never'));
+export const PREEMPTION_POLICY = statedText(oneOf('PreemptLowerPriority', 'Never'));
+
+/** The API ignores the names in a template. */
+export const TEMPLATE_METADATA: Shape = {
+  fields: { labels: LABELS },
+  others: `name generateName namespace annotations uid resourceVersion generation selfLink creationTimestamp
+    deletionTimestamp deletionGracePeriodSeconds ownerReferences finalizers managedFields`,
+};
+
+export const METADATA: Shape = {
+  ...TEMPLATE_METADATA,
+  fields: {
+    labels: LABELS,
+    // An object with a generateName has got that prefix as its name.
+    name: (owner, key) => (owner.text(key) === owner.text('generateName') ? [] : NAME(owner, key)),
+    generateName: text((prefix) => subdomainFault(prefix.replace(/(?<=.)-$/, 'x'))),
+    namespace: SHORT_NAME,
+  },
+  required: ['name'],
+};
+
+const PORT: Shape = {
+  fields: {
+    containerPort: integer(1, 65_535),
+    hostPort: integer(0, 65_535),
+    protocol: text(oneOf('TCP', 'UDP', 'SCTP')),
+  },
+  others: 'name hostIP',
+  required: ['containerPort'],
+};
+
+const CONTAINER: Shape = {
+  fields: { name: SHORT_NAME, resources: CONTAINER_RESOURCES, ports: [PORT], restartPolicy: RESTART_POLICY },
+  others: `image imagePullPolicy command args workingDir env envFrom resizePolicy restartPolicyRules volumeMounts
+    volumeDevices livenessProbe readinessProbe startupProbe lifecycle terminationMessagePath terminationMessagePolicy
+    securityContext stdin stdinOnce tty`,
+  required: ['name'],
+};
+
+const INIT_CONTAINER: Shape = {
+  ...CONTAINER,
+  rule: (container) =>
+    ['livenessProbe', 'readinessProbe', 'startupProbe', 'lifecycle'].flatMap((key) =>
+      mistake(
+        container,
+        key,
+        container.has(key) &&
+          container.text('restartPolicy') !== 'Always' &&
+          'only a sidecar may have this; add restartPolicy: Always',
+      ),
+    ),
+};
+
+const STORAGE: Shape = {
+  fields: { storage: BYTES },
+  required: ['storage'],
+  rule: (requests) =>
+    mistake(requests, 'storage', requests.quantity('storage')?.unscaled === 0n && 'write more than 0'),
+};
+
+export const CLAIM_SPEC: Shape = {
+  fields: {
+    accessModes: texts(oneOf('ReadWriteOnce', 'ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOncePod')),
+    resources: { fields: { requests: STORAGE }, others: 'limits', required: ['requests'] },
+    selector: LABEL_SELECTOR,
+    storageClassName: NAME,
+    volumeMode: statedText(oneOf('Filesystem', 'Block')),
+  },
+  others: 'volumeName dataSource dataSourceRef volumeAttributesClassName',
+  required: ['accessModes', 'resources'],
+};
+
+/** The API takes any medium; the kubelet then fails to mount the volume. */
+const MEDIUM: Check = (owner, key) => {
+  const medium = owner.text(key) ?? 'Memory';
+  return doubt(owner, key, !medium.startsWith('HugePages-') && oneOf('Memory', 'HugePages')(medium));
+};
+
+const VOLUME: Shape = {
+  fields: {
+    name: SHORT_NAME,
+    emptyDir: { fields: { medium: MEDIUM, sizeLimit: BYTES }, others: 'mode' },
+    persistentVolumeClaim: {
+      fields: { claimName: text(() => undefined) },
+      others: 'readOnly',
+      required: ['claimName'],
+    },
+    ephemeral: {
+      fields: {
+        volumeClaimTemplate: {
+          fields: { metadata: TEMPLATE_METADATA, spec: CLAIM_SPEC },
+          required: ['spec'],
+        },
+      },
+      required: ['volumeClaimTemplate'],
+    },
+  },
+  others: `hostPath configMap secret projected downwardAPI csi image nfs iscsi fc rbd cephfs glusterfs gitRepo
+    awsElasticBlockStore azureDisk azureFile cinder flexVolume flocker gcePersistentDisk photonPersistentDisk
+    portworxVolume quobyte scaleIO storageos vsphereVolume`,
+  required: ['name'],
+  rule: (volume) => {
+    const [first, second] = volume.keys().filter((key) => key !== 'name' && volume.has(key));
+    return second === undefined
+      ? []
+      : mistake(volume, second, `the volume is ${first ?? ''} already; remove one`);
+  },
+};
+
+const RESOURCE_CLAIM: Shape = {
+  fields: {
+    name: SHORT_NAME,
+    resourceClaimName: statedText(subdomainFault),
+    resourceClaimTemplateName: statedText(subdomainFault),
+  },
+  required: ['name'],
+  rule: (claim) =>
+    mistake(
+      claim,
+      'resourceClaimName',
+      claim.has('resourceClaimName') === claim.has('resourceClaimTemplateName') &&
+        'state either this or resourceClaimTemplateName',
+    ),
+};
+
+export const POD_SPEC: Shape = {
+  fields: {
+    containers: [CONTAINER],
+    initContainers: [INIT_CONTAINER],
+    resources: POD_RESOURCES,
+    overhead: AMOUNTS,
+    priorityClassName: NAME,
+    preemptionPolicy: PREEMPTION_POLICY,
+    tolerations: [TOLERATION],
+    nodeName: NAME,
+    nodeSelector: LABELS,
+    affinity: AFFINITY,
+    topologySpreadConstraints: [SPREAD_CONSTRAINT],
+    schedulingGates: [{ fields: { name: text(qualifiedNameFault) }, required: ['name'] }],
+    volumes: [VOLUME],
+    resourceClaims: [RESOURCE_CLAIM],
+    restartPolicy: RESTART_POLICY,
+    os: { fields: { name: text(oneOf('linux', 'windows')) }, required: ['name'] },
+  },
+  others: `ephemeralContainers priority runtimeClassName schedulerName schedulingGroup workloadRef evictionResponders
+    terminationGracePeriodSeconds activeDeadlineSeconds serviceAccountName serviceAccount automountServiceAccountToken
+    hostNetwork hostPID hostIPC hostUsers shareProcessNamespace securityContext imagePullSecrets hostname subdomain
+    hostnameOverride setHostnameAsFQDN hostAliases dnsPolicy dnsConfig readinessGates enableServiceLinks`,
+  required: ['containers'],
+  rule: (spec) => {
+    const containers = [...spec.maps('containers'), ...spec.maps('initContainers')];
+    const hasOverhead = spec.map('overhead').keys().length > 0;
+    return [
+      ...[
+        containers,
+        spec.maps('volumes'),
+        spec.maps('resourceClaims'),
+        spec.maps('schedulingGates'),
+      ].flatMap((items) => repeated(items, 'name')),
+      ...repeated(
+        spec.maps('topologySpreadConstraints'),
+        'topologyKey',
+        (one) => `${one.text('topologyKey') ?? ''} with ${one.text('whenUnsatisfiable') ?? ''}`,
+      ),
+      ...podLevelMistakes(spec),
+      ...hostPortMistakes(spec),
+      ...unknownClaims(spec, containers),
+      ...mistake(
+        spec,
+        'overhead',
+        hasOverhead &&
+          !spec.has('runtimeClassName') &&
+          'overhead comes from a RuntimeClass; add runtimeClassName',
+      ),
+    ];
+  },
+};
+
+function hostPortMistakes(spec: Fields): readonly Mistake[] {
+  const isOnHostNetwork = spec.flag('hostNetwork') === true;
+  const numberOf = (port: Fields, key: string): bigint => port.integer(key, 32) ?? 0n;
+  const ports = spec.maps('containers').flatMap((container) => container.maps('ports'));
+  const differing = ports.filter(
+    (port) => isOnHostNetwork && ![0n, numberOf(port, 'containerPort')].includes(numberOf(port, 'hostPort')),
+  );
+  const taken = (port: Fields): string | undefined => {
+    const number = numberOf(port, isOnHostNetwork ? 'containerPort' : 'hostPort');
+    const address = port.text('hostIP') ?? '';
+    return number === 0n ? undefined : `host port ${address}:${number}/${port.text('protocol') ?? 'TCP'}`;
+  };
+  return [
+    ...differing.flatMap((port) =>
+      mistake(port, 'hostPort', 'with hostNetwork, hostPort must equal containerPort'),
+    ),
+    // Init containers run one by one.
+    ...[ports, ...spec.maps('initContainers').map((container) => container.maps('ports'))].flatMap(
+      (together) => repeated(together, 'hostPort', taken),
+    ),
+  ];
+}
+
+function unknownClaims(spec: Fields, containers: readonly Fields[]): readonly Mistake[] {
+  const names = spec.maps('resourceClaims').map((claim) => claim.text('name') ?? '');
+  const known = text(
+    names.length === 0 ? (name) => `add ${name} to the pod's resourceClaims` : oneOf(...names),
+  );
+  return containers.flatMap((container) =>
+    container
+      .map('resources')
+      .maps('claims')
+      .flatMap((claim) => known(claim, 'name')),
+  );
+}

@@ -1,0 +1,129 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { readPodDocuments } from '../../../../agent/observe/pods/pod-documents.ts';
+
+function read(text: string) {
+  const reading = readPodDocuments({ file: 'p.yaml', text });
+  if (!reading.ok) throw new Error(reading.message);
+  return reading.value;
+}
+const said = (text: string) => read(text).warnings.map(({ message }) => message);
+const pod = (container: string, spec = '', metadata = 'name: web') =>
+  `kind: Pod\nmetadata: {${metadata}}\nspec:\n  containers:\n  - name: c\n    ${container}\n  ${spec}\n`;
+
+describe('a mistake in a manifest', () => {
+  it('is named with its line, field and object', () => {
+    expect(said(pod('resources: {request: {memory: 1Gi}}', '', 'namespace: shop, name: web'))).toEqual([
+      'p.yaml:6:17: spec.containers[0].resources.request: the API would reject Pod shop/web: unknown field; did you mean requests?',
+    ]);
+  });
+
+  it.each([
+    ['resource: {}', '', 'did you mean resources?'],
+    ['resources: {limit: {}}', '', 'did you mean limits?'],
+    ['resources: {memory: 1Gi}', '', 'did you mean requests.memory?'],
+    ['requests: {memory: 1Gi}', '', 'did you mean resources.requests?'],
+    ['nodeSelector: {a: b}', '', 'it belongs one level up'],
+    ['resources: {requests: {Memory: 1Gi}}', '', 'unknown resource; did you mean memory?'],
+    ['resources: {requests: {mem: 1Gi}}', '', 'unknown resource; did you mean memory?'],
+    ['resources: {limits: {gpu: 1}}', '', 'did you mean nvidia.com/gpu?'],
+    [
+      'resources: {limits: {memory: 512m}}',
+      '',
+      '512m is 0.512 bytes, since m means thousandths; did you mean 512Mi?',
+    ],
+    ['resources: {limits: {memory: 512}}', '', '512 is in bytes; did you mean 512Mi?'],
+    ['resources: {limits: {memory: 2}}', '', 'did you mean 2Gi?'],
+    ['resources: {limits: {memory: 512Ki}}', '', '512Ki is less than 1Mi'],
+    ['resources: {limits: {memory: 1Gi, memory: 2Gi}}', '', 'only the last counts'],
+    ['resources: {requests: {memory: 2Gi}, limits: {memory: 1Gi}}', '', '2Gi is above the limit of 1Gi'],
+    ['resources: {requests: {a.io/b: 1}}', '', 'needs a limit equal to its request'],
+    ['resources: {limits: {memory: 2Gi}}', 'resources: {limits: {memory: 1Gi}}', 'containers request, 2Gi'],
+    ['', 'priorityClass: high', 'did you mean priorityClassName?'],
+    ['', 'tolerations: [{key: a, operator: exists}]', 'did you mean Exists?'],
+    ['', 'volumes: [{name: v, emptyDir: {medium: memory}}]', 'did you mean Memory?'],
+    ['', 'affinity: {nodeAffinity: 5}', 'expected a map, found a number'],
+    ['constructor: 1', '', 'unknown field'],
+  ])('%s %s: %s', (container, spec, remedy) => {
+    expect(said(pod(container, spec))).toEqual([expect.stringContaining(remedy)]);
+  });
+
+  it('explains why a workload has no pod', () => {
+    expect(() => read('kind: Job\nmetadata: {name: j}\nspec: {templat: {}}')).toThrow(
+      'did you mean template?',
+    );
+  });
+
+  it('is only counted after the twentieth', () => {
+    const pods = Array.from({ length: 23 }, (_, at) => pod('resource: {}', '', `name: p${at}`));
+    expect(said(pods.join('---\n')).slice(19)).toEqual([
+      expect.stringContaining('Pod p19'),
+      'the manifests have 3 more of such mistakes',
+    ]);
+  });
+});
+
+describe('an object that a cluster has accepted', () => {
+  const future = (metadata: string) =>
+    pod(
+      'resources: {reservations: {memory: 1Gi}}',
+      'tolerations: [{operator: Like}]',
+      `name: web, ${metadata}`,
+    );
+
+  it.each([
+    future('resourceVersion: "7"'),
+    future('creationTimestamp: "2026-01-01T00:00:00Z"'),
+    future('annotations: {kubernetes.io/config.source: file}'),
+    `${future('uid: u')}status: {phase: Running}`,
+  ])('may have fields and values of a newer release: %#', (text) => {
+    expect(said(text)).toEqual([]);
+  });
+
+  it.each(['uid: u', 'creationTimestamp: null'])('is not one with only %s', (metadata) => {
+    expect(said(future(metadata))).toHaveLength(2);
+  });
+
+  it('was edited if a request is above its limit', () => {
+    const text = pod(
+      'resources: {requests: {cpu: 2}, limits: {cpu: 1}}',
+      '',
+      'name: a, resourceVersion: "7"',
+    );
+    expect(said(text)).toEqual([expect.stringContaining('above the limit')]);
+  });
+});
+
+it('leaves the fields of another API group alone', () => {
+  const spec = '{reserveOrdinals: [1], template: {spec: {containers: [{name: c}]}}}';
+  expect(said(`apiVersion: apps.example/v1\nkind: StatefulSet\nmetadata: {name: s}\nspec: ${spec}`)).toEqual(
+    [],
+  );
+});
+
+it('names pods by their generateName, and numbers further ones', () => {
+  const { pods, warnings } = read([1, 2].map(() => pod('', '', 'generateName: job-')).join('---\n'));
+  expect([pods.map(({ name }) => name), warnings]).toEqual([['job-', 'job-2'], []]);
+});
+
+const data = process.env['NODEQOS_FIXTURES'];
+
+it.skipIf(data === undefined)('raises no false alarm on real manifests (NODEQOS_FIXTURES is unset)', () => {
+  const files = readdirSync(data ?? '', { recursive: true, encoding: 'utf8' }).filter((name) =>
+    /\.(?:ya?ml|json)$/.test(name),
+  );
+  const alarms = files.flatMap((file) => {
+    const reading = readPodDocuments({ file, text: readFileSync(join(data ?? '', file), 'utf8') });
+    return reading.ok ? reading.value.warnings.filter(({ code }) => code.startsWith('manifest-')) : [];
+  });
+  // 512m of memory twice, Gt with 0900, and three containers without a name.
+  expect(alarms.map(({ message }) => /\d+(?=-)/.exec(message)?.[0]).sort()).toEqual([
+    '04',
+    '04',
+    '20',
+    '23',
+    '26',
+    '26',
+  ]);
+});
