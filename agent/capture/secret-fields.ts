@@ -61,7 +61,10 @@ export const NODEQOS_RULES: FieldRules = {
 };
 
 function isReadText(path: KeyPath): boolean {
-  return KUBELET_TEXTS.has(knownName(Object.keys(KUBELET_FIELDS), path[0]));
+  return (
+    /^memorySwap\.swapBehavior$/i.test(path.join('.')) ||
+    KUBELET_TEXTS.has(knownName(Object.keys(KUBELET_FIELDS), path[0]))
+  );
 }
 
 function kubeletType(path: KeyPath): FieldType | undefined {

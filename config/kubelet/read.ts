@@ -141,12 +141,17 @@ function isWithin(path: string, parent: string): boolean {
 function layersOf(
   main: CheckedFile,
   dropInFiles: readonly CheckedFile[],
-  { flags, hasDropInDirectory }: KubeletReadOptions,
+  { flags, hasDropInDirectory, isRedacted }: KubeletReadOptions,
 ): Layers {
-  const dropIns = dropInFiles.flatMap(({ source }) => (source === undefined ? [] : [source.record]));
+  // Earlier captures lack the swap behaviour, and the word in its place is no unknown one.
+  const recordOf = ({ record }: Source): PlainRecord =>
+    isRedacted === true && fieldAt(record, 'memorySwap.swapBehavior') === 'redacted'
+      ? withoutPaths(record, [['memorySwap']])
+      : record;
+  const dropIns = dropInFiles.flatMap(({ source }) => (source === undefined ? [] : [recordOf(source)]));
   const runsWithoutMain = flags === undefined ? dropIns.length > 0 : flags.config === undefined;
   return {
-    main: main.source?.record ?? (runsWithoutMain ? undefined : {}),
+    main: (main.source && recordOf(main.source)) ?? (runsWithoutMain ? undefined : {}),
     dropIns: dropIns.length > 0 || hasDropInDirectory === true ? dropIns : undefined,
     flags: flags?.fields ?? {},
   };

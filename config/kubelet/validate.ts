@@ -35,6 +35,8 @@ export function startupFaults(layers: Layers, circumstances: Circumstances): Fau
   if ((isRunning || isRedacted) && version?.source !== 'option')
     return { errors: [], warnings: [...warnings, ...unknown, ...broken] };
   if (version?.minor === minor) return { errors: [...unknown, ...broken], warnings };
+  // What older releases accept says nothing of a later one.
+  if ((version?.minor ?? minor) > minor) return { errors: broken, warnings: [...warnings, ...unknown] };
 
   const accepting = (broken.length === 0 ? [] : MINORS)
     .map((other) => ({ name: `1.${other}`, ...faultsIn(layers, other, isRedacted) }))

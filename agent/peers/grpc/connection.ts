@@ -30,6 +30,8 @@ interface Service {
   readonly name: string;
   readonly descriptor: Descriptor;
   readonly reading: Options;
+  /** A call that is polled. The same bytes as last time give the same object, and are not decoded again. */
+  readonly polled?: string;
 }
 
 export interface GrpcConnectionOptions<Name> {
@@ -165,7 +167,7 @@ export class GrpcConnection<Name extends string> {
   }
 }
 
-async function opened(socket: string, { name, descriptor, reading }: Service): Promise<Open> {
+async function opened(socket: string, { name, descriptor, reading, polled }: Service): Promise<Open> {
   // In the bundle, a dynamically imported CommonJS library has only a default export.
   const [{ default: grpc }, { default: loader }] = await Promise.all([
     import('@grpc/grpc-js'),
@@ -173,5 +175,19 @@ async function opened(socket: string, { name, descriptor, reading }: Service): P
   ]);
   const methods = Object.entries(loader.fromJSON(descriptor, reading)[name] ?? {}) as [string, Method][];
   const client = new grpc.Client(`unix:${socket}`, grpc.credentials.createInsecure(), OPTIONS);
-  return { client, methods: new Map(methods) };
+  return {
+    client,
+    methods: new Map(methods.map(([call, method]) => [call, call === polled ? remembering(method) : method])),
+  };
+}
+
+function remembering(method: Method): Method {
+  let last: { readonly bytes: Buffer; readonly response: object } | undefined;
+  return {
+    ...method,
+    responseDeserialize: (bytes) => {
+      if (last?.bytes.equals(bytes) !== true) last = { bytes, response: method.responseDeserialize(bytes) };
+      return last.response;
+    },
+  };
 }

@@ -41,6 +41,7 @@ export class PodsApi implements PodSource<SourcedSnapshot> {
   readonly #options: PodsApiOptions;
   readonly #connection: GrpcConnection<PodsCall>;
   #last: SourcedSnapshot | undefined;
+  readonly #listed = new WeakMap<ListPodsResponse, SourcedSnapshot>();
 
   constructor(options: PodsApiOptions) {
     const { socket, clock } = options;
@@ -64,12 +65,16 @@ export class PodsApi implements PodSource<SourcedSnapshot> {
       signal,
     });
     if (called.kind !== 'answer') throw called.kind === 'gone' ? brokenAnswer(socket) : called.failure;
+    const known = this.#listed.get(called.response);
+    if (known !== undefined) return known;
     const pods = (called.response.pods ?? []).map((message) => {
       const decoded = decodedPod(message, serverName(socket));
       if (decoded instanceof Failure) throw decoded;
       return decoded;
     });
-    return this.#snapshotOf(pods);
+    const snapshot = this.#snapshotOf(pods);
+    this.#listed.set(called.response, snapshot);
+    return snapshot;
   }
 
   async watch(onUpdate: (update: PodUpdate) => void, signal: AbortSignal): Promise<void> {

@@ -137,4 +137,5 @@ export const PODS_SERVICE = {
     ...POD_MESSAGES,
   }),
   reading: { keepCase: true, longs: String },
+  polled: 'ListPods',
 };

@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { redactedConfiguration } from '../../../agent/capture/redacted-configuration.ts';
+import { KUBELET_RULES } from '../../../agent/capture/secret-fields.ts';
 import {
   type KubeletReading,
   type KubeletReadOptions,
@@ -92,4 +94,13 @@ enforceNodeAllocatable: [new, pods]\nmemoryThrottlingFactor: 7\ncgroupDriver: au
 it('Soft counts where the release cannot be told, and not for one that drops the field', () => {
   expect(read(SOFT, { isLenient: true }).settings?.memoryReservationPolicy).toBe('Soft');
   expect(read('memoryReservationPolicy: Soft', agentOf(35)).settings?.memoryReservationPolicy).toBe('None');
+});
+
+it('a capture keeps the swap behaviour, and an earlier one without it has no unknown one', () => {
+  const captured = (text: string): unknown => {
+    const { settings, warnings } = read(text, { ...agentOf(38), isRedacted: true }, '');
+    return [settings?.unmodelled, warnings];
+  };
+  expect(captured(redactedConfiguration(HEAD + OWN_SWAP, KUBELET_RULES) ?? '')).toEqual([['swap'], []]);
+  expect(captured(`${HEAD}memorySwap: {swapBehavior: redacted}`)).toEqual([undefined, []]);
 });
