@@ -50,16 +50,9 @@ export function memoryQosPolicy(
 ): MemoryQosPolicy {
   const own = nodeqos.memoryQos;
   const protection = whatIf.protection ?? own.protection;
-  const { unmodelled = [] } = kubelet;
-  const hasOwnLayout =
-    unmodelled.includes('protection') || ['Soft', 'Hard'].includes(kubelet.memoryReservationPolicy);
-  const suppliesPolicy = nodeqos.profile === 'protect' && protection === 'safe' && !hasOwnLayout;
-  const ownReservation =
-    whatIf.reservationPolicy ??
-    own.reservationPolicy ??
-    (suppliesPolicy ? PROTECT.memoryQos.reservationPolicy : undefined);
+  const ownReservation = whatIf.reservationPolicy ?? reservationOf(kubelet, nodeqos, protection);
   const memoryReservationPolicy = ownReservation ?? kubelet.memoryReservationPolicy;
-  const leftToKubelet = unmodelled.filter((files) =>
+  const leftToKubelet = (kubelet.unmodelled ?? []).filter((files) =>
     files === 'swap' ? own.swap !== undefined : ownReservation === undefined,
   );
   const policy = {
@@ -79,6 +72,17 @@ export function memoryQosPolicy(
     kubeletMinor,
     ...(kubeletMinor < FIRST_TIERED_MINOR && ownReservation !== 'None' ? { protectsByDefault: true } : {}),
   };
+}
+
+function reservationOf(
+  { unmodelled = [], memoryReservationPolicy }: KubeletSettings,
+  { profile, memoryQos }: NodeQosSettings,
+  protection: MemoryQosPolicy['protection'],
+): MemoryReservationPolicy | undefined {
+  const hasOwnLayout =
+    unmodelled.includes('protection') || ['Soft', 'Hard'].includes(memoryReservationPolicy);
+  const suppliesPolicy = profile === 'protect' && protection === 'safe' && !hasOwnLayout;
+  return memoryQos.reservationPolicy ?? (suppliesPolicy ? PROTECT.memoryQos.reservationPolicy : undefined);
 }
 
 /** Under `protect` a default factor is written only where an agent relieves the containers that it stalls. */

@@ -9,6 +9,7 @@ import {
 import { type KubeletVersion, parseMinor, rulesMinor } from '../../config/kubelet/version.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import type { NodeObject } from '../model/node.ts';
+import { isClusterSource } from '../model/pod-source.ts';
 import {
   type KubeletFilePaths,
   type KubeletFiles,
@@ -66,7 +67,7 @@ export function kubeletInputs(
     ...texts,
     ...present('main', files.kubeletText),
     version,
-    hasKubelet: running !== undefined,
+    hasKubelet: running !== undefined || isClusterSource(nodeqos.pods.source),
     isRedacted: captured !== undefined && !isNamed,
   };
 }

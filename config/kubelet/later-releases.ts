@@ -8,7 +8,7 @@ export interface Reader {
   readonly version: KubeletVersion | undefined;
   /** It uses the settings rather than judging them. */
   readonly isLenient: boolean;
-  /** A kubelet runs on the node. Without one, the thresholds are meant for nodeqos, and a mistake in them is one. */
+  /** The node has a kubelet. Without one, the thresholds are meant for nodeqos, and a mistake in them is one. */
   readonly hasKubelet: boolean;
 }
 

@@ -39,7 +39,7 @@ export interface KubeletReadOptions {
   readonly hasDropInDirectory?: boolean;
   /** For commands that use the settings rather than judge them: see `startupFaults`. */
   readonly isLenient?: boolean;
-  /** A kubelet runs on this node, whether or not `flags` and `version` could be taken from it. */
+  /** The node has a kubelet, though it may be down, or its `flags` and `version` out of sight. */
   readonly hasKubelet?: boolean;
   /** The files come from a capture. */
   readonly isRedacted?: boolean;

@@ -47,7 +47,7 @@ export interface ConfigReport {
   readonly warnings: readonly Finding[];
   /** What was taken from a wrapper or from the running kubelet; absent if nothing was. */
   readonly notes?: readonly string[];
-  /** Absent if the version is unknown, in which case the newest rules apply. */
+  /** Absent if the version is unknown, in which case the default rules apply. */
   readonly kubeletVersion?: VersionReport;
   readonly effective?: EffectiveConfiguration;
   /** Present with `effective`. */

@@ -4,7 +4,7 @@ import { rulesMinor } from '../../../config/kubelet/version.ts';
 
 type GateSettings = Pick<KubeletSettings, 'version' | 'memoryQosGateStatedTrue' | 'memoryQosGateStatedFalse'>;
 
-/** The kubelet's MemoryQoS gate: as stated, or else by its release's default. An unknown release counts as the newest. */
+/** The kubelet's MemoryQoS gate: as stated, or else by its release's default. An unknown release counts as 1.37. */
 export function isMemoryQosOn(kubelet: GateSettings): boolean {
   if (kubelet.memoryQosGateStatedFalse) return false;
   return kubelet.memoryQosGateStatedTrue ?? isGateOn({}, 'MemoryQoS', rulesMinor(kubelet.version));

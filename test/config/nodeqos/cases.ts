@@ -159,7 +159,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'no such sources': [
     'pods: {source: kubelet}\nstats: {source: summary}',
     [
-      'f:3:8: pods.source: has an unsupported format; write auto, api, file:PATH, dir:PATH, kubelet:URL, cri:SOCKET or a path',
+      'f:3:8: pods.source: has an unsupported format; write auto, api, file:PATH, dir:PATH, kubelet:URL, pods-api:SOCKET, cri:SOCKET or a path',
       'f:4:9: stats.source: has an unsupported format; write cgroup, summary:PATH or kubelet:URL',
     ],
     [],

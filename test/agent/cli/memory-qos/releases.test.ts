@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { MemoryQosPlan } from '../../../../agent/decide/memory-qos/plan.ts';
 import { CommandInputs } from '../../../fakes/program/command-inputs.ts';
+import { run } from '../../../fakes/program/fake-nodes.ts';
 
 const MI = 2 ** 20;
 const TIERED = ['--reservation-policy', 'TieredReservation'];
@@ -202,4 +203,17 @@ describe('Kubernetes 1.38', () => {
       expect(codes(planned)).toContain('protection-left-to-kubelet');
     },
   );
+});
+
+it("a signal that the tables lack stops no command on a cluster's node, whose release may be newer", async () => {
+  const kubelet = inputs.kubelet('evictionHard: {swap.available: 1Gi}');
+  const statusWith = async (source: string): Promise<number> => {
+    const own = inputs.write('source.json', {
+      apiVersion: 'nodeqos.dev/v1alpha1',
+      kind: 'NodeQosConfiguration',
+      pods: { source },
+    });
+    return (await run('plan', ...OFFLINE, '--kubelet-config', kubelet, '--config', own)).status;
+  };
+  expect([await statusWith('api'), await statusWith('auto')]).toEqual([0, 65]);
 });
