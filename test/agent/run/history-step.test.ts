@@ -178,7 +178,7 @@ describe('the history of a container', () => {
         anon: 250,
         inactive: 6,
         refaulted: second,
-        reclaimed: 100 + second,
+        reclaimed: 40 + second,
         atLimit: second,
       });
       node.use('warm', { active: 90, inactive: 100 });
@@ -194,7 +194,7 @@ describe('the history of a container', () => {
     expect(await node.stored()).toMatchObject({
       stream: { neededBytes: mi(10) },
       again: { neededBytes: mi(10) },
-      squeezed: { neededBytes: mi(316) },
+      squeezed: { neededBytes: mi(296) },
       lookups: { neededBytes: mi(300) },
       warm: { neededBytes: mi(100) },
       scan: { neededBytes: mi(410), thrashedAtBytes: mi(250), refaultedBytes: mi(9800) },
