@@ -33,7 +33,7 @@ module.exports = {
         path: '^(config/|cgroup/|agent/(model|text|decide|whatif)/)',
         pathNot: '^(config/watch\\.ts|cgroup/disk/)',
       },
-      to: { path: 'node_modules/(winston|chokidar|yargs|tar-stream|cli-table3)/' },
+      to: { path: 'node_modules/(winston|chokidar|systeminformation|yargs|tar-stream|cli-table3)/' },
     },
     {
       name: 'model-holds-nouns-only',

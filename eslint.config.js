@@ -74,7 +74,10 @@ export default tseslint.config(
         { object: 'Date', property: 'now', message: 'Time is part of the observation.' },
         { object: 'Math', property: 'random', message: 'Same input, same output.' },
       ],
-      'no-restricted-imports': ['error', { patterns: ['node:*', 'winston', 'chokidar'] }],
+      'no-restricted-imports': [
+        'error',
+        { patterns: ['node:*', 'winston', 'chokidar', 'systeminformation'] },
+      ],
     },
   },
   {

@@ -38,7 +38,7 @@ describe.skipIf(lacking('which programs nodeqos starts', { strace: 'strace' }))(
       });
       expect(run.status, run.stderr).toBe(0);
       const calls = readFileSync(log, 'utf8');
-      expect(calls).toContain('/os-release');
+      expect(calls).toContain('/systeminformation-');
       expect(calls.match(/execve(?:at)?\([^,]*/g)).toEqual([`execve("${process.execPath}"`]);
     });
   },

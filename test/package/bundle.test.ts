@@ -16,7 +16,8 @@ interface Output {
 }
 
 /** What only some commands and settings need, each large or slow to start. */
-const LATE = ['@grpc/grpc-js', '@grpc/proto-loader', '@jellybrick/dbus-next', 'prom-client'];
+const LATE = ['@grpc/grpc-js', '@grpc/proto-loader', '@jellybrick/dbus-next'];
+const LATE_TOO = ['prom-client', 'systeminformation'];
 
 /** A node reads and compiles all of a chunk, however little of it is used. */
 const LARGEST_CHUNK_BYTES = 2_000_000;
@@ -64,7 +65,7 @@ describe('the bundle', () => {
     const entries = Object.values(meta.outputs).map(({ entryPoint = '' }) => entryPoint);
     const inputs = loadedWith(...entries.filter((source) => source.startsWith('agent/cli/')));
     expect(inputs.length).toBeGreaterThan(300);
-    for (const library of LATE)
+    for (const library of [...LATE, ...LATE_TOO])
       expect(inputs.filter((path) => path.includes(`node_modules/${library}/`))).toEqual([]);
   });
 
@@ -93,7 +94,7 @@ describe('the bundle', () => {
 
   it('names a chunk after the library that it is, and no other file is executable', () => {
     const names = [...filesOf('one').keys()].map((name) => basename(name).replace(/-[0-9A-Z]{8}\.cjs$/, ''));
-    expect(names).toEqual(expect.arrayContaining(['nodeqos.mjs', 'prom-client', 'yaml']));
+    expect(names).toEqual(expect.arrayContaining(['nodeqos.mjs', 'prom-client', 'systeminformation']));
     for (const name of filesOf('one').keys())
       expect([name, statSync(join(folder, 'one', name)).mode & 0o777]).toEqual([
         name,

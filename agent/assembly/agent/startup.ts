@@ -147,7 +147,7 @@ async function startFacts(
     memoryQos: settings.memoryQos.enabled,
     intervalMs: settings.loop.intervalMs,
     ...(await writerFacts({ node, settings }, root)),
-    ...present('system', hostFactsOf(root)),
+    ...present('system', await hostFactsOf(root)),
   };
 }
 

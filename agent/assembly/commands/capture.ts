@@ -34,7 +34,7 @@ export async function writeCapture(question: CaptureQuestion, io: Io): Promise<v
     { pods: 'if-known', cgroups: 'required', statistics: 'optional' },
     io,
   );
-  const captured = captureNode(sourceOf(question, node, io));
+  const captured = captureNode(await sourceOf(question, node, io));
   if (!captured.ok) {
     throw new Failure(EXIT.badData, captured.message);
   }
@@ -59,7 +59,11 @@ export async function writeCapture(question: CaptureQuestion, io: Io): Promise<v
   }
 }
 
-function sourceOf(question: CaptureQuestion, node: WithRoot<LoadedNode>, io: Io): CaptureSource {
+async function sourceOf(
+  question: CaptureQuestion,
+  node: WithRoot<LoadedNode>,
+  io: Io,
+): Promise<CaptureSource> {
   const { root, kubelet } = node;
   const layouts = [cgroupLayout('systemd', kubelet.cgroupRoot), cgroupLayout('cgroupfs', kubelet.cgroupRoot)];
   const earlier = root.captured;
@@ -69,7 +73,7 @@ function sourceOf(question: CaptureQuestion, node: WithRoot<LoadedNode>, io: Io)
     reserved: layouts.flatMap((layout) => reservedCgroups(kubelet, layout)).map(({ cgroup }) => cgroup),
     pageSizeBytes: node.machine.pageSizeBytes,
     filesystems: filesystemsOf(root),
-    host: hostFactsOf(root),
+    host: await hostFactsOf(root),
     history: historyDirectoryOf(node),
     ...node.texts,
     ...podsAndNode(question, node, earlier),

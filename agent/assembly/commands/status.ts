@@ -74,7 +74,7 @@ export async function readStatusWithHost(
   context: LoadContext,
 ): Promise<NodeStatusReport & { readonly host: HostFacts | undefined }> {
   const report = await readNodeStatus(question, context);
-  return { ...report, host: report.root && hostFactsOf(report.root) };
+  return { ...report, host: report.root && (await hostFactsOf(report.root)) };
 }
 
 function nodeMemoryPressure(node: LoadedNode): NodeMemoryPressure {

@@ -1,4 +1,4 @@
-import { arch, cpus, release, totalmem } from 'node:os';
+import { arch, cpus, release } from 'node:os';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { HostFacts } from '../../model/host.ts';
@@ -19,25 +19,29 @@ const HYPERVISORS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** The facts of the host or of a capture; other roots have none. Throws nothing. */
-export function hostFactsOf(root: {
+export async function hostFactsOf(root: {
   readonly kind: string;
   readonly capture?: { readonly host?: HostFacts };
-}): HostFacts | undefined {
-  return root.kind === 'host' ? observeHost(diskTree('/')) : root.capture?.host;
+}): Promise<HostFacts | undefined> {
+  return root.kind === 'host' ? await observeHost(diskTree('/')) : root.capture?.host;
 }
 
 /**
  * Describes this machine without running a program; what cannot be read from `files` is skipped. No host name, serial
  * number or UUID is in the answer: it may be handed around. Throws nothing.
  */
-export function observeHost(files: HostFiles): HostFacts {
+export async function observeHost(files: HostFiles): Promise<HostFacts> {
+  // In the bundle, a dynamically imported CommonJS library has only a default export.
+  const { default: information } = await import('systeminformation');
+  // mem() only reads /proc. The library's osInfo(), system() and cpu() run programs through a shell.
+  const memory = await information.mem().catch(() => undefined);
   return {
     ...present('operatingSystem', operatingSystem(files)),
     kernel: release(),
     architecture: arch(),
     ...present('virtualisation', virtualisation(files)),
     ...present('cpuCount', cpus().length || undefined),
-    memoryTotalBytes: BigInt(totalmem()),
+    ...present('memoryTotalBytes', memory && BigInt(memory.total)),
   };
 }
 

@@ -10,8 +10,8 @@ function hostWith(files: Readonly<Record<string, string>>): ReturnType<typeof ob
 }
 
 describe('host facts', () => {
-  it('tell what this machine is, and neither its name nor a serial number', () => {
-    const facts = hostWith({ 'etc/os-release': 'NAME=Talos', 'proc/cpuinfo': 'flags : fpu' });
+  it('tell what this machine is, and neither its name nor a serial number', async () => {
+    const facts = await hostWith({ 'etc/os-release': 'NAME=Talos', 'proc/cpuinfo': 'flags : fpu' });
     expect(facts).toMatchObject({ kernel: release(), architecture: process.arch });
     expect(facts.cpuCount).toBeGreaterThan(0);
     expect(facts.memoryTotalBytes).toBeGreaterThan(0n);
@@ -32,8 +32,8 @@ describe('host facts', () => {
     ],
     [{ 'usr/lib/os-release': "NAME='Arch Linux'\n" }, 'Arch Linux'],
     [{}, undefined],
-  ])('name the operating system of %j', (files, name) => {
-    expect(hostWith(files).operatingSystem).toBe(name);
+  ])('name the operating system of %j', async (files, name) => {
+    expect((await hostWith(files)).operatingSystem).toBe(name);
   });
 
   it.each([
@@ -41,13 +41,13 @@ describe('host facts', () => {
     [{ 'proc/cpuinfo': 'flags\t: fpu hypervisor\n' }, 'unknown'],
     [{ 'proc/cpuinfo': 'flags\t: fpu\n' }, 'none'],
     [{ 'proc/cpuinfo': 'Features\t: fp\n' }, undefined],
-  ])('name the hypervisor of %j', (files, name) => {
-    expect(hostWith(files).virtualisation).toBe(name);
+  ])('name the hypervisor of %j', async (files, name) => {
+    expect((await hostWith(files)).virtualisation).toBe(name);
   });
 
-  it('of a capture are the captured ones, of a folder none', () => {
+  it('of a capture are the captured ones, of a folder none', async () => {
     const host = { kernel: '6.1.0' };
-    expect(hostFactsOf({ kind: 'archive', capture: { host } })).toEqual(host);
-    expect(hostFactsOf({ kind: 'folder' })).toBeUndefined();
+    expect(await hostFactsOf({ kind: 'archive', capture: { host } })).toEqual(host);
+    expect(await hostFactsOf({ kind: 'folder' })).toBeUndefined();
   });
 });

@@ -79,7 +79,8 @@ export class Container {
     this.#main = this.#spawn(command);
     this.sample();
     await outputOf(this.#main).catch((error: unknown) => {
-      if (this.#main?.signalCode === null) console.error(String(error));
+      if (this.#main?.signalCode !== 'SIGKILL' && this.#main?.signalCode !== 'SIGTERM')
+        console.error(String(error));
     });
   }
 
