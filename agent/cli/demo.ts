@@ -112,7 +112,7 @@ const SCENES: readonly Scene[] = [
     title: 'Restore the old values',
     intro: 'A journal knows what every file held before.',
     argv: ['reset'],
-    shown: /^\d+ written/,
+    shown: /^\d+ values restored/,
   },
 ];
 

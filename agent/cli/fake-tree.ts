@@ -1,5 +1,7 @@
 import { buildFakeTree } from '../assembly/commands/fake-tree.ts';
 import { EXIT } from '../exit.ts';
+import { shellWord } from '../text/shell-word.ts';
+import { visible } from '../text/visible.ts';
 import { defineCommand } from './console/command.ts';
 import { capacityOf } from './question.ts';
 
@@ -48,6 +50,8 @@ export const fakeTreeCommand = defineCommand({
     const memoryCapacityBytes = capacityOf(memoryCapacity);
     const question = { pods, dir, driver, usage, memoryCapacityBytes, kubeletConfig, kernel, nodeName };
     io.out(`${buildFakeTree(question, io)}\n`);
+    const root = `--root ${visible(shellWord(dir))}`;
+    io.err(`The fake node is ready. Try: nodeqos plan --profile protect ${root}, or nodeqos top ${root}\n`);
     return Promise.resolve(EXIT.ok);
   },
 });

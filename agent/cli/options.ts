@@ -78,7 +78,7 @@ export const POD_OPTIONS = {
 
 /** Overrides for what is detected about the machine. */
 export const MACHINE_OPTIONS = {
-  node: { type: 'string', requiresArg: true, describe: 'A v1 Node: capacity, taints, conditions' },
+  node: { type: 'string', requiresArg: true, describe: 'A file with the Node: capacity, taints, conditions' },
   'memory-capacity': {
     type: 'string',
     requiresArg: true,
@@ -167,7 +167,7 @@ export const STATS_OPTIONS = {
     type: 'string',
     requiresArg: true,
     describe:
-      'cgroup, summary:PATH (a saved kubelet /stats/summary) or kubelet:URL [default: stats.source of nodeqos.yaml]',
+      'cgroup, PATH or summary:PATH (a saved kubelet /stats/summary) or kubelet:URL [default: stats.source of nodeqos.yaml]',
   },
 } as const satisfies Record<string, Options>;
 

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { type Finding, formatFinding } from '../../config/finding.ts';
 import { type KubeletSettings } from '../../config/kubelet/settings.ts';
 import { profileOption } from '../../config/nodeqos/profile.ts';
-import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
+import { readNodeQosConfiguration, salvagedSettings } from '../../config/nodeqos/read.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeObject } from '../model/node.ts';
@@ -83,6 +83,28 @@ export function withPodsFromApi(
 export function loadNodeqosSettings(files: ConfigurationFiles, root: InputRoot): NodeQosSettings {
   const { main, dropIns } = nodeqosConfigurationTexts(files, root);
   const { settings, errors } = readNodeQosConfiguration(main, dropIns);
+  return validSettings(settings, errors);
+}
+
+/** The same for `reset`, which a mistake in the file must not prevent. `mistake` is the first one. Throws Failure 66 and 77. */
+export function loadSettingsLeniently(
+  files: ConfigurationFiles,
+  root: InputRoot,
+): { readonly settings: NodeQosSettings; readonly mistake?: string; readonly isGuess?: boolean } {
+  const { main, dropIns } = nodeqosConfigurationTexts(files, root);
+  const { settings, errors } = readNodeQosConfiguration(main, dropIns);
+  if (settings !== undefined) return { settings };
+  const salvaged = salvagedSettings(main === undefined ? dropIns : [main, ...dropIns]);
+  return { ...salvaged, mistake: errors.map(formatFinding)[0] ?? 'the configuration is invalid' };
+}
+
+/** The KubeletConfiguration alone, without its warnings. Throws Failure 65, 66 and 77. */
+export function loadKubeletSettings(
+  files: ConfigurationFiles,
+  root: InputRoot,
+  nodeqos: NodeQosSettings,
+): KubeletSettings {
+  const { settings, errors } = readKubeletInputs(kubeletInputs(files, root, nodeqos, undefined), 'lenient');
   return validSettings(settings, errors);
 }
 

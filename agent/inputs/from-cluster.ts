@@ -75,32 +75,48 @@ export async function fetchInputs(
   needsSummary: boolean,
   context: LoadContext,
 ): Promise<FetchedInputs> {
-  const { files, machine, pods, stats } = question;
+  const { files, stats } = question;
   const requests = requestsFor(target.nodeName);
   const options = kubectlOptions(target, context);
-  const required = async (request: Request): Promise<TextFile> => {
-    // Only `fleet` has fetched the Node already, and it takes no files for a single node.
-    const option = machine.nodeText === undefined ? request.option : 'captures';
-    const answer = await send({ ...request, option }, options);
-    if (answer instanceof Failure) throw answer;
-    return answer;
-  };
-  const nodeText =
-    machine.nodeFile === undefined ? (machine.nodeText ?? (await required(requests.node))) : undefined;
-  const text = pods.source === undefined ? await required(requests.pods) : undefined;
-  const summary = needsSummary && stats === undefined ? await required(requests.summary) : undefined;
+  const fetched = await withNodeAndPods(question, target, context);
+  const summary =
+    needsSummary && stats === undefined ? await required(requests.summary, question, options) : undefined;
   const configz = files.kubelet === undefined ? await send(requests.configz, options) : undefined;
   const isFailed = configz instanceof Failure;
   return {
-    question: {
-      ...question,
-      files: { ...files, kubeletText: isFailed ? undefined : configz },
-      machine: { ...machine, nodeText },
-      pods: { ...pods, text },
-    },
+    question: { ...fetched, files: { ...files, kubeletText: isFailed ? undefined : configz } },
     summary,
     warnings: isFailed ? [warning('configz-unavailable', configz.message)] : [],
   };
+}
+
+/** The question with the Node and its pods, unless it names them. Needs no node proxy. Throws Failure 65, 66, 69 and 77. */
+export async function withNodeAndPods(
+  question: NodeQuestion,
+  target: ClusterTarget,
+  context: LoadContext,
+): Promise<NodeQuestion> {
+  const { machine, pods } = question;
+  const requests = requestsFor(target.nodeName);
+  const options = kubectlOptions(target, context);
+  const nodeText =
+    machine.nodeFile === undefined
+      ? (machine.nodeText ?? (await required(requests.node, question, options)))
+      : undefined;
+  const text = pods.source === undefined ? await required(requests.pods, question, options) : undefined;
+  return { ...question, machine: { ...machine, nodeText }, pods: { ...pods, text } };
+}
+
+async function required(
+  request: Request,
+  { machine }: NodeQuestion,
+  options: KubectlOptions,
+): Promise<TextFile> {
+  // Only `fleet` has fetched the Node already, and it takes no files for a single node.
+  const option = machine.nodeText === undefined ? request.option : 'captures';
+  const answer = await send({ ...request, option }, options);
+  if (answer instanceof Failure) throw answer;
+  return answer;
 }
 
 /** A node's statistics, for a command that can do without them. */

@@ -90,6 +90,16 @@ export async function loadNode(
   return { ...node, warnings: [...fetched.warnings, ...node.warnings] };
 }
 
+/** For a command that needs only a Node and its pods: the question with them, if it names a node of a cluster. Throws Failure. */
+export async function withClusterObjects(
+  question: NodeQuestion,
+  context: LoadContext,
+): Promise<NodeQuestion> {
+  if (question.cluster === undefined) return question;
+  const { withNodeAndPods } = await import('./from-cluster.ts');
+  return await withNodeAndPods(question, question.cluster, context);
+}
+
 async function readNode(
   question: NodeQuestion,
   needs: NodeNeeds,
@@ -132,7 +142,7 @@ export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf:
     policy.memoryThrottlingFactor === null &&
     memoryQosPolicy(kubelet, nodeqos).memoryThrottlingFactor !== null;
   const throttling =
-    'profile protect throttles only under nodeqos run, which relieves a container that stalls under memory.high; without the agent it could hang, so no memory.high is set';
+    'profile protect leaves memory.high to nodeqos run: without the agent, a throttled container could hang';
   const protection =
     "--protection kubelet: profile protect turns on no protection with the kubelet's layout, which can get a pod OOM-killed; leave the option out";
   return [

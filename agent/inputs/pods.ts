@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import { type CgroupLayout } from '../../cgroup/tree/layout.ts';
 import type { Warning } from '../../cgroup/warning.ts';
+import type { TextFile } from '../../config/finding.ts';
 import { podsOfNode } from '../decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { identitiesInTree } from '../fake/identities.ts';
@@ -11,7 +12,7 @@ import { readPods } from '../observe/pods/pod-files.ts';
 import { isRemote, parseSourceName } from '../observe/pods/source-name.ts';
 import type { Clock } from '../ports.ts';
 import { loadConfiguration } from './configuration.ts';
-import { type PodOrigin, type PodSetup, podSourceName, podsInFiles } from './pod-files.ts';
+import { type PodOrigin, type PodSetup, podSourceName, podsInFiles, podsInText } from './pod-files.ts';
 import { remotePodSource } from './pod-source.ts';
 import { type ConfigurationFiles, type LoadContext } from './question.ts';
 import { RemoteClients } from './remote-clients.ts';
@@ -76,19 +77,23 @@ export function countedPods(
  * read only for a remote source, and default to this machine's. Throws Failure 64, 65, 66, 69 and 77.
  */
 export async function podsOnNode(
-  source: string,
+  /** Its name, or a list that was fetched. */
+  source: string | TextFile,
   files: ConfigurationFiles,
   { name: nodeName }: NodeObject,
   context: LoadContext,
 ): Promise<LoadedPods> {
-  const listRemote = async (): Promise<LoadedPods> => {
+  const listRemote = async (namedSource: string): Promise<LoadedPods> => {
     const root = await loadRoot({ root: '/' });
-    const setup = { ...loadConfiguration(files, root, context), root, namedSource: source, nodeName };
+    const setup = { ...loadConfiguration(files, root, context), root, namedSource, nodeName };
     return (await listPodsOnce(setup, context)) ?? { pods: [], warnings: [] };
   };
-  const read = isRemote(parseSourceName(source)) ? await listRemote() : readPods(source, undefined, nodeName);
+  const listNamed = async (name: string): Promise<LoadedPods> =>
+    isRemote(parseSourceName(name)) ? await listRemote(name) : readPods(name, undefined, nodeName);
+  const [name, read] =
+    typeof source === 'string' ? [source, await listNamed(source)] : [source.file, podsInText(source)];
   const counted = podsOfNode(read.pods, nodeName);
-  if (!counted.ok) throw new Failure(EXIT.badData, `${source}: ${counted.message}`);
+  if (!counted.ok) throw new Failure(EXIT.badData, `${name}: ${counted.message}`);
   const warnings = counted.value.warnings.filter(({ code }) => code !== 'pod-without-uid');
   return { pods: counted.value.pods, warnings: [...read.warnings, ...warnings] };
 }

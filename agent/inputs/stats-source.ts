@@ -33,6 +33,8 @@ export function parseStatsSource(text: string, from: '--stats' | 'stats.source')
   const [, kind, rest = ''] = /^(summary|kubelet):(.+)$/s.exec(text) ?? [];
   if (kind === 'summary') return { kind, path: rest };
   if (kind === 'kubelet') return { kind, url: rest };
+  // A bare word is more likely a misspelt source than a file.
+  if (from === '--stats' && /^[^:]*[./][^:]*$/.test(text)) return { kind: 'summary', path: text };
   throw new Failure(
     EXIT.usage,
     `${from} ${text}: give cgroup, summary:PATH (a saved kubelet /stats/summary) or kubelet:URL`,

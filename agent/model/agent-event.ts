@@ -122,6 +122,8 @@ export type AgentEvent =
       readonly because?: string;
       /** It only undid a reset for which no report was due. */
       readonly isRoutine?: true;
+      /** It only moves a value that follows usage. It is audited, and logged at the level debug. */
+      readonly isAdjustment?: true;
     })
   | (LimitOwner & {
       readonly kind: 'drift';

@@ -6,6 +6,8 @@ import type { Pod, UsageByUid } from './pod.ts';
 export interface Observation {
   /** The monotonic time of this tick. */
   readonly atMs: number;
+  /** The same moment in milliseconds since the epoch, if a trace has it. No decision uses it. */
+  readonly wallMs?: number;
   /** A signal that is absent was not observed. Its `atMs`, where there is one, is the time of the sample, on the same clock. */
   readonly readings: Readings;
   /** The node's pods; decisions ignore finished ones. */

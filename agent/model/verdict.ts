@@ -7,6 +7,8 @@ export interface VerdictEntry {
   readonly threshold: 'hard' | 'soft' | null;
   /** `due`: that threshold evicts now. `grace`: it is met, and in its grace period. `ahead`: it is not met. */
   readonly state: 'due' | 'grace' | 'ahead';
+  /** `ahead` although the signal is below the threshold, since nothing confirms a shortage. */
+  readonly deferred?: true;
   /** `namespace/name`; null: no pod is evicted. */
   readonly pod: string | null;
   /** Why none is; null if one is. */

@@ -4,7 +4,7 @@ const ASSUMED: Readonly<Record<Assumption, string>> = {
   'no-eviction-under-way': 'no eviction under way',
   'no-earlier-eviction': 'no eviction before the trace',
   'no-eviction-refused': 'none refused',
-  'no-limit-reached': 'no limit reached',
+  'no-limit-reached': 'no rate limit reached',
   'no-stop-file': 'no stop file',
 };
 
@@ -18,7 +18,9 @@ export function assumptionLines(assumes: readonly Assumption[]): readonly string
 }
 
 /** The first half of a verdict's sentence. */
-export function occasionText({ signal, threshold, state }: VerdictEntry): string {
+export function occasionText({ signal, threshold, state, deferred }: VerdictEntry): string {
+  if (deferred === true)
+    return `${signal} is below its threshold, but the node copes. Once it stalls or memory runs out`;
   if (state === 'ahead' || threshold === null) return `When ${signal} falls below its threshold`;
   return state === 'due'
     ? `Now that ${signal} meets its ${threshold} threshold`
@@ -29,5 +31,5 @@ export function verdictSentence(entry: VerdictEntry): string {
   // Its own words say that no pod is evicted.
   if (entry.reason === 'all-spared') return `${occasionText(entry)}, ${entry.why}.`;
   const outcome = entry.pod === null ? 'no pod is evicted' : `${entry.pod} is evicted first`;
-  return `${occasionText(entry)}, ${outcome}: ${entry.why}.`;
+  return `${occasionText(entry)}, ${outcome}: ${entry.pod === null ? '' : 'it '}${entry.why}.`;
 }

@@ -90,6 +90,8 @@ export interface DesiredValue {
   readonly needsCapacity?: true;
   /** For the cgroup around the one with the container's processes, which has a value of its own for this file. */
   readonly isOuter?: true;
+  /** The agent adjusts it whenever usage moves. */
+  readonly followsUsage?: true;
 }
 
 export interface QosInputs {

@@ -79,6 +79,7 @@ function plannedItem(value: DesiredValue, current: Limit | undefined, action: Pl
       reason,
       needsCapacity: value.needsCapacity,
       isOuter: value.isOuter,
+      followsUsage: value.followsUsage,
     },
     change: { cgroup, file, from: current ?? kernelDefault(file), to: desired },
   };

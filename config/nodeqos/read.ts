@@ -24,6 +24,7 @@ import { actsByProfile, halfProfileFaults, PROTECT, withProfile } from './profil
 import { reliefSettings } from './relief.ts';
 import { KIND, NODEQOS_SCHEMA, type NodeQosDocument } from './schema.ts';
 import type { NodeQosSettings } from './settings.ts';
+import { unknownKeyRemedy } from './unknown-key.ts';
 
 export interface NodeQosReading {
   readonly errors: readonly Finding[];
@@ -66,6 +67,31 @@ export function readNodeQosConfiguration(
   if (settings === undefined || errors.length > 0) return sorted;
   const statedAt = settings.profile === 'protect' ? profileKeysIn(sources, stated) : undefined;
   return { ...sorted, settings, ...defined({ statedAt }) };
+}
+
+/**
+ * For undoing nodeqos' work while its configuration is invalid: the defaults, with those stated keys that say where and how it
+ * has written. `isGuess`: a file or its stateDir could not be read.
+ */
+export function salvagedSettings(files: readonly TextFile[]): {
+  readonly settings: NodeQosSettings;
+  readonly isGuess: boolean;
+} {
+  const sources = files.flatMap((file) => openSource(file, 'optional', { errors: [], warnings: [] }) ?? []);
+  const stated = sources.reduce<PlainRecord>((record, source) => mergePatch(record, source.record), {});
+  const patches: readonly PlainRecord[] = [
+    { stateDir: valueIn(stated, ['stateDir']) ?? null },
+    { memoryQos: { writer: valueIn(stated, ['memoryQos', 'writer']) ?? null } },
+    { kubeletConfiguration: valueIn(stated, ['kubeletConfiguration']) ?? null },
+  ];
+  const kept = patches.filter(
+    (patch) => NODEQOS_SCHEMA.safeParse(mergePatch(IDENTITY, patch), { jitless: true }).success,
+  );
+  const document = NODEQOS_SCHEMA.parse(kept.reduce<PlainRecord>(mergePatch, IDENTITY), { jitless: true });
+  return {
+    settings: settingsOf(document, undefined, false),
+    isGuess: sources.length < files.length || !kept.some((patch) => 'stateDir' in patch),
+  };
 }
 
 function profileKeysIn(sources: readonly Source[], stated: PlainRecord): StatedAt {
@@ -239,7 +265,7 @@ function faultsOf(issues: readonly z.core.$ZodIssue[], configuration: PlainRecor
     if (issue.code === 'unrecognized_keys') {
       return issue.keys.map((key) => ({
         path: [...path, key],
-        message: 'unknown key; correct its name or remove it',
+        message: `unknown key; ${unknownKeyRemedy(path, key)}`,
       }));
     }
     return [{ path, message: issueMessage(issue, valueIn(configuration, path)) }];

@@ -147,7 +147,12 @@ function syntaxFinding(input: TextFile, error: YAMLError): Finding {
   if (error.message.startsWith('Maximum call stack size exceeded')) {
     return { file: input.file, path: '', message: TOO_DEEP };
   }
-  const message = `is not YAML: ${withoutSource(error)}; fix this line or the one before it`;
+  // A key that is indented too far is reported where the value above it starts.
+  const remedy =
+    error.code === 'BLOCK_AS_IMPLICIT_KEY'
+      ? 'check the indentation of the next line, or quote a value that has ": " in it'
+      : 'fix this line or the one before it';
+  const message = `is not YAML: ${withoutSource(error)}; ${remedy}`;
   return { file: input.file, ...positionAt(input.text, error.pos[0]), path: '', message };
 }
 

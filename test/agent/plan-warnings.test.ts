@@ -17,7 +17,7 @@ function snapshotOf(tree: FakeTree) {
 const GATE = {
   code: 'memory-qos-gate',
   message:
-    'the MemoryQoS feature gate is not stated as false: a kubelet of 1.37 may write the same files; set featureGates.MemoryQoS: false where nodeqos is to own them',
+    'kubelet 1.37 may write the same files, since its MemoryQoS feature gate is on; set featureGates.MemoryQoS: false to leave them to nodeqos',
   cgroup: null,
   pod: null,
 };
@@ -92,7 +92,7 @@ describe('planWarnings', () => {
       {
         code: 'protection-safe',
         message:
-          'protection safe: the memory.min of kubepods fits what the pods use now; it follows them only while the agent runs',
+          'with protection: safe, the memory.min of kubepods is sized for what the pods use now; only nodeqos run keeps it up to date',
         cgroup: null,
         pod: null,
       },
@@ -176,7 +176,7 @@ describe('protection that flows to others', () => {
       {
         code: 'protection-leak',
         message:
-          'memory.min of kubepods.slice that Guaranteed pods do not use protects others from node-wide reclaim through memory_recursiveprot: kubepods.slice/kubepods-besteffort.slice (3596 bytes), kubepods.slice/kubepods-burstable.slice (3596 bytes); set memoryQos.protection: safe, as profile: protect does (try --protection safe)',
+          'system services would lose their page cache before the pods do, since the kernel passes the unused memory.min of kubepods.slice on (memory_recursiveprot): 3.5Ki to kubepods-besteffort.slice, 3.5Ki to kubepods-burstable.slice; set memoryQos.protection: safe, as profile: protect does (try --protection safe)',
         cgroup: 'kubepods.slice',
         pod: null,
       },

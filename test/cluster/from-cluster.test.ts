@@ -74,7 +74,9 @@ describe('--from-cluster', () => {
     const paths = [NODE, PODS, `${NODE}/proxy/stats/summary`, `${NODE}/proxy/configz`];
     expect(stderr.replaceAll("'", '')).toBe(paths.map((path) => `+ kubectl get --raw ${path}\n`).join(''));
     expect(status).toBe(0);
-    expect(stdout).toContain('evicted first:\n  data/nightly-report-q7d2x: uses 1.2Gi, 890Mi over');
+    expect(stdout.replaceAll(/\s+/g, ' ')).toContain(
+      'data/nightly-report-q7d2x is evicted first: it uses 890Mi more than',
+    );
     const audited = (): readonly string[] =>
       cluster.plane.audit
         .requests()

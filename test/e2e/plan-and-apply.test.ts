@@ -23,16 +23,14 @@ describe('plan, apply and reset, one after the other', () => {
   it('--check says no, then yes; a second apply and a second reset find nothing to do', () => {
     const before = node.cgroups();
     expect(checked()).toBe(1);
-    expect(nodeqos(['apply', ...inputs]).stdout).toContain('16 written, 0 failed');
+    expect(nodeqos(['apply', ...inputs]).stdout).toContain('16 values written, 24 already as planned\n');
     expect(checked()).toBe(0);
     const applied = node.cgroups();
-    expect(nodeqos(['apply', ...inputs]).stdout).toBe(
-      '0 written, 0 failed, 0 vanished, 40 kept, 0 missing\n',
-    );
+    expect(nodeqos(['apply', ...inputs]).stdout).toBe('0 values written, 40 already as planned\n');
     expect(node.cgroups()).toEqual(applied);
     for (const count of [16, 0]) {
       const { status, stdout } = nodeqos(['reset', '--root', node.root]);
-      expect([status, stdout]).toEqual([0, expect.stringContaining(`${count} written, 0 failed`)]);
+      expect([status, stdout]).toEqual([0, expect.stringContaining(`${count} values restored\n`)]);
       expect(node.cgroups()).toEqual(before);
     }
     expect(checked()).toBe(1);

@@ -67,7 +67,7 @@ describe('on a node', () => {
       /would write memory.high of default\/over, container app: max -> \w+ \(relieved/,
     );
     expect(stdout + stderr).toContain(
-      'would write memory.high of default/idle, container app: max -> 1048576000',
+      'would write memory.high of default/idle, container app: max -> 1000Mi',
     );
     expect(warnings.join()).not.toContain('dry-run relieves none');
   });
@@ -91,18 +91,18 @@ describe('on a node', () => {
 
   it('plan shows usage beside memory.high, and ends with the verdict', async () => {
     const { stdout } = await (await busyNode()).run('plan', ...FACTOR);
-    expect(stdout).toMatch(/high +max -> 1048576000 +1110Mi \(111%\) +\S+ \+ 0\.\d+ ×/);
-    expect(stdout).toMatch(/high +max -> 1048576000 +not known +\S+ \+ 0\.\d+ ×/);
+    expect(stdout).toMatch(/high +max -> 1000Mi +1110Mi \(111%\) +\S+ \+ 0\.\d+ ×/);
+    expect(stdout).toMatch(/high +max -> 1000Mi +not known +\S+ \+ 0\.\d+ ×/);
     expect(stdout.split('\n\n').at(-1)).toBe(`4 containers would be throttled at once:
-  default/mapped (app) would stall: it uses 1200Mi and needs 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi
-  default/over (app) would stall: it uses 1110Mi and needs 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi
-  default/tight (app) would stall: it uses 980Mi and needs 980Mi, which leaves it no room to work under a memory.high of 1000Mi
-  default/cache (app) would only lose idle page cache: it uses 1200Mi and needs 200Mi under a memory.high of 1000Mi
+  default/mapped (app) would stall: its memory.current is 1200Mi and it needs 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi
+  default/over (app) would stall: its memory.current is 1110Mi and it needs 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi
+  default/tight (app) would stall: its memory.current is 980Mi and it needs 980Mi, which leaves it no room to work under a memory.high of 1000Mi
+  default/cache (app) would only lose idle page cache: its memory.current is 1200Mi and it needs 200Mi under a memory.high of 1000Mi
 1 container would be near memory.high, at 90% or more:
-  default/near (app) is close to being throttled: it uses 900Mi and needs 900Mi under a memory.high of 1000Mi
+  default/near (app) is close to being throttled: its memory.current is 900Mi and it needs 900Mi under a memory.high of 1000Mi
 1 container would have room: default/idle (app).
 The usage of 1 container is not known, so throttling cannot be ruled out: default/unread (app).
-If a container would stall, nodeqos run starts it relieved, with a higher memory.high.
+nodeqos run gives a container that would stall a higher memory.high from the start.
 `);
   });
 

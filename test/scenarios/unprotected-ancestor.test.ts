@@ -24,13 +24,13 @@ describe('an ancestor without protection', () => {
     [
       'above kubepods',
       NESTED,
-      'kubelet has memory.min 0 and needs 2684354560 (2.5Gi), and memory.low 0 and needs 536870912 (512Mi)',
+      'kubelet has memory.min 0 and needs 2.5Gi, and memory.low 0 and needs 512Mi',
       { 'kubelet/memory.min': 2.5 * GI, 'kubelet/memory.low': 'max' },
     ],
     [
       'above a reserved cgroup',
       RESERVED,
-      'system.slice has memory.min 0 and needs 1073741824 (1Gi)',
+      'system.slice has memory.min 0 and needs 1Gi',
       { 'system.slice/memory.min': GI },
     ],
   ])('%s is named by plan, run, apply and doctor until it has enough', async (_, kubelet, found, remedy) => {
@@ -51,7 +51,7 @@ describe('an ancestor without protection', () => {
   it('is named by doctor before anything is written', async () => {
     const node = await BuiltNode.of({ pods, kubelet: NESTED });
     expect(JSON.stringify(await node.ask('doctor'))).toContain(
-      "kubelet has memory.min and memory.low 0, and needs the sum of the pods' requests, at most 17179869184",
+      "kubelet has memory.min and memory.low 0, and needs the sum of the pods' requests, at most 16Gi",
     );
   });
 
@@ -80,14 +80,14 @@ describe('several claims below one ancestor', () => {
 
   it('add up, and systemd is told the sum', () => {
     expect(warningsOf({ 'a.slice/b': 300n, 'a.slice/c': 400n }, '500\n')).toEqual([
-      'a.slice has memory.min 500 and needs 700 (700 bytes), so that protection of a.slice/b and a.slice/c holds only in part against node-wide reclaim; nodeqos does not write there: run systemctl set-property a.slice MemoryMin=700',
+      'a.slice has memory.min 500 bytes and needs 700 bytes, so that protection of a.slice/b and a.slice/c holds only in part against node-wide reclaim; nodeqos does not write there: run systemctl set-property a.slice MemoryMin=700',
     ]);
   });
 
   it('count once where one holds the other, whose planned value counts', () => {
     expect(warningsOf({ 'a/b': 400n, 'a/b/c': 300n }, '400\n')).toEqual([]);
     expect(warningsOf({ a: 200n, 'a/b': 300n }, 'max\n')).toEqual([
-      expect.stringMatching(/^a has memory.min 200 and needs 300 .*raise its reservation/),
+      expect.stringMatching(/^a has memory.min 200 bytes and needs 300 bytes.*raise its reservation/),
     ]);
   });
 

@@ -24,6 +24,8 @@ export interface RequestedWrite extends LimitWrite, LimitOwner {
   readonly reason: string;
   /** It only undoes a reset for which no report is due. */
   readonly isRoutine?: boolean;
+  /** It only moves a value that follows usage, and that was in force. */
+  readonly isAdjustment?: true;
 }
 
 /** The writes that have finished since the last `take`. */

@@ -274,7 +274,7 @@ function createFreezer(
 
 /** The trace writer, sized by the settings at startup. It returns an error message when a write fails. */
 function tracing(
-  { question, root }: AgentEnvironment,
+  { question, root, clock }: AgentEnvironment,
   current: Assembly['current'],
   { stateDirectory }: WritablePaths,
 ): (observation: Observation) => string | undefined {
@@ -288,7 +288,8 @@ function tracing(
     const isFromTree = statsSource(question.stats, { root, nodeqos }).kind === 'cgroup';
     // A pod that is missing from a summary has no statistics yet; one that is missing from the tree is not running.
     traced = isFromTree ? runningPodsOnly(traced, observation) : observation;
-    return ring.write(traced);
+    // The write may have been put off.
+    return ring.write({ ...traced, wallMs: clock.wallMs() - (clock.nowMs() - observation.atMs) });
   };
 }
 

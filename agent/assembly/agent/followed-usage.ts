@@ -14,7 +14,7 @@ import { releaseRules } from '../../../cgroup/memory-qos/releases.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { floorToPage } from '../../../cgroup/tree/memory-files.ts';
 import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
-import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
+import { greatest, humanLimit, least, MIB } from '../../../config/numbers/bytes.ts';
 import { rootLimitBytes } from '../../observe/node/nested-root.ts';
 
 /** On a node whose memory rests, the pods are read this often. */
@@ -39,7 +39,7 @@ interface Totals {
   readonly takenBytes: bigint | undefined;
 }
 
-type FollowedValue = Pick<DesiredValue, 'desired' | 'reason'>;
+type FollowedValue = Pick<DesiredValue, 'desired' | 'reason' | 'followsUsage'>;
 /** By cgroup and file. */
 type Values = ReadonlyMap<string, Readonly<Record<string, FollowedValue>>>;
 
@@ -187,7 +187,8 @@ function sumValues(guaranteed: Followed, burstable: Followed, inputs: QosInputs)
     const wantedBytes = sums.reduce((all, sum) => all + sum.wantedBytes, 0n);
     return {
       desired,
-      reason: `follows what ${classes} pods use of their protection: ${wantedBytes} with the room for growth`,
+      reason: `follows what ${classes} pods use of their protection: ${humanLimit(wantedBytes)}, plus room to grow`,
+      followsUsage: true,
     };
   };
   const ofBurstable = value('Burstable', burstable);
@@ -206,8 +207,8 @@ function loweredPods({ pods }: FollowedNode, { node }: QosInputs): Values {
   return new Map(
     lowered.map(([cgroup, { min, need }]) => {
       const desired = floorToPage(min.bytes, node.pageSizeBytes);
-      const reason = `follows what the pod needs, ${min.wantedBytes} of its ${need.use.currentBytes}: the rest is idle page cache`;
-      return [cgroup, { 'memory.min': { desired, reason } }];
+      const reason = `follows what the pod needs, ${humanLimit(min.wantedBytes)} of the ${humanLimit(need.use.currentBytes)} in memory.current: the rest is idle page cache`;
+      return [cgroup, { 'memory.min': { desired, reason, followsUsage: true } }];
     }),
   );
 }

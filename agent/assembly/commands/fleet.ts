@@ -139,6 +139,7 @@ async function readNode(
   return {
     name: node.nodeName ?? node.pods.find(({ nodeName }) => nodeName !== undefined)?.nodeName ?? name,
     conditions: conditionsOf(thresholdsMet(thresholds.map(atRest), readings)),
+    isNear: situation.outlooks.some(({ severity }) => severity !== 'ok'),
     metForKubelet: metOnlyForKubelet(thresholds, readings),
     closest,
     pods: node.pods.length,

@@ -9,8 +9,16 @@ import {
 } from '../../decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadConfiguration } from '../../inputs/configuration.ts';
+import { withClusterObjects } from '../../inputs/load-node.ts';
 import { machineOf, nodeObjectOf } from '../../inputs/machine.ts';
-import { type PodOrigin, podOrigin, podSourceName, podsNamed, podsNotKnown } from '../../inputs/pod-files.ts';
+import {
+  type PodOrigin,
+  podOrigin,
+  podSourceName,
+  podsInText,
+  podsNamed,
+  podsNotKnown,
+} from '../../inputs/pod-files.ts';
 import { listPodsOnce } from '../../inputs/pods.ts';
 import { type ConfigurationFiles, type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
 import { loadRoot } from '../../inputs/root.ts';
@@ -23,14 +31,16 @@ import { isRemote, parseSourceName } from '../../observe/pods/source-name.ts';
  * malformed pods and duplicate UIDs, 66 and 77 for missing or unreadable files.
  */
 export async function classifyPods(
-  question: NodeQuestion,
+  asked: NodeQuestion,
   context: LoadContext,
 ): Promise<{ readonly pods: readonly PodEntry[]; readonly warnings: readonly Warning[] }> {
+  const question = await withClusterObjects(asked, context);
   const root = question.location && (await loadRoot(question.location));
   const nodeObject = nodeObjectOf(question.machine, root?.captured);
   const { memoryCapacityBytes } = machineOf(question.machine, root, nodeObject, root?.captured);
   const origin = podOrigin(question.pods, root, nodeObject);
-  const read = await podsOf(origin, question.files, context);
+  const { text } = question.pods;
+  const read = text === undefined ? await podsOf(origin, question.files, context) : podsInText(text);
   const pods = listedPods(read.pods, origin.nodeName, podSourceName(origin));
   return {
     pods: pods.map((pod) => podEntry(pod, memoryCapacityBytes)),

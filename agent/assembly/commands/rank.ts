@@ -3,6 +3,7 @@ import { type Signal } from '../../../config/signal.ts';
 import type { RankingRules } from '../../decide/eviction/ranking/candidate.ts';
 import type { RankedPod } from '../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../decide/eviction/signals/usage.ts';
+import { holdLabel } from '../../decide/eviction/verdict/reasons.ts';
 import { evictionQueue, queueEntries, situationOf, verdictEntry } from '../../decide/overview/queue.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { type Compatibility } from '../../decide/pods/resources.ts';
@@ -21,6 +22,10 @@ interface RankQuestion {
 
 export interface Ranking {
   readonly order: readonly RankedPod[];
+  /** For each entry of `order`, why it is skipped in a few words; empty if it is not. */
+  readonly skipLabels: readonly string[];
+  /** Whether usage leaves out active page cache, and so is not the working set. */
+  readonly isWithoutCache: boolean;
   /** `verdict` is for the signal, `next` for the node's most urgent one. Absent for the kubelet, which takes the first pod. */
   readonly verdicts?: {
     readonly verdict: VerdictEntry;
@@ -47,7 +52,12 @@ export async function rankNodePods(
     policy: { ...tick.policy, groups: question.groups ?? tick.policy.groups },
   });
   const queue = evictionQueue(situation, signal);
-  const ranking = { order: queueEntries(queue), warnings: rankingWarnings(node, tick, queue.rules) };
+  const ranking = {
+    order: queueEntries(queue),
+    skipLabels: queue.queue.map(({ hold }) => (hold === undefined ? '' : holdLabel(hold))),
+    isWithoutCache: starvedResource(signal) === 'memory' && queue.rules.accounting?.availability === 'honest',
+    warnings: rankingWarnings(node, tick, queue.rules),
+  };
   if (compat === 'kubelet') return ranking;
   const next = verdictEntry(evictionQueue(situation));
   return { ...ranking, verdicts: { verdict: verdictEntry(queue), next, assumes: tick.assumes } };

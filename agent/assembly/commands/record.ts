@@ -72,11 +72,12 @@ async function recordUntil(
   const startMs = monotonicMs();
   let before: TraceLine | undefined;
   for (let atMs = startMs; !signal.aborted; atMs = monotonicMs()) {
+    const wallMs = systemClock.wallMs();
     const observation = await interruptibly(io, () => node.sample(atMs));
     // Catch signals before writing, so that the line is not truncated.
     io.signals?.catch();
     if (observation !== undefined) {
-      const line = traceLine(observation, before);
+      const line = traceLine({ ...observation, wallMs }, before);
       await file.append(line.text);
       before = line;
     }

@@ -68,7 +68,10 @@ export async function replayTrace(question: ReplayQuestion, output: ReplayOutput
   for await (const chunk of traceLines(trace)) {
     for (const recorded of observationsIn(chunk, reader, io)) {
       const observation = compat === 'kubelet' ? recorded : withoutImpossibleReadings(recorded, io);
-      output.add(first(observation, output.onDecided), second?.(observation));
+      const tick = first(observation, output.onDecided);
+      const compared = second?.(observation);
+      if (tick.thresholdsMet.length + (compared?.thresholdsMet.length ?? 0) > 0) reader.warnIfWithoutPods();
+      output.add(tick, compared);
       observations += 1;
     }
     output.flush(chunk.bytesInAll === undefined ? undefined : chunk.bytesRead / chunk.bytesInAll);

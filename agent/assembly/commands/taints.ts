@@ -9,18 +9,15 @@ import { isCordonTaint, type TaintEdits } from '../../decide/taints/taint.ts';
 import { type TaintReport, taintReport } from '../../decide/taints/taint-report.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import { withClusterObjects } from '../../inputs/load-node.ts';
+import { nodeObjectOf } from '../../inputs/machine.ts';
 import { podsOnNode } from '../../inputs/pods.ts';
-import { type ConfigurationFiles, type LoadContext } from '../../inputs/question.ts';
+import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
 import { type NodeObject } from '../../model/node.ts';
-import { readNodeFile } from '../../observe/cluster/node-object.ts';
 import { readDevices } from '../../observe/devices/read-devices.ts';
 
 interface TaintsQuestion {
-  readonly nodeFile: string;
-  /** Selects one of several Nodes in the file. */
-  readonly nodeName?: string | undefined;
-  readonly podSource: string | undefined;
-  readonly files: ConfigurationFiles;
+  readonly of: NodeQuestion;
   readonly edits: TaintEdits;
   /** Add the tolerations that a cluster adds to pods. */
   readonly withDefaults: boolean;
@@ -35,10 +32,14 @@ interface TaintsAnswer {
   readonly warnings: readonly Warning[];
 }
 
-/** `nodeqos taints`. Throws Failure: 65 for malformed files and edits that do not fit the node, 66 and 77. */
+/** `nodeqos taints`. Throws Failure: 64 without a Node, 65 for malformed files and edits that do not fit the node, 66 and 77. */
 export async function simulateTaints(question: TaintsQuestion, context: LoadContext): Promise<TaintsAnswer> {
-  const { nodeFile, podSource, files, edits, deviceFiles } = question;
-  const node = readNodeFile(nodeFile, question.nodeName);
+  const { edits, deviceFiles } = question;
+  const { machine, files, pods: listed } = await withClusterObjects(question.of, context);
+  const node = nodeObjectOf(machine, undefined);
+  if (node === undefined)
+    throw new Failure(EXIT.usage, 'taints needs a Node: give --from-cluster NODE or --node FILE');
+  const podSource = listed.text ?? listed.source;
   const read =
     podSource === undefined ? { pods: [], warnings: [] } : await podsOnNode(podSource, files, node, context);
   const pods = read.pods.map((pod) =>
@@ -48,7 +49,7 @@ export async function simulateTaints(question: TaintsQuestion, context: LoadCont
     ),
   );
   const report = taintReport(node, pods, edits);
-  if (!report.ok) throw new Failure(EXIT.badData, `${nodeFile}: ${report.message}`);
+  if (!report.ok) throw new Failure(EXIT.badData, `${machine.nodeFile ?? node.name}: ${report.message}`);
   const found = deviceFiles && readDevices(deviceFiles);
   return {
     report: report.value,

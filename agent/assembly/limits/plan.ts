@@ -3,12 +3,18 @@ import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { warning } from '../../../cgroup/warning.ts';
 import type { Profile } from '../../../config/nodeqos/settings.ts';
-import { statedThresholds } from '../../../config/policy.ts';
+import { memoryQosPolicy, statedThresholds } from '../../../config/policy.ts';
 import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { foreignListWarnings } from '../../decide/pods/list-coverage.ts';
 import { strayWarnings } from '../../decide/pods/stray-processes.ts';
 import { Failure } from '../../exit.ts';
-import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../../inputs/load-node.ts';
+import {
+  coverageOf,
+  type LoadedNode,
+  loadNode,
+  profileWarnings,
+  requireCapacity,
+} from '../../inputs/load-node.ts';
 import { type ClusterTarget, type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
 import { loadReportedMemory, readSummaryText, warnIfStale } from '../../inputs/usage.ts';
 import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
@@ -34,6 +40,7 @@ const DEFAULT_MOUNT = '/sys/fs/cgroup';
 export async function loadPlan(
   question: NodeQuestion,
   context: LoadContext,
+  acceptsApplied = false,
 ): Promise<PlanSetting & { readonly plan: MemoryQosPlan; readonly mount: string }> {
   const { cluster, stats } = question;
   const statistics = stats === undefined ? {} : ({ statistics: 'required' } as const);
@@ -44,12 +51,23 @@ export async function loadPlan(
   if (cluster !== undefined && stats === undefined && plan.throttling.cgroups.length > 0) {
     ({ plan } = planOfNode(await withFetchedSummary(node, cluster, context)));
   }
+  if (acceptsApplied && plan.summary.write > 0) plan = fulfilledPlanOfApply(node, question) ?? plan;
   const mount = node.root?.capture?.cgroupRoot ?? resolve(node.root?.cgroupMountPath ?? DEFAULT_MOUNT);
   // Such a kubelet's /configz still shows its default throttling factor, which looks like a setting in force.
   const { version, memoryQosGateStatedTrue } = node.kubelet;
   const isOffInKubelet =
     version !== undefined && version.minor < GATE_ON_SINCE_MINOR && memoryQosGateStatedTrue !== true;
   return { plan, mount, isOffInKubelet, profile: node.nodeqos.profile };
+}
+
+/** Under `protect`, `apply` leaves memory.high to the agent. A node on which it has nothing left to write is as it should be, too. */
+function fulfilledPlanOfApply(node: LoadedNode, question: NodeQuestion): MemoryQosPlan | undefined {
+  const whatIf = { ...question.policy, withoutAgent: true } as const;
+  const policy = memoryQosPolicy(node.kubelet, node.nodeqos, whatIf);
+  if (policy.memoryThrottlingFactor === node.policy.memoryThrottlingFactor) return undefined;
+  const warnings = [...profileWarnings({ ...node, policy }, {}), ...node.warnings];
+  const { plan } = planOfNode({ ...node, policy, warnings });
+  return plan.summary.write === 0 ? plan : undefined;
 }
 
 /** Throws Failure 65 for a summary that is malformed or of another node. */

@@ -16,7 +16,7 @@ import {
 } from '../../../cgroup/write/reset.ts';
 import { readLimits, restoreJournal } from '../../act/memory-qos/restore.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import { loadConfiguration, loadNodeqosSettings } from '../../inputs/configuration.ts';
+import { loadKubeletSettings, loadSettingsLeniently } from '../../inputs/configuration.ts';
 import { driverOf } from '../../inputs/machine.ts';
 import { type OnNodeQuestion } from '../../inputs/question.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
@@ -70,7 +70,7 @@ export async function resetLimits(question: ResetQuestion, io: Io): Promise<Appl
 /** A mistake in the configuration must not keep a pod frozen. */
 function stateDirOf({ files }: ResetQuestion, root: InputRoot): string {
   try {
-    return loadNodeqosSettings(files, root).stateDir;
+    return loadSettingsLeniently(files, root).settings.stateDir;
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
     return DEFAULT_STATE_DIRECTORY;
@@ -78,12 +78,19 @@ function stateDirOf({ files }: ResetQuestion, root: InputRoot): string {
 }
 
 async function restoreLimits(question: ResetQuestion, root: InputRoot, io: Io): Promise<ApplyReport> {
-  const { kubelet, nodeqos } = loadConfiguration(question.files, root, io);
+  const { settings: nodeqos, mistake, isGuess = false } = loadSettingsLeniently(question.files, root);
   const paths = writablePaths(root, nodeqos.stateDir);
   requireCgroup2(root);
-  const neutralTop = question.neutral
-    ? cgroupLayout(driverOf(question.machine, root, kubelet).driver, kubelet.cgroupRoot).kubepods
-    : undefined;
+  // The journal may be elsewhere, and "0 values restored" would pass for success.
+  if (isGuess && !question.neutral && journalOrNone(root, paths).records.size === 0) {
+    const remedy = `${nodeqos.stateDir} has nothing to restore, and the file may name another stateDir: correct it, or use --neutral`;
+    throw new Failure(EXIT.badData, `${mistake ?? ''}; ${remedy}`);
+  }
+  if (mistake !== undefined)
+    io.warn(`reset uses the journal in ${nodeqos.stateDir}, despite a mistake in ${mistake}`);
+  const kubelet = question.neutral ? loadKubeletSettings(question.files, root, nodeqos) : undefined;
+  const neutralTop =
+    kubelet && cgroupLayout(driverOf(question.machine, root, kubelet).driver, kubelet.cgroupRoot).kubepods;
   if (question.dryRun) {
     const { writes, others, warnings } = await planReset(root, neutralTop, paths);
     return { result: dryRunResult(writes.map(resetEntry), others, warnings), status: EXIT.ok };

@@ -11,6 +11,7 @@ import { usageCell, verdictLines } from '../../decide/memory-qos/outlook-text.ts
 import type { FleetNode, ReadNode } from '../../decide/node/fleet.ts';
 import type { Screen } from '../../io.ts';
 import { humanBytes } from '../../text/human.ts';
+import { limitValueText } from '../../text/limit-change.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { assumptionLines, verdictSentence } from '../../text/verdict.ts';
 import { visible } from '../../text/visible.ts';
@@ -31,7 +32,7 @@ const HEAD = [
   'AT ONCE',
   'EVICTED FIRST',
 ];
-const WRITES_HEAD = ['NODE', 'OF', 'FILE', 'CURRENT', 'DESIRED', 'USED'];
+const WRITES_HEAD = ['NODE', 'OF', 'FILE', 'NOW', 'WANTED', 'MEMORY.CURRENT'];
 /** How many containers of a kind the verdict gives a line. */
 const VERDICT_LINES = 10;
 
@@ -65,7 +66,8 @@ export function fleetText(all: readonly FleetNode[], showsWrites: boolean, scree
 /** The verdicts that a cell cannot tell, once for all nodes that have the same, and what they assume. */
 function evictionNotes(nodes: readonly ReadNode[]): readonly string[] {
   const untold = nodes.filter(
-    ({ verdict, closest }) => verdict.pod === null || verdict.signal !== closest?.signal,
+    ({ verdict, closest }) =>
+      verdict.pod === null || verdict.deferred === true || verdict.signal !== closest?.signal,
   );
   return [
     ...[...groupedBy(untold, ({ verdict }) => verdictSentence(verdict))].map(
@@ -105,13 +107,15 @@ function kubeletNote({ name, metForKubelet }: ReadNode): string {
 function row({
   name,
   conditions,
+  isNear,
   closest,
   metForKubelet,
   pods,
   memoryQos,
   verdict: { pod, reason },
 }: ReadNode): readonly string[] {
-  const withoutConditions = metForKubelet === null ? 'ok' : `low for kubelet (${metForKubelet.type})`;
+  const calm = isNear ? 'NEAR' : 'ok';
+  const withoutConditions = metForKubelet === null ? calm : `low for kubelet (${metForKubelet.type})`;
   const pressure =
     closest === null
       ? ['unknown', '-', '-']
@@ -174,7 +178,12 @@ function writeCells({
   desired,
 }: PlanEntry): readonly string[] {
   const owner = pod === null ? cgroup : [namespace, pod, container].filter((part) => part !== null).join('/');
-  return [owner ?? '-', file, current ?? '-', desired];
+  return [
+    owner ?? '-',
+    file,
+    current === null ? '-' : limitValueText(file, current),
+    limitValueText(file, desired),
+  ];
 }
 
 /** One line for each kind of warning, however many nodes and pods have it. */

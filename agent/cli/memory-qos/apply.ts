@@ -4,6 +4,8 @@ import { type ApplyEntry, type ApplyResult } from '../../assembly/limits/apply-r
 import { EXIT, Failure } from '../../exit.ts';
 import type { Io, Screen } from '../../io.ts';
 import { reportWarnings } from '../../io.ts';
+import { counted } from '../../text/human.ts';
+import { limitChangeText } from '../../text/limit-change.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import type { OutputFormat } from '../console/print.ts';
@@ -24,18 +26,20 @@ export const applyCommand = defineCommand({
     'dry-run': { type: 'boolean', default: false, describe: 'Print the plan, write nothing' },
   },
   run: async (args, io) => {
-    if (args.dryRun) return await runPlan({ ...args, check: false, withoutAgent: true }, io);
+    if (args.dryRun) return await runPlan({ ...args, check: false, all: true, withoutAgent: true }, io);
     if (args.offline) {
       throw new Failure(EXIT.usage, 'apply writes to a node, so it takes no --offline; use plan --offline');
     }
     const { result, status } = await applyPlan(onNodeQuestion({ ...args, withoutAgent: true }), io);
-    printApplyResult(io, args.output, result);
+    printApplyResult(io, args.output, result, 'apply');
     return status;
   },
 });
 
+type Writer = 'apply' | 'reset';
+
 /** Prints the document. The table format lists the writes, each distinct error once, and the totals. */
-export function printApplyResult(io: Io, format: OutputFormat, result: ApplyResult): void {
+export function printApplyResult(io: Io, format: OutputFormat, result: ApplyResult, command: Writer): void {
   reportWarnings(io, result.warnings);
   const failed = result.entries.filter(({ outcome }) => outcome === 'failed').length;
   if (failed > 0) {
@@ -43,7 +47,7 @@ export function printApplyResult(io: Io, format: OutputFormat, result: ApplyResu
   }
   const direct = directWrites(result);
   if (direct !== undefined) io.warn(direct);
-  printDocument(io, format, result, () => resultTable(result, io));
+  printDocument(io, format, result, () => resultTable(result, command, io));
 }
 
 /** How many writes bypassed systemd, and why; undefined if none did. */
@@ -56,24 +60,41 @@ function directWrites({ entries }: ApplyResult): string | undefined {
   return `${reasons.length} of ${entries.length} values were written directly and not through systemd: ${first}${more}`;
 }
 
-function resultTable(result: ApplyResult, screen: Screen): string {
+function resultTable(result: ApplyResult, command: Writer, screen: Screen): string {
   const rows = result.entries.map((entry) => [
     entry.outcome ?? 'would write',
     nameOf(entry),
     entry.file,
-    entry.current === null ? `-> ${entry.desired}` : `${entry.current} -> ${entry.desired}`,
+    limitChangeText(entry.file, entry.current, entry.desired),
   ]);
   const table =
     rows.length === 0
       ? ''
       : drawTable(['OUTCOME', 'WHAT', 'FILE', 'CHANGE'], rows, { fit: { column: 1, screen } });
   const errors = new Set(result.entries.flatMap(({ error }) => (typeof error === 'string' ? [error] : [])));
-  const sums = Object.entries(result.summary).map(([name, count]) => `${count} ${SUM_WORDS[name] ?? name}`);
-  return `${[table, ...[...errors].map((error) => `${visible(error)}\n`)].join('')}${sums.join(', ')}\n`;
+  return `${[table, ...[...errors].map((error) => `${visible(error)}\n`)].join('')}${summaryLine(result, command)}\n`;
 }
 
-/** Labels for summary keys that do not read well after a number. */
-const SUM_WORDS: Readonly<Record<string, string>> = { write: 'to write', keep: 'kept' };
+/** What the other counts of the summary mean. Those that are 0 are left out. */
+const SUM_WORDS: Readonly<Record<string, string>> = {
+  failed: 'failed',
+  keep: 'already as planned',
+  unchanged: 'already at the original value',
+  missing: 'skipped (no such cgroup or file)',
+  vanished: 'skipped (the cgroup disappeared)',
+  stale: 'skipped (the cgroup is gone, or the node has rebooted)',
+};
+
+function summaryLine({ summary, dryRun }: ApplyResult, command: Writer): string {
+  const { write = 0, written = write, ...others } = summary;
+  const verb = command === 'apply' ? 'written' : 'restored';
+  return [
+    `${counted(BigInt(written), 'value', 'values')} ${dryRun ? 'would be ' : ''}${verb}`,
+    ...Object.entries(others).flatMap(([name, count]) =>
+      count === 0 ? [] : `${count} ${SUM_WORDS[name] ?? name}`,
+    ),
+  ].join(', ');
+}
 
 /** The pod and container where they are known, else the cgroup's own name. */
 function nameOf(entry: ApplyEntry): string {

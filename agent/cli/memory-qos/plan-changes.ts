@@ -24,7 +24,7 @@ export function planDiff(entries: readonly PlanEntry[]): string {
 }
 
 /**
- * A shell script that applies the plan in write order, each line with its reason. `mount` is the absolute path of the
+ * A shell script that applies the plan in write order, each line with its pod and reason. `mount` is the absolute path of the
  * cgroup2 mount. Entries without a known cgroup become comments. The writes form one compound command, which a shell
  * parses completely before running it: a truncated script is a syntax error and writes nothing. It prints `warnings` before it writes.
  */
@@ -37,9 +37,10 @@ export function planScript(
     .filter(({ action }) => action === 'write')
     .map((entry) => {
       const { cgroup, file, desired, reason } = entry;
-      return cgroup === null
-        ? `# cgroup not known: ${visible(ownerOf(entry))} ${file} ${desired}  # ${reason}`
-        : `printf ${desired} > ${shellWord(`${mount}/${cgroup}/${file}`)}  # ${reason}`;
+      const owner = visible(ownerOf(entry));
+      if (cgroup === null) return `# cgroup not known: ${owner} ${file} ${desired}  # ${visible(reason)}`;
+      const comment = entry.pod === null ? visible(reason) : `${owner}: ${visible(reason)}`;
+      return `printf ${desired} > ${shellWord(`${mount}/${cgroup}/${file}`)}  # ${comment}`;
     });
   const notices = warnings.map(({ message }) => `printf 'warning: %s\\n' ${shellWord(visible(message))} >&2`);
   // Empty braces are a syntax error too.

@@ -24,11 +24,12 @@ export function planNotes(plan: MemoryQosPlan, setting: PlanSetting): readonly s
 
 /** Which part of Memory QoS is off, and the options that show what it would do. */
 function featureNotes(
-  { policy }: MemoryQosPlan,
+  { policy, warnings }: MemoryQosPlan,
   { isOffInKubelet, profile }: PlanSetting,
 ): readonly string[] {
+  const isLeftToAgent = warnings.some(({ code }) => code === 'throttling-needs-agent');
   const off = [
-    ...(policy.memoryThrottlingFactor === null
+    ...(policy.memoryThrottlingFactor === null && !isLeftToAgent
       ? [{ part: 'Throttling (memory.high)', option: '--throttling-factor 0.9' }]
       : []),
     ...(protectsRequests(policy) || policy.leftToKubelet?.includes('protection') === true

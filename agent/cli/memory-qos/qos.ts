@@ -6,7 +6,7 @@ import { type Io, reportWarnings, type Screen } from '../../io.ts';
 import { humanBytes } from '../../text/human.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, type OutputFormat, printDocument } from '../console/print.ts';
-import { NODE_OPTIONS, OUTPUT_OPTIONS } from '../options.ts';
+import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS } from '../options.ts';
 import { type NodeArguments, nodeQuestion } from '../question.ts';
 
 export interface QosArguments extends NodeArguments {
@@ -20,6 +20,7 @@ export const qosCommand = defineCommand({
   positionals: {},
   options: {
     ...NODE_OPTIONS,
+    ...CLUSTER_OPTIONS,
     ...OUTPUT_OPTIONS,
   },
   run: runQos,
@@ -56,9 +57,9 @@ function qosTable(pods: readonly PodEntry[], screen: Screen): string {
 const HEAD = ['POD', 'CLASS', 'CPU', 'MEMORY', 'LIMIT', 'PRIORITY', 'CRITICAL', 'OOM'];
 const RIGHT = [2, 3, 4, 5, 7];
 const LEGEND = [
-  'CPU and MEMORY: what the pod requests, in cores (m: thousandths) and bytes. LIMIT: its memory limit,',
-  '- if it has none. OOM: oom_score_adj of its containers, lowest to highest; - without a capacity.',
-  'Sizes are rounded; exact numbers, and those of each container: -o json',
+  "CPU and MEMORY are the pod's requests, and LIMIT is its memory limit.",
+  "OOM is the oom_score_adj of its containers; a Burstable pod's needs the node's memory capacity.",
+  '-o json has exact numbers, for each container too.',
 ].join('\n');
 const POD_LIMIT_LEGEND = '*: a pod-level limit, which also applies to each container that has none.';
 

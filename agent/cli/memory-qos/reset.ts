@@ -31,7 +31,7 @@ export const resetCommand = defineCommand({
     const { result, status } = await resetLimits({ ...onNodeQuestion(args), neutral, dryRun, thawOnly }, io);
     // The service runs it at every stop, and its table would always be empty.
     if (thawOnly && args.output === 'table') reportWarnings(io, result.warnings);
-    else printApplyResult(io, args.output, result);
+    else printApplyResult(io, args.output, result, 'reset');
     return status;
   },
 });

@@ -70,12 +70,13 @@ export const rankCommand = defineCommand({
   },
 });
 
-const HEAD = ['EVICT', 'POD', 'CLASS', 'PRIORITY', 'USAGE', 'REQUEST', 'OVER'];
+const HEAD = ['EVICT', 'POD', 'CLASS', 'PRIORITY'];
 const RIGHT = [0, 3, 4, 5, 6];
 /** PIDs cannot be requested, so the request columns would be empty. */
-const HEAD_WITHOUT_REQUESTS = ['EVICT', 'POD', 'CLASS', 'PRIORITY', 'PIDS'];
 const RIGHT_WITHOUT_REQUESTS = [0, 3, 4];
 const POD_COLUMN = 1;
+const NON_CACHE =
+  'NON-CACHE is the working set less what the kernel can reclaim (eviction.availability: honest).\n';
 /** The kubelet knows all its pods. */
 const INCOMPLETE = 'The pod list is incomplete: a running pod that it lacks may be evicted first.\n';
 
@@ -91,8 +92,9 @@ function rankingTable(signal: Signal, ranking: Ranking, screen: Screen): string 
   const amount = resource === 'memory' || resource === 'disk' ? humanBytes : String;
   const shown = (value: bigint | null): string => (value === null ? '-' : value === 0n ? '0' : amount(value));
   const isUnknown = order.every(({ usage }) => usage === null);
+  const hasSkipped = !isUnknown && order.some(({ evictable }) => !evictable);
   let position = 0;
-  const rows = order.map((pod) => {
+  const rows = order.map((pod, index) => {
     if (pod.evictable) position += 1;
     const turn = `${isPromoted(pod) ? '*' : ''}${position}.`;
     return [
@@ -102,9 +104,15 @@ function rankingTable(signal: Signal, ranking: Ranking, screen: Screen): string 
       String(pod.priority),
       shown(pod.usage),
       ...(hasRequests ? [shown(pod.request), shown(pod.overRequest)] : []),
+      ...(hasSkipped
+        ? [pod.reason === 'within-request' ? 'within its request' : (ranking.skipLabels[index] ?? '')]
+        : []),
     ];
   });
-  const table = drawTable(hasRequests ? HEAD : HEAD_WITHOUT_REQUESTS, rows, {
+  const head = hasRequests
+    ? [...HEAD, ranking.isWithoutCache ? 'NON-CACHE' : 'USAGE', 'REQUEST', 'OVER']
+    : [...HEAD, 'PIDS'];
+  const table = drawTable(hasSkipped ? [...head, 'WHY NOT'] : head, rows, {
     right: hasRequests ? RIGHT : RIGHT_WITHOUT_REQUESTS,
     fit: { column: POD_COLUMN, screen },
   });
@@ -112,7 +120,7 @@ function rankingTable(signal: Signal, ranking: Ranking, screen: Screen): string 
     const answer = verdicts === undefined ? '' : paragraph(verdictSentence(verdicts.verdict), screen);
     return `${table}\n${notMeasured(signal)}${answer}`;
   }
-  return `${table}\n${caveat}${legend(order, hasRequests)}\n${outcome(signal, ranking, screen)}`;
+  return `${table}\n${caveat}${ranking.isWithoutCache ? NON_CACHE : ''}${legend(order, hasRequests)}\n${outcome(signal, ranking, screen)}`;
 }
 
 function isPromoted({ evictable, firstBecause }: RankedPod): boolean {
@@ -144,7 +152,16 @@ function outcome(signal: Signal, { order, verdicts }: Ranking, screen: Screen): 
     return `${paragraph(verdictSentence(verdict), screen)}${first === undefined ? skipped : ''}`;
   if (first === undefined) return `${occasion}, no pod can be evicted:\n${skipped}`;
   const before = skipped === '' ? '' : `Skipped before it:\n${skipped}`;
-  return `${occasion}, this pod is evicted first:\n${sentence(first, screen)}\n${before}`;
+  if (verdict === undefined) return `${occasion}:\n${sentence(first, screen)}\n${before}`;
+  return `${paragraph(verdictSentence(verdict), screen)}${cacheNote(first, screen)}${before}`;
+}
+
+/** Such a pod only looks like a memory hog. */
+function cacheNote({ pageCacheBytes }: RankedPod, screen: Screen): string {
+  if (pageCacheBytes === undefined) return '';
+  const note =
+    'of its usage is active page cache, which the kernel can reclaim unless memory.min protects it.';
+  return paragraph(`${humanBytes(pageCacheBytes)} ${note}`, screen);
 }
 
 /** A shortage of another signal that comes first, and what the answer assumes. */

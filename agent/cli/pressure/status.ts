@@ -7,6 +7,7 @@ import { thresholdDistance } from '../../decide/eviction/thresholds/thresholds.t
 import { forecastText } from '../../decide/forecast/describe.ts';
 import { type GapEvidence, memoryGapNote } from '../../decide/node/memory-gap.ts';
 import type { NodeStatus, SignalEntry, ThresholdEntry } from '../../decide/node/node-status.ts';
+import { isNearby } from '../../decide/overview/signals.ts';
 import { EXIT } from '../../exit.ts';
 import { reportWarnings } from '../../io.ts';
 import type { AgentView } from '../../model/agent-view.ts';
@@ -120,12 +121,17 @@ function signalRow(
     ...numbers,
     `${threshold.type} ${valueText(entry.signal, threshold.value)}`,
     amountText(entry.signal, distance),
-    stateText(threshold, nowMs),
+    stateText(threshold, isNearby(Number(distance), entry.capacity), nowMs),
   ];
 }
 
-function stateText({ met, metSinceMs, inGrace, deferred }: ThresholdEntry, nowMs: number): string {
-  if (!met) return deferred === true ? 'low, but no stall' : 'ok';
+function stateText(
+  { met, metSinceMs, inGrace, deferred }: ThresholdEntry,
+  isNear: boolean,
+  nowMs: number,
+): string {
+  if (deferred === true) return 'low, but no stall';
+  if (!met) return isNear ? 'NEAR' : 'ok';
   const since =
     typeof metSinceMs === 'number' ? ` for ${humanDuration(Math.max(0, nowMs - metSinceMs))}` : '';
   return inGrace ? `met${since}, in its grace period` : `MET${since}`;
@@ -142,7 +148,7 @@ function unobserved(status: NodeStatus): readonly string[] {
     status.thresholds.map(({ signal }) => signal).filter((signal) => !seen.has(signal)),
   );
   if (missing.size === 0) return [];
-  return [`Not observed, so neither met nor cleared: ${[...missing].toSorted().join(', ')}`];
+  return [`Not measured, so their thresholds cannot be checked: ${[...missing].toSorted().join(', ')}`];
 }
 
 /** Compares the kubelet's available memory with the kernel's, with a note on a large gap and on huge pages. */
@@ -170,7 +176,7 @@ function memoryNotes(view: StatusView): readonly string[] {
 function honestNotes(memory: SignalEntry, isNested: boolean): readonly string[] {
   const { honestBytes, limitBytes, arcBytes, swappableBytes, isHonest } = memory;
   if (honestBytes === undefined) return [];
-  const use = isHonest === true ? '; thresholds use this' : '';
+  const use = isHonest === true ? '; thresholds use this' : '; thresholds do not use this';
   const arc = arcBytes === undefined ? '' : ` plus ${humanBytes(arcBytes)} of ZFS cache,`;
   const room = limitBytes === undefined ? 'capacity' : `limit of ${humanBytes(limitBytes)}`;
   const what = isNested
@@ -188,7 +194,7 @@ function pressureLine(status: NodeStatus): readonly string[] {
   const { some, full } = status.psi;
   const fullText = full === undefined ? '' : `; all tasks ${full.avg10}%, ${full.avg60}%, ${full.avg300}%`;
   return [
-    `Memory pressure (PSI), 10 s, 60 s, 300 s: some tasks ${some.avg10}%, ${some.avg60}%, ${some.avg300}%${fullText}`,
+    `Memory pressure (PSI) over 10 s, 60 s and 300 s: some tasks ${some.avg10}%, ${some.avg60}%, ${some.avg300}%${fullText}`,
   ];
 }
 

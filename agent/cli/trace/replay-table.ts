@@ -21,7 +21,7 @@ const MAX_ROWS = 500;
 const HEAD = ['AT', 'PRESSURE', 'THRESHOLDS', 'EVICTED'];
 const COMPARED_HEAD = ['AT', '', ...HEAD.slice(1)];
 
-/** A row for each change, timed from the first observation, and the totals. */
+/** A row for each change, with its time, and the totals. */
 export class ReplayTable {
   readonly #rows = new Rows();
   #last: ReplayedTick | undefined;
@@ -31,14 +31,12 @@ export class ReplayTable {
   readonly #notes = new Notes();
 
   add(tick: ReplayedTick): void {
-    this.#rows.at(tick.atMs);
-    if (!isSameTick(this.#last ?? NOTHING, tick)) this.#rows.add(tick.atMs, [cellsOf(tick)]);
+    this.#rows.at(tick);
+    if (!isSameTick(this.#last ?? NOTHING, tick)) this.#rows.add([cellsOf(tick)]);
     for (const forecast of tick.forecasts ?? []) {
-      this.#forecasts.push(
-        visible(`Forecast at ${formatDuration(this.#rows.spanMs)}: ${forecastText(forecast)}`),
-      );
+      this.#forecasts.push(visible(`Forecast at ${this.#rows.now}: ${forecastText(forecast)}`));
     }
-    this.#notes.add(tick, this.#rows.spanMs);
+    this.#notes.add(tick, this.#rows.now);
     this.#last = tick;
     this.#ticks += 1;
     this.#evictions += evictionsOf(tick).length;
@@ -67,14 +65,14 @@ export class ComparisonTable {
   }
 
   add(a: ReplayedTick, b: ReplayedTick): void {
-    this.#rows.at(a.atMs);
+    this.#rows.at(a);
     this.#summary = withComparedTick(this.#summary, a, b);
-    this.#notes.add(a, this.#rows.spanMs, 'A: ');
-    this.#notes.add(b, this.#rows.spanMs, 'B: ');
+    this.#notes.add(a, this.#rows.now, 'A: ');
+    this.#notes.add(b, this.#rows.now, 'B: ');
     const last = this.#last;
     const isNew = last === undefined || !isSameTick(last.a, a) || !isSameTick(last.b, b);
     if (isNew && !isSameTick(a, b)) {
-      this.#rows.add(a.atMs, [
+      this.#rows.add([
         ['A', ...cellsOf(a)],
         ['B', ...cellsOf(b)],
       ]);
@@ -101,12 +99,12 @@ class Notes {
   readonly #lines = new Map<string, string>();
   #assumes: readonly Assumption[] = [];
 
-  add({ withheld = [], assumes = this.#assumes }: ReplayedTick, sinceMs: number, label = ''): void {
+  add({ withheld = [], assumes = this.#assumes }: ReplayedTick, now: string, label = ''): void {
     this.#assumes = assumes;
     for (const { signal, why, waitsFor } of withheld) {
       const key = `${label}${signal} ${why}`;
       if (waitsFor !== undefined || this.#lines.has(key) || this.#lines.size >= MAX_ROWS) continue;
-      this.#lines.set(key, `${label}No eviction for ${signal}, first at ${formatDuration(sinceMs)}: ${why}.`);
+      this.#lines.set(key, `${label}No eviction for ${signal}, first at ${now}: ${why}.`);
     }
   }
 
@@ -122,6 +120,7 @@ class Rows {
   readonly #rows: (readonly string[])[] = [];
   #firstMs: number | undefined;
   #lastMs = 0;
+  #time: string | undefined;
   #omitted = 0;
 
   get isEmpty(): boolean {
@@ -133,19 +132,26 @@ class Rows {
     return this.#lastMs - (this.#firstMs ?? this.#lastMs);
   }
 
-  at(atMs: number): void {
+  /** The time of the last observation: by the clock, or since the first if the trace has no clock. */
+  get now(): string {
+    return this.#time === undefined
+      ? roundedDuration(this.spanMs)
+      : `${this.#time.slice(0, 'YYYY-MM-DDThh:mm:ss'.length)}Z`;
+  }
+
+  at({ atMs, time }: ReplayedTick): void {
+    this.#time = time;
     this.#firstMs ??= atMs;
     this.#lastMs = atMs;
   }
 
-  /** Adds the rows of one tick; only the first shows the time. */
-  add(atMs: number, rows: readonly (readonly string[])[]): void {
+  /** Adds the rows of the last observation; only the first shows the time. */
+  add(rows: readonly (readonly string[])[]): void {
     if (this.#rows.length >= MAX_ROWS) {
       this.#omitted += 1;
       return;
     }
-    const since = formatDuration(atMs - (this.#firstMs ?? atMs));
-    this.#rows.push(...rows.map((cells, index) => [index === 0 ? since : '', ...cells]));
+    this.#rows.push(...rows.map((cells, index) => [index === 0 ? this.now : '', ...cells]));
   }
 
   text(head: readonly string[], screen: Screen): string {
@@ -174,8 +180,14 @@ function evictedText(eviction: ReplayedEviction, { thresholdsMet }: ReplayedTick
   return `${namespace}/${name} (${early}${cause}, ${gracePeriodSeconds} s)`;
 }
 
+/** Whole seconds, and tenths within the first minute. */
+function roundedDuration(ms: number): string {
+  const stepMs = ms < 60_000 ? 100 : 1000;
+  return formatDuration(Math.round(ms / stepMs) * stepMs);
+}
+
 function ticksText(ticks: number, rows: Rows): string {
-  return `${counted(BigInt(ticks), 'observation', 'observations')} over ${formatDuration(rows.spanMs)}`;
+  return `${counted(BigInt(ticks), 'observation', 'observations')} over ${roundedDuration(rows.spanMs)}`;
 }
 
 function evictionsText(evictions: number): string {

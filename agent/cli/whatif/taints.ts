@@ -7,17 +7,16 @@ import { matchText, type ReportedPod, type TaintReport } from '../../decide/tain
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { type Io, reportWarnings, type Screen } from '../../io.ts';
 import { type Taint } from '../../model/node.ts';
+import { counted } from '../../text/human.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, type OutputFormat, printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
-import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, POD_OPTIONS } from '../options.ts';
-import { configurationFiles, type NodeArguments, optionValue } from '../question.ts';
+import { CLIENT_CONFIGURATION_OPTIONS, CLUSTER_OPTIONS, OUTPUT_OPTIONS, POD_OPTIONS } from '../options.ts';
+import { type NodeArguments, nodeQuestion, optionValue } from '../question.ts';
 import { devicesTable } from './devices-table.ts';
 
 interface TaintsArguments extends NodeArguments {
-  readonly node: string;
-  readonly pods?: string | undefined;
   readonly add?: readonly string[] | undefined;
   readonly remove?: readonly string[] | undefined;
   readonly taint?: readonly string[] | undefined;
@@ -40,7 +39,6 @@ export const taintsCommand = defineCommand({
   options: {
     node: {
       type: 'string',
-      demandOption: true,
       requiresArg: true,
       describe: 'A file with the Node: kubectl get node NAME -o json',
     },
@@ -78,6 +76,7 @@ export const taintsCommand = defineCommand({
       requiresArg: true,
       describe: 'Files with ResourceSlices, ResourceClaims and DeviceTaintRules, to evaluate device taints',
     },
+    ...CLUSTER_OPTIONS,
     'node-name': POD_OPTIONS['node-name'],
     ...CLIENT_CONFIGURATION_OPTIONS,
     ...OUTPUT_OPTIONS,
@@ -88,10 +87,7 @@ export const taintsCommand = defineCommand({
 /** Prints a TaintReport. Throws Failure: 64 for a malformed taint, 65, 66 and 77. */
 async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
   const question = {
-    nodeFile: args.node,
-    nodeName: args.nodeName,
-    podSource: args.pods,
-    files: configurationFiles(args),
+    of: nodeQuestion(args),
     edits: editsOf(args),
     withDefaults: args.withDefaults,
     admissionPlugins: args.enableAdmissionPlugins?.split(',').map(pluginNamed) ?? [],
@@ -149,8 +145,25 @@ function taintsTable(report: TaintReport, screen: Screen): string {
     pods.length === 0
       ? ''
       : `\n${drawTable(HEAD, pods.flatMap(rows), { right: RIGHT, fit: { column: 0, screen } })}`,
-    ...[...legend, ...notes].map((note) => `\n${wrapText(visible(note), screen.columns, 0)}\n`),
+    ...[...summary(pods), ...legend, ...notes].map(
+      (note) => `\n${wrapText(visible(note), screen.columns, 0)}\n`,
+    ),
   ].join('');
+}
+
+/** How many of the node's pods are evicted, and how many pods could not be scheduled here. */
+function summary(pods: readonly ReportedPod[]): readonly string[] {
+  if (pods.length === 0) return [];
+  const running = pods.filter(({ onNode }) => onNode);
+  const evicted = running.filter(({ noExecute }) => noExecute !== 'stay');
+  const later = evicted.filter(({ noExecute }) => noExecute !== 'evict-now').length;
+  const barred = pods.filter(({ schedulable }) => !schedulable).length;
+  const delay = later === 0 ? '' : ` (${later} after tolerationSeconds)`;
+  const evictions =
+    evicted.length === 0
+      ? 'No pod would be evicted'
+      : `${evicted.length} of ${counted(BigInt(running.length), 'pod', 'pods')} would be evicted${delay}`;
+  return [barred === 0 ? `${evictions}.` : `${evictions}; ${barred} could not be scheduled here.`];
 }
 
 function driftText(what: string, taints: readonly Taint[], screen: Screen): readonly string[] {

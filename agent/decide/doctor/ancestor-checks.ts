@@ -29,7 +29,7 @@ export function unprotectedAncestors({ cgroup, own }: DoctorFacts): readonly str
 /** Until kubepods has its values, only a list of pods gives the exact need. */
 function beforeWrites(facts: DoctorFacts): ReturnType<typeof ancestorAdvice> {
   const capacity = facts.kernel.memoryCapacityBytes;
-  const most = capacity === undefined ? '' : `, at most ${capacity} (${humanBytes(capacity)})`;
+  const most = capacity === undefined ? '' : `, at most ${humanBytes(capacity)}`;
   return unprotectedAncestors(facts).map((cgroup) => ({
     cgroup,
     found: `${cgroup} has memory.min and memory.low 0, and needs the sum of the pods' requests${most}`,

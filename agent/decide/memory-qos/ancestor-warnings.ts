@@ -1,7 +1,7 @@
 import type { Shortfall } from '../../../cgroup/memory-qos/ancestors.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
-import { humanBytes } from '../../text/human.ts';
+import { humanLimit } from '../../text/human.ts';
 import { shellWord } from '../../text/shell-word.ts';
 
 const PROPERTIES = { 'memory.min': 'MemoryMin', 'memory.low': 'MemoryLow' } as const;
@@ -19,8 +19,7 @@ export function ancestorAdvice(shortfalls: readonly Shortfall[]): readonly Ances
   return [...new Set(shortfalls.map(({ cgroup }) => cgroup))].map((cgroup) => {
     const own = shortfalls.filter((one) => one.cgroup === cgroup);
     const files = own.map(
-      ({ file, bytes, neededBytes }) =>
-        `${file} ${bytes} and needs ${neededBytes} (${humanBytes(neededBytes)})`,
+      ({ file, bytes, neededBytes }) => `${file} ${humanLimit(bytes)} and needs ${humanLimit(neededBytes)}`,
     );
     const claimants = [...new Set(own.flatMap((one) => one.claimants))].join(' and ');
     const extent = own.every(({ bytes }) => bytes === 0n) ? 'does not hold' : 'holds only in part';

@@ -56,7 +56,7 @@ function nearlyFull(
 ): readonly Warning[] {
   const usedBytes = cgroup === null ? undefined : snapshot?.byCgroup.get(cgroup)?.currentBytes;
   if (usedBytes === undefined || usedBytes * 100n < limitBytes * NEARLY_FULL_PERCENT) return [];
-  const message = `pod ${podName(pod)} uses ${humanBytes(usedBytes)} of its limit of ${humanBytes(limitBytes)}, and under this plan none of its page cache can be reclaimed to avoid an OOM kill; ${remedyFor(pod, policy)}`;
+  const message = `pod ${podName(pod)} has filled ${humanBytes(usedBytes)} of its limit of ${humanBytes(limitBytes)}, and under this plan none of its page cache can be reclaimed to avoid an OOM kill; ${remedyFor(pod, policy)}`;
   return [{ code: 'protected-pod-nearly-full', message, cgroup, pod: podName(pod) }];
 }
 

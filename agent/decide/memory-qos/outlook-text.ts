@@ -80,7 +80,7 @@ export function stallWarnings({
     }));
 }
 
-/** Usage for a table, with its share of memory.high. */
+/** memory.current for a table, with its share of memory.high. */
 export function usageCell({ usedBytes, highBytes }: ThrottledCgroup): string {
   if (usedBytes === undefined) return 'not known';
   return highBytes === 0n
@@ -90,7 +90,7 @@ export function usageCell({ usedBytes, highBytes }: ThrottledCgroup): string {
 
 function whatFollows(relief: boolean): string {
   return relief
-    ? 'If a container would stall, nodeqos run starts it relieved, with a higher memory.high.'
+    ? 'nodeqos run gives a container that would stall a higher memory.high from the start.'
     : "Neither nodeqos run nor nodeqos apply would relieve a container that stalls: delete stuckContainers.mode, as profile: protect expects, or raise the container's limit.";
 }
 
@@ -100,8 +100,8 @@ function prospectOf(one: ThrottledCgroup): string {
   const high = `a memory.high of ${preciseBytes(highBytes)}`;
   if (usedBytes === undefined) return `would have ${high}; its usage is not known`;
   const atLeast = neededAtMostBytes === undefined ? '' : 'at least ';
-  const needs = neededBytes === undefined ? '' : ` and needs ${atLeast}${preciseBytes(neededBytes)}`;
-  const uses = `it uses ${preciseBytes(usedBytes)}${needs}`;
+  const needs = neededBytes === undefined ? '' : ` and it needs ${atLeast}${preciseBytes(neededBytes)}`;
+  const uses = `its memory.current is ${preciseBytes(usedBytes)}${needs}`;
   switch (outcome) {
     case 'stalls':
       return (neededBytes ?? 0n) > highBytes

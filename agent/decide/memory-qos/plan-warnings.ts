@@ -6,6 +6,7 @@ import { isPopulated } from '../../../cgroup/tree/populated.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { rulesMinor } from '../../../config/kubelet/version.ts';
 import { protectsRequests, type Reservation } from '../../../config/policy.ts';
+import { humanBytes } from '../../text/human.ts';
 import { exposedWarnings } from '../node/exposed-node.ts';
 import { isMemoryQosOn } from './likely-writer.ts';
 import { SAFE_REMEDY } from './oom-risk.ts';
@@ -47,7 +48,7 @@ function kernelWarning(release: string | undefined): readonly Warning[] {
 
 function gateWarning({ kubelet }: PlanInputs): readonly Warning[] {
   const minor = rulesMinor(kubelet.version);
-  const message = `the MemoryQoS feature gate is not stated as false: a kubelet of 1.${minor} may write the same files; set featureGates.MemoryQoS: false where nodeqos is to own them`;
+  const message = `kubelet 1.${minor} may write the same files, since its MemoryQoS feature gate is on; set featureGates.MemoryQoS: false to leave them to nodeqos`;
   return isMemoryQosOn(kubelet) ? [warning('memory-qos-gate', message)] : [];
 }
 
@@ -76,7 +77,7 @@ function leftToKubeletWarnings({ policy }: PlanInputs): readonly Warning[] {
 
 function safeWarning({ policy }: PlanInputs): readonly Warning[] {
   const message =
-    'protection safe: the memory.min of kubepods fits what the pods use now; it follows them only while the agent runs';
+    'with protection: safe, the memory.min of kubepods is sized for what the pods use now; only nodeqos run keeps it up to date';
   const isSafe = policy.protection === 'safe' && protectsRequests(policy);
   return isSafe ? [warning('protection-safe', message)] : [];
 }
@@ -154,8 +155,10 @@ function leakWarning(
   if (leaks.length === 0) {
     return [];
   }
-  const listed = leaks.map(({ cgroup, min }) => `${cgroup} (${min} bytes)`).join(', ');
-  const message = `memory.min of ${layout.kubepods} that Guaranteed pods do not use protects others from node-wide reclaim through memory_recursiveprot: ${listed}; ${SAFE_REMEDY}`;
+  const listed = leaks
+    .map(({ cgroup, min }) => `${humanBytes(min)} to ${cgroup.slice(cgroup.lastIndexOf('/') + 1)}`)
+    .join(', ');
+  const message = `system services would lose their page cache before the pods do, since the kernel passes the unused memory.min of ${layout.kubepods} on (memory_recursiveprot): ${listed}; ${SAFE_REMEDY}`;
   return [{ code: 'protection-leak', message, cgroup: layout.kubepods, pod: null }];
 }
 

@@ -41,6 +41,8 @@ interface NodeIdentity {
 
 export interface ReadNode extends NodeIdentity {
   readonly conditions: readonly NodeCondition[];
+  /** Whether a threshold is near or met, as `top` has it. */
+  readonly isNear: boolean;
   /** A threshold that only the kubelet's number meets, under honest availability. A running kubelet acts on it. */
   readonly metForKubelet: Margin | null;
   /** null: no threshold has a reading. */

@@ -17,7 +17,12 @@ const KERNEL_MEMORY = ['SUnreclaim', 'KernelStack', 'PageTables', 'Percpu'];
  * that was measured and covers at least half of the gap.
  */
 export function memoryGapNote(
-  { available, capacity, arcBytes = 0n }: Pick<SignalAmounts, 'available' | 'capacity' | 'arcBytes'>,
+  {
+    available,
+    capacity,
+    arcBytes = 0n,
+    honestBytes,
+  }: Pick<SignalAmounts, 'available' | 'capacity' | 'arcBytes' | 'honestBytes'>,
   memAvailableBytes: bigint,
   evidence: GapEvidence | undefined,
 ): string | undefined {
@@ -26,14 +31,16 @@ export function memoryGapNote(
   const cause =
     gapBytes > 0n && arcBytes * 2n >= gapBytes
       ? `MemAvailable misses ${humanBytes(arcBytes)} that the cache of ZFS can give back`
-      : evidence && causeOf(gapBytes, capacity, evidence);
-  return `They are ${humanBytes(magnitude(gapBytes))} apart: ${cause ?? 'the cause is not known'}.`;
+      : evidence &&
+        causeOf(gapBytes, capacity, evidence, honestBytes !== undefined && honestBytes <= available);
+  return `The two are ${humanBytes(magnitude(gapBytes))} apart: ${cause ?? 'the cause is not known'}.`;
 }
 
 function causeOf(
   gapBytes: bigint,
   capacityBytes: bigint,
   { meminfo, isFromSummary, isNested }: GapEvidence,
+  isCacheProtected: boolean,
 ): string | undefined {
   const covers = (bytes: bigint): boolean => bytes * 2n >= magnitude(gapBytes);
   if (isNested === true) return "the first counts only the node's container, the second its whole host";
@@ -46,9 +53,12 @@ function causeOf(
   const keys = gapBytes > 0n ? KERNEL_MEMORY : ['Active(file)'];
   const bytes = keys.reduce((sum, key) => sum + (meminfo.get(key) ?? 0n), 0n);
   if (!covers(bytes)) return undefined;
+  const effect = isCacheProtected
+    ? 'but so much page cache is protected that reclaim would gain nothing'
+    : 'so pods may be evicted while memory could be reclaimed';
   return gapBytes > 0n
     ? `${humanBytes(bytes)} of slab and other kernel memory are not in the kubelet's number, so memory can run out unseen`
-    : `${humanBytes(bytes)} of active page cache count as used for the kubelet, so pods may be evicted while memory could be reclaimed`;
+    : `the kubelet counts ${humanBytes(bytes)} of active page cache as used, ${effect}`;
 }
 
 function magnitude(bytes: bigint): bigint {

@@ -84,7 +84,9 @@ function stateOf(outlook: ThresholdOutlook | undefined): VerdictEntry['state'] {
 }
 
 export function verdictEntry({ queue, next, hold, rules, outlook }: EvictionQueue): VerdictEntry {
-  const occasion = { signal: rules.signal, threshold: outlook?.type ?? null, state: stateOf(outlook) };
+  const state = stateOf(outlook);
+  const deferred = state === 'ahead' && outlook?.type === 'hard' && outlook.distance < 0 ? true : undefined;
+  const occasion = { signal: rules.signal, threshold: outlook?.type ?? null, state, deferred } as const;
   if (hold !== undefined || next === undefined)
     return {
       ...occasion,
@@ -106,28 +108,31 @@ export function queueEntries({ queue, rules, hold }: Verdict): readonly RankedPo
 /** Names what sets the victim apart from the other evictable pods. Where no single number does, it is the sentence of `rank`. */
 function whyFirst(victim: Candidate, others: readonly Candidate[], rules: RankingRules): string {
   const { usage, request = 0n } = victim;
-  const distinction = victim.firstBecause ?? distinctionOf(victim, others);
+  const distinction =
+    victim.firstBecause === undefined ? distinctionOf(victim, others) : `; ${victim.firstBecause}`;
   if (usage === undefined || !isInBytes(rules.signal) || distinction === undefined)
     return groundsOf({ candidate: victim, hold: undefined }, rules);
   const text = (amount: bigint): string => amountText(rules.signal, amount);
-  if (request === 0n) return `uses ${text(usage)} without a request; ${distinction}`;
-  const excess = victim.exceeds ? `${text(usage - request)} over` : `${text(usage)}, within`;
-  return `uses ${excess} its request of ${text(request)}; ${distinction}`;
+  if (request === 0n) return `uses ${text(usage)} without a request${distinction}`;
+  const excess = victim.exceeds ? `${text(usage - request)} more than` : `${text(usage)}, within`;
+  return `uses ${excess} its request of ${text(request)}${distinction}`;
 }
 
+/** The end of the sentence, with the words that join it. */
 function distinctionOf(
   { exceeds, priority, over }: Candidate,
   others: readonly Candidate[],
 ): string | undefined {
-  if (others.length === 0) return 'no other pod can be evicted';
+  if (others.length === 0) return '; no other pod can be evicted';
   if (!exceeds && others.some((one) => one.exceeds)) return undefined;
   const rivals = others.filter((one) => one.exceeds === exceeds);
-  if (rivals.length === 0) return 'no other evictable pod is over its request';
+  if (rivals.length === 0) return '; no other evictable pod is over its request';
   const among = exceeds
     ? ` of the ${rivals.length + 1} evictable pods over their requests`
-    : ', and no evictable pod is over its request';
+    : '; no evictable pod is over its request';
   const peers = rivals.filter((one) => one.priority <= priority);
-  if (peers.length === 0) return `has the lowest priority (${priority})${among}`;
+  if (peers.length === 0) return `, and has the lowest priority (${priority})${among}`;
   if (peers.some((one) => one.priority < priority || one.over > over)) return undefined;
-  return `is ${exceeds ? 'furthest over' : 'closest to it'} at the lowest priority (${priority})${among}`;
+  const tied = `of the ${peers.length + 1} pods with the lowest priority (${priority})`;
+  return exceeds ? `, the largest excess ${tied}` : `, and is the closest to its request ${tied}${among}`;
 }

@@ -55,11 +55,16 @@ export function thresholdOutlooks(
         return [{ ...known, severity: 'met', crossedInMs: null, evictsInMs }];
       }
       const crossedInMs = timeToCrossMs(threshold, distance, trends);
-      const isNear = distance < Number(reading.capacity) * NEAR_SHARE || (crossedInMs ?? Infinity) < NEAR_MS;
+      const isNear = isNearby(distance, reading.capacity) || (crossedInMs ?? Infinity) < NEAR_MS;
       const evictsInMs = crossedInMs === null ? null : Math.max(1, crossedInMs + gracePeriodMs);
       return [{ ...known, severity: isNear ? 'near' : 'ok', crossedInMs, evictsInMs }];
     })
     .toSorted(byUrgency);
+}
+
+/** Whether a threshold at this distance is near, whatever the trend. */
+export function isNearby(distance: number, capacity: bigint): boolean {
+  return distance < Number(capacity) * NEAR_SHARE;
 }
 
 function ratePerMinute(signal: Signal, { forecasts = [], samples = [] }: Trends): number | null {

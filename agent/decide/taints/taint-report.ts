@@ -109,6 +109,8 @@ function pluginNotes(pods: readonly Pod[], taints: readonly Taint[]): readonly s
 /** Why a taint is tolerated or not: `team Equal blue NoSchedule differs in value`. */
 export function matchText({ taint, tolerated, toleration, differs }: TaintMatch): string {
   if (toleration === null) return `no toleration has the key ${taint.key}`;
+  if (tolerated && toleration.key === undefined)
+    return `tolerates every ${toleration.effect === undefined ? '' : `${toleration.effect} `}taint`;
   const text = tolerationText(toleration);
   return tolerated ? `tolerated by ${text}` : `${text} differs in ${differs.join(' and ')}`;
 }
@@ -147,7 +149,7 @@ function noExecuteSentences(entry: PodTaintEntry): readonly string[] {
 /** A toleration as a short text: `node.kubernetes.io/not-ready Exists NoExecute 300 s`. */
 export function tolerationText(toleration: TolerationEntry): string {
   return [
-    toleration.key ?? 'every key',
+    toleration.key ?? '(no key)',
     toleration.operator,
     toleration.value,
     toleration.effect,

@@ -21,6 +21,7 @@ export const ARCHIVE_LIMITS: ArchiveLimits = {
 
 const MAX_PATH_DEPTH = 64;
 const MAX_PATH_LENGTH = 4096;
+const TRACE_START = '{"atMs"';
 
 /**
  * Unpacks a .tar.gz into an in-memory tree; nothing is written to disk. Rejects invalid or truncated archives, entries
@@ -36,7 +37,8 @@ export async function readArchive(
   }
   const directory = new MemoryTree(nameOf);
   try {
-    await checkUnpackedSize(bytes, limits);
+    const start = await checkUnpackedSize(bytes, limits);
+    if (start === TRACE_START) return refused('is a compressed trace, not a capture; unpack it with gunzip');
     const message = await unpack(bytes, directory, limits);
     return message === undefined ? parsed(directory) : refused(message);
   } catch (error) {
@@ -44,14 +46,17 @@ export async function readArchive(
   }
 }
 
-/** Inflates the archive once and keeps nothing, so that a bomb costs no memory. Throws what is wrong. */
-async function checkUnpackedSize(bytes: Uint8Array, limits: ArchiveLimits): Promise<void> {
+/** Inflates the archive once and keeps only its start, so that a bomb costs no memory. Throws what is wrong. */
+async function checkUnpackedSize(bytes: Uint8Array, limits: ArchiveLimits): Promise<string> {
+  let start = '';
   let unpackedBytes = 0;
   for await (const chunk of createGunzip({ chunkSize: 1024 * 1024 }).end(bytes)) {
+    if (unpackedBytes === 0) start = (chunk as Buffer).toString('latin1', 0, TRACE_START.length);
     unpackedBytes += (chunk as Buffer).length;
     if (unpackedBytes > limits.unpackedBytes)
       throw new Error(`it holds more than ${limits.unpackedBytes} bytes`);
   }
+  return start;
 }
 
 /** Fills the tree; returns the error of the first bad entry. Throws what zlib and the tar reader throw. */

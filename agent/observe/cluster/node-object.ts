@@ -8,6 +8,7 @@ import { isCordonTaint, isSameTaint, withCordon } from '../../decide/taints/tain
 import { EXIT, Failure } from '../../exit.ts';
 import type { ClusterNode } from '../../model/cluster.ts';
 import type { NodeObject, ReportedCondition, Taint } from '../../model/node.ts';
+import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
 import { nearNames } from '../../text/near-names.ts';
 import { byText } from '../../text/ordered-by.ts';
 import { truncatedList } from '../../text/sentences.ts';
@@ -17,7 +18,14 @@ import { requiredName } from '../files/manifest-objects.ts';
 
 /** Reads a file given as --node. Throws Failure 65, 66 or 77 that names it. */
 export function readNodeFile(path: string, name?: string): NodeObject {
-  return readNodeText(readInputFile(path), name);
+  try {
+    return readNodeText(readInputFile(path), name);
+  } catch (error) {
+    const isName = isDnsSubdomain(path) && !/\.(?:json|ya?ml)$/.test(path);
+    if (!isName || !(error instanceof Failure) || error.status !== EXIT.noInput) throw error;
+    const remedy = `for the node of that name, use --from-cluster ${path}, or save it with kubectl get node ${path} -o json`;
+    throw new Failure(error.status, `--node ${path}: there is no such file; ${remedy}`);
+  }
 }
 
 /** Reads a Node from JSON or YAML; `name` selects one of several. Throws Failure 65 that names the file. */

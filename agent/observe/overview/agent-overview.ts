@@ -105,6 +105,7 @@ const overviewSchema = z.object({
       signal,
       threshold: z.enum(['hard', 'soft']).nullable(),
       state: z.enum(['due', 'grace', 'ahead']),
+      deferred: z.literal(true).optional(),
       pod: text.nullable(),
       reason,
       why: text,

@@ -21,6 +21,7 @@ const MAX_LINE_BYTES = 128 << 20;
 /** Blank lines are skipped, so nothing else would end an endless stream of them. */
 const MAX_BLANK_LINES = 1_000_000;
 const LINE_FEED = 10;
+const GZIP_MAGIC = 0x1f8b;
 
 /**
  * Streams a trace in constant memory. Throws Failure: 66 if it is missing or a directory, 77 if not permitted, 65 for an
@@ -49,6 +50,7 @@ async function* linesOf(
   for (;;) {
     const { bytesRead: length } = await attempt(file, () => handle.read(chunk, 0, CHUNK_BYTES, null));
     if (length === 0) break;
+    if (bytesRead === 0 && length > 1 && chunk.readUInt16BE(0) === GZIP_MAGIC) throw compressed(file);
     bytesRead += length;
     const lines = wholeLines(chunk.subarray(0, length), rest);
     if (rest.bytes > MAX_LINE_BYTES) throw tooLong(file, firstNumber + lines.length);
@@ -100,6 +102,13 @@ function wholeLines(chunk: Buffer, rest: Rest): readonly string[] {
   }
   rest.add(chunk.subarray(start));
   return lines;
+}
+
+function compressed(file: string): Failure {
+  return new Failure(
+    EXIT.badData,
+    `${file}: is compressed; unpack a trace with gunzip, or give a capture to another command with --root`,
+  );
 }
 
 function tooLong(file: string, line: number): Failure {

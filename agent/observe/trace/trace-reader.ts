@@ -11,6 +11,7 @@ import { podsOfNode } from '../../decide/pods/pods-of-node.ts';
 import { MEMORY_DETAILS, type MemoryDetails, type Readings, type SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, UsageByUid } from '../../model/pod.ts';
+import { instantOf } from '../../text/instant.ts';
 import { cacheKey } from '../../text/json-text.ts';
 import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
 import { PodGroupCollector } from '../pods/pod-groups.ts';
@@ -73,6 +74,11 @@ export class TraceReader {
     }
   }
 
+  /** Warns if no line so far has listed the pods. */
+  warnIfWithoutPods(): void {
+    if (this.#pods === undefined) this.#options.warn(`${this.#file}: ${NO_PODS_YET}`);
+  }
+
   #refused(finding: Omit<Finding, 'file' | 'line'>, line: number, isNoJson: boolean): TraceReading {
     const message = formatFinding({ file: this.#file, line, ...finding });
     return { ok: false, message, place: `${this.#file}:${line}`, isNoJson };
@@ -94,13 +100,13 @@ export class TraceReader {
     if (fields.has('pods')) this.#readPods(fields.items('pods'), fields.items('podGroups'));
     if (usage !== undefined) this.#usage = usage;
     else if (fields.has('usage')) this.#usage = readUsage(valueAt(record, 'usage'));
-    if (this.#pods === undefined && this.#usage !== undefined)
-      this.#options.warn(`${this.#file}: ${NO_PODS_YET}`);
+    if (this.#usage !== undefined) this.warnIfWithoutPods();
     const podsAgeMs = timeOf(valueAt(record, 'podsAgeMs'), ['podsAgeMs']);
     const unlistedPods = signedInteger(valueAt(record, 'unlistedPods') ?? null);
     this.#lastMs = atMs;
     return {
       atMs,
+      wallMs: wallMsOf(valueAt(record, 'time')),
       readings,
       pods: this.#pods ?? NO_PODS,
       ...(podsAgeMs === undefined ? {} : { podsAgeMs }),
@@ -159,6 +165,12 @@ function nodeOf(record: ReturnType<typeof asRecord>): Pick<Observation, 'node'> 
   if (typeof hasKubelet !== 'boolean') return {};
   const kernelBytes = signedInteger(valueAt(record, 'kernelBytes') ?? null);
   return { node: kernelBytes === undefined ? { hasKubelet } : { hasKubelet, kernelBytes } };
+}
+
+/** The clock time only labels a line, so one that cannot be read is left out. */
+function wallMsOf(time: PlainValue | undefined): number | undefined {
+  const nanoseconds = typeof time === 'string' ? instantOf(time) : undefined;
+  return nanoseconds === undefined ? undefined : Number(nanoseconds / 1_000_000n);
 }
 
 function stepBack(last: number, atMs: number): string {

@@ -15,6 +15,7 @@ import {
 } from '../../model/agent-event.ts';
 import type { Confirmation, Enforced, EvictionCause, EvictionOrder, Kill } from '../../model/eviction.ts';
 import { humanBytes, humanDuration } from '../../text/human.ts';
+import { limitChangeText, limitValueText, otherValueText } from '../../text/limit-change.ts';
 import { withClauses, withoutFullStop } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
 import { oomText } from '../oom-text.ts';
@@ -91,8 +92,16 @@ type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
 function startText({ version, pid, host }: EventOf<'start'>, mode: AgentMode): string {
   const facts = Object.entries(host)
     .filter(([, fact]) => ['string', 'number', 'bigint', 'boolean'].includes(typeof fact))
-    .map(([name, fact]) => `, ${name} ${String(fact)}`);
+    .map(([name, fact]) => `, ${factText(name, fact)}`);
   return `nodeqos ${version} starts (${mode}, PID ${pid}${facts.join('')})`;
+}
+
+/** A fact's name ends in its unit. */
+function factText(name: string, fact: unknown): string {
+  const isNumber = typeof fact === 'number' || typeof fact === 'bigint';
+  if (isNumber && name.endsWith('Bytes')) return `${name.replace(/Bytes$/, '')} ${humanBytes(BigInt(fact))}`;
+  if (isNumber && name.endsWith('Ms')) return `${name.replace(/Ms$/, '')} ${humanDuration(Number(fact))}`;
+  return `${name} ${String(fact)}`;
 }
 
 /** Alongside a kubelet, `enforce` alone does not say whether pods are evicted. */
@@ -160,12 +169,13 @@ function nameOf({ pod, container, cgroup }: LimitOwner & { readonly cgroup: stri
 
 function writeLine(event: EventOf<'write'>): Line {
   const { file, from, to, reason, outcome, error } = event;
-  const change = `${file} of ${nameOf(event)}: ${from ?? 'unknown'} -> ${to}`;
+  const change = `${file} of ${nameOf(event)}: ${from === null ? 'unknown ' : ''}${limitChangeText(file, from, to)}`;
+  const level = event.isAdjustment === true ? 'debug' : 'info';
   switch (outcome) {
     case 'written':
-      return { level: 'info', text: `wrote ${change}${writerText(event)} (${reason})` };
+      return { level, text: `wrote ${change}${writerText(event)} (${reason})` };
     case 'wanted':
-      return { level: 'info', text: `would write ${change} (${reason})` };
+      return { level, text: `would write ${change} (${reason})` };
     case 'vanished':
       return { level: 'debug', text: `${change} skipped: the cgroup is gone` };
     case 'failed':
@@ -182,7 +192,8 @@ function driftLine(event: EventOf<'drift'>): Line {
   const { file, wrote, reset } = event;
   if (reset === undefined) return { level: 'warning', text: driftText(event) };
   const { likelyWriter, count = 1 } = reset;
-  const what = count === 1 ? `from ${wrote} to 0` : `to 0 ${count} times since the last report`;
+  const what =
+    count === 1 ? `from ${limitValueText(file, wrote)} to 0` : `to 0 ${count} times since the last report`;
   return {
     level: 'info',
     text: `${file} of ${nameOf(event)} was reset ${what}, likely by ${likelyWriter}; every reset is repaired, and reported at most once an hour`,
@@ -191,7 +202,7 @@ function driftLine(event: EventOf<'drift'>): Line {
 
 function driftText(event: EventOf<'drift'>): string {
   const { file, wrote, found, leftAlone } = event;
-  const change = `drift in ${file} of ${nameOf(event)}: wrote ${wrote}, found ${found}`;
+  const change = `drift in ${file} of ${nameOf(event)}: wrote ${limitValueText(file, wrote)}, found ${otherValueText(file, wrote, found)}`;
   if (leftAlone === undefined) return change;
   return `${change}; left alone for ${humanDuration(leftAlone.forMs)}, likely written by ${leftAlone.likelyWriter}`;
 }
@@ -279,7 +290,7 @@ function outcomeLine({
     case 'still-there':
       return {
         level: 'error',
-        text: `${name} is still there: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
+        text: `the eviction of ${name} did not end it: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
       };
     case 'unreachable':
       // The outage has its lines as the trouble `evictor`.

@@ -72,7 +72,7 @@ function ladderLine({ outcome, signal, pod, requestedBytes, gainedBytes, tookMs 
 
 function stuckLine({ pod, container, highBytes, currentBytes, stalledMs, action, cause }: StuckEvent): Line {
   const name = container === null ? pod : `${pod}, container ${container},`;
-  const usage = `using ${preciseBytes(currentBytes)} under a memory.high of ${preciseBytes(highBytes)}`;
+  const usage = `with a memory.current of ${preciseBytes(currentBytes)} under a memory.high of ${preciseBytes(highBytes)}`;
   const lasted = stalledMs < 1000 ? '' : `, and has been stuck for ${humanDuration(stalledMs)}`;
   return {
     level: action === 'relax' ? 'notice' : 'warning',

@@ -27,6 +27,7 @@ export function traceLine(observation: Observation, before: TraceLine | undefine
   const { node } = observation;
   const head = {
     atMs: observation.atMs,
+    time: observation.wallMs === undefined ? undefined : new Date(observation.wallMs).toISOString(),
     ...(observation.unlistedPods === undefined ? {} : { unlistedPods: observation.unlistedPods }),
     ...(observation.podsAgeMs === undefined ? {} : { podsAgeMs: observation.podsAgeMs }),
     ...(node === undefined ? {} : { node: { hasKubelet: node.hasKubelet, kernelBytes: node.kernelBytes } }),

@@ -19,20 +19,37 @@ function ownerOf({
 }
 
 /** The event for a write that dry-run skipped. */
-function dryRunWriteEvent(entry: LocatedEntry): AgentEvent {
+function dryRunWriteEvent(entry: LocatedEntry, isAdjustment: true | undefined): AgentEvent {
   const { cgroup, file, current: from, desired: to, reason } = entry;
-  return { kind: 'write', ...ownerOf(entry), cgroup, file, from, to, reason, outcome: 'wanted' };
+  return {
+    kind: 'write',
+    ...ownerOf(entry),
+    cgroup,
+    file,
+    from,
+    to,
+    reason,
+    outcome: 'wanted',
+    isAdjustment,
+  };
 }
 
-/** The events for finished writes, and their sum unless all of them were routine. */
+/** The events for finished writes, and their sum unless all of them were routine or adjustments. */
 export function writeEvents(
   results: readonly WriteResult<RequestedWrite>[],
   { written, failed }: { readonly written: number; readonly failed: number },
 ): readonly AgentEvent[] {
   const events = results.map(writeEvent);
   const routine = events.filter(isRoutine).length;
-  if (routine === events.length) return events;
+  if (events.every(isQuiet)) return events;
   return [...events, { kind: 'plan-applied', written: written - routine, failed, wanted: 0 }];
+}
+
+/** Whether the log leaves it out at its default level. */
+function isQuiet(event: AgentEvent): boolean {
+  return (
+    isRoutine(event) || (event.kind === 'write' && event.isAdjustment === true && event.outcome !== 'failed')
+  );
 }
 
 /** The event for a finished write. */
@@ -47,6 +64,7 @@ export function writeEvent({
   const ended = { kind: 'write', pod, container, cgroup, file, from, to, reason, outcome } as const;
   return {
     ...ended,
+    isAdjustment: write.isAdjustment,
     ...(error === null ? {} : { error }),
     ...(writer === undefined ? {} : { writer }),
     ...(because === undefined ? {} : { because }),
@@ -65,9 +83,22 @@ export function driftEvent(drift: Drift, differing: readonly PlanEntry[]): Agent
 export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly RequestedWrite[] {
   const { cgroup, file, current, desired, reason } = entry;
   const inode = tree.inodeOf(cgroup);
+  const isAdjustment = current === '0' ? undefined : entry.followsUsage;
   return inode === undefined
     ? []
-    : [{ ...ownerOf(entry), ...ownerField(entry), cgroup, file, inode, desired, from: current, reason }];
+    : [
+        {
+          ...ownerOf(entry),
+          ...ownerField(entry),
+          cgroup,
+          file,
+          inode,
+          desired,
+          from: current,
+          reason,
+          isAdjustment,
+        },
+      ];
 }
 
 /** What relief would write in place of an entry; undefined if it would leave it as it is. */
@@ -98,13 +129,12 @@ export class DryRunWrites {
       const what = `${current ?? 'unknown'} -> ${desired}`;
       this.#reported.set(key, what);
       if (before.get(key) === what) continue;
-      events.push(dryRunWriteEvent({ ...entry, ...this.#relieved?.(entry), cgroup }));
+      const isAdjustment = before.has(key) ? entry.followsUsage : undefined;
+      events.push(dryRunWriteEvent({ ...entry, ...this.#relieved?.(entry), cgroup }, isAdjustment));
     }
     if (events.length === 0) return;
-    await this.#reporter.events([
-      ...events,
-      { kind: 'plan-applied', written: 0, failed: 0, wanted: events.length },
-    ]);
+    const sum = { kind: 'plan-applied', written: 0, failed: 0, wanted: events.length } as const;
+    await this.#reporter.events(events.every(isQuiet) ? events : [...events, sum]);
   }
 }
 

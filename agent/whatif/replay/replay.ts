@@ -33,6 +33,8 @@ export interface ReplayedEviction {
 /** The decision for one observation of a trace. */
 export interface ReplayedTick {
   readonly atMs: number;
+  /** The clock time in RFC 3339, if the trace has it. */
+  readonly time?: string;
   readonly conditions: readonly NodeCondition[];
   readonly thresholdsMet: readonly {
     readonly signal: Signal;
@@ -98,7 +100,7 @@ export class Replay {
         ? state
         : withReleases(state, decision.evictions, observation, this.#policy);
     const tick = {
-      ...replayed(observation.atMs, decision),
+      ...replayed(observation, decision),
       ...(this.#policy.compat === 'nodeqos' && explained(decision, isFirst)),
     };
     onDecided?.({ state, observation, policy: this.#policy }, tick);
@@ -137,10 +139,11 @@ function withReleases(
   );
 }
 
-function replayed(atMs: number, decision: EvictionDecision): ReplayedTick {
+function replayed({ atMs, wallMs }: Observation, decision: EvictionDecision): ReplayedTick {
   const [evict, ...alsoEvict] = decision.evictions.map(eviction);
   return {
     atMs,
+    time: wallMs === undefined ? undefined : new Date(wallMs).toISOString(),
     conditions: decision.conditions,
     thresholdsMet: decision.thresholdsMet.map(({ signal, type, value }) => ({ signal, type, value })),
     evict: evict ?? null,

@@ -153,7 +153,7 @@ describe('a terminal', () => {
 
 describe('a gap between memory.available of 400 and MemAvailable', () => {
   it.each<[bigint, Record<string, bigint>, boolean, string]>([
-    [600n, { 'Active(file)': 100n }, false, '100 bytes of active page cache'],
+    [600n, { 'Active(file)': 100n }, false, 'the kubelet counts 100 bytes of active page cache'],
     [600n, { 'Active(file)': 99n, SUnreclaim: 200n }, false, 'the cause is not known'],
     [200n, { SUnreclaim: 90n, PageTables: 60n }, false, '150 bytes of slab'],
     [200n, { 'Active(file)': 200n }, false, 'the cause is not known'],
@@ -162,7 +162,15 @@ describe('a gap between memory.available of 400 and MemAvailable', () => {
   ])('of %s is blamed only on what was measured: %o', (kernel, meminfo, isFromSummary, cause) => {
     const evidence = { meminfo: new Map(Object.entries(meminfo)), isFromSummary };
     expect(memoryGapNote({ available: 400n, capacity: 800n }, kernel, evidence)).toContain(
-      `They are 200 bytes apart: ${cause}`,
+      `The two are 200 bytes apart: ${cause}`,
     );
+  });
+
+  it.each([
+    [401n, 'while memory could be reclaimed'],
+    [300n, 'reclaim would gain nothing'],
+  ])('promises nothing that an honest availability of %s denies', (honestBytes, effect) => {
+    const evidence = { meminfo: new Map([['Active(file)', 200n]]), isFromSummary: false };
+    expect(memoryGapNote({ available: 400n, capacity: 800n, honestBytes }, 600n, evidence)).toContain(effect);
   });
 });

@@ -33,12 +33,12 @@ describe('the demo', () => {
     const [, ...scenes] = io.stdout.split(/^\d\. /m).map((scene) => scene.replaceAll(/\s+/g, ' '));
     expect(scenes).toEqual(
       [
-        /catalog high max -> 993210368 .* postgres min 0 -> \d+ .* shop\/catalog-4mzxk \(catalog\) would stall/,
-        /(?=.*wrote memory\.min of shop\/postgres-0).* max -> 1073741824 \(relieved: .* 1073741824 -> max \(lifted: /,
+        /catalog high max -> 947Mi .* postgres min 0 -> \d+Mi .* shop\/catalog-4mzxk \(catalog\) would stall/,
+        /(?=.*wrote memory\.min of shop\/postgres-0).* max -> 1Gi \(relieved: .* 1Gi -> max \(lifted: /,
         /Conditions: none Memory available: 3\d\d\.\dMi as the kubelet counts.* Honest availability: 2\.\dGi/,
         / 1\. data\/nightly-report-q7d2x .* no shop\/postgres-0 /,
         /would evict data\/nightly-report-q7d2x/,
-        / [1-9]\d* written, 0 failed/,
+        / [1-9]\d* values restored/,
       ].map((shown): unknown => expect.stringMatching(shown)),
     );
   });

@@ -23,7 +23,8 @@ beforeAll(async () => {
     '--driver',
     'systemd',
   );
-  expect(built).toEqual({ status: 0, stdout: `${node}/pods.json\n`, stderr: '', warnings: [] });
+  const stderr = `The fake node is ready. Try: nodeqos plan --profile protect --root ${node}, or nodeqos top --root ${node}\n`;
+  expect(built).toEqual({ status: 0, stdout: `${node}/pods.json\n`, stderr, warnings: [] });
 });
 afterAll(() => {
   work.remove();

@@ -113,10 +113,10 @@ describe('fleet over captures', () => {
       nodes: [{ memoryQos: { writes, minBytes: 0, lowBytes: GI, throttled: 1 } }],
     });
     expect((await run('fleet', node.root, '--writes')).stdout).toMatch(
-      /^n1 +default\/web\/app +memory.low +0 +1073741824$/m,
+      /^n1 +default\/web\/app +memory.low +0 +1Gi$/m,
     );
     expect((await run('fleet', node.root, '--writes')).stdout).toMatch(
-      /POD MIN.*kubepods can get one.*kubepods +memory.min +0 +1073741824/s,
+      /POD MIN.*kubepods can get one.*kubepods +memory.min +0 +1Gi/s,
     );
     await node.run('apply', ...on);
     expect(await fleet()).toMatchObject({ nodes: [{ memoryQos: { writes: [], lowBytes: GI } }] });

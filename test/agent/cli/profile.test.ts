@@ -44,13 +44,24 @@ describe('--profile', () => {
     expect(await inForce(node)).toEqual({ low: String(100 * MI), high: 'max' });
   });
 
+  it('has plan --check accept what apply has written, and nothing less', async () => {
+    const node = await webNode();
+    const check = async (...argv: readonly string[]) =>
+      (await node.run('plan', '--check', ...PROTECT, ...argv)).status;
+    expect(await check()).toBe(1);
+    await node.run('apply', ...PROTECT);
+    expect([await check(), await check('--throttling-factor', '0.9')]).toEqual([0, 1]);
+    node.edit('sys/fs/cgroup/kubepods/burstable/memory.low', () => '0\n');
+    expect(await check()).toBe(1);
+  });
+
   it('is kept in a capture, and can be replaced there', async () => {
     const node = await webNode();
     const archive = node.path('node.tar.gz');
     await node.run('capture', archive, ...PROTECT);
-    expect((await run('plan', '--root', archive)).stdout).toContain(`max -> ${HIGH}`);
+    expect((await run('plan', '--root', archive)).stdout).toContain('max -> 1000Mi');
     expect((await run('fleet', archive, '-o', 'json')).stdout).toContain('"protection": "safe"');
-    expect((await run('plan', '--root', archive, '--profile', 'kubelet')).stdout).not.toContain(`${HIGH}`);
+    expect((await run('plan', '--root', archive, '--profile', 'kubelet')).stdout).not.toContain('1000Mi');
     expect((await run('fleet', archive, '--profile', 'kubelet', '-o', 'json')).stdout).not.toContain(
       '"safe"',
     );
@@ -100,15 +111,15 @@ describe('profile protect without an agent', () => {
     const node = await webNode();
     const trial = await node.run('apply', '--dry-run', ...PROTECT);
     const { warnings } = await node.run('apply', ...PROTECT);
-    expect(trial.stdout).not.toContain(`${HIGH}`);
-    expect(warnings).toContainEqual(expect.stringContaining('throttles only under nodeqos run'));
+    expect(trial.stdout).not.toContain('1000Mi');
+    expect(warnings).toContainEqual(expect.stringContaining('leaves memory.high to nodeqos run'));
     expect(await inForce(node)).toEqual({ low: String(100 * MI), high: 'max' });
   });
 
   it('has apply write a stated factor', async () => {
     const node = await webNode({ memoryThrottlingFactor: 0.9 });
     const { warnings } = await node.run('apply', ...PROTECT);
-    expect(warnings.join('\n')).not.toContain('throttles only');
+    expect(warnings.join('\n')).not.toContain('leaves memory.high');
     expect((await inForce(node)).high).toBe(String(HIGH));
   });
 
@@ -117,7 +128,7 @@ describe('profile protect without an agent', () => {
     const script = await node.run('plan', '-o', 'sh', ...PROTECT);
     expect(script.stdout).toContain('memory.low');
     expect(script.stdout).not.toContain(`${HIGH}`);
-    expect(script.warnings).toContainEqual(expect.stringContaining('throttles only under nodeqos run'));
+    expect(script.warnings).toContainEqual(expect.stringContaining('leaves memory.high to nodeqos run'));
     expect((await node.run('plan', '-o', 'diff', ...PROTECT)).stdout).toContain(`${HIGH}`);
   });
 });

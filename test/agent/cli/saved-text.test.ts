@@ -126,7 +126,7 @@ describe.each<[string, (...items: readonly string[]) => string]>([
 
   it('are selected by --node-name', async () => {
     const selected = [...files(), '--node-name', 'south'];
-    expect((await run('plan', '--offline', ...selected)).stdout).toContain('memory capacity 2000000000,');
+    expect((await run('plan', '--offline', ...selected)).stdout).toContain('memory capacity 1.9Gi,');
     expect((await run('taints', ...selected)).stdout).toContain('south');
     expect((await run('admit', ...selected, '--pod', place.write('new', pod('b')))).stdout).toContain(
       'south',

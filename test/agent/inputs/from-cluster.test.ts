@@ -45,8 +45,22 @@ describe('--from-cluster', () => {
         .map((path) => `+ kubectl '--context=a b' get --raw /api/v1/nodes/n1${path}\n`)
         .join(''),
     );
-    expect(stdout).toContain('memory capacity 8000000000,');
+    expect(stdout).toContain('memory capacity 7.5Gi,');
     expect(warnings).toContainEqual(expect.stringContaining('n1 runs windows'));
+  });
+
+  it.each([
+    [['qos'], /shop\/web +BestEffort/],
+    [['taints', 'repair:NoExecute'], /1 of 1 pod would be evicted/],
+  ])('answers %j from the Node and its pods alone', async (argv, answer) => {
+    kubectl(`case "$*" in
+      */n1) echo '{kind: Node, metadata: {name: n1}, status: {capacity: {memory: 8G}}}';;
+      *nodeName=n1) echo '{apiVersion: v1, kind: Pod, metadata: {namespace: shop, name: web}, spec: {nodeName: n1, containers: [{name: app}]}}';;
+      *) exit 1;;
+    esac`);
+    const { status, stdout, stderr } = await run(...argv, '--from-cluster', 'n1');
+    expect([status, stdout]).toEqual([0, expect.stringMatching(answer)]);
+    expect(stderr).not.toContain('proxy');
   });
 
   it("takes the profile over the defaults in an older kubelet's /configz, and throttles in no script", async () => {

@@ -168,7 +168,7 @@ describe('YAML as the kubelet reads it', () => {
     [
       'a second colon',
       'a: b: c',
-      'f:1:4: is not YAML: Nested mappings are not allowed in compact mappings; fix this line or the one before it',
+      'f:1:4: is not YAML: Nested mappings are not allowed in compact mappings; check the indentation of the next line, or quote a value that has ": " in it',
     ],
     [
       'an open list',

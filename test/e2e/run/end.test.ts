@@ -56,9 +56,7 @@ describe.concurrent('run that is told to end', () => {
       expect(records.every(({ outcome }) => outcome === 'written')).toBe(true);
       expect(on.records().at(-1)?.kind).toBe('stop');
       expect(isUnlocked(on)).toBe(true);
-      expect((await beside(['reset', '--root', on.node.root])).stdout).toBe(
-        '0 written, 0 failed, 0 vanished, 0 unchanged, 0 stale\n',
-      );
+      expect((await beside(['reset', '--root', on.node.root])).stdout).toBe('0 values restored\n');
     }),
   );
 

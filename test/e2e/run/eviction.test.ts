@@ -171,7 +171,9 @@ describe.concurrent('run --enforce when memory runs short', () => {
         name.startsWith('flour'),
       );
       expect(why?.evictable).toBe(false);
-      await agent.says(/error: bakery\/flour-report-28841760-kk8dp is still there: .* has no cgroup\.kill/);
+      await agent.says(
+        /error: the eviction of bakery\/flour-report-28841760-kk8dp did not end it: .* has no cgroup\.kill/,
+      );
     }),
   );
 });

@@ -157,7 +157,7 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
       const { text } = await on.ask('/metrics');
       expect(text).toContain('\nnodeqos_memory_qos_drifts_total{file="memory.high"} 1\n');
       expect(text).toContain('\nnodeqos_memory_qos_drifts_total{file="memory.low"} 0\n');
-      await agent.says(/warning: drift in memory\.high of .*: wrote 993210368, found 104857600/);
+      await agent.says(/warning: drift in memory\.high of .*: wrote 947Mi, found 100Mi/);
     }),
   );
 

@@ -24,7 +24,7 @@ const WRITTEN = { write: ENTRY, outcome: 'written', error: null } as const;
 function printed(...results: readonly WriteResult<PlanEntry>[]) {
   const io = new RecordingIo();
   const result = applyResult(results, {}, []);
-  printApplyResult(io, 'table', result);
+  printApplyResult(io, 'table', result, 'apply');
   return { entries: result.entries, warnings: io.warnings };
 }
 

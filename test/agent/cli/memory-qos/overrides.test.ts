@@ -160,7 +160,7 @@ describe('a memory.min that equals the limit', () => {
     expect(await risks()).toMatchObject([{ code: 'min-equals-limit' }]);
     node.writeCgroups({ [`${GUARANTEED_POD}/memory.current`]: `${500 * 2 ** 20}\n` });
     expect((await onNode('explain', 'shop/till')).warnings.join()).toMatch(
-      /uses 500Mi of its limit of 512Mi.*--protection safe/,
+      /has filled 500Mi of its limit of 512Mi.*--protection safe/,
     );
     expect(await risks('--protection', 'safe')).toEqual([]);
   });

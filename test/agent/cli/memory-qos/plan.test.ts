@@ -3,8 +3,9 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { nothingToWrite, planCommand, planTable } from '../../../../agent/cli/memory-qos/plan.ts';
+import { planCommand } from '../../../../agent/cli/memory-qos/plan.ts';
 import { planDiff, planScript } from '../../../../agent/cli/memory-qos/plan-changes.ts';
+import { nothingToWrite, planTable } from '../../../../agent/cli/memory-qos/plan-table.ts';
 import { EXIT, Failure } from '../../../../agent/exit.ts';
 import type { PlanEntry } from '../../../../cgroup/plan/plan.ts';
 import { cgroupTree } from '../../../fakes/files/tree.ts';
@@ -49,22 +50,22 @@ describe('plan as a table', () => {
       [POD]: {},
     });
     const table = planTable(planOn(tree, [podOf(WEB)]));
-    expect(table).toBe(`memory capacity 17179869184, allocatable 16106127360, page 4096, driver systemd
+    expect(table).toBe(`memory capacity 16Gi, allocatable 15Gi, page size 4Ki, cgroup driver systemd
 throttling factor 0.9, reservation policy TieredReservation, protection kubelet
 
-         FILE  NOW -> WANTED        WHY
+         FILE  NOW -> WANTED    WHY
 kubepods.slice
-         min   0 -> 268435456       Guaranteed requests 0 + Burstable requests 256Mi
-         low   0 -> 268435456       Burstable requests 256Mi
+         min   0 -> 256Mi       Guaranteed requests 0 + Burstable requests 256Mi
+         low   0 -> 256Mi       Burstable requests 256Mi
 kubepods.slice/kubepods-burstable.slice
-         low   268435456            Burstable requests 256Mi
+         low   256Mi            Burstable requests 256Mi
 shop/web  Burstable
-  (pod)  low   0 -> 268435456       pod request 256Mi
-  app    min   (missing) 0          a Burstable pod is protected by memory.low
-  app    low   (missing) 268435456  request 256Mi
-  app    high  (missing) 993210368  256Mi + 0.9 × (1Gi − 256Mi)
+  (pod)  low   0 -> 256Mi       pod request 256Mi
+  app    min   (missing) 0      a Burstable pod is protected by memory.low
+  app    low   (missing) 256Mi  request 256Mi
+  app    high  (missing) 947Mi  256Mi + 0.9 × (1Gi − 256Mi)
 
-3 to write, 3 to keep (2 of them defaults, not shown), 3 missing
+3 values to write, 3 to keep (2 kernel defaults are not shown), 3 missing: no such cgroup or file
 `);
     expect(Math.max(...table.split('\n').map((line) => line.length))).toBeLessThanOrEqual(100);
   });
@@ -113,9 +114,9 @@ describe('plan as a script', () => {
     expect(planScript(entries, '/sys/fs/cgroup')).toBe(`#!/bin/sh
 set -eu
 {
-printf 4096 > /sys/fs/cgroup/k/b/memory.high  # why
+printf 4096 > /sys/fs/cgroup/k/b/memory.high  # shop/web/app: why
 # cgroup not known: shop/web memory.high 4096  # why
-printf max > /sys/fs/cgroup/k/a/memory.high  # why
+printf max > /sys/fs/cgroup/k/a/memory.high  # shop/web/app: why
 }  # end of plan
 `);
   });
@@ -188,9 +189,9 @@ describe('the command', () => {
   });
 
   it.each([
-    [2, 0, 'Nothing is to be written: 2 values are as planned.\n'],
-    [1, 1, 'Nothing is to be written: 1 value is as planned; 1 belongs to cgroups that are not there.\n'],
-    [0, 2, 'Nothing is to be written: 0 values are as planned; 2 belong to cgroups that are not there.\n'],
+    [2, 0, 'Nothing to write: 2 values are as planned.\n'],
+    [1, 1, 'Nothing to write: 1 value is as planned; 1 belongs to cgroups that do not exist.\n'],
+    [0, 2, 'Nothing to write: 0 values are as planned; 2 belong to cgroups that do not exist.\n'],
   ])('--check is short where %i values stay and %i are missing', (keep, missing, text) => {
     const plan = { ...planOn(cgroupTree({}), []), summary: { write: 0, keep, missing } };
     expect(nothingToWrite(plan)).toBe(text);
@@ -204,7 +205,7 @@ describe('the command', () => {
     ['yaml', 'apiVersion: nodeqos.dev/v1alpha1\nkind: MemoryQosPlan\n'],
     ['diff', '--- kubepods.slice\n+memory.min 268435456\n'],
     ['sh', '#!/bin/sh\nset -eu\n{\nprintf 268435456 > /sys/fs/cgroup/kubepods.slice/memory.min  # '],
-    ['table', 'memory capacity 17179869184'],
+    ['table', 'memory capacity 16Gi'],
   ])('-o %s', async (output, start) => {
     expect((await run({ output })).io.stdout.startsWith(start)).toBe(true);
   });

@@ -166,9 +166,9 @@ describe('the table of qos', () => {
         'shop/till         Guaranteed                         2   512Mi  512Mi  2000001000  yes       -997',
         'shop/sweep-28123  BestEffort (status: Burstable)     0       0      -           0  no         999',
         '',
-        'CPU and MEMORY: what the pod requests, in cores (m: thousandths) and bytes. LIMIT: its memory limit,',
-        '- if it has none. OOM: oom_score_adj of its containers, lowest to highest; - without a capacity.',
-        'Sizes are rounded; exact numbers, and those of each container: -o json',
+        "CPU and MEMORY are the pod's requests, and LIMIT is its memory limit.",
+        "OOM is the oom_score_adj of its containers; a Burstable pod's needs the node's memory capacity.",
+        '-o json has exact numbers, for each container too.',
         '',
       ].join('\n'),
     );

@@ -115,8 +115,8 @@ describe('reset', () => {
   it('prints for people what it put back', async () => {
     await apply();
     const { stdout } = await reset();
-    expect(stdout).toMatch(/written {2}kubepods.slice +memory.min {3}805306368 -> 0/);
-    expect(stdout).toMatch(/\n8 written, 0 failed, 0 vanished, 0 unchanged, 0 stale\n$/);
+    expect(stdout).toMatch(/written {2}kubepods.slice +memory.min {3}768Mi -> 0/);
+    expect(stdout).toMatch(/\n8 values restored\n$/);
   });
 
   it('puts back the value before the first write after several plans', async () => {

@@ -154,18 +154,18 @@ describe('rank', () => {
     const { io } = await rank();
     expect(io.stdout).toBe(
       [
-        'EVICT  POD         CLASS         PRIORITY  USAGE  REQUEST   OVER',
-        '   no  shop/new    BestEffort           0      -        0      -',
+        'EVICT  POD         CLASS         PRIORITY  USAGE  REQUEST   OVER  WHY NOT',
+        '   no  shop/new    BestEffort           0      -        0      -  unmeasured',
         '   1.  shop/cache  BestEffort          -5   60Mi        0   60Mi',
         '   2.  shop/api    Burstable            0  500Mi    100Mi  400Mi',
-        '   no  shop/vital  Burstable   2000000000  350Mi     50Mi  300Mi',
+        '   no  shop/vital  Burstable   2000000000  350Mi     50Mi  300Mi  critical',
         '',
         'Order: pods over their request first, then low PRIORITY, then high OVER. CLASS does not count.',
-        'Now that memory.available meets its hard threshold, this pod is evicted first:',
-        '  shop/cache: uses 60Mi, all of it over, since it requests none; priority -5; first to be evicted',
+        'Now that memory.available meets its hard threshold, shop/cache is evicted first: it uses 60Mi',
+        '  without a request, and has the lowest priority (-5) of the 2 evictable pods over their requests.',
         'Skipped before it:',
         '  shop/new: skipped: it is unmeasured (eviction.unmeasured: evict would allow it); priority 0',
-        'Assumed: no eviction under way, none refused, no limit reached.',
+        'Assumed: no eviction under way, none refused, no rate limit reached.',
         '',
       ].join('\n'),
     );

@@ -94,7 +94,7 @@ describe('status', () => {
         state: 'due',
         pod: 'shop/cache',
         reason: null,
-        why: 'uses 60Mi without a request; has the lowest priority (-5) of the 2 evictable pods over their requests',
+        why: 'uses 60Mi without a request, and has the lowest priority (-5) of the 2 evictable pods over their requests',
       },
       assumes: ['no-eviction-under-way', 'no-eviction-refused', 'no-limit-reached'],
       warnings: [],
@@ -110,16 +110,16 @@ describe('status', () => {
         'memory.available                  48Mi       2Gi  hard 100Mi     -52Mi  MET',
         'pid.available                      700      1000  none',
         '',
-        'Not observed, so neither met nor cleared: nodefs.available',
+        'Not measured, so their thresholds cannot be checked: nodefs.available',
         'Conditions: MemoryPressure',
         'Taint that follows: node.kubernetes.io/memory-pressure:NoSchedule',
-        'Now that allocatableMemory.available meets its hard threshold, shop/cache is evicted first: uses',
-        '  60Mi without a request; has the lowest priority (-5) of the 2 evictable pods over their requests.',
-        'Assumed: no eviction under way, none refused, no limit reached.',
+        'Now that allocatableMemory.available meets its hard threshold, shop/cache is evicted first: it uses',
+        '  60Mi without a request, and has the lowest priority (-5) of the 2 evictable pods over their',
+        '  requests.',
+        'Assumed: no eviction under way, none refused, no rate limit reached.',
         'Memory available: 48Mi as the kubelet counts, 1Gi as the kernel does (MemAvailable)',
-        'They are 976Mi apart: the cause is not known.',
-        'Honest availability: 1Gi (MemAvailable less protected page cache)',
-        'Memory pressure (PSI), 10 s, 60 s, 300 s: some tasks 1%, 0.5%, 0%',
+        'The two are 976Mi apart: the cause is not known.',
+        'Memory pressure (PSI) over 10 s, 60 s and 300 s: some tasks 1%, 0.5%, 0%',
         '',
       ].join('\n'),
     );
@@ -165,7 +165,7 @@ describe('the table of a status', () => {
     expect(lines(STATUS, { hugepagesBytes: 32n << 30n })).toEqual([
       'Conditions: none',
       'Memory available: 34Gi as the kubelet counts, 2Gi as the kernel does (MemAvailable)',
-      'They are 32Gi apart: the cause is not known.',
+      'The two are 32Gi apart: the cause is not known.',
       '32Gi are set aside as huge pages; memory.available excludes them unless the feature gate',
       '  HugepageAwareEviction is false.',
       'Memory pressure (PSI): none offered by this kernel',
@@ -192,7 +192,7 @@ describe('the table of a status', () => {
     const status = without(STATUS, 'memAvailableBytes');
     expect(lines({ ...status, psi: { some: averages, full: { ...averages, avg10: 9 } } }, { host })).toEqual([
       'Conditions: none',
-      'Memory pressure (PSI), 10 s, 60 s, 300 s: some tasks 1%, 2%, 3%; all tasks 9%, 2%, 3%',
+      'Memory pressure (PSI) over 10 s, 60 s and 300 s: some tasks 1%, 2%, 3%; all tasks 9%, 2%, 3%',
       'Host: Debian 13, kernel 6.12, x64, 4 CPUs, on kvm',
       '',
     ]);
@@ -202,8 +202,8 @@ describe('the table of a status', () => {
     expect(lines(status, { host: { virtualisation: 'none' } })).toHaveLength(3);
     const long = { ...averages, avg10: 12.34, avg60: 12.34, avg300: 12.34 };
     expect(lines({ ...status, psi: { some: long, full: long } }).slice(1, 3)).toEqual([
-      'Memory pressure (PSI), 10 s, 60 s, 300 s: some tasks 12.34%, 12.34%, 12.34%; all tasks 12.34%,',
-      '  12.34%, 12.34%',
+      'Memory pressure (PSI) over 10 s, 60 s and 300 s: some tasks 12.34%, 12.34%, 12.34%; all tasks',
+      '  12.34%, 12.34%, 12.34%',
     ]);
   });
 });

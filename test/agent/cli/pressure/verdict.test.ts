@@ -5,7 +5,7 @@ import { run } from '../../../fakes/program/fake-nodes.ts';
 
 const WITHIN = [runningPod('db', '2Gi'), runningPod('web', '1Gi')];
 const OVER = ['a', 'b', 'c'].map((name) => runningPod(name, '256Mi'));
-const ASSUMED = 'Assumed: no eviction under way, none refused, no limit reached.';
+const ASSUMED = 'Assumed: no eviction under way, none refused, no rate limit reached.';
 
 function shortNode(): Promise<BuiltNode> {
   return BuiltNode.of({
@@ -31,7 +31,7 @@ describe('on a node whose listed pods are all within their requests', () => {
   it('the kubelet still takes one', async () => {
     const node = await shortNode();
     const { stdout } = await node.run('rank', '--compat', 'kubelet', '--pods', node.list(WITHIN));
-    expect(stdout).toContain('this pod is evicted first:\n  default/web:');
+    expect(stdout).toContain('below its threshold:\n  default/web:');
     expect(stdout).not.toContain('Assumed');
   });
 
@@ -48,7 +48,9 @@ describe('on a node whose listed pods are all within their requests', () => {
       '--kubelet-config',
       node.path('kubelet.json'),
     );
-    expect(unwrapped(table.stdout)).toContain(`No eviction for memory.available, first at 0s: ${why}\n`);
+    expect(unwrapped(table.stdout).replace(/at 20\S+Z:/, 'at TIME:')).toContain(
+      `No eviction for memory.available, first at TIME: ${why}\n`,
+    );
   });
 });
 

@@ -82,15 +82,22 @@ describe('the table of a replay', () => {
     expect(tableOf([look(0, parts)], 200)[1]).toBe(row);
   });
 
+  it('rounds its times, and gives them by the clock where the trace has one', () => {
+    const ticks = [look(0, {}), look(186_614.557, { conditions: ['PIDPressure'] })];
+    expect(tableOf(ticks)[1]).toMatch(/^3m7s +PID/);
+    const dated = ticks.map((tick) => ({ ...tick, time: '2026-03-01T02:14:07.614Z' }));
+    expect(tableOf(dated)[1]).toMatch(/^2026-03-01T02:14:07Z +PID/);
+  });
+
   it('has as many rows as a person reads, and says how many are left out', () => {
     const flapping = (count: number): readonly ReplayedTick[] =>
       Array.from({ length: count }, (_, index) =>
         look(index, index % 2 === 0 ? { conditions: ['PIDPressure'] } : {}),
       );
     expect(tableOf(flapping(500)).slice(-4)).toEqual([
-      '499ms  -         -           -',
+      '500ms  -         -           -',
       '',
-      '500 observations over 499ms: 0 evictions.',
+      '500 observations over 500ms: 0 evictions.',
       '',
     ]);
     expect(tableOf(flapping(501)).slice(-4)).toEqual([

@@ -184,13 +184,32 @@ describe('replay', () => {
 
   it('says that nodeqos collects no garbage where a disk is short', async () => {
     const disk = { 'nodefs.available': { available: 5, capacity: 100 } };
-    const lines = [line(1, 1000, { signals: disk }), line(2, 1000, { signals: disk })];
+    const lines = [line(1, 1000, { signals: disk, pods: [] }), line(2, 1000, { signals: disk })];
     const { io } = await replay(trace(lines), '--kubelet-config', join(folder, 'disk.yaml'));
     expect(new Set(io.warnings)).toEqual(
       new Set([
         'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod',
       ]),
     );
+  });
+
+  it('warns that a trace without pods can show no eviction, once a threshold is met', async () => {
+    const warned = async (available: number): Promise<string> => {
+      const lines = [line(1, 1000, { signals: { 'nodefs.available': { available, capacity: 100 } } })];
+      return (await replay(trace(lines), '--kubelet-config', join(folder, 'disk.yaml'))).io.warnings.join();
+    };
+    expect(await warned(5)).toContain('begins without a list of pods');
+    expect(await warned(99)).toBe('');
+  });
+
+  it('passes on the clock time of a line, and does without one that is missing or malformed', async () => {
+    const lines = [
+      line(1, 1000, { time: '2026-03-01T03:14:07+01:00' }),
+      line(2, 1000),
+      line(3, 1000, { time: 'night' }),
+    ];
+    const ticks = linesOf(await replay(trace(lines), '-o', 'jsonl')) as readonly { time?: string }[];
+    expect(ticks.map(({ time }) => time)).toEqual(['2026-03-01T02:14:07.000Z', undefined, undefined]);
   });
 
   it('passes over empty lines, and a last line that was not written to its end', async () => {

@@ -255,20 +255,22 @@ describe('taints', () => {
         '1',
         'no: evicted at once',
         'soft:PreferNoSchedule',
-        'every key In differs in operator',
+        '(no key) In differs in operator',
       ],
-      ['', `${NOT_READY}:NoExecute`, 'every key In differs in operator'],
-      ['', `${NOT_READY}:NoSchedule`, 'every key In differs in operator'],
+      ['', `${NOT_READY}:NoExecute`, '(no key) In differs in operator'],
+      ['', `${NOT_READY}:NoSchedule`, '(no key) In differs in operator'],
       [
         'shop/guest',
         'yes',
         '1',
         'for 60 s',
         'soft:PreferNoSchedule',
-        'every key Exists NoSchedule differs in effect',
+        '(no key) Exists NoSchedule differs in effect',
       ],
       ['', `${NOT_READY}:NoExecute`, `tolerated by ${NOT_READY} Exists 60 s`],
-      ['', `${NOT_READY}:NoSchedule`, 'tolerated by every key Exists NoSchedule'],
+      ['', `${NOT_READY}:NoSchedule`, 'tolerates every NoSchedule taint'],
+      [''],
+      ['3 of 3 pods would be evicted (1 after tolerationSeconds); 2 could not be scheduled here.'],
       [''],
       ['AVOIDED counts the PreferNoSchedule taints that a pod does not tolerate.'],
       [''],
@@ -317,6 +319,6 @@ describe('taints', () => {
   it('needs a node', async () => {
     const io = new RecordingIo();
     expect(await runProgram(['taints'], io)).toBe(64);
-    expect(io.stderr).toBe('nodeqos: missing: --node; see nodeqos taints --help\n');
+    expect(io.stderr).toBe('nodeqos: taints needs a Node: give --from-cluster NODE or --node FILE\n');
   });
 });

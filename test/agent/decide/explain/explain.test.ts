@@ -46,10 +46,10 @@ const NEXT = {
   state: 'ahead',
   pod: 'shop/web',
   reason: null,
-  why: 'no other pod can be evicted',
+  why: 'uses 1Mi; no other pod can be evicted',
 } as const;
 const NEXT_SENTENCE =
-  'When memory.available falls below its threshold, shop/web is evicted first: no other pod can be evicted.';
+  'When memory.available falls below its threshold, shop/web is evicted first: it uses 1Mi; no other pod can be evicted.';
 const FACTS: PodFacts = {
   pod: POD,
   cgroups: [],
@@ -192,7 +192,7 @@ describe('a pod in sentences', () => {
     expect(said(facts).slice(-3)).toEqual([
       'When memory.available is low: first in line, but /stop exists.',
       'Now that memory.available meets its hard threshold, no pod is evicted: /stop exists.',
-      'Assumed: no limit reached.',
+      'Assumed: no rate limit reached.',
     ]);
   });
 

@@ -17,16 +17,19 @@ const PODS = [CRITICAL, pod('small', 50), pod('hog', 400)];
 
 describe('the next eviction', () => {
   it.each([
-    [[pod('a', 150), CRITICAL], 'uses 50Mi over its request of 100Mi; no other pod can be evicted'],
+    [[pod('a', 150), CRITICAL], 'uses 50Mi more than its request of 100Mi; no other pod can be evicted'],
     [[pod('a', 150, 9), pod('b', 90)], 'no other evictable pod is over its request'],
     [
       [pod('a', 150, -1), pod('b', 900)],
       'has the lowest priority (-1) of the 2 evictable pods over their requests',
     ],
-    [[pod('a', 150), pod('b', 120), pod('c', 900, 1)], 'is furthest over at the lowest priority (0)'],
+    [
+      [pod('a', 150), pod('b', 120), pod('c', 900, 1)],
+      'the largest excess of the 2 pods with the lowest priority (0)',
+    ],
     [
       [pod('a', 90), pod('b', 80)],
-      'is closest to it at the lowest priority (0), and no evictable pod is over',
+      'is the closest to its request of the 2 pods with the lowest priority (0); no evictable pod is over',
     ],
     [[memoryPod('a', 5), pod('b', 80)], 'uses 5Mi without a request'],
   ])('says what sets the pod apart: %#', (pods, why) => {

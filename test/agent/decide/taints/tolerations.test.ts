@@ -241,7 +241,7 @@ describe('taints in sentences', () => {
       'one that evicts at once by 0 s',
       [taint('a')],
       [tol({ tolerationSeconds: 0n })],
-      [TOLERATED, 'a:NoExecute evicts it at once, by its toleration every key Exists 0 s.'],
+      [TOLERATED, 'a:NoExecute evicts it at once, by its toleration (no key) Exists 0 s.'],
     ],
     [
       'one that evicts later',

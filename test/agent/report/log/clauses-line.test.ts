@@ -38,7 +38,10 @@ describe('a line that goes on after a whole sentence has no full stop in its mid
       { kind: 'refused', why: 'Cannot evict it.' },
       'shop/cache was not evicted: Cannot evict it (evictor api)',
     ],
-    [{ kind: 'still-there', why: 'It hangs.' }, 'shop/cache is still there: It hangs (evictor api)'],
+    [
+      { kind: 'still-there', why: 'It hangs.' },
+      'the eviction of shop/cache did not end it: It hangs (evictor api)',
+    ],
   ])('about why it stays', (outcome, line) => {
     const order = evictionOrder();
     const event = {

@@ -57,7 +57,7 @@ describe('the log', () => {
       decisions: [
         'info: nodeqos stops: SIGTERM\n',
         '\u001b[1mnotice\u001b[0m: evicted shop/cache: gone after 1.2 s (evictor cgroup)\n',
-        '\u001b[33mwarning\u001b[0m: drift in memory.min of /: wrote 4096, found 0\n',
+        '\u001b[33mwarning\u001b[0m: drift in memory.min of /: wrote 4Ki, found 0\n',
       ].join(''),
       troubles: '\u001b[31mcrit\u001b[0m: pods: no list\n',
     });
@@ -65,7 +65,7 @@ describe('the log', () => {
   it('leaves out what is less important than its level', async () => {
     const events = [STOP, EVICTION, DRIFT, VANISHED];
     const { decisions } = await logged({ underJournal: true, level: 'warning' }, events);
-    expect(decisions).toBe('<4>drift in memory.min of /: wrote 4096, found 0\n');
+    expect(decisions).toBe('<4>drift in memory.min of /: wrote 4Ki, found 0\n');
     expect((await logged({ underJournal: true, level: 'debug' }, events)).decisions).toContain('<7>');
   });
   it('says nothing at all for a tick', () => {

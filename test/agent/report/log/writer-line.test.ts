@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { eventLine } from '../../../../agent/report/log/event-line.ts';
 import type { LimitWriter } from '../../../../cgroup/tree/limit-port.ts';
 
-const CHANGE = 'wrote memory.high of kubepods/pod1: max -> 1048576';
+const CHANGE = 'wrote memory.high of kubepods/pod1: max -> 1Mi';
 
 it.each<[string, { readonly writer?: LimitWriter; readonly because?: string }, string]>([
   ['through systemd', { writer: 'systemd' }, `${CHANGE} through systemd (r)`],

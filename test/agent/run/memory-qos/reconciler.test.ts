@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
+import { eventLine } from '../../../../agent/report/log/event-line.ts';
 import { MemoryQosHarness, PODS, UNTOUCHED, want } from '../../../fakes/memory-qos/harness.ts';
 
 let scene = new MemoryQosHarness();
@@ -39,6 +40,16 @@ describe('a turn', () => {
       { kind: 'plan-applied', written: 1, failed: 0, wanted: 0 },
     ]);
     expect(scene.loop.totals).toMatchObject({ hasWritten: true, isBlocked: false, failures: new Set() });
+  });
+
+  it('logs the first value that follows usage, and its adjustments only at the level debug', async () => {
+    const levels = async (bytes: bigint, atMs: number): Promise<readonly string[]> => {
+      scene.wanted = [{ ...want('pods', 'memory.low', bytes), followsUsage: true }];
+      const events = await scene.turn(atMs, [...PODS]);
+      return events.map((event) => `${event.kind} ${eventLine({ event, mode: 'enforce', wallMs: 0 }).level}`);
+    };
+    expect(await levels(8192n, 0)).toContain('write info');
+    expect(await levels(16384n, 60_000)).toEqual(['write debug']);
   });
 
   it('does nothing and says nothing when all reads as wanted', async () => {

@@ -66,7 +66,7 @@ describe('relief, with nothing stated', () => {
     await node.throttlingEvent(200);
     expect(high()).toBe(200);
     expect(node.lines('stuck')).toEqual([
-      'default/web, container main, has no page cache left to give up, using 101Mi under a memory.high of 100Mi: the node has room for more',
+      'default/web, container main, has no page cache left to give up, with a memory.current of 101Mi under a memory.high of 100Mi: the node has room for more',
     ]);
   });
 

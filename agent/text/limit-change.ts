@@ -1,0 +1,23 @@
+import { humanBytes, humanLimit } from './human.ts';
+
+const NUMBER = /^\d+$/;
+
+/** The content of a cgroup file for people. memory.oom.group holds 0 or 1, and every other file bytes or `max`. */
+export function limitValueText(file: string, value: string): string {
+  return file !== 'memory.oom.group' && NUMBER.test(value) ? humanLimit(BigInt(value)) : value;
+}
+
+/** The second of two values of a file, with the difference if rounding would hide it: 512Mi + 4Ki. */
+export function otherValueText(file: string, first: string, second: string): string {
+  const text = limitValueText(file, second);
+  if (first === second || text !== limitValueText(file, first)) return text;
+  const moreBytes = BigInt(second) - BigInt(first);
+  return moreBytes < 0n ? `${text} − ${humanBytes(-moreBytes)}` : `${text} + ${humanBytes(moreBytes)}`;
+}
+
+/** `max -> 1894Mi`, or `-> 1894Mi` if the old value is not known. */
+export function limitChangeText(file: string, from: string | null, to: string): string {
+  return from === null
+    ? `-> ${limitValueText(file, to)}`
+    : `${limitValueText(file, from)} -> ${otherValueText(file, from, to)}`;
+}

@@ -1,0 +1,48 @@
+import * as z from 'zod';
+import { likelyWord } from '../text/likely-word.ts';
+import type { KeyPath } from '../text/position.ts';
+import { NODEQOS_SCHEMA } from './schema.ts';
+
+/** A key, and the dotted path of the map that has it. */
+interface KnownKey {
+  readonly section: string;
+  readonly key: string;
+}
+
+/** What to do about a key that the map at `path` does not have: it is indented wrongly, misspelt, or neither. */
+export function unknownKeyRemedy(path: KeyPath, key: string): string {
+  const section = path.filter((part) => typeof part === 'string').join('.');
+  const known = keysOf(NODEQOS_SCHEMA, '');
+  const siblings = known.filter((one) => one.section === section).map((one) => one.key);
+  const homes = known.filter((one) => one.key === key).map((one) => one.section);
+  // Wrong indentation moves a key up or down its own branch.
+  const onBranch = homes.filter((home) => isWithin(home, section) || isWithin(section, home));
+  if (onBranch.length > 0) return `it belongs ${placesText(onBranch)}, so check its indentation`;
+  if (homes.length > 0) return `it belongs ${placesText(homes)}`;
+  const meant = likelyWord(key, siblings);
+  return meant === undefined ? 'correct its name or remove it' : `did you mean ${meant}?`;
+}
+
+function isWithin(inner: string, outer: string): boolean {
+  return outer === '' || inner.startsWith(`${outer}.`);
+}
+
+function placesText(sections: readonly string[]): string {
+  return sections.map((section) => (section === '' ? 'at the top level' : `under ${section}`)).join(' or ');
+}
+
+function keysOf(schema: unknown, section: string): readonly KnownKey[] {
+  if (schema instanceof z.ZodObject) {
+    return Object.entries<unknown>(schema.shape).flatMap(([key, value]) => [
+      { section, key },
+      ...keysOf(value, section === '' ? key : `${section}.${key}`),
+    ]);
+  }
+  if (schema instanceof z.ZodPipe) return keysOf(schema.in, section);
+  const isWrapper =
+    schema instanceof z.ZodOptional ||
+    schema instanceof z.ZodDefault ||
+    schema instanceof z.ZodPrefault ||
+    schema instanceof z.ZodArray;
+  return isWrapper ? keysOf(schema.unwrap(), section) : [];
+}

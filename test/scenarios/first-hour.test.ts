@@ -1,0 +1,129 @@
+/** What somebody meets who has not read the manual. */
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { gzipSync } from 'node:zlib';
+import { describe, expect, it } from 'vitest';
+import { container } from '../fakes/cluster/pods.ts';
+import { BuiltNode, MI, runningPod } from '../fakes/node/built-node.ts';
+import { run } from '../fakes/program/fake-nodes.ts';
+
+const PROTECT = ['--profile', 'protect'];
+
+function webNode(kubelet = {}): Promise<BuiltNode> {
+  return BuiltNode.of({ pods: [runningPod('web', '100Mi')], usage: { 'web/app': '12Gi' }, kubelet });
+}
+
+describe('plan on a large node', () => {
+  it('shows the throttled pod and the odd one before replicas, and all of them on request', async () => {
+    const tight = [container('app', { memory: '100Mi' }, { memory: '200Mi' })];
+    const replicas = Array.from({ length: 20 }, (_, index) => runningPod(`replica-${index}`, '100Mi'));
+    const node = await BuiltNode.of({
+      pods: [
+        ...replicas,
+        runningPod('unlike', '300Mi'),
+        runningPod('worst', '100Mi', { spec: { containers: tight } }),
+      ],
+      usage: { 'worst/app': '199Mi' },
+    });
+    const titles = (text: string): readonly string[] => text.match(/^default\/\S+/gm) ?? [];
+    const { stdout } = await node.run('plan', ...PROTECT);
+    expect(titles(stdout)).toHaveLength(15);
+    expect(titles(stdout).slice(-2)).toEqual(['default/unlike', 'default/worst']);
+    expect(stdout).toContain('... and 7 more pods; --all shows them');
+    expect(titles((await node.run('plan', ...PROTECT, '--all')).stdout)).toHaveLength(22);
+  });
+});
+
+describe('what people read', () => {
+  it.each([['plan'], ['apply'], ['fleet', '--writes'], ['run', '--once', '--listen', 'none']])(
+    'has no amount in bytes: %s',
+    async (command, ...argv) => {
+      const node = await webNode();
+      const where = command === 'fleet' ? [node.root] : ['--root', node.root];
+      const { stdout, warnings } = await run(command, ...where, ...argv, ...PROTECT);
+      expect(stdout).toContain('100Mi');
+      expect([stdout, ...warnings].join('\n')).not.toMatch(/(?<!PID) \d{7,}[ ,)\n]/);
+    },
+  );
+});
+
+describe('a node close to its threshold', () => {
+  async function withRoom(roomMiB: number): Promise<BuiltNode> {
+    const { signals } = await (await webNode()).ask('status', ...PROTECT);
+    const memory = signals.filter(({ signal }) => signal.includes('emory')) as readonly {
+      honestBytes?: number;
+    }[];
+    const leftMiB = Math.floor(Math.min(...memory.map(({ honestBytes = 0 }) => honestBytes)) / MI);
+    return await webNode({ evictionHard: { 'memory.available': `${leftMiB - roomMiB}Mi` } });
+  }
+
+  it.each([
+    [2000, 'ok', false],
+    [600, 'NEAR', false],
+    [100, 'NEAR', true],
+  ])(
+    "%dMi above the kubelet's is %s in fleet, and within the margin: %s",
+    async (roomMiB, state, isWithin) => {
+      const node = await withRoom(roomMiB);
+      const fleet = (await run('fleet', node.root, ...PROTECT)).stdout;
+      const status = (await node.run('status', ...PROTECT)).stdout;
+      expect(/^n1 +(\S+)/m.exec(fleet)?.[1]).toBe(state);
+      expect(status).toContain(`  ${isWithin ? 'low, but no stall' : state}\n`);
+      for (const text of [fleet, status]) expect(text.includes('is below its threshold, but')).toBe(isWithin);
+    },
+  );
+});
+
+describe('reset with a mistake in nodeqos.yaml', () => {
+  async function applied(): Promise<{ node: BuiltNode; configure: (text: string) => void }> {
+    const node = await webNode();
+    mkdirSync(`${node.root}/etc/nodeqos`, { recursive: true });
+    const configure = (text: string): void => {
+      const head = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nstateDir: /var/lib/other\n';
+      writeFileSync(`${node.root}/etc/nodeqos/nodeqos.yaml`, `${head}${text}\n`);
+    };
+    configure('profile: protect');
+    await node.run('apply');
+    expect(node.cgroupValue('burstable/memory.low')).toBe(100 * MI);
+    return { node, configure };
+  }
+
+  it('restores from the journal that the file names', async () => {
+    const { node, configure } = await applied();
+    configure('profil: protect');
+    const { status, warnings } = await node.run('reset');
+    expect([status, node.cgroupValue('burstable/memory.low')]).toEqual([0, 0]);
+    expect(warnings.join()).toMatch(/journal in \/var\/lib\/other, despite .* did you mean profile\?/);
+  });
+
+  it('reports no success where the file is no YAML and the journal is not found, and --neutral still works', async () => {
+    const { node, configure } = await applied();
+    configure('loop: {');
+    const { status, stderr } = await node.run('reset');
+    expect([status, stderr]).toEqual([65, expect.stringContaining('may name another stateDir')]);
+    expect((await node.run('reset', '--neutral')).status).toBe(0);
+    expect(node.cgroupValue('burstable/memory.low')).toBe(0);
+  });
+});
+
+describe('a near miss on the command line', () => {
+  it('--node with a name points to --from-cluster', async () => {
+    const { status, stderr } = await run('taints', '--node', 'worker-3');
+    expect([status, stderr]).toEqual([66, expect.stringContaining('use --from-cluster worker-3')]);
+  });
+
+  it('--stats takes a path as --pods does, and no misspelt source', async () => {
+    const node = await webNode();
+    expect((await node.run('rank', '--stats', node.path('summary.json'))).stderr).toContain(
+      'summary.json: there is no such file',
+    );
+    expect((await node.run('rank', '--stats', 'cgroups')).status).toBe(64);
+  });
+
+  it.each(['replay', 'view'])('%s says that a trace is compressed', async (command) => {
+    const node = await webNode();
+    await node.replayed();
+    writeFileSync(node.path('trace.gz'), gzipSync(readFileSync(node.path('trace.jsonl'))));
+    const { status, stderr } = await run(command, node.path('trace.gz'));
+    expect([status, stderr]).toEqual([65, expect.stringMatching(/compressed.* gunzip/)]);
+  });
+});
