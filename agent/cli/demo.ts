@@ -1,35 +1,43 @@
-import { mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import type { ExitStatus } from '../exit.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { DEMO_MEMORY, demoFiles } from '../fake/demo-node.ts';
 import type { Io } from '../io.ts';
+import { shellWord } from '../text/shell-word.ts';
+import { visible } from '../text/visible.ts';
 import { type Command, defineCommand } from './console/command.ts';
 import { foldedIo, wrapText } from './console/wrap.ts';
 
 /** Runs one nodeqos command line; `argv` is what follows `nodeqos`. */
 export type RunCommand = (argv: readonly string[], io: Io) => Promise<ExitStatus>;
 
-const NO_OPTIONS = {} as const;
+const NO_POSITIONALS = {} as const;
+const OPTIONS = {
+  dir: {
+    type: 'string',
+    requiresArg: true,
+    describe: 'Keep the fake node in this directory, for top and view',
+  },
+} as const;
 
 /** `nodeqos demo` narrates a sequence of real commands, which it runs through `runCommand`. */
-export function demoCommand(runCommand: RunCommand): Command<typeof NO_OPTIONS, typeof NO_OPTIONS> {
+export function demoCommand(runCommand: RunCommand): Command<typeof OPTIONS, typeof NO_POSITIONALS> {
   return defineCommand({
     signature: 'demo',
     summary: 'Show the profile protect at work on a fake node in a temporary directory',
-    positionals: NO_OPTIONS,
-    options: NO_OPTIONS,
-    run: (_args, io) => runDemo(runCommand, io),
+    positionals: NO_POSITIONALS,
+    options: OPTIONS,
+    run: ({ dir }, io) => runDemo(runCommand, dir, io),
   });
 }
 
-const LOG_TIME = /^\d{4}-\S+Z /;
 const TMPFS_MAGIC = 0x01021994;
 
 /** Cleans up whatever happens, an interrupt included. */
-async function runDemo(runCommand: RunCommand, io: Io): Promise<ExitStatus> {
+async function runDemo(runCommand: RunCommand, kept: string | undefined, io: Io): Promise<ExitStatus> {
   io.signals?.catch();
   const folded = foldedIo(io);
   const directory = temporaryDirectory(io);
@@ -42,7 +50,10 @@ async function runDemo(runCommand: RunCommand, io: Io): Promise<ExitStatus> {
     for (const [name, text] of demoFiles()) {
       writeFileSync(join(directory, name), text);
     }
-    return await playScenes({ runCommand, io: folded, directory });
+    const status = await playScenes({ runCommand, io: folded, directory, kept });
+    // Not folded, so that each command can be pasted.
+    if (status === EXIT.ok) io.out(`\n${nextSteps(programCommand(io), kept)}`);
+    return status;
   } finally {
     cleanUp();
     process.removeListener('exit', cleanUp);
@@ -53,6 +64,8 @@ interface Stage {
   readonly runCommand: RunCommand;
   readonly io: Io;
   readonly directory: string;
+  /** Where the fake node is built if it is to stay. */
+  readonly kept: string | undefined;
 }
 
 interface Scene {
@@ -62,7 +75,7 @@ interface Scene {
   readonly usage?: string;
   /** The command line, without `--root`. */
   readonly argv: readonly string[];
-  /** The lines of its output that are shown. */
+  /** The parts of its output that are shown. */
   readonly shown: RegExp;
 }
 
@@ -71,90 +84,108 @@ const ONE_TICK = ['run', ...PROTECT, '--once', '--listen', 'none'];
 
 const SCENES: readonly Scene[] = [
   {
-    title: 'See it beforehand',
-    intro:
-      'The profile protects what a pod requests with memory.min or memory.low, and sets a memory.high below its limit. ' +
-      'A plan writes nothing, and says whom that would throttle.',
+    title: 'Evening: what is at risk?',
+    intro: "The catalog's heap has grown close to its limit.",
     usage: 'usage-evening.json',
+    argv: ['advise', ...PROTECT],
+    shown: /^HIGH .*catalog.*(?:\n .*)*/gm,
+  },
+  {
+    title: 'See what would change',
+    intro: 'Requests get protection, and memory.high throttles before the limit. A plan writes nothing.',
     argv: ['plan', ...PROTECT],
-    shown: /^ +FILE |^shop\/(catalog|postgres)|^ {2}(catalog|postgres) |throttled at once|would stall:/,
+    shown:
+      /^(?: +FILE |shop\/(?:catalog|postgres)| {2}(?:catalog|postgres) |.* at once:|.* would stall:).*/gm,
   },
   {
     title: 'Protect, and hurt nobody',
-    intro:
-      'The database gets its protection. The catalog would hang under its memory.high, so it gets a higher one. ' +
-      'When the agent stops, here after one tick, protection stays and no throttle is left behind.',
+    intro: 'The database gets its protection. The catalog would stall, so it gets a higher memory.high.',
     argv: [...ONE_TICK, '--enforce'],
-    shown: /wrote memory\.(min of shop\/postgres-0,|high of shop\/catalog)/,
+    shown: /wrote memory\.(?:min of shop\/postgres-0:|high of shop\/catalog.*: max ->).*/gm,
   },
   {
-    title: 'Page cache is no shortage',
-    intro:
-      'A build has filled the node with page cache. The kubelet counts it as used, and would evict below 400Mi. ' +
-      'The profile knows that the kernel can reclaim it.',
+    title: 'A build fills the page cache',
+    intro: 'The kubelet would evict below 400Mi. nodeqos knows that the kernel can reclaim the cache.',
     argv: ['status', ...PROTECT],
-    shown: /^(Conditions|Memory available|Honest availability)/,
+    shown: /^(?:Conditions|Memory available|Honest availability).*/gm,
   },
   {
-    title: 'At night, memory really runs short',
-    intro: 'Pods over their requests go first, by priority. Those within their requests are never evicted.',
+    title: 'Night: memory really runs short',
+    intro: 'Batch jobs have outgrown their requests. They go first; pods within theirs are never evicted.',
     usage: 'usage-pressed.json',
     argv: ['rank', ...PROTECT],
-    shown: /^EVICT |^ +[12]\. |^ +no +shop\/postgres/,
-  },
-  {
-    title: 'The agent says why',
-    intro: 'Without --enforce it only logs what it would do.',
-    argv: ONE_TICK,
-    shown: /would evict/,
+    shown: /^(?:EVICT | +[12]\. ).*|^Now that .*(?:\n .*)*/gm,
   },
   {
     title: 'Restore the old values',
     intro: 'A journal knows what every file held before.',
     argv: ['reset'],
-    shown: /^\d+ values restored/,
+    shown: /^\d+ values restored.*/gm,
   },
 ];
 
 const BEGINNING =
-  'The profile protect at work on a fake node with 8Gi of memory and fifteen pods. Nothing on your machine is ' +
-  'touched. These are real commands, with their output cut to the lines that matter.';
+  'One night on a fake node with 8Gi of memory and fifteen pods. Nothing on your machine is touched. ' +
+  'These are real commands, with their output cut to the lines that matter.';
 
-const END =
-  'On a real node the same commands work without --root, and nothing is written before you say apply or --enforce. ' +
-  'To read one of your own nodes, from any machine with kubectl:';
+/** What to try next. `kept` is the directory of a fake node that stays. */
+function nextSteps(program: string, kept: string | undefined): string {
+  const node = visible(shellWord(kept ?? 'demo-node'));
+  return [
+    'To ask a node of your own, from any machine with kubectl (it only reads):',
+    `  ${program} advise --from-cluster NODE`,
+    '',
+    `To look around this one, ${kept === undefined ? 'keep it, then ' : ''}open the terminal view or the web page:`,
+    ...(kept === undefined ? [`  ${program} demo --dir ${node} > /dev/null`] : []),
+    `  ${program} top --profile protect --root ${node}`,
+    `  ${program} view --profile protect ${node}`,
+    '',
+  ].join('\n');
+}
 
-const NEXT_STEPS = '  nodeqos plan --profile protect --from-cluster NODE';
+/** How to start this program from a shell. After `npm start` or `npx` it is not on the PATH. */
+function programCommand({ env }: Io): string {
+  const script = process.argv[1] ?? '';
+  const isInstalled = (env['PATH'] ?? '')
+    .split(':')
+    .some((directory) => !directory.endsWith('node_modules/.bin') && existsSync(join(directory, 'nodeqos')));
+  return isInstalled || !basename(script).startsWith('nodeqos')
+    ? 'nodeqos'
+    : `node ${visible(shellWord(script))}`;
+}
 
 /** Each scene is a short introduction and an excerpt from the output of one command. */
 async function playScenes(stage: Stage): Promise<ExitStatus> {
-  const { io, directory } = stage;
-  io.out(`${wrapText(BEGINNING, io.columns)}\n\n  $ NODE=${join(directory, 'node')}\n`);
+  const { io, kept } = stage;
+  io.out(`${wrapText(BEGINNING, io.columns)}\n\n$ NODE=${visible(shellWord(nodeOf(stage)))}\n`);
   for (const [index, scene] of SCENES.entries()) {
     // Lets a pending signal be delivered.
     await setImmediate();
     if (io.signal.aborted) {
-      io.err('\nStopped. The fake node is gone.\n');
+      io.err(`\nStopped.${kept === undefined ? ' The fake node is gone.' : ''}\n`);
       return EXIT.no;
     }
     io.out(`\n${heading(`${index + 1}. ${scene.title}`, io)}\n${wrapText(scene.intro, io.columns)}\n\n`);
     await play(stage, scene);
   }
-  io.out(`\n${wrapText(END, io.columns)}\n\n${NEXT_STEPS}\n`);
   return EXIT.ok;
+}
+
+function nodeOf({ kept, directory }: Stage): string {
+  return kept ?? join(directory, 'node');
 }
 
 async function play(stage: Stage, { usage, argv, shown }: Scene): Promise<void> {
   const path = (name: string): string => join(stage.directory, name);
   if (usage !== undefined) {
     await outputOf(stage, [
-      ...['fake-tree', '--dir', path('node'), '--pods', path('pods.json'), '--memory-capacity', DEMO_MEMORY],
+      ...['fake-tree', '--dir', nodeOf(stage), '--pods', path('pods.json'), '--memory-capacity', DEMO_MEMORY],
       ...['--kubelet-config', path('kubelet.yaml'), '--usage', path(usage)],
     ]);
   }
-  stage.io.out(`  $ nodeqos ${argv.join(' ')} --root $NODE\n\n`);
-  const lines = (await outputOf(stage, [...argv, '--root', path('node')])).split('\n');
-  for (const line of lines.filter((one) => shown.test(one))) stage.io.out(`${line.replace(LOG_TIME, '')}\n`);
+  stage.io.out(`$ nodeqos ${argv.join(' ')} --root $NODE\n`);
+  const output = await outputOf(stage, [...argv, '--root', nodeOf(stage)]);
+  for (const [part] of output.matchAll(shown)) stage.io.out(`${part}\n`);
 }
 
 /** All that a command prints. One that fails is a bug in the demo, and ends it. */

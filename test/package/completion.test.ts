@@ -143,7 +143,7 @@ describe.skipIf(lacking('completion in bash', { bash: 'bash' }))('bash', () => {
 
   it('offers commands first, and options where there is no argument', () => {
     expect(inBash('nodeqos ')).toEqual(['--help', '--version', '-h', ...NAMES].sort());
-    expect(inBash('nodeqos demo ')).toEqual(['--help', '--version', '-h']);
+    expect(inBash('nodeqos demo ')).toEqual(['--dir', '--help', '--version', '-h']);
   });
 
   it.skipIf(lacking('looking through the completion for bash', { shellcheck: 'shellcheck' }))(

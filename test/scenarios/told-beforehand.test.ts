@@ -116,7 +116,7 @@ nodeqos run gives a container that would stall a higher memory.high from the sta
     expect(outcomes(fleet.nodes[0]?.memoryQos)).toEqual(OF_BUSY_NODE);
     const { stdout } = await run('fleet', node.root, '--writes', ...FACTOR);
     expect(stdout).toMatch(/ 7 +4\? /);
-    expect(stdout).toMatch(/default\/over\/app +memory.high +max +1048576000 +1110Mi \(111%\)/);
+    expect(stdout).toMatch(/default\/over\/app +memory.high +max +1000Mi +1110Mi \(111%\)/);
     expect(stdout).toContain('\n  default/over (app) on n1 would stall');
     expect(outcomes(await node.ask('explain', 'cache', ...FACTOR))).toEqual(['cache loses-cache']);
     expect((await node.run('explain', 'cache', ...FACTOR)).stdout).toMatch(

@@ -58,7 +58,7 @@ describe('an ancestor without protection', () => {
   it('needs what the pods may come to use, where kubepods follows their usage', async () => {
     const node = await BuiltNode.of({ pods, kubelet: NESTED, usage: { 'db/app': '100Mi' } });
     expect(told(await node.ask('plan', '--protection', 'safe'))).toEqual([
-      expect.stringContaining('(1.8Gi)'),
+      expect.stringContaining('needs 1843Mi'),
     ]);
   });
 

@@ -163,7 +163,12 @@ function memoryNotes(view: StatusView): readonly string[] {
     const gap = memoryGapNote(memory, kernels, view.gapEvidence);
     if (gap !== undefined && memory.isHonest !== true) notes.push(gap);
   }
-  if (memory !== undefined) notes.push(...honestNotes(memory, view.gapEvidence?.isNested === true));
+  // A third amount is worth a line only if it counts, or differs.
+  if (
+    memory !== undefined &&
+    (memory.isHonest === true || memory.honestBytes !== kernels || memory.swappableBytes !== undefined)
+  )
+    notes.push(...honestNotes(memory, view.gapEvidence?.isNested === true));
   const hugepages = view.hugepagesBytes ?? 0n;
   if (hugepages > 0n) {
     notes.push(

@@ -1,10 +1,11 @@
 import { readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { fold } from '../../../agent/cli/console/wrap.ts';
 import { demoCommand } from '../../../agent/cli/demo.ts';
 import { runProgram } from '../../../agent/cli/program.ts';
 import type { Io } from '../../../agent/io.ts';
+import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
 import { RecordingIo } from '../../fakes/program/recording-io.ts';
 
 const nothing = {} as never;
@@ -24,7 +25,20 @@ describe('the demo', () => {
     expect(titles).toEqual(['1', '2', '3', '4', '5', '6']);
     const lines = `${io.stdout}${io.stderr}`.split('\n');
     expect(lines.filter((line) => line.length > 100 && !line.includes('NODE='))).toEqual([]);
+    expect(lines.length).toBeLessThan(90);
     expect(leftovers(io.stdout)).toEqual([]);
+  });
+
+  it('keeps its node on request, and ends with a command that shows it', async () => {
+    const place = new Workplace();
+    onTestFinished(() => {
+      place.remove();
+    });
+    const { stdout } = await run('demo', '--dir', place.path('node'));
+    const [, ...argv] = /nodeqos top .*/.exec(stdout)?.[0].split(' ') ?? [];
+    const top = await run(...argv, '--count', '1');
+    expect([top.status, top.stdout]).toEqual([0, expect.stringContaining('data/nightly-report-q7d2x')]);
+    expect(stdout).toContain(`nodeqos view --profile protect ${place.path('node')}\n`);
   });
 
   it('shows in each scene what its introduction says', async () => {
@@ -33,11 +47,11 @@ describe('the demo', () => {
     const [, ...scenes] = io.stdout.split(/^\d\. /m).map((scene) => scene.replaceAll(/\s+/g, ' '));
     expect(scenes).toEqual(
       [
+        /HIGH .*shop\/catalog.* is OOM-killed at 1Gi/,
         /catalog high max -> 947Mi .* postgres min 0 -> \d+Mi .* shop\/catalog-4mzxk \(catalog\) would stall/,
-        /(?=.*wrote memory\.min of shop\/postgres-0).* max -> 1Gi \(relieved: .* 1Gi -> max \(lifted: /,
+        /(?=.*wrote memory\.min of shop\/postgres-0).* max -> 1Gi \(relieved: /,
         /Conditions: none Memory available: 3\d\d\.\dMi as the kubelet counts.* Honest availability: 2\.\dGi/,
-        / 1\. data\/nightly-report-q7d2x .* no shop\/postgres-0 /,
-        /would evict data\/nightly-report-q7d2x/,
+        / 1\. data\/nightly-report-q7d2x .*-q7d2x is evicted first/,
         / [1-9]\d* values restored/,
       ].map((shown): unknown => expect.stringMatching(shown)),
     );
@@ -51,8 +65,8 @@ describe('the demo', () => {
       return status;
     });
     expect(await command.run(nothing, io)).toBe(1);
-    expect(io.stdout).toContain('\n3. ');
-    expect(io.stdout).not.toContain('\n4. ');
+    expect(io.stdout).toContain('\n4. ');
+    expect(io.stdout).not.toContain('\n5. ');
     expect(io.stderr).toContain('Stopped. The fake node is gone.');
     expect(leftovers(io.stdout)).toEqual([]);
   });

@@ -155,7 +155,10 @@ describe('a fake node', () => {
       '--memory-capacity',
       '8Gi',
     );
-    expect([again.status, again.stderr]).toEqual([0, '']);
+    expect([again.status, again.stderr]).toEqual([
+      0,
+      expect.stringMatching(/^The fake node is ready\. .*\n$/),
+    ]);
     expect(read(`${WEB}/memory.low`)).toBe('4096\n');
     expect(statSync(join(mount, WEB)).ino).toBe(inode);
     expect(number(`${WEB}/memory.current`)).toBe(600 * 1048576 + 320 * 1024);

@@ -19,7 +19,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
     [],
   ],
   'keys that are misspelt or in the wrong place': [
-    'memoryQoS: {}\nlookahead: 5s\nloop: {stateDir: /s, headroom: 0.1}\noverrides: {rules: [{namespace: [a]}]}',
+    'memoryQoS: {}\nlookahead: 5s\nloop: {stateDir: /s, headroom: 0.1}\noverrides: {rules: [{namespace: [a], set: {evict: first}}]}',
     [
       'f:3:1: memoryQoS: unknown key; did you mean memoryQos?',
       'f:4:1: lookahead: unknown key; it belongs under eviction, so check its indentation',

@@ -185,7 +185,7 @@ describe('the line of an event', () => {
     ['a drift', DRIFT, 'warning', 'drift in memory.min of /: wrote 4Ki, found 0'],
     ...(
       [
-        [1, 'from 4096 to 0'],
+        [1, 'from 4Ki to 0'],
         [60, 'to 0 60 times since the last report'],
       ] as const
     ).map(([count, what]): [string, AgentEvent, string, string] => [
