@@ -19,7 +19,7 @@ const DELIBERATE: readonly RegExp[] = [
   /^(?:Deployment|\w+Set): \.spec\.selector\S* left out/,
   /^\w*Job: \S+\.restartPolicy (?:left out|= "")/,
   // `qos` has no use for these.
-  /^(?:claim|budget): \.metadata.*qos is silent.*name or generateName is required/,
+  /^(?:claim|budget): \.metadata.*qos is silent.*metadata\.name/,
   /^priority: \.spec\.preemptionPolicy = "Never": qos is silent/,
 ];
 
