@@ -47,8 +47,8 @@ export function showPlan({ plan }: PageSnapshot): void {
     'plan',
     h(
       'p.note',
-      `${write === 0 ? 'Nothing' : write} to write, ${keep} as planned`,
-      missing > 0 && `, ${missing} without a cgroup`,
+      `${write === 0 ? 'No' : write} ${write === 1 ? 'value is' : 'values are'} to be written; ${keep} already match the plan`,
+      missing > 0 && `, and ${missing} have no cgroup`,
     ),
     ...plan.writes.map(hunk),
     omitted > 0 && h('p.note', `And ${omitted} more: nodeqos plan -o diff lists them all.`),

@@ -2,6 +2,7 @@ import type { PageSnapshot } from '../model/page.ts';
 import { showDecisions, showPlan } from './actions.ts';
 import { chartPanel } from './chart.ts';
 import { firstSnapshot, followAgent, followTrace, showStatus } from './connection.ts';
+import { showContainers } from './containers.ts';
 import { byId } from './dom.ts';
 import { rankingPanel } from './ranking.ts';
 import { showSummary } from './summary.ts';
@@ -21,6 +22,7 @@ function render(snapshot: PageSnapshot): void {
   showChart?.(snapshot);
   showWhatIf(snapshot);
   showRanking(snapshot.overview);
+  showContainers(snapshot.overview.pods);
   showTiers(snapshot.overview.tiers);
   showDecisions(snapshot);
   showPlan(snapshot);

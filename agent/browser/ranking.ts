@@ -1,5 +1,6 @@
+import { isGrowing } from '../decide/overview/highlights.ts';
 import type { NodeOverview, OverviewPod } from '../model/overview.ts';
-import { byId, h, key, layer, show } from './dom.ts';
+import { byId, h, key, layer, show, withAttributes } from './dom.ts';
 import { bytes } from './format.ts';
 
 const FIRST_PODS = 6;
@@ -20,7 +21,7 @@ export function rankingPanel(): (overview: NodeOverview) => void {
     const rows = (isExpanded ? matching : matching.slice(0, FIRST_PODS)).map((pod) =>
       row(pod, scale, hasVictim),
     );
-    const usage = h('span.legend', 'Memory', key('usage', 'within request'), key('over', 'over'));
+    const usage = h('span.legend', 'Usage', key('usage', 'within request'), key('over', 'over'));
     const head = h('thead', h('tr', h('th', 'Turn'), h('th', 'Pod'), h('th', usage), h('th', 'Why')));
     const none = pods.length === 0 ? 'No pod is known on this node.' : 'No pod matches.';
     show('ranking', rows.length === 0 ? h('p.note', none) : h('table', head, h('tbody', ...rows)));
@@ -45,15 +46,18 @@ function row(pod: OverviewPod, scale: number, hasVictim: boolean): HTMLElement {
   const { turn, workingSetBytes, requestBytes, highHits } = pod;
   const used = workingSetBytes ?? 0;
   const change = Math.round(pod.changeBytesPerMinute ?? 0);
-  const facts = [
-    pod.qosClass,
-    pod.exemption ?? `priority ${pod.priority}`,
-    ...(highHits === null || highHits === 0 ? [] : [`throttled ${highHits}× at memory.high`]),
-  ];
+  const facts = [pod.qosClass, `priority ${pod.priority}`];
+  const isThrottled = (pod.highHitsPerMinute ?? 0) > 0;
+  const throttling =
+    (highHits ?? 0) > 0 &&
+    h(
+      isThrottled ? 'p.note.toned.near' : 'p.note',
+      isThrottled ? `throttled now, ${pod.highHitsPerMinute}× a minute` : `throttled ${highHits}× so far`,
+    );
   return h(
     'tr',
     h('td', h(turn === 1 && hasVictim ? 'span.turn.first' : 'span.turn', String(turn ?? 'no'))),
-    h('td', h('strong', `${pod.namespace}/${pod.name}`), h('p.note', facts.join(' · '))),
+    h('td', h('strong', `${pod.namespace}/${pod.name}`), h('p.note', facts.join(' · ')), throttling),
     h(
       'td',
       h(
@@ -61,7 +65,8 @@ function row(pod: OverviewPod, scale: number, hasVictim: boolean): HTMLElement {
         h(
           'span',
           h('strong', bytes(workingSetBytes)),
-          change !== 0 && ` ${change > 0 ? '+' : ''}${bytes(change)}/min`,
+          change !== 0 &&
+            h(isGrowing(pod) ? 'span.toned.near' : 'span', ` ${change > 0 ? '+' : ''}${bytes(change)}/min`),
         ),
         h('span.note', requestBytes === 0 ? 'no request' : `requests ${bytes(requestBytes)}`),
       ),
@@ -72,6 +77,6 @@ function row(pod: OverviewPod, scale: number, hasVictim: boolean): HTMLElement {
         layer('mark', requestBytes, scale),
       ),
     ),
-    h('td.muted', pod.why),
+    withAttributes(h('td.muted', pod.decidedBy ?? pod.why), { title: pod.why }),
   );
 }

@@ -1,4 +1,5 @@
 import { amountText } from '../decide/eviction/signals/usage.ts';
+import { growingPods, slowedContainers } from '../decide/overview/highlights.ts';
 import type { NodeOverview, OverviewSignal, OverviewThreshold } from '../model/overview.ts';
 import type { PageSnapshot } from '../model/page.ts';
 import { humanDuration } from '../text/human.ts';
@@ -35,7 +36,21 @@ export function showSummary({ origin, overview }: PageSnapshot): void {
   show('warnings', ...warnings.map((warning) => h('li', warning)));
 }
 
-function nextEviction({ next: { pod, why, when, caveat }, assumes }: NodeOverview): readonly Child[] {
+function nextEviction(overview: NodeOverview): readonly Child[] {
+  const { next, assumes, pods } = overview;
+  const { pod, why, when, caveat } = next;
+  const list = (term: string, items: readonly HTMLElement[]): readonly Child[] =>
+    items.length === 0 ? [] : [h('dt', term), h('dd', ...items)];
+  const growing = growingPods(overview).map(({ namespace, name, changeBytesPerMinute }) =>
+    h(
+      'p',
+      h('strong', `${namespace}/${name}`),
+      h('strong.toned.near', ` +${bytes(changeBytesPerMinute)}/min`),
+    ),
+  );
+  const slowed = slowedContainers(pods).map(({ name, what, severity }) =>
+    h('p', name, h(`strong.toned.${severity}`, ` ${what}`)),
+  );
   const fact = (term: string, text: string | null): readonly Child[] =>
     text === null ? [] : [h('dt', term), h('dd', text)];
   return [
@@ -45,6 +60,8 @@ function nextEviction({ next: { pod, why, when, caveat }, assumes }: NodeOvervie
       ...fact('Why', why),
       ...fact('When', pod === null ? null : when),
       ...fact('But', caveat),
+      ...list('Growing', growing),
+      ...list('Slowed', slowed),
       ...fact('Assumed', assumes.length === 0 ? null : assumptionsText(assumes)),
     ),
   ];

@@ -19,7 +19,7 @@ export function showTiers(tiers: readonly OverviewTier[]): void {
     ...tiers.map((tier) => tierBar(tier, scale)),
     h(
       'p.legend',
-      key('current', 'usage'),
+      key('current', 'usage with all page cache'),
       key('min', 'min: never reclaimed'),
       key('low', 'low: reclaimed last'),
       key('min.configured', 'set, but not effective'),
@@ -33,6 +33,7 @@ function tierBar(tier: OverviewTier, scale: number): HTMLElement {
   const part = (kind: string, amount: OverviewLimit): Child =>
     typeof amount === 'number' && amount > 0 && layer(kind, amount, scale);
   const figures = [
+    `${bytes(tier.currentBytes)} with cache`,
     protection('min', tier.minBytes, tier.effectiveMinBytes),
     protection('low', tier.lowBytes, tier.effectiveLowBytes),
     ...ceiling('high', tier.highBytes),
@@ -54,7 +55,7 @@ function tierBar(tier: OverviewTier, scale: number): HTMLElement {
         part('min.configured', tier.minBytes === 'max' ? scale : tier.minBytes),
         part('min', tier.effectiveMinBytes),
       ),
-      h('p.note', h('strong', `usage ${bytes(tier.currentBytes)}`), ` · ${figures.join(' · ')}`),
+      h('p.note', h('strong', `usage ${bytes(tier.workingSetBytes ?? null)}`), ` · ${figures.join(' · ')}`),
     ),
   );
 }

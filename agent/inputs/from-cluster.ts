@@ -124,6 +124,23 @@ export async function fetchSummary(target: ClusterTarget, context: LoadContext):
   return await send(requestsFor(target.nodeName).summary, kubectlOptions(target, context));
 }
 
+/** The Events about the pod `namespace/name`. */
+export async function fetchPodEvents(
+  pod: string,
+  access: ClusterAccess,
+  context: LoadContext,
+): Promise<TextFile | Failure> {
+  const [namespace = '', name = ''] = pod.split('/').map(encodeURIComponent);
+  const request = {
+    what: `the Events of ${pod}`,
+    path: `/api/v1/namespaces/${namespace}/events?fieldSelector=involvedObject.kind=Pod,involvedObject.name=${name}`,
+    permission: `list events -n ${namespace}`,
+    option: "a copy of the node's audit.jsonl as --audit-log FILE",
+    check: CHECK_CLUSTER,
+  };
+  return await send(request, kubectlOptions(access, context));
+}
+
 /** One page of the cluster's Nodes. Throws Failure 65, 69 and 77. */
 export async function fetchNodeList(
   query: URLSearchParams,

@@ -3,6 +3,7 @@ import type { MemoryFile } from '../../cgroup/tree/memory-files.ts';
 import type { NodeCondition } from '../../config/signal.ts';
 import type { Enforced, EvictionOrder, EvictionOutcome, Withheld, WithheldForTaint } from './eviction.ts';
 import type { ForecastNotice } from './forecast.ts';
+import type { OomFigures } from './oom.ts';
 import type { Pod, QosClass } from './pod.ts';
 import type { ReliefEvent } from './relief.ts';
 
@@ -192,7 +193,7 @@ export interface TimedEvent {
 }
 
 /** Processes of one cgroup below kubepods that the kernel's OOM killer killed since the tick before. */
-export interface OomKill {
+export interface OomKill extends OomFigures {
   /** The deepest cgroup that is still there and counted them. */
   readonly cgroup: string;
   readonly processes: number;

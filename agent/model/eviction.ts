@@ -1,5 +1,6 @@
 import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
 import type { Pressure, SignalAmounts, Taint } from './node.ts';
+import type { GrownPod } from './oom.ts';
 import type { Pod, PodUsage, UsageByUid } from './pod.ts';
 
 /** The local storage limits that a pod can exceed, by the names of the kubelet's metric label. */
@@ -59,6 +60,8 @@ export interface EvictionEvidence {
   /** Since when the threshold has been met, wall clock; absent for a limit of the pod's own. */
   readonly metSinceMs?: number;
   readonly confirmedBy?: Confirmation;
+  /** Only for memory. */
+  readonly growing?: readonly GrownPod[];
 }
 
 /** A pod to evict, with everything its audit record needs. */

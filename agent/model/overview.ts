@@ -114,6 +114,8 @@ export interface OverviewPod {
   readonly why: string;
   /** That sentence without the turn. */
   readonly grounds?: string;
+  /** In a few words, what puts it before the next pod, or what spares it. Absent from an older agent, like `containers`. */
+  readonly decidedBy?: string;
   /** As the ranking counts it, under `eviction.availability` and `eviction.swap`. */
   readonly workingSetBytes: number | null;
   readonly requestBytes: number;
@@ -124,12 +126,32 @@ export interface OverviewPod {
   readonly highHits: number | null;
   readonly highHitsPerMinute: number | null;
   readonly cgroup: OverviewCgroup | null;
+  /** Those that run, as far as their cgroups can be read. */
+  readonly containers?: readonly OverviewContainer[];
+}
+
+/** The share and the rates are of about the last minute. */
+export interface OverviewContainer {
+  readonly name: string;
+  /** memory.current, and the part that reclaim cannot take. */
+  readonly currentBytes: number;
+  readonly heldBytes: number;
+  /** null: it has none of its own. */
+  readonly limitBytes: number | null;
+  /** The share of time in which some task waited for memory (PSI). */
+  readonly stallPercent: number | null;
+  /** Page cache that was read back after reclaim had taken it. */
+  readonly refaultedBytesPerMinute: number | null;
+  readonly highHits: number | null;
+  readonly highHitsPerMinute: number | null;
 }
 
 /** Guaranteed pods have no cgroup in common: that tier has the sums of theirs, and neither `high` nor `max`. */
 export interface OverviewTier extends OverviewCgroup {
   readonly tier: 'kubepods' | QosClass;
   readonly pods: number;
+  /** The sum of its pods'. Absent from an older agent. */
+  readonly workingSetBytes?: number | null;
   readonly requestBytes: number;
 }
 

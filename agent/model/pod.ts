@@ -2,6 +2,7 @@ import type { QosClass } from '../../cgroup/tree/layout.ts';
 import type { ContainerRuntime } from '../../cgroup/tree/runtimes.ts';
 import type { Warning } from '../../cgroup/warning.ts';
 import type { Quantity } from '../../config/numbers/quantity.ts';
+import type { ContainerPast, Disruption } from './pod-status.ts';
 
 export type { QosClass };
 export type ContainerType = 'regular' | 'init' | 'sidecar' | 'ephemeral';
@@ -44,6 +45,8 @@ export interface Container extends ResourceRequirements, StatusRequests, Claimin
   readonly containerId?: ContainerId;
   /** Whether its status is terminated; an init container is part of the plan until then. */
   readonly terminated: boolean;
+  /** Absent unless it has restarted or failed. */
+  readonly past?: ContainerPast;
 }
 
 export interface Toleration {
@@ -90,6 +93,7 @@ export interface Pod extends StatusRequests, Claiming {
   readonly nodeName?: string;
   readonly phase?: string;
   readonly terminating: boolean;
+  readonly disruption?: Disruption;
   readonly startTime?: string;
   /** spec.priority; absent when the spec has none. Ranking reads that as 0. */
   readonly priority?: number;

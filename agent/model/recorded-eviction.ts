@@ -1,6 +1,7 @@
 import type { Threshold } from '../../config/signal.ts';
 import type { EvictionCandidate, EvictionOutcome, StorageLimit } from './eviction.ts';
 import type { Taint } from './node.ts';
+import type { GrownPod } from './oom.ts';
 
 /** The threshold of an eviction record, with the readings of that moment. */
 export interface RecordedShortage {
@@ -39,6 +40,8 @@ export interface RecordedEviction {
   readonly memoryLimitBytes?: bigint | undefined;
   /** The forecast that announced the shortage, from an earlier record. */
   readonly forecast?: RecordedForecast;
+  /** The pods that grew in the minute before a memory shortage, fastest first. */
+  readonly growing?: readonly GrownPod[] | undefined;
   readonly cause: RecordedShortage | { readonly signal: StorageLimit } | { readonly taint: Taint };
   readonly message: string;
   readonly rank: readonly EvictionCandidate[];

@@ -9,6 +9,7 @@ import {
 import type { AgentMode, OomKill } from '../model/agent-event.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
 import type { Forecast } from '../model/forecast.ts';
+import type { GrownPod } from '../model/oom.ts';
 import type { Pod } from '../model/pod.ts';
 import type { AgentStatus, MemoryQosStats, TickRecord, TierStats } from '../model/tick.ts';
 import type { CachedPods, Clock, NodeReader, SignalObservation } from '../ports.ts';
@@ -61,7 +62,8 @@ export interface AgentDependencies {
   /** Absent for a single tick. */
   readonly history?: HistoryStep;
   /** OOM kills since the previous call. */
-  oomKills?(pods: readonly Pod[]): readonly OomKill[];
+  oomKills?(pods: readonly Pod[], atMs: number): readonly OomKill[];
+  readonly grownPods?: () => readonly GrownPod[];
 }
 
 /** The longest pause after a slow reconcile. */
@@ -118,15 +120,15 @@ export class Agent {
   }
 
   async tick(): Promise<TickRecord> {
-    const { clock, reporter, evictions } = this.#deps;
+    const { clock, reporter, evictions, grownPods } = this.#deps;
     const { reader, eviction, intervals } = this.#config;
     const atMs = clock.nowMs();
     const signals = reader.signals(atMs);
     const pods = reader.pods(atMs);
     await this.#visibility.update({ atMs, signals, pods }, eviction, this.#config.remoteInputs);
     const hasLooked = pods.pods !== undefined && this.#deps.watchContainers?.(pods.pods, atMs) === true;
-    const oomKills = this.#deps.oomKills?.(pods.pods ?? []) ?? [];
-    const decision = await evictions.run({ atMs, signals, pods, oomKills }, reader, eviction);
+    const oomKills = this.#deps.oomKills?.(pods.pods ?? [], atMs) ?? [];
+    const decision = await evictions.run({ atMs, signals, pods, oomKills, grownPods }, reader, eviction);
     await reporter.events(oomKills.map((kill) => ({ kind: 'oom-kill', ...kill })));
     await this.#reconcile(pods, atMs);
     if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);

@@ -56,7 +56,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       const { page, faults } = await openTab(browser, await forwarded(on.node.path('page.sock')));
       on.kernel.use(FLOUR.leaf, 77);
       await shows(page, '#next', /flour-report.*uses 77\.3Mi/s);
-      await shows(page, '#plan', 'Nothing to write');
+      await shows(page, '#plan', 'No values are to be written');
 
       await tabTo(page, '#available');
       await page.keyboard.press('End');

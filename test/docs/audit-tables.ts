@@ -40,7 +40,7 @@ const FOR_PRESSURE: EvictionOrder = {
     reclaimCount: 0n,
     isHonest: true,
   },
-  evidence: { memAvailableBytes: 0n, psi: null, metSinceMs: 0, confirmedBy: 'stall' },
+  evidence: { memAvailableBytes: 0n, psi: null, metSinceMs: 0, confirmedBy: 'stall', growing: [] },
   retry: { attempt: 2, lastError: '' },
 };
 const FOR_TAINT: EvictionOrder = { ...FOR_PRESSURE, cause: { kind: 'taint', taint: TAINT, message: '' } };
@@ -213,6 +213,17 @@ const KINDS: Kinds = {
     events: [
       {
         kind: 'oom-kill',
+        limit: { of: 'node' },
+        memory: {
+          ageMs: 0,
+          currentBytes: 0n,
+          anonBytes: 0n,
+          sharedBytes: 0n,
+          kernelBytes: 0n,
+          cacheBytes: 0n,
+        },
+        before: { overMs: 0, grownBytes: 0n },
+        growing: [],
         cgroup: '',
         processes: 1,
         qosClass: 'Burstable',

@@ -34,6 +34,11 @@ const SERIES: Readonly<Record<string, readonly [series: string, firing: string, 
     '0x79 1x10',
   ],
   NodeqosThresholdAhead: ['nodeqos_threshold_time_left_seconds', '6000-60x90', '9000-60x90'],
+  NodeqosContainerStalled: [
+    'nodeqos_container_memory_stall_seconds_total{pod="db-0"}',
+    '0x78 30+30x11',
+    '0+12x90',
+  ],
   NodeqosOomKills: ['nodeqos_oom_kills_total{qos_class="Burstable"}', '0x85 2x4', '2x90'],
 };
 

@@ -120,7 +120,7 @@ nodeqos run gives a container that would stall a higher memory.high from the sta
     expect(stdout).toContain('\n  default/over (app) on n1 would stall');
     expect(outcomes(await node.ask('explain', 'cache', ...FACTOR))).toEqual(['cache loses-cache']);
     expect((await node.run('explain', 'cache', ...FACTOR)).stdout).toMatch(
-      /^Container app would only lose idle page cache.*\n.*\n$/m,
+      /^ {2}Container app would only lose idle page cache/m,
     );
   });
 

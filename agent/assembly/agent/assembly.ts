@@ -3,6 +3,7 @@ import { CgroupFreezer } from '../../act/eviction/freezer.ts';
 import { FrozenRecords } from '../../act/eviction/frozen-records.ts';
 import { PendingFile } from '../../act/eviction/pending-file.ts';
 import { hostProcesses } from '../../act/eviction/processes.ts';
+import { grownPods } from '../../decide/node/last-minute.ts';
 import { runningPodsOnly } from '../../decide/pods/list-coverage.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { type RunQuestion } from '../../inputs/question.ts';
@@ -135,7 +136,7 @@ async function assembleFrom(
     clock,
     startedAtMs: clock.nowMs(),
     agent: () => agent,
-    parts: () => ({ ...outputs, agent, evictions, current, clock, signal: stopping.signal }),
+    parts: () => ({ ...outputs, agent, evictions, containers, current, clock, signal: stopping.signal }),
     overview: lazyOverviews(() => httpDeps.parts()),
   };
   const outputs = await openOutputs(env, current, paths, httpDeps);
@@ -201,8 +202,8 @@ async function assembleFrom(
     psiTrigger: pressureTrigger.isArmed,
     ...reload.status,
   });
-  const kills = new OomKills(root.cgroups);
   const containers = new ContainerWatch();
+  const kills = new OomKills(root.cgroups, containers);
   const store = historyStore(paths.stateDirectory);
   const history = env.question.once ? undefined : new HistoryStep({ clock, reporter, store, containers });
   const agent: Agent = new Agent(
@@ -220,7 +221,8 @@ async function assembleFrom(
           atMs,
         );
       },
-      oomKills: (pods) => kills.take(pods, current.inputs.node.layout),
+      oomKills: (pods, atMs) => kills.take(pods, current.inputs.node.layout, atMs),
+      grownPods: () => grownPods(containers.all, clock.nowMs()),
     },
     activeConfiguration(first, env, access, memoryQos),
   );

@@ -55,7 +55,7 @@ export async function prepareHttp(
   if (listen === 'none') {
     return { sinks: [], open: () => Promise.resolve(), close: () => Promise.resolve() };
   }
-  const metrics = await createMetrics(VERSION);
+  const metrics = await createMetrics(VERSION, { containers: () => deps.parts().containers.all });
   const overviewTexts = new WeakMap<object, string>();
   const handlers: RouteHandlers = {
     metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }),

@@ -1,35 +1,43 @@
 import { effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
-import type { RankedPod } from '../../decide/eviction/ranking/entries.ts';
+import { groundsOf, type RankedPod } from '../../decide/eviction/ranking/entries.ts';
+import { starvedResource } from '../../decide/eviction/signals/usage.ts';
+import { skipText } from '../../decide/eviction/verdict/reasons.ts';
 import {
   belongsTo,
   cgroupsOfPod,
-  explanationSentences,
+  explanationSections,
   type PodFacts,
+  type Section,
+  type Standing,
 } from '../../decide/explain/explain.ts';
+import { happenedSentences } from '../../decide/explain/happened.ts';
 import {
+  type EvictionQueue,
   evictionQueue,
   queueEntries,
   type Situation,
   situationOf,
   verdictEntry,
 } from '../../decide/overview/queue.ts';
-import { podName } from '../../decide/pods/pod.ts';
+import { isFinished, podName } from '../../decide/pods/pod.ts';
 import { podEntry } from '../../decide/pods/pod-entry.ts';
 import { priorityOf, shutdownGraceSeconds } from '../../decide/pods/priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { podTaintEntry } from '../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { firstTickOf } from '../../inputs/first-tick.ts';
-import { loadNode } from '../../inputs/load-node.ts';
+import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
 import { storageWarning } from '../../inputs/usage.ts';
 import { type Pod } from '../../model/pod.ts';
+import type { PodPast } from '../../model/pod-past.ts';
 import type { VerdictEntry } from '../../model/verdict.ts';
 import { nearNames } from '../../text/near-names.ts';
 import { visible } from '../../text/visible.ts';
 import { planOfNode } from '../limits/plan.ts';
+import { type PodHistory, podHistory, readPodPast } from './pod-past.ts';
 
 /** The rankings that a pod is shown in; writable layers are ranked like images or the node's own disk. */
 const EXPLAINED_SIGNALS = [
@@ -42,23 +50,49 @@ const EXPLAINED_SIGNALS = [
   'imagefs.inodesFree',
 ] as const satisfies readonly Signal[];
 
+const SEE_ADVICE = 'nodeqos advise tells whether its request and limit fit.';
+const NOTHING_HAPPENED = 'No OOM kill, restart, throttling or eviction is on record.';
+
 interface PodExplanation extends PodFacts {
-  readonly sentences: readonly string[];
+  readonly happened: PodPast;
+  readonly sections: readonly Section[];
   readonly warnings: readonly Warning[];
 }
 
-/** `nodeqos explain`: one pod's resources, limits, rankings and taints. Throws Failure; 65 for an unknown pod. */
+/** `nodeqos explain`: what happened to a pod and, while it is active, its resources, limits, rankings and taints.
+ * Throws Failure; 65 for an unknown pod. */
 export async function explainPod(
   question: NodeQuestion,
   name: string,
   context: LoadContext,
-): Promise<PodExplanation> {
+): Promise<PodExplanation | PodHistory> {
   const node = await loadNode(
     question,
     { pods: 'required', cgroups: 'required', statistics: 'required' },
     context,
   );
-  const pod = podNamed(name, node.pods);
+  const pod = node.pods.find((one) => podName(one) === name);
+  if (pod === undefined)
+    return (await podHistory(name, { node, question }, context)) ?? unknownPod(name, node);
+  const happened = await readPodPast(name, pod, { node, question }, context);
+  const { facts, standings, warnings } = presentOf(pod, node, context);
+  const told = happenedSentences(pod, happened);
+  const past = {
+    heading: 'What happened',
+    sentences: told.length > 0 ? [...told, SEE_ADVICE] : [NOTHING_HAPPENED],
+  };
+  return { ...facts, happened, sections: [past, ...explanationSections(facts, standings)], warnings };
+}
+
+function presentOf(
+  pod: Pod,
+  node: LoadedNode,
+  context: LoadContext,
+): {
+  readonly facts: PodFacts;
+  readonly standings: readonly Standing[];
+  readonly warnings: readonly Warning[];
+} {
   const tick = firstTickOf(node, context);
   const { plan, snapshot } = planOfNode(node);
   const { memoryRecursiveProt: recursive, pageSizeBytes } = node.machine;
@@ -71,16 +105,17 @@ export async function explainPod(
     ...tolerationWarnings(pod),
   ].filter((one) => one.pod === null || one.pod === podName(pod));
   const graceSeconds = shutdownGraceSeconds(priorityOf(pod), node.kubelet.shutdownGraceByPriority ?? []);
+  const { standings, ...rankings } = rankingsOf(pod, situationOf(tick));
   const facts: PodFacts = {
     pod: podEntry(pod, node.machine.memoryCapacityBytes),
     cgroups: cgroupsOfPod(pod, plan.entries, plan.effective, effectiveNow),
     throttling: { ...plan.throttling, cgroups: plan.throttling.cgroups.filter((one) => belongsTo(pod, one)) },
-    ...rankingsOf(pod, situationOf(tick)),
+    ...rankings,
     assumes: tick.assumes,
     taints: node.nodeObject === undefined ? null : podTaintEntry(pod, node.nodeObject.taints),
     ...(graceSeconds === undefined ? {} : { shutdownGraceSeconds: graceSeconds }),
   };
-  return { ...facts, sentences: explanationSentences(facts), warnings };
+  return { facts, standings, warnings };
 }
 
 /** Drops warnings about files and cgroups that `others` already cover: plan and usage read the same tree. */
@@ -95,22 +130,22 @@ function withoutDuplicates(warnings: readonly Warning[], others: readonly Warnin
   );
 }
 
-/** Finds a pod by `namespace/name`. Throws Failure 65, suggesting similar names. */
-function podNamed(wanted: string, pods: readonly Pod[]): Pod {
-  const pod = pods.find((one) => podName(one) === wanted);
-  if (pod !== undefined) return pod;
-  const near = nearNames(wanted, pods.map(podName));
+/** Throws Failure 65, suggesting similar names. */
+function unknownPod(wanted: string, { pods, podSnapshot }: LoadedNode): never {
+  const listed = [...pods, ...(podSnapshot?.pods.filter(isFinished) ?? [])];
+  const near = nearNames(wanted, listed.map(podName));
   const hint =
     near.length === 0
-      ? `there are ${pods.length} pods here, none with a name like it`
+      ? `there are ${listed.length} pods here, none with a name like it`
       : `perhaps ${near.join(' or ')} is meant`;
-  throw new Failure(
-    EXIT.badData,
-    `no pod ${visible(wanted)} is active on this node (finished pods are ignored; --evicted explains an evicted one); ${visible(hint)}`,
-  );
+  throw new Failure(EXIT.badData, `no pod ${visible(wanted)} is on this node or on record; ${visible(hint)}`);
 }
 
-function rankingsOf(pod: Pod, situation: Situation): Pick<PodFacts, 'rankings' | 'verdicts' | 'next'> {
+function rankingsOf(
+  pod: Pod,
+  situation: Situation,
+): Pick<PodFacts, 'rankings' | 'verdicts' | 'next'> & { readonly standings: readonly Standing[] } {
+  const standings: Standing[] = [];
   const rankings: Partial<Record<Signal, RankedPod>> = {};
   const verdicts: Partial<Record<Signal, VerdictEntry>> = {};
   for (const signal of EXPLAINED_SIGNALS) {
@@ -118,8 +153,24 @@ function rankingsOf(pod: Pod, situation: Situation): Pick<PodFacts, 'rankings' |
     const own = queueEntries(queue).find((entry) => isSamePod(entry, pod));
     if (own !== undefined) rankings[signal] = own;
     verdicts[signal] = verdictEntry(queue);
+    standings.push(...standingIn(queue, pod));
   }
-  return { rankings, verdicts, next: verdictEntry(evictionQueue(situation)) };
+  return { rankings, verdicts, next: verdictEntry(evictionQueue(situation)), standings };
+}
+
+/** None for a signal other than memory that has no threshold, or for which the pod is not measured. */
+function standingIn(judged: EvictionQueue, pod: Pod): readonly Standing[] {
+  const { queue, rules, outlook } = judged;
+  const place = queue.find(({ candidate }) => candidate.pod === pod);
+  if (place === undefined) return [];
+  const isRelevant =
+    outlook !== undefined &&
+    (starvedResource(rules.signal) === 'memory' || place.candidate.usage !== undefined);
+  if (!isRelevant && rules.signal !== 'memory.available') return [];
+  const verdict = verdictEntry(judged);
+  if (place.hold !== undefined) return [{ verdict, turn: undefined, grounds: skipText(place.hold) }];
+  const turn = queue.filter(({ hold }) => hold === undefined).indexOf(place) + 1;
+  return [{ verdict, turn, grounds: groundsOf(place, rules) }];
 }
 
 function isSamePod(entry: RankedPod, pod: Pod): boolean {

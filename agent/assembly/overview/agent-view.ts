@@ -2,6 +2,7 @@ import type { OverviewInputs } from '../../decide/overview/overview.ts';
 import type { NodeSetup } from '../../inputs/load-node.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
+import type { ContainerWatch } from '../../observe/sizing/container-watch.ts';
 import type { Clock, NodeReader } from '../../ports.ts';
 import type { Agent } from '../../run/agent.ts';
 import type { EvictionStep } from '../../run/eviction/step.ts';
@@ -12,6 +13,7 @@ import { inSpareTime } from './spare-time.ts';
 export interface AgentParts {
   readonly agent: Agent;
   readonly evictions: EvictionStep;
+  readonly containers: Pick<ContainerWatch, 'all'>;
   readonly current: { readonly inputs: { readonly node: NodeSetup } };
   readonly sinks: { readonly auditFile: string };
   readonly clock: Clock;
@@ -88,6 +90,7 @@ export async function measuredInputs(
     withheld: last.decision.withheld,
     agent: { pid, mode, evictions, evictionsBecause },
     psi: last.psi,
+    containers: parts.containers.all,
     forecasts: last.forecasts ?? [],
     warnings: [...troubles, ...rejected],
   };

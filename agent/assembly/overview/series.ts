@@ -7,6 +7,7 @@ import type { Forecast } from '../../model/forecast.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { AuditTail } from '../../observe/overview/audit-tail.ts';
 import { readMemoryTree } from '../../observe/overview/memory-tree.ts';
+import { ContainerWatch } from '../../observe/sizing/container-watch.ts';
 
 /** Shorter than the agent's window: somebody is waiting, and a wrong forecast here raises no alarm. */
 const FORECAST_WINDOW_MS = 18_000;
@@ -23,6 +24,8 @@ export class OverviewSeries {
   readonly #audit = new AuditTail();
   readonly #forecaster = new Forecaster({ windowMs: FORECAST_WINDOW_MS, horizonMs: 0 });
   #lastForecast: { readonly own: readonly Forecast[]; readonly atMs: number } = { own: [], atMs: 0 };
+  /** For a viewer that is not the agent, which has its own. */
+  readonly #containers = new ContainerWatch();
   #samples: readonly Sample[] = [];
 
   /** `pause` is awaited between small steps. */
@@ -44,9 +47,20 @@ export class OverviewSeries {
       ...inputs,
       nodeName: node.nodeName,
       tree,
+      containers: inputs.containers ?? this.#readContainers(node, inputs),
       recent,
       forecasts,
       samples: this.#samples,
     });
+  }
+
+  #readContainers(
+    { root, layout, machine }: NodeSetup,
+    { observation }: OverviewInputs,
+  ): OverviewInputs['containers'] {
+    if (root === undefined) return [];
+    const node = { tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes };
+    this.#containers.update(node, observation.pods, observation.atMs);
+    return this.#containers.all;
   }
 }

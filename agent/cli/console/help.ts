@@ -58,7 +58,7 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   status: { 'A node of your cluster': '--from-cluster worker-3', 'On the node, for a script': '-o json' },
   explain: {
-    'A pod on a node of your cluster': 'shop/db-0 --from-cluster worker-3',
+    'A pod on a node of your cluster': 'db-0 -n shop --from-cluster worker-3',
     'On the node: why was it evicted, and what should its owner change?': 'shop/db-0 --evicted',
     'The same as a page, from a copy of the audit log':
       'shop/db-0 --audit-log audit.jsonl -o html > db-0.html',

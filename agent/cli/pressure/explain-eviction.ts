@@ -1,5 +1,6 @@
 import { API_VERSION } from '../../../config/api-version.ts';
 import { explainEviction } from '../../assembly/commands/explain-eviction.ts';
+import type { PodHistory } from '../../assembly/commands/pod-past.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { Io } from '../../io.ts';
 import { reportHtml } from '../../report/owner/report-html.ts';
@@ -21,9 +22,28 @@ export async function printEvictionReport(pod: string, args: EvictionArguments, 
     { ...nodeQuestion(args), pod, auditLog, untilMs: ifGiven(at, untilMsOf) },
     io,
   );
-  if (output === 'html') io.out(reportHtml(report));
+  if ('phase' in report) printHistory(report, output, io);
+  else if (output === 'html') io.out(reportHtml(report));
   else
     printDocument(io, output, { apiVersion: API_VERSION, kind: 'EvictionReport', ...report }, () =>
+      reportText(report),
+    );
+}
+
+/** A pod that has ended: the report for its owner, or where it was not evicted, only what happened. */
+export function printHistory(history: PodHistory, output: EvictionArguments['output'], io: Io): void {
+  const { pod, phase, sentences } = history;
+  const report = history.report ?? {
+    title: phase === null ? `${pod}, as far as it is on record` : `${pod} has ended: ${phase}`,
+    happened: sentences.length > 0 ? sentences : ['Its status gives no reason and no failed container.'],
+    advice: [],
+    numbers: [],
+    rankingRule: '',
+    considered: [],
+  };
+  if (output === 'html') io.out(reportHtml(report));
+  else
+    printDocument(io, output, { apiVersion: API_VERSION, kind: 'PodHistory', ...history }, () =>
       reportText(report),
     );
 }

@@ -1,6 +1,7 @@
 import { API_VERSION } from '../../../config/api-version.ts';
 import { explainPod } from '../../assembly/commands/explain.ts';
-import { EXIT } from '../../exit.ts';
+import type { Section } from '../../decide/explain/explain.ts';
+import { EXIT, Failure } from '../../exit.ts';
 import { reportWarnings } from '../../io.ts';
 import { visible } from '../../text/visible.ts';
 import { defineCommand } from '../console/command.ts';
@@ -11,11 +12,17 @@ import { nodeQuestion } from '../question.ts';
 
 export const explainCommand = defineCommand({
   signature: 'explain <pod>',
-  summary: "Explain one pod's class, limits and rank, or its eviction",
+  summary: 'Explain what happened to a pod, and its class, limits and rank',
   positionals: {
-    pod: { type: 'string', demandOption: true, describe: 'NAMESPACE/NAME' },
+    pod: { type: 'string', demandOption: true, describe: 'NAMESPACE/NAME, or NAME with -n' },
   },
   options: {
+    namespace: {
+      type: 'string',
+      alias: 'n',
+      requiresArg: true,
+      describe: "The pod's namespace [default: default]",
+    },
     evicted: {
       type: 'boolean',
       default: false,
@@ -38,22 +45,42 @@ export const explainCommand = defineCommand({
     output: { ...OUTPUT_OPTIONS.output, choices: [...OUTPUT_OPTIONS.output.choices, 'html'] },
   },
   run: async (args, io) => {
-    const pod = args.pod.includes('/') ? args.pod : `default/${args.pod}`;
+    const pod = fullName(args.pod, args.namespace);
     if (args.evicted || (args.auditLog ?? args.at) !== undefined || args.output === 'html') {
       const { printEvictionReport } = await import('./explain-eviction.ts');
       await printEvictionReport(pod, args, io);
       return EXIT.ok;
     }
     const explanation = await explainPod(nodeQuestion(args), pod, io);
-    const { sentences, warnings } = explanation;
+    if ('phase' in explanation) {
+      const { printHistory } = await import('./explain-eviction.ts');
+      printHistory(explanation, args.output, io);
+      return EXIT.ok;
+    }
+    const { sections, warnings, ...facts } = explanation;
     reportWarnings(io, warnings);
-    const document = { apiVersion: API_VERSION, kind: 'PodExplanation', ...explanation };
-    printDocument(
-      io,
-      args.output,
-      document,
-      () => `${sentences.map((sentence) => wrapText(visible(sentence), io.columns, 2)).join('\n')}\n`,
+    const sentences = sections.flatMap((section) => section.sentences);
+    const document = { apiVersion: API_VERSION, kind: 'PodExplanation', ...facts, sentences, warnings };
+    printDocument(io, args.output, document, () =>
+      sections.map((one) => sectionText(one, io.columns)).join('\n'),
     );
     return EXIT.ok;
   },
 });
+
+/** `namespace/name`. With a namespace, `pod/NAME` is what `kubectl get pods -o name` prints. Throws Failure 64. */
+function fullName(pod: string, namespace: string | undefined): string {
+  if (namespace === undefined) return pod.includes('/') ? pod : `default/${pod}`;
+  const name = pod.startsWith(`${namespace}/`)
+    ? pod.slice(namespace.length + 1)
+    : pod.replace(/^pods?\//, '');
+  if (!name.includes('/')) return `${namespace}/${name}`;
+  throw new Failure(
+    EXIT.usage,
+    `${pod} is not in the namespace ${namespace}; leave out -n, or give only the name`,
+  );
+}
+
+function sectionText({ heading, sentences }: Section, columns: number): string {
+  return `${[heading, ...sentences.map((sentence) => wrapText(`  ${visible(sentence)}`, columns, 4))].join('\n')}\n`;
+}

@@ -58,13 +58,25 @@ export function recentLines(
 }
 
 /** The memory files of kubepods and the three classes. */
-export function tierLines(tiers: readonly OverviewTier[]): readonly Line[] {
+export function tierLines(tiers: readonly OverviewTier[], width: number): readonly Line[] {
   if (tiers.length === 0) return [text(' unknown: kubepods is not in a cgroup tree that can be read', 'dim')];
-  const head = [' TIER', 'PODS', 'USAGE', 'REQUEST', 'MIN', 'EFFECTIVE', 'LOW', 'EFFECTIVE', 'MAX'];
+  const head = [
+    ' TIER',
+    'PODS',
+    'USAGE',
+    'WITH CACHE',
+    'REQUEST',
+    'MIN',
+    'EFFECTIVE',
+    'LOW',
+    'EFFECTIVE',
+    'MAX',
+  ];
   const rows = tiers.map((one) => [
     one.tier === 'kubepods' ? ' kubepods' : `  ${one.tier}`,
     String(one.pods),
     ...[
+      one.workingSetBytes ?? null,
       one.currentBytes,
       one.requestBytes,
       one.minBytes,
@@ -74,8 +86,15 @@ export function tierLines(tiers: readonly OverviewTier[]): readonly Line[] {
       one.maxBytes,
     ].map(bytesText),
   ]);
-  return aligned(
-    [head.map((cell) => text(cell, 'dim')), ...rows.map((row) => row.map((cell) => text(cell)))],
-    [...head.keys()].slice(1),
-  );
+  const cells = [head.map((cell) => text(cell, 'dim')), ...rows.map((row) => row.map((cell) => text(cell)))];
+  const right = [...head.keys()].slice(1);
+  const lines = aligned(cells, right);
+  // A narrow screen does without the count of pods.
+  return lines.every((line) => widthOf(line) <= width)
+    ? lines
+    : aligned(
+        cells.map((row) => row.toSpliced(1, 1)),
+        right,
+        ' ',
+      );
 }

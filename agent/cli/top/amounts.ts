@@ -1,4 +1,5 @@
-import type { OverviewCgroup, OverviewLimit, OverviewPod, Severity } from '../../model/overview.ts';
+import { isCriticalPriority } from '../../decide/pods/pod.ts';
+import type { OverviewCgroup, OverviewLimit, Severity } from '../../model/overview.ts';
 import { humanBytes } from '../../text/human.ts';
 import type { Style } from './lines.ts';
 
@@ -30,24 +31,17 @@ export function signedBytesText(amount: number | null): string {
   return amount !== null && amount > 0 ? `+${bytesText(amount)}` : bytesText(amount);
 }
 
-/** Less than a mebibyte a minute is not worth pointing out. */
-export function isGrowing({ changeBytesPerMinute }: OverviewPod): boolean {
-  return (changeBytesPerMinute ?? 0) >= 1 << 20;
+/** All digits, since 100k or 2000M would pass for a size. */
+export function priorityText(priority: number): string {
+  return isCriticalPriority(priority) ? 'system' : String(priority);
 }
 
-/** The greater of memory.min and memory.low, as configured and as it counts in reclaim. */
-export function protectionOf(cgroup: OverviewCgroup | null): {
-  readonly configured: OverviewLimit;
-  readonly effective: OverviewLimit;
-} {
-  return {
-    configured: cgroup && greater(cgroup.minBytes, cgroup.lowBytes),
-    effective: cgroup && greater(cgroup.effectiveMinBytes, cgroup.effectiveLowBytes),
-  };
+/** The greater of memory.min and memory.low, as they count in reclaim. */
+export function protectionOf(cgroup: OverviewCgroup | null): OverviewLimit {
+  return cgroup && greater(cgroup.effectiveMinBytes, cgroup.effectiveLowBytes);
 }
 
-function greater(a: OverviewLimit, b: OverviewLimit): OverviewLimit {
-  if (a === 'max' || b === 'max') return 'max';
+function greater(a: number | null, b: number | null): number | null {
   return a === null || b === null ? null : Math.max(a, b);
 }
 

@@ -100,7 +100,11 @@ export function rule(title: string, width: number): Line {
 }
 
 /** Aligns rows of cells; the columns in `right` to the right. */
-export function aligned(rows: readonly (readonly Line[])[], right: readonly number[] = []): readonly Line[] {
+export function aligned(
+  rows: readonly (readonly Line[])[],
+  right: readonly number[] = [],
+  separator = '  ',
+): readonly Line[] {
   const widths = (rows[0] ?? []).map((_, column) =>
     Math.max(...rows.map((row) => widthOf(row[column] ?? []))),
   );
@@ -108,7 +112,7 @@ export function aligned(rows: readonly (readonly Line[])[], right: readonly numb
     if (right.includes(column)) return padded(line, widths[column] ?? 0, 'right');
     return column === widths.length - 1 ? line : padded(line, widths[column] ?? 0);
   };
-  return rows.map((row) => joined(row.map(cell)));
+  return rows.map((row) => joined(row.map(cell), separator));
 }
 
 /** What a terminal can show. */

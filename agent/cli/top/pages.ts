@@ -1,9 +1,11 @@
+import { containersOf } from '../../decide/overview/highlights.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { shellWord } from '../../text/shell-word.ts';
 import { recentLines, tierLines } from './activity.ts';
 import { bytesText, signedBytesText } from './amounts.ts';
+import { containerTable } from './container-table.ts';
 import { type Line, labelled, padded, rule, text } from './lines.ts';
 import { kernelLine, signalLines } from './summary.ts';
 
@@ -23,6 +25,7 @@ export function podPage(
   width: number,
 ): readonly Line[] {
   if (pod === undefined) return [[], text(' This pod is no longer on the node.')];
+  const containers = containersOf([pod]);
   const identity: readonly Fact[] = [
     ['Name', podName(pod)],
     ['Class', `${pod.qosClass}, priority ${pod.priority}`],
@@ -37,6 +40,9 @@ export function podPage(
     [],
     rule('Memory', width),
     ...factLines(memoryFacts(pod), width),
+    ...(containers.length === 0
+      ? []
+      : [[], rule('Containers', width), ...containerTable(containers, ({ name }) => name, width)]),
   ];
 }
 
@@ -58,7 +64,8 @@ function memoryFacts(pod: OverviewPod): readonly Fact[] {
     change === null ? '' : `, ${change === 0 ? 'steady' : `${signedBytesText(change)} a minute`}`;
   const lately = hitRate === null ? '' : `, now ${hitRate} a minute`;
   return [
-    ['Working set', workingSetBytes === null ? 'not measured' : `${bytesText(workingSetBytes)}${growth}`],
+    ['Usage', workingSetBytes === null ? 'not measured' : `${bytesText(workingSetBytes)}${growth}`],
+    ['With cache', cgroup && bytesText(cgroup.currentBytes)],
     ['Request', bytesText(pod.requestBytes)],
     [
       'memory.min',
@@ -88,7 +95,7 @@ export function nodePage(
     kernelLine(overview, []),
     [],
     rule('Tiers', width),
-    ...tierLines(overview.tiers),
+    ...tierLines(overview.tiers, width),
     [],
     rule('Evicted next', width),
     ...factLines(
@@ -121,12 +128,16 @@ const COLUMNS: readonly Fact[] = [
     '#',
     'its turn: pods over their requests first; among them those marked "evict: first" or stuck, then by lowest priority, then by furthest over; "no" if it is exempt',
   ],
-  ['USAGE', 'its working set; the bar is solid beyond the request'],
+  ['PRIO', 'its priority; "system" for the two critical classes'],
+  ['USAGE', 'its working set, as evictions count it; the bar is solid beyond the request'],
   ['OVER', 'usage less request'],
   ['PER MIN', 'the change of usage over the last minute'],
-  ['THROTTLED', 'how often it was throttled at memory.high'],
-  ['MIN/LOW', 'the greater of its memory.min and memory.low, as set'],
-  ['PROTECTED', 'the protection that counts when the kernel reclaims memory'],
+  ['STALL', 'the share of the last minute spent waiting for memory; of a pod, its worst container'],
+  ['THROTTLED', 'how often it was throttled at memory.high; yellow while that goes on'],
+  ['WITH CACHE', 'usage and all page cache, which is what limits and protection count'],
+  ['PROTECTED', 'how much of that it keeps when the node reclaims memory'],
+  ['WHY', 'what puts it before the next pod, or what spares it'],
+  ['REFAULTS', 'page cache that it read back after reclaim had taken it'],
   ['-', 'unknown'],
 ];
 

@@ -1,21 +1,23 @@
+import { containersOf, isGrowing, percentText, strainOf } from '../../decide/overview/highlights.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
 import {
   bytesText,
   countText,
-  isGrowing,
+  priorityText,
   protectionOf,
   SEVERITY_COLOURS,
   signedBytesText,
   UNKNOWN,
 } from './amounts.ts';
+import { strainCell } from './container-table.ts';
 import { cut, glyph, joined, type Line, padded, type Style, styled, text, widthOf } from './lines.ts';
 
 const BAR_WIDTH = 12;
-const MAX_NAME_WIDTH = 52;
-/** From this width on, each pod has its reason beside it. */
-const REASON_COLUMNS = 170;
-const MIN_REASON_WIDTH = 40;
+/** Each pod has its reason beside it, as long as names keep this much. */
+const MIN_NAME_WIDTH = 44;
+/** Fits all that decides between two pods, so that the columns stay as the order changes. */
+const MIN_REASON_WIDTH = 28;
 /** The random end of a name is what tells replicas apart. */
 const NAME_END = 6;
 
@@ -29,11 +31,11 @@ interface Column {
 }
 
 const COLUMNS: readonly Column[] = [
-  { head: ' CLASS', width: 11, fromColumns: 110, side: 'left', cell: ({ qosClass }) => text(` ${qosClass}`) },
-  { head: 'PRIO', width: 5, fromColumns: 50, cell: ({ priority }) => text(countText(priority)) },
+  { head: ' CLASS', width: 11, fromColumns: 100, side: 'left', cell: ({ qosClass }) => text(` ${qosClass}`) },
+  { head: 'PRIO', width: 6, fromColumns: 50, cell: ({ priority }) => text(priorityText(priority)) },
   { head: 'USAGE', width: 6, fromColumns: 0, cell: (pod) => text(bytesText(pod.workingSetBytes)) },
-  { head: '', width: BAR_WIDTH, fromColumns: 125, side: 'left', cell: usageBar },
-  { head: 'REQUEST', width: 8, fromColumns: 95, cell: (pod) => quietIfNone(bytesText(pod.requestBytes)) },
+  { head: '', width: BAR_WIDTH, fromColumns: 140, side: 'left', cell: usageBar },
+  { head: 'REQUEST', width: 8, fromColumns: 100, cell: (pod) => quietIfNone(bytesText(pod.requestBytes)) },
   {
     head: 'OVER',
     width: 7,
@@ -46,6 +48,7 @@ const COLUMNS: readonly Column[] = [
     fromColumns: 60,
     cell: (pod) => quietIfNone(signedBytesText(pod.changeBytesPerMinute), isGrowing(pod)),
   },
+  { head: 'STALL', width: 6, fromColumns: 80, cell: stallCell },
   {
     head: 'THROTTLED',
     width: 10,
@@ -53,22 +56,31 @@ const COLUMNS: readonly Column[] = [
     cell: (pod) => quietIfNone(countText(pod.highHits), (pod.highHitsPerMinute ?? 0) > 0),
   },
   {
-    head: 'MIN/LOW',
-    width: 8,
-    fromColumns: 100,
-    cell: ({ cgroup }) => quietIfNone(bytesText(protectionOf(cgroup).configured)),
+    head: 'WITH CACHE',
+    width: 11,
+    fromColumns: 115,
+    cell: ({ cgroup }) => quietIfNone(bytesText(cgroup?.currentBytes ?? null)),
   },
   {
     head: 'PROTECTED',
     width: 10,
-    fromColumns: 80,
-    cell: ({ cgroup }) => quietIfNone(bytesText(protectionOf(cgroup).effective)),
+    fromColumns: 115,
+    cell: ({ cgroup }) => quietIfNone(bytesText(protectionOf(cgroup))),
   },
 ];
 
 function quietIfNone(content: string, isRising = false): Line {
   if (isRising) return text(content, 'yellow');
   return content === '0' || content === UNKNOWN ? text(content, 'dim') : text(content);
+}
+
+/** Of the container that waits most. */
+function stallCell(pod: OverviewPod): Line {
+  const [worst] = containersOf([pod]);
+  return strainCell(
+    percentText(worst?.stallPercent ?? null),
+    worst === undefined ? 'ok' : strainOf(worst).stall,
+  );
 }
 
 /** Shaded up to the request, solid beyond it. */
@@ -79,6 +91,10 @@ function usageBar({ workingSetBytes, requestBytes }: OverviewPod, largestBytes: 
   return [...glyph('░', requested, 'cyan'), ...glyph('█', used - requested, 'cyan')];
 }
 
+function reasonOf({ decidedBy, exemption }: OverviewPod): string {
+  return decidedBy ?? exemption ?? '';
+}
+
 /** The head, and a line for each of `pods`. The widths depend on all pods, so that they stay while the list scrolls. */
 export function podTable(
   overview: NodeOverview,
@@ -86,15 +102,17 @@ export function podTable(
   selected: OverviewPod | undefined,
   width: number,
 ): readonly Line[] {
-  const columns = COLUMNS.filter(({ fromColumns }) => width >= fromColumns);
+  const priorityWidth = Math.max(4, ...overview.pods.map(({ priority }) => priorityText(priority).length));
+  const columns = COLUMNS.filter(({ fromColumns }) => width >= fromColumns).map((column) =>
+    column.head === 'PRIO' ? { ...column, width: priorityWidth } : column,
+  );
   const turnWidth = Math.max(2, String(overview.pods.length).length);
-  const hasReason = width >= REASON_COLUMNS;
   const room = columns.reduce((rest, column) => rest - column.width - 1, width - turnWidth - 2);
   const longest = Math.max(3, ...overview.pods.map((pod) => widthOf(text(podName(pod)))));
-  const nameWidth = Math.max(
-    3,
-    hasReason ? Math.min(longest, MAX_NAME_WIDTH, room - MIN_REASON_WIDTH) : room,
-  );
+  const reasonWidth =
+    Math.max(MIN_REASON_WIDTH, ...overview.pods.map((pod) => widthOf(text(reasonOf(pod))))) + 2;
+  const hasReason = room - reasonWidth >= Math.min(longest, MIN_NAME_WIDTH);
+  const nameWidth = Math.max(3, hasReason ? Math.min(longest, room - reasonWidth) : room);
   const largestBytes = Math.max(1, ...overview.pods.map((pod) => pod.workingSetBytes ?? 0));
   const row = (turn: Line, name: Line, cell: (column: Column) => Line, reason: string): Line =>
     joined(
@@ -118,8 +136,7 @@ export function podTable(
       text(String(pod.turn ?? 'no'), ...styles),
       pod === selected ? styled(name, 'inverse') : name,
       (column) => column.cell(pod, largestBytes),
-      // The turn has a column of its own.
-      pod.grounds ?? pod.why,
+      reasonOf(pod),
     );
     return [
       ...text(pod === selected ? '>' : ' ', 'bold'),

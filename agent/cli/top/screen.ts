@@ -1,6 +1,8 @@
+import { containersOf } from '../../decide/overview/highlights.ts';
 import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
 import { recentLines, tierLines } from './activity.ts';
 import { timeText } from './amounts.ts';
+import { containerTable } from './container-table.ts';
 import { asManyAsFit, cut, glyph, joined, type Line, padded, rule, text, widthOf } from './lines.ts';
 import { helpPage, nodePage, podPage } from './pages.ts';
 import { podTable } from './pod-table.ts';
@@ -75,7 +77,26 @@ function listBody(overview: NodeOverview, view: View, size: Size): Frame {
       ? [text(view.filter === '' ? ' No pod is listed.' : ' No pod matches; Esc shows all.', 'dim')]
       : podTable(overview, shown, pods[index], columns);
   const title = rule(`${listTitle(overview, view)}: ${rangeText(first, shown, pods)}`, columns);
-  return { lines: [...above, title, ...filled(table, pageRows + 1), ...below], pods, pageRows, maxScroll: 0 };
+  const middle = [...table, ...containerLines(pods, { columns, rows: pageRows + 1 - table.length })];
+  return {
+    lines: [...above, title, ...filled(middle, pageRows + 1), ...below],
+    pods,
+    pageRows,
+    maxScroll: 0,
+  };
+}
+
+/** The rows that the pods leave over go to their containers. */
+function containerLines(pods: readonly OverviewPod[], { columns, rows }: Size): readonly Line[] {
+  const all = containersOf(pods);
+  const shown = all.slice(0, Math.max(0, rows - 3));
+  if (shown.length === 0) return [];
+  const count = shown.length === all.length ? all.length : `${shown.length} of ${all.length}`;
+  return [
+    [],
+    rule(`Containers, most stalled first: ${count}`, columns),
+    ...containerTable(shown, ({ pod, name }) => `${pod}/${name}`, columns),
+  ];
 }
 
 function linesAbove(overview: NodeOverview, { columns, rows }: Size): readonly Line[] {
@@ -110,7 +131,7 @@ function activityLines(overview: NodeOverview, { columns, rows }: Size): readonl
     ...recentLines(overview, count, width),
   ];
   if (rows < TALL_ROWS) return overview.recent === null ? [] : recent(2, columns);
-  const tiers = tierLines(overview.tiers);
+  const tiers = tierLines(overview.tiers, columns);
   if (columns < SIDE_BY_SIDE_COLUMNS) return [rule('Tiers', columns), ...tiers, ...recent(3, columns)];
   const tierWidth = Math.max(...tiers.map(widthOf)) + 1;
   const left = [rule('Tiers', tierWidth), ...tiers];

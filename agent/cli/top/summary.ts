@@ -1,17 +1,11 @@
-import { isInBytes, starvedResource } from '../../decide/eviction/signals/usage.ts';
+import { isInBytes } from '../../decide/eviction/signals/usage.ts';
+import { growingPods, slowedContainers } from '../../decide/overview/highlights.ts';
 import { timeLeftText } from '../../decide/overview/next-eviction.ts';
 import { podName } from '../../decide/pods/pod.ts';
-import type {
-  NodeOverview,
-  OverviewAgent,
-  OverviewPod,
-  OverviewSignal,
-  OverviewThreshold,
-} from '../../model/overview.ts';
+import type { NodeOverview, OverviewAgent, OverviewSignal, OverviewThreshold } from '../../model/overview.ts';
 import { counted } from '../../text/human.ts';
-import { byNumber } from '../../text/ordered-by.ts';
 import { assumptionsText } from '../../text/verdict.ts';
-import { bytesText, countText, isGrowing, SEVERITY_COLOURS, signedBytesText, timeText } from './amounts.ts';
+import { bytesText, countText, SEVERITY_COLOURS, signedBytesText, timeText } from './amounts.ts';
 import {
   aligned,
   asManyAsFit,
@@ -48,9 +42,19 @@ function viewText(agent: OverviewAgent | null): string {
 }
 
 /** The answer that the screen is opened for. */
-export function nextEvictionLines({ next, assumes, pods }: NodeOverview, width: number): readonly Line[] {
-  const { pod, why, when, caveat, severity, signal } = next;
-  const growing = severity !== 'ok' && starvedResource(signal) === 'memory' ? growingPods(pods) : [];
+export function nextEvictionLines(overview: NodeOverview, width: number): readonly Line[] {
+  const { next, assumes, pods } = overview;
+  const { pod, why, when, caveat, severity } = next;
+  const named = (name: string, what: Line): Line => [
+    ...cut(text(name), Math.max(20, width - 16 - widthOf(what)), 16),
+    ...what,
+  ];
+  const growing = growingPods(overview).map((one) =>
+    named(podName(one), text(` ${signedBytesText(one.changeBytesPerMinute)}/min`, 'yellow')),
+  );
+  const slowed = slowedContainers(pods).map((one) =>
+    named(one.name, text(` ${one.what}`, SEVERITY_COLOURS[one.severity])),
+  );
   const colour = SEVERITY_COLOURS[severity];
   const badge = [...text(' EVICTED NEXT ', 'bold', 'inverse', colour), ...text(' ')];
   const label = (word: string): Line => padded(text(`${word}  `, 'dim'), widthOf(badge), 'right');
@@ -67,22 +71,10 @@ export function nextEvictionLines({ next, assumes, pods }: NodeOverview, width: 
     ...(assumes.length === 0
       ? []
       : labelled(label('assumed'), text(assumptionsText(assumes), 'dim'), width, 2)),
-    ...(growing.length === 0
-      ? []
-      : [[...label('growing'), ...asManyAsFit(growing, width - widthOf(badge), ', ')]]),
+    ...Object.entries({ growing, slowed })
+      .filter(([, parts]) => parts.length > 0)
+      .map(([word, parts]) => [...label(word), ...asManyAsFit(parts, width - widthOf(badge), ', ')]),
   ];
-}
-
-/** The three fastest. The pod that causes a shortage is often not the one that is evicted for it. */
-function growingPods(pods: readonly OverviewPod[]): readonly Line[] {
-  return pods
-    .filter(isGrowing)
-    .toSorted(byNumber((pod) => -(pod.changeBytesPerMinute ?? 0)))
-    .slice(0, 3)
-    .map((pod) => [
-      ...cut(text(podName(pod)), 50, 6),
-      ...text(` ${signedBytesText(pod.changeBytesPerMinute)}/min`, 'yellow'),
-    ]);
 }
 
 /** A line for each signal: how full it is, what is left, its trend and its thresholds. */

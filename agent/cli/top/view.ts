@@ -1,3 +1,4 @@
+import { containersOf } from '../../decide/overview/highlights.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { OverviewPod } from '../../model/overview.ts';
 import { byNumber, byText, type Comparator } from '../../text/ordered-by.ts';
@@ -14,6 +15,7 @@ const ORDERS = {
   'by usage over request': mostFirst((pod) => pod.overRequestBytes),
   'by growth': mostFirst((pod) => pod.changeBytesPerMinute),
   'by memory.high hits': mostFirst((pod) => pod.highHits),
+  'by stall': mostFirst((pod) => containersOf([pod])[0]?.stallPercent ?? null),
   'by name': byText(podName),
 } satisfies Record<string, Comparator<OverviewPod>>;
 

@@ -20,6 +20,9 @@ export interface Advice {
 }
 
 const HEADROOM_PERCENT = 20n;
+/** A slow leak does not show in the minute before an eviction. */
+const UNLESS_LEAKING =
+  'If its usage keeps rising from day to day, look for a leak instead: that outgrows every request.';
 /** Higher values are reserved for system classes. */
 const HIGHEST_USER_PRIORITY = 1_000_000_000;
 
@@ -43,23 +46,45 @@ export function evictionAdvice(eviction: RecordedEviction): readonly Advice[] {
   // Its usage says nothing of its needs, and a higher rank would only pass the eviction on to a pod that does not grow.
   if (cause.expectedGrowthBytes !== undefined) return [USAGE_ADVICE.memory, PEAK_ADVICE];
   const { signal } = cause.threshold;
-  const usage = usageAdvice(eviction, starvedResource(signal));
+  const resource = starvedResource(signal);
   const victim = victimOf(eviction);
   if (victim === undefined) return [UNRANKED_ADVICE];
   if (victim.usage === null) return [UNMEASURED_ADVICE];
   const contest = { signal, victim, others: rank.filter((one) => one.evictable && one !== victim) };
   if (victim.request !== null && victim.usage <= victim.request)
-    return [WITHIN_REQUEST_ADVICE, ...priorityAdvice(contest)];
+    return [otherGrowerAdvice(eviction)[0] ?? WITHIN_REQUEST_ADVICE, ...priorityAdvice(contest)];
   const request = isInBytes(signal)
     ? (pageCacheAdvice(victim) ?? [requestAdvice(contest, victim.usage, cause, eviction)])
     : [];
-  return [...request, ...promotionAdvice(contest), ...usage, ...priorityAdvice(contest)];
+  const promotion = promotionAdvice(contest);
+  if (resource !== 'memory')
+    return [...request, ...promotion, USAGE_ADVICE[resource], ...priorityAdvice(contest)];
+  // What a growing pod used when it was stopped is no measure of what it needs.
+  if (growersOf(eviction).some((one) => isVictim(one, eviction)))
+    return [...otherGrowerAdvice(eviction), USAGE_ADVICE.memory, EXPECTED_GROWTH_ADVICE, ...promotion];
+  return [...otherGrowerAdvice(eviction), ...request, ...promotion, ...priorityAdvice(contest)];
 }
 
-/** One reading cannot show a leak, so only a pod that a forecast named is told to look for one. */
-function usageAdvice(eviction: RecordedEviction, resource: StarvedResource): readonly Advice[] {
-  const grew = eviction.forecast?.growing.some((one) => isVictim(one, eviction)) === true;
-  return resource !== 'memory' || grew ? [USAGE_ADVICE[resource]] : [];
+/** The pods that were seen to grow: in the minute before, or else by a forecast. Fastest first. */
+function growersOf({
+  growing = [],
+  forecast,
+}: RecordedEviction): readonly Pick<EvictionCandidate, 'namespace' | 'name' | 'uid'>[] {
+  return growing.length > 0 ? growing : (forecast?.growing ?? []);
+}
+
+/** Empty unless another pod grew fastest. */
+function otherGrowerAdvice(eviction: RecordedEviction): readonly Advice[] {
+  const [fastest] = growersOf(eviction);
+  if (fastest === undefined || isVictim(fastest, eviction)) return [];
+  return [
+    {
+      change: 'node',
+      title: `Tell the owner of ${podName(fastest)}`,
+      detail:
+        'That pod grew fastest before the shortage. Unless it stops growing or gets a memory limit, a change to this pod only passes the eviction on to another.',
+    },
+  ];
 }
 
 /** Undefined unless most of the usage was page cache. */
@@ -144,7 +169,7 @@ function requestAdvice(
   return {
     change: 'request',
     title: `Request ${value} of ${resource}`,
-    detail: `That is ${basis}, for all containers together (resources.requests.${resource}). ${limitNote} ${effect}${fit}`,
+    detail: `That is ${basis}, for all containers together (resources.requests.${resource}). ${limitNote} ${effect}${fit}${isMemory ? ` ${UNLESS_LEAKING}` : ''}`,
     value,
     firstInstead: first,
   };
@@ -226,6 +251,12 @@ const PEAK_ADVICE: Advice = {
   title: 'If that growth is expected, request its peak',
   detail:
     'The node evicts a fast-growing pod shortly before memory runs low (eviction.lookahead), but never one that is within its request.',
+};
+
+const EXPECTED_GROWTH_ADVICE: Advice = {
+  change: 'request',
+  title: PEAK_ADVICE.title,
+  detail: 'It was still growing when it was evicted, so the peak is higher than the usage in this report.',
 };
 
 const USAGE_ADVICE: Readonly<Record<StarvedResource, Advice>> = {

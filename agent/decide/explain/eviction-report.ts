@@ -6,6 +6,7 @@ import { withoutFullStop } from '../../text/sentences.ts';
 import { amountText, type StarvedResource, starvedResource, valueText } from '../eviction/signals/usage.ts';
 import { podName } from '../pods/pod.ts';
 import { type Advice, evictionAdvice, victimOf } from './eviction-advice.ts';
+import { grownSentence, quotedMessage } from './oom-figures.ts';
 
 /** One eviction, for the owner of the pod. The texts are raw: whoever prints them escapes them. */
 export interface EvictionReport {
@@ -42,7 +43,7 @@ export function evictionReport(eviction: RecordedEviction, nodeName?: string): E
     ['Attempt', eviction.attempt?.toString()],
   ];
   return {
-    title: `${podName(eviction)} ${verdict(eviction)}`,
+    title: `${podName(eviction)} ${evictionVerdict(eviction)}`,
     happened: [
       ...causeSentences(eviction),
       outcomeSentence(eviction),
@@ -55,14 +56,14 @@ export function evictionReport(eviction: RecordedEviction, nodeName?: string): E
   };
 }
 
-function verdict({ outcome, oomKilled }: RecordedEviction): string {
+export function evictionVerdict({ outcome, oomKilled }: RecordedEviction): string {
   if (outcome === 'gone') return oomKilled === true ? 'was OOM-killed during its eviction' : 'was evicted';
   return outcome === 'dry-run' ? 'would have been evicted' : 'was chosen for eviction';
 }
 
 function causeSentences(eviction: RecordedEviction): readonly string[] {
   const { cause } = eviction;
-  const message = `The eviction message: ${withoutFullStop(eviction.message)}.`;
+  const message = `The eviction message: ${quotedMessage(eviction.message)}.`;
   if ('taint' in cause) return [`The node had the NoExecute taint ${cause.taint.key}.`, message];
   if ('signal' in cause) return ['The pod exceeded one of its own local storage limits.', message];
   const { signal, type, value } = cause.threshold;
@@ -71,13 +72,14 @@ function causeSentences(eviction: RecordedEviction): readonly string[] {
   const victim = victimOf(eviction);
   return [
     `The node ran low on ${RESOURCES[starvedResource(signal)]}: ${signal}${counted} ${met} its ${type} threshold of ${valueText(signal, value)}.`,
-    ...(victim === undefined ? [] : [`Why this pod: ${victim.why}.`]),
     ...growthSentences(eviction),
+    ...(victim === undefined ? [] : [`Why this pod: ${victim.why}.`]),
     message,
   ];
 }
 
-function growthSentences({ forecast }: RecordedEviction): readonly string[] {
+function growthSentences({ forecast, growing = [] }: RecordedEviction): readonly string[] {
+  if (growing.length > 0) return [grownSentence(growing)];
   if (forecast === undefined || forecast.growing.length === 0) return [];
   const pods = forecast.growing.map(
     (one) =>

@@ -4,14 +4,16 @@ import { containerLabel } from '../../../cgroup/plan/plan.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
 import type { Assumption, VerdictEntry } from '../../model/verdict.ts';
-import { humanBytes } from '../../text/human.ts';
+import { humanBytes, ordinal, preciseBytes } from '../../text/human.ts';
 import { assumptionLines, verdictSentence } from '../../text/verdict.ts';
 import type { RankedPod } from '../eviction/ranking/entries.ts';
+import { starvedResource } from '../eviction/signals/usage.ts';
 import type { ThrottlingOutlook } from '../memory-qos/outlook.ts';
 import { verdictSentences } from '../memory-qos/outlook-text.ts';
-import type { ContainerEntry, PodEntry } from '../pods/pod-entry.ts';
+import type { PodEntry } from '../pods/pod-entry.ts';
 import { taintSentences } from '../taints/taint-report.ts';
 import type { PodTaintEntry } from '../taints/tolerations.ts';
+import { listed } from './oom-figures.ts';
 
 type Protection = Pick<EffectiveProtection, 'min' | 'low'>;
 
@@ -67,22 +69,53 @@ export function cgroupsOfPod(
     });
 }
 
-/** Explains a pod to an operator, sentence by sentence. */
-export function explanationSentences(facts: PodFacts): readonly string[] {
+/** A part of an explanation. */
+export interface Section {
+  readonly heading: string;
+  readonly sentences: readonly string[];
+}
+
+/** A pod's place in the eviction order for one signal. */
+export interface Standing {
+  readonly verdict: VerdictEntry;
+  /** 1 is evicted first; undefined: it is spared. */
+  readonly turn: number | undefined;
+  /** Why it has that turn, or why it is spared. */
+  readonly grounds: string;
+}
+
+/** Explains a pod as it is now. */
+export function explanationSections(facts: PodFacts, standings: readonly Standing[]): readonly Section[] {
+  const { pod, cgroups, throttling, next, assumes, taints } = facts;
   return [
-    classSentence(facts.pod),
-    resourceSentence(facts.pod),
-    ...facts.pod.containers.flatMap(podLimitSentence),
-    ...facts.cgroups.map(cgroupSentence),
-    ...protectionSentences(facts),
-    ...facts.pod.containers.flatMap(oomSentence),
-    ...rankingSentences(facts),
-    verdictSentence(facts.next),
-    ...assumptionLines(facts.assumes),
-    ...(facts.taints === null ? [] : taintSentences(facts.taints)),
-    ...shutdownSentence(facts),
-    ...verdictSentences(facts.throttling),
-  ];
+    {
+      heading: 'Class and resources',
+      sentences: [
+        classSentence(pod),
+        resourceSentence(pod),
+        ...podLimitSentence(pod),
+        ...oomScoreSentence(pod),
+      ],
+    },
+    {
+      heading: 'Memory QoS',
+      sentences: [
+        ...limitSentences(cgroups),
+        ...protectionSentence(cgroups),
+        ...verdictSentences(throttling),
+      ],
+    },
+    {
+      heading: 'Eviction',
+      sentences: [
+        ...standingSentences(standings),
+        verdictSentence(next),
+        ...assumptionLines(assumes),
+        ...(taints === null ? [] : taintSentences(taints)),
+        ...shutdownSentence(facts),
+      ],
+    },
+  ].filter(({ sentences }) => sentences.length > 0);
 }
 
 function classSentence(pod: PodEntry): string {
@@ -103,77 +136,103 @@ function classReason(qosClass: QosClass): string {
   }
 }
 
-function resourceSentence(pod: PodEntry): string {
+function resourceSentence({ memoryRequestBytes, memoryLimitBytes, cpuRequestMilli }: PodEntry): string {
+  const memory = memoryRequestBytes === 0n ? 'no memory' : `${humanBytes(memoryRequestBytes)} of memory`;
+  const cpu = cpuRequestMilli === 0n ? 'no cpu' : `${cpuRequestMilli}m of cpu`;
   const limit =
-    pod.memoryLimitBytes === null
+    memoryLimitBytes === null
       ? 'has no memory limit as a whole'
-      : `may use ${humanBytes(pod.memoryLimitBytes)} at most`;
-  return `It requests ${humanBytes(pod.memoryRequestBytes)} of memory and ${pod.cpuRequestMilli}m of cpu, and ${limit}.`;
+      : `may use ${humanBytes(memoryLimitBytes)} at most`;
+  return `It requests ${memory} and ${cpu}, and ${limit}.`;
 }
 
-function podLimitSentence({ name, memoryLimitFromPodBytes: bytes }: ContainerEntry): readonly string[] {
+function podLimitSentence({ containers }: PodEntry): readonly string[] {
+  const sharing = containers.filter((one) => one.memoryLimitFromPodBytes !== undefined);
+  const bytes = sharing[0]?.memoryLimitFromPodBytes;
   if (bytes === undefined) return [];
+  const names = listed(sharing.map(({ name }) => name));
+  return [`The pod-level limit of ${humanBytes(bytes)} applies to ${names}, for lack of a container limit.`];
+}
+
+/** Items by key, in the order of their first occurrence. */
+function grouped<T>(
+  items: readonly T[],
+  keyOf: (item: T) => string,
+): readonly (readonly [string, readonly T[]])[] {
+  return [...new Set(items.map(keyOf))].map((key) => [key, items.filter((item) => keyOf(item) === key)]);
+}
+
+/** A sentence for each value that is or will be set, and one for each reason to set none. */
+function limitSentences(entries: readonly ExplainedCgroup[]): readonly string[] {
+  const isUnset = ({ file, desired, current }: ExplainedCgroup): boolean =>
+    desired === UNSET.get(file) && (current ?? desired) === desired;
+  const set = entries.filter((entry) => !isUnset(entry));
+  const hasProtection = set.some(({ file }) => file === 'memory.min' || file === 'memory.low');
+  // Only one of the two protections is ever used, and a pod rarely has a memory.high of its own.
+  const unset = entries.filter(
+    (entry) => isUnset(entry) && (entry.file === 'memory.high' ? entry.container !== null : !hasProtection),
+  );
+  const missing = [...new Set(entries.filter(({ action }) => action === 'missing').map(ownerText))];
   return [
-    `Container ${name} has no memory limit of its own: the pod-level limit of ${humanBytes(bytes)} applies.`,
+    ...set.map(valueSentence),
+    ...grouped(unset, ({ reason }) => reason).map(([reason, all]) => {
+      const files = [...new Set(all.map(({ file }) => file))];
+      const owners = [...new Set(all.map(ownerText))];
+      const isGeneral = entries.every((one) => one.container === null || owners.includes(ownerText(one)));
+      return `No ${files.join(' or ')} is set${isGeneral ? '' : ` for ${listed(owners)}`}: ${reason}.`;
+    }),
+    ...(missing.length === 0 ? [] : [`There is no cgroup for ${listed(missing)}.`]),
   ];
 }
 
-function cgroupSentence(entry: ExplainedCgroup): string {
-  const whose = entry.container === null ? 'the pod' : `container ${containerLabel(entry) ?? ''}`;
-  const prefix = `${entry.desired}: `;
-  const reason = entry.reason.startsWith(prefix) ? entry.reason.slice(prefix.length) : entry.reason;
-  return `${entry.file} of ${whose} should be ${limitText(entry.desired)}${actionText(entry)}: ${reason}.`;
+const UNSET: ReadonlyMap<string, string> = new Map([
+  ['memory.min', '0'],
+  ['memory.low', '0'],
+  ['memory.high', 'max'],
+]);
+
+function ownerText(entry: ExplainedCgroup): string {
+  return entry.container === null ? 'the pod' : `container ${containerLabel(entry) ?? ''}`;
 }
 
-function actionText(entry: ExplainedCgroup): string {
-  switch (entry.action) {
-    case 'keep':
-      return ', and is';
-    case 'missing':
-      return ', but its cgroup is missing';
-    case 'write':
-      return entry.current === null ? '' : `, and is ${limitText(entry.current)}`;
-  }
+function valueSentence(entry: ExplainedCgroup): string {
+  const { file, desired, current, action, reason } = entry;
+  const text = (value: string): string => (/^[0-9]{4,}$/.test(value) ? preciseBytes(BigInt(value)) : value);
+  const now = current === null ? '' : ` (now ${text(current)})`;
+  const value = action === 'keep' ? `is ${text(desired)}` : `is planned as ${text(desired)}${now}`;
+  return `${file} of ${ownerText(entry)} ${value}: ${reason}.`;
 }
 
-/** A limit file's content with a readable size: 993210368 (947.2Mi), 0, max. */
-function limitText(text: string): string {
-  return /^[0-9]{4,}$/.test(text) ? `${text} (${humanBytes(BigInt(text))})` : text;
-}
-
-/** One sentence for each cgroup, though it has three files. */
-function protectionSentences(facts: PodFacts): readonly string[] {
-  const seen = new Map<string, string>();
-  for (const { cgroup, container, effective, effectiveNow, isOuter } of facts.cgroups) {
-    if (cgroup === null || isOuter === true || effective === undefined || seen.has(cgroup)) continue;
-    const whose = container === null ? 'the pod' : `container ${container}`;
-    const [now, planned] = [keptText(effectiveNow ?? effective), keptText(effective)];
-    const change =
-      now === planned
-        ? ''
-        : ` with the values that it and its parents have now; after nodeqos apply it would keep ${planned}`;
-    seen.set(cgroup, `When the whole node reclaims, ${whose} keeps ${now}${change}.`);
-  }
-  return [...seen.values()];
+/** Of the pod as a whole, which is what holds against other pods. */
+function protectionSentence(entries: readonly ExplainedCgroup[]): readonly string[] {
+  const { effective, effectiveNow } = entries.find(({ container }) => container === null) ?? {};
+  if (effective === undefined) return [];
+  const [now, planned] = [keptText(effectiveNow ?? effective), keptText(effective)];
+  const change = now === planned ? '' : `; with the planned values it would keep ${planned}`;
+  return [`When the node reclaims memory, the pod keeps ${now}${change}.`];
 }
 
 /** memory.min is unconditional, so memory.low is mentioned only if it is higher. */
 function keptText({ min, low }: Protection): string {
-  if (low > min)
-    return `${humanBytes(low)} while others can be reclaimed, and ${humanBytes(min)} in any case`;
-  return min === 0n ? 'nothing for certain' : `${humanBytes(min)} in any case`;
+  const parts = [
+    ...(low > min ? [`${humanBytes(low)} while others have memory to give`] : []),
+    ...(min > 0n ? [`${humanBytes(min)} in any case`] : []),
+  ];
+  return parts.length === 0 ? 'nothing for certain' : parts.join(', and ');
 }
 
-/** Signals with the same reason share a sentence. */
-function rankingSentences({ rankings, verdicts }: PodFacts): readonly string[] {
-  const signals = new Map<string, string[]>();
-  for (const { signal, pod, why } of Object.values(verdicts)) {
-    const entry = rankings[signal];
-    if (entry === undefined) continue;
-    const place = entry.evictable && pod === null ? `${entry.why}, but ${why}.` : `${entry.why}.`;
-    signals.set(place, [...(signals.get(place) ?? []), signal]);
-  }
-  return [...signals].map(([place, names]) => `When ${names.join(' or ')} is low: ${place}`);
+/** Signals with the same answer share a sentence. */
+function standingSentences(standings: readonly Standing[]): readonly string[] {
+  const answer = ({ verdict: { pod, why }, turn, grounds }: Standing): string =>
+    turn === undefined
+      ? `it is not evicted: ${grounds}`
+      : `it is ${ordinal(turn)} in line: it ${grounds}${pod === null ? `; but ${why}` : ''}`;
+  return grouped(standings, answer).map(([text, all]) => {
+    const names = all.map(({ verdict: { signal } }) =>
+      starvedResource(signal) === 'memory' ? 'memory' : signal,
+    );
+    return `When ${[...new Set(names)].join(' or ')} runs low, ${text}.`;
+  });
 }
 
 function shutdownSentence({ shutdownGraceSeconds: seconds, pod }: PodFacts): readonly string[] {
@@ -184,9 +243,16 @@ function shutdownSentence({ shutdownGraceSeconds: seconds, pod }: PodFacts): rea
   ];
 }
 
-function oomSentence(container: ContainerEntry): readonly string[] {
-  if (container.oomScoreAdj === null) return [];
+function oomScoreSentence({ containers }: PodEntry): readonly string[] {
+  const scores = grouped(
+    containers.filter(({ oomScoreAdj }) => oomScoreAdj !== null),
+    ({ oomScoreAdj }) => String(oomScoreAdj),
+  );
+  if (scores.length === 0) return [];
+  const values = scores.map(([score, all]) =>
+    scores.length === 1 ? score : `${score} for ${listed(all.map(({ name }) => name))}`,
+  );
   return [
-    `Container ${container.name} has oom_score_adj ${container.oomScoreAdj}: the higher, up to 1000, the sooner the kernel kills it when memory runs out.`,
+    `Its oom_score_adj is ${values.join(', ')}: the higher, up to 1000, the sooner the kernel kills it when the node runs out of memory.`,
   ];
 }

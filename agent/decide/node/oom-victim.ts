@@ -40,6 +40,39 @@ export function oomVictim(count: OomCount, pods: readonly Pod[], layout: CgroupL
   return { cgroup, processes, qosClass, pod, container, isInferred };
 }
 
+/** A rise of `oom` in a cgroup that none of its children accounts for. */
+export interface Breach {
+  readonly cgroup: string;
+  readonly times: number;
+  /** Whether it was at this cgroup's limit, and not at that of a child that is gone. */
+  readonly isOwn: boolean;
+  readonly limitBytes?: bigint;
+}
+
+/** Whose limit led to a kill: that of the first breach that can have caused it. Without any, the node itself ran out. */
+export function oomLimit(
+  { cgroup, existing }: OomCount,
+  breaches: readonly Breach[],
+  layout: CgroupLayout,
+): OomKill['limit'] {
+  const breach = breaches.find(
+    (one) =>
+      one.cgroup === cgroup ||
+      (one.isOwn && isWithin(cgroup, one.cgroup)) ||
+      (isWithin(one.cgroup, cgroup) && !existing.has(one.cgroup)),
+  );
+  if (breach === undefined) return { of: 'node' };
+  const { kubepods, burstable, besteffort } = layout;
+  const parents = [kubepods, burstable, besteffort];
+  if (!breach.isOwn) return { of: parents.includes(breach.cgroup) ? 'container-or-pod' : 'container' };
+  const bytes = breach.limitBytes;
+  if (parents.includes(breach.cgroup)) return { of: breach.cgroup === kubepods ? 'kubepods' : 'tier', bytes };
+  return {
+    of: parents.includes(breach.cgroup.slice(0, breach.cgroup.lastIndexOf('/'))) ? 'pod' : 'container',
+    bytes,
+  };
+}
+
 /** One that was known to run; else one that may have started, or started again, before the list says so. */
 function likeliest(missing: readonly Container[]): string | undefined {
   const running = missing.filter(({ terminated, containerId }) => !terminated && containerId !== undefined);

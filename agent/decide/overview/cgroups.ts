@@ -55,7 +55,12 @@ export function overviewTiers(
         ? summed(members.flatMap(({ cgroup }) => cgroup ?? []))
         : cgroups.get(paths[tier]);
     const requestBytes = members.reduce((sum, pod) => sum + pod.requestBytes, 0);
-    return files === undefined ? [] : [{ tier, pods: members.length, requestBytes, ...files }];
+    const measured = members.flatMap(({ workingSetBytes }) => workingSetBytes ?? []);
+    const workingSetBytes =
+      members.length > 0 && measured.length === 0 ? null : measured.reduce((a, b) => a + b, 0);
+    return files === undefined
+      ? []
+      : [{ tier, pods: members.length, workingSetBytes, requestBytes, ...files }];
   });
 }
 

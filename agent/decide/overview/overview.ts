@@ -9,6 +9,7 @@ import type {
   RecentActions,
 } from '../../model/overview.ts';
 import type { Pod } from '../../model/pod.ts';
+import type { WatchedContainer } from '../../model/sizing.ts';
 import type { Assumption } from '../../model/verdict.ts';
 import { orderedBy, whereFirst } from '../../text/ordered-by.ts';
 import { candidateOf } from '../eviction/ranking/candidate.ts';
@@ -16,10 +17,12 @@ import { groundsOf } from '../eviction/ranking/entries.ts';
 import { countedMemoryBytes, type MemoryAccounting } from '../eviction/signals/accounting.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
+import { podKey } from '../eviction/state/state.ts';
 import type { Place } from '../eviction/verdict/case.ts';
 import { holdLabel } from '../eviction/verdict/reasons.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { type MemoryTree, numberOrNull, overviewCgroups, overviewTiers } from './cgroups.ts';
+import { overviewContainers } from './containers.ts';
 import { joinedCaveats, kubeletCaveat, lookaheadText, whenText } from './next-eviction.ts';
 import {
   type DecisionInputs,
@@ -32,6 +35,7 @@ import {
 } from './queue.ts';
 import { changePerMinute, type Sample } from './rates.ts';
 import { overviewSignals, type Trends } from './signals.ts';
+import { whyBefore } from './tie-break.ts';
 
 /** What an overview is made from. One line of a trace is enough; what is left out is shown as unknown. */
 export interface OverviewInputs extends DecisionInputs, Omit<Trends, 'memoryTrend'> {
@@ -43,6 +47,7 @@ export interface OverviewInputs extends DecisionInputs, Omit<Trends, 'memoryTren
   readonly agent?: OverviewAgent;
   readonly psi?: Pressure | null | undefined;
   readonly tree?: MemoryTree | undefined;
+  readonly containers?: readonly WatchedContainer[];
   readonly recent?: RecentActions | undefined;
   readonly warnings?: readonly string[];
 }
@@ -122,7 +127,7 @@ function caveatOf({ rules, hold }: EvictionQueue, { agent, withheld = [] }: Over
 function overviewPods(
   judged: EvictionQueue,
   cgroups: ReadonlyMap<string, OverviewCgroup>,
-  { observation: { usage = new Map() }, tree, samples = [] }: OverviewInputs,
+  { observation: { usage = new Map(), atMs }, tree, samples = [], containers = [] }: OverviewInputs,
 ): readonly OverviewPod[] {
   const { queue, next, rules } = judged;
   const ranking = queue.toSorted(
@@ -136,6 +141,8 @@ function overviewPods(
     starvedResource(rules.signal) === 'memory'
       ? undefined
       : ({ ...rules, signal: 'memory.available' } as const);
+  const containersByPod = overviewContainers(containers, atMs);
+  const inLine = ranking.flatMap(({ candidate, hold }) => (hold === undefined ? candidate : []));
   return ranking.map(({ candidate, hold }, index) => {
     const { pod, priority } = candidate;
     const memory = memoryRules === undefined ? candidate : candidateOf(pod, usage, memoryRules);
@@ -150,11 +157,16 @@ function overviewPods(
       reason: hold?.kind ?? null,
       why: reasons[index] ?? '',
       grounds: groundsOf({ candidate, hold }, rules),
+      decidedBy:
+        hold === undefined
+          ? whyBefore(candidate, inLine[index + 1], index + 1, rules.signal)
+          : holdLabel(hold),
       workingSetBytes: numberOrNull(memory.usage),
       requestBytes: Number(memory.request ?? 0n),
       overRequestBytes: memory.usage === undefined ? null : Number(memory.over),
       changeBytesPerMinute: pod.cgroupUid === undefined ? null : changePerMinute(samples, pod.cgroupUid),
       ...cgroupFields(pod, tree, cgroups, samples),
+      containers: containersByPod.get(podKey(pod)) ?? [],
     };
   });
 }

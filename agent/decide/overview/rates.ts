@@ -1,6 +1,6 @@
 const MINUTE_MS = 60_000;
 /** Over a shorter time, noise would be blown up to a minute. */
-const MIN_SPAN_MS = 2000;
+export const MIN_SPAN_MS = 2000;
 const KEEP_EVERY_MS = 5000;
 /** It takes this many samples to see that a value keeps falling, so the first ones are kept closer together. */
 const FIRST_SAMPLES = 4;

@@ -2,14 +2,13 @@ import { createReadStream, existsSync } from 'node:fs';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import type { RecordedOomKill, RecordedPast, RecordedStall } from '../../model/pod-past.ts';
 import type { RecordedEviction, RecordedForecast } from '../../model/recorded-eviction.ts';
 import { failedRead, HOST_PATHS, STANDARD_INPUT } from '../files/input-file.ts';
-import { recordedEviction, recordedForecast } from './eviction-record.ts';
+import { recordedEviction, recordedForecast, recordedOomKill, recordedStall } from './eviction-record.ts';
 
-/** What an audit log has about the evictions of one pod name. */
-export interface AuditEvictions {
-  /** Oldest first. */
-  readonly evictions: readonly RecordedEviction[];
+/** What an audit log has about one pod name. Of its stalls only the last is kept. */
+export interface AuditPast extends RecordedPast {
   /** The other pods with an eviction, latest first. */
   readonly otherPods: readonly string[];
   /** `FILE:LINE` of each eviction record that cannot be read, such as one that a crash cut off. */
@@ -20,14 +19,20 @@ export interface AuditEvictions {
 const MAX_LINE_LENGTH = 1 << 20;
 const IS_EVICTION = /"kind":\s*"evict(?:ing|ion)"/;
 const IS_FORECAST = /"kind":\s*"forecast"/;
+const IS_OOM_KILL = /"kind":\s*"oom-kill"/;
+const IS_STALL = /"kind":\s*"stuck"/;
+/** A pod in a crash loop adds one every few minutes. */
+const MAX_OOM_KILLS = 1000;
 /** An older forecast is likely to be about another shortage. */
 const MAX_FORECAST_AGE_MS = 3_600_000;
 
 /** Reads a log and its rotated files as streams, since this may run within the agent's memory limit. Throws Failure. */
-export async function readAuditEvictions(log: string, pod: string): Promise<AuditEvictions> {
+export async function readAuditPast(log: string, pod: string): Promise<AuditPast> {
   const files = [log];
   while (existsSync(`${log}.${files.length}`)) files.unshift(`${log}.${files.length}`);
   const evictions: RecordedEviction[] = [];
+  const oomKills: RecordedOomKill[] = [];
+  let stalls: readonly RecordedStall[] = [];
   const otherPods = new Set<string>();
   const unreadable: string[] = [];
   const forecasts = new Map<string, RecordedForecast>();
@@ -35,6 +40,11 @@ export async function readAuditEvictions(log: string, pod: string): Promise<Audi
     await forEachLine(file, (line, number) => {
       const forecast = IS_FORECAST.test(line) ? recordedForecast(parsedOrUndefined(line)) : undefined;
       if (forecast !== undefined) forecasts.set(forecast.signal, forecast);
+      const kill = IS_OOM_KILL.test(line) ? recordedOomKill(parsedOrUndefined(line)) : undefined;
+      if (kill !== undefined && podName(kill) === pod && oomKills.push(kill) > MAX_OOM_KILLS)
+        oomKills.shift();
+      const stall = IS_STALL.test(line) ? recordedStall(parsedOrUndefined(line)) : undefined;
+      if (stall?.pod === pod) stalls = [stall];
       if (!IS_EVICTION.test(line)) return;
       const record = recordedEviction(parsedOrUndefined(line));
       if (record === undefined) unreadable.push(`${HOST_PATHS.nameOf(file)}:${number}`);
@@ -45,7 +55,7 @@ export async function readAuditEvictions(log: string, pod: string): Promise<Audi
       }
     });
   }
-  return { evictions, otherPods: [...otherPods].reverse(), unreadable };
+  return { evictions, oomKills, stalls, otherPods: [...otherPods].reverse(), unreadable };
 }
 
 function withForecast(

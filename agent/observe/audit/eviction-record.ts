@@ -1,5 +1,7 @@
 import * as z from 'zod';
 import { SIGNALS } from '../../../config/signal.ts';
+import { OOM_LIMITS } from '../../model/oom.ts';
+import type { RecordedOomKill, RecordedStall } from '../../model/pod-past.ts';
 import type { RecordedEviction, RecordedForecast } from '../../model/recorded-eviction.ts';
 import { withFieldsFromWords } from './worded-candidate.ts';
 
@@ -11,6 +13,7 @@ const integer = z.union([
     .transform((value) => BigInt(value)),
 ]);
 const identity = { namespace: z.string(), name: z.string(), uid: z.string().nullable() };
+const growing = z.array(z.object({ ...identity, grownBytes: integer, overMs: z.number() })).optional();
 
 const candidate = z.object({
   ...identity,
@@ -54,6 +57,7 @@ const EVICTION = z.object({
   ...identity,
   controller: z.string().nullish(),
   memoryLimitBytes: integer.optional(),
+  growing,
   message: z.string(),
   rank: z.array(candidate.transform(withFieldsFromWords)),
   evictor: z.string(),
@@ -75,6 +79,51 @@ const FORECAST = z.object({
   ),
   over: z.boolean(),
 });
+
+const OOM_KILL = z.object({
+  time: z.string(),
+  ...identity,
+  container: z.string().nullable(),
+  limit: z.object({ of: z.enum(OOM_LIMITS), bytes: integer.optional() }).optional(),
+  memory: z
+    .object({
+      ageMs: z.number(),
+      currentBytes: integer,
+      anonBytes: integer,
+      sharedBytes: integer,
+      kernelBytes: integer,
+      cacheBytes: integer,
+    })
+    .optional(),
+  before: z
+    .object({
+      overMs: z.number(),
+      grownBytes: integer,
+      stalledMs: z.number().optional(),
+      refaultedBytes: integer.optional(),
+      highEvents: integer.optional(),
+    })
+    .optional(),
+  growing,
+});
+
+const STALL = z.object({
+  time: z.string(),
+  pod: z.string(),
+  container: z.string().nullable(),
+  highBytes: integer,
+  action: z.string(),
+});
+
+/** Reads an audit record of the kind `oom-kill`. Undefined if it names no pod. */
+export function recordedOomKill(record: unknown): RecordedOomKill | undefined {
+  return OOM_KILL.safeParse(record).data;
+}
+
+/** Reads an audit record of the kind `stuck`. */
+export function recordedStall(record: unknown): RecordedStall | undefined {
+  return STALL.safeParse(record).data;
+}
 
 /** Reads an audit record of the kind `forecast`. Undefined for anything else. */
 export function recordedForecast(record: unknown): RecordedForecast | undefined {

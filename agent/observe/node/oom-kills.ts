@@ -1,90 +1,138 @@
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { flatKeyedValue } from '../../../cgroup/tree/parse.ts';
-import { type OomCount, oomVictim } from '../../decide/node/oom-victim.ts';
+import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
+import { withOomFigures } from '../../decide/node/last-minute.ts';
+import { type Breach, type OomCount, oomLimit, oomVictim } from '../../decide/node/oom-victim.ts';
 import type { OomKill } from '../../model/agent-event.ts';
 import type { Pod } from '../../model/pod.ts';
+import type { WatchedContainer } from '../../model/sizing.ts';
 
-/** The kills in and below a cgroup that are accounted for. Cgroups without any are not kept. */
+/** From memory.events, which counts for a cgroup and all below it, removed ones included. */
+interface Counts {
+  readonly kills: number;
+  /** How often a limit was reached with nothing left to reclaim. A node that runs out does not count; undefined: not known. */
+  readonly ooms: number | undefined;
+}
+
+/** The events in and below a cgroup that are accounted for. Cgroups without any are not kept. */
 interface Tally {
   readonly inode: bigint | undefined;
   readonly kills: number;
+  readonly ooms: number;
+  /** Those at its own limit, from memory.events.local. */
+  readonly ownOoms: number;
   readonly children: ReadonlyMap<string, Tally>;
 }
 
-interface Scan {
-  readonly tally: Tally | undefined;
-  readonly counts: readonly OomCount[];
+/** What a scan has found. */
+interface Findings {
+  readonly existing: Set<string>;
+  readonly counts: OomCount[];
+  readonly breaches: Breach[];
 }
 
+/** The kernel counts the breach, prints its report and only then kills, so a tick can fall in between. */
+const BREACH_KEPT_MS = 10_000;
+const NO_TALLY = { kills: 0, ooms: 0, ownOoms: 0, children: new Map<string, Tally>() };
+
 /**
- * Follows `oom_kill` of memory.events, which counts for a cgroup and all below it, removed ones included. So a tick reads the
- * one file of kubepods, and descends only where a count has risen. Kills from before the first reading are not reported.
+ * Follows `oom_kill` and `oom` of memory.events. A tick reads the one file of kubepods, and descends only where a count has
+ * risen. Kills from before the first reading are not reported.
  */
 export class OomKills {
   readonly #tree: FileTree;
+  readonly #watch: { readonly all: readonly WatchedContainer[] };
   /** The cgroup of all pods, once it has been read. */
   #root: string | undefined;
   #tally: Tally | undefined;
   #pods: readonly Pod[] = [];
+  #containers: readonly WatchedContainer[] = [];
+  /** Newest first, and of one scan the deepest. */
+  #breaches: readonly (Breach & { readonly atMs: number })[] = [];
 
-  constructor(tree: FileTree) {
+  constructor(tree: FileTree, watch: { readonly all: readonly WatchedContainer[] } = { all: [] }) {
     this.#tree = tree;
+    this.#watch = watch;
   }
 
   /** The kills since the call before. Throws nothing. */
-  take(pods: readonly Pod[], layout: CgroupLayout): readonly OomKill[] {
-    const podsBefore = this.#pods;
-    this.#pods = pods;
+  take(pods: readonly Pod[], layout: CgroupLayout, atMs: number): readonly OomKill[] {
+    const [podsBefore, earlier, containers] = [this.#pods, this.#containers, this.#watch.all];
+    [this.#pods, this.#containers] = [pods, containers];
     const isBaseline = this.#root !== layout.kubepods;
-    if (isBaseline && this.#killsIn(layout.kubepods) === undefined) return [];
+    if (isBaseline && this.#countsIn(layout.kubepods) === undefined) return [];
     this.#root = layout.kubepods;
-    const { tally, counts } = this.#scan(layout.kubepods, isBaseline ? undefined : this.#tally, new Set());
-    this.#tally = tally;
-    return isBaseline ? [] : counts.map((count) => oomVictim(count, [...podsBefore, ...pods], layout));
+    const found: Findings = { existing: new Set(), counts: [], breaches: [] };
+    this.#tally = this.#scan(layout.kubepods, isBaseline ? undefined : this.#tally, found);
+    if (isBaseline || found.counts.length + found.breaches.length === 0) return [];
+    const recent = this.#breaches.filter((one) => atMs - one.atMs <= BREACH_KEPT_MS);
+    this.#breaches = [...found.breaches.map((one) => ({ ...one, atMs })), ...recent];
+    const isCounted = this.#countsIn(layout.kubepods)?.ooms !== undefined;
+    return found.counts.map((count) => {
+      const limit = isCounted ? oomLimit(count, this.#breaches, layout) : undefined;
+      const kill = { ...oomVictim(count, [...podsBefore, ...pods], layout), limit };
+      return withOomFigures(kill, { containers, earlier }, atMs);
+    });
   }
 
-  #scan(cgroup: string, before: Tally | undefined, existing: Set<string>): Scan {
-    const kills = this.#killsIn(cgroup);
-    if (kills === undefined) return { tally: before, counts: [] };
-    if (kills === 0) return { tally: undefined, counts: [] };
+  #scan(cgroup: string, before: Tally | undefined, found: Findings): Tally | undefined {
+    const counts = this.#countsIn(cgroup);
+    if (counts === undefined) return before;
+    const { kills, ooms = 0 } = counts;
+    if (kills + ooms === 0) return undefined;
     const inode = this.#tree.inodeOf(cgroup);
     // A cgroup that was recreated under the same name counts from 0.
     const isSame = before !== undefined && (inode === undefined || before.inode === inode);
-    const known: Tally = isSame ? before : { inode, kills: 0, children: new Map() };
-    if (kills <= known.kills) return { tally: known, counts: [] };
-    const { children, counts } = this.#scanChildren(cgroup, known, existing);
-    // A kill during the scan is in a child's count and not yet in this one; it must not be reported again here.
-    const explained = counts.reduce((sum, { processes }) => sum + processes, known.kills);
-    const own = kills > explained ? [{ cgroup, processes: kills - explained, existing }] : [];
-    return { tally: { inode, kills: Math.max(kills, explained), children }, counts: [...counts, ...own] };
+    const known: Tally = isSame ? before : { ...NO_TALLY, inode };
+    if (kills <= known.kills && ooms <= known.ooms) return known;
+    const [firstCount, firstBreach] = [found.counts.length, found.breaches.length];
+    const children = this.#scanChildren(cgroup, known, found);
+    const ownOoms = this.#noteOwnBreach(cgroup, known, found);
+    // An event during the scan is in a child's count and not yet in this one; it must not be reported again here.
+    const killsBelow = found.counts.slice(firstCount).reduce((sum, one) => sum + one.processes, known.kills);
+    const oomsBelow = found.breaches.slice(firstBreach).reduce((sum, one) => sum + one.times, known.ooms);
+    if (kills > killsBelow)
+      found.counts.push({ cgroup, processes: kills - killsBelow, existing: found.existing });
+    if (ooms > oomsBelow) found.breaches.push({ cgroup, times: ooms - oomsBelow, isOwn: false });
+    return { inode, kills: Math.max(kills, killsBelow), ooms: Math.max(ooms, oomsBelow), ownOoms, children };
   }
 
-  #scanChildren(
-    cgroup: string,
-    known: Tally,
-    existing: Set<string>,
-  ): Pick<Tally, 'children'> & Pick<Scan, 'counts'> {
+  /** Returns how often the cgroup's own limit has been breached. */
+  #noteOwnBreach(cgroup: string, known: Tally, found: Findings): number {
+    const ownOoms = Number(flatKeyedValue(this.#textOf(`${cgroup}/memory.events.local`), 'oom') ?? 0n);
+    if (ownOoms <= known.ownOoms) return known.ownOoms;
+    const limitBytes = parseCounter(this.#textOf(`${cgroup}/memory.max`));
+    found.breaches.push({ cgroup, times: ownOoms - known.ownOoms, isOwn: true, limitBytes });
+    return ownOoms;
+  }
+
+  #scanChildren(cgroup: string, known: Tally, found: Findings): Tally['children'] {
     const listing = this.#tree.readDirectory(cgroup);
-    if (listing.kind !== 'read') return { children: known.children, counts: [] };
+    if (listing.kind !== 'read') return known.children;
     const children = new Map<string, Tally>();
-    const counts: OomCount[] = [];
     for (const name of listing.directories) {
       const path = `${cgroup}/${name}`;
-      const scan = this.#scan(path, known.children.get(name), existing);
+      const tally = this.#scan(path, known.children.get(name), found);
       // It may have been removed since the listing.
-      if (this.#tree.inodeOf(path) !== undefined) existing.add(path);
-      if (scan.tally !== undefined) children.set(name, scan.tally);
-      counts.push(...scan.counts);
+      if (this.#tree.inodeOf(path) !== undefined) found.existing.add(path);
+      if (tally !== undefined) children.set(name, tally);
     }
-    return { children, counts };
+    return children;
   }
 
-  /** 0 for a cgroup that is missing; undefined if the count cannot be read. */
-  #killsIn(cgroup: string): number | undefined {
+  /** 0 for a cgroup that is missing; undefined if the kills cannot be read. */
+  #countsIn(cgroup: string): Counts | undefined {
     const read = this.#tree.readFile(`${cgroup}/memory.events`);
-    if (read.kind === 'missing') return 0;
-    const kills = read.kind === 'read' ? flatKeyedValue(read.text, 'oom_kill') : undefined;
-    return kills === undefined ? undefined : Number(kills);
+    if (read.kind === 'missing') return { kills: 0, ooms: 0 };
+    if (read.kind !== 'read') return undefined;
+    const [kills, ooms] = [flatKeyedValue(read.text, 'oom_kill'), flatKeyedValue(read.text, 'oom')];
+    return kills === undefined
+      ? undefined
+      : { kills: Number(kills), ooms: ooms === undefined ? undefined : Number(ooms) };
+  }
+
+  #textOf(path: string): string {
+    const read = this.#tree.readFile(path);
+    return read.kind === 'read' ? read.text : '';
   }
 }

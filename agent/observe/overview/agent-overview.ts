@@ -46,6 +46,16 @@ const threshold = z.object({
   crossedInMs: known,
   evictsInMs: known,
 });
+const container = z.object({
+  name: text,
+  currentBytes: number,
+  heldBytes: number,
+  limitBytes: known,
+  stallPercent: known,
+  refaultedBytesPerMinute: known,
+  highHits: known,
+  highHitsPerMinute: known,
+});
 const pod = z.object({
   namespace: text,
   name: text,
@@ -64,6 +74,8 @@ const pod = z.object({
   highHits: known,
   highHitsPerMinute: known,
   cgroup: cgroup.nullable(),
+  decidedBy: text.optional(),
+  containers: z.array(container).optional(),
 });
 const agent = z.object({
   pid: number,
@@ -114,7 +126,12 @@ const overviewSchema = z.object({
   assumes: z.array(z.enum(ASSUMPTIONS)).default([]),
   pods: z.array(pod),
   tiers: z.array(
-    cgroup.extend({ tier: z.union([z.literal('kubepods'), qosClass]), pods: number, requestBytes: number }),
+    cgroup.extend({
+      tier: z.union([z.literal('kubepods'), qosClass]),
+      pods: number,
+      workingSetBytes: known.optional(),
+      requestBytes: number,
+    }),
   ),
   recent: z.object({ evictions: z.array(eviction), writes: z.array(write) }).nullable(),
   warnings: z.array(text),

@@ -8,6 +8,7 @@ import type {
   StatusRequests,
 } from '../../model/pod.ts';
 import { FieldFault, type Fields } from '../files/fields.ts';
+import { readContainerPast } from './past-status.ts';
 
 /**
  * The containers of a pod in the order of the model: init containers and sidecars as in the spec, regular ones,
@@ -32,6 +33,7 @@ interface ContainerStatus {
   readonly containerId: ContainerId | undefined;
   readonly terminated: boolean;
   readonly requests: StatusRequests;
+  readonly past: Container['past'];
 }
 
 /** Objects are filled in rather than spread together, which would dominate the cost of reading a large cluster. */
@@ -60,6 +62,7 @@ function containerOf(
     terminated: status?.terminated ?? false,
   };
   if (status?.containerId !== undefined) read.containerId = status.containerId;
+  if (status?.past !== undefined) read.past = status.past;
   return Object.assign(read, status?.requests);
 }
 
@@ -76,7 +79,7 @@ function statusOf(status: Fields): ContainerStatus {
   const containerId = containerIdOf(status.text('containerID') ?? '');
   const terminated = status.map('state').has('terminated');
   const requests = readStatusRequests(status);
-  return { containerId, terminated, requests };
+  return { containerId, terminated, requests, past: readContainerPast(status) };
 }
 
 /** `runtime://id` of a status; undefined if it names none or the ID could not be part of a file name. */

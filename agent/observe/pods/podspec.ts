@@ -14,6 +14,7 @@ import {
   readHostPorts,
   readStatusRequests,
 } from './container-spec.ts';
+import { readDisruption } from './past-status.ts';
 
 /** A pod, or what is wrong with it and where below the pod: assignable to Parsed<Pod>. */
 export type PodReading =
@@ -66,6 +67,7 @@ function podOf(pod: Fields): Pod {
   add(read, 'annotations', ownAnnotations(metadata.map('annotations')));
   add(read, 'nodeName', spec.text('nodeName'));
   add(read, 'phase', status.text('phase'));
+  add(read, 'disruption', readDisruption(status));
   add(read, 'startTime', status.text('startTime'));
   add(read, 'priority', priority === undefined ? undefined : Number(priority));
   // Only in traces and captures: see report/trace/pod-document.ts.

@@ -96,9 +96,11 @@ function writeFields(event: EventOf<'write'>): object {
   };
 }
 
-function oomFields({ pod, container, qosClass, cgroup, processes, isInferred }: EventOf<'oom-kill'>): object {
+function oomFields(event: EventOf<'oom-kill'>): object {
+  const { pod, container, qosClass, cgroup, processes, isInferred, limit, memory, before, growing } = event;
   const names = pod === undefined ? { namespace: null, name: null, uid: null } : nameFields(pod);
-  return { ...names, container: container ?? null, qosClass, cgroup, processes, inferred: isInferred };
+  const kill = { ...names, container: container ?? null, qosClass, cgroup, processes, inferred: isInferred };
+  return { ...kill, limit, memory, before, growing };
 }
 
 function driftFields(event: EventOf<'drift'>): object {
@@ -210,8 +212,9 @@ function orderFields(order: EvictionOrder): object {
 
 /** Field names follow NodeStatus, except for the time, which is formatted like the record's other times. */
 function evidenceFields(evidence: EvictionEvidence = {}): object {
-  const { memAvailableBytes, psi, metSinceMs, confirmedBy } = evidence;
+  const { memAvailableBytes, psi, metSinceMs, confirmedBy, growing } = evidence;
   return {
+    growing,
     ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
     ...(psi === undefined ? {} : { psi }),
     ...(confirmedBy === undefined ? {} : { confirmedBy }),

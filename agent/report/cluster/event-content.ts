@@ -96,10 +96,12 @@ export function oomKillEvent(
 ): KubernetesEvent | undefined {
   if (mode !== 'enforce' || event.kind !== 'oom-kill') return undefined;
   const { pod, container } = event;
+  // A namespace is not shown the pods of others.
+  const growing = event.growing?.filter(({ namespace }) => pod === undefined || namespace === pod.namespace);
   return {
     involved: pod === undefined ? { kind: 'Node', name: nodeName, uid: nodeName } : involvedPod(pod),
     reason: 'OOMKilled',
-    message: boundedMessage(oomText(event)),
+    message: boundedMessage(oomText({ ...event, growing })),
     annotations: container === undefined ? {} : { [CONTAINER_ANNOTATION]: container },
     wallMs,
   };

@@ -1,5 +1,7 @@
+import type { WatchedContainer } from '../../model/sizing.ts';
 import type { TickRecord } from '../../model/tick.ts';
 import type { EventSink } from '../../ports.ts';
+import { ContainerMetrics } from './container-metrics.ts';
 import { EventMetrics } from './event-metrics.ts';
 import type { MetricKinds } from './metric-kinds.ts';
 import { OomMetrics } from './oom-metrics.ts';
@@ -14,14 +16,20 @@ export interface Metrics extends EventSink {
   readonly contentType: string;
 }
 
+/** What is read at each scrape. */
+interface MetricSources {
+  readonly stats?: () => ProcessUsage;
+  readonly containers?: () => readonly WatchedContainer[];
+}
+
 /**
  * Metrics in their own registry, following Prometheus' conventions for names and units. Cardinality is bounded by signals,
- * thresholds, QoS classes, components and the latest OOM victims. An unknown value has no series and is never reported as
+ * thresholds, QoS classes, components, the latest OOM victims and a cap on containers. An unknown value has no series and is never reported as
  * 0.
  */
 export async function createMetrics(
   version: string,
-  stats: () => ProcessUsage = processUsage,
+  { stats = processUsage, containers = () => [] }: MetricSources = {},
 ): Promise<Metrics> {
   const { Counter, Gauge, Histogram, Registry } = await import('./prom-client.ts');
   const kinds: MetricKinds = { Counter, Gauge, Histogram };
@@ -36,6 +44,7 @@ export async function createMetrics(
   const ticks = new TickMetrics(kinds, registers);
   const events = new EventMetrics(kinds, registers);
   const oomKills = new OomMetrics(kinds, registers);
+  const ofContainers = new ContainerMetrics(kinds, registers);
   const relief = new ReliefMetrics(kinds, registers);
   const process = new ProcessMetrics(kinds, registers);
   let last: TickRecord | undefined;
@@ -54,6 +63,7 @@ export async function createMetrics(
     text: () => {
       // Gauges are set on scrape, to keep ticks cheap.
       if (last !== undefined) ticks.show(last);
+      if (last !== undefined) ofContainers.show(containers(), last.atMs);
       process.show(stats());
       return registry.metrics();
     },

@@ -23,6 +23,20 @@ export function reportHtml(report: EvictionReport): string {
   const considered = report.considered.map(({ pod, isVictim, why }) =>
     isVictim ? `<tr class="victim">${cells(`${pod} (this pod)`, why)}</tr>` : `<tr>${cells(pod, why)}</tr>`,
   );
+  const { happened, advice, numbers, rankingRule } = report;
+  const items = advice.map(
+    ({ title, detail }) => `<li><strong>${escaped(title)}</strong> ${escaped(detail)}</li>`,
+  );
+  const sections: readonly (readonly [heading: string, isShown: boolean, body: string])[] = [
+    ['What happened', true, happened.map((sentence) => `<p>${escaped(sentence)}</p>`).join('\n')],
+    ['What to change', advice.length > 0, `<ul>\n${items.join('\n')}\n</ul>`],
+    [
+      'The numbers',
+      numbers.length > 0,
+      table(numbers.map(({ label, value }) => `<tr>${cells(label, value)}</tr>`)),
+    ],
+    ['Who else was considered', rankingRule !== '', `<p>${escaped(rankingRule)}</p>\n${table(considered)}`],
+  ];
   return `<!doctype html>
 <html lang="en">
 <head>
@@ -35,17 +49,7 @@ export function reportHtml(report: EvictionReport): string {
 <body>
 <main>
 <h1>${escaped(report.title)}</h1>
-<h2>What happened</h2>
-${report.happened.map((sentence) => `<p>${escaped(sentence)}</p>`).join('\n')}
-<h2>What to change</h2>
-<ul>
-${report.advice.map(({ title, detail }) => `<li><strong>${escaped(title)}</strong> ${escaped(detail)}</li>`).join('\n')}
-</ul>
-<h2>The numbers</h2>
-${table(report.numbers.map(({ label, value }) => `<tr>${cells(label, value)}</tr>`))}
-<h2>Who else was considered</h2>
-<p>${escaped(report.rankingRule)}</p>
-${table(considered)}
+${sections.flatMap(([heading, isShown, body]) => (isShown ? `<h2>${heading}</h2>\n${body}` : [])).join('\n')}
 </main>
 </body>
 </html>

@@ -4,11 +4,8 @@ import { visible } from '../../text/visible.ts';
 /** A report as plain text. A paragraph is one line, so that a mail or a ticket can wrap it. */
 export function reportText(report: EvictionReport): string {
   const labelWidth = Math.max(...report.numbers.map(({ label }) => label.length));
-  const section = (heading: string, lines: readonly string[]): readonly string[] => [
-    '',
-    heading,
-    ...lines.map((line) => `  ${line}`),
-  ];
+  const section = (heading: string, lines: readonly string[]): readonly string[] =>
+    lines.join('') === '' ? [] : ['', heading, ...lines.map((line) => `  ${line}`)];
   const lines = [
     report.title,
     ...section('What happened', report.happened),

@@ -109,11 +109,12 @@ export function podDocument(pod: Pod): PlainRecord {
     }),
     status: withoutAbsent({
       phase: pod.phase,
+      ...(pod.phase === 'Failed' && { reason: pod.disruption?.reason, message: pod.disruption?.message }),
       qosClass: pod.reportedQosClass,
       startTime: pod.startTime,
       ...statusRequests(pod),
       extraNodeAllocatableResources: unlessEmpty(claimedEntries(pod)),
-      conditions: resizeConditions(pod),
+      conditions: conditions(pod),
       initContainerStatuses: unlessEmpty(statuses(ofTypes(pod, 'init', 'sidecar'))),
       containerStatuses: unlessEmpty(statuses(ofTypes(pod, 'regular'))),
       ephemeralContainerStatuses: unlessEmpty(statuses(ofTypes(pod, 'ephemeral'))),
@@ -154,8 +155,11 @@ function claimedEntries(pod: Pod): readonly PlainRecord[] {
   );
 }
 
-function resizeConditions(pod: Pod): readonly PlainValue[] | undefined {
+function conditions(pod: Pod): readonly PlainValue[] | undefined {
+  const { reason, message, time } = pod.disruption ?? {};
+  const disruption = { type: 'DisruptionTarget', status: 'True', reason, message, lastTransitionTime: time };
   return unlessEmpty<readonly PlainValue[]>([
+    ...(reason === undefined ? [] : [withoutAbsent(disruption)]),
     ...(pod.isResizeInfeasible === true ? [{ type: 'PodResizePending', reason: 'Infeasible' }] : []),
     ...(pod.isResizeDeferred === true ? [{ type: 'PodResizePending', reason: 'Deferred' }] : []),
     ...(pod.isResizeInProgress === true ? [{ type: 'PodResizeInProgress' }] : []),
@@ -179,6 +183,7 @@ function statuses(containers: readonly Container[]): readonly PlainValue[] {
       (container) =>
         container.containerId !== undefined ||
         container.terminated ||
+        container.past !== undefined ||
         container.allocatedRequests !== undefined ||
         container.actualRequests !== undefined ||
         container.actualLimits !== undefined,
@@ -188,9 +193,19 @@ function statuses(containers: readonly Container[]): readonly PlainValue[] {
         ...statusRequests(container),
         name: container.name,
         containerID: container.containerId === undefined ? undefined : containerUri(container.containerId),
-        state: container.terminated ? { terminated: { exitCode: 0 } } : undefined,
+        ...states(container),
       }),
     );
+}
+
+function states({ terminated, past }: Container): PlainRecord {
+  const { restarts, exit = { exitCode: 0 }, exitBefore, isBackingOff } = past ?? {};
+  const waiting = isBackingOff === true ? { waiting: { reason: 'CrashLoopBackOff' } } : undefined;
+  return withoutAbsent({
+    state: terminated ? { terminated: withoutAbsent({ ...exit }) } : waiting,
+    lastState: exitBefore && { terminated: withoutAbsent({ ...exitBefore }) },
+    restartCount: restarts,
+  });
 }
 
 function containerUri({ runtime, id }: ContainerId): string {

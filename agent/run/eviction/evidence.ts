@@ -1,9 +1,11 @@
+import { starvedResource } from '../../decide/eviction/signals/usage.ts';
 import type { EvictionDecision, EvictionEvidence, EvictionOrder } from '../../model/eviction.ts';
 import type { Clock, SignalObservation } from '../../ports.ts';
 
 /** The readings of the tick that made the decision. */
 interface TickReadings {
   readonly signals: Pick<SignalObservation, 'psi' | 'memAvailableBytes'>;
+  readonly grownPods?: () => EvictionEvidence['growing'];
 }
 
 /**
@@ -25,14 +27,17 @@ export function withEvidence(
 function evidenceOf(
   { cause }: EvictionOrder,
   { thresholds }: EvictionDecision,
-  { signals: { psi, memAvailableBytes } }: TickReadings,
+  { signals: { psi, memAvailableBytes }, grownPods }: TickReadings,
   clock: Clock,
 ): EvictionEvidence {
   const status =
     cause.kind === 'threshold'
       ? thresholds.find(({ threshold }) => threshold.id === cause.threshold.id)
       : undefined;
+  const isMemory = cause.kind === 'threshold' && starvedResource(cause.threshold.signal) === 'memory';
+  const growing = isMemory ? grownPods?.() : undefined;
   return {
+    growing: growing?.length === 0 ? undefined : growing,
     ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
     ...(psi === undefined ? {} : { psi }),
     ...(status?.confirmedBy === undefined ? {} : { confirmedBy: status.confirmedBy }),

@@ -3,6 +3,7 @@ import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { TaintEvictionMode } from '../../decide/taints/mode.ts';
 import type { OomKill } from '../../model/agent-event.ts';
 import type { Observation } from '../../model/observation.ts';
+import type { GrownPod } from '../../model/oom.ts';
 import type { CachedPods, Evictor, SignalObservation, TaintReading } from '../../ports.ts';
 
 /** How evictions for NoExecute taints are decided and carried out, until the next reload. */
@@ -40,6 +41,8 @@ export interface TickInput {
   readonly pods: CachedPods;
   /** Since the tick before. */
   readonly oomKills?: readonly OomKill[];
+  /** The pods that took memory in the last minute. */
+  readonly grownPods?: () => readonly GrownPod[];
 }
 
 /** The pod list as decisions take it. */

@@ -117,3 +117,35 @@ describe('kubectl', () => {
     ).rejects.toThrow(message);
   });
 });
+
+it('explains a pod that is gone by its Events, and says so if they cannot be read', async () => {
+  const items = [
+    { reason: 'Pulled', message: 'an image', lastTimestamp: '2026-03-01T03:00:00Z' },
+    { reason: 'Evicted', message: 'It was using 2097152Ki. ', lastTimestamp: '2026-03-01T03:10:00Z' },
+  ];
+  const answers = (events: string): string => `case "$*" in
+    *'/namespaces/a/events?fieldSelector=involvedObject.kind=Pod,involvedObject.name=b') ${events};;
+    */n1) echo '{kind: Node, metadata: {name: n1}, status: {capacity: {memory: 8G}}}';;
+    */summary) echo '{"node": {}, "pods": []}';;
+    *) exit 1;;
+  esac`;
+  const explain = [
+    'explain',
+    'b',
+    '-n',
+    'a',
+    '--from-cluster',
+    'n1',
+    '--pods',
+    place.write('pods', SECRETIVE_PODS),
+  ];
+  kubectl(answers(`echo '${JSON.stringify({ items })}'`));
+  expect((await run(...explain)).stdout).toMatch(
+    /happened\n {2}Event Evicted at 2026-03-01 03:10:00 UTC: It was using 2Gi.\n$/,
+  );
+  kubectl(answers('exit 1'));
+  expect(await run(...explain)).toMatchObject({
+    status: 65,
+    warnings: [expect.anything(), expect.stringContaining('the Events of a/b')],
+  });
+});

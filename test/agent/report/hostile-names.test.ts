@@ -6,9 +6,10 @@ import { createMetrics } from '../../../agent/report/metrics/metrics.ts';
 import { jsonText } from '../../../agent/text/json-text.ts';
 import { visible, visibleAscii } from '../../../agent/text/visible.ts';
 import { nodeUnderPressure } from '../../fakes/node/node-under-pressure.ts';
+import { watchedContainer } from '../../fakes/node/watched-container.ts';
 import { run } from '../../fakes/program/fake-nodes.ts';
 import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../../fakes/program/hostile-names.ts';
-import { evictionOrder } from '../../fakes/program/tick-records.ts';
+import { evictionOrder, tickRecord } from '../../fakes/program/tick-records.ts';
 
 const NAME = Object.values(HOSTILE_NAMES).join('');
 const order = evictionOrder({ namespace: NAME, name: NAME });
@@ -46,6 +47,14 @@ describe('a hostile pod name is text', () => {
   it('in metrics', async () => {
     const metrics = await createMetrics('0');
     for (const event of EVENTS) await metrics.event(timed(event));
+    const text = await metrics.text();
+    expect(text).toContain(`pod=${JSON.stringify(visible(NAME))}`);
+    expect(unsafeLines(text)).toEqual([]);
+  });
+
+  it("in a container's metrics", async () => {
+    const metrics = await createMetrics('0', { containers: () => [watchedContainer(NAME, [{}])] });
+    metrics.tick?.(tickRecord());
     const text = await metrics.text();
     expect(text).toContain(`pod=${JSON.stringify(visible(NAME))}`);
     expect(unsafeLines(text)).toEqual([]);

@@ -314,6 +314,15 @@ const POD_EXPLANATION = fields({
     evictAfterSeconds: z.number().nullable(),
     decidedBy: fields({ taint, toleration: z.record(text, z.unknown()).nullable() }).nullable(),
   }).nullable(),
+  happened: fields({
+    disruption: z.object({ reason: text }).nullable(),
+    containers: z.array(z.object({ name: text, restarts: z.int() })),
+    evictions: z.array(z.object({ time: text })),
+    oomKills: z.array(z.object({ time: text })),
+    stalls: z.array(z.object({ time: text })),
+    strain: z.array(z.object({ container: text })),
+    events: z.array(z.object({ time: text, reason: text, message: text })),
+  }),
   sentences: z.array(text.min(1)),
   warnings: warnings.optional(),
 });

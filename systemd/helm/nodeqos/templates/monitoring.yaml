@@ -21,6 +21,17 @@ spec:
       relabelings:
         - sourceLabels: [__meta_kubernetes_pod_node_name]
           targetLabel: node
+      # A container's series are to name that container, not the agent's own.
+      metricRelabelings:
+        - sourceLabels: [__name__, exported_namespace]
+          regex: nodeqos_container_.+;(.+)
+          targetLabel: namespace
+        - sourceLabels: [__name__, exported_pod]
+          regex: nodeqos_container_.+;(.+)
+          targetLabel: pod
+        - sourceLabels: [__name__, exported_container]
+          regex: nodeqos_container_.+;(.+)
+          targetLabel: container
 {{- end }}
 {{- if .Values.monitoring.alerts }}
 ---
@@ -106,6 +117,13 @@ spec:
             severity: warning
           annotations:
             summary: A threshold will be reached within 15 minutes
+        - alert: NodeqosContainerStalled
+          expr: rate(nodeqos_container_memory_stall_seconds_total[5m]) > 0.25
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: A container waits for memory a quarter of the time or more; nodeqos explain shows why
         - alert: NodeqosOomKills
           expr: increase(nodeqos_oom_kills_total[10m]) > 0
           labels:

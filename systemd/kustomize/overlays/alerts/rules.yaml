@@ -76,6 +76,13 @@ spec:
             severity: warning
           annotations:
             summary: A threshold will be reached within 15 minutes
+        - alert: NodeqosContainerStalled
+          expr: rate(nodeqos_container_memory_stall_seconds_total[5m]) > 0.25
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: A container waits for memory a quarter of the time or more; nodeqos explain shows why
         - alert: NodeqosOomKills
           expr: increase(nodeqos_oom_kills_total[10m]) > 0
           labels:

@@ -77,7 +77,7 @@ describe('overrides on a node', () => {
     expect((await onNode('rank', '-o', 'json')).stdout).toContain('annotation nodeqos.dev/evict says never');
     const { stdout } = await onNode('explain', 'shop/cart', '-o', 'json');
     expect(stdout).toContain('annotation nodeqos.dev/evict says never');
-    expect(stdout).toContain('should be 1048576 (1Mi), and is 0: annotation nodeqos.dev/swap-max');
+    expect(stdout).toContain('is planned as 1Mi (now 0): annotation nodeqos.dev/swap-max');
   });
 
   it.each([['reset'], ['reset', '--neutral']])('are undone by %s %s', async (...args) => {

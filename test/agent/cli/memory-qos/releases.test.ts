@@ -156,7 +156,7 @@ it('shows a limit that comes from the pod as such', async () => {
   const inherited = { memoryLimitBytes: null, memoryLimitFromPodBytes: 200 * MI };
   expect(entry).toMatchObject({ containers: [inherited, inherited] });
   expect(sentences).toContain(
-    'Container a has no memory limit of its own: the pod-level limit of 200Mi applies.',
+    'The pod-level limit of 200Mi applies to a and b, for lack of a container limit.',
   );
   const { stdout } = await inputs.run(['qos', ...OFFLINE]);
   expect(stdout.split('\n').filter((line) => line.includes('Mi*'))).toEqual([

@@ -62,7 +62,7 @@ describe('explain', () => {
     ]);
     expect(rankings['memory.available']).toMatchObject({ rank: 3, name: 'api', evictable: true });
     expect(sentences).toContain(
-      'When memory.available or allocatableMemory.available is low: uses 500Mi, 400Mi over its request of 100Mi; priority 0; second to be evicted.',
+      'When memory runs low, it is second in line: it uses 500Mi, 400Mi over its request of 100Mi; priority 0.',
     );
   });
   it('leaves out warnings about other pods', async () => {
@@ -115,9 +115,13 @@ describe('explain', () => {
   it('prints sentences for people, none of them wider than the terminal', async () => {
     const { io } = await explain('shop/api', '--root', node.root, ...TIERED);
     const lines = io.stdout.split('\n');
-    expect(lines.slice(0, 2)).toEqual([
-      'shop/api is Burstable: it requests or limits something, but not every limit is set and equal to its',
-      '  request.',
+    expect(lines.slice(0, 6)).toEqual([
+      'What happened',
+      '  No OOM kill, restart, throttling or eviction is on record.',
+      '',
+      'Class and resources',
+      '  shop/api is Burstable: it requests or limits something, but not every limit is set and equal to',
+      '    its request.',
     ]);
     expect(lines.filter((line) => line.length > 100)).toEqual([]);
   });
@@ -129,9 +133,7 @@ describe('explain', () => {
     const { status, io } = await explain(name, '--root', node.root);
     const wanted = name.includes('/') ? name : `default/${name}`;
     expect(status).toBe(65);
-    expect(io.stderr).toBe(
-      `nodeqos: no pod ${wanted} is active on this node (finished pods are ignored; --evicted explains an evicted one); ${hint}\n`,
-    );
+    expect(io.stderr).toBe(`nodeqos: no pod ${wanted} is on this node or on record; ${hint}\n`);
     expect(io.stdout).toBe('');
   });
 });

@@ -40,7 +40,12 @@ it.each(Object.entries(HOSTILE_NAMES))(
       writes: [{ atMs: 0, target: name, file: name, from: null, to: 1, outcome: name }],
     };
     const content = {
-      overview: { ...contentOf([name, 'b']).overview, nodeName: name, warnings: [name], recent },
+      overview: {
+        ...withContainers(contentOf([name, 'b']), name).overview,
+        nodeName: name,
+        warnings: [name],
+        recent,
+      },
       error: name,
     };
     for (const view of ['escape', 'enter', 'down enter', 'n', '?'].map((keys) => pressed(content, keys))) {
@@ -123,8 +128,8 @@ it.each([
 });
 
 it.each([
-  [80, 'PRIO|USAGE|OVER|PER MIN|THROTTLED|PROTECTED'],
-  [120, 'CLASS|PRIO|USAGE|REQUEST|OVER|PER MIN|THROTTLED|MIN/LOW|PROTECTED'],
+  [80, 'PRIO|USAGE|OVER|PER MIN|STALL|THROTTLED'],
+  [120, 'CLASS|PRIO|USAGE|REQUEST|OVER|PER MIN|STALL|THROTTLED|WITH CACHE|PROTECTED'],
 ])('keeps two spaces between headings at %i columns', (columns, headings) => {
   expect(screenOf(contentOf(['a']), INITIAL_VIEW, { columns, rows: 24 }).replaceAll(/ {2,}/g, '|')).toContain(
     headings,
@@ -135,4 +140,39 @@ it('shows a long caveat to its end, where the remedy is', () => {
   const { overview } = contentOf(['a']);
   const next = { ...overview.next, caveat: `${'a long reason; '.repeat(20)}remedy` };
   expect(screenOf({ overview: { ...overview, next } }, INITIAL_VIEW)).toContain('remedy');
+});
+
+/** Each pod gets one container of this name, and that of the first pod is stalled and throttled. */
+function withContainers({ overview }: Content, name: string): Content {
+  const amounts = {
+    name,
+    currentBytes: 2048,
+    heldBytes: 1024,
+    limitBytes: null,
+    highHits: 9,
+    refaultedBytesPerMinute: 0,
+  };
+  const pods = overview.pods.map((pod, index) => ({
+    ...pod,
+    containers: [{ ...amounts, stallPercent: index === 0 ? 40 : 0, highHitsPerMinute: index === 0 ? 7 : 0 }],
+  }));
+  return { overview: { ...overview, pods } };
+}
+
+it('names a stalled container in colour, and gives spare rows to the containers', () => {
+  const content = withContainers(contentOf(['a', 'b']), 'app');
+  expect(screenOf(content, INITIAL_VIEW)).toMatch(
+    /slowed {2}default\/a\/app stalled 40% and throttled\n.*default\/a\/app +40% +0 +7 /s,
+  );
+  const spans = frameOf(content, INITIAL_VIEW, SMALL).lines.flat();
+  expect(
+    spans.filter(({ text }) => text.includes('40%')).map(({ styles }) => styles.includes('red')),
+  ).toEqual([true, true, true]);
+  expect(screenOf(withContainers(contentOf(MANY), 'app'), INITIAL_VIEW)).not.toContain('CONTAINER');
+});
+
+it.each([160, 200])('cuts no reason off at %i columns', (columns) => {
+  expect(screenOf(contentOf(MANY), INITIAL_VIEW, { columns, rows: 50 })).toMatch(
+    / lower priority than #12\n/,
+  );
 });

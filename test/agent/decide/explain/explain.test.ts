@@ -2,14 +2,14 @@ import { describe, expect, it } from 'vitest';
 import {
   cgroupsOfPod,
   type ExplainedCgroup,
-  explanationSentences,
+  explanationSections,
   type PodFacts,
+  type Standing,
 } from '../../../../agent/decide/explain/explain.ts';
 import type { PodEntry } from '../../../../agent/decide/pods/pod-entry.ts';
 import { podTaintEntry } from '../../../../agent/decide/taints/tolerations.ts';
 import type { PlanEntry } from '../../../../cgroup/plan/plan.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
-import { memoryPod, rankOf } from '../../../fakes/eviction/ranking.ts';
 
 const POD: PodEntry = {
   namespace: 'shop',
@@ -86,15 +86,17 @@ describe('the entries of a pod in a plan', () => {
 const POD_IDENTITY = { namespace: 'shop', name: 'web', uid: 'u1' };
 
 describe('a pod in sentences', () => {
-  const said = (facts: Partial<PodFacts>): readonly string[] =>
-    explanationSentences({ ...FACTS, ...facts }).filter((sentence) => sentence !== NEXT_SENTENCE);
+  const said = (facts: Partial<PodFacts>, standings: readonly Standing[] = []): readonly string[] =>
+    explanationSections({ ...FACTS, ...facts }, standings)
+      .flatMap(({ sentences }) => sentences)
+      .filter((sentence) => sentence !== NEXT_SENTENCE);
   const withoutContainers = { ...POD, containers: [] };
 
   it('starts with class, resources and oom_score_adj', () => {
     expect(said({})).toEqual([
       'shop/web is Burstable: it requests or limits something, but not every limit is set and equal to its request.',
       'It requests 256Mi of memory and 250m of cpu, and may use 1Gi at most.',
-      'Container app has oom_score_adj 985: the higher, up to 1000, the sooner the kernel kills it when memory runs out.',
+      'Its oom_score_adj is 985: the higher, up to 1000, the sooner the kernel kills it when the node runs out of memory.',
     ]);
   });
   it.each<[Partial<PodEntry>, string]>([
@@ -120,77 +122,55 @@ describe('a pod in sentences', () => {
     ]);
   });
   it.each<[Partial<ExplainedCgroup>, string]>([
-    [{}, 'memory.high of container app should be 993210368 (947.2Mi), and is max'],
-    [{ current: null }, 'memory.high of container app should be 993210368 (947.2Mi)'],
-    [{ action: 'keep', desired: '0', container: null }, 'memory.high of the pod should be 0, and is'],
+    [{}, 'memory.high of container app is planned as 947Mi (now max)'],
+    [{ current: null }, 'memory.high of container app is planned as 947Mi'],
+    [{ action: 'keep', container: null }, 'memory.high of the pod is 947Mi'],
     [
-      { action: 'missing', desired: '999' },
-      'memory.high of container app should be 999, but its cgroup is missing',
-    ],
-    [
-      { file: 'memory.min', desired: '4096', current: '8192' },
-      'memory.min of container app should be 4096 (4Ki), and is 8192 (8Ki)',
+      { file: 'memory.min', desired: '0', current: '8192' },
+      'memory.min of container app is planned as 0 (now 8Ki)',
     ],
   ])('reports a value with its formula: %j', (more, sentence) => {
     expect(said({ pod: withoutContainers, cgroups: [{ ...ENTRY, ...more }] }).slice(2)).toEqual([
       `${sentence}: request + 0.9 x the rest.`,
     ]);
   });
-  it('does not say a value twice that its reason starts with', () => {
-    const cgroups = [
-      { ...ENTRY, desired: 'max', current: 'max', action: 'keep' as const, reason: 'max: no factor' },
-    ];
+  it('says once why nothing is set, and once that cgroups are missing', () => {
+    const cgroups = [null, 'a', 'b'].flatMap((container) =>
+      (['memory.min', 'memory.low'] as const).map((file) => ({
+        ...ENTRY,
+        ...{ container, file, desired: '0', current: null, action: 'missing' as const, reason: 'no policy' },
+      })),
+    );
     expect(said({ pod: withoutContainers, cgroups }).slice(2)).toEqual([
-      'memory.high of container app should be max, and is: no factor.',
+      'No memory.min or memory.low is set: no policy.',
+      'There is no cgroup for the pod, container a and container b.',
     ]);
   });
-  it('reports the protection of each cgroup once', () => {
-    const effective = { min: 5n << 20n, low: 0n };
-    const cgroups = [
-      { ...ENTRY, cgroup: 'k/p', container: null, effective },
-      { ...ENTRY, effective: { min: 0n, low: 1024n } },
-      { ...ENTRY, effective },
-      { ...ENTRY, cgroup: null, effective },
-      { ...ENTRY, cgroup: 'x' },
-      { ...ENTRY, cgroup: 'k/n', container: 'none', effective: { min: 0n, low: 0n } },
-      { ...ENTRY, cgroup: 'k/e', container: 'even', effective: { min: 1024n, low: 1024n } },
+  it('reports the protection of the pod, now and as planned', () => {
+    const protection = { effective: { min: 1024n, low: 2048n }, effectiveNow: { min: 0n, low: 0n } };
+    const cgroups = [ENTRY, { ...ENTRY, container: null, ...protection }];
+    expect(said({ pod: withoutContainers, cgroups }).slice(4)).toEqual([
+      'When the node reclaims memory, the pod keeps nothing for certain; with the planned values it would keep 2Ki while others have memory to give, and 1Ki in any case.',
+    ]);
+  });
+  it('reports each distinct place in line once, and its taints', () => {
+    const standings: readonly Standing[] = [
+      { verdict: NEXT, turn: 2, grounds: 'uses 5Mi' },
+      { verdict: { ...NEXT, signal: 'allocatableMemory.available' }, turn: 2, grounds: 'uses 5Mi' },
+      { verdict: { ...NEXT, signal: 'nodefs.available' }, turn: undefined, grounds: 'it is critical' },
     ];
-    expect(said({ pod: withoutContainers, cgroups }).slice(9)).toEqual([
-      'When the whole node reclaims, the pod keeps 5Mi in any case.',
-      'When the whole node reclaims, container app keeps 1Ki while others can be reclaimed, and 0 bytes in any case.',
-      'When the whole node reclaims, container none keeps nothing for certain.',
-      'When the whole node reclaims, container even keeps 1Ki in any case.',
-    ]);
-  });
-  it('reports its place in each ranking, and its taints', () => {
-    const [entry] = rankOf([memoryPod('web', 5)], 'memory.available');
-    if (entry === undefined) throw new Error('nothing was ranked');
-    const taints = podTaintEntry(podOf(), []);
-    expect(
-      said({
-        pod: withoutContainers,
-        rankings: { 'memory.available': entry },
-        verdicts: { 'memory.available': NEXT },
-        taints,
-      }).slice(2),
-    ).toEqual([
-      'When memory.available is low: uses 5Mi, all of it over, since it requests none; priority 0; first to be evicted.',
+    expect(said({ pod: withoutContainers, taints: podTaintEntry(podOf(), []) }, standings).slice(2)).toEqual([
+      'When memory runs low, it is second in line: it uses 5Mi.',
+      'When nodefs.available runs low, it is not evicted: it is critical.',
       'It tolerates every taint of the node that keeps pods away.',
     ]);
   });
 
   it('says so where it is first in line and the node evicts nobody, and what that assumes', () => {
-    const [entry] = rankOf([memoryPod('web', 5)], 'memory.available');
     const next = { ...NEXT, state: 'due', pod: null, reason: 'stop-file', why: '/stop exists' } as const;
-    const rankings = entry === undefined ? {} : { 'memory.available': { ...entry, why: 'first in line' } };
-    const facts = {
-      rankings,
-      verdicts: { 'memory.available': next },
-      next,
-      assumes: ['no-limit-reached'],
-    } as const;
-    expect(said(facts).slice(-3)).toEqual([
-      'When memory.available is low: first in line, but /stop exists.',
+    const standings = [{ verdict: next, turn: 1, grounds: 'uses 5Mi' }];
+    expect(said({ next, assumes: ['no-limit-reached'] }, standings).slice(-3)).toEqual([
+      'When memory runs low, it is first in line: it uses 5Mi; but /stop exists.',
       'Now that memory.available meets its hard threshold, no pod is evicted: /stop exists.',
       'Assumed: no rate limit reached.',
     ]);

@@ -246,3 +246,24 @@ it.each([
   const { signals } = nodeOverview({ ...overviewInputs(PODS, '2024Mi'), samples });
   expect(signals[0]?.thresholds[0]).toMatchObject({ severity, crossedInMs });
 });
+
+it('says of each pod what puts it before the next', () => {
+  const pods = [
+    pod('a', 150),
+    pod('b', 120),
+    pod('c', 900, 1),
+    pod('d', 90),
+    pod('e', 10),
+    pod('f', 10),
+    pod('g', 10, 2e9),
+  ];
+  expect(nodeOverview(overviewInputs(pods, '8Gi')).pods.map(({ decidedBy }) => decidedBy)).toEqual([
+    'further over than #2',
+    'lower priority than #3',
+    'over its request, unlike #4',
+    'nearer its request than #5',
+    'ties with #6, first by name',
+    'last in line',
+    'critical',
+  ]);
+});

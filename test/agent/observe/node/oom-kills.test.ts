@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { Pod } from '../../../../agent/model/pod.ts';
 import { OomKills } from '../../../../agent/observe/node/oom-kills.ts';
 import { oomText } from '../../../../agent/report/oom-text.ts';
@@ -62,7 +62,7 @@ class Node extends LiteralTree {
 
   tick(): readonly string[] {
     return this.watcher
-      .take(this.pods, cgroupLayout('cgroupfs', '/'))
+      .take(this.pods, cgroupLayout('cgroupfs', '/'), 0)
       .map((kill) => oomText(kill).replace(/.* killed /, ''));
   }
 }
@@ -145,4 +145,64 @@ it('reads one file while nothing happens', () => {
   node.onRead = (path) => void read.push(path);
   node.tick();
   expect(read).toEqual(['kubepods/memory.events']);
+});
+
+describe('whose limit it was', () => {
+  const CONTAINER = `${TIER}/podweb/a1`;
+
+  /** Counts as the kernel does: `oom` from the cgroup whose limit was reached upwards, `oom_kill` from the victim's. */
+  class LimitedNode extends Node {
+    constructor() {
+      super();
+      for (const file of Object.keys(this.files)) this.files[file] = 'oom 0\noom_kill 0\n';
+      this.limitsAt(0);
+    }
+
+    count(key: string, cgroup: string): void {
+      const raise = (file: string) => {
+        this.files[file] = (this.files[file] ?? 'oom 0\noom_kill 0\n').replace(
+          new RegExp(`(?<=^${key} )\\d+`, 'm'),
+          (count) => String(Number(count) + 1),
+        );
+      };
+      raise(`${cgroup}/memory.events.local`);
+      this.files[`${cgroup}/memory.max`] = '4096\n';
+      for (const parts = cgroup.split('/'); parts.length > 0; parts.pop())
+        raise(`${parts.join('/')}/memory.events`);
+    }
+
+    limitsAt(atMs: number) {
+      return this.watcher.take(this.pods, cgroupLayout('cgroupfs', '/'), atMs).map(({ limit }) => limit);
+    }
+  }
+
+  it.each([
+    [CONTAINER, undefined, { of: 'container', bytes: 4096n }],
+    [CONTAINER, 'podweb/a1', { of: 'container' }],
+    [CONTAINER, 'podweb', { of: 'container-or-pod' }],
+    [`${TIER}/podweb`, undefined, { of: 'pod', bytes: 4096n }],
+    [`${TIER}/podweb`, 'podweb/a1', { of: 'pod', bytes: 4096n }],
+    [TIER, undefined, { of: 'tier', bytes: 4096n }],
+    ['kubepods', 'podweb', { of: 'kubepods', bytes: 4096n }],
+    [`${TIER}/podjob/m1`, undefined, { of: 'node' }],
+    [`${TIER}/podweb/p1`, 'podweb/a1', { of: 'node' }],
+  ])('after a breach in %s, with %s gone', (breached, removed, limit) => {
+    const node = new LimitedNode();
+    node.count('oom', breached);
+    node.count('oom_kill', CONTAINER);
+    if (removed !== undefined) node.remove(removed);
+    expect(node.limitsAt(1000)).toEqual([limit]);
+  });
+
+  it.each([
+    [2000, 'container'],
+    [60_000, 'node'],
+  ])('after a breach that an earlier tick saw, at %d ms: %s', (atMs, of) => {
+    const node = new LimitedNode();
+    node.count('oom', CONTAINER);
+    expect(node.limitsAt(1000)).toEqual([]);
+    node.count('oom_kill', CONTAINER);
+    node.remove('podweb/a1');
+    expect(node.limitsAt(atMs)).toMatchObject([{ of }]);
+  });
 });

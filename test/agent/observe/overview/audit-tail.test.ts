@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
-import { readAuditEvictions } from '../../../../agent/observe/audit/audit-evictions.ts';
+import { readAuditPast } from '../../../../agent/observe/audit/audit-evictions.ts';
 import { AuditTail } from '../../../../agent/observe/overview/audit-tail.ts';
 import { auditRecord } from '../../../../agent/report/audit/audit-record.ts';
 import { jsonText } from '../../../../agent/text/json-text.ts';
@@ -66,7 +66,7 @@ it('keeps it that the kernel was first, for top and for the report', async () =>
     line({ kind: 'eviction', ...started, outcome, reactionMs: 1, tookMs: 1, isOomKilled: true }),
   );
   expect((await new AuditTail().read(file, pause))?.evictions).toMatchObject([{ oomKilled: true }]);
-  expect((await readAuditEvictions(file, 'shop/cache')).evictions).toMatchObject([{ oomKilled: true }]);
+  expect((await readAuditPast(file, 'shop/cache')).evictions).toMatchObject([{ oomKilled: true }]);
 });
 
 it.each(['missing', '.'])('knows nothing of a log that is no regular file: %s', async (name) => {

@@ -3,6 +3,7 @@ import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
 import { createMetrics, type Metrics } from '../../../../agent/report/metrics/metrics.ts';
 import { processUsage } from '../../../../agent/report/metrics/process-metrics.ts';
 import { expectGolden } from '../../../e2e/support/golden-file.ts';
+import { watchedContainer } from '../../../fakes/node/watched-container.ts';
 import {
   evictionOrder,
   MEMORY_HARD,
@@ -113,7 +114,12 @@ function eviction(
 let metrics: Metrics;
 
 beforeEach(async () => {
-  metrics = await createMetrics('1.2.3', () => FIGURES);
+  metrics = await createMetrics('1.2.3', {
+    stats: () => FIGURES,
+    containers: () => [
+      watchedContainer('web', [{ stalledUs: 1_500_000n, refaultedBytes: 4096n, highEvents: 7n }]),
+    ],
+  });
 });
 
 async function tell(events: readonly AgentEvent[]): Promise<void> {
@@ -248,7 +254,7 @@ describe('metrics', () => {
 });
 
 it('counts every OOM kill, and names only the latest victims', async () => {
-  const own = await createMetrics('1', () => FIGURES);
+  const own = await createMetrics('1', { stats: () => FIGURES });
   const kill = {
     kind: 'oom-kill',
     cgroup: 'c',
@@ -270,4 +276,21 @@ it('counts every OOM kill, and names only the latest victims', async () => {
     'nodeqos_last_oom_kill_timestamp_seconds{namespace="a",pod="p99",container="app"} 5\n',
   );
   expect(text.match(/^nodeqos_last_oom_kill/gm)).toHaveLength(32);
+});
+
+it('has series for the 250 running containers that suffer most, and none for what is not measured', async () => {
+  const quiet = Array.from({ length: 251 }, (_, index) => watchedContainer(`a${index}`, [{}]));
+  const stalled = watchedContainer('z', [{ stalledUs: 0n }, { stalledUs: 2_000_000n }]);
+  let containers = [...quiet, stalled];
+  const own = await createMetrics('1', { containers: () => containers });
+  own.tick?.({ ...tickRecord(), atMs: 10_000 });
+  const series = async (name: string) =>
+    (await own.text()).split('\n').filter((line) => line.startsWith(name));
+  expect(await series('nodeqos_container_memory_refaulted')).toHaveLength(250);
+  expect(await series('nodeqos_containers_omitted')).toEqual(['nodeqos_containers_omitted 2']);
+  expect(await series('nodeqos_container_memory_stall')).toEqual([
+    'nodeqos_container_memory_stall_seconds_total{namespace="shop",pod="z",container="app"} 2',
+  ]);
+  containers = [{ ...stalled, endedAtMs: 0 }];
+  expect(await series('nodeqos_container_memory')).toEqual([]);
 });

@@ -1,9 +1,14 @@
 import assert from 'node:assert/strict';
-import { readCgroup, writeCgroup } from '../machine.ts';
+import { request } from 'node:http';
+import { text } from 'node:stream/consumers';
+import type { NodeOverview } from '../../../../agent/model/overview.ts';
+import { MIB, MOUNT, numberIn, readCgroup, until, writeCgroup } from '../machine.ts';
 import type { TestPod } from '../pod.ts';
 import type { KernelCase } from '../result.ts';
 import { onNode, removeCgroup, type TestNode } from '../test-node.ts';
 import { hog } from '../workload.ts';
+
+const MIB = 2 ** 20;
 
 /** Lets a container outgrow its limit; gives the kills that the kernel counted. */
 async function outgrowLimit({ container }: TestPod): Promise<number> {
@@ -35,9 +40,54 @@ async function oomKillsAreRecorded(node: TestNode): Promise<void> {
   assert.deepEqual([recorded(cart, false), recorded(till, true)], [ofCart, ofTill]);
 }
 
+interface Figures {
+  readonly limit: object;
+  readonly memory: { readonly anonBytes: number };
+  readonly before: { readonly grownBytes: number };
+}
+
+/** Only the container or only its pod has a limit. */
+async function killHasFigures(node: TestNode, of: 'container' | 'pod'): Promise<void> {
+  const cart = node.add({ name: 'cart', class: 'Burstable', request: '16Mi', limit: '64Mi' });
+  const leak = await hog(cart.container, 1);
+  writeCgroup(cart.container, 'memory.max', of === 'container' ? '64M' : 'max');
+  writeCgroup(cart.cgroup, 'memory.max', of === 'pod' ? '64M' : 'max');
+  const agent = await node.startAgent();
+  await leak.grow(40);
+  const isSeen = async (): Promise<boolean> => {
+    const { pods } = JSON.parse(await get(`${node.folder}/agent.sock`, '/overview')) as NodeOverview;
+    return (pods[0]?.containers?.[0]?.heldBytes ?? 0) > 40 * MIB;
+  };
+  await until(isSeen, 'a sample of the grown container');
+  leak.order(64);
+  const [record] = await agent.recorded('oom-kill');
+  const { limit, memory, before } = record as unknown as Figures;
+  assert.deepEqual(limit, { of, bytes: 64 * MIB });
+  assert.ok(memory.anonBytes > 39 * MIB && before.grownBytes > 38 * MIB, JSON.stringify(record));
+  const { sentences } = await node.document<{ sentences: readonly string[] }>('explain', 'shop/cart');
+  assert.match(
+    sentences[0] ?? '',
+    /^Container app was OOM-killed at .* limit of 64Mi\. .*Mi anonymous .* grew by /,
+  );
+}
+
+function get(socketPath: string, path: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    request({ socketPath, path }, (response) => {
+      text(response).then(resolve, reject);
+    })
+      .on('error', reject)
+      .end();
+  });
+}
+
 export const OOM_CASES: readonly KernelCase[] = [
   {
     name: 'an OOM kill is recorded with pod and container, also when its cgroup is gone by the next tick',
     run: () => onNode(oomKillsAreRecorded),
   },
+  ...(['container', 'pod'] as const).map((of) => ({
+    name: `an OOM kill at the limit of the ${of} is recorded and explained with its figures`,
+    run: () => onNode((node) => killHasFigures(node, of)),
+  })),
 ];

@@ -1,0 +1,129 @@
+import { statSync } from 'node:fs';
+import { parseCounter } from '../../../cgroup/tree/parse.ts';
+import { type EvictionReport, evictionReport } from '../../decide/explain/eviction-report.ts';
+import { happenedSentences, statusPast } from '../../decide/explain/happened.ts';
+import { kubeletEvictionReport } from '../../decide/explain/kubelet-eviction.ts';
+import { isFinished, podName } from '../../decide/pods/pod.ts';
+import { Failure } from '../../exit.ts';
+import { stateDirectoryOf } from '../../inputs/first-tick.ts';
+import type { LoadedNode } from '../../inputs/load-node.ts';
+import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
+import type { Pod } from '../../model/pod.ts';
+import type { ContainerStrain, PodEvent, PodPast, RecordedPast } from '../../model/pod-past.ts';
+import { readAuditPast } from '../../observe/audit/audit-evictions.ts';
+import { readContainers } from '../../observe/sizing/read-sample.ts';
+
+/** Reclaim keeps a throttled container just below its memory.high. */
+const AT_HIGH_PERCENT = 98n;
+const NOTHING_RECORDED: RecordedPast = { evictions: [], oomKills: [], stalls: [] };
+
+/** A pod that has finished or is gone; PodHistory without its envelope. */
+export interface PodHistory {
+  /** `namespace/name`. */
+  readonly pod: string;
+  /** null: it is no longer listed. */
+  readonly phase: string | null;
+  readonly happened: PodPast;
+  readonly sentences: readonly string[];
+  /** For its owner, if it was evicted. It tells all of `sentences`. */
+  readonly report: EvictionReport | null;
+}
+
+/** What the status, the agent's audit log and the cluster's Events say of a pod name. A source that fails is a warning. */
+export async function readPodPast(
+  name: string,
+  pod: Pod | undefined,
+  {
+    node,
+    question,
+    recorded,
+  }: {
+    readonly node: LoadedNode | undefined;
+    readonly question: NodeQuestion;
+    readonly recorded?: RecordedPast | undefined;
+  },
+  context: LoadContext,
+): Promise<PodPast> {
+  const { evictions, oomKills, stalls } = recorded ?? (await recordedPast(name, node, context));
+  const events = await eventsOf(name, pod, question, context);
+  return { ...statusPast(pod), evictions, oomKills, stalls, strain: strainOf(pod, node), events };
+}
+
+function strainOf(pod: Pod | undefined, node: LoadedNode | undefined): readonly ContainerStrain[] {
+  if (pod === undefined || node?.root === undefined) return [];
+  const sampled = { tree: node.root.cgroups, layout: node.layout, pageSizeBytes: node.machine.pageSizeBytes };
+  return readContainers(sampled, [pod], 0).map(({ container, cgroup, latest }) => {
+    const { currentBytes, highEvents, stalledUs, refaultedBytes } = latest;
+    const read = sampled.tree.readFile(`${cgroup}/memory.high`);
+    const highBytes = read.kind === 'read' ? parseCounter(read.text) : undefined;
+    return {
+      container: container.name,
+      highEvents,
+      atHighBytes:
+        highBytes !== undefined && currentBytes * 100n >= highBytes * AT_HIGH_PERCENT ? highBytes : undefined,
+      stalledMs: stalledUs === undefined ? undefined : Number(stalledUs / 1000n),
+      refaultedBytes,
+    };
+  });
+}
+
+async function recordedPast(
+  name: string,
+  node: LoadedNode | undefined,
+  context: LoadContext,
+): Promise<RecordedPast> {
+  const stateDirectory = node && stateDirectoryOf(node);
+  if (stateDirectory === undefined) return NOTHING_RECORDED;
+  const log = node?.nodeqos.audit.file ?? `${stateDirectory}/audit.jsonl`;
+  try {
+    return isWorthReading(log) ? await readAuditPast(log, name) : NOTHING_RECORDED;
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    context.warn(`the audit log is left out: ${error.message}`);
+    return NOTHING_RECORDED;
+  }
+}
+
+/** Reading a pipe would take records away from its reader. Any other obstacle is for the read to name. */
+function isWorthReading(log: string): boolean {
+  try {
+    return statSync(log, { throwIfNoEntry: false })?.isFile() === true;
+  } catch {
+    return true;
+  }
+}
+
+/** Events stand in for the audit log, which a laptop cannot read. They are fetched only where they can add to the status. */
+async function eventsOf(
+  name: string,
+  pod: Pod | undefined,
+  { cluster }: NodeQuestion,
+  context: LoadContext,
+): Promise<readonly PodEvent[]> {
+  const isWanted =
+    pod === undefined ||
+    pod.disruption?.reason === 'EvictionByEvictionAPI' ||
+    pod.containers.some(({ past }) => [past?.exit?.reason, past?.exitBefore?.reason].includes('OOMKilled'));
+  if (cluster === undefined || !isWanted) return [];
+  const { podEvents } = await import('../../inputs/pod-events.ts');
+  return await podEvents(name, cluster, context);
+}
+
+/** The story of a pod that is not active; undefined if nothing is known of that name. */
+export async function podHistory(
+  name: string,
+  sources: Parameters<typeof readPodPast>[2],
+  context: LoadContext,
+): Promise<PodHistory | undefined> {
+  const { node, question } = sources;
+  const pod = node?.podSnapshot?.pods.findLast((one) => podName(one) === name && isFinished(one));
+  const happened = await readPodPast(name, pod, sources, context);
+  const sentences = happenedSentences(pod, happened);
+  if (pod === undefined && sentences.length === 0) return undefined;
+  const ofKubelet = pod && kubeletEvictionReport(pod, sentences);
+  const eviction = happened.evictions.findLast(({ uid }) => pod === undefined || uid === pod.uid);
+  const own = eviction && evictionReport(eviction, question.pods.nodeName);
+  const others = happenedSentences(pod, { ...happened, evictions: [] });
+  const report = ofKubelet ?? (own && { ...own, happened: [...own.happened, ...others] });
+  return { pod: name, phase: pod?.phase ?? null, happened, sentences, report: report ?? null };
+}

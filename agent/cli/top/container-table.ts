@@ -1,0 +1,47 @@
+import { type NamedContainer, percentText, strainOf } from '../../decide/overview/highlights.ts';
+import type { Severity } from '../../model/overview.ts';
+import { bytesText, countText, SEVERITY_COLOURS, UNKNOWN } from './amounts.ts';
+import { aligned, cut, type Line, text, widthOf } from './lines.ts';
+
+/** The end of a pod's name, and most of a container's. */
+const NAME_END = 20;
+const MIN_NAME_WIDTH = 16;
+
+/** A figure in the colour of its severity, and dim if there is nothing to see. */
+export function strainCell(content: string, severity: Severity): Line {
+  if (severity !== 'ok') return text(content, 'bold', SEVERITY_COLOURS[severity]);
+  return ['0', '0%', UNKNOWN].includes(content) ? text(content, 'dim') : text(content);
+}
+
+/** A narrow screen loses the last ones. */
+const COLUMNS: readonly (readonly [head: string, cell: (one: NamedContainer) => Line])[] = [
+  ['STALL', (one) => strainCell(percentText(one.stallPercent), strainOf(one).stall)],
+  ['REFAULTS/MIN', (one) => strainCell(bytesText(one.refaultedBytesPerMinute), strainOf(one).refaults)],
+  ['THROTTLED/MIN', (one) => strainCell(countText(one.highHitsPerMinute), strainOf(one).throttling)],
+  ['UNRECLAIMABLE', (one) => text(bytesText(one.heldBytes))],
+  ['LIMIT', (one) => (one.limitBytes === null ? text('none', 'dim') : text(bytesText(one.limitBytes)))],
+  ['WITH CACHE', (one) => text(bytesText(one.currentBytes))],
+];
+
+/** The head, and a line for each container. */
+export function containerTable(
+  containers: readonly NamedContainer[],
+  nameOf: (one: NamedContainer) => string,
+  width: number,
+): readonly Line[] {
+  const longest = Math.max(MIN_NAME_WIDTH, ...containers.map((one) => widthOf(text(nameOf(one)))));
+  const roomBeside = (count: number): number =>
+    COLUMNS.slice(0, count).reduce((rest, [head]) => rest - Math.max(head.length, 6) - 2, width - 1);
+  const columns = COLUMNS.filter((_, index) => index < 3 || roomBeside(index + 1) >= Math.min(longest, 50));
+  const nameWidth = Math.max(MIN_NAME_WIDTH, roomBeside(columns.length));
+  return aligned(
+    [
+      [' CONTAINER', ...columns.map(([head]) => head.padStart(6))].map((head) => text(head, 'dim')),
+      ...containers.map((one) => [
+        [...text(' '), ...cut(text(nameOf(one)), nameWidth, NAME_END)],
+        ...columns.map(([, cell]) => cell(one)),
+      ]),
+    ],
+    columns.map((_, index) => index + 1),
+  );
+}

@@ -1,0 +1,89 @@
+import type { GrownPod, OomFigures } from '../../model/oom.ts';
+import { counted, humanBytes, humanDuration } from '../../text/human.ts';
+import { withoutFullStop } from '../../text/sentences.ts';
+import { podName } from '../pods/pod.ts';
+
+/** The figures of an OOM kill as sentences, for the log, the Event and `explain`. */
+export function oomFigureSentences({ limit, memory, before, growing = [] }: OomFigures): readonly string[] {
+  return [
+    ...(limit === undefined ? [] : [limitSentence(limit)]),
+    ...(memory === undefined ? [] : [memorySentence(memory)]),
+    ...(before === undefined ? [] : [beforeSentence(before)]),
+    ...(growing.length === 0 ? [] : [grownSentence(growing)]),
+  ];
+}
+
+export function grownSentence(pods: readonly GrownPod[]): string {
+  const each = pods.map(
+    (one) => `${podName(one)} grew by ${humanBytes(one.grownBytes)} in ${humanDuration(one.overMs)}`,
+  );
+  return `Just before, ${listed(each)}.`;
+}
+
+function limitSentence({ of, bytes }: NonNullable<OomFigures['limit']>): string {
+  const size = bytes === undefined ? '' : ` of ${humanBytes(bytes)}`;
+  switch (of) {
+    case 'container':
+      return `The container reached its own limit${size}.`;
+    case 'pod':
+      return `The pod as a whole reached its limit${size}.`;
+    case 'container-or-pod':
+      return 'The container or its pod reached its own limit.';
+    case 'tier':
+      return `The pods of its QoS class together reached their limit${size} (qosReserved).`;
+    case 'kubepods':
+      return `All pods together reached the node's limit for pods${size} (kubepods), not this pod its own.`;
+    case 'node':
+      return 'The node ran out of memory; no limit of the pod was reached.';
+  }
+}
+
+function memorySentence(memory: NonNullable<OomFigures['memory']>): string {
+  const parts: readonly (readonly [bigint, string])[] = [
+    [memory.anonBytes, 'anonymous (heap and stacks)'],
+    [memory.sharedBytes, 'tmpfs and shared memory'],
+    [memory.kernelBytes, 'kernel memory'],
+    [memory.cacheBytes, 'page cache'],
+  ];
+  const named = parts
+    .filter(([bytes]) => bytes > 0n && bytes * 100n >= memory.currentBytes)
+    .map(([bytes, what]) => `${humanBytes(bytes)} ${what}`);
+  const when =
+    memory.ageMs < 1000 ? 'At the time' : `At its fullest reading, ${humanDuration(memory.ageMs)} earlier,`;
+  return `${when} the container held ${humanBytes(memory.currentBytes)}${named.length === 0 ? '' : `: ${listed(named)}`}.`;
+}
+
+function beforeSentence(before: NonNullable<OomFigures['before']>): string {
+  const { overMs, grownBytes } = before;
+  const growth = grownBytes > 0n ? `grew by ${humanBytes(grownBytes)}` : 'was not seen to grow';
+  return `In the ${humanDuration(overMs)} before, it ${listed([growth, ...strainClauses(before)])}.`;
+}
+
+/** Predicates for what a lack of memory has cost a container; none for what is 0 or not known. */
+export function strainClauses({
+  highEvents = 0n,
+  stalledMs = 0,
+  refaultedBytes = 0n,
+}: Omit<NonNullable<OomFigures['before']>, 'overMs' | 'grownBytes'>): readonly string[] {
+  return [
+    ...(highEvents > 0n ? [`was throttled at memory.high ${timesText(highEvents)}`] : []),
+    ...(stalledMs >= 1 ? [`waited ${humanDuration(stalledMs)} for memory`] : []),
+    ...(refaultedBytes > 0n ? [`read back ${humanBytes(refaultedBytes)} that had been reclaimed`] : []),
+  ];
+}
+
+export function timesText(count: bigint | number): string {
+  return BigInt(count) === 1n ? 'once' : counted(BigInt(count), 'time', 'times');
+}
+
+/** A message of the kubelet's kind to quote: without its full stop, and with 3Gi for 3145728Ki. */
+export function quotedMessage(message: string): string {
+  return withoutFullStop(message).replace(/(?<= )(\d{4,})Ki\b/g, (_, digits: string) =>
+    humanBytes(BigInt(digits) * 1024n),
+  );
+}
+
+/** a, b and c. */
+export function listed(items: readonly string[]): string {
+  return items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1) ?? ''}`;
+}

@@ -1,0 +1,121 @@
+// What the containers' samples say of the minute before an OOM kill or an eviction.
+import { greatest, MIB } from '../../../config/numbers/bytes.ts';
+import type { OomKill } from '../../model/agent-event.ts';
+import type { GrownPod, OomFigures } from '../../model/oom.ts';
+import type { WatchedContainer } from '../../model/sizing.ts';
+import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
+import { podKey } from '../eviction/state/state.ts';
+import { podName } from '../pods/pod.ts';
+import { memoryLimitBytes } from '../pods/resources.ts';
+import { heldBytes, lastMinute, MINUTE_MS } from '../sizing/samples.ts';
+
+/** Less is what a healthy program does between two collections of garbage. */
+const MIN_GROWTH_BYTES = 8n * MIB;
+const MAX_NAMED = 3;
+/** A container that ended longer ago is an earlier run of the victim. */
+const JUST_ENDED_MS = 5000;
+
+function grownBytes({ minute, latest }: WatchedContainer, nowMs: number): bigint {
+  const first = minute.findLast(({ atMs }) => atMs <= nowMs - MINUTE_MS) ?? minute[0] ?? latest;
+  return heldBytes(latest) - heldBytes(first);
+}
+
+/** The pods that account for a tenth or more of what all pods have taken in the last minute, fastest first. */
+export function grownPods(containers: readonly WatchedContainer[], nowMs: number): readonly GrownPod[] {
+  const pods = new Map<string, GrownPod>();
+  for (const one of containers.filter(({ endedAtMs }) => endedAtMs === undefined)) {
+    const { namespace, name, uid = null } = one.pod;
+    const known = pods.get(podKey(one.pod));
+    pods.set(podKey(one.pod), {
+      namespace,
+      name,
+      uid,
+      grownBytes: (known?.grownBytes ?? 0n) + grownBytes(one, nowMs),
+      overMs: Math.max(known?.overMs ?? 0, Math.round(lastMinute(one, nowMs).overMs)),
+    });
+  }
+  const grown = [...pods.values()].filter((one) => one.grownBytes >= MIN_GROWTH_BYTES);
+  const totalBytes = grown.reduce((sum, one) => sum + one.grownBytes, 0n);
+  return grown
+    .filter((one) => one.grownBytes * 10n >= totalBytes)
+    .sort(
+      orderedBy<GrownPod>(
+        byNumber((one) => -one.grownBytes),
+        byText(podName),
+      ),
+    )
+    .slice(0, MAX_NAMED);
+}
+
+/**
+ * Adds the figures of its container to an OOM kill. `earlier` is from the scan before `containers`, whose last sample may
+ * be one of the emptied cgroup that has displaced the fullest.
+ */
+export function withOomFigures(
+  kill: OomKill,
+  { containers, earlier }: Readonly<Record<'containers' | 'earlier', readonly WatchedContainer[]>>,
+  nowMs: number,
+): OomKill {
+  const watched = containers.find(
+    ({ pod, container, endedAtMs = nowMs }) =>
+      kill.pod !== undefined &&
+      podKey(pod) === podKey(kill.pod) &&
+      container.name === kill.container &&
+      nowMs - endedAtMs <= JUST_ENDED_MS,
+  );
+  const victim = watched && atItsFullest(watched, earlier, nowMs);
+  const { limit } = kill;
+  const isShared = limit?.of === 'node' || limit?.of === 'kubepods' || limit?.of === 'tier';
+  const others = containers.filter((one) => one !== watched);
+  const statedBytes =
+    limit?.of === 'container' && victim !== undefined ? memoryLimitBytes(victim.container) : null;
+  return {
+    ...kill,
+    limit: limit && { of: limit.of, bytes: limit.bytes ?? statedBytes ?? undefined },
+    ...(watched && victim && figuresOf(watched, victim, nowMs)),
+    growing: isShared ? grownPods(victim === undefined ? others : [...others, victim], nowMs) : undefined,
+  };
+}
+
+function atItsFullest(
+  watched: WatchedContainer,
+  earlier: readonly WatchedContainer[],
+  nowMs: number,
+): WatchedContainer {
+  const displaced = earlier.filter(({ cgroup }) => cgroup === watched.cgroup).map(({ latest }) => latest);
+  const recent = watched.minute.filter(({ atMs }) => nowMs - atMs <= MINUTE_MS);
+  const [latest = watched.latest] = [...recent, ...displaced].sort(
+    orderedBy(
+      byNumber((sample) => -heldBytes(sample)),
+      byNumber(({ atMs }) => -atMs),
+    ),
+  );
+  return { ...watched, latest, endedAtMs: undefined };
+}
+
+function figuresOf(
+  watched: WatchedContainer,
+  fullest: WatchedContainer,
+  nowMs: number,
+): Pick<OomFigures, 'memory' | 'before'> {
+  const { atMs, currentBytes, anonBytes, sharedBytes, kernelBytes, cacheBytes } = fullest.latest;
+  const { overMs, stalledUs, refaultedBytes, highEvents } = lastMinute(watched, nowMs);
+  const before = {
+    overMs: Math.round(overMs),
+    grownBytes: greatest(0n, grownBytes(fullest, nowMs)),
+    stalledMs: stalledUs === undefined ? undefined : Number(stalledUs / 1000n),
+    refaultedBytes,
+    highEvents,
+  };
+  return {
+    memory: {
+      ageMs: Math.round(nowMs - atMs),
+      currentBytes,
+      anonBytes,
+      sharedBytes,
+      kernelBytes,
+      cacheBytes,
+    },
+    before: watched.minute.length > 1 ? before : undefined,
+  };
+}

@@ -1,0 +1,36 @@
+import type { OverviewContainer } from '../../model/overview.ts';
+import type { WatchedContainer } from '../../model/sizing.ts';
+import { podKey } from '../eviction/state/state.ts';
+import { memoryLimitBytes } from '../pods/resources.ts';
+import { heldBytes, lastMinute, MINUTE_MS } from '../sizing/samples.ts';
+import { numberOrNull } from './cgroups.ts';
+import { MIN_SPAN_MS } from './rates.ts';
+
+/** The running containers by `podKey`. */
+export function overviewContainers(
+  containers: readonly WatchedContainer[],
+  nowMs: number,
+): ReadonlyMap<string, readonly OverviewContainer[]> {
+  const byPod = new Map<string, readonly OverviewContainer[]>();
+  for (const one of containers.filter(({ endedAtMs }) => endedAtMs === undefined))
+    byPod.set(podKey(one.pod), [...(byPod.get(podKey(one.pod)) ?? []), overviewContainer(one, nowMs)]);
+  return byPod;
+}
+
+function overviewContainer(watched: WatchedContainer, nowMs: number): OverviewContainer {
+  const { container, latest } = watched;
+  const { overMs, stalledUs, refaultedBytes, highEvents } = lastMinute(watched, nowMs);
+  const perMinute = (rise: bigint | undefined): number | null =>
+    rise === undefined || overMs < MIN_SPAN_MS ? null : Math.round((Number(rise) * MINUTE_MS) / overMs);
+  const stalledUsPerMinute = perMinute(stalledUs);
+  return {
+    name: container.name,
+    currentBytes: Number(latest.currentBytes),
+    heldBytes: Number(heldBytes(latest)),
+    limitBytes: numberOrNull(memoryLimitBytes(container) ?? undefined),
+    stallPercent: stalledUsPerMinute === null ? null : Math.min(100, stalledUsPerMinute / (MINUTE_MS * 10)),
+    refaultedBytesPerMinute: perMinute(refaultedBytes),
+    highHits: numberOrNull(latest.highEvents),
+    highHitsPerMinute: perMinute(highEvents),
+  };
+}

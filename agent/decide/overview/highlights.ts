@@ -1,0 +1,78 @@
+// What `top` and the page point out. The page's bundle has this file too.
+import type { NodeOverview, OverviewContainer, OverviewPod, Severity } from '../../model/overview.ts';
+import { byNumber, orderedBy } from '../../text/ordered-by.ts';
+import { starvedResource } from '../eviction/signals/usage.ts';
+
+const MIB = 1 << 20;
+/** From here on the shipped alert fires. */
+const STALLED_PERCENT = 25;
+const MAX_NAMED = 3;
+
+/** Less than a mebibyte a minute is not worth pointing out. */
+export function isGrowing({ changeBytesPerMinute }: OverviewPod): boolean {
+  return (changeBytesPerMinute ?? 0) >= MIB;
+}
+
+/** The fastest, while memory is short. The pod that causes a shortage is often not the one that is evicted for it. */
+export function growingPods({ next, pods }: NodeOverview): readonly OverviewPod[] {
+  if (next.severity === 'ok' || starvedResource(next.signal) !== 'memory') return [];
+  return pods
+    .filter(isGrowing)
+    .toSorted(byNumber((pod) => -(pod.changeBytesPerMinute ?? 0)))
+    .slice(0, MAX_NAMED);
+}
+
+export interface NamedContainer extends OverviewContainer {
+  /** `namespace/name`. */
+  readonly pod: string;
+}
+
+/** Those that suffer most come first, then the largest. */
+export function containersOf(pods: readonly OverviewPod[]): readonly NamedContainer[] {
+  return pods
+    .flatMap(({ namespace, name, containers = [] }) =>
+      containers.map((one) => ({ ...one, pod: `${namespace}/${name}` })),
+    )
+    .sort(
+      orderedBy<NamedContainer>(
+        byNumber((one) => -Math.floor(one.stallPercent ?? 0)),
+        byNumber((one) => -(one.highHitsPerMinute ?? 0)),
+        byNumber((one) => -Math.floor((one.refaultedBytesPerMinute ?? 0) / MIB)),
+        byNumber((one) => -one.heldBytes),
+      ),
+    );
+}
+
+/** How bad each of a container's three figures is. */
+export function strainOf(
+  one: OverviewContainer,
+): Readonly<Record<'stall' | 'refaults' | 'throttling', Severity>> {
+  const percent = one.stallPercent ?? 0;
+  const slight = percent >= 1 ? 'near' : 'ok';
+  return {
+    stall: percent >= STALLED_PERCENT ? 'met' : slight,
+    refaults: (one.refaultedBytesPerMinute ?? 0) >= 10 * MIB ? 'near' : 'ok',
+    throttling: (one.highHitsPerMinute ?? 0) > 0 ? 'near' : 'ok',
+  };
+}
+
+/** The containers that lose most time to a lack of memory, each with a few words. Without PSI, throttling is all that shows. */
+export function slowedContainers(
+  pods: readonly OverviewPod[],
+): readonly { readonly name: string; readonly what: string; readonly severity: Severity }[] {
+  return containersOf(pods)
+    .flatMap((one) => {
+      const { stall, throttling } = strainOf(one);
+      const parts = [
+        ...(stall === 'ok' ? [] : [`stalled ${percentText(one.stallPercent)}`]),
+        ...(throttling === 'ok' ? [] : ['throttled']),
+      ];
+      const severity = stall === 'ok' ? throttling : stall;
+      return severity === 'ok' ? [] : { name: `${one.pod}/${one.name}`, what: parts.join(' and '), severity };
+    })
+    .slice(0, MAX_NAMED);
+}
+
+export function percentText(percent: number | null): string {
+  return percent === null ? '-' : `${Math.floor(percent)}%`;
+}

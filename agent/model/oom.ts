@@ -1,0 +1,42 @@
+/** A pod that took memory shortly before a shortage, page cache aside. */
+export interface GrownPod {
+  readonly namespace: string;
+  readonly name: string;
+  readonly uid: string | null;
+  readonly grownBytes: bigint;
+  readonly overMs: number;
+}
+
+/** `container-or-pod`: both cgroups were gone before their counters could be read. `node`: no limit at or below kubepods. */
+export const OOM_LIMITS = ['container', 'pod', 'container-or-pod', 'tier', 'kubepods', 'node'] as const;
+
+/** Why the kernel killed, and what led up to it. What is not known is absent. */
+export interface OomFigures {
+  /** Whose limit was reached. */
+  readonly limit?:
+    | { readonly of: (typeof OOM_LIMITS)[number]; readonly bytes?: bigint | undefined }
+    | undefined;
+  /** The container at its fullest reading of the minute before, `ageMs` before the kill was seen. */
+  readonly memory?:
+    | {
+        readonly ageMs: number;
+        readonly currentBytes: bigint;
+        readonly anonBytes: bigint;
+        readonly sharedBytes: bigint;
+        readonly kernelBytes: bigint;
+        readonly cacheBytes: bigint;
+      }
+    | undefined;
+  /** What the container went through in the `overMs` before. */
+  readonly before?:
+    | {
+        readonly overMs: number;
+        readonly grownBytes: bigint;
+        readonly stalledMs?: number | undefined;
+        readonly refaultedBytes?: bigint | undefined;
+        readonly highEvents?: bigint | undefined;
+      }
+    | undefined;
+  /** Fastest first; only where pods share the limit. */
+  readonly growing?: readonly GrownPod[] | undefined;
+}

@@ -1,0 +1,57 @@
+// What has happened to a pod, as its status, its Events and the audit log tell it. Times are RFC 3339.
+import type { OomFigures } from './oom.ts';
+import type { ContainerPast, Disruption } from './pod-status.ts';
+import type { RecordedEviction } from './recorded-eviction.ts';
+
+/** An audit record of the kind `oom-kill`. */
+export interface RecordedOomKill extends OomFigures {
+  readonly time: string;
+  readonly namespace: string;
+  readonly name: string;
+  readonly uid: string | null;
+  readonly container: string | null;
+}
+
+/** An audit record of the kind `stuck`. */
+export interface RecordedStall {
+  readonly time: string;
+  readonly pod: string;
+  readonly container: string | null;
+  readonly highBytes: bigint;
+  readonly action: string;
+}
+
+/** A Kubernetes Event about a pod. */
+export interface PodEvent {
+  readonly time: string;
+  readonly reason: string;
+  readonly message: string;
+}
+
+/** A container's counters since it started. */
+export interface ContainerStrain {
+  readonly container: string;
+  /** How often it was throttled at memory.high. */
+  readonly highEvents?: bigint | undefined;
+  /** Set while its memory is at that limit. */
+  readonly atHighBytes?: bigint | undefined;
+  readonly stalledMs?: number | undefined;
+  readonly refaultedBytes?: bigint | undefined;
+}
+
+/** What the audit log has under one pod name, oldest first. */
+export interface RecordedPast {
+  readonly evictions: readonly RecordedEviction[];
+  readonly oomKills: readonly RecordedOomKill[];
+  readonly stalls: readonly RecordedStall[];
+}
+
+/** All of it. */
+export interface PodPast extends RecordedPast {
+  readonly disruption: Disruption | null;
+  /** Those that have restarted or failed. */
+  readonly containers: readonly (ContainerPast & { readonly name: string })[];
+  readonly strain: readonly ContainerStrain[];
+  /** Oldest first; fetched only with --from-cluster. */
+  readonly events: readonly PodEvent[];
+}
