@@ -207,7 +207,7 @@ const incoming = files.write(
   'pod.json',
   one('new', 500, [{ operator: 'Exists' }], { priority: 2_000_000_000 }),
 );
-const tooLarge = files.write('large.json', one('new', 500, [{ operator: 'Lt' }]));
+const tooLarge = files.write('large.json', one('new', 500, [{ key: 'b', operator: 'Lt', value: '5' }]));
 const devices = files.write('devices.json', {
   kind: 'List',
   items: [
