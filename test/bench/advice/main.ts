@@ -85,6 +85,8 @@ async function rowOf(program: Program, run: Run): Promise<readonly string[]> {
   const limitMib = Math.min(fromLow.limitMib, fromHigh.limitMib);
   const requestMib = Math.min(fromLow.requestMib, fromHigh.requestMib);
   const checked = await run({ program, aim: 'check', requestMib, limitMib });
+  const second = isThrashing(checked) ? await run({ program, aim: 'check', ...advised(checked) }) : undefined;
+  const again = second === undefined ? '' : `; then advised ${second.requestMib}: ${fateOf(second)}`;
   const heldMib = Math.max(low.heldMib, high.heldMib);
   const shortMib = Math.floor(requestMib / SHORT_DIVISOR);
   const short =
@@ -98,7 +100,7 @@ async function rowOf(program: Program, run: Run): Promise<readonly string[]> {
     program,
     String(heldMib),
     `${fromLow.requestMib}, ${fromHigh.requestMib}`,
-    fateOf(checked),
+    fateOf(checked) + again,
     short,
     sampled.join(', '),
   ];
@@ -109,11 +111,18 @@ function advised({ advice, requestMib, limitMib }: Result): Size {
   return { requestMib: requestBytes / MIB, limitMib: limitBytes / MIB };
 }
 
-function fateOf({ pods: [pod], isCut, failure, requestMib, aim }: Result): string {
+function isThrashing({ pods: [pod], requestMib, aim }: Result): boolean {
+  return aim === 'check' && (pod?.refaults ?? 0) / PAGES_PER_MIB >= requestMib * THRASHING_SHARE;
+}
+
+function fateOf(result: Result): string {
+  const {
+    pods: [pod],
+    isCut,
+    failure,
+  } = result;
   if (pod === undefined || isCut) return 'HUNG';
   if (pod.endedBy !== null) return `ENDED by ${pod.endedBy}`;
   if (failure !== null) return `FAILED: ${failure}`;
-  const rereadMib = pod.refaults / PAGES_PER_MIB;
-  const isThrashing = aim === 'check' && rereadMib >= requestMib * THRASHING_SHARE;
-  return `${isThrashing ? 'THRASHES, ' : ''}${rereadMib.toFixed(0)}Mi read again`;
+  return `${isThrashing(result) ? 'THRASHES, ' : ''}${(pod.refaults / PAGES_PER_MIB).toFixed(0)}Mi read again`;
 }
