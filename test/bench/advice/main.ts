@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import yargs from 'yargs';
 import { EXIT } from '../../../agent/exit.ts';
 import { PSI_KERNEL_TOOLS, psiKernelFolder } from '../../kernel/machine/psi-kernel.ts';
@@ -15,6 +16,9 @@ const FAR_TOO_HIGH = { requestMib: 1000, limitMib: 1100 } as const;
 const SHORT_DIVISOR = 1.3;
 /** A program thrashes if it reads this share of its request again. */
 const THRASHING_SHARE = 0.25;
+
+/** User-mode Linux maps each scattered page of a process on its own, and ends the process if the host refuses. */
+const MAPPINGS = 1_048_576;
 
 type Result = Trial & Outcome;
 type Run = (trial: Trial) => Promise<Result>;
@@ -39,6 +43,10 @@ export async function main(args: readonly string[]): Promise<number> {
     console.error(`the programs cannot run here: ${lack}`);
     return EXIT.unavailable;
   }
+  if (Number(readFileSync('/proc/sys/vm/max_map_count', 'utf8')) < MAPPINGS)
+    console.error(
+      `the JVM can crash beside the neighbour unless you set sysctl vm.max_map_count=${MAPPINGS}`,
+    );
   const machine = await workloadMachine<Trial, Outcome>(
     scratchFolder('advice'),
     await psiKernelFolder(),
