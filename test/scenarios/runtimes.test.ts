@@ -68,6 +68,13 @@ class RuntimeNode {
     vacate(this.container);
   }
 
+  /** What memory.low is worth for a cgroup once the plan is written. */
+  async effectiveLowBytes(path: string): Promise<number | undefined> {
+    const { stdout } = await this.node.run('plan', ...this.options, '-o', 'json');
+    const { effective } = JSON.parse(stdout) as { effective: readonly { cgroup: string; low: number }[] };
+    return effective.find(({ cgroup }) => path.endsWith(`/${cgroup}`))?.low;
+  }
+
   async text(...argv: readonly string[]): Promise<string> {
     const { stdout, stderr, warnings } = await this.node.run(...argv);
     return [stdout, stderr, ...warnings].join(' ').replaceAll(/\s+/g, ' ');
@@ -129,16 +136,15 @@ describe("crun's sub-cgroup", () => {
     expect(valuesIn(inner)[1]).toBe(`${640 * MI}`);
   });
 
-  it('is one container in plan, explain and doctor', async () => {
+  it('shows in plan, explain and doctor', async () => {
     const at = await RuntimeNode.of('systemd', 'cri-o');
-    at.nest('container');
+    const inner = at.nest('container');
     expect(await at.node.ask('plan', ...at.options)).toMatchObject({
       throttling: { cgroups: [{ container: 'app', usedBytes: 200 * MI }] },
     });
     expect(await at.text('plan', ...at.options)).toContain('app (outer)');
-    const explained = await at.text('explain', 'default/web', ...at.options);
-    expect(explained.match(/container app keeps/g)).toHaveLength(1);
-    expect(explained).toContain('container app keeps nothing for certain');
+    expect(await at.text('explain', 'default/web', ...at.options)).toContain('container app (outer)');
+    expect(await at.effectiveLowBytes(inner)).toBe(200 * MI);
     expect(await at.text('doctor')).toContain("1 pod runs in crun's sub-cgroups");
   });
 });
@@ -185,7 +191,7 @@ describe('a sandbox', () => {
     expect(await at.node.ask('apply', ...at.options)).toMatchObject({ summary: { written: 0, missing: 0 } });
     const explained = await at.text('explain', 'default/web', ...at.options);
     expect(explained).toContain('get no memory.high, memory.swap.max or memory.oom.group');
-    expect(explained).toContain('container (sandbox) keeps 200Mi');
+    expect(await at.effectiveLowBytes(sandbox)).toBe(200 * MI);
   });
 
   it("in the pod's own cgroup, as gVisor's is under cgroupfs, has the pod's values", async () => {
