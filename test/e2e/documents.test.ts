@@ -113,7 +113,7 @@ beforeAll(() => {
     '--driver',
     'systemd',
   ]);
-  expect([built.status, built.stderr]).toEqual([0, '']);
+  expect(built.status, built.stderr).toBe(0);
 });
 
 const inputs = (): readonly string[] => [

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { request } from 'node:http';
+import type { NodeOverview } from '../../../agent/model/overview.ts';
 import { sleep, until } from './machine.ts';
 
 /** A record of the audit log, as far as a case knows it. */
@@ -113,6 +114,17 @@ export class RunningAgent {
     }
   }
 
+  /** Waits for a sample in which some container holds more than this. */
+  async hasSampled(bytes: number): Promise<void> {
+    const endMs = performance.now() + LONGEST_WAIT_MS;
+    while (performance.now() < endMs) {
+      const { pods = [] } = JSON.parse((await this.#ask('/overview')) ?? '{}') as Partial<NodeOverview>;
+      if (pods.some(({ containers = [] }) => containers.some(({ heldBytes }) => heldBytes > bytes))) return;
+      await sleep(300);
+    }
+    throw new Error(this.#unseen(`a container with ${bytes} bytes`));
+  }
+
   async settled(): Promise<void> {
     const sinceMs = Date.now();
     await this.state((state) => isSettled(state, sinceMs), 'nothing left to write');
@@ -131,9 +143,9 @@ export class RunningAgent {
   }
 
   /** Gives the answer, undefined where there was no tick yet. */
-  async #ask(): Promise<string | undefined> {
+  async #ask(path = '/state'): Promise<string | undefined> {
     return await new Promise((resolve, reject) => {
-      const where = { socketPath: this.#socket, path: '/state', headers: { Host: 'localhost' } };
+      const where = { socketPath: this.#socket, path, headers: { Host: 'localhost' } };
       const asking = request({ ...where, agent: false, timeout: 20_000 }, (response) => {
         let text = '';
         response.setEncoding('utf8').on('data', (part: string) => {

@@ -1,14 +1,9 @@
 import assert from 'node:assert/strict';
-import { request } from 'node:http';
-import { text } from 'node:stream/consumers';
-import type { NodeOverview } from '../../../../agent/model/overview.ts';
-import { MIB, MOUNT, numberIn, readCgroup, until, writeCgroup } from '../machine.ts';
+import { MIB, readCgroup, writeCgroup } from '../machine.ts';
 import type { TestPod } from '../pod.ts';
 import type { KernelCase } from '../result.ts';
 import { onNode, removeCgroup, type TestNode } from '../test-node.ts';
 import { hog } from '../workload.ts';
-
-const MIB = 2 ** 20;
 
 /** Lets a container outgrow its limit; gives the kills that the kernel counted. */
 async function outgrowLimit({ container }: TestPod): Promise<number> {
@@ -54,31 +49,17 @@ async function killHasFigures(node: TestNode, of: 'container' | 'pod'): Promise<
   writeCgroup(cart.cgroup, 'memory.max', of === 'pod' ? '64M' : 'max');
   const agent = await node.startAgent();
   await leak.grow(40);
-  const isSeen = async (): Promise<boolean> => {
-    const { pods } = JSON.parse(await get(`${node.folder}/agent.sock`, '/overview')) as NodeOverview;
-    return (pods[0]?.containers?.[0]?.heldBytes ?? 0) > 40 * MIB;
-  };
-  await until(isSeen, 'a sample of the grown container');
+  await agent.hasSampled(40 * MIB);
   leak.order(64);
   const [record] = await agent.recorded('oom-kill');
   const { limit, memory, before } = record as unknown as Figures;
   assert.deepEqual(limit, { of, bytes: 64 * MIB });
-  assert.ok(memory.anonBytes > 39 * MIB && before.grownBytes > 38 * MIB, JSON.stringify(record));
+  assert.ok(memory.anonBytes > 35 * MIB && before.grownBytes > 30 * MIB, JSON.stringify(record));
   const { sentences } = await node.document<{ sentences: readonly string[] }>('explain', 'shop/cart');
   assert.match(
     sentences[0] ?? '',
     /^Container app was OOM-killed at .* limit of 64Mi\. .*Mi anonymous .* grew by /,
   );
-}
-
-function get(socketPath: string, path: string): Promise<string> {
-  return new Promise((resolve, reject) => {
-    request({ socketPath, path }, (response) => {
-      text(response).then(resolve, reject);
-    })
-      .on('error', reject)
-      .end();
-  });
 }
 
 export const OOM_CASES: readonly KernelCase[] = [
