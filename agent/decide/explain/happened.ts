@@ -31,7 +31,7 @@ export function happenedSentences(pod: Pod | undefined, past: PodPast): readonly
   const killed = new Set([...containers, ...oomKills.map(({ container }) => container)]);
   return [
     ...(disruption === null ? [] : [disruptionSentence(disruption)]),
-    ...(eviction === undefined ? [] : [evictionParagraph(eviction, pod)]),
+    ...(eviction === undefined ? [] : evictionSentences(eviction, pod)),
     ...[...killed].flatMap((name) => oomParagraph(name, pod, past)),
     ...past.containers.flatMap(restartSentence),
     ...strain.flatMap(strainSentence),
@@ -72,15 +72,13 @@ function isOfEarlierPod({ uid }: { readonly uid: string | null }, pod: Pod | und
   return uid !== null && pod?.uid !== undefined && uid !== pod.uid;
 }
 
-function evictionParagraph(eviction: RecordedEviction, pod: Pod | undefined): string {
+function evictionSentences(eviction: RecordedEviction, pod: Pod | undefined): readonly string[] {
   const subject = isOfEarlierPod(eviction, pod) ? 'An earlier pod of this name' : 'It';
   const { happened, advice } = evictionReport(eviction);
   const change = advice
     .slice(0, 1)
     .map(({ title }) => `What to change: ${title}; --evicted gives the whole report.`);
-  return [`${subject} ${evictionVerdict(eviction)}${atText(eviction.time)}.`, ...happened, ...change].join(
-    ' ',
-  );
+  return [`${subject} ${evictionVerdict(eviction)}${atText(eviction.time)}.`, ...happened, ...change];
 }
 
 /** A container's last kill: from the audit log, unless the status has a later one. */
