@@ -2,7 +2,7 @@ import { diskTree } from '../../cgroup/disk/disk-tree.ts';
 import { type FileTree, subtree } from '../../cgroup/tree/file-tree.ts';
 import type { Warning } from '../../cgroup/warning.ts';
 import { greatest } from '../../config/numbers/bytes.ts';
-import { byContainer, dayOf, KEPT_DAYS, seenOnce } from '../decide/sizing/history.ts';
+import { byContainer, dayOf, KEPT_DAYS, killedByStatus, seenOnce } from '../decide/sizing/history.ts';
 import { type Need, needOf } from '../decide/sizing/need.ts';
 import { workloadKey } from '../decide/sizing/workload.ts';
 import type { Container, Pod } from '../model/pod.ts';
@@ -44,7 +44,12 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   const stored = days.flatMap(({ histories }) => histories);
   const nowMs = isCapture ? stored.reduce((last, { lastSeenMs }) => Math.max(last, lastSeenMs), 0) : wallMs;
   const present = presentNeeds(node).map(({ pod, container, need }) => seenOnce(pod, container, need, nowMs));
-  const all = byContainer([...stored, ...present]);
+  // The agent knows more of a kill than the status does.
+  const seenKilled = new Set(stored.filter(({ oomKills }) => oomKills > 0).map(workloadKey));
+  const killed = node.pods
+    .flatMap((pod) => pod.containers.flatMap((container) => killedByStatus(pod, container, nowMs) ?? []))
+    .filter((one) => !seenKilled.has(workloadKey(one)));
+  const all = byContainer([...stored, ...killed, ...present]);
   return {
     histories: [...all.values()],
     peaksBytes: present.reduce((sum, one) => sum + (all.get(workloadKey(one))?.heldBytes ?? 0n), 0n),

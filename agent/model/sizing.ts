@@ -51,7 +51,7 @@ export interface WorkloadContainer {
 export interface Size {
   /** The pod in which it was last seen. */
   readonly pod: string;
-  /** Absent if the pod requests memory for all its containers together. */
+  /** Absent if the pod requests memory for all its containers together. Both are if a claim adds to them. */
   readonly requestBytes?: bigint;
   readonly limitBytes?: bigint;
   readonly isGuaranteed: boolean;
@@ -81,6 +81,8 @@ export interface ContainerHistory extends WorkloadContainer, Size {
   readonly oomKills: number;
   /** The highest limit of its own at which it was OOM-killed. */
   readonly oomLimitBytes?: bigint;
+  /** Only the pod's status tells of the kill, and that does not say whose limit it was. Never stored. */
+  readonly isOomLimitAssumed?: true;
 }
 
 export const SEVERITIES = ['high', 'medium', 'low'] as const;

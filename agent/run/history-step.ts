@@ -1,6 +1,5 @@
 import { finishesWithin } from '../deadline.ts';
 import { dayOf } from '../decide/sizing/history.ts';
-import { heldBytes } from '../decide/sizing/samples.ts';
 import { type Moment, Today } from '../decide/sizing/today.ts';
 import type { OomKill } from '../model/agent-event.ts';
 import type { Pod } from '../model/pod.ts';
@@ -64,13 +63,12 @@ export class HistoryStep {
   #noteOomKill(kill: OomKill, pods: readonly Pod[], now: Moment): void {
     const isVictim = ({ namespace, name }: Pod): boolean =>
       namespace === kill.pod?.namespace && name === kill.pod.name;
-    const watched = this.#deps.containers.all.findLast(
-      ({ pod, container }) => isVictim(pod) && container.name === kill.container,
-    );
-    const pod = pods.find(isVictim) ?? watched?.pod;
+    const pod = pods.find(isVictim) ?? this.#deps.containers.all.findLast((one) => isVictim(one.pod))?.pod;
     const container = pod?.containers.find(({ name }) => name === kill.container);
-    if (pod !== undefined && container !== undefined)
-      this.#today.noteOomKill(pod, container, watched === undefined || heldBytes(watched.latest) > 0n, now);
+    if (pod === undefined || container === undefined) return;
+    // The limit of a pod is the sum of its containers', unless it has one of its own.
+    const own = pod.podLevel === undefined ? ['container', 'pod', 'container-or-pod'] : ['container'];
+    this.#today.noteOomKill(pod, container, own.includes(kill.limit?.of ?? ''), now);
   }
 
   async #store(now: Moment): Promise<void> {

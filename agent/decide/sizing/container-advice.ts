@@ -50,12 +50,15 @@ export function mayRequestTooMuch(history: ContainerHistory, rules: SizingRules)
   return containerAdvice(history, rules) === undefined && lowered(history) !== undefined;
 }
 
-function oomKilled({ oomKills, oomLimitBytes = 0n, limitBytes }: ContainerHistory): Finding | undefined {
+function oomKilled(history: ContainerHistory): Finding | undefined {
+  const { oomKills, oomLimitBytes = 0n, limitBytes, isOomLimitAssumed } = history;
+  const times = oomKills === 1 ? '' : ` ${oomKills} times`;
+  const where = isOomLimitAssumed === true ? ', probably at' : ' at';
   if (limitBytes === undefined || oomLimitBytes < limitBytes) return undefined;
   return {
     code: 'oom-killed',
     severity: 'high',
-    what: `was OOM-killed ${oomKills === 1 ? '' : `${oomKills} times `}at its limit of ${size(limitBytes)}, so its real peak is not known`,
+    what: `was OOM-killed${times}${where} its limit of ${size(limitBytes)}, so its real peak is not known`,
     limitBytes: percentOf(limitBytes, MARGINS.afterOomKill),
   };
 }

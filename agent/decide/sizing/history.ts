@@ -2,7 +2,7 @@ import { greatest } from '../../../config/numbers/bytes.ts';
 import type { Container, Pod } from '../../model/pod.ts';
 import type { ContainerHistory } from '../../model/sizing.ts';
 import { byNumber, byText, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
-import type { Need } from './need.ts';
+import { type Need, NO_NEED } from './need.ts';
 import { sizeOf, workloadContainer, workloadKey } from './workload.ts';
 
 /** The history is kept by the day in UTC: today, and the seven days before. */
@@ -28,6 +28,14 @@ export function seenOnce(pod: Pod, container: Container, need: Need, wallMs: num
   };
 }
 
+/** The same for a container whose status says that it was OOM-killed; undefined if it does not. */
+export function killedByStatus(pod: Pod, container: Container, wallMs: number): ContainerHistory | undefined {
+  const { exit, exitBefore } = container.past ?? {};
+  if (![exit?.reason, exitBefore?.reason].includes('OOMKilled')) return undefined;
+  const seen = seenOnce(pod, container, NO_NEED, wallMs);
+  return { ...seen, oomKills: 1, oomLimitBytes: seen.limitBytes, isOomLimitAssumed: true };
+}
+
 /** Two histories of a container as one. What it has asked for is that of the later. */
 export function joined(earlier: ContainerHistory, later: ContainerHistory): ContainerHistory {
   const both = (
@@ -49,6 +57,7 @@ export function joined(earlier: ContainerHistory, later: ContainerHistory): Cont
     refaultedBytes: both('refaultedBytes', sum),
     stalledUs: both('stalledUs', sum),
     highEvents: both('highEvents', sum),
+    isOomLimitAssumed: earlier.isOomLimitAssumed ?? later.isOomLimitAssumed,
     oomKills: earlier.oomKills + later.oomKills,
     oomLimitBytes: both('oomLimitBytes', greatest),
   };

@@ -16,6 +16,8 @@ export interface Need {
   readonly thrashedAtBytes?: bigint;
 }
 
+export const NO_NEED: Need = { heldBytes: 0n, neededBytes: 0n };
+
 export function needOf(container: Pick<WatchedContainer, 'latest' | 'minute'>): Need {
   const { latest } = container;
   const { cacheBytes, activeCacheBytes, reclaimedBytes, currentBytes } = latest;

@@ -1,7 +1,7 @@
 import type { Container, Pod } from '../../model/pod.ts';
 import type { ContainerHistory, ContainerSample, WatchedContainer } from '../../model/sizing.ts';
 import { byContainer, joined, MAX_CONTAINERS, mostWorthKeeping, seenOnce } from './history.ts';
-import { type Growth, isGrowing, needOf, nextGrowth } from './need.ts';
+import { type Growth, isGrowing, NO_NEED, needOf, nextGrowth } from './need.ts';
 import { MINUTE_MS, riseBetween } from './samples.ts';
 import { workloadKey } from './workload.ts';
 
@@ -26,7 +26,6 @@ const NOTE_EVERY_MS = MINUTE_MS;
 const LONGEST_GAP_MS = 5 * MINUTE_MS;
 /** A peak is news if it is higher by a twentieth. */
 const NEWS_DIVISOR = 20n;
-const NO_NEED = { heldBytes: 0n, neededBytes: 0n } as const;
 
 /** Sums the samples of containers up into the history of one day. */
 export class Today {

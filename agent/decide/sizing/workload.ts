@@ -45,10 +45,13 @@ export function isJob({ kind }: WorkloadContainer): boolean {
 }
 
 export function sizeOf(pod: Pod, container: Container): Size {
+  const hasClaim =
+    container.claimed?.requests.has('memory') === true || container.claimed?.limits.has('memory') === true;
+  const isShared = pod.podLevel?.requests.has('memory') === true;
   return {
     pod: pod.name,
-    requestBytes: pod.podLevel?.requests.has('memory') === true ? undefined : memoryRequestBytes(container),
-    limitBytes: memoryLimitBytes(container) ?? undefined,
+    requestBytes: hasClaim || isShared ? undefined : memoryRequestBytes(container),
+    limitBytes: hasClaim ? undefined : (memoryLimitBytes(container) ?? undefined),
     isGuaranteed: qosClassInForce(pod) === 'Guaranteed',
     isCritical: isCritical(pod) || undefined,
   };

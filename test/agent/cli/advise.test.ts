@@ -1,6 +1,7 @@
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { dayOf } from '../../../agent/decide/sizing/history.ts';
+import { container } from '../../fakes/cluster/pods.ts';
 import { BuiltNode, MI, runningPod } from '../../fakes/node/built-node.ts';
 import { run } from '../../fakes/program/fake-nodes.ts';
 import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../../fakes/program/hostile-names.ts';
@@ -57,6 +58,25 @@ describe('advise', () => {
         'hungry request-too-low',
         'idle request-too-high',
       ]);
+  });
+
+  it('takes an OOM kill from the status of a container that does not even run', async () => {
+    const node = await smallNode();
+    const containerStatuses = [
+      {
+        name: 'app',
+        restartCount: 4,
+        state: { waiting: { reason: 'CrashLoopBackOff' } },
+        lastState: { terminated: { exitCode: 137, reason: 'OOMKilled' } },
+      },
+    ];
+    const containers = [container('app', { memory: '64Mi' }, { memory: '128Mi' })];
+    const pods = node.list([
+      runningPod('looping', '', { spec: { containers }, status: { containerStatuses } }),
+    ]);
+    const { stdout } = await run('advise', '--offline', '--pods', pods);
+    expect(stdout).toContain('It was OOM-killed, probably at its limit of 128Mi');
+    expect(stdout).toContain('resources: {requests: {memory: 128Mi}, limits: {memory: 192Mi}}');
   });
 
   it('leaves out days that are older than a week, and warns of those of a newer release', async () => {

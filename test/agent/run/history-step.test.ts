@@ -228,6 +228,25 @@ describe('the history of a container', () => {
     });
   });
 
+  it('has its OOM kills, and the limit only of those that met its own', async () => {
+    const node = new WatchedNode();
+    const pods = [podNamed('container'), podNamed('node')];
+    for (const pod of pods) node.add(pod, { anon: 100 });
+    await node.tick();
+    node.remove('container');
+    await node.tick(
+      1,
+      1000,
+      pods.map((pod) => ({ pod, container: 'app', limit: { of: pod.name } }) as unknown as OomKill),
+    );
+    const stored = await node.stored();
+    expect(stored).toMatchObject({
+      container: { oomKills: 1, oomLimitBytes: mi(256) },
+      node: { oomKills: 1 },
+    });
+    expect(stored['node']).not.toHaveProperty('oomLimitBytes');
+  });
+
   it('takes no reading of a container while the node rests', async () => {
     const node = new WatchedNode();
     for (let index = 0; index < 100; index += 1) node.add(podNamed(`p${index}`), { anon: 20 });

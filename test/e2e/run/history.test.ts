@@ -1,0 +1,24 @@
+import { describe, expect, it } from 'vitest';
+import { beside, CALM_MIB, FLOUR, onCalmNode } from '../support/agent-on-node.ts';
+
+describe('the history of an agent in dry-run', () => {
+  it(
+    'has a peak that is over, for advise and after a restart',
+    onCalmNode(async (on) => {
+      const heldMib = async (): Promise<number> => {
+        const { stdout } = await beside(['advise', '--root', on.node.root, '-o', 'json']);
+        const { advice } = JSON.parse(stdout) as {
+          advice: { pod?: string; evidence: { heldBytes: number } }[];
+        };
+        return (advice.find(({ pod }) => pod?.startsWith('flour'))?.evidence.heldBytes ?? 0) / 2 ** 20;
+      };
+      on.kernel.use(FLOUR.leaf, 150);
+      const peakMib = await heldMib();
+      await (await on.started([])).kill('SIGTERM');
+      on.kernel.use(FLOUR.leaf, CALM_MIB);
+      await (await on.started([])).kill('SIGTERM');
+      expect(peakMib).toBeGreaterThan(100);
+      expect(await heldMib()).toBe(peakMib);
+    }),
+  );
+});
