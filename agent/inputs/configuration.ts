@@ -94,7 +94,7 @@ export function loadSettingsLeniently(
   const { main, dropIns } = nodeqosConfigurationTexts(files, root);
   const { settings, errors } = readNodeQosConfiguration(main, dropIns);
   if (settings !== undefined) return { settings };
-  const salvaged = salvagedSettings(main === undefined ? dropIns : [main, ...dropIns]);
+  const salvaged = salvagedSettings(main, dropIns);
   return { ...salvaged, mistake: errors.map(formatFinding)[0] ?? 'the configuration is invalid' };
 }
 

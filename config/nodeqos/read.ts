@@ -73,11 +73,17 @@ export function readNodeQosConfiguration(
  * For undoing nodeqos' work while its configuration is invalid: the defaults, with those stated keys that say where and how it
  * has written. `isGuess`: a file or its stateDir could not be read.
  */
-export function salvagedSettings(files: readonly TextFile[]): {
+export function salvagedSettings(
+  main: TextFile | undefined,
+  dropIns: readonly TextFile[],
+): {
   readonly settings: NodeQosSettings;
   readonly isGuess: boolean;
 } {
-  const sources = files.flatMap((file) => openSource(file, 'optional', { errors: [], warnings: [] }) ?? []);
+  const files = main === undefined ? dropIns : [main, ...dropIns];
+  const sources = files.flatMap(
+    (file) => openSource(file, file === main ? 'needed' : 'optional', { errors: [], warnings: [] }) ?? [],
+  );
   const stated = sources.reduce<PlainRecord>((record, source) => mergePatch(record, source.record), {});
   const patches: readonly PlainRecord[] = [
     { stateDir: valueIn(stated, ['stateDir']) ?? null },

@@ -238,7 +238,7 @@ describe('a configuration that the kubelet or nodeqos refuses', () => {
     ],
     ['apply', '--kubelet-config', 'evictionHard: {memory.available: 1}', /bad\.yaml:3:\d+: evictionHard/],
     ['rank', '--config', 'evicton: {}', /bad\.yaml:3:1: evicton: unknown key/],
-    ['reset', '--config', 'memoryQos: {protection: both}', /bad\.yaml:3:\d+: memoryQos\.protection/],
+    ['reset', '--config', 'stateDir: [a]', /bad\.yaml:3:\d+: stateDir: .* may name another stateDir/],
   ])('%s %s: 65 with line and column', async (command, option, line, words) => {
     const head =
       option === '--config'
