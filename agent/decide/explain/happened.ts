@@ -43,7 +43,7 @@ export function happenedSentences(pod: Pod | undefined, past: PodPast): readonly
 }
 
 /** 2026-03-01 03:10:00 UTC. */
-export function clockText(time: string): string {
+function clockText(time: string): string {
   const date = new Date(time);
   return Number.isNaN(date.getTime()) ? time : date.toISOString().replace('T', ' ').replace(/\..*/, ' UTC');
 }

@@ -13,7 +13,7 @@ import {
 } from './resources.ts';
 
 /** One container of a QosReport. Bytes; null if there is none. */
-export interface ContainerEntry {
+interface ContainerEntry {
   readonly name: string;
   readonly type: ContainerType;
   readonly memoryRequestBytes: bigint;
