@@ -20,7 +20,7 @@ export class StaleConnection extends Error {}
  */
 export function send(
   scheme: 'http' | 'https',
-  options: RequestOptions & { readonly headers: Readonly<Record<string, string>> },
+  options: Omit<RequestOptions, 'headers'> & { readonly headers: Readonly<Record<string, string>> },
   body?: string,
 ): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
