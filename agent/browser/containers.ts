@@ -1,5 +1,5 @@
-import { containersOf, type NamedContainer, percentText, strainOf } from '../decide/overview/highlights.ts';
 import type { OverviewPod, Severity } from '../model/overview.ts';
+import { containersOf, type NamedContainer, percentText, strainOf } from '../text/highlights.ts';
 import { byId, h, show } from './dom.ts';
 import { bytes } from './format.ts';
 

@@ -1,5 +1,5 @@
-import { isGrowing } from '../decide/overview/highlights.ts';
 import type { NodeOverview, OverviewPod } from '../model/overview.ts';
+import { isGrowing } from '../text/highlights.ts';
 import { byId, h, key, layer, show, withAttributes } from './dom.ts';
 import { bytes } from './format.ts';
 

@@ -1,7 +1,7 @@
 import { amountText } from '../decide/eviction/signals/usage.ts';
-import { growingPods, slowedContainers } from '../decide/overview/highlights.ts';
 import type { NodeOverview, OverviewSignal, OverviewThreshold } from '../model/overview.ts';
 import type { PageSnapshot } from '../model/page.ts';
+import { growingPods, slowedContainers } from '../text/highlights.ts';
 import { humanDuration } from '../text/human.ts';
 import { assumptionsText } from '../text/verdict.ts';
 import { visible } from '../text/visible.ts';

@@ -1,6 +1,6 @@
-import { containersOf } from '../../decide/overview/highlights.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
+import { containersOf } from '../../text/highlights.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { shellWord } from '../../text/shell-word.ts';
 import { recentLines, tierLines } from './activity.ts';

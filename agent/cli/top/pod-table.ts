@@ -1,6 +1,6 @@
-import { containersOf, isGrowing, percentText, strainOf } from '../../decide/overview/highlights.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
+import { containersOf, isGrowing, percentText, strainOf } from '../../text/highlights.ts';
 import {
   bytesText,
   countText,

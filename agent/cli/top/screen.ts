@@ -1,5 +1,5 @@
-import { containersOf } from '../../decide/overview/highlights.ts';
 import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
+import { containersOf } from '../../text/highlights.ts';
 import { recentLines, tierLines } from './activity.ts';
 import { timeText } from './amounts.ts';
 import { containerTable } from './container-table.ts';

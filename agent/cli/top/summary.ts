@@ -1,8 +1,8 @@
 import { isInBytes } from '../../decide/eviction/signals/usage.ts';
-import { growingPods, slowedContainers } from '../../decide/overview/highlights.ts';
 import { timeLeftText } from '../../decide/overview/next-eviction.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { NodeOverview, OverviewAgent, OverviewSignal, OverviewThreshold } from '../../model/overview.ts';
+import { growingPods, slowedContainers } from '../../text/highlights.ts';
 import { counted } from '../../text/human.ts';
 import { assumptionsText } from '../../text/verdict.ts';
 import { bytesText, countText, SEVERITY_COLOURS, signedBytesText, timeText } from './amounts.ts';

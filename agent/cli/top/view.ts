@@ -1,6 +1,6 @@
-import { containersOf } from '../../decide/overview/highlights.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { OverviewPod } from '../../model/overview.ts';
+import { containersOf } from '../../text/highlights.ts';
 import { byNumber, byText, type Comparator } from '../../text/ordered-by.ts';
 import { visibleAscii } from '../../text/visible.ts';
 

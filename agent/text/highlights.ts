@@ -1,7 +1,8 @@
 // What `top` and the page point out. The page's bundle has this file too.
-import type { NodeOverview, OverviewContainer, OverviewPod, Severity } from '../../model/overview.ts';
-import { byNumber, orderedBy } from '../../text/ordered-by.ts';
-import { starvedResource } from '../eviction/signals/usage.ts';
+
+import { conditionOf } from '../../config/signal.ts';
+import type { NodeOverview, OverviewContainer, OverviewPod, Severity } from '../model/overview.ts';
+import { byNumber, orderedBy } from './ordered-by.ts';
 
 const MIB = 1 << 20;
 /** From here on the shipped alert fires. */
@@ -15,7 +16,7 @@ export function isGrowing({ changeBytesPerMinute }: OverviewPod): boolean {
 
 /** The fastest, while memory is short. The pod that causes a shortage is often not the one that is evicted for it. */
 export function growingPods({ next, pods }: NodeOverview): readonly OverviewPod[] {
-  if (next.severity === 'ok' || starvedResource(next.signal) !== 'memory') return [];
+  if (next.severity === 'ok' || conditionOf(next.signal) !== 'MemoryPressure') return [];
   return pods
     .filter(isGrowing)
     .toSorted(byNumber((pod) => -(pod.changeBytesPerMinute ?? 0)))
