@@ -13,6 +13,7 @@ import { gzipSync } from 'node:zlib';
 import { pack } from 'tar-stream';
 import { compareBytewise } from '../../cgroup/byte-order.ts';
 import { codeOf } from '../../cgroup/disk/system-error.ts';
+import { withParents } from '../text/paths.ts';
 import type { CapturedFiles } from './captured-files.ts';
 
 /** A compressed archive and its uncompressed sizes. */
@@ -110,9 +111,4 @@ function removeIfExists(path: string): void {
       throw error;
     }
   }
-}
-
-function withParents(path: string): readonly string[] {
-  const parts = path.split('/');
-  return parts.map((_, index) => parts.slice(0, index + 1).join('/'));
 }

@@ -23,6 +23,7 @@ import { FAKE_MARKER, type NodeRoot } from '../observe/node/root.ts';
 import { ARC_STATS } from '../observe/node/zfs-arc.ts';
 import { historyFiles } from '../observe/sizing/history-files.ts';
 import { podListText } from '../report/trace/pod-document.ts';
+import { baseName } from '../text/paths.ts';
 import { CapturedFiles, captureCgroups } from './captured-files.ts';
 import { capturedStartup, withoutWrapper } from './kubelet-inputs.ts';
 import { redactedConfiguration } from './redacted-configuration.ts';
@@ -188,10 +189,6 @@ function addConfiguration(
       ? { main: undefined, dropIns: added }
       : { main: added[0], dropIns: added.slice(1) },
   );
-}
-
-function baseName(file: string): string {
-  return file.slice(file.lastIndexOf('/') + 1);
 }
 
 /**

@@ -6,6 +6,7 @@ import { isFinished } from '../decide/pods/pod.ts';
 import { qosClassInForce } from '../decide/pods/qos-class.ts';
 import { memoryLimitBytes, memoryRequestBytes, podMemoryLimitBytes } from '../decide/pods/resources.ts';
 import type { Container, Pod } from '../model/pod.ts';
+import { withParents } from '../text/paths.ts';
 import type { FakeCgroup } from './cgroup-files.ts';
 import { sandboxId, stablePercentile } from './identities.ts';
 import type { MemoryUsage, UsageByContainer } from './memory-usage.ts';
@@ -169,10 +170,4 @@ class CgroupSums {
 
 function emptyCgroup(cgroup: string): FakeCgroup {
   return { cgroup, usage: NO_USAGE, maxBytes: null, isContainer: false, processIds: [], tasks: 0 };
-}
-
-/** The cgroup and every one above it, outermost first. */
-function withParents(cgroup: string): readonly string[] {
-  const parts = cgroup.split('/');
-  return parts.map((_, index) => parts.slice(0, index + 1).join('/'));
 }

@@ -132,7 +132,7 @@ function hostBootId(): string {
   return readText('/proc/sys/kernel/random/boot_id')?.trim() ?? '';
 }
 
-function ownPidNamespace(): string {
+export function ownPidNamespace(): string {
   try {
     return readlinkSync('/proc/self/ns/pid');
   } catch {

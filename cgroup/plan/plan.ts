@@ -1,6 +1,7 @@
 import type { EffectiveProtection } from '../memory-qos/effective.ts';
 import type { DesiredValue } from '../memory-qos/model.ts';
 import { type FileTree, invalidLimit, unreadableFile } from '../tree/file-tree.ts';
+import { targetKey } from '../tree/limit-port.ts';
 import { formatLimit, kernelDefault, type Limit, type MemoryFile, parseLimit } from '../tree/memory-files.ts';
 import type { CgroupReading, CgroupSnapshot } from '../tree/snapshot.ts';
 import type { Warning } from '../warning.ts';
@@ -200,4 +201,8 @@ function read(
   }
   warnings.push(unreadableFile(tree, cgroup, file, answer.code));
   return undefined;
+}
+
+export function entryKey({ cgroup, file }: PlanEntry): string {
+  return targetKey({ cgroup: cgroup ?? '', file });
 }

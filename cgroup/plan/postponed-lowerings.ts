@@ -1,7 +1,7 @@
 import type { CgroupLayout } from '../tree/layout.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { compareLimits, isProtectionFile, parseLimit } from '../tree/memory-files.ts';
-import type { Differences, PlanEntry } from './plan.ts';
+import { type Differences, entryKey, type PlanEntry } from './plan.ts';
 
 /** The `targetKey`s of the files that hold sums over all pods: in kubepods and the Burstable tier. */
 export function tierSumKeys({
@@ -31,13 +31,13 @@ export function postponeLowerings(
   notLowered: ReadonlySet<string> = new Set(),
 ): PostponedLowerings {
   const { differing, summary } = differences;
-  const lowerings = differing.filter((entry) => notLowered.has(keyOf(entry)) && mayLower(entry));
+  const lowerings = differing.filter((entry) => notLowered.has(entryKey(entry)) && mayLower(entry));
   if (lowerings.length === 0) return { differences, held: new Set() };
-  const held = new Set(lowerings.map(keyOf));
+  const held = new Set(lowerings.map(entryKey));
   return {
     differences: {
       ...differences,
-      differing: differing.filter((entry) => !held.has(keyOf(entry))),
+      differing: differing.filter((entry) => !held.has(entryKey(entry))),
       summary: {
         ...summary,
         write: summary.write - lowerings.length,
@@ -66,8 +66,4 @@ function mayLower(entry: PlanEntry): boolean {
   const current = entry.current === null ? undefined : parseLimit(entry.current);
   const desired = parseLimit(entry.desired);
   return current === undefined || desired === undefined || compareLimits(current, desired) > 0;
-}
-
-function keyOf({ cgroup, file }: PlanEntry): string {
-  return targetKey({ cgroup: cgroup ?? '', file });
 }

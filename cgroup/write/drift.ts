@@ -1,4 +1,4 @@
-import type { PlanEntry } from '../plan/plan.ts';
+import { entryKey, type PlanEntry } from '../plan/plan.ts';
 import { type LimitTarget, targetKey } from '../tree/limit-port.ts';
 import { formatLimit, kernelDefault, limitText, type MemoryFile } from '../tree/memory-files.ts';
 import type { WriteResult } from './apply.ts';
@@ -79,7 +79,7 @@ export function driftAtStart(journal: Journal): DriftState {
  * protection is no part of that: it is always repaired, even during such a pause.
  */
 export function observeDrift(state: DriftState, observation: DriftObservation, nowMs: number): DriftResult {
-  const differing = new Map(observation.differing.map((entry) => [keyOf(entry), entry]));
+  const differing = new Map(observation.differing.map((entry) => [entryKey(entry), entry]));
   const histories = activeHistories(state.histories, differing, observation, nowMs);
   const drifts: Drift[] = [];
   const leftAlone = new Set<string>();
@@ -128,7 +128,7 @@ function changedByOther(
   observation: DriftObservation,
 ): Change | undefined {
   const { current: found, desired } = entry;
-  const key = keyOf(entry);
+  const key = entryKey(entry);
   const record = observation.records.get(key);
   if (record === undefined || found === null || observation.inFlight.has(key)) return undefined;
   const { cgroup, file, inode, written: wrote } = record;
@@ -247,8 +247,4 @@ export function updateDrift(
     }
   }
   return { unconfirmed, histories };
-}
-
-function keyOf({ cgroup, file }: PlanEntry): string {
-  return targetKey({ cgroup: cgroup ?? '', file });
 }

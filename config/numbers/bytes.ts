@@ -40,3 +40,9 @@ function tenths(bytes: bigint, unit: number): bigint {
   const size = 1024n ** BigInt(unit + 1);
   return (bytes * 20n + size) / (size * 2n);
 }
+
+/** undefined if none is known. */
+export function sumOfKnown(parts: readonly (bigint | undefined)[]): bigint | undefined {
+  const known = parts.filter((part) => part !== undefined);
+  return known.length === 0 ? undefined : known.reduce((sum, part) => sum + part, 0n);
+}

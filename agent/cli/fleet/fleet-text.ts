@@ -10,12 +10,12 @@ import {
 import { usageCell, verdictLines } from '../../decide/memory-qos/outlook-text.ts';
 import type { FleetNode, ReadNode } from '../../decide/node/fleet.ts';
 import type { Screen } from '../../io.ts';
+import { groupedBy } from '../../text/grouped-by.ts';
 import { humanBytes } from '../../text/human.ts';
 import { limitValueText } from '../../text/limit-change.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { assumptionLines, verdictSentence } from '../../text/verdict.ts';
 import { visible } from '../../text/visible.ts';
-import { groupedBy } from '../../whatif/grouped-by.ts';
 import { drawTable } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
 

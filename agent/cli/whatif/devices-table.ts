@@ -9,6 +9,7 @@ import { tolerationText } from '../../decide/taints/taint-report.ts';
 import type { Screen } from '../../io.ts';
 import type { DeviceName } from '../../model/device.ts';
 import { truncatedList } from '../../text/sentences.ts';
+import { deviceId } from '../../whatif/fit/devices.ts';
 import { drawTable } from '../console/print.ts';
 
 /** Tables of tainted devices, claims and pods. Empty tables are omitted. */
@@ -19,7 +20,7 @@ export function devicesTable(report: DeviceReport, screen: Screen): string {
   const fit = { fit: { column: 0, screen } };
   return [
     ...table(['DEVICE', 'ALLOCATABLE', 'TAINTS'], devices, fit, (one) => [
-      deviceText(one),
+      deviceId(one),
       one.allocatable ? 'yes' : 'no',
       one.taints.map(taintText).join(', '),
     ]),
@@ -61,17 +62,13 @@ function pendingRow({
   return [
     `${namespace}/${name}`,
     request,
-    tolerated.length === 0 ? 'none' : truncatedList(tolerated.map(deviceText)),
+    tolerated.length === 0 ? 'none' : truncatedList(tolerated.map(deviceId)),
     untolerated.length === 0 ? '-' : truncatedList(untolerated.map(ofDevice)),
   ];
 }
 
-function deviceText({ driver, pool, device }: DeviceName): string {
-  return `${driver}/${pool}/${device}`;
-}
-
 function ofDevice(thing: DeviceName & { readonly taint: DeviceTaintEntry }): string {
-  return `${taintText(thing.taint)} of ${deviceText(thing)}`;
+  return `${taintText(thing.taint)} of ${deviceId(thing)}`;
 }
 
 function stays({ noExecute, evictAt, evictAfterSeconds }: DevicePodEntry): string {

@@ -1,10 +1,10 @@
 import type { PreemptionQuestion } from '../../assembly/commands/preempt.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { Screen } from '../../io.ts';
+import { groupedBy } from '../../text/grouped-by.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
 import type { GroupPreemptionPlan } from '../../whatif/group/group-plan.ts';
-import { groupedBy } from '../../whatif/grouped-by.ts';
 import { CHEAPEST_FIRST } from '../../whatif/preempt/candidate.ts';
 import type {
   ListedPod,

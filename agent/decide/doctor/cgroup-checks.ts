@@ -1,3 +1,4 @@
+import { baseName } from '../../text/paths.ts';
 import { controllerRemedy } from '../node/controller-remedy.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { CgroupFacts, CgroupFile, CgroupLevel, DoctorFacts, Hierarchy } from './facts.ts';
@@ -144,10 +145,6 @@ function parentPath(cgroup: string): string {
 
 function isKnownToHaveMemory({ controllers }: CgroupLevel): boolean {
   return controllers?.includes('memory') === true;
-}
-
-function baseName(cgroup: string): string {
-  return cgroup.slice(cgroup.lastIndexOf('/') + 1);
 }
 
 function recursiveCheck(cgroup: CgroupFacts): DoctorCheck {

@@ -1,4 +1,3 @@
-import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import type { QosContainer, QosPod } from '../../../cgroup/memory-qos/model.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import {
@@ -13,7 +12,7 @@ import { podWarning, type Warning } from '../../../cgroup/warning.ts';
 import type { OverrideSettings } from '../../../config/nodeqos/overrides.ts';
 import type { Container, Pod, QosClass } from '../../model/pod.ts';
 import { limitOverrides } from '../overrides/resolve.ts';
-import { isCritical, podName } from '../pods/pod.ts';
+import { comparePods, isCritical, podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import {
   memoryLimitBytes,
@@ -55,14 +54,6 @@ interface Context {
   /** Shows where the runtime has put the processes; without it they are assumed in the containers' own cgroups. */
   readonly tree?: PlacementTree;
   readonly warnings: Warning[];
-}
-
-function comparePods(a: Pod, b: Pod): number {
-  return (
-    compareBytewise(a.namespace, b.namespace) ||
-    compareBytewise(a.name, b.name) ||
-    compareBytewise(a.uid ?? '', b.uid ?? '')
-  );
 }
 
 function qosPod(allocated: Pod, context: Context): QosPod {

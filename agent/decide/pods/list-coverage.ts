@@ -2,7 +2,7 @@ import { type Warning, warning } from '../../../cgroup/warning.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
 import { counted } from '../../text/human.ts';
-import { isFinished } from './pod.ts';
+import { areSamePods, isFinished } from './pod.ts';
 
 /** The pods that a node shows, by cgroup UID. */
 export interface ObservedPods {
@@ -83,9 +83,5 @@ export function runningPodsOnly(before: Observation | undefined, now: Observatio
   const { usage, pods } = now;
   if (usage === undefined) return now;
   const running = pods.filter(({ cgroupUid }) => cgroupUid !== undefined && usage.has(cgroupUid));
-  return { ...now, pods: before !== undefined && areSame(before.pods, running) ? before.pods : running };
-}
-
-function areSame(a: readonly Pod[], b: readonly Pod[]): boolean {
-  return a.length === b.length && a.every((pod, index) => pod === b[index]);
+  return { ...now, pods: before !== undefined && areSamePods(before.pods, running) ? before.pods : running };
 }

@@ -1,3 +1,4 @@
+import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import type { Pod } from '../../model/pod.ts';
 
 /** `namespace/name`, as used in messages. */
@@ -34,4 +35,18 @@ export function isCriticalPriority(priority: number): boolean {
 /** Whether the pod is in a terminal phase and holds no node resources. */
 export function isFinished(pod: Pod): boolean {
   return pod.phase === 'Succeeded' || pod.phase === 'Failed';
+}
+
+/** By namespace, name and UID. */
+export function comparePods(a: Pod, b: Pod): number {
+  return (
+    compareBytewise(a.namespace, b.namespace) ||
+    compareBytewise(a.name, b.name) ||
+    compareBytewise(a.uid ?? '', b.uid ?? '')
+  );
+}
+
+/** Whether two lists hold the very same objects. */
+export function areSamePods(a: readonly Pod[], b: readonly Pod[]): boolean {
+  return a.length === b.length && a.every((pod, index) => pod === b[index]);
 }

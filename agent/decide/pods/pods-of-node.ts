@@ -1,6 +1,7 @@
 import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
+import { groupedBy } from '../../text/grouped-by.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { asAllocated } from './allocated.ts';
 import { oncePerPod } from './per-pod.ts';
@@ -155,21 +156,6 @@ function byNode(group: readonly Pod[]): readonly (readonly Pod[])[] {
   return group.every(isStaticOrMirror) && nodes.size > 1
     ? [...nodes.values(), group.filter((pod) => pod.nodeName === undefined)]
     : [group];
-}
-
-/** Groups pods by key, omitting those without one. */
-function groupedBy(
-  pods: readonly Pod[],
-  keyOf: (pod: Pod) => string | undefined,
-): ReadonlyMap<string, readonly Pod[]> {
-  const groups = new Map<string, Pod[]>();
-  for (const pod of pods) {
-    const key = keyOf(pod);
-    if (key !== undefined) {
-      groups.set(key, [...(groups.get(key) ?? []), pod]);
-    }
-  }
-  return groups;
 }
 
 function duplicateUid(uid: string, group: readonly Pod[]): ReturnType<typeof refused> {

@@ -1,4 +1,4 @@
-import { readlinkSync } from 'node:fs';
+import { ownPidNamespace } from '../../../cgroup/disk/lock-owner.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { parseProcs } from '../../../cgroup/tree/parse.ts';
 import type { OtherAgent } from '../../decide/doctor/facts.ts';
@@ -24,7 +24,7 @@ export interface ProcessList {
 const FIRST_NAMESPACE = 'pid:[4026531836]';
 
 /** The processes in /proc, by ascending PID. The list is incomplete in a PID namespace or with hidepid. Throws nothing. */
-export function listProcesses(files: NodeRoot['files'], namespace = pidNamespace()): ProcessList {
+export function listProcesses(files: NodeRoot['files'], namespace = ownPidNamespace()): ProcessList {
   const listed = files.readDirectory('proc');
   const pids = listed.kind === 'read' ? parseProcs(listed.directories.join('\n')) : [];
   const processes = pids.flatMap((pid) => {
@@ -35,14 +35,6 @@ export function listProcesses(files: NodeRoot['files'], namespace = pidNamespace
     return [{ pid, comm: comm.text.trim(), argv }];
   });
   return { processes, isWhole: namespace === FIRST_NAMESPACE && pids.includes(1) };
-}
-
-function pidNamespace(): string {
-  try {
-    return readlinkSync('/proc/self/ns/pid');
-  } catch {
-    return '';
-  }
 }
 
 /** The PIDs of `nodeqos run`, ascending, recognised by the program name among the first arguments. */

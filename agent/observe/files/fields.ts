@@ -230,6 +230,6 @@ export class Fields {
 }
 
 /** A number as it was written, any other value by its type. */
-function shown(value: PlainValue): string {
+export function shown(value: PlainValue): string {
   return typeof value === 'number' || typeof value === 'bigint' ? String(value) : typeName(value);
 }

@@ -1,6 +1,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
+import { codeOf } from '../../../cgroup/disk/system-error.ts';
 import { type FileTree, subtree } from '../../../cgroup/tree/file-tree.ts';
 import { formatFinding } from '../../../config/finding.ts';
 import { readDocuments } from '../../../config/text/document.ts';
@@ -192,7 +193,7 @@ async function attempt<T>(read: () => Promise<T>, name: string): Promise<T> {
   try {
     return await read();
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? String(error.code) : 'EIO';
+    const code = codeOf(error) ?? 'EIO';
     switch (code) {
       case 'ENOENT':
       case 'ENOTDIR':

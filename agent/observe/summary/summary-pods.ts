@@ -1,3 +1,4 @@
+import { sumOfKnown } from '../../../config/numbers/bytes.ts';
 import {
   asList,
   asRecord,
@@ -121,11 +122,6 @@ function ofVolumes(entry: PlainRecord, volumes: readonly PodVolume[], key: Figur
       .map((volume) => statistics.find((one) => valueAt(one, 'name') === volume.name))
       .map((one) => unsignedCount(valueAt(one, key))),
   );
-}
-
-function sumOfKnown(numbers: readonly (bigint | undefined)[]): bigint | undefined {
-  const known = numbers.filter((number) => number !== undefined);
-  return known.length === 0 ? undefined : known.reduce((sum, number) => sum + number, 0n);
 }
 
 type Unknown<T> = { readonly [K in keyof T]-?: T[K] | undefined };

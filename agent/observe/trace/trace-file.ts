@@ -1,4 +1,5 @@
 import { type FileHandle, open } from 'node:fs/promises';
+import { codeOf } from '../../../cgroup/disk/system-error.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { failedRead } from '../files/input-file.ts';
 
@@ -122,7 +123,7 @@ async function attempt<T>(file: string, read: () => Promise<T>): Promise<T> {
   try {
     return await read();
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? String(error.code) : undefined;
+    const code = codeOf(error);
     if (code === undefined) throw error;
     if (code === 'ENOENT') {
       throw new Failure(EXIT.noInput, `${file}: there is no such file; check the path`);

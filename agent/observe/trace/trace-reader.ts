@@ -2,18 +2,19 @@ import { type Finding, formatFinding } from '../../../config/finding.ts';
 import { isSignal, type Signal } from '../../../config/signal.ts';
 import { parseJson, readDocuments } from '../../../config/text/document.ts';
 import { isJsonTooDeep } from '../../../config/text/json-list.ts';
-import { asRecord, type PlainValue, typeName, valueAt } from '../../../config/text/plain-value.ts';
+import { asRecord, type PlainValue, valueAt } from '../../../config/text/plain-value.ts';
 import { DEEPEST_LEVEL, formatPath, isDeeperThan, TOO_DEEP } from '../../../config/text/position.ts';
 import { asAllocated } from '../../decide/pods/allocated.ts';
 import { withGroupPriority } from '../../decide/pods/group-priority.ts';
 import type { GroupTree } from '../../decide/pods/group-tree.ts';
+import { areSamePods } from '../../decide/pods/pod.ts';
 import { podsOfNode } from '../../decide/pods/pods-of-node.ts';
 import { MEMORY_DETAILS, type MemoryDetails, type Readings, type SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, UsageByUid } from '../../model/pod.ts';
 import { instantOf } from '../../text/instant.ts';
 import { cacheKey } from '../../text/json-text.ts';
-import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
+import { FieldFault, Fields, SharedAmounts, shown } from '../files/fields.ts';
 import { PodGroupCollector } from '../pods/pod-groups.ts';
 import { readPod } from '../pods/podspec.ts';
 import { signedInteger } from '../summary/summary-shape.ts';
@@ -150,7 +151,7 @@ export class TraceReader {
     for (const { message } of counted.value.warnings) this.#options.warn(message);
     this.#podsByText = byText;
     const known = this.#pods ?? NO_PODS;
-    this.#pods = isSameList(known, counted.value.pods) ? known : counted.value.pods;
+    this.#pods = areSamePods(known, counted.value.pods) ? known : counted.value.pods;
   }
 }
 
@@ -194,10 +195,6 @@ function groupsOf(items: readonly PlainValue[]): GroupTree {
   return groups.tree([]).value;
 }
 
-function isSameList(a: readonly Pod[], b: readonly Pod[]): boolean {
-  return a.length === b.length && a.every((pod, index) => pod === b[index]);
-}
-
 /** Numbers that wrapped around 2^64 are the negative ones that they stand for, as the kubelet's are. */
 function readingOf(record: ReturnType<typeof asRecord>, path: FieldFault['path']): SignalReading {
   const amount = (key: 'available' | 'capacity' | keyof MemoryDetails): bigint => {
@@ -225,10 +222,6 @@ function timeOf(value: PlainValue | undefined, path: FieldFault['path']): number
   const atMs = typeof value === 'bigint' ? Number(value) : value;
   if (typeof atMs === 'number' && Number.isFinite(atMs)) return atMs;
   throw new FieldFault(path, `expected a number of milliseconds, found ${shown(value)}`);
-}
-
-function shown(value: PlainValue): string {
-  return typeof value === 'number' || typeof value === 'bigint' ? String(value) : typeName(value);
 }
 
 /** The fault's column, computed only on error. */

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { comparePods } from '../../decide/pods/pod.ts';
 import { Failure } from '../../exit.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import { readPod } from '../../observe/pods/podspec.ts';
@@ -137,14 +137,6 @@ function manifestsRead(manifests: CriPodsOptions['manifests']): PodSnapshot {
     if (!(error instanceof Failure)) throw error;
     return { pods: [], warnings: [warning('manifests-not-read', error.message)] };
   }
-}
-
-function comparePods(a: Pod, b: Pod): number {
-  return (
-    compareBytewise(a.namespace, b.namespace) ||
-    compareBytewise(a.name, b.name) ||
-    compareBytewise(a.uid ?? '', b.uid ?? '')
-  );
 }
 
 /** The namespace of cluster components. */

@@ -2,6 +2,7 @@ import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import { parsePodCgroup, type QosClass } from '../../../cgroup/tree/layout.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import { ANNOTATION_PREFIX } from '../../model/pod.ts';
+import { groupedBy } from '../../text/grouped-by.ts';
 import type { ContainerDetail, RuntimeContainer, Sandbox, SandboxDetail } from './messages.ts';
 
 /** A pod as a runtime has it: its sandbox, and the containers in it that run. */
@@ -62,16 +63,6 @@ export function qosClassOf({ sandbox, detail }: KnownPod): QosClass | undefined 
   if (named === undefined) return undefined;
   const isIts = named.cgroupUid.replaceAll('_', '-') === sandbox.uid.replaceAll('_', '-');
   return isIts ? named.qosClass : undefined;
-}
-
-function groupedBy<T>(all: readonly T[], keyOf: (one: T) => string): ReadonlyMap<string, readonly T[]> {
-  const groups = new Map<string, T[]>();
-  for (const one of all) {
-    const group = groups.get(keyOf(one));
-    if (group === undefined) groups.set(keyOf(one), [one]);
-    else group.push(one);
-  }
-  return groups;
 }
 
 /** The kubelet's annotation for a pod's origin (kubelet: types/pod_update.go). */

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { parseJson } from '../../../config/text/document.ts';
 import { asRecord, asString, isList, type PlainValue, valueAt } from '../../../config/text/plain-value.ts';
+import { comparePods } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import { SharedAmounts } from '../../observe/files/fields.ts';
@@ -118,7 +119,7 @@ function parsePodList(body: Buffer, name: string): PodSnapshot {
   }
   const amounts = new SharedAmounts();
   const pods = items.map((item) => podOf(item, readPod(item, amounts), name));
-  return { pods: pods.toSorted(byName), warnings: [] };
+  return { pods: pods.toSorted(comparePods), warnings: [] };
 }
 
 function podOf(item: PlainValue, reading: PodReading, name: string): Pod {
@@ -137,19 +138,6 @@ export function unreadablePod(
   const pod = parts.every((part) => part !== undefined) ? `the pod ${parts.join('/')}` : 'a pod';
   const path = reading.path.length === 0 ? '' : `${reading.path.join('.')}: `;
   return wrong(`${name} lists ${pod} that cannot be read (${path}${reading.message}); correct that pod`);
-}
-
-function byName(one: Pod, other: Pod): number {
-  return (
-    compared(one.namespace, other.namespace) ||
-    compared(one.name, other.name) ||
-    compared(one.uid ?? '', other.uid ?? '')
-  );
-}
-
-function compared(one: string, other: string): number {
-  if (one === other) return 0;
-  return one < other ? -1 : 1;
 }
 
 function wrong(sentence: string): Failure {

@@ -11,6 +11,7 @@ import {
 } from 'node:fs';
 import { dirname } from 'node:path';
 import { linkFlag, makeDirectories } from '../../../cgroup/disk/directories.ts';
+import { codeOf } from '../../../cgroup/disk/system-error.ts';
 import type { Observation } from '../../model/observation.ts';
 import { type TraceLine, traceLine } from './trace-line.ts';
 
@@ -48,7 +49,7 @@ export class TraceRing {
       return this.#write(observation);
     } catch (error) {
       this.close();
-      const code = error instanceof Error && 'code' in error ? String(error.code) : undefined;
+      const code = codeOf(error);
       if (code === undefined) throw error;
       return `${this.#file}: this observation is not in the trace, since writing it failed (${code})`;
     }

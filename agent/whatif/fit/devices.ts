@@ -9,7 +9,7 @@ import type {
   DeviceClaim,
   ExactRequest,
 } from '../../model/device-allocation.ts';
-import { groupedBy, memoized } from '../grouped-by.ts';
+import { groupedBy, memoized } from '../../text/grouped-by.ts';
 import type { Cluster } from './cluster.ts';
 import { type DeviceTest, deviceTest } from './device-selector.ts';
 import { Caveats, type Filter, unresolvable } from './filter.ts';
@@ -100,7 +100,7 @@ function pendingRequests(claims: ReadonlyMap<DeviceClaim, string>): readonly Exa
   );
 }
 
-function deviceId({ driver, pool, device }: DeviceName): string {
+export function deviceId({ driver, pool, device }: DeviceName): string {
   return `${driver}/${pool}/${device}`;
 }
 

@@ -82,3 +82,7 @@ export class Caveats {
 export function podList(pods: Iterable<SchedulingPod>): string {
   return truncatedList([...pods].map(podName).sort());
 }
+
+export function obstaclesText(obstacles: readonly Obstacle[]): string {
+  return obstacles.map(({ message }) => message).join('; ');
+}

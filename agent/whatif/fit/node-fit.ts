@@ -4,9 +4,9 @@ import { taintText } from '../../decide/taints/taint.ts';
 import { taintMatch, tolerates } from '../../decide/taints/tolerations.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
 import type { Taint } from '../../model/node.ts';
+import { groupedBy } from '../../text/grouped-by.ts';
 import { byText } from '../../text/ordered-by.ts';
 import { truncatedList } from '../../text/sentences.ts';
-import { groupedBy } from '../grouped-by.ts';
 import { type FilterFailure, unresolvable } from './filter.ts';
 import { hasLabels, matchesNodeTerms } from './selectors.ts';
 

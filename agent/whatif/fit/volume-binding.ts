@@ -6,8 +6,8 @@ import type {
   PersistentVolumeClaim,
   StorageClass,
 } from '../../model/storage.ts';
+import { memoized } from '../../text/grouped-by.ts';
 import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
-import { memoized } from '../grouped-by.ts';
 import type { Cluster } from './cluster.ts';
 import type { Caveats } from './filter.ts';
 import { matchesLabelSelector, matchesNodeTerms, nodeTermsText } from './selectors.ts';

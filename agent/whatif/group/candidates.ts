@@ -1,8 +1,8 @@
 import { podName } from '../../decide/pods/pod.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
+import { groupedBy } from '../../text/grouped-by.ts';
 import { truncatedList } from '../../text/sentences.ts';
-import { type Obstacle, podList } from '../fit/filter.ts';
-import { groupedBy } from '../grouped-by.ts';
+import { type Obstacle, obstaclesText, podList } from '../fit/filter.ts';
 import { feasible, infeasible } from '../preempt/candidate.ts';
 import type { ExplainedPod, PreemptionCandidate } from '../preempt/preemption-plan.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
@@ -48,7 +48,7 @@ function unusedNodeReason(victims: readonly ExplainedPod[], obstacles: readonly 
     return 'no member is placed there; its victims belong to groups that are preempted as a whole';
   const permanent = obstacles.filter(({ resolvable }) => !resolvable);
   return permanent.length > 0
-    ? `no member is placed there: ${messages(permanent)}`
+    ? `no member is placed there: ${obstaclesText(permanent)}`
     : 'no member is placed there, and its pods may stay';
 }
 
@@ -92,13 +92,9 @@ function failureReason(
   const permanent = obstacles.filter(({ resolvable }) => !resolvable);
   // Affinity can fail just because the pod that it needs is among those removed.
   if (permanent.some(({ kind }) => kind !== 'pod-affinity'))
-    return `${messages(permanent)}: preemption would not help`;
+    return `${obstaclesText(permanent)}: preemption would not help`;
   const held = nominated.length === 0 ? '' : `; room is reserved for the nominated ${podList(nominated)}`;
-  return `for ${pod.name}, ${messages(obstacles)}${despite}${held}`;
-}
-
-function messages(obstacles: readonly Obstacle[]): string {
-  return obstacles.map(({ message }) => message).join('; ');
+  return `for ${pod.name}, ${obstaclesText(obstacles)}${despite}${held}`;
 }
 
 /** Splits units by node, keeping their order. */

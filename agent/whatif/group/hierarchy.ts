@@ -8,8 +8,8 @@ import {
 import { isFinished, podName } from '../../decide/pods/pod.ts';
 import { priorityOf } from '../../decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
+import { groupedBy } from '../../text/grouped-by.ts';
 import { byNumber, byText, orderedBy, reversed } from '../../text/ordered-by.ts';
-import { groupedBy } from '../grouped-by.ts';
 import { NO_NODES, type PodReference } from '../preempt/pending-pod.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { BY_NAME, byStart } from '../preempt/units.ts';

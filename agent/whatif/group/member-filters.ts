@@ -1,5 +1,6 @@
 import type { ClusterNode, SchedulingPod } from '../../model/cluster.ts';
 import { isEmptySelector, type LabelSelector } from '../../model/selector.ts';
+import { memoized } from '../../text/grouped-by.ts';
 import type { Cluster } from '../fit/cluster.ts';
 import { deviceFilters } from '../fit/devices.ts';
 import type { Caveats, Filter, FilterFailure } from '../fit/filter.ts';
@@ -8,7 +9,6 @@ import { PodAffinityFilter } from '../fit/pod-affinity.ts';
 import { matchesLabelSelector } from '../fit/selectors.ts';
 import { spreadFilters } from '../fit/spread.ts';
 import { volumeFilters } from '../fit/volumes.ts';
-import { memoized } from '../grouped-by.ts';
 
 /** Affinity and spread, shared by all members that those cannot tell apart. */
 interface TopologyClass {

@@ -1,11 +1,11 @@
 import { podName } from '../../decide/pods/pod.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
+import { memoized } from '../../text/grouped-by.ts';
 import type { Filter, FilterFailure, Obstacle } from '../fit/filter.ts';
 import type { Load } from '../fit/load.ts';
 import { nodeFailures, type OccupiedNode } from '../fit/node-fit.ts';
 import type { NodeResources } from '../fit/node-resources.ts';
 import { resourceFailures } from '../fit/resource-filter.ts';
-import { memoized } from '../grouped-by.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
 import type { GroupContext } from './context.ts';
 import type { GivenPlacement } from './given-placement.ts';

@@ -1,8 +1,8 @@
 import { isCritical, isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Pod, QosClass, Resources } from '../../model/pod.ts';
+import { groupedBy } from '../../text/grouped-by.ts';
 import { byNumber, byText, type Comparator, orderedBy } from '../../text/ordered-by.ts';
-import { groupedBy } from '../grouped-by.ts';
 import { freedBy, type Shortage, shortages } from './shortage.ts';
 
 /** An amount of a resource that has to be freed; above 0. */

@@ -1,6 +1,6 @@
 import type { PodDisruptionBudget, SchedulingPod } from '../../model/cluster.ts';
+import { groupedBy, increase } from '../../text/grouped-by.ts';
 import { matchesLabelSelector } from '../fit/selectors.ts';
-import { groupedBy, increase } from '../grouped-by.ts';
 import { BY_NAME, type PreemptionUnit } from './units.ts';
 
 /** A budget that preempting a pod would exceed. */

@@ -2,7 +2,7 @@ import { priorityOf } from '../../decide/pods/priority.ts';
 import type { ClusterNode } from '../../model/cluster.ts';
 import { counted } from '../../text/human.ts';
 import { truncatedList } from '../../text/sentences.ts';
-import { type Obstacle, podList } from '../fit/filter.ts';
+import { type Obstacle, obstaclesText, podList } from '../fit/filter.ts';
 import { advantageOver, bestNodes } from '../score/score-nodes.ts';
 import { infeasible } from './candidate.ts';
 import { type Cycle, type FittingCycle, type PreemptingCycle, victimsOf } from './cycle.ts';
@@ -146,7 +146,7 @@ export function rejectedNodes(cycle: Cycle): readonly RejectedNode[] {
     const obstacles = cycle.filters.obstacles(node);
     return obstacles.length === 0
       ? []
-      : { node: node.name, reason: `${messages(obstacles)}${heldText(node, cycle)}`, obstacles };
+      : { node: node.name, reason: `${obstaclesText(obstacles)}${heldText(node, cycle)}`, obstacles };
   });
 }
 
@@ -154,12 +154,12 @@ function infeasibleCandidate(node: ClusterNode, cycle: Cycle, search: VictimSear
   const obstacles = cycle.filters.obstacles(node);
   const because = (reason: string): PreemptionCandidate => ({ ...infeasible(node.name, reason), obstacles });
   const permanent = obstacles.filter(({ resolvable }) => !resolvable);
-  if (permanent.length > 0) return because(`${messages(permanent)}: preemption would not help`);
+  if (permanent.length > 0) return because(`${obstaclesText(permanent)}: preemption would not help`);
   const lower = search.lowerOn(node);
   const remaining = search.without(lower, () => cycle.filters.obstacles(node));
   const verdict =
     lower.length === 0 ? 'no pod here is of lower priority' : remainingText(remaining, obstacles);
-  return because(`${messages(obstacles)}, and ${verdict}${heldText(node, cycle)}`);
+  return because(`${obstaclesText(obstacles)}, and ${verdict}${heldText(node, cycle)}`);
 }
 
 /** What is in the way with all lower-priority pods removed. */
@@ -169,9 +169,9 @@ function remainingText(remaining: readonly Obstacle[], before: readonly Obstacle
   }
   const others = remaining.filter(({ kind }) => kind !== 'port' && kind !== 'resource' && kind !== 'pods');
   if (others.length === 0) return 'still too little without all pods of lower priority';
-  return messages(others) === messages(before)
+  return obstaclesText(others) === obstaclesText(before)
     ? 'preempting the pods of lower priority on this node does not change that'
-    : `without all pods of lower priority on this node, ${messages(others)}`;
+    : `without all pods of lower priority on this node, ${obstaclesText(others)}`;
 }
 
 /** Names the pending pods that occupy a node, since no listing of the node shows them. */
@@ -186,8 +186,4 @@ function heldText(node: ClusterNode, { filters, cluster }: Cycle): string {
     nominated.length === 0 ? '' : `; room is reserved for the nominated ${podList(nominated)}`,
     ahead.length === 0 ? '' : `; room is taken by ${podList(ahead)}, ahead in the queue`,
   ].join('');
-}
-
-function messages(obstacles: readonly Obstacle[]): string {
-  return obstacles.map(({ message }) => message).join('; ');
 }

@@ -1,8 +1,8 @@
 import { isEmptySelector, type LabelSelector, type SpreadConstraint } from '../../model/selector.ts';
+import { increase } from '../../text/grouped-by.ts';
 import type { OccupiedNode } from '../fit/node-fit.ts';
 import { matchesLabelSelector } from '../fit/selectors.ts';
 import { countMatching, hasTopologyKeys, isIncluded } from '../fit/spread.ts';
-import { increase } from '../grouped-by.ts';
 import { MAX_SCORE, rangeOf, type Scores, type Scoring, sum } from './scorer.ts';
 
 const HOSTNAME = 'kubernetes.io/hostname';

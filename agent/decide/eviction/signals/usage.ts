@@ -1,3 +1,4 @@
+import { sumOfKnown } from '../../../../config/numbers/bytes.ts';
 import { quantityToInteger } from '../../../../config/numbers/quantity.ts';
 import type { Amount, Signal } from '../../../../config/signal.ts';
 import type { FilesystemLayout } from '../../../model/node.ts';
@@ -119,11 +120,6 @@ function localStorage(
       // The kubelet measures only "images" here and has no case for it: every pod comes out at 0.
       return rules.compat === 'kubelet' ? 0n : parts.rootfs;
   }
-}
-
-function sumOfKnown(parts: readonly (bigint | undefined)[]): bigint | undefined {
-  const known = parts.filter((part) => part !== undefined);
-  return known.length === 0 ? undefined : known.reduce((sum, part) => sum + part, 0n);
 }
 
 /** Formats an amount of a signal: bytes in binary units, inodes and PIDs as plain numbers. */
