@@ -1,5 +1,25 @@
-import { writeCapture } from '../assembly/commands/capture.ts';
-import { EXIT } from '../exit.ts';
+import { stringify } from 'yaml';
+import { codeOf } from '../../cgroup/disk/system-error.ts';
+import { reservedCgroups } from '../../cgroup/memory-qos/allocatable.ts';
+import { cgroupLayout } from '../../cgroup/tree/layout.ts';
+import { formatFinding, type TextFile } from '../../config/finding.ts';
+import { readDocuments } from '../../config/text/document.ts';
+import { archiveBytes, writeAtomically } from '../capture/archive-file.ts';
+import { type CaptureSource, captureNode } from '../capture/capture-node.ts';
+import { withoutSecretMetadata, withoutUrlSecrets } from '../capture/secret-fields.ts';
+import { outputFailure } from '../capture/write-failure.ts';
+import { EXIT, Failure } from '../exit.ts';
+import { stopFileOf } from '../inputs/first-tick.ts';
+import { historyDirectoryOf } from '../inputs/history.ts';
+import { type LoadedNode, loadNode, type WithRoot } from '../inputs/load-node.ts';
+import type { OnNodeQuestion } from '../inputs/question.ts';
+import type { Io } from '../io.ts';
+import { ARCHIVE_LIMITS } from '../observe/captured/archive-tree.ts';
+import type { CapturedTexts } from '../observe/captured/captured-inputs.ts';
+import { present } from '../observe/files/present.ts';
+import { filesystemsOf } from '../observe/node/disk.ts';
+import { hostFactsOf } from '../observe/node/host.ts';
+import { knownFieldsOf } from '../observe/summary/summary-shape.ts';
 import { defineCommand } from './console/command.ts';
 import { ON_NODE_OPTIONS, STATS_OPTIONS } from './options.ts';
 import { onNodeQuestion } from './question.ts';
@@ -22,3 +42,128 @@ export const captureCommand = defineCommand({
     return EXIT.ok;
   },
 });
+
+interface CaptureQuestion extends OnNodeQuestion {
+  readonly archive: string;
+  /** Replace an existing file. */
+  readonly force: boolean;
+}
+
+/** `nodeqos capture`: writes the archive, and warns about what is missing from it. Throws Failure. */
+async function writeCapture(question: CaptureQuestion, io: Io): Promise<void> {
+  const node = await loadNode(
+    question,
+    { pods: 'if-known', cgroups: 'required', statistics: 'optional' },
+    io,
+  );
+  const captured = captureNode(await sourceOf(question, node, io));
+  if (!captured.ok) {
+    throw new Failure(EXIT.badData, captured.message);
+  }
+  const { packed, unpackedBytes, contentBytes } = await archiveBytes(captured.value);
+  // Dying now would leave the temporary file behind.
+  io.signals?.catch();
+  if (!writeArchive(question, packed)) {
+    throw new Failure(EXIT.usage, `${question.archive} already exists; --force replaces it`);
+  }
+  if (unpackedBytes > ARCHIVE_LIMITS.unpackedBytes || contentBytes > ARCHIVE_LIMITS.contentBytes) {
+    io.warn(
+      `${question.archive} is too large to be read as it is; unpack it and give the directory with --root`,
+    );
+  }
+  const { failures } = captured.value;
+  if (failures.length > 0) {
+    const first = failures[0]?.path ?? '';
+    io.warn(`${failures.length} files could not be read and are captured as such, the first is ${first}`);
+  }
+  if (node.pods.length === 0) {
+    io.warn('no pods are in this capture; give --pods FILE (kubectl get pods -o yaml) to include them');
+  }
+}
+
+async function sourceOf(
+  question: CaptureQuestion,
+  node: WithRoot<LoadedNode>,
+  io: Io,
+): Promise<CaptureSource> {
+  const { root, kubelet } = node;
+  const layouts = [cgroupLayout('systemd', kubelet.cgroupRoot), cgroupLayout('cgroupfs', kubelet.cgroupRoot)];
+  const earlier = root.captured;
+  return {
+    root,
+    layouts,
+    reserved: layouts.flatMap((layout) => reservedCgroups(kubelet, layout)).map(({ cgroup }) => cgroup),
+    pageSizeBytes: node.machine.pageSizeBytes,
+    filesystems: filesystemsOf(root),
+    host: await hostFactsOf(root),
+    history: historyDirectoryOf(node),
+    ...node.texts,
+    ...podsAndNode(question, node, earlier),
+    ...present('statsSummary', summaryOf(question, node, io)),
+    ...overridesOf(question, earlier),
+    ...present('stopFile', stopFileOf(node)),
+  };
+}
+
+/** The pods and the Node under their original names, also when the root is itself a capture. */
+function podsAndNode(
+  question: CaptureQuestion,
+  node: LoadedNode,
+  earlier: CapturedTexts | undefined,
+): Pick<CaptureSource, 'pods' | 'node'> {
+  const { nodeObject, podSnapshot } = node;
+  const podsName = question.pods.source ?? earlier?.pods?.file ?? node.nodeqos.pods.source;
+  const nodeName = question.machine.nodeFile ?? earlier?.node?.file ?? 'node';
+  return {
+    ...present(
+      'pods',
+      podSnapshot && {
+        name: withoutUrlSecrets(podsName),
+        ...podSnapshot,
+        pods: podSnapshot.pods.map((pod) => withoutSecretMetadata(pod, node.nodeqos)),
+      },
+    ),
+    ...present('node', nodeObject && { name: nodeName, node: nodeObject }),
+  };
+}
+
+/** A summary that only the configuration names may be malformed: most of a capture does not need it. */
+function summaryOf(question: CaptureQuestion, { summary, stats }: LoadedNode, io: Io): TextFile | undefined {
+  try {
+    return reduced(summary);
+  } catch (error) {
+    const isConfigured = question.stats === undefined && stats.kind !== 'cgroup';
+    if (!isConfigured || !(error instanceof Failure)) throw error;
+    io.warn(`${error.message}; its statistics are left out`);
+    return undefined;
+  }
+}
+
+/** Reduces a summary to the fields that nodeqos reads. Throws Failure 65 if it cannot be parsed. */
+function reduced(summary: TextFile | undefined): TextFile | undefined {
+  if (summary === undefined) return undefined;
+  const reading = readDocuments(summary);
+  if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
+  const known = knownFieldsOf(reading.documents[0]?.value ?? null);
+  return { file: summary.file, text: `${stringify(known, undefined, 2)}\n` };
+}
+
+function overridesOf(
+  { pods, machine }: CaptureQuestion,
+  earlier: CapturedTexts | undefined,
+): Pick<CaptureSource, 'nodeName' | 'memoryCapacityBytes' | 'cgroupDriver'> {
+  return {
+    ...present('nodeName', pods.nodeName ?? earlier?.nodeName),
+    ...present('memoryCapacityBytes', machine.memoryCapacityBytes ?? earlier?.memoryCapacityBytes),
+    ...present('cgroupDriver', machine.cgroupDriver ?? earlier?.cgroupDriver),
+  };
+}
+
+function writeArchive({ archive, force }: CaptureQuestion, bytes: Uint8Array): boolean {
+  try {
+    return writeAtomically(archive, bytes, force);
+  } catch (error) {
+    const code = codeOf(error) ?? 'EIO';
+    throw outputFailure(archive, code, 'node.tar.gz');
+  }
+}

@@ -1,5 +1,27 @@
-import { buildFakeTree } from '../assembly/commands/fake-tree.ts';
-import { EXIT } from '../exit.ts';
+import { join, resolve } from 'node:path';
+import { codeOf } from '../../cgroup/disk/system-error.ts';
+import { cgroupLayout } from '../../cgroup/tree/layout.ts';
+import { formatFinding, type TextFile } from '../../config/finding.ts';
+import { readKubeletConfiguration } from '../../config/kubelet/read.ts';
+import type { KubeletSettings } from '../../config/kubelet/settings.ts';
+import { readDocuments } from '../../config/text/document.ts';
+import { podsOfNode } from '../decide/pods/pods-of-node.ts';
+import { EXIT, Failure } from '../exit.ts';
+import {
+  fakeNodeFiles,
+  KUBELET_FILE,
+  PODS_FILE,
+  type TargetState,
+  targetState,
+  writeFakeNode,
+} from '../fake/fake-node.ts';
+import { withIdentities } from '../fake/identities.ts';
+import { readUsage, type UsageByContainer } from '../fake/memory-usage.ts';
+import { smallCapacityWarnings } from '../inputs/machine.ts';
+import { type Io, reportWarnings } from '../io.ts';
+import type { Pod } from '../model/pod.ts';
+import { readInputFile } from '../observe/files/input-file.ts';
+import { readPods } from '../observe/pods/pod-files.ts';
 import { shellWord } from '../text/shell-word.ts';
 import { visible } from '../text/visible.ts';
 import { defineCommand } from './console/command.ts';
@@ -55,3 +77,122 @@ export const fakeTreeCommand = defineCommand({
     return Promise.resolve(EXIT.ok);
   },
 });
+
+interface FakeTreeQuestion {
+  readonly pods: string;
+  readonly dir: string;
+  readonly driver?: 'systemd' | 'cgroupfs' | undefined;
+  readonly usage?: string | undefined;
+  readonly memoryCapacityBytes: bigint;
+  readonly kubeletConfig?: string | undefined;
+  readonly kernel: string;
+  readonly nodeName?: string | undefined;
+}
+
+/** `nodeqos fake-tree`. Returns the path of the pod file, whose IDs match the cgroup names. */
+function buildFakeTree(question: FakeTreeQuestion, io: Pick<Io, 'warn'>): string {
+  const directory = resolve(question.dir);
+  const state = stateOf(directory, question.dir);
+  const read = readPods(question.pods, undefined, question.nodeName);
+  reportWarnings(io, [...read.warnings, ...smallCapacityWarnings(question.memoryCapacityBytes)]);
+  const pods = withIdentities(read.pods);
+  const counted = podsOfNode(pods, question.nodeName);
+  if (!counted.ok) {
+    throw new Failure(EXIT.badData, `${question.pods}: ${counted.message}`);
+  }
+  const kubeletText = kubeletTextOf(question, directory, state);
+  const kubelet = settingsOf(kubeletText);
+  const driver = question.driver ?? (kubelet.cgroupDriverStated ? kubelet.cgroupDriver : 'systemd');
+  const files = fakeNodeFiles({
+    pods,
+    running: counted.value.pods,
+    layout: cgroupLayout(driver, kubelet.cgroupRoot),
+    kubelet,
+    kubeletText: kubeletText?.text,
+    usage: usageOf(question, counted.value.pods),
+    memoryCapacityBytes: question.memoryCapacityBytes,
+    kernelRelease: question.kernel,
+  });
+  attempt(question.dir, () => {
+    writeFakeNode(directory, files, state);
+  });
+  return join(question.dir, PODS_FILE);
+}
+
+function stateOf(directory: string, name: string): TargetState {
+  const state = attempt(name, () => targetState(directory));
+  if (state === 'taken' || directory === '/') {
+    throw new Failure(
+      EXIT.badData,
+      `${name} is not empty and not a fake node; give --dir an empty directory, or one that fake-tree built`,
+    );
+  }
+  return state;
+}
+
+/** The named file, else that of the existing fake node. */
+function kubeletTextOf(
+  question: FakeTreeQuestion,
+  directory: string,
+  state: TargetState,
+): TextFile | undefined {
+  if (question.kubeletConfig !== undefined) {
+    return readInputFile(question.kubeletConfig);
+  }
+  try {
+    return state === 'fake' ? readInputFile(join(directory, KUBELET_FILE)) : undefined;
+  } catch (error) {
+    if (error instanceof Failure && error.status === EXIT.noInput) {
+      return undefined;
+    }
+    throw error;
+  }
+}
+
+function settingsOf(text: TextFile | undefined): KubeletSettings {
+  const { settings, errors } = readKubeletConfiguration(text, [], { isLenient: true });
+  const [first] = errors;
+  if (settings === undefined || first !== undefined) {
+    const sentence = first === undefined ? 'the KubeletConfiguration is invalid' : formatFinding(first);
+    throw new Failure(EXIT.badData, sentence);
+  }
+  return settings;
+}
+
+function usageOf(question: FakeTreeQuestion, pods: readonly Pod[]): UsageByContainer {
+  if (question.usage === undefined) {
+    return new Map();
+  }
+  const input = readInputFile(question.usage);
+  const documents = readDocuments(input);
+  if ('finding' in documents) {
+    throw new Failure(EXIT.badData, formatFinding(documents.finding));
+  }
+  const usage = readUsage(documents.documents[0]?.value ?? {});
+  if (!usage.ok) {
+    throw new Failure(EXIT.badData, `${input.file}: ${usage.message}`);
+  }
+  const known = new Set(
+    pods.flatMap((pod) => pod.containers.map(({ name }) => `${pod.namespace}/${pod.name}/${name}`)),
+  );
+  const unknown = [...usage.value.keys()].find((key) => !known.has(key));
+  if (unknown !== undefined) {
+    throw new Failure(EXIT.badData, `${input.file}: ${unknown}: no such container is among the pods`);
+  }
+  return usage.value;
+}
+
+function attempt<T>(name: string, action: () => T): T {
+  try {
+    return action();
+  } catch (error) {
+    const code = codeOf(error);
+    if (code === undefined) {
+      throw error;
+    }
+    throw new Failure(
+      code === 'EACCES' || code === 'EPERM' || code === 'EROFS' ? EXIT.notPermitted : EXIT.ioError,
+      `${name}: the fake node cannot be built there (${code}); give --dir another directory`,
+    );
+  }
+}

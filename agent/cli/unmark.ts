@@ -1,5 +1,11 @@
-import { type UnmarkReport, unmark } from '../assembly/commands/unmark.ts';
 import { EXIT } from '../exit.ts';
+import { loadNodeqosSettings } from '../inputs/configuration.ts';
+import type { ConfigurationFiles } from '../inputs/question.ts';
+import { loadRoot } from '../inputs/root.ts';
+import type { Io } from '../io.ts';
+import { systemClock } from '../observe/node/system-clock.ts';
+import { apiClient } from '../peers/api/api-client.ts';
+import { type UnmarkedNode, unmarkNodes } from '../report/cluster/unmark.ts';
 import { visible } from '../text/visible.ts';
 import { defineCommand } from './console/command.ts';
 import { printDocument } from './console/print.ts';
@@ -34,4 +40,21 @@ export const unmarkCommand = defineCommand({
 function unmarkText({ nodes }: UnmarkReport): string {
   if (nodes.length === 0) return 'No Node has a taint or condition of nodeqos.\n';
   return nodes.map(({ name, error = 'unmarked' }) => `${visible(`${name}: ${error}`)}\n`).join('');
+}
+
+interface UnmarkReport {
+  readonly kind: 'UnmarkResult';
+  readonly nodes: readonly UnmarkedNode[];
+}
+
+/** `nodeqos unmark`, with the agent's credentials unless a kubeconfig is given. Throws Failure 65, 66, 69 and 77. */
+async function unmark(
+  files: ConfigurationFiles,
+  kubeconfig: string | undefined,
+  io: Io,
+): Promise<UnmarkReport> {
+  const { api } = loadNodeqosSettings(files, await loadRoot({ root: '/', cgroupRoot: undefined }));
+  const access = kubeconfig === undefined ? api : { ...api, kubeconfig };
+  const client = await apiClient({ access, env: io.env, clock: systemClock });
+  return { kind: 'UnmarkResult', nodes: await unmarkNodes(client, systemClock, io.signal) };
 }
