@@ -66,7 +66,7 @@ module.exports = {
     },
     {
       name: 'one-way-in',
-      comment: 'Options become a question in cli/; nothing below it knows a command or an option.',
+      comment: 'Options become parameters in cli/; nothing below it knows a command or an option.',
       severity: 'error',
       from: { path: '^agent/(inputs|assembly)/' },
       to: { path: '^agent/cli/|node_modules/yargs/' },

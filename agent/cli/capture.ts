@@ -12,7 +12,7 @@ import { EXIT, Failure } from '../exit.ts';
 import { stopFileOf } from '../inputs/first-tick.ts';
 import { historyDirectoryOf } from '../inputs/history.ts';
 import { type LoadedNode, loadNode, type WithRoot } from '../inputs/load-node.ts';
-import type { OnNodeQuestion } from '../inputs/question.ts';
+import type { OnNodeParams } from '../inputs/params.ts';
 import type { Io } from '../io.ts';
 import { ARCHIVE_LIMITS } from '../observe/captured/archive-tree.ts';
 import type { CapturedTexts } from '../observe/captured/captured-inputs.ts';
@@ -22,7 +22,7 @@ import { hostFactsOf } from '../observe/node/host.ts';
 import { knownFieldsOf } from '../observe/summary/summary-shape.ts';
 import { defineCommand } from './console/command.ts';
 import { ON_NODE_OPTIONS, STATS_OPTIONS } from './options.ts';
-import { onNodeQuestion } from './question.ts';
+import { onNodeParams } from './parse-params.ts';
 
 export const captureCommand = defineCommand({
   signature: 'capture <archive>',
@@ -37,38 +37,34 @@ export const captureCommand = defineCommand({
   },
   run: async (args, io) => {
     const { archive, force } = args;
-    await writeCapture({ ...onNodeQuestion(args), archive, force }, io);
+    await writeCapture({ ...onNodeParams(args), archive, force }, io);
     io.out(`${archive}\n`);
     return EXIT.ok;
   },
 });
 
-interface CaptureQuestion extends OnNodeQuestion {
+interface CaptureParams extends OnNodeParams {
   readonly archive: string;
   /** Replace an existing file. */
   readonly force: boolean;
 }
 
 /** `nodeqos capture`: writes the archive, and warns about what is missing from it. Throws Failure. */
-async function writeCapture(question: CaptureQuestion, io: Io): Promise<void> {
-  const node = await loadNode(
-    question,
-    { pods: 'if-known', cgroups: 'required', statistics: 'optional' },
-    io,
-  );
-  const captured = captureNode(await sourceOf(question, node, io));
+async function writeCapture(params: CaptureParams, io: Io): Promise<void> {
+  const node = await loadNode(params, { pods: 'if-known', cgroups: 'required', statistics: 'optional' }, io);
+  const captured = captureNode(await sourceOf(params, node, io));
   if (!captured.ok) {
     throw new Failure(EXIT.badData, captured.message);
   }
   const { packed, unpackedBytes, contentBytes } = await archiveBytes(captured.value);
   // Dying now would leave the temporary file behind.
   io.signals?.catch();
-  if (!writeArchive(question, packed)) {
-    throw new Failure(EXIT.usage, `${question.archive} already exists; --force replaces it`);
+  if (!writeArchive(params, packed)) {
+    throw new Failure(EXIT.usage, `${params.archive} already exists; --force replaces it`);
   }
   if (unpackedBytes > ARCHIVE_LIMITS.unpackedBytes || contentBytes > ARCHIVE_LIMITS.contentBytes) {
     io.warn(
-      `${question.archive} is too large to be read as it is; unpack it and give the directory with --root`,
+      `${params.archive} is too large to be read as it is; unpack it and give the directory with --root`,
     );
   }
   const { failures } = captured.value;
@@ -81,11 +77,7 @@ async function writeCapture(question: CaptureQuestion, io: Io): Promise<void> {
   }
 }
 
-async function sourceOf(
-  question: CaptureQuestion,
-  node: WithRoot<LoadedNode>,
-  io: Io,
-): Promise<CaptureSource> {
+async function sourceOf(params: CaptureParams, node: WithRoot<LoadedNode>, io: Io): Promise<CaptureSource> {
   const { root, kubelet } = node;
   const layouts = [cgroupLayout('systemd', kubelet.cgroupRoot), cgroupLayout('cgroupfs', kubelet.cgroupRoot)];
   const earlier = root.captured;
@@ -98,22 +90,22 @@ async function sourceOf(
     host: await hostFactsOf(root),
     history: historyDirectoryOf(node),
     ...node.texts,
-    ...podsAndNode(question, node, earlier),
-    ...present('statsSummary', summaryOf(question, node, io)),
-    ...overridesOf(question, earlier),
+    ...podsAndNode(params, node, earlier),
+    ...present('statsSummary', summaryOf(params, node, io)),
+    ...overridesOf(params, earlier),
     ...present('stopFile', stopFileOf(node)),
   };
 }
 
 /** The pods and the Node under their original names, also when the root is itself a capture. */
 function podsAndNode(
-  question: CaptureQuestion,
+  params: CaptureParams,
   node: LoadedNode,
   earlier: CapturedTexts | undefined,
 ): Pick<CaptureSource, 'pods' | 'node'> {
   const { nodeObject, podSnapshot } = node;
-  const podsName = question.pods.source ?? earlier?.pods?.file ?? node.nodeqos.pods.source;
-  const nodeName = question.machine.nodeFile ?? earlier?.node?.file ?? 'node';
+  const podsName = params.pods.source ?? earlier?.pods?.file ?? node.nodeqos.pods.source;
+  const nodeName = params.machine.nodeFile ?? earlier?.node?.file ?? 'node';
   return {
     ...present(
       'pods',
@@ -128,11 +120,11 @@ function podsAndNode(
 }
 
 /** A summary that only the configuration names may be malformed: most of a capture does not need it. */
-function summaryOf(question: CaptureQuestion, { summary, stats }: LoadedNode, io: Io): TextFile | undefined {
+function summaryOf(params: CaptureParams, { summary, stats }: LoadedNode, io: Io): TextFile | undefined {
   try {
     return reduced(summary);
   } catch (error) {
-    const isConfigured = question.stats === undefined && stats.kind !== 'cgroup';
+    const isConfigured = params.stats === undefined && stats.kind !== 'cgroup';
     if (!isConfigured || !(error instanceof Failure)) throw error;
     io.warn(`${error.message}; its statistics are left out`);
     return undefined;
@@ -149,7 +141,7 @@ function reduced(summary: TextFile | undefined): TextFile | undefined {
 }
 
 function overridesOf(
-  { pods, machine }: CaptureQuestion,
+  { pods, machine }: CaptureParams,
   earlier: CapturedTexts | undefined,
 ): Pick<CaptureSource, 'nodeName' | 'memoryCapacityBytes' | 'cgroupDriver'> {
   return {
@@ -159,7 +151,7 @@ function overridesOf(
   };
 }
 
-function writeArchive({ archive, force }: CaptureQuestion, bytes: Uint8Array): boolean {
+function writeArchive({ archive, force }: CaptureParams, bytes: Uint8Array): boolean {
   try {
     return writeAtomically(archive, bytes, force);
   } catch (error) {

@@ -22,7 +22,7 @@ import {
   POD_OPTIONS,
   ROOT_OPTIONS,
 } from './options.ts';
-import { type NodeArguments, onNodeQuestion } from './question.ts';
+import { type NodeArguments, onNodeParams } from './parse-params.ts';
 
 interface CheckArguments extends NodeArguments {
   readonly file: string | undefined;
@@ -84,7 +84,7 @@ async function checkOnce(
   args: CheckArguments,
   io: Io,
 ): Promise<{ readonly status: ExitStatus; readonly paths: readonly string[] }> {
-  const { report, paths } = await checkConfiguration({ ...onNodeQuestion(args), path: args.file }, io);
+  const { report, paths } = await checkConfiguration({ ...onNodeParams(args), path: args.file }, io);
   printDocument(io, args.output, report, () => configReportText(report));
   return { status: report.valid ? EXIT.ok : EXIT.no, paths };
 }

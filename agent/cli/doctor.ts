@@ -14,7 +14,7 @@ import { defineCommand } from './console/command.ts';
 import { printDocument } from './console/print.ts';
 import { wrapText } from './console/wrap.ts';
 import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from './options.ts';
-import { onNodeQuestion } from './question.ts';
+import { onNodeParams } from './parse-params.ts';
 
 export const doctorCommand = defineCommand({
   signature: 'doctor',
@@ -28,7 +28,7 @@ export const doctorCommand = defineCommand({
     ...OUTPUT_OPTIONS,
   },
   run: async (args, io) => {
-    const report = doctorReport(await gatherFacts(onNodeQuestion(args), io.env));
+    const report = doctorReport(await gatherFacts(onNodeParams(args), io.env));
     printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'DoctorReport', ...report }, () =>
       doctorTable(report, {
         columns: io.columns,

@@ -25,7 +25,7 @@ import { readPods } from '../observe/pods/pod-files.ts';
 import { shellWord } from '../text/shell-word.ts';
 import { visible } from '../text/visible.ts';
 import { defineCommand } from './console/command.ts';
-import { capacityOf } from './question.ts';
+import { capacityOf } from './parse-params.ts';
 
 export const fakeTreeCommand = defineCommand({
   signature: 'fake-tree',
@@ -70,15 +70,15 @@ export const fakeTreeCommand = defineCommand({
   },
   run: ({ pods, dir, driver, usage, memoryCapacity, kubeletConfig, kernel, nodeName }, io) => {
     const memoryCapacityBytes = capacityOf(memoryCapacity);
-    const question = { pods, dir, driver, usage, memoryCapacityBytes, kubeletConfig, kernel, nodeName };
-    io.out(`${buildFakeTree(question, io)}\n`);
+    const params = { pods, dir, driver, usage, memoryCapacityBytes, kubeletConfig, kernel, nodeName };
+    io.out(`${buildFakeTree(params, io)}\n`);
     const root = `--root ${visible(shellWord(dir))}`;
     io.err(`The fake node is ready. Try: nodeqos plan --profile protect ${root}, or nodeqos top ${root}\n`);
     return Promise.resolve(EXIT.ok);
   },
 });
 
-interface FakeTreeQuestion {
+interface FakeTreeParams {
   readonly pods: string;
   readonly dir: string;
   readonly driver?: 'systemd' | 'cgroupfs' | undefined;
@@ -90,33 +90,33 @@ interface FakeTreeQuestion {
 }
 
 /** `nodeqos fake-tree`. Returns the path of the pod file, whose IDs match the cgroup names. */
-function buildFakeTree(question: FakeTreeQuestion, io: Pick<Io, 'warn'>): string {
-  const directory = resolve(question.dir);
-  const state = stateOf(directory, question.dir);
-  const read = readPods(question.pods, undefined, question.nodeName);
-  reportWarnings(io, [...read.warnings, ...smallCapacityWarnings(question.memoryCapacityBytes)]);
+function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): string {
+  const directory = resolve(params.dir);
+  const state = stateOf(directory, params.dir);
+  const read = readPods(params.pods, undefined, params.nodeName);
+  reportWarnings(io, [...read.warnings, ...smallCapacityWarnings(params.memoryCapacityBytes)]);
   const pods = withIdentities(read.pods);
-  const counted = podsOfNode(pods, question.nodeName);
+  const counted = podsOfNode(pods, params.nodeName);
   if (!counted.ok) {
-    throw new Failure(EXIT.badData, `${question.pods}: ${counted.message}`);
+    throw new Failure(EXIT.badData, `${params.pods}: ${counted.message}`);
   }
-  const kubeletText = kubeletTextOf(question, directory, state);
+  const kubeletText = kubeletTextOf(params, directory, state);
   const kubelet = settingsOf(kubeletText);
-  const driver = question.driver ?? (kubelet.cgroupDriverStated ? kubelet.cgroupDriver : 'systemd');
+  const driver = params.driver ?? (kubelet.cgroupDriverStated ? kubelet.cgroupDriver : 'systemd');
   const files = fakeNodeFiles({
     pods,
     running: counted.value.pods,
     layout: cgroupLayout(driver, kubelet.cgroupRoot),
     kubelet,
     kubeletText: kubeletText?.text,
-    usage: usageOf(question, counted.value.pods),
-    memoryCapacityBytes: question.memoryCapacityBytes,
-    kernelRelease: question.kernel,
+    usage: usageOf(params, counted.value.pods),
+    memoryCapacityBytes: params.memoryCapacityBytes,
+    kernelRelease: params.kernel,
   });
-  attempt(question.dir, () => {
+  attempt(params.dir, () => {
     writeFakeNode(directory, files, state);
   });
-  return join(question.dir, PODS_FILE);
+  return join(params.dir, PODS_FILE);
 }
 
 function stateOf(directory: string, name: string): TargetState {
@@ -131,13 +131,9 @@ function stateOf(directory: string, name: string): TargetState {
 }
 
 /** The named file, else that of the existing fake node. */
-function kubeletTextOf(
-  question: FakeTreeQuestion,
-  directory: string,
-  state: TargetState,
-): TextFile | undefined {
-  if (question.kubeletConfig !== undefined) {
-    return readInputFile(question.kubeletConfig);
+function kubeletTextOf(params: FakeTreeParams, directory: string, state: TargetState): TextFile | undefined {
+  if (params.kubeletConfig !== undefined) {
+    return readInputFile(params.kubeletConfig);
   }
   try {
     return state === 'fake' ? readInputFile(join(directory, KUBELET_FILE)) : undefined;
@@ -159,11 +155,11 @@ function settingsOf(text: TextFile | undefined): KubeletSettings {
   return settings;
 }
 
-function usageOf(question: FakeTreeQuestion, pods: readonly Pod[]): UsageByContainer {
-  if (question.usage === undefined) {
+function usageOf(params: FakeTreeParams, pods: readonly Pod[]): UsageByContainer {
+  if (params.usage === undefined) {
     return new Map();
   }
-  const input = readInputFile(question.usage);
+  const input = readInputFile(params.usage);
   const documents = readDocuments(input);
   if ('finding' in documents) {
     throw new Failure(EXIT.badData, formatFinding(documents.finding));

@@ -1,17 +1,17 @@
 import { checkPageAddress, parseListen } from '../../config/nodeqos/listen-address.ts';
 import { runAgent } from '../assembly/agent/run-agent.ts';
 import { EXIT, Failure } from '../exit.ts';
-import { type RunQuestion } from '../inputs/question.ts';
+import { type RunParams } from '../inputs/params.ts';
 import { defineCommand } from './console/command.ts';
 import { HIDDEN_OFFLINE_OPTION, ON_NODE_OPTIONS, WHAT_IF_OPTIONS } from './options.ts';
 import {
   ifGiven,
   intervalOf,
   type NodeArguments,
-  onNodeQuestion,
+  onNodeParams,
   optionValue,
   parseAll,
-} from './question.ts';
+} from './parse-params.ts';
 
 export const runCommand = defineCommand({
   signature: 'run',
@@ -63,7 +63,7 @@ export const runCommand = defineCommand({
       describe: 'Loopback ADDR:PORT, unix:PATH or none: where to serve the web page',
     },
   },
-  run: async (args, io) => await runAgent(runQuestion(args), io),
+  run: async (args, io) => await runAgent(runParams(args), io),
 });
 
 interface RunArguments extends NodeArguments {
@@ -79,7 +79,7 @@ interface RunArguments extends NodeArguments {
 const MIN_INTERVAL_MS = 10;
 
 /** Throws one Failure 64 that names every invalid option. */
-function runQuestion(args: RunArguments): RunQuestion {
+function runParams(args: RunArguments): RunParams {
   if (args.offline === true) {
     throw new Failure(
       EXIT.usage,
@@ -87,7 +87,7 @@ function runQuestion(args: RunArguments): RunQuestion {
     );
   }
   const { node, ...overrides } = parseAll({
-    node: () => onNodeQuestion(args),
+    node: () => onNodeParams(args),
     intervalMs: () => ifGiven(args.interval, (text) => intervalOf(text, MIN_INTERVAL_MS)),
     mode: () => modeOf(args),
     listen: () => ifGiven(args.listen, listenOf),
@@ -96,7 +96,7 @@ function runQuestion(args: RunArguments): RunQuestion {
   return { ...node, ...overrides, once: args.once, auditLog: args.auditLog };
 }
 
-function modeOf({ dryRun, enforce }: RunArguments): RunQuestion['mode'] {
+function modeOf({ dryRun, enforce }: RunArguments): RunParams['mode'] {
   if (dryRun && enforce) {
     throw new Failure(EXIT.usage, '--dry-run and --enforce exclude each other; give one of them, or neither');
   }

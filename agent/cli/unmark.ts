@@ -1,6 +1,6 @@
 import { EXIT } from '../exit.ts';
 import { loadNodeqosSettings } from '../inputs/configuration.ts';
-import type { ConfigurationFiles } from '../inputs/question.ts';
+import type { ConfigurationFiles } from '../inputs/params.ts';
 import { loadRoot } from '../inputs/root.ts';
 import type { Io } from '../io.ts';
 import { systemClock } from '../observe/node/system-clock.ts';
@@ -10,7 +10,7 @@ import { visible } from '../text/visible.ts';
 import { defineCommand } from './console/command.ts';
 import { printDocument } from './console/print.ts';
 import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS } from './options.ts';
-import { configurationFiles } from './question.ts';
+import { configurationFiles } from './parse-params.ts';
 
 export const unmarkCommand = defineCommand({
   signature: 'unmark',

@@ -4,7 +4,7 @@ import { EXIT } from '../exit.ts';
 import { defineCommand } from './console/command.ts';
 import { Progress } from './console/progress.ts';
 import { CONFIGURATION_OPTIONS, POD_OPTIONS, WHAT_IF_OPTIONS } from './options.ts';
-import { nodeQuestion, optionValue } from './question.ts';
+import { nodeParams, optionValue } from './parse-params.ts';
 
 export const viewCommand = defineCommand({
   signature: 'view <file>',
@@ -32,11 +32,11 @@ export const viewCommand = defineCommand({
   },
   run: async (args, io) => {
     const listen = optionValue('listen', checkPageAddress(args.listen ?? '127.0.0.1:0'));
-    const question = { ...nodeQuestion(args), file: args.file, listen };
+    const params = { ...nodeParams(args), file: args.file, listen };
     // The help of all commands loads this file, and has no use for the page's assets.
     const { openView } = await import('../assembly/commands/view.ts');
     const progress = new Progress(io, 'Replaying', () => performance.now());
-    const server = await openView(question, io, (done) => {
+    const server = await openView(params, io, (done) => {
       if (done !== undefined) progress.show(done);
     }).finally(() => {
       progress.clear();

@@ -3,7 +3,7 @@ import type { TextFile } from '../../config/finding.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { isDnsSubdomain } from '../text/dns-subdomain.ts';
 import { fetchNodeList } from './from-cluster.ts';
-import type { ClusterAccess, LoadContext } from './question.ts';
+import type { ClusterAccess, LoadContext } from './params.ts';
 
 /** A Node with its list of images can be 50 kB. */
 const PAGE_SIZE = 250;

@@ -14,7 +14,7 @@ import {
 import { present } from '../observe/files/present.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '../peers/https.ts';
 import { type KubeletInputs, kubeletInputs, readKubeletInputs } from './kubelet-configuration.ts';
-import { type ConfigurationFiles, type LoadContext, type OnNodeQuestion } from './question.ts';
+import { type ConfigurationFiles, type LoadContext, type OnNodeParams } from './params.ts';
 import { knowsApi } from './remote-clients.ts';
 import { type InputRoot } from './root.ts';
 
@@ -129,7 +129,7 @@ export function warnWithoutKubelet({ main, dropIns, flags }: KubeletInputs, cont
 
 /** The paths on this machine to watch for a change of either configuration, whether they exist or not. */
 export function configurationPaths(
-  { location, files }: OnNodeQuestion,
+  { location, files }: OnNodeParams,
   { file, dropInDir }: KubeletFilePaths,
 ): readonly string[] {
   const inRoot = (path: string): string => `${location.root.replace(/\/+$/, '')}${path}`;

@@ -9,7 +9,7 @@ import { canSeeStopFile, findStopFile } from '../observe/agent/stop-file.ts';
 import { systemClock } from '../observe/node/system-clock.ts';
 import { foreignListHere, podCgroups, unlistedPodCount } from '../observe/pods/pods-in-tree.ts';
 import { coverageOf, type LoadedNode } from './load-node.ts';
-import type { LoadContext } from './question.ts';
+import type { LoadContext } from './params.ts';
 import { policyOf } from './thresholds.ts';
 import { loadReadings, loadUsage, warnIfStale } from './usage.ts';
 

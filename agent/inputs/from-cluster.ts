@@ -2,11 +2,11 @@ import { type Warning, warning } from '../../cgroup/warning.ts';
 import type { TextFile } from '../../config/finding.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { type KubectlError, type KubectlOptions, kubectlGet } from '../peers/kubectl.ts';
-import type { ClusterAccess, ClusterTarget, LoadContext, NodeQuestion } from './question.ts';
+import type { ClusterAccess, ClusterTarget, LoadContext, NodeParams } from './params.ts';
 
-/** A question completed with what was fetched for it. */
+/** Parameters, completed with what was fetched for them. */
 export interface FetchedInputs {
-  readonly question: NodeQuestion;
+  readonly params: NodeParams;
   readonly summary: TextFile | undefined;
   readonly warnings: readonly Warning[];
 }
@@ -66,25 +66,25 @@ function requestsFor(name: string): Readonly<Record<'node' | 'pods' | 'configz' 
 }
 
 /**
- * Fetches each input that the question does not name, one after another, so that a credential plugin asks for one login.
+ * Fetches each input that the command line does not name, one after another, so that a credential plugin asks for one login.
  * Many users may not use the node proxy, so a failure of /configz is only a warning. Throws Failure 65, 66, 69 and 77.
  */
 export async function fetchInputs(
-  question: NodeQuestion,
+  params: NodeParams,
   target: ClusterTarget,
   needsSummary: boolean,
   context: LoadContext,
 ): Promise<FetchedInputs> {
-  const { files, stats } = question;
+  const { files, stats } = params;
   const requests = requestsFor(target.nodeName);
   const options = kubectlOptions(target, context);
-  const fetched = await withNodeAndPods(question, target, context);
+  const fetched = await withNodeAndPods(params, target, context);
   const summary =
-    needsSummary && stats === undefined ? await required(requests.summary, question, options) : undefined;
+    needsSummary && stats === undefined ? await required(requests.summary, params, options) : undefined;
   const configz = files.kubelet === undefined ? await send(requests.configz, options) : undefined;
   const isFailed = configz instanceof Failure;
   return {
-    question: { ...fetched, files: { ...files, kubeletText: isFailed ? undefined : configz } },
+    params: { ...fetched, files: { ...files, kubeletText: isFailed ? undefined : configz } },
     summary,
     warnings: isFailed ? [warning('configz-unavailable', configz.message)] : [],
   };
@@ -92,24 +92,24 @@ export async function fetchInputs(
 
 /** The question with the Node and its pods, unless it names them. Needs no node proxy. Throws Failure 65, 66, 69 and 77. */
 export async function withNodeAndPods(
-  question: NodeQuestion,
+  params: NodeParams,
   target: ClusterTarget,
   context: LoadContext,
-): Promise<NodeQuestion> {
-  const { machine, pods } = question;
+): Promise<NodeParams> {
+  const { machine, pods } = params;
   const requests = requestsFor(target.nodeName);
   const options = kubectlOptions(target, context);
   const nodeText =
     machine.nodeFile === undefined
-      ? (machine.nodeText ?? (await required(requests.node, question, options)))
+      ? (machine.nodeText ?? (await required(requests.node, params, options)))
       : undefined;
-  const text = pods.source === undefined ? await required(requests.pods, question, options) : undefined;
-  return { ...question, machine: { ...machine, nodeText }, pods: { ...pods, text } };
+  const text = pods.source === undefined ? await required(requests.pods, params, options) : undefined;
+  return { ...params, machine: { ...machine, nodeText }, pods: { ...pods, text } };
 }
 
 async function required(
   request: Request,
-  { machine }: NodeQuestion,
+  { machine }: NodeParams,
   options: KubectlOptions,
 ): Promise<TextFile> {
   // Only `fleet` has fetched the Node already, and it takes no files for a single node.

@@ -17,7 +17,7 @@ import {
 } from '../observe/files/configuration-files.ts';
 import { present } from '../observe/files/present.ts';
 import { type RunningKubelet, runningKubelet } from '../observe/node/running-kubelet.ts';
-import type { ConfigurationFiles } from './question.ts';
+import type { ConfigurationFiles } from './params.ts';
 import { type InputRoot, rootRelative } from './root.ts';
 
 /** Everything that a kubelet's settings follow from. */

@@ -24,9 +24,9 @@ import {
   systemWarnings,
   withKubeletsCapacity,
 } from './machine.ts';
+import { type LoadContext, type NodeParams, type OnNodeParams } from './params.ts';
 import { type PodSetup, podOrigin, podsInText, podsNotKnown } from './pod-files.ts';
 import { countedPods, listPodsOnce, withClients } from './pods.ts';
-import { type LoadContext, type NodeQuestion, type OnNodeQuestion } from './question.ts';
 import { type InputRoot, loadRoot } from './root.ts';
 import { type StatsSource, statsSource } from './stats-source.ts';
 
@@ -44,7 +44,7 @@ export interface NodeNeeds {
 export interface NodeSetup extends PodSetup {
   readonly policy: MemoryQosPolicy;
   readonly nodeObject: NodeObject | undefined;
-  /** With the question's overrides applied. */
+  /** With the command line's overrides applied. */
   readonly machine: Machine;
   readonly layout: CgroupLayout;
   readonly stats: StatsSource;
@@ -52,7 +52,7 @@ export interface NodeSetup extends PodSetup {
   readonly driverWarnings: readonly Warning[];
 }
 
-/** The answer to a NodeQuestion: everything that a one-shot command starts from. */
+/** The answer to NodeParams: everything that a one-shot command starts from. */
 export interface LoadedNode extends NodeSetup {
   /** All pods of the source, before filtering by node; undefined if there is no source. */
   readonly podSnapshot: PodSnapshot | undefined;
@@ -65,7 +65,7 @@ export interface LoadedNode extends NodeSetup {
   readonly warnings: readonly Warning[];
 }
 
-/** The answer to an OnNodeQuestion always has a root. */
+/** The answer to OnNodeParams always has a root. */
 export type WithRoot<T> = T & { readonly root: InputRoot };
 
 /**
@@ -73,51 +73,48 @@ export type WithRoot<T> = T & { readonly root: InputRoot };
  * `apply` must read them under its lock. Throws Failure.
  */
 export function loadNode(
-  question: OnNodeQuestion,
+  params: OnNodeParams,
   needs: NodeNeeds,
   context: LoadContext,
 ): Promise<WithRoot<LoadedNode>>;
-export function loadNode(question: NodeQuestion, needs: NodeNeeds, context: LoadContext): Promise<LoadedNode>;
+export function loadNode(params: NodeParams, needs: NodeNeeds, context: LoadContext): Promise<LoadedNode>;
 export async function loadNode(
-  question: NodeQuestion,
+  params: NodeParams,
   needs: NodeNeeds,
   context: LoadContext,
 ): Promise<LoadedNode> {
-  if (question.cluster === undefined) return await readNode(question, needs, context);
+  if (params.cluster === undefined) return await readNode(params, needs, context);
   const { fetchInputs } = await import('./from-cluster.ts');
-  const fetched = await fetchInputs(question, question.cluster, needs.statistics !== undefined, context);
-  const node = await readNode(fetched.question, needs, context, fetched.summary);
+  const fetched = await fetchInputs(params, params.cluster, needs.statistics !== undefined, context);
+  const node = await readNode(fetched.params, needs, context, fetched.summary);
   return { ...node, warnings: [...fetched.warnings, ...node.warnings] };
 }
 
 /** For a command that needs only a Node and its pods: the question with them, if it names a node of a cluster. Throws Failure. */
-export async function withClusterObjects(
-  question: NodeQuestion,
-  context: LoadContext,
-): Promise<NodeQuestion> {
-  if (question.cluster === undefined) return question;
+export async function withClusterObjects(params: NodeParams, context: LoadContext): Promise<NodeParams> {
+  if (params.cluster === undefined) return params;
   const { withNodeAndPods } = await import('./from-cluster.ts');
-  return await withNodeAndPods(question, question.cluster, context);
+  return await withNodeAndPods(params, params.cluster, context);
 }
 
 async function readNode(
-  question: NodeQuestion,
+  params: NodeParams,
   needs: NodeNeeds,
   context: LoadContext,
   fetchedSummary?: TextFile,
 ): Promise<LoadedNode> {
-  const root = question.location && (await loadRoot(question.location));
-  if (root !== undefined && needs.cgroups === 'required') requireCgroups(root, question);
-  const setup = loadSetup(question, root, (node) => loadConfiguration(question.files, root, context, node));
+  const root = params.location && (await loadRoot(params.location));
+  if (root !== undefined && needs.cgroups === 'required') requireCgroups(root, params);
+  const setup = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
   if (root !== undefined && needs.cgroups === 'unless-summary' && setup.stats.kind === 'cgroup')
-    requireCgroups(root, question);
+    requireCgroups(root, params);
 
-  const listed = await listPods(question.pods, setup, needs, context);
+  const listed = await listPods(params.pods, setup, needs, context);
   const podSnapshot = listed instanceof Failure ? undefined : listed;
   if (podSnapshot === undefined && needs.pods === 'required') throw podsNotKnown();
   const { pods = [], warnings = [] } = podSnapshot === undefined ? {} : countedPods(setup, podSnapshot);
 
-  const isOptional = needs.statistics === 'optional' && question.stats === undefined;
+  const isOptional = needs.statistics === 'optional' && params.stats === undefined;
   const summary = fetchedSummary ?? (needs.statistics && (await loadSummary(setup, isOptional, context)));
   return {
     ...setup,
@@ -126,7 +123,7 @@ async function readNode(
     pods,
     summary,
     warnings: [
-      ...profileWarnings(setup, question.policy),
+      ...profileWarnings(setup, params.policy),
       ...setup.machineWarnings,
       ...warnings,
       ...annotationWarnings(pods, setup.policy),
@@ -152,7 +149,7 @@ export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf:
 }
 
 /** Where no option names a location, this machine may be a laptop that was never meant. */
-function requireCgroups(root: InputRoot, { location }: NodeQuestion): void {
+function requireCgroups(root: InputRoot, { location }: NodeParams): void {
   try {
     requireCgroup2(root);
   } catch (error) {
@@ -166,7 +163,7 @@ function requireCgroups(root: InputRoot, { location }: NodeQuestion): void {
 
 /** Returns the Failure of a source that may fail, and throws any other. */
 async function listPods(
-  { source, text }: NodeQuestion['pods'],
+  { source, text }: NodeParams['pods'],
   setup: NodeSetup,
   needs: NodeNeeds,
   context: LoadContext,
@@ -180,30 +177,30 @@ async function listPods(
 
 /** The part of `loadNode` that `run` and `record` share, which watch pods instead of listing them. Throws Failure. */
 export function loadSetup(
-  question: NodeQuestion,
+  params: NodeParams,
   root: InputRoot | undefined,
   configurationFor: (node: NodeObject | undefined) => Configuration,
 ): NodeSetup {
-  const nodeObject = nodeObjectOf(question.machine, root?.captured);
+  const nodeObject = nodeObjectOf(params.machine, root?.captured);
   const configuration = configurationFor(nodeObject);
   const { kubelet, nodeqos } = configuration;
-  const { driver, warnings: driverWarnings } = driverOf(question.machine, root, kubelet);
+  const { driver, warnings: driverWarnings } = driverOf(params.machine, root, kubelet);
   const layout = cgroupLayout(driver, kubelet.cgroupRoot);
-  const observed = machineOf(question.machine, root, nodeObject, root?.captured);
+  const observed = machineOf(params.machine, root, nodeObject, root?.captured);
   const machine = withKubeletsCapacity(observed, { root, layout, kubelet });
   return {
     ...configuration,
-    ...podOrigin(question.pods, root, nodeObject),
-    policy: memoryQosPolicy(kubelet, nodeqos, question.policy),
+    ...podOrigin(params.pods, root, nodeObject),
+    policy: memoryQosPolicy(kubelet, nodeqos, params.policy),
     nodeObject,
     machine:
       kubelet.hugepageGateStatedFalse === true ? { ...machine, hugepagesCountAsAvailable: true } : machine,
     layout,
-    stats: statsSource(question.stats, { root, nodeqos }),
+    stats: statsSource(params.stats, { root, nodeqos }),
     machineWarnings: [
       ...machine.warnings,
       ...systemWarnings(nodeObject),
-      ...smallCapacityWarnings(question.machine.memoryCapacityBytes),
+      ...smallCapacityWarnings(params.machine.memoryCapacityBytes),
     ],
     driverWarnings,
   };

@@ -24,7 +24,7 @@ import {
   readMeminfo,
 } from '../observe/node/machine.ts';
 import type { NodeRoot } from '../observe/node/root.ts';
-import { type MachineOverrides } from './question.ts';
+import { type MachineOverrides } from './params.ts';
 import { type InputRoot } from './root.ts';
 
 /** The fetched or named Node, else the captured one. Throws Failure 65, 66 and 77. */
@@ -37,7 +37,7 @@ export function nodeObjectOf(
   return captured?.node === undefined ? undefined : readNodeText(captured.node);
 }
 
-/** The observed machine, with the overrides of the question, the capture and the Node applied. */
+/** The observed machine, with the overrides of the command line, the capture and the Node applied. */
 export function machineOf(
   overrides: MachineOverrides,
   root: NodeRoot | undefined,
@@ -63,7 +63,7 @@ export function machineOf(
   return { ...machine, ...present('hugepagesBytes', hugepagesBytesOf(readMeminfo(root?.files), machine)) };
 }
 
-/** The question overrides the capture; within each, an explicit capacity overrides a Node. */
+/** The command line overrides the capture; within each, an explicit capacity overrides a Node. */
 function statedCapacityBytes(
   overrides: MachineOverrides,
   nodeObject: NodeObject | undefined,

@@ -4,7 +4,7 @@ import { Failure } from '../exit.ts';
 import type { PodEvent } from '../model/pod-past.ts';
 import { byNumber } from '../text/ordered-by.ts';
 import { fetchPodEvents } from './from-cluster.ts';
-import type { ClusterAccess, LoadContext } from './question.ts';
+import type { ClusterAccess, LoadContext } from './params.ts';
 
 /** Those of the kubelet, the scheduler, the taint controller and nodeqos that tell how a pod or container ended. */
 const REASONS = ['Evicted', 'EvictionFailed', 'OOMKilled', 'Preempted', 'Preempting', 'TaintManagerEviction'];

@@ -9,16 +9,16 @@ import { readPodDocuments } from '../observe/pods/pod-documents.ts';
 import { readPods } from '../observe/pods/pod-files.ts';
 import { isRemote, parseSourceName } from '../observe/pods/source-name.ts';
 import type { Configuration } from './configuration.ts';
-import { type PodSelection } from './question.ts';
+import { type PodSelection } from './params.ts';
 import { hostPath, type InputRoot, rootRelative } from './root.ts';
 
 /** Where pods can come from, and which node's are wanted. */
 export interface PodOrigin {
   /** undefined when offline. */
   readonly root: InputRoot | undefined;
-  /** The source that the question names. */
+  /** The source that the command line names. */
   readonly namedSource: string | undefined;
-  /** From the question, the Node or the capture. */
+  /** From the command line, the Node or the capture. */
   readonly nodeName: string | undefined;
 }
 

@@ -12,9 +12,9 @@ import { readPods } from '../observe/pods/pod-files.ts';
 import { isRemote, parseSourceName } from '../observe/pods/source-name.ts';
 import type { Clock } from '../ports.ts';
 import { loadConfiguration } from './configuration.ts';
+import { type ConfigurationFiles, type LoadContext } from './params.ts';
 import { type PodOrigin, type PodSetup, podSourceName, podsInFiles, podsInText } from './pod-files.ts';
 import { remotePodSource } from './pod-source.ts';
-import { type ConfigurationFiles, type LoadContext } from './question.ts';
 import { RemoteClients } from './remote-clients.ts';
 import { loadRoot } from './root.ts';
 

@@ -19,7 +19,7 @@ export interface RemoteClientOptions {
   readonly root: NodeRoot | undefined;
   /** The pod source. */
   readonly source: PodSourceName;
-  /** From the question or a Node object. */
+  /** From the command line or a Node object. */
   readonly nodeName: string | undefined;
   readonly hostname: string;
   readonly env: Readonly<Record<string, string | undefined>>;

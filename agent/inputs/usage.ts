@@ -18,7 +18,7 @@ import type { ReportedMemory } from '../model/memory-use.ts';
 import type { FilesystemLayout, Readings } from '../model/node.ts';
 import type { UsageByUid } from '../model/pod.ts';
 import { readCgroupUsage } from '../observe/node/cgroup-usage.ts';
-import { surveyMemory } from '../observe/node/honest-memory.ts';
+import { scanMemory } from '../observe/node/honest-memory.ts';
 import { hugepageReservation, readMeminfo } from '../observe/node/machine.ts';
 import { readNodeCounters, swapUseIn } from '../observe/node/node-counters.ts';
 import { findStrayProcesses } from '../observe/pods/stray-processes.ts';
@@ -26,7 +26,7 @@ import { readSummary, type SummaryStatistics } from '../observe/summary/summary.
 import { anonymousOutsidePods, summaryMemory } from '../observe/summary/summary-memory.ts';
 import { humanDuration } from '../text/human.ts';
 import type { LoadedNode } from './load-node.ts';
-import type { LoadContext } from './question.ts';
+import type { LoadContext } from './params.ts';
 
 /** Resource usage per pod. */
 export interface UsageStatistics {
@@ -131,7 +131,7 @@ function withHonest(readings: Readings, { root, layout, machine, nodeqos }: Load
   if (root === undefined) return readings;
   const { counters } = readNodeCounters(root, layout, machine);
   const totals = { ...counters, psi: counters.memoryPressure };
-  const detailed = withMemoryDetails(readings, totals, surveyMemory({ root, layout, machine }, totals));
+  const detailed = withMemoryDetails(readings, totals, scanMemory({ root, layout, machine }, totals));
   return countedReadings(detailed, accountingRules(nodeqos.eviction, 'nodeqos').accounting);
 }
 

@@ -3,9 +3,9 @@ import type { MemoryFile } from '../../cgroup/tree/memory-files.ts';
 import type { NodeCondition } from '../../config/signal.ts';
 import type { Enforced, EvictionOrder, EvictionOutcome, Withheld, WithheldForTaint } from './eviction.ts';
 import type { ForecastNotice } from './forecast.ts';
+import type { MitigationEvent } from './mitigation-events.ts';
 import type { OomFigures } from './oom.ts';
 import type { Pod, QosClass } from './pod.ts';
-import type { ReliefEvent } from './relief.ts';
 
 export type AgentMode = 'dry-run' | 'enforce';
 
@@ -167,7 +167,7 @@ export type AgentEvent =
     }
   | ({ readonly kind: 'no-eviction' } & (Withheld | WithheldForTaint))
   | (ForecastNotice & { readonly kind: 'forecast' })
-  | ReliefEvent
+  | MitigationEvent
   | (OomKill & { readonly kind: 'oom-kill' })
   /** A component failed, reported once per change of `sentence`; `over` marks its recovery. */
   | {

@@ -100,7 +100,7 @@ export interface PendingEviction {
   /** What a restarted agent needs to resume it: the cause and the pod's cgroup. */
   readonly unfinished?: UnfinishedEviction;
   /** The shortage it was evicted for; absent if it exceeded its own limit. */
-  readonly shortage?: Shortage;
+  readonly shortage?: Recovery;
   /** When the evictor or the pod list reported it gone. Its usage still counts until the signal recovers. */
   readonly goneAtMs?: number;
   /** Only its containers are gone: what its memory volumes hold is still coming back. */
@@ -108,7 +108,7 @@ export interface PendingEviction {
 }
 
 /** Tracks a signal's recovery: `available` at the eviction, and in `back` the largest rise since. */
-export interface Shortage {
+export interface Recovery {
   readonly signal: Signal;
   readonly available: bigint;
   readonly back: bigint;

@@ -1,7 +1,7 @@
 import type { CgroupLayout } from '../tree/layout.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { compareLimits, isProtectionFile, parseLimit } from '../tree/memory-files.ts';
-import { type Differences, entryKey, type PlanEntry } from './plan.ts';
+import { type Differences, entryKey, type PlanEntry } from './diff.ts';
 
 /** The `targetKey`s of the files that hold sums over all pods: in kubepods and the Burstable tier. */
 export function tierSumKeys({
@@ -58,7 +58,7 @@ export function raisesOnly(entries: readonly PlanEntry[]): readonly PlanEntry[] 
 }
 
 /** Whether `raisesOnly` has kept an entry from being written. */
-export function isHeld({ action, current, desired }: PlanEntry): boolean {
+export function isPostponed({ action, current, desired }: PlanEntry): boolean {
   return action === 'keep' && current !== desired;
 }
 

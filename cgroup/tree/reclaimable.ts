@@ -22,10 +22,10 @@ const UNLIMITED = 1n << 63n;
 const MAX_DEPTH = 8;
 
 /**
- * One survey of what reclaim can take from a cgroup tree. Reads each file once, and only where something is protected or may
+ * One scan of what reclaim can take from a cgroup tree. Reads each file once, and only where something is protected or may
  * swap. A cgroup that cannot be read, usually because it was just removed, adds nothing.
  */
-export class ReclaimSurvey {
+export class ReclaimableScan {
   readonly #tree: FileTree;
   readonly #isRecursive: boolean;
   readonly #texts = new Map<string, string>();

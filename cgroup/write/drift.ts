@@ -1,4 +1,4 @@
-import { entryKey, type PlanEntry } from '../plan/plan.ts';
+import { entryKey, type PlanEntry } from '../plan/diff.ts';
 import { type LimitTarget, targetKey } from '../tree/limit-port.ts';
 import { formatLimit, kernelDefault, limitText, type MemoryFile } from '../tree/memory-files.ts';
 import type { WriteResult } from './apply.ts';

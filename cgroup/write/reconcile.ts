@@ -1,4 +1,4 @@
-import type { PlanEntry } from '../plan/plan.ts';
+import type { PlanEntry } from '../plan/diff.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { isProtectionFile } from '../tree/memory-files.ts';
 

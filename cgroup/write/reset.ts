@@ -1,6 +1,6 @@
 import { compareBytewise } from '../byte-order.ts';
 import type { QosLevel } from '../memory-qos/model.ts';
-import type { PlanEntry } from '../plan/plan.ts';
+import type { PlanEntry } from '../plan/diff.ts';
 import { type Change, inWriteOrder } from '../plan/write-order.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { parsePodCgroup } from '../tree/layout.ts';

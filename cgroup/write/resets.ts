@@ -1,6 +1,6 @@
 // Protection that is put back to 0. Whenever a unit is updated, systemd rewrites its files and those of its slice from the
 // units' properties, and a kubelet updates its slices every minute. Nobody wants that 0, so there is no fight to give up.
-import type { PlanEntry } from '../plan/plan.ts';
+import type { PlanEntry } from '../plan/diff.ts';
 import { isProtectionFile } from '../tree/memory-files.ts';
 
 /** The resets of one file are reported at most this often. */

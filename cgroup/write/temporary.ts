@@ -1,4 +1,4 @@
-import type { Differences, PlanEntry } from '../plan/plan.ts';
+import type { Differences, PlanEntry } from '../plan/diff.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { compareLimits, parseLimit } from '../tree/memory-files.ts';

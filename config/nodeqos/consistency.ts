@@ -2,7 +2,7 @@
 import type { Fault } from '../finding.ts';
 import { MIB } from '../numbers/bytes.ts';
 import type { KeyPath } from '../text/position.ts';
-import { hasLadder } from './relief.ts';
+import { hasLadder } from './mitigation-settings.ts';
 import type { NodeQosDocument } from './schema.ts';
 
 export function conflictingSettings(document: NodeQosDocument): readonly Fault[] {

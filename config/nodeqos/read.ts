@@ -19,9 +19,9 @@ import {
 } from '../text/plain-value.ts';
 import { formatPath, type KeyPath } from '../text/position.ts';
 import { actFaults, actWarnings, conflictingSettings, ineffectiveSettings } from './consistency.ts';
+import { mitigationSettings } from './mitigation-settings.ts';
 import { overrideSettings } from './overrides-schema.ts';
 import { actsByProfile, halfProfileFaults, PROTECT, withProfile } from './profile.ts';
-import { reliefSettings } from './relief.ts';
 import { KIND, NODEQOS_SCHEMA, type NodeQosDocument } from './schema.ts';
 import type { NodeQosSettings } from './settings.ts';
 import { unknownKeyRemedy } from './unknown-key.ts';
@@ -236,7 +236,7 @@ function settingsOf(
     },
     ...defined({ overrides: overrideSettings(document.overrides) }),
     forecast: { announce: forecast.announce, horizonMs: forecast.horizon, windowMs: forecast.window },
-    ...reliefSettings(document),
+    ...mitigationSettings(document),
     taints: defined(document.taints),
     loop: {
       intervalMs: document.loop.interval,

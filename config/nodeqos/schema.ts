@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { API_VERSION } from '../api-version.ts';
+import { MITIGATION_SECTIONS } from './mitigation-settings.ts';
 import { OVERRIDES_SCHEMA } from './overrides-schema.ts';
-import { RELIEF_SECTIONS } from './relief.ts';
 import { PROFILES } from './settings.ts';
 import { duration, noExecuteTaint, pageAddress, shareBelowOne, size, textOf } from './value-schemas.ts';
 
@@ -326,7 +326,7 @@ export const NODEQOS_SCHEMA = z
     eviction: eviction.prefault({}),
     overrides: OVERRIDES_SCHEMA.prefault({}),
     forecast: forecast.prefault({}),
-    ...RELIEF_SECTIONS,
+    ...MITIGATION_SECTIONS,
     taints: taints.prefault({}),
     loop: loop.prefault({}),
     listen: textOf(

@@ -1,15 +1,15 @@
 import type { MemoryReservationPolicy } from '../kubelet/settings.ts';
 import type { Threshold } from '../signal.ts';
 import type { Taint } from '../taints/taint.ts';
+import type { MitigationSettings } from './mitigation-settings.ts';
 import type { OverrideSettings } from './overrides.ts';
-import type { ReliefSettings } from './relief.ts';
 
 /** The sets of defaults: the kubelet's own values and rules, or those of config/nodeqos/profile.ts. */
 export const PROFILES = ['kubelet', 'protect'] as const;
 export type Profile = (typeof PROFILES)[number];
 
 /** nodeqos' own configuration with defaults applied. Durations in milliseconds, sizes in bytes. */
-export interface NodeQosSettings extends ReliefSettings {
+export interface NodeQosSettings extends MitigationSettings {
   readonly profile: Profile;
   readonly mode: 'dry-run' | 'enforce';
   readonly kubeletConfiguration: { readonly file: string; readonly dropInDir?: string };

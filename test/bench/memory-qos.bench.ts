@@ -1,7 +1,7 @@
 import { closeSync, openSync, readdirSync, readSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { planOfNode } from '../../agent/assembly/limits/plan.ts';
-import { nodeQuestion } from '../../agent/cli/question.ts';
+import { planOfNode } from '../../agent/assembly/limits/load-plan.ts';
+import { nodeParams } from '../../agent/cli/parse-params.ts';
 import { type LoadedNode, loadNode } from '../../agent/inputs/load-node.ts';
 import type { Io } from '../../agent/io.ts';
 import { diskTree } from '../../cgroup/disk/disk-tree.ts';
@@ -21,8 +21,8 @@ const SILENT: Io = {
 };
 
 async function inputsOf(node: BenchNode): Promise<LoadedNode> {
-  const question = nodeQuestion({ root: node.root, pods: node.pods });
-  return loadNode(question, { pods: 'required', cgroups: 'required' }, SILENT);
+  const params = nodeParams({ root: node.root, pods: node.pods });
+  return loadNode(params, { pods: 'required', cgroups: 'required' }, SILENT);
 }
 
 /** What a full read asks of the system: the files that it opens, the folders that it lists, and the ones it looks at. */

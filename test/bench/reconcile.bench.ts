@@ -1,11 +1,11 @@
 import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { planOfNode } from '../../agent/assembly/limits/plan.ts';
-import { nodeQuestion } from '../../agent/cli/question.ts';
-import { desiredValues } from '../../agent/decide/memory-qos/plan.ts';
+import { planOfNode } from '../../agent/assembly/limits/load-plan.ts';
+import { nodeParams } from '../../agent/cli/parse-params.ts';
+import { desiredValues } from '../../agent/decide/memory-qos/node-plan.ts';
 import { loadNode } from '../../agent/inputs/load-node.ts';
 import type { Io } from '../../agent/io.ts';
-import { readDifferences } from '../../cgroup/plan/plan.ts';
+import { readDifferences } from '../../cgroup/plan/diff.ts';
 import { readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
 import { statedThresholds } from '../../config/policy.ts';
 import { benchNode } from './fake-node.ts';
@@ -23,8 +23,8 @@ const SILENT: Io = {
 
 const node = benchNode(110, 2);
 try {
-  const question = nodeQuestion({ root: node.root, pods: node.pods });
-  const inputs = await loadNode(question, { pods: 'required', cgroups: 'required' }, SILENT);
+  const params = nodeParams({ root: node.root, pods: node.pods });
+  const inputs = await loadNode(params, { pods: 'required', cgroups: 'required' }, SILENT);
   const { root, kubelet, policy, layout } = inputs;
   if (root === undefined) throw new Error('there is no root');
   const read = () => readCgroupSnapshot(root.cgroups, { layout, reserved: [], workingSets: false });

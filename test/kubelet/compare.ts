@@ -1,4 +1,4 @@
-import type { PlanEntry } from '../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../cgroup/plan/diff.ts';
 import { humanLimit } from '../../config/numbers/bytes.ts';
 import type { Cgroup, NodeFacts, RecordedPod, RecordedValues } from './recording.ts';
 

@@ -101,7 +101,7 @@ describe.skipIf(lackingPackage('what is in the image', TOOLS))('the image for am
       const folder = mkdtempSync(join(tmpdir(), 'nodeqos-image-'));
       try {
         const command =
-          'umask 077; exec "$0" build-tool.js systemd/image/main.ts --compression none --out "$1"';
+          'umask 077; exec "$0" run-typescript.js systemd/image/main.ts --compression none --out "$1"';
         const env = { ...process.env, TZ: 'Asia/Kathmandu', LANG: 'tr_TR.UTF-8', SOURCE_DATE_EPOCH: '1' };
         execFileSync('sh', ['-c', command, process.execPath, folder], { env, stdio: 'ignore' });
         expect(sumOf(join(folder, `nodeqos-${VERSION}-amd64.oci.tar`))).toBe(sumOf(path));

@@ -52,7 +52,7 @@ describe('the builder of packages', () => {
   ])('refuses %s in a sentence, before it builds', (_, args, code, sentence) => {
     const { status, stdout, stderr } = spawnSync(
       process.execPath,
-      ['build-tool.js', 'systemd/deb/main.ts', ...args],
+      ['run-typescript.js', 'systemd/deb/main.ts', ...args],
       {
         encoding: 'utf8',
         timeout: 60_000,

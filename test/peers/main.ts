@@ -6,7 +6,7 @@ import { ControlPlane } from '../cluster/control-plane.ts';
 import { readCases, snapshotText } from './case.ts';
 import { compare } from './compare.ts';
 import { NAMESPACES } from './generate/draft.ts';
-import { FAMILIES, type Family, type Question, questionOf } from './generate/families.ts';
+import { FAMILIES, type Family, type Params, questionOf } from './generate/families.ts';
 import { create } from './real/objects.ts';
 import type { Peer } from './real/peer.ts';
 import { withScheduler } from './real/scheduler.ts';
@@ -110,9 +110,9 @@ async function askPeers(options: Options, tally: Tally): Promise<void> {
       const families = options.families.filter(({ peer }) => peer === name);
       if (families.length === 0) continue;
       await withPeer(plane, async (peer) => {
-        for (const question of questionsOf({ ...options, families })) {
-          if (options.record === undefined) await check(peer, question, tally);
-          else appendFileSync(options.record, `${JSON.stringify(await peer.ask(question, 0))}\n`);
+        for (const params of questionsOf({ ...options, families })) {
+          if (options.record === undefined) await check(peer, params, tally);
+          else appendFileSync(options.record, `${JSON.stringify(await peer.ask(params, 0))}\n`);
         }
       });
     }
@@ -122,7 +122,7 @@ async function askPeers(options: Options, tally: Tally): Promise<void> {
 }
 
 /** The families take turns, so that a run that is cut short has some of each. */
-function* questionsOf({ families, firstSeed, countOf }: Options): Generator<Question> {
+function* questionsOf({ families, firstSeed, countOf }: Options): Generator<Params> {
   for (let index = 0; index < Math.max(...families.map(countOf)); index += 1) {
     for (const family of families) {
       if (index < countOf(family)) yield questionOf(family, firstSeed + index);
@@ -130,14 +130,14 @@ function* questionsOf({ families, firstSeed, countOf }: Options): Generator<Ques
   }
 }
 
-async function check(peer: Peer, question: Question, tally: Tally): Promise<void> {
-  const first = await peer.ask(question, 0);
-  let recorded = compare(first).verdict === 'different' ? await peer.ask(question, SETTLE_MS) : first;
+async function check(peer: Peer, params: Params, tally: Tally): Promise<void> {
+  const first = await peer.ask(params, 0);
+  let recorded = compare(first).verdict === 'different' ? await peer.ask(params, SETTLE_MS) : first;
   const { verdict } = compare(recorded);
   tally.add(recorded, verdict, recorded !== first);
   if (verdict !== 'different') return;
   if (tally.differences <= MAX_SHRUNK) {
-    await shrink(question, async (smaller) => {
+    await shrink(params, async (smaller) => {
       const answer = await peer.ask(smaller, 0);
       const differs = compare(answer).verdict === 'different';
       if (differs) recorded = answer;

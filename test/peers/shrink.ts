@@ -1,12 +1,12 @@
 import { WANTED } from './generate/draft.ts';
-import type { Question } from './generate/families.ts';
+import type { Params } from './generate/families.ts';
 
 /** Drops nodes, pods, budgets and fields of pod specs for as long as the case still shows a difference. */
 export async function shrink(
-  question: Question,
-  differs: (smaller: Question) => Promise<boolean>,
-): Promise<Question> {
-  let smallest = question;
+  params: Params,
+  differs: (smaller: Params) => Promise<boolean>,
+): Promise<Params> {
+  let smallest = params;
   for (let index = 0; ; ) {
     const smaller = reductionsOf(smallest)[index];
     if (smaller === undefined) return smallest;
@@ -15,8 +15,8 @@ export async function shrink(
   }
 }
 
-function reductionsOf(question: Question): readonly Question[] {
-  const { nodes, pods, objects } = question;
+function reductionsOf(params: Params): readonly Params[] {
+  const { nodes, pods, objects } = params;
   const changes = [
     ...nodes.map(({ name }, index) => ({
       nodes: nodes.toSpliced(index, 1),
@@ -32,5 +32,5 @@ function reductionsOf(question: Question): readonly Question[] {
       })),
     ),
   ];
-  return changes.map((change) => ({ ...question, ...change }));
+  return changes.map((change) => ({ ...params, ...change }));
 }

@@ -8,24 +8,24 @@ import type { CheaperPlacement } from '../../agent/whatif/group/group-plan.ts';
 import { groupPlanFor } from '../fakes/cluster/group-cluster.ts';
 import { snapshotText } from '../peers/case.ts';
 import { WANTED } from '../peers/generate/draft.ts';
-import { FAMILIES, type Question, questionOf } from '../peers/generate/families.ts';
+import { FAMILIES, type Params, questionOf } from '../peers/generate/families.ts';
 import { sized } from '../tools/sizes.ts';
 
 const GROUP = { namespace: 'a', name: 'job' };
 
 /** Turns the pending pod into a gang of its replicas. */
-function asGang(question: Question, size: number): ClusterSnapshot {
-  const pods = question.pods.flatMap((pod) => {
+function asGang(params: Params, size: number): ClusterSnapshot {
+  const pods = params.pods.flatMap((pod) => {
     if (pod.name !== WANTED) return [pod];
     const spec = { ...pod.spec, schedulingGroup: { podGroupName: GROUP.name } };
     return Array.from({ length: size }, (_, index) => ({ ...pod, name: `a/m${index}`, spec, status: {} }));
   });
   const spec = { priority: pods.at(-1)?.priority, schedulingPolicy: { gang: { minCount: size } } };
   const objects = [
-    ...question.objects,
+    ...params.objects,
     { apiVersion: 'scheduling.k8s.io/v1beta1', kind: 'PodGroup', metadata: GROUP, spec },
   ];
-  return readSnapshotTexts([{ file: question.name, text: snapshotText({ ...question, pods, objects }) }])
+  return readSnapshotTexts([{ file: params.name, text: snapshotText({ ...params, pods, objects }) }])
     .snapshot;
 }
 

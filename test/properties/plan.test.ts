@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { effectiveOfChildren } from '../../cgroup/memory-qos/effective.ts';
-import type { PlanEntry } from '../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../cgroup/plan/diff.ts';
 import { parseLimit } from '../../cgroup/tree/memory-files.ts';
 import type { FakeTree } from '../fakes/files/tree.ts';
 import { podList, policies, treeOf, uncovered } from '../fakes/memory-qos/planned-nodes.ts';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { effectivePriority, GroupTree } from '../../agent/decide/pods/group-tree.ts';
 import type { ClusterSnapshot } from '../../agent/model/cluster.ts';
 import type { GroupPreemptionPlan } from '../../agent/whatif/group/group-plan.ts';
-import type { GroupQuestion } from '../../agent/whatif/group/plan-group.ts';
+import type { GroupParams } from '../../agent/whatif/group/plan-group.ts';
 import type { SchedulerRelease } from '../../agent/whatif/preempt/preemption-plan.ts';
 import { type PreemptionUnit, preemptionUnits } from '../../agent/whatif/preempt/units.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
@@ -90,14 +90,14 @@ const clusters: fc.Arbitrary<ClusterSnapshot> = fc
 /** The plan, or undefined where the group has nobody who waits. */
 function planOf(
   snapshot: ClusterSnapshot,
-  question: Partial<GroupQuestion> = {},
+  params: Partial<GroupParams> = {},
 ): GroupPreemptionPlan | undefined {
   const isMember = (group: string | undefined): boolean =>
     group === 'job' || snapshot.podGroups.some(({ name, parent }) => name === group && parent === 'job');
   const waits = snapshot.pods.some(
     ({ podGroupName, nodeName }) => nodeName === undefined && isMember(podGroupName),
   );
-  return waits ? groupPlanFor(snapshot, question) : undefined;
+  return waits ? groupPlanFor(snapshot, params) : undefined;
 }
 
 function without(snapshot: ClusterSnapshot, names: ReadonlySet<string>): ClusterSnapshot {

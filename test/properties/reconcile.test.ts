@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LimitWrites } from '../../agent/act/memory-qos/limit-writes.ts';
-import { desiredValues } from '../../agent/decide/memory-qos/plan.ts';
+import { desiredValues } from '../../agent/decide/memory-qos/node-plan.ts';
 import type { Pod } from '../../agent/model/pod.ts';
-import { readDifferences } from '../../cgroup/plan/plan.ts';
+import { readDifferences } from '../../cgroup/plan/diff.ts';
 import type { LimitFiles } from '../../cgroup/tree/limit-port.ts';
 import { emptyJournal } from '../../cgroup/write/journal.ts';
 import { writesOfTick } from '../../cgroup/write/reconcile.ts';

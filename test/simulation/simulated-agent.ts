@@ -4,7 +4,7 @@ import { createCgroupEvictor } from '../../agent/act/eviction/evict-cgroup.ts';
 import { CgroupFreezer } from '../../agent/act/eviction/freezer.ts';
 import { parseRecent, printRecent } from '../../agent/act/eviction/pending-record.ts';
 import { thawLeftBehind } from '../../agent/act/eviction/terminate.ts';
-import { desiredValues } from '../../agent/decide/memory-qos/plan.ts';
+import { desiredValues } from '../../agent/decide/memory-qos/node-plan.ts';
 import type { TimedEvent } from '../../agent/model/agent-event.ts';
 import type { PendingEviction, RecentEviction } from '../../agent/model/eviction.ts';
 import type { TickRecord } from '../../agent/model/tick.ts';

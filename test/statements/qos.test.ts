@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { memoryQosPlan } from '../../agent/decide/memory-qos/plan.ts';
+import { memoryQosPlan } from '../../agent/decide/memory-qos/node-plan.ts';
 import { podEntry } from '../../agent/decide/pods/pod-entry.ts';
 import { computeQosClass } from '../../agent/decide/pods/qos-class.ts';
 import { podMemoryRequestBytes } from '../../agent/decide/pods/resources.ts';

@@ -3,7 +3,7 @@ import type {
   EvictionCause,
   PendingEviction,
   RecentEviction,
-  Shortage,
+  Recovery,
   StorageLimit,
   UnfinishedEviction,
 } from '../../model/eviction.ts';
@@ -89,11 +89,11 @@ function parseIdentity(fields: Json): Omit<PendingEviction, 'usage' | 'unfinishe
   };
 }
 
-function printShortage({ signal, available, back }: Shortage): Json {
+function printShortage({ signal, available, back }: Recovery): Json {
   return { signal, available: `${available}`, back: `${back}` };
 }
 
-function parseShortage(value: unknown): Shortage | undefined {
+function parseShortage(value: unknown): Recovery | undefined {
   const fields = asObject(value);
   const signal = fields?.['signal'];
   const available = parseInteger(fields?.['available']);

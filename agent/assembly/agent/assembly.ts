@@ -6,7 +6,7 @@ import { hostProcesses } from '../../act/eviction/processes.ts';
 import { grownPods } from '../../decide/node/last-minute.ts';
 import { runningPodsOnly } from '../../decide/pods/list-coverage.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { type RunQuestion } from '../../inputs/question.ts';
+import { type RunParams } from '../../inputs/params.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { statsSource } from '../../inputs/stats-source.ts';
@@ -30,15 +30,15 @@ import { EventReporter } from '../../run/event-reporter.ts';
 import { EvictionStep } from '../../run/eviction/step.ts';
 import { HistoryStep } from '../../run/history-step.ts';
 import { MemoryQosReconciler } from '../../run/memory-qos/reconciler.ts';
-import type { Relief } from '../../run/relief/relief.ts';
+import type { Mitigations } from '../../run/mitigation/mitigations.ts';
 import { Reload } from '../../run/reload.ts';
 import { Wakeup } from '../../run/wakeup.ts';
 import { VERSION } from '../../version.ts';
 import { thawLeftovers } from '../limits/thaw.ts';
 import { type WritablePaths, writablePaths } from '../limits/write-session.ts';
+import { createMitigations } from './create-mitigations.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
 import { type HttpDependencies, type HttpEndpoint, lazyOverviews, prepareHttp } from './http.ts';
-import { createRelief } from './relief.ts';
 import { comparable, reloadConfiguration } from './reload.ts';
 import {
   type AgentEnvironment,
@@ -82,7 +82,7 @@ export interface Assembly extends Outputs {
   readonly stopping: AbortController;
   readonly evictions: EvictionStep;
   readonly memoryQos: MemoryQosReconciler;
-  readonly relief: Relief;
+  readonly mitigations: Mitigations;
   readonly containers: ContainerWatch;
   readonly history: HistoryStep | undefined;
   readonly reload: Reload;
@@ -94,7 +94,7 @@ export interface Assembly extends Outputs {
  * Builds the agent from its adapters and takes the lock. Reads only the configuration, the machine and the pods. Throws
  * Failure if the agent cannot start.
  */
-export async function assemble(question: RunQuestion, root: InputRoot, io: Io): Promise<Assembly> {
+export async function assemble(params: RunParams, root: InputRoot, io: Io): Promise<Assembly> {
   const native = await loadNative();
   const clock = systemClock;
   const processes = root.kind === 'host' && !root.isFake ? hostProcesses(native) : undefined;
@@ -103,7 +103,7 @@ export async function assemble(question: RunQuestion, root: InputRoot, io: Io): 
     wakeup.wake();
   };
   const env: AgentEnvironment = {
-    question,
+    params,
     root,
     io,
     clock,
@@ -157,9 +157,9 @@ async function assembleFrom(
   setMaxListeners(0, stopping.signal);
   const pending = new PendingFile(paths.stateDirectory, readBootId(root.files) ?? null);
   const trace = tracing(env, current, paths);
-  const relief = createRelief({ env, current, access, reporter });
+  const mitigations = createMitigations({ env, current, access, reporter });
   const evictions = new EvictionStep({
-    relief,
+    mitigations,
     freezer: createFreezer(env, paths, access, reporter),
     clock,
     reporter,
@@ -172,7 +172,7 @@ async function assembleFrom(
   const limits = () => access.limits;
   const { cgroupMountPath } = root;
   const watch =
-    env.question.once || cgroupMountPath === undefined
+    env.params.once || cgroupMountPath === undefined
       ? undefined
       : new InotifyLimitWatch(
           cgroupMountPath,
@@ -188,8 +188,8 @@ async function assembleFrom(
       watch,
       limits,
       reporter,
-      startsRelieved: (entry) => relief.startsRelieved(entry),
-      wouldStartRelieved: (entry) => relief.wouldStartRelieved(entry),
+      startsRelieved: (entry) => mitigations.startsRelieved(entry),
+      wouldStartRelieved: (entry) => mitigations.wouldStartRelieved(entry),
     },
     memoryQosRules(first, env),
   );
@@ -205,7 +205,7 @@ async function assembleFrom(
   const containers = new ContainerWatch();
   const kills = new OomKills(root.cgroups, containers);
   const store = historyStore(paths.stateDirectory);
-  const history = env.question.once ? undefined : new HistoryStep({ clock, reporter, store, containers });
+  const history = env.params.once ? undefined : new HistoryStep({ clock, reporter, store, containers });
   const agent: Agent = new Agent(
     {
       clock,
@@ -249,7 +249,7 @@ async function assembleFrom(
     stopping,
     evictions,
     memoryQos,
-    relief,
+    mitigations,
     containers,
     history,
     reload,
@@ -276,7 +276,7 @@ function createFreezer(
 
 /** The trace writer, sized by the settings at startup. It returns an error message when a write fails. */
 function tracing(
-  { question, root, clock }: AgentEnvironment,
+  { params, root, clock }: AgentEnvironment,
   current: Assembly['current'],
   { stateDirectory }: WritablePaths,
 ): (observation: Observation) => string | undefined {
@@ -287,7 +287,7 @@ function tracing(
   let traced: Observation | undefined;
   return (observation) => {
     const { nodeqos } = current.inputs.node;
-    const isFromTree = statsSource(question.stats, { root, nodeqos }).kind === 'cgroup';
+    const isFromTree = statsSource(params.stats, { root, nodeqos }).kind === 'cgroup';
     // A pod that is missing from a summary has no statistics yet; one that is missing from the tree is not running.
     traced = isFromTree ? runningPodsOnly(traced, observation) : observation;
     // The write may have been put off.
@@ -308,9 +308,9 @@ async function initialInputs(env: AgentEnvironment): Promise<AgentInputs> {
     const { warnings } = await thawLeftovers(env.root, writablePaths(env.root, stateDir), mode !== 'enforce');
     reportWarnings(env.io, warnings);
     const [failure] = await Promise.all([read.pods.first(), read.summary?.first()]);
-    if (failure !== undefined && (env.question.once || !read.pods.isRemote)) throw failure;
+    if (failure !== undefined && (env.params.once || !read.pods.isRemote)) throw failure;
     const { pods, whyUnavailable } = read.pods.list.read(env.clock.nowMs());
-    if (env.question.once && pods === undefined && whyUnavailable !== undefined)
+    if (env.params.once && pods === undefined && whyUnavailable !== undefined)
       throw new Failure(EXIT.badData, whyUnavailable);
     read.taints.first(env.clock.nowMs());
     const resolvedMode = currentEvictionMode(read, env);
@@ -333,9 +333,9 @@ async function openOutputs(
   const sinks = openSinks(settings, stateDirectory, io, ({ sentence, over }) => {
     void reporter.trouble('audit', over ? undefined : sentence);
   });
-  const http = await prepareHttp(settings.listen, httpDeps, env.question.once);
+  const http = await prepareHttp(settings.listen, httpDeps, env.params.once);
   const page =
-    settings.page.listen === 'none' || env.question.once
+    settings.page.listen === 'none' || env.params.once
       ? undefined
       : (await import('../page/endpoint.ts')).preparePage(settings.page.listen, httpDeps);
   const cluster = clusterSinks(current, env, stateDirectory, async (part, sentence) => {

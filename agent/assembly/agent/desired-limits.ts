@@ -10,7 +10,7 @@ import {
   ineffectiveValueWarnings,
 } from '../../decide/memory-qos/ineffective-values.ts';
 import { withCgroupLimits } from '../../decide/memory-qos/limits-in-force.ts';
-import { qosInputs } from '../../decide/memory-qos/plan.ts';
+import { qosInputs } from '../../decide/memory-qos/node-plan.ts';
 import type { PlanInputs } from '../../decide/memory-qos/plan-inputs.ts';
 import { unlistedPods, unlistedSums } from '../../decide/memory-qos/plan-warnings.ts';
 import { qosPods } from '../../decide/memory-qos/qos-pods.ts';

@@ -26,7 +26,7 @@ export function machineCheck(assembly: Assembly): () => Promise<void> {
     // The pod source depends on the driver too.
     if (ofDriver.length > 0) reload.request();
     if (ofMemory.length > 0) {
-      const observed = machineOf(env.question.machine, env.root, node.nodeObject, env.root.captured);
+      const observed = machineOf(env.params.machine, env.root, node.nodeObject, env.root.captured);
       const machine = withKubeletsCapacity({ ...node.machine, ...observed }, node);
       current.inputs = { ...current.inputs, node: { ...node, machine } };
       memoryQos.use(memoryQosRules(current.inputs, env));
@@ -51,11 +51,11 @@ function memoryChanges(machine: Machine, { root }: AgentEnvironment): readonly M
 /** An agent that starts before the kubelet finds no kubepods to tell the driver by, or only that of the former one. */
 function driverChanges(
   { layout, kubelet }: AgentInputs['node'],
-  { question, root }: AgentEnvironment,
+  { params, root }: AgentEnvironment,
 ): readonly MachineChange[] {
   const other = cgroupLayout(layout.driver === 'systemd' ? 'cgroupfs' : 'systemd', kubelet.cgroupRoot);
   if (root.cgroups.inodeOf(other.kubepods) === undefined) return [];
-  const { driver, found } = driverOf(question.machine, root, kubelet);
+  const { driver, found } = driverOf(params.machine, root, kubelet);
   return driver === layout.driver || driver !== found
     ? []
     : [{ fact: 'cgroupDriver', from: layout.driver, to: driver }];

@@ -1,5 +1,5 @@
 import { EXIT, type ExitStatus } from '../../exit.ts';
-import type { RunQuestion } from '../../inputs/question.ts';
+import type { RunParams } from '../../inputs/params.ts';
 import { loadRoot } from '../../inputs/root.ts';
 import { type Io, interruptibly } from '../../io.ts';
 import { isNative } from '../../native/native.ts';
@@ -10,11 +10,11 @@ import { health } from '../../report/http/health.ts';
 import { runLoop } from '../../run/loop.ts';
 import { statusOfFailures } from '../limits/apply-result.ts';
 import { type Assembly, assemble } from './assembly.ts';
+import { mitigationUpdate } from './create-mitigations.ts';
 import { evictionModeCheck } from './eviction-mode.ts';
 import { healthInput } from './http.ts';
 import { lockProgram } from './lock-program.ts';
 import { machineCheck } from './machine-check.ts';
-import { reliefUpdate } from './relief.ts';
 import { closeClients } from './setup.ts';
 import { closeCluster, drain, resetsOnStop, restoreLimits, startClusterDeadline } from './shutdown.ts';
 import { loadPendingEvictions, reportStart } from './startup.ts';
@@ -23,15 +23,15 @@ import { startWakeSources } from './wake.ts';
 import { warmUp } from './warm-up.ts';
 
 /** `nodeqos run` from startup to shutdown: until SIGINT or SIGTERM, or for one tick. Throws Failure: 64, 66, 69, 75, 77, 78. */
-export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatus> {
+export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {
   // 1. Read the configuration and the pods, build the agent, take the lock.
   io.neverWait?.();
-  const isDaemon = !question.once && io.signals !== undefined;
+  const isDaemon = !params.once && io.signals !== undefined;
   const takeHangup = isDaemon ? deferHangup() : undefined;
   if (isDaemon) tuneV8ForDaemon();
-  const root = polledRoot(await loadRoot(question.location));
+  const root = polledRoot(await loadRoot(params.location));
   requireCgroup2(root);
-  const assembly = await assemble(question, root, io);
+  const assembly = await assemble(params, root, io);
   const { reporter, manager, http, page, sinks, memoryQos, access, current, stopping } = assembly;
 
   // 2. From here on, a signal leads to an orderly shutdown.
@@ -55,7 +55,7 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
     await page?.open(reporter);
 
     // 4. Tick.
-    await (question.once ? runOnce(assembly) : runUntilStopped(assembly, takeHangup));
+    await (params.once ? runOnce(assembly) : runUntilStopped(assembly, takeHangup));
   } finally {
     // 5. Stop working. Started evictions are on disk, and the next run resumes them.
     manager.stopping();
@@ -76,14 +76,14 @@ export async function runAgent(question: RunQuestion, io: Io): Promise<ExitStatu
     closeFormerClients(assembly);
     access.release();
   }
-  return question.once ? statusOfWrites(assembly) : EXIT.ok;
+  return params.once ? statusOfWrites(assembly) : EXIT.ok;
 }
 
 /** Runs one tick, writes every limit that can be written, and waits for all that it started. */
 async function runOnce(assembly: Assembly): Promise<void> {
   const { access, agent } = assembly;
   await access.ensure(agent.config.mode);
-  await reliefUpdate(assembly)();
+  await mitigationUpdate(assembly)();
   await agent.tick();
   await agent.writeAll();
   await agent.idle();
@@ -94,7 +94,7 @@ async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) |
   const { signal } = stopping;
   const checkEvictionMode = evictionModeCheck(assembly);
   const checkMachine = machineCheck(assembly);
-  const updateRelief = reliefUpdate(assembly);
+  const updateMitigations = mitigationUpdate(assembly);
   assembly.pressureTrigger.isArmed = await startWakeSources(env, first, { ...assembly, signal });
   if (takeHangup?.() === true) reload.request();
   lockProgramInPod(assembly);
@@ -119,7 +119,7 @@ async function runUntilStopped(assembly: Assembly, takeHangup: (() => boolean) |
       prepared = evictor;
       await assembly.modeReporter.report(agent.config);
       await access.ensure(agent.config.mode);
-      await updateRelief();
+      await updateMitigations();
       return isReloaded;
     },
   });
@@ -175,7 +175,7 @@ function closeFormerClients({ formerClients }: Assembly): void {
  * such as an unavailable lock, mount or journal; else 0.
  */
 function statusOfWrites({ memoryQos, access }: Assembly): ExitStatus {
-  const { hasWritten, isBlocked, failures } = memoryQos.totals;
+  const { hasWritten, lacksAccess, failures } = memoryQos.totals;
   if (failures.size > 0) return statusOfFailures([...failures], hasWritten);
-  return isBlocked ? access.failureStatus : EXIT.ok;
+  return lacksAccess ? access.failureStatus : EXIT.ok;
 }

@@ -3,28 +3,28 @@ import { parseListen } from '../../../config/nodeqos/listen-address.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { type Configuration, loadConfiguration } from '../../inputs/configuration.ts';
-import type { RunQuestion } from '../../inputs/question.ts';
+import type { RunParams } from '../../inputs/params.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import type { Io } from '../../io.ts';
 import type { NodeObject } from '../../model/node.ts';
 import { present } from '../../observe/files/present.ts';
 import type { WritablePaths } from '../limits/write-session.ts';
 
-/** nodeqos.yaml with the question's overrides applied. */
-export function settingsInForce(nodeqos: NodeQosSettings, question: RunQuestion): NodeQosSettings {
-  const { mode = nodeqos.mode, listen = nodeqos.listen, intervalMs = nodeqos.loop.intervalMs } = question;
+/** nodeqos.yaml with the command line's overrides applied. */
+export function settingsInForce(nodeqos: NodeQosSettings, params: RunParams): NodeQosSettings {
+  const { mode = nodeqos.mode, listen = nodeqos.listen, intervalMs = nodeqos.loop.intervalMs } = params;
   return {
     ...nodeqos,
     mode,
     loop: { ...nodeqos.loop, intervalMs, minIntervalMs: Math.min(nodeqos.loop.minIntervalMs, intervalMs) },
-    audit: { ...nodeqos.audit, ...present('file', question.auditLog) },
+    audit: { ...nodeqos.audit, ...present('file', params.auditLog) },
     listen,
-    page: { listen: question.page ?? nodeqos.page.listen },
+    page: { listen: params.page ?? nodeqos.page.listen },
   };
 }
 
 /** An invalid source is a usage error only if the command line names it; otherwise it is a configuration error. */
-export function withSourceErrors<T>({ pods, stats }: RunQuestion, make: () => T): T {
+export function withSourceErrors<T>({ pods, stats }: RunParams, make: () => T): T {
   try {
     return make();
   } catch (error) {
@@ -38,13 +38,13 @@ export function withSourceErrors<T>({ pods, stats }: RunQuestion, make: () => T)
 
 /** Loads the configuration. An invalid one fails with the status that services use for it (sysexits: EX_CONFIG). */
 export function loadRunConfiguration(
-  question: RunQuestion,
+  params: RunParams,
   root: InputRoot,
   io: Io,
   node: NodeObject | undefined,
 ): Configuration {
   try {
-    return loadConfiguration(question.files, root, io, node);
+    return loadConfiguration(params.files, root, io, node);
   } catch (error) {
     if (error instanceof Failure && error.status === EXIT.badData) {
       throw new Failure(EXIT.badConfiguration, error.message);
@@ -67,11 +67,11 @@ interface CreatedPath {
  */
 export function rejectPathsInCgroupfs(
   settings: NodeQosSettings,
-  question: RunQuestion,
+  params: RunParams,
   { cgroupMountPath, stateDirectory }: WritablePaths,
   file: string | undefined,
 ): void {
-  for (const { path, option, key } of createdPaths(settings, question, stateDirectory)) {
+  for (const { path, option, key } of createdPaths(settings, params, stateDirectory)) {
     if (!isInCgroupFilesystem(path, cgroupMountPath)) continue;
     const why = `is in the cgroup filesystem (mounted at ${cgroupMountPath}), where a new directory is a new cgroup; choose a path outside the mount`;
     if (option !== undefined) throw new Failure(EXIT.usage, `${option} ${path} ${why}`);
@@ -84,7 +84,7 @@ export function rejectPathsInCgroupfs(
 
 function createdPaths(
   { audit, listen, page }: NodeQosSettings,
-  question: RunQuestion,
+  params: RunParams,
   stateDirectory: string,
 ): readonly CreatedPath[] {
   const ownAudit = audit.file === undefined ? 'audit.jsonl' : undefined;
@@ -96,9 +96,9 @@ function createdPaths(
     ),
     ...(audit.file === undefined
       ? []
-      : [{ path: audit.file, key: 'audit.file', ...named('--audit-log', question.auditLog) }]),
-    ...socketPath(listen, { key: 'listen', ...named('--listen', question.listen) }),
-    ...socketPath(page.listen, { key: 'page.listen', ...named('--page', question.page) }),
+      : [{ path: audit.file, key: 'audit.file', ...named('--audit-log', params.auditLog) }]),
+    ...socketPath(listen, { key: 'listen', ...named('--listen', params.listen) }),
+    ...socketPath(page.listen, { key: 'page.listen', ...named('--page', params.page) }),
   ];
 }
 

@@ -17,8 +17,8 @@ import { isMemoryQosOn, likelyWriter } from '../../decide/memory-qos/likely-writ
 import { type TaintEvictionMode, taintEvictionMode } from '../../decide/taints/mode.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadSetup, type NodeSetup } from '../../inputs/load-node.ts';
+import { type RunParams } from '../../inputs/params.ts';
 import { createClients } from '../../inputs/pods.ts';
-import { type RunQuestion } from '../../inputs/question.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { type WatchedSummary, watchedSummary } from '../../inputs/stats-source.ts';
@@ -55,7 +55,7 @@ import type { NodeWriteAccess } from './write-access.ts';
 
 /** What every configuration is built with. It lasts for the whole run. */
 export interface AgentEnvironment {
-  readonly question: RunQuestion;
+  readonly params: RunParams;
   readonly root: InputRoot;
   readonly io: Io;
   readonly clock: Clock;
@@ -106,13 +106,13 @@ const MAX_SAMPLE_AGE_INTERVALS = 3;
  * alongside a kubelet, or that puts nodeqos' own files in the cgroup filesystem; 64, 66 and 77 like every command.
  */
 export function readAgentInputs(env: AgentEnvironment): AgentInputs {
-  const { question, root, io, clock } = env;
-  const node = loadSetup(question, root, (object) => loadRunConfiguration(question, root, io, object));
+  const { params, root, io, clock } = env;
+  const node = loadSetup(params, root, (object) => loadRunConfiguration(params, root, io, object));
   const statistics = node.stats;
-  const settings = settingsInForce(node.nodeqos, question);
-  rejectPathsInCgroupfs(settings, question, writablePaths(root, settings.stateDir), node.files.nodeqos);
+  const settings = settingsInForce(node.nodeqos, params);
+  rejectPathsInCgroupfs(settings, params, writablePaths(root, settings.stateDir), node.files.nodeqos);
   const peers = createClients(node, io.env, clock);
-  const { pods, summary } = withSourceErrors(question, () => ({
+  const { pods, summary } = withSourceErrors(params, () => ({
     pods: watchedPods(
       node,
       peers,
@@ -143,10 +143,10 @@ export function closeClients({
 /** The eviction mode for these settings, the current pod source, and the kubelet if the node has one. */
 export function currentEvictionMode(
   { node, settings, peers, pods }: Pick<AgentInputs, 'node' | 'settings' | 'peers' | 'pods'>,
-  { question, clock, kubelet: sighting }: AgentEnvironment,
+  { params, clock, kubelet: sighting }: AgentEnvironment,
 ): AgentEvictionMode {
   const kubelet = sighting.look();
-  const named = question.pods.source ?? node.nodeqos.pods.source;
+  const named = params.pods.source ?? node.nodeqos.pods.source;
   const { from } = pods.list.read(clock.nowMs());
   const podSource = from ?? named;
   // `auto` has not chosen a source yet.
@@ -167,14 +167,14 @@ export function currentEvictionMode(
 /** The reconciler's rules for these inputs. */
 export function memoryQosRules(
   { node, settings }: AgentInputs,
-  { root, question }: AgentEnvironment,
+  { root, params }: AgentEnvironment,
 ): MemoryQosRules {
   const { kubelet, policy, machine, nodeObject, layout } = node;
   const thresholds = statedThresholds(kubelet, settings);
   return {
     mode: settings.mode,
     // A single tick does all that there is to do.
-    maxWritesPerTick: question.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
+    maxWritesPerTick: params.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
     desired: desiredLimits({ kubelet, policy, thresholds, machine, nodeObject, layout }, root.cgroups),
     likelyWriter: (cgroup) =>
       likelyWriter(cgroup, {
@@ -207,7 +207,7 @@ export function activeConfiguration(
   };
 }
 
-/** The node's reader; how often it surveys depends on the thresholds. */
+/** The node's reader; how often it scans depends on the thresholds. */
 export function readerFor(
   inputs: AgentInputs,
   env: AgentEnvironment,
@@ -227,11 +227,11 @@ export function readerFor(
 /** Statistics come from the cgroup tree, a saved summary or a kubelet. */
 function createReader(
   { node, pods, summary }: AgentInputs,
-  { question, root, clock, times }: AgentEnvironment,
+  { params, root, clock, times }: AgentEnvironment,
 ): NodeReader {
   const { layout, machine, nodeqos } = node;
   const options = { clock, times, nodeName: node.nodeName };
-  const named = question.pods.source !== undefined || nodeqos.pods.source !== 'auto' ? 'named' : 'auto';
+  const named = params.pods.source !== undefined || nodeqos.pods.source !== 'auto' ? 'named' : 'auto';
   const reader = withMissingListNotice(nodeReader({ root, layout, machine, pods: pods.list }), {
     tree: root.cgroups,
     layout,
@@ -277,7 +277,7 @@ function evictorDependencies(
   env: AgentEnvironment,
   access: NodeWriteAccess,
 ): EvictorDependencies {
-  const { root, clock, processes, question } = env;
+  const { root, clock, processes, params } = env;
   const { budgetRefused } = settings.eviction;
-  return { root, clock, processes, peers, access, budgetRefused, isOnce: question.once };
+  return { root, clock, processes, peers, access, budgetRefused, isOnce: params.once };
 }

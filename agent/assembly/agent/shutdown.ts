@@ -25,8 +25,10 @@ export async function drain(assembly: Assembly): Promise<void> {
     io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
   // A throttle that stays behind can hang its container, so lifting them may take longer than a signal allows.
   let isDraining = true;
-  io.signals?.waiveDeadlineWhile(() => resetsOnStop(assembly) || (isDraining && assembly.relief.isLifting));
-  const finished = Promise.all([assembly.agent.idle(), assembly.relief.stop()]);
+  io.signals?.waiveDeadlineWhile(
+    () => resetsOnStop(assembly) || (isDraining && assembly.mitigations.isLifting),
+  );
+  const finished = Promise.all([assembly.agent.idle(), assembly.mitigations.stop()]);
   const drained = Promise.race([finished, afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
   await finishesWithin(drained, LAST_WRITES_MS, clock);
   isDraining = false;

@@ -75,7 +75,7 @@ export interface ClusterSinks {
  */
 export function clusterSinks(
   current: { readonly inputs: AgentInputs },
-  { clock, question }: AgentEnvironment,
+  { clock, params }: AgentEnvironment,
   stateDirectory: string,
   trouble: (part: AgentComponent, sentence: string | undefined) => Promise<void>,
 ): ClusterSinks {
@@ -89,7 +89,7 @@ export function clusterSinks(
       clusterEvents({ client, nodeName, clock, trouble: (sentence) => void trouble('events', sentence) }),
     );
   // A single tick would mark the Node and unmark it at once.
-  if ((conditions || taints) && !question.once) {
+  if ((conditions || taints) && !params.once) {
     const onTrouble = (sentence: string | undefined): Promise<void> => trouble('node', sentence);
     const transitionPeriodMs = (): number =>
       pressureTransitionPeriodMs(current.inputs.node.kubelet, current.inputs.settings);
@@ -139,7 +139,7 @@ function lazyClient(make: () => Promise<ApiClient>): ApiClient {
   return {
     name: 'the API server',
     identity: 'the credentials of nodeqos',
-    request: async (...question) => await (await make()).request(...question),
-    watch: async (...question) => await (await make()).watch(...question),
+    request: async (...params) => await (await make()).request(...params),
+    watch: async (...params) => await (await make()).watch(...params),
   };
 }

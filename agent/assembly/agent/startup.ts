@@ -39,7 +39,7 @@ export async function reportStart({ env, first, reporter, modeReporter, agent }:
 /** The warnings beyond those that loading the configuration has printed. */
 function startWarnings(
   { node, settings, pods, taints, resolvedMode }: AgentInputs,
-  { clock, question }: AgentEnvironment,
+  { clock, params }: AgentEnvironment,
   reader: NodeReader,
 ): readonly Warning[] {
   const { kubelet, policy, machine, nodeObject, layout, machineWarnings, driverWarnings } = node;
@@ -58,7 +58,7 @@ function startWarnings(
     ? [
         ...planWarnings(inputs, undefined),
         ...capacityWarning(machine.memoryCapacityBytes),
-        ...profileWarnings(node, question.policy),
+        ...profileWarnings(node, params.policy),
         ...(settings.profile === 'protect' ? [] : noPolicyWarning(policy)),
       ]
     : [];

@@ -9,7 +9,7 @@ import { watchReplacedMounts } from '../../observe/wake/replaced-mounts.ts';
 import type { WakeSource } from '../../ports.ts';
 import type { Agent } from '../../run/agent.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
-import type { Relief } from '../../run/relief/relief.ts';
+import type { Mitigations } from '../../run/mitigation/mitigations.ts';
 import type { Reload } from '../../run/reload.ts';
 import type { Wakeup } from '../../run/wakeup.ts';
 import type { AgentEnvironment, AgentInputs } from './setup.ts';
@@ -20,7 +20,7 @@ export interface WakeDependencies {
   readonly reporter: EventReporter;
   readonly wakeup: Wakeup;
   readonly reload: Reload;
-  readonly relief: Relief;
+  readonly mitigations: Mitigations;
   readonly signal: AbortSignal;
 }
 
@@ -29,9 +29,9 @@ export interface WakeDependencies {
  * Returns whether the PSI trigger is armed.
  */
 export async function startWakeSources(
-  { question, root }: AgentEnvironment,
+  { params, root }: AgentEnvironment,
   { node, taints }: AgentInputs,
-  { agent, native, reporter, wakeup, reload, relief, signal }: WakeDependencies,
+  { agent, native, reporter, wakeup, reload, mitigations, signal }: WakeDependencies,
 ): Promise<boolean> {
   const wake = (): void => {
     wakeup.wake();
@@ -44,7 +44,7 @@ export async function startWakeSources(
     wakeup.wakeSoon();
   };
   const onThrottled = (): void => {
-    relief.noteThrottling();
+    mitigations.noteThrottling();
   };
   const requestReload = (): void => {
     reload.request();
@@ -54,14 +54,14 @@ export async function startWakeSources(
     void reporter.trouble('native', sentence);
   };
   // Only the files named at startup are watched. Changes to files that a reload adds need a SIGHUP.
-  filesWake('configuration', configurationPaths(question, node.texts.kubelet.paths), failed).start(
+  filesWake('configuration', configurationPaths(params, node.texts.kubelet.paths), failed).start(
     requestReload,
     signal,
   );
   filesWake('pods', podPaths(node), failed).start(wakeSoon, signal);
   filesWake('taints', taints.paths, failed).start(wake, signal);
   watchReplacedMounts(
-    [...configurationPaths(question, node.texts.kubelet.paths), ...podPaths(node), ...taints.paths],
+    [...configurationPaths(params, node.texts.kubelet.paths), ...podPaths(node), ...taints.paths],
     (sentence) => void reporter.trouble('stale-mount', sentence),
     signal,
   );

@@ -18,7 +18,7 @@ import { mountOf, openJournal, type WritablePaths } from '../limits/write-sessio
 const RETRY_MS = 10_000;
 
 /** Writable limits with the state directory's journal file, from which records can also be removed. */
-interface HeldLimits extends WritableLimits {
+interface LockedLimits extends WritableLimits {
   readonly journal: JournalFile;
 }
 
@@ -43,7 +43,7 @@ export class NodeWriteAccess {
   #lock: Extract<Lock, { kind: 'held' }> | undefined;
   #mount: Mount | undefined;
   #control: ControlFiles | undefined;
-  #limits: HeldLimits | undefined;
+  #limits: LockedLimits | undefined;
   #nodeLimits: NodeLimits | undefined;
   #triedAtMs: number | undefined;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
@@ -64,7 +64,7 @@ export class NodeWriteAccess {
   }
 
   /** undefined while the lock or the journal is unavailable. */
-  get limits(): HeldLimits | undefined {
+  get limits(): LockedLimits | undefined {
     return this.#limits;
   }
 
@@ -123,7 +123,7 @@ export class NodeWriteAccess {
     );
   }
 
-  /** Relief keeps the journal that it has had (run/relief/overrides.ts), since a stalled container cannot wait for the lock. */
+  /** Relief keeps the journal that it has had (run/mitigation/overrides.ts), since a stalled container cannot wait for the lock. */
   #withoutLock(): string {
     const exception = this.#nodeLimits === undefined ? '' : ', except to relieve or restore a memory.high';
     return `no limit is written without the lock${exception}`;

@@ -3,7 +3,7 @@ import { textAt } from '../../../config/kubelet/values.ts';
 import { readFirstDocument } from '../../../config/text/document.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { nodeqosConfigurationTexts, withProfileOption } from '../../inputs/configuration.ts';
-import type { ConfigurationFiles } from '../../inputs/question.ts';
+import type { ConfigurationFiles } from '../../inputs/params.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { type ConfigurationTexts, withNodeQosDropIns } from '../../observe/files/configuration-files.ts';
 import { HOST_PATHS, readInputFile } from '../../observe/files/input-file.ts';

@@ -28,7 +28,7 @@ import { Failure } from '../../exit.ts';
 import { configurationPaths, warnWithoutKubelet, withPodsFromApi } from '../../inputs/configuration.ts';
 import { kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
 import { machineOf, nodeObjectOf } from '../../inputs/machine.ts';
-import { type LoadContext, type OnNodeQuestion } from '../../inputs/question.ts';
+import { type LoadContext, type OnNodeParams } from '../../inputs/params.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { readNodeFacts } from '../../inputs/thresholds.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
@@ -78,7 +78,7 @@ interface VersionReport {
   readonly memoryQosGate?: boolean;
 }
 
-interface CheckQuestion extends OnNodeQuestion {
+interface CheckParams extends OnNodeParams {
   /** The argument of `check FILE`. */
   readonly path: string | undefined;
 }
@@ -90,28 +90,25 @@ interface CheckResult {
 }
 
 /** `nodeqos check`. Throws Failure 66 and 77 for unreadable files. */
-export async function checkConfiguration(
-  question: CheckQuestion,
-  context: LoadContext,
-): Promise<CheckResult> {
-  const root = await loadRoot(question.location);
+export async function checkConfiguration(params: CheckParams, context: LoadContext): Promise<CheckResult> {
+  const root = await loadRoot(params.location);
   try {
-    return checkFiles(question, root, context);
+    return checkFiles(params, root, context);
   } catch (error) {
     if (!(error instanceof OversizedInput)) throw error;
     const report = configReport({ errors: [error.finding], warnings: [] }, { errors: [], warnings: [] });
     return {
       report,
-      paths: [error.finding.file, ...configurationPaths(question, defaultSettings().kubeletConfiguration)],
+      paths: [error.finding.file, ...configurationPaths(params, defaultSettings().kubeletConfiguration)],
     };
   }
 }
 
-function checkFiles(question: CheckQuestion, root: InputRoot, context: LoadContext): CheckResult {
-  const { files, nodeqos: own } = checkInputs(question.path, question.files, root);
+function checkFiles(params: CheckParams, root: InputRoot, context: LoadContext): CheckResult {
+  const { files, nodeqos: own } = checkInputs(params.path, params.files, root);
   const nodeqosReading = readNodeQosConfiguration(own.main, own.dropIns);
   const nodeqos = nodeqosReading.settings ?? defaultSettings();
-  const nodeObject = nodeObjectOf(question.machine, root.captured);
+  const nodeObject = nodeObjectOf(params.machine, root.captured);
   const inputs = kubeletInputs(files, root, nodeqos, nodeObject);
   warnWithoutKubelet(inputs, context);
   const kubelet = readKubeletInputs(inputs, 'strict');
@@ -125,7 +122,7 @@ function checkFiles(question: CheckQuestion, root: InputRoot, context: LoadConte
   const facts = readNodeFacts({
     root: isNode ? root : undefined,
     layout: cgroupLayout(driver ?? 'systemd', kubelet.settings?.cgroupRoot ?? '/'),
-    machine: machineOf(question.machine, isNode ? root : undefined, nodeObject, root.captured),
+    machine: machineOf(params.machine, isNode ? root : undefined, nodeObject, root.captured),
     nodeqos: withPodsFromApi(nodeqos, root, context.env),
     nodeObject,
   });
@@ -149,7 +146,7 @@ function checkFiles(question: CheckQuestion, root: InputRoot, context: LoadConte
       ...report,
       ...present('kubeletVersion', inputs.version && versionReport(inputs.version, kubelet.settings)),
     },
-    paths: configurationPaths({ ...question, files }, inputs.paths),
+    paths: configurationPaths({ ...params, files }, inputs.paths),
   };
 }
 

@@ -29,14 +29,14 @@ import { podTaintEntry } from '../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { firstTickOf } from '../../inputs/first-tick.ts';
 import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
-import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { type LoadContext, type NodeParams } from '../../inputs/params.ts';
 import { storageWarning } from '../../inputs/usage.ts';
 import { type Pod } from '../../model/pod.ts';
 import type { PodPast } from '../../model/pod-past.ts';
 import type { VerdictEntry } from '../../model/verdict.ts';
 import { nearNames } from '../../text/near-names.ts';
 import { visible } from '../../text/visible.ts';
-import { planOfNode } from '../limits/plan.ts';
+import { planOfNode } from '../limits/load-plan.ts';
 import { type PodHistory, podHistory, readPodPast } from './pod-past.ts';
 
 /** The rankings that a pod is shown in; writable layers are ranked like images or the node's own disk. */
@@ -62,19 +62,18 @@ interface PodExplanation extends PodFacts {
 /** `nodeqos explain`: what happened to a pod and, while it is active, its resources, limits, rankings and taints.
  * Throws Failure; 65 for an unknown pod. */
 export async function explainPod(
-  question: NodeQuestion,
+  params: NodeParams,
   name: string,
   context: LoadContext,
 ): Promise<PodExplanation | PodHistory> {
   const node = await loadNode(
-    question,
+    params,
     { pods: 'required', cgroups: 'required', statistics: 'required' },
     context,
   );
   const pod = node.pods.find((one) => podName(one) === name);
-  if (pod === undefined)
-    return (await podHistory(name, { node, question }, context)) ?? unknownPod(name, node);
-  const happened = await readPodPast(name, pod, { node, question }, context);
+  if (pod === undefined) return (await podHistory(name, { node, params }, context)) ?? unknownPod(name, node);
+  const happened = await readPodPast(name, pod, { node, params }, context);
   const { facts, standings, warnings } = presentOf(pod, node, context);
   const told = happenedSentences(pod, happened);
   const past = {

@@ -17,13 +17,13 @@ import { listClusterNodes } from '../../inputs/cluster-nodes.ts';
 import { firstTickOf } from '../../inputs/first-tick.ts';
 import { loadHistory, type NodeHistory } from '../../inputs/history.ts';
 import { loadNode } from '../../inputs/load-node.ts';
-import type { ClusterAccess, LoadContext, NodeQuestion } from '../../inputs/question.ts';
-import { planOfNode } from '../limits/plan.ts';
+import type { ClusterAccess, LoadContext, NodeParams } from '../../inputs/params.ts';
+import { planOfNode } from '../limits/load-plan.ts';
 import { rankingWarnings } from './rank.ts';
 
-export interface FleetQuestion {
+export interface FleetParams {
   /** What is asked of every node, wherever it is. */
-  readonly each: NodeQuestion;
+  readonly each: NodeParams;
   readonly from:
     | { readonly captures: readonly string[] }
     | { readonly cluster: ClusterAccess; readonly selector: string | undefined; readonly timeoutMs: number };
@@ -31,7 +31,7 @@ export interface FleetQuestion {
 
 interface Member {
   readonly name: string;
-  readonly question: NodeQuestion;
+  readonly params: NodeParams;
 }
 
 /** Nodes that are fetched at once. Captures are read one by one, since each is held in memory. */
@@ -40,8 +40,8 @@ const CONCURRENT_NODES = 8;
 const THROTTLING_FACTOR = 0.9;
 
 /** `nodeqos fleet`: all nodes, worst first. `status` is a failure's only if no node could be read. Throws Failure. */
-export async function surveyFleet(
-  question: FleetQuestion,
+export async function readFleet(
+  params: FleetParams,
   context: LoadContext,
   onProgress: (done: number) => void,
 ): Promise<{
@@ -49,10 +49,10 @@ export async function surveyFleet(
   readonly sizes: AdviceReport;
   readonly status: ExitStatus;
 }> {
-  const members = await membersOf(question, context);
+  const members = await membersOf(params, context);
   const queue = members.values();
   const answers: Answer[] = [];
-  const workers = Array.from({ length: 'cluster' in question.from ? CONCURRENT_NODES : 1 }, async () => {
+  const workers = Array.from({ length: 'cluster' in params.from ? CONCURRENT_NODES : 1 }, async () => {
     for (const member of queue) {
       answers.push(await answerOf(member, context));
       onProgress(answers.length / members.length);
@@ -67,16 +67,16 @@ export async function surveyFleet(
   return { nodes: answers.map(({ node }) => node), sizes, status: deciding?.status ?? EXIT.ok };
 }
 
-async function membersOf({ each, from }: FleetQuestion, context: LoadContext): Promise<readonly Member[]> {
+async function membersOf({ each, from }: FleetParams, context: LoadContext): Promise<readonly Member[]> {
   if ('captures' in from)
     return [...new Set(from.captures)].map((root) => ({
       name: root,
-      question: { ...each, location: { root } },
+      params: { ...each, location: { root } },
     }));
   const nodes = await listClusterNodes(from.cluster, from.selector, context);
   return [...nodes].map(([nodeName, nodeText]) => ({
     name: nodeName,
-    question: {
+    params: {
       ...each,
       location: undefined,
       cluster: { ...from.cluster, nodeName, timeoutMs: from.timeoutMs },
@@ -94,7 +94,7 @@ interface Answer {
 
 /** Warnings and kubectl's messages stay with their node: on stderr those of many nodes would be mixed up. */
 async function answerOf(member: Member, { env, signal }: LoadContext): Promise<Answer> {
-  const capture = member.question.location?.root ?? null;
+  const capture = member.params.location?.root ?? null;
   const logged: Warning[] = [];
   let stderr = '';
   try {
@@ -119,11 +119,11 @@ async function answerOf(member: Member, { env, signal }: LoadContext): Promise<A
 }
 
 async function readNode(
-  { name, question }: Member,
+  { name, params }: Member,
   context: LoadContext,
 ): Promise<Omit<ReadNode, 'capture'> & { readonly history: NodeHistory }> {
   const node = await loadNode(
-    question,
+    params,
     { pods: 'required', cgroups: 'required', statistics: 'required' },
     context,
   );

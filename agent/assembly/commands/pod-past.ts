@@ -7,7 +7,7 @@ import { isFinished, podName } from '../../decide/pods/pod.ts';
 import { Failure } from '../../exit.ts';
 import { stateDirectoryOf } from '../../inputs/first-tick.ts';
 import type { LoadedNode } from '../../inputs/load-node.ts';
-import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
+import type { LoadContext, NodeParams } from '../../inputs/params.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { ContainerStrain, PodEvent, PodPast, RecordedPast } from '../../model/pod-past.ts';
 import { readAuditPast } from '../../observe/audit/audit-evictions.ts';
@@ -35,17 +35,17 @@ export async function readPodPast(
   pod: Pod | undefined,
   {
     node,
-    question,
+    params,
     recorded,
   }: {
     readonly node: LoadedNode | undefined;
-    readonly question: NodeQuestion;
+    readonly params: NodeParams;
     readonly recorded?: RecordedPast | undefined;
   },
   context: LoadContext,
 ): Promise<PodPast> {
   const { evictions, oomKills, stalls } = recorded ?? (await recordedPast(name, node, context));
-  const events = await eventsOf(name, pod, question, context);
+  const events = await eventsOf(name, pod, params, context);
   return { ...statusPast(pod), evictions, oomKills, stalls, strain: strainOf(pod, node), events };
 }
 
@@ -97,7 +97,7 @@ function isWorthReading(log: string): boolean {
 async function eventsOf(
   name: string,
   pod: Pod | undefined,
-  { cluster }: NodeQuestion,
+  { cluster }: NodeParams,
   context: LoadContext,
 ): Promise<readonly PodEvent[]> {
   const isWanted =
@@ -115,14 +115,14 @@ export async function podHistory(
   sources: Parameters<typeof readPodPast>[2],
   context: LoadContext,
 ): Promise<PodHistory | undefined> {
-  const { node, question } = sources;
+  const { node, params } = sources;
   const pod = node?.podSnapshot?.pods.findLast((one) => podName(one) === name && isFinished(one));
   const happened = await readPodPast(name, pod, sources, context);
   const sentences = happenedSentences(pod, happened);
   if (pod === undefined && sentences.length === 0) return undefined;
   const ofKubelet = pod && kubeletEvictionReport(pod, sentences);
   const eviction = happened.evictions.findLast(({ uid }) => pod === undefined || uid === pod.uid);
-  const own = eviction && evictionReport(eviction, question.pods.nodeName);
+  const own = eviction && evictionReport(eviction, params.pods.nodeName);
   const others = happenedSentences(pod, { ...happened, evictions: [] });
   const report = ofKubelet ?? (own && { ...own, happened: [...own.happened, ...others] });
   return { pod: name, phase: pod?.phase ?? null, happened, sentences, report: report ?? null };

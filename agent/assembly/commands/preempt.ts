@@ -3,7 +3,7 @@ import { type Parsed } from '../../../config/result.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { type ClusterSnapshot } from '../../model/cluster.ts';
 import { readSnapshot, type SnapshotRead } from '../../observe/cluster/read-snapshot.ts';
-import { type GroupQuestion, planGroupPreemption } from '../../whatif/group/plan-group.ts';
+import { type GroupParams, planGroupPreemption } from '../../whatif/group/plan-group.ts';
 import { hierarchyWarnings } from '../../whatif/group/warnings.ts';
 import { planKubeletPreemption } from '../../whatif/kubelet/plan-preemption.ts';
 import {
@@ -16,14 +16,14 @@ import { planPodPreemption } from '../../whatif/preempt/plan-pod.ts';
 import { type PreemptionPlan, type SchedulerRelease } from '../../whatif/preempt/preemption-plan.ts';
 
 /** Preemption by the scheduler for a pod or a group, or by the kubelet of one node. */
-export type PreemptionQuestion =
+export type PreemptionParams =
   | {
       readonly kind: 'pod';
       readonly pod: PodReference;
       readonly release: SchedulerRelease;
       readonly schedulerName?: string | undefined;
     }
-  | ({ readonly kind: 'group' } & GroupQuestion)
+  | ({ readonly kind: 'group' } & GroupParams)
   | { readonly kind: 'kubelet'; readonly pod: PodReference; readonly node: string };
 
 /**
@@ -32,16 +32,16 @@ export type PreemptionQuestion =
  * Throws Failure 65, 66 and 77.
  */
 export function simulatePreemption(
-  asked: PreemptionQuestion,
+  asked: PreemptionParams,
   snapshotFiles: readonly string[],
   onProgress?: (done: number) => void,
   compat?: string,
 ): PreemptionPlan {
   const read = readSnapshot(snapshotFiles, undefined, onProgress);
-  const question = asked.kind === 'group' ? asked : { ...asked, pod: orGenerated(asked.pod, read) };
-  const snapshot = question.kind === 'group' ? read.snapshot : withTemplate(read, question.pod);
+  const params = asked.kind === 'group' ? asked : { ...asked, pod: orGenerated(asked.pod, read) };
+  const snapshot = params.kind === 'group' ? read.snapshot : withTemplate(read, params.pod);
   const isNewer = compat === undefined ? hasNewerScheduler(snapshot) : compat === '1.38';
-  const plan = planFor(question, isNewer ? asNewerSchedulerReads(snapshot) : snapshot);
+  const plan = planFor(params, isNewer ? asNewerSchedulerReads(snapshot) : snapshot);
   if (!plan.ok) {
     const hasPlace = snapshot.pods.some(({ refusal }) => refusal === plan.message);
     throw new Failure(EXIT.badData, hasPlace ? plan.message : `${snapshotFiles.join(', ')}: ${plan.message}`);
@@ -52,8 +52,8 @@ export function simulatePreemption(
       ...(snapshot === read.snapshot ? [] : [ONE_REPLICA]),
       ...read.warnings,
       ...plan.value.warnings,
-      ...groupWarnings(question, snapshot),
-      ...(isNewer && question.kind !== 'kubelet' ? newerSchedulerWarnings(snapshot) : []),
+      ...groupWarnings(params, snapshot),
+      ...(isNewer && params.kind !== 'kubelet' ? newerSchedulerWarnings(snapshot) : []),
     ],
   };
 }
@@ -82,18 +82,18 @@ function withTemplate({ snapshot, templates }: SnapshotRead, wanted: PodReferenc
     : { ...snapshot, pods: [...snapshot.pods, template] };
 }
 
-function planFor(question: PreemptionQuestion, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {
-  switch (question.kind) {
+function planFor(params: PreemptionParams, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {
+  switch (params.kind) {
     case 'pod':
-      return planPodPreemption(snapshot, question.pod, question.release, question.schedulerName);
+      return planPodPreemption(snapshot, params.pod, params.release, params.schedulerName);
     case 'group':
-      return planGroupPreemption(snapshot, question);
+      return planGroupPreemption(snapshot, params);
     case 'kubelet':
-      return planKubeletPreemption(snapshot, question.pod, question.node);
+      return planKubeletPreemption(snapshot, params.pod, params.node);
   }
 }
 
 /** Only the 1.37 scheduler honours groups. */
-function groupWarnings(question: PreemptionQuestion, snapshot: ClusterSnapshot): readonly Warning[] {
-  return question.kind !== 'kubelet' && question.release === '1.37' ? hierarchyWarnings(snapshot) : [];
+function groupWarnings(params: PreemptionParams, snapshot: ClusterSnapshot): readonly Warning[] {
+  return params.kind !== 'kubelet' && params.release === '1.37' ? hierarchyWarnings(snapshot) : [];
 }

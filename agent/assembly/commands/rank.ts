@@ -9,11 +9,11 @@ import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { type Compatibility } from '../../decide/pods/resources.ts';
 import { type FirstTick, firstTickOf } from '../../inputs/first-tick.ts';
 import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
-import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { type LoadContext, type NodeParams } from '../../inputs/params.ts';
 import { storageWarning } from '../../inputs/usage.ts';
 import type { Assumption, VerdictEntry } from '../../model/verdict.ts';
 
-interface RankQuestion {
+interface RankParams {
   readonly signal: Signal;
   readonly compat: Compatibility;
   /** Overrides `eviction.groups`. */
@@ -36,20 +36,17 @@ export interface Ranking {
 }
 
 /** `nodeqos rank`: the node's pods in eviction order for one signal. Throws Failure. */
-export async function rankNodePods(
-  question: NodeQuestion & RankQuestion,
-  context: LoadContext,
-): Promise<Ranking> {
+export async function rankNodePods(params: NodeParams & RankParams, context: LoadContext): Promise<Ranking> {
   const node = await loadNode(
-    question,
+    params,
     { pods: 'required', cgroups: 'unless-summary', statistics: 'required' },
     context,
   );
-  const { signal, compat } = question;
+  const { signal, compat } = params;
   const tick = firstTickOf(node, context, compat);
   const situation = situationOf({
     ...tick,
-    policy: { ...tick.policy, groups: question.groups ?? tick.policy.groups },
+    policy: { ...tick.policy, groups: params.groups ?? tick.policy.groups },
   });
   const queue = evictionQueue(situation, signal);
   const ranking = {

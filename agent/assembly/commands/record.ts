@@ -4,9 +4,9 @@ import { EXIT, Failure } from '../../exit.ts';
 import { loadConfiguration } from '../../inputs/configuration.ts';
 import type { LoadedNode } from '../../inputs/load-node.ts';
 import { loadSetup, type NodeSetup } from '../../inputs/load-node.ts';
+import { type OnNodeParams } from '../../inputs/params.ts';
 import { podsNotKnown } from '../../inputs/pod-files.ts';
 import { createClients } from '../../inputs/pods.ts';
-import { type OnNodeQuestion } from '../../inputs/question.ts';
 import { loadRoot } from '../../inputs/root.ts';
 import { type WatchedSummary, watchedSummary } from '../../inputs/stats-source.ts';
 import { policyOf, readNodeFacts } from '../../inputs/thresholds.ts';
@@ -36,7 +36,7 @@ interface Recorder {
   close(): void;
 }
 
-interface RecordQuestion extends OnNodeQuestion {
+interface RecordParams extends OnNodeParams {
   readonly out: string;
   /** Replace an existing file. */
   readonly force: boolean;
@@ -45,12 +45,12 @@ interface RecordQuestion extends OnNodeQuestion {
 }
 
 /** `nodeqos record`. Returns the number of observations written; a signal ends the trace cleanly after a whole line. */
-export async function recordTrace(question: RecordQuestion, io: Io): Promise<number> {
-  const node = await recorder(question, io, monotonicMs());
+export async function recordTrace(params: RecordParams, io: Io): Promise<number> {
+  const node = await recorder(params, io, monotonicMs());
   try {
-    const file = TraceFileWriter.open(question.out, question.force);
+    const file = TraceFileWriter.open(params.out, params.force);
     try {
-      await recordUntil(node, file, question, io);
+      await recordUntil(node, file, params, io);
       return file.lines;
     } finally {
       file.close();
@@ -64,7 +64,7 @@ export async function recordTrace(question: RecordQuestion, io: Io): Promise<num
 async function recordUntil(
   node: Recorder,
   file: TraceFileWriter,
-  { intervalMs, durationMs }: RecordQuestion,
+  { intervalMs, durationMs }: RecordParams,
   io: Io,
 ): Promise<void> {
   const { signal } = io;
@@ -94,9 +94,9 @@ function monotonicMs(): number {
 }
 
 /** Throws Failure if the node, its configurations or its pods cannot be read at the start. */
-async function recorder(question: OnNodeQuestion, io: Io, nowMs: number): Promise<Recorder> {
-  const root = await loadRoot(question.location);
-  const setup = loadSetup(question, root, (node) => loadConfiguration(question.files, root, io, node));
+async function recorder(params: OnNodeParams, io: Io, nowMs: number): Promise<Recorder> {
+  const root = await loadRoot(params.location);
+  const setup = loadSetup(params, root, (node) => loadConfiguration(params.files, root, io, node));
   const source = setup.stats;
   if (source.kind === 'cgroup') requireCgroup2(root);
   const clients = createClients(setup, io.env, systemClock);

@@ -1,4 +1,4 @@
-import { hasLadder } from '../../../config/nodeqos/relief.ts';
+import { hasLadder } from '../../../config/nodeqos/mitigation-settings.ts';
 import { derivesThresholds } from '../../../config/policy.ts';
 import {
   memoryCapacityIn,
@@ -11,7 +11,7 @@ import { incompleteList } from '../../decide/pods/list-coverage.ts';
 import { type Compatibility } from '../../decide/pods/resources.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadConfiguration } from '../../inputs/configuration.ts';
-import { type ConfigurationFiles } from '../../inputs/question.ts';
+import { type ConfigurationFiles } from '../../inputs/params.ts';
 import { type Io } from '../../io.ts';
 import type { Observation } from '../../model/observation.ts';
 import { LazyMap } from '../../observe/trace/lazy-map.ts';
@@ -20,7 +20,7 @@ import { TraceReader } from '../../observe/trace/trace-reader.ts';
 import { isDiskThresholdMet } from '../../whatif/replay/compare.ts';
 import { Replay, type ReplayedTick } from '../../whatif/replay/replay.ts';
 
-interface ReplayQuestion {
+interface ReplayParams {
   readonly trace: string;
   readonly files: ConfigurationFiles;
   /** A second KubeletConfiguration file. */
@@ -39,7 +39,7 @@ export interface ReplayOutput {
   flush(done: number | undefined): void;
 }
 
-const NO_RELIEF =
+const NO_MITIGATIONS =
   'reclaim and stuckContainers are not replayed: the agent may avoid an eviction that is shown here, or choose a stuck pod';
 const NO_GARBAGE_COLLECTION =
   'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod';
@@ -51,13 +51,13 @@ const NO_HONEST_NUMBERS =
   "the trace lacks the numbers for eviction.availability and eviction.swap, so thresholds use the kubelet's; record a new one on the node";
 
 /** `nodeqos replay`. Stops early when stdout is closed. A truncated last line is skipped. Throws Failure. */
-export async function replayTrace(question: ReplayQuestion, output: ReplayOutput, io: Io): Promise<void> {
-  const { trace, files, compare, compat, nodeName } = question;
-  const first = replayer(files, question, io);
+export async function replayTrace(params: ReplayParams, output: ReplayOutput, io: Io): Promise<void> {
+  const { trace, files, compare, compat, nodeName } = params;
+  const first = replayer(files, params, io);
   const second =
     compare === undefined
       ? undefined
-      : replayer({ ...files, kubelet: compare, kubeletDropIns: undefined }, question, io);
+      : replayer({ ...files, kubelet: compare, kubeletDropIns: undefined }, params, io);
   const reader = new TraceReader(trace, {
     nodeName,
     warn: (message) => {
@@ -82,7 +82,7 @@ export async function replayTrace(question: ReplayQuestion, output: ReplayOutput
 }
 
 /** Decides on one observation after another under the configuration in `files`. */
-function replayer(files: ConfigurationFiles, { compare, compat }: ReplayQuestion, io: Io): Replay['tick'] {
+function replayer(files: ConfigurationFiles, { compare, compat }: ReplayParams, io: Io): Replay['tick'] {
   const { kubelet, nodeqos } = loadConfiguration(files, undefined, io);
   if (compare !== undefined && nodeqos.eviction.thresholds !== undefined) {
     io.warn(
@@ -95,8 +95,8 @@ function replayer(files: ConfigurationFiles, { compare, compat }: ReplayQuestion
   }: Pick<Observation, 'readings' | 'node'>): EvictionPolicy =>
     evictionPolicy(kubelet, nodeqos, compat, withCapacities(node, readings));
   const policy = policyAt({ readings: new Map() });
-  const hasRelief = hasLadder(nodeqos.reclaim) || nodeqos.stuckContainers.withoutRoom === 'evict-first';
-  if (hasRelief && compat === 'nodeqos') io.warn(NO_RELIEF);
+  const hasMitigations = hasLadder(nodeqos.reclaim) || nodeqos.stuckContainers.withoutRoom === 'evict-first';
+  if (hasMitigations && compat === 'nodeqos') io.warn(NO_MITIGATIONS);
   const replay = new Replay(policy, nodeqos.forecast);
   return (observation, onDecided) => {
     const hasLimit = observation.readings.get('memory.available')?.limitBytes !== undefined;

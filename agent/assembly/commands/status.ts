@@ -10,7 +10,7 @@ import {
 import { evictionQueue, situationOf, verdictEntry } from '../../decide/overview/queue.ts';
 import { type FirstTick, firstTickOf, stateDirectoryOf } from '../../inputs/first-tick.ts';
 import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
-import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { type LoadContext, type NodeParams } from '../../inputs/params.ts';
 import { parseStatsSource } from '../../inputs/stats-source.ts';
 import type { HostFacts } from '../../model/host.ts';
 import { addressInLock, findRunningAgent } from '../../observe/agent/running-agent.ts';
@@ -20,7 +20,7 @@ import { readMemoryPressure } from '../../observe/node/node-counters.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import { fetchOverview } from '../../observe/overview/agent-overview.ts';
 
-export interface StatusQuestion extends NodeQuestion {
+export interface StatusParams extends NodeParams {
   /** Overrides the agent's address in its lock file and in nodeqos.yaml. */
   readonly listen?: string | undefined;
 }
@@ -35,19 +35,16 @@ export interface NodeStatusReport {
 }
 
 /** Samples the node once and queries its running agent. Throws Failure. */
-export async function readNodeStatus(
-  question: StatusQuestion,
-  context: LoadContext,
-): Promise<NodeStatusReport> {
+export async function readNodeStatus(params: StatusParams, context: LoadContext): Promise<NodeStatusReport> {
   const node = await loadNode(
-    question,
+    params,
     { pods: 'optional', cgroups: 'unless-summary', statistics: 'required' },
     context,
   );
   const tick = firstTickOf(node, context);
   const { ofList, ofSignals } = tick.warnings;
   const observed = nodeStatus(tick.observation.readings, tick.policy.thresholds, nodeMemoryPressure(node));
-  const known = await withAgent(observed, node, question.listen);
+  const known = await withAgent(observed, node, params.listen);
   // An outage of the pod source is when the agent's state is needed most.
   const { podsFailure } = node;
   if (podsFailure !== undefined && known.status.agent?.pid === undefined) throw podsFailure;
@@ -55,7 +52,7 @@ export async function readNodeStatus(
   return {
     status: {
       ...known.status,
-      ...((await verdictOfAgent(known, question, context)) ?? ownVerdict(node, tick)),
+      ...((await verdictOfAgent(known, params, context)) ?? ownVerdict(node, tick)),
     },
     warnings: [...node.warnings, ...ofSource, ...ofList, ...ofSignals, ...known.warnings],
     root: node.root,
@@ -70,10 +67,10 @@ export async function readNodeStatus(
 
 /** `nodeqos status` adds facts about the host, which `top` does not read on every refresh. */
 export async function readStatusWithHost(
-  question: StatusQuestion,
+  params: StatusParams,
   context: LoadContext,
 ): Promise<NodeStatusReport & { readonly host: HostFacts | undefined }> {
-  const report = await readNodeStatus(question, context);
+  const report = await readNodeStatus(params, context);
   return { ...report, host: report.root && (await hostFactsOf(report.root)) };
 }
 
@@ -96,10 +93,10 @@ type StatusVerdict = Pick<NodeStatus, 'verdict' | 'assumes'>;
 
 async function verdictOfAgent(
   { address }: KnownStatus,
-  question: NodeQuestion,
+  params: NodeParams,
   { signal, env }: LoadContext,
 ): Promise<StatusVerdict | undefined> {
-  if (address === undefined || replacesInputs(question, env)) return undefined;
+  if (address === undefined || replacesInputs(params, env)) return undefined;
   const overview = await fetchOverview(address, signal);
   if (typeof overview === 'string' || overview.verdict === undefined) return undefined;
   return { verdict: overview.verdict, assumes: overview.assumes };
@@ -151,7 +148,7 @@ function withoutAgent(status: NodeStatus): NodeStatus {
  * the variables of the agent's pod name.
  */
 export function replacesInputs(
-  { files, machine, pods, stats }: NodeQuestion,
+  { files, machine, pods, stats }: NodeParams,
   env: LoadContext['env'],
 ): boolean {
   const { NODEQOS_KUBELET_CONFIG: podsKubelet, NODEQOS_STATS: podsStats = '' } = env;

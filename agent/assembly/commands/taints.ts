@@ -11,13 +11,13 @@ import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { withClusterObjects } from '../../inputs/load-node.ts';
 import { nodeObjectOf } from '../../inputs/machine.ts';
+import { type LoadContext, type NodeParams } from '../../inputs/params.ts';
 import { podsOnNode } from '../../inputs/pods.ts';
-import { type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
 import { type NodeObject } from '../../model/node.ts';
 import { readDevices } from '../../observe/devices/read-devices.ts';
 
-interface TaintsQuestion {
-  readonly of: NodeQuestion;
+interface TaintsParams {
+  readonly of: NodeParams;
   readonly edits: TaintEdits;
   /** Add the tolerations that a cluster adds to pods. */
   readonly withDefaults: boolean;
@@ -33,9 +33,9 @@ interface TaintsAnswer {
 }
 
 /** `nodeqos taints`. Throws Failure: 64 without a Node, 65 for malformed files and edits that do not fit the node, 66 and 77. */
-export async function simulateTaints(question: TaintsQuestion, context: LoadContext): Promise<TaintsAnswer> {
-  const { edits, deviceFiles } = question;
-  const { machine, files, pods: listed } = await withClusterObjects(question.of, context);
+export async function simulateTaints(params: TaintsParams, context: LoadContext): Promise<TaintsAnswer> {
+  const { edits, deviceFiles } = params;
+  const { machine, files, pods: listed } = await withClusterObjects(params.of, context);
   const node = nodeObjectOf(machine, undefined);
   if (node === undefined)
     throw new Failure(EXIT.usage, 'taints needs a Node: give --from-cluster NODE or --node FILE');
@@ -43,9 +43,9 @@ export async function simulateTaints(question: TaintsQuestion, context: LoadCont
   const read =
     podSource === undefined ? { pods: [], warnings: [] } : await podsOnNode(podSource, files, node, context);
   const pods = read.pods.map((pod) =>
-    question.admissionPlugins.reduce(
+    params.admissionPlugins.reduce(
       withAdmissionPlugin,
-      question.withDefaults ? withAutomaticTolerations(pod) : pod,
+      params.withDefaults ? withAutomaticTolerations(pod) : pod,
     ),
   );
   const report = taintReport(node, pods, edits);

@@ -1,6 +1,6 @@
 import { open, stat } from 'node:fs/promises';
 import { EXIT, Failure } from '../../exit.ts';
-import type { NodeQuestion } from '../../inputs/question.ts';
+import type { NodeParams } from '../../inputs/params.ts';
 import type { Io } from '../../io.ts';
 import { type Server, startListener } from '../../report/http/server.ts';
 import { pageRoutes } from '../../report/page/routes.ts';
@@ -8,7 +8,7 @@ import { captureSource } from '../page/capture-source.ts';
 import { traceSource } from '../page/trace-source.ts';
 import type { ReplayOutput } from './replay.ts';
 
-interface ViewQuestion extends NodeQuestion {
+interface ViewParams extends NodeParams {
   /** A capture, a fake node or a trace. */
   readonly file: string;
   readonly listen: string;
@@ -18,14 +18,14 @@ const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
 
 /** `nodeqos view`: reads the file and starts to serve its page. Throws Failure. */
 export async function openView(
-  { file, listen, ...question }: ViewQuestion,
+  { file, listen, ...params }: ViewParams,
   io: Io,
   onProgress: ReplayOutput['flush'],
 ): Promise<Extract<Server, { kind: 'listening' }>> {
   // The trace reader explains why a file cannot be read.
   const source = (await isCapture(file).catch(() => false))
-    ? await captureSource(file, question, io)
-    : await traceSource(file, question, io, onProgress);
+    ? await captureSource(file, params, io)
+    : await traceSource(file, params, io, onProgress);
   const server = await startListener(listen, '--listen', pageRoutes(source));
   if (server.kind === 'failed') throw new Failure(EXIT.unavailable, server.sentence);
   if (server.kind === 'none')

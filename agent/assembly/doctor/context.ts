@@ -8,7 +8,7 @@ import type { ConfigurationFacts } from '../../decide/doctor/facts.ts';
 import { Failure } from '../../exit.ts';
 import { nodeqosConfigurationTexts } from '../../inputs/configuration.ts';
 import { type KubeletInputs, kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
-import { type ConfigurationFiles } from '../../inputs/question.ts';
+import { type ConfigurationFiles } from '../../inputs/params.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { hostPath } from '../../inputs/root.ts';
 import type { NodeObject } from '../../model/node.ts';

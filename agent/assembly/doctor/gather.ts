@@ -10,7 +10,7 @@ import type { DoctorFacts, SystemdFacts } from '../../decide/doctor/facts.ts';
 import { nodeNameOf } from '../../decide/node/node-name.ts';
 import { withPodsFromApi } from '../../inputs/configuration.ts';
 import { driverOf, machineOf, nodeObjectOf, withKubeletsCapacity } from '../../inputs/machine.ts';
-import { type OnNodeQuestion } from '../../inputs/question.ts';
+import { type OnNodeParams } from '../../inputs/params.ts';
 import { loadRoot } from '../../inputs/root.ts';
 import type { Io } from '../../io.ts';
 import { loadNative } from '../../native/load-native.ts';
@@ -36,16 +36,16 @@ const BUS_TIMES = { answerMs: 3000, tryAgainMs: 10_000 };
  * spawns nothing; a PSI trigger is briefly set on this machine's /proc/pressure/memory. Throws Failure for an unusable
  * root or Node file.
  */
-export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Promise<DoctorFacts> {
-  const root = await loadRoot(question.location);
+export async function gatherFacts(params: OnNodeParams, env: Io['env']): Promise<DoctorFacts> {
+  const root = await loadRoot(params.location);
   const { captured } = root;
-  const node = nodeObjectOf(question.machine, captured);
-  const read = readConfigurations(question.files, root, node);
+  const node = nodeObjectOf(params.machine, captured);
+  const read = readConfigurations(params.files, root, node);
   const configuration = { ...read, nodeqos: withPodsFromApi(read.nodeqos, root, env) };
   const { kubelet } = configuration;
-  const { driver, found, misplaced } = driverOf(question.machine, root, kubelet);
+  const { driver, found, misplaced } = driverOf(params.machine, root, kubelet);
   const layout = cgroupLayout(driver, kubelet.cgroupRoot);
-  const machine = withKubeletsCapacity(machineOf(question.machine, root, node, captured), {
+  const machine = withKubeletsCapacity(machineOf(params.machine, root, node, captured), {
     root,
     layout,
     kubelet,
@@ -65,7 +65,7 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
     native,
     captured,
     env,
-    nodeName: nodeNameOf({ named: question.pods.nodeName ?? node?.name, env, hostname: hostname() }),
+    nodeName: nodeNameOf({ named: params.pods.nodeName ?? node?.name, env, hostname: hostname() }),
     kubeconfigError: kubeconfigError(context),
   });
   return {
@@ -73,7 +73,7 @@ export async function gatherFacts(question: OnNodeQuestion, env: Io['env']): Pro
     kernel: kernelFacts(root, {
       machine,
       native,
-      isPageSizeGiven: question.machine.pageSizeBytes !== undefined,
+      isPageSizeGiven: params.machine.pageSizeBytes !== undefined,
     }),
     cgroup: {
       ...cgroupFacts(root, layout, context.hasDacOverride),

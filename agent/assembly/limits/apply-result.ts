@@ -1,5 +1,5 @@
 import { isPermission } from '../../../cgroup/disk/system-error.ts';
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import type { LimitWriter } from '../../../cgroup/tree/limit-port.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import type { Outcome, WriteResult } from '../../../cgroup/write/apply.ts';

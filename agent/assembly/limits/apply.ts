@@ -1,22 +1,22 @@
-import { type PlanEntry } from '../../../cgroup/plan/plan.ts';
+import { type PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { applyWrites, type LimitWrite } from '../../../cgroup/write/apply.ts';
 import { ownerField } from '../../../cgroup/write/journal.ts';
 import { stallWarnings } from '../../decide/memory-qos/outlook-text.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { coverageOf, loadNode } from '../../inputs/load-node.ts';
-import { type OnNodeQuestion } from '../../inputs/question.ts';
+import { type OnNodeParams } from '../../inputs/params.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { type NodeRoot } from '../../observe/node/root.ts';
 import { type ApplyReport, applyResult, statusOfResults } from './apply-result.ts';
-import { planOfNode } from './plan.ts';
+import { planOfNode } from './load-plan.ts';
 import { statusOf, type WriteSession, withWriteSession, writablePaths } from './write-session.ts';
 
 /**
  * Writes the plan of a node once. The lock is held from before the tree is read until the last write, so that no other
  * nodeqos writes in between. Throws Failure; 65 for a list of pods that is not this node's.
  */
-export async function applyPlan(question: OnNodeQuestion, io: Io): Promise<ApplyReport> {
-  const node = await loadNode(question, { pods: 'required', cgroups: 'required' }, io);
+export async function applyPlan(params: OnNodeParams, io: Io): Promise<ApplyReport> {
+  const node = await loadNode(params, { pods: 'required', cgroups: 'required' }, io);
   const { root } = node;
   const paths = writablePaths(root, node.nodeqos.stateDir);
   const { foreign } = coverageOf(node);

@@ -18,7 +18,7 @@ import { readLimits, restoreJournal } from '../../act/memory-qos/restore.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { loadKubeletSettings, loadSettingsLeniently } from '../../inputs/configuration.ts';
 import { driverOf } from '../../inputs/machine.ts';
-import { type OnNodeQuestion } from '../../inputs/question.ts';
+import { type OnNodeParams } from '../../inputs/params.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { DEFAULT_STATE_DIRECTORY } from '../../observe/agent/state-directory.ts';
@@ -35,7 +35,7 @@ import {
   writablePaths,
 } from './write-session.ts';
 
-interface ResetQuestion extends OnNodeQuestion {
+interface ResetParams extends OnNodeParams {
   /** Write the kernel's defaults instead of the journalled values. */
   readonly neutral: boolean;
   readonly dryRun: boolean;
@@ -44,18 +44,18 @@ interface ResetQuestion extends OnNodeQuestion {
 }
 
 /** `nodeqos reset`. Reads no pods, so that it works while their source is down. Throws Failure. */
-export async function resetLimits(question: ResetQuestion, io: Io): Promise<ApplyReport> {
-  if (question.thawOnly === true && question.neutral) {
+export async function resetLimits(params: ResetParams, io: Io): Promise<ApplyReport> {
+  if (params.thawOnly === true && params.neutral) {
     throw new Failure(
       EXIT.usage,
       '--thaw-only restores no limits, so it does not go with --neutral; give one of them',
     );
   }
-  const root = await loadRoot(question.location);
-  const thawed = await thawLeftovers(root, writablePaths(root, stateDirOf(question, root)), question.dryRun);
+  const root = await loadRoot(params.location);
+  const thawed = await thawLeftovers(root, writablePaths(root, stateDirOf(params, root)), params.dryRun);
   const thawStatus = thawed.hasFailed ? EXIT.ioError : EXIT.ok;
-  if (question.thawOnly === true) {
-    const result = (question.dryRun ? dryRunResult : applyResult)([], {}, [
+  if (params.thawOnly === true) {
+    const result = (params.dryRun ? dryRunResult : applyResult)([], {}, [
       ...thawed.warnings,
       ...thawed.unknown,
     ]);
@@ -63,12 +63,12 @@ export async function resetLimits(question: ResetQuestion, io: Io): Promise<Appl
   }
   // At once, since what follows may fail.
   reportWarnings(io, thawed.warnings);
-  const { result, status } = await restoreLimits(question, root, io);
+  const { result, status } = await restoreLimits(params, root, io);
   return { result, status: status === EXIT.ok ? thawStatus : status };
 }
 
 /** A mistake in the configuration must not keep a pod frozen. */
-function stateDirOf({ files }: ResetQuestion, root: InputRoot): string {
+function stateDirOf({ files }: ResetParams, root: InputRoot): string {
   try {
     return loadSettingsLeniently(files, root).settings.stateDir;
   } catch (error) {
@@ -77,21 +77,21 @@ function stateDirOf({ files }: ResetQuestion, root: InputRoot): string {
   }
 }
 
-async function restoreLimits(question: ResetQuestion, root: InputRoot, io: Io): Promise<ApplyReport> {
-  const { settings: nodeqos, mistake, isGuess = false } = loadSettingsLeniently(question.files, root);
+async function restoreLimits(params: ResetParams, root: InputRoot, io: Io): Promise<ApplyReport> {
+  const { settings: nodeqos, mistake, isGuess = false } = loadSettingsLeniently(params.files, root);
   const paths = writablePaths(root, nodeqos.stateDir);
   requireCgroup2(root);
   // The journal may be elsewhere, and "0 values restored" would pass for success.
-  if (isGuess && !question.neutral && journalOrNone(root, paths).records.size === 0) {
+  if (isGuess && !params.neutral && journalOrNone(root, paths).records.size === 0) {
     const remedy = `${nodeqos.stateDir} has nothing to restore, and the file may name another stateDir: correct it, or use --neutral`;
     throw new Failure(EXIT.badData, `${mistake ?? ''}; ${remedy}`);
   }
   if (mistake !== undefined)
     io.warn(`reset uses the journal in ${nodeqos.stateDir}, despite a mistake in ${mistake}`);
-  const kubelet = question.neutral ? loadKubeletSettings(question.files, root, nodeqos) : undefined;
+  const kubelet = params.neutral ? loadKubeletSettings(params.files, root, nodeqos) : undefined;
   const neutralTop =
-    kubelet && cgroupLayout(driverOf(question.machine, root, kubelet).driver, kubelet.cgroupRoot).kubepods;
-  if (question.dryRun) {
+    kubelet && cgroupLayout(driverOf(params.machine, root, kubelet).driver, kubelet.cgroupRoot).kubepods;
+  if (params.dryRun) {
     const { writes, others, warnings } = await planReset(root, neutralTop, paths);
     return { result: dryRunResult(writes.map(resetEntry), others, warnings), status: EXIT.ok };
   }
@@ -99,7 +99,7 @@ async function restoreLimits(question: ResetQuestion, root: InputRoot, io: Io): 
     command: 'reset',
     io,
     limitWriter: nodeqos.memoryQos.writer,
-    ...(question.neutral ? {} : { withoutLock: warnWithoutLock(io) }),
+    ...(params.neutral ? {} : { withoutLock: warnWithoutLock(io) }),
   };
   const done = await withWriteSession(root, paths, writer, (session) =>
     neutralTop === undefined ? restore(session, io) : makeNeutral(root, neutralTop, session, io),

@@ -1,16 +1,16 @@
 import type { OverviewInputs } from '../../decide/overview/overview.ts';
 import { firstTickOf, stateDirectoryOf } from '../../inputs/first-tick.ts';
 import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
+import type { LoadContext, NodeParams } from '../../inputs/params.ts';
 import { podsNotKnown } from '../../inputs/pod-files.ts';
-import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { readMemoryPressure } from '../../observe/node/node-counters.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
 import type { OverviewSeries } from './series.ts';
 
 /** Throws Failure. */
-export function loadForOverview(question: NodeQuestion, context: LoadContext): Promise<LoadedNode> {
-  return loadNode(question, { pods: 'optional', cgroups: 'unless-summary', statistics: 'required' }, context);
+export function loadForOverview(params: NodeParams, context: LoadContext): Promise<LoadedNode> {
+  return loadNode(params, { pods: 'optional', cgroups: 'unless-summary', statistics: 'required' }, context);
 }
 
 /** The next overview of a node from its own files, without asking an agent. Throws Failure. */

@@ -1,10 +1,10 @@
 import { joinedCaveats } from '../../decide/overview/next-eviction.ts';
 import { stateDirectoryOf } from '../../inputs/first-tick.ts';
-import type { LoadContext } from '../../inputs/question.ts';
+import type { LoadContext } from '../../inputs/params.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { addressInLock, findRunningAgent } from '../../observe/agent/running-agent.ts';
 import { fetchOverview } from '../../observe/overview/agent-overview.ts';
-import { replacesInputs, type StatusQuestion } from '../commands/status.ts';
+import { replacesInputs, type StatusParams } from '../commands/status.ts';
 import { loadForOverview, ownOverview } from './own-view.ts';
 import { OverviewSeries } from './series.ts';
 
@@ -12,13 +12,13 @@ const NO_AGENT = 'no agent runs here, so nodeqos evicts no pod';
 
 /** The overviews of `top`: the agent's while one answers, else its own, with the reason as their caveat. */
 export class OverviewWatch {
-  readonly #question: StatusQuestion;
+  readonly #params: StatusParams;
   readonly #series = new OverviewSeries();
   /** Known once the node has been loaded. It is not loaded again while the agent answers. */
   #agentPlace: { readonly stateDirectory: string; readonly listen: string } | undefined;
 
-  constructor(question: StatusQuestion) {
-    this.#question = question;
+  constructor(params: StatusParams) {
+    this.#params = params;
   }
 
   /** Throws Failure. */
@@ -27,7 +27,7 @@ export class OverviewWatch {
     if (typeof answer === 'object') return answer;
     const messages: string[] = [];
     const collecting = { ...context, warn: (message: string) => void messages.push(message) };
-    const node = await loadForOverview(this.#question, collecting);
+    const node = await loadForOverview(this.#params, collecting);
     const stateDirectory = stateDirectoryOf(node);
     this.#agentPlace =
       stateDirectory === undefined ? undefined : { stateDirectory, listen: node.nodeqos.listen };
@@ -45,13 +45,12 @@ export class OverviewWatch {
   async #askAgent({ signal, env }: Omit<LoadContext, 'warn'>): Promise<NodeOverview | string | undefined> {
     if (this.#agentPlace === undefined) return undefined;
     const { stateDirectory } = this.#agentPlace;
-    const listen = this.#question.listen ?? addressInLock(stateDirectory) ?? this.#agentPlace.listen;
+    const listen = this.#params.listen ?? addressInLock(stateDirectory) ?? this.#agentPlace.listen;
     const found = await findRunningAgent(stateDirectory, listen);
     if (found.kind === 'none') return NO_AGENT;
     if (found.kind !== 'answers') return found.why;
     const agent = `the agent (PID ${found.memory.view.pid})`;
-    if (replacesInputs(this.#question, env))
-      return `this follows your options; ${agent} may decide otherwise`;
+    if (replacesInputs(this.#params, env)) return `this follows your options; ${agent} may decide otherwise`;
     const overview = await fetchOverview(listen, signal);
     if (typeof overview === 'string') return `${agent} gives no overview: ${overview}`;
     return found.doubt === undefined

@@ -1,11 +1,11 @@
 import { basename } from 'node:path';
 import { Failure } from '../../exit.ts';
 import type { LoadedNode } from '../../inputs/load-node.ts';
-import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
+import type { LoadContext, NodeParams } from '../../inputs/params.ts';
 import type { PageSnapshot } from '../../model/page.ts';
 import { evictionDecision, pagePlan } from '../../report/page/content.ts';
 import type { PageSource } from '../../report/page/routes.ts';
-import { planOfNode } from '../limits/plan.ts';
+import { planOfNode } from '../limits/load-plan.ts';
 import { loadForOverview, ownInputs, ownOverview } from '../overview/own-view.ts';
 import { OverviewSeries } from '../overview/series.ts';
 import { shortageOutcome } from './what-if.ts';
@@ -13,10 +13,10 @@ import { shortageOutcome } from './what-if.ts';
 /** Reads a capture or a fake node once. Throws Failure. */
 export async function captureSource(
   file: string,
-  question: NodeQuestion,
+  params: NodeParams,
   context: LoadContext,
 ): Promise<PageSource> {
-  const node = await loadForOverview({ ...question, location: { root: file } }, context);
+  const node = await loadForOverview({ ...params, location: { root: file } }, context);
   const inputs = ownInputs(node, context);
   const overview = await ownOverview(node, new OverviewSeries(), context);
   const snapshot: PageSnapshot = {

@@ -4,7 +4,7 @@ import { Forecaster } from '../../decide/forecast/forecaster.ts';
 import { nodeOverview, overviewSample } from '../../decide/overview/overview.ts';
 import type { DecisionInputs } from '../../decide/overview/queue.ts';
 import { type Sample, withSample } from '../../decide/overview/rates.ts';
-import type { NodeQuestion } from '../../inputs/question.ts';
+import type { NodeParams } from '../../inputs/params.ts';
 import type { Io } from '../../io.ts';
 import type { Forecast } from '../../model/forecast.ts';
 import type { Observation } from '../../model/observation.ts';
@@ -34,7 +34,7 @@ const FORECAST_WINDOW_MS = 120_000;
 /** Replays a trace, and keeps a bounded digest of it. Throws Failure. */
 export async function traceSource(
   file: string,
-  { files, pods: { nodeName } }: NodeQuestion,
+  { files, pods: { nodeName } }: NodeParams,
   io: Io,
   flush: ReplayOutput['flush'],
 ): Promise<PageSource> {

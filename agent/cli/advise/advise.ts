@@ -16,7 +16,7 @@ import { type NodeSizes, nodeAdvice } from '../../decide/sizing/node-advice.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadHistory } from '../../inputs/history.ts';
 import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
-import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
+import type { LoadContext, NodeParams } from '../../inputs/params.ts';
 import { readNodeFacts, thresholdsOf } from '../../inputs/thresholds.ts';
 import { loadOutsideBytes, loadReadings, warnIfStale } from '../../inputs/usage.ts';
 import { reportWarnings } from '../../io.ts';
@@ -26,7 +26,7 @@ import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
 import { defineCommand } from '../console/command.ts';
 import { printDocument } from '../console/print.ts';
 import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../options.ts';
-import { nodeQuestion, optionValue } from '../question.ts';
+import { nodeParams, optionValue } from '../parse-params.ts';
 import { adviceText, basisText } from './advice-text.ts';
 
 const ON_ONE_SCREEN = 6;
@@ -52,7 +52,7 @@ export const adviseCommand = defineCommand({
     const minWatchedMs = optionValue(`min-watched ${args.minWatched}`, parseDuration(args.minWatched));
     if (minWatchedMs <= 0)
       throw new Failure(EXIT.usage, `--min-watched ${args.minWatched}: give a duration above 0, such as 10m`);
-    const { agentPod, warnings, ...report } = await adviseNode(nodeQuestion(args), minWatchedMs, io);
+    const { agentPod, warnings, ...report } = await adviseNode(nodeParams(args), minWatchedMs, io);
     reportWarnings(io, warnings);
     printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'Advice', ...report, warnings }, () => {
       const entries = adviceText(
@@ -82,12 +82,12 @@ interface NodeAdvice extends AdviceReport {
 
 /** `nodeqos advise`. Throws Failure. */
 async function adviseNode(
-  question: NodeQuestion,
+  params: NodeParams,
   minWatchedMs: number,
   context: LoadContext,
 ): Promise<NodeAdvice> {
   const node = await loadNode(
-    question,
+    params,
     { pods: 'required', cgroups: 'unless-summary', statistics: 'required' },
     context,
   );

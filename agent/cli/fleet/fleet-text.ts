@@ -1,4 +1,4 @@
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { amountText } from '../../decide/eviction/signals/usage.ts';
 import {
   isStalling,

@@ -1,6 +1,6 @@
 import { API_VERSION } from '../../../config/api-version.ts';
 import { parseDuration } from '../../../config/numbers/duration.ts';
-import { type FleetQuestion, surveyFleet } from '../../assembly/commands/fleet.ts';
+import { type FleetParams, readFleet } from '../../assembly/commands/fleet.ts';
 import type { AdviceReport } from '../../decide/sizing/advice.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { Screen } from '../../io.ts';
@@ -9,7 +9,7 @@ import { defineCommand } from '../console/command.ts';
 import { printDocument } from '../console/print.ts';
 import { Progress } from '../console/progress.ts';
 import { CLUSTER_OPTIONS, CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
-import { onNodeQuestion, optionValue } from '../question.ts';
+import { onNodeParams, optionValue } from '../parse-params.ts';
 import { fleetText, fleetWarnings } from './fleet-text.ts';
 
 export const fleetCommand = defineCommand({
@@ -62,9 +62,9 @@ export const fleetCommand = defineCommand({
     ...OUTPUT_OPTIONS,
   },
   run: async (args, io) => {
-    const question = { each: onNodeQuestion(args), from: sourceOf(args) };
+    const params = { each: onNodeParams(args), from: sourceOf(args) };
     const progress = new Progress(io, 'reading nodes', () => performance.now());
-    const { nodes, sizes, status } = await surveyFleet(question, io, (done) => {
+    const { nodes, sizes, status } = await readFleet(params, io, (done) => {
       progress.show(done);
     });
     progress.clear();
@@ -108,7 +108,7 @@ function sourceOf({
   kubeconfig,
   selector,
   timeout,
-}: SourceArguments): FleetQuestion['from'] {
+}: SourceArguments): FleetParams['from'] {
   const isCluster = cluster || (context ?? kubeconfig ?? selector) !== undefined;
   const hasCaptures = captures.length > 0;
   if (isCluster === hasCaptures)

@@ -1,4 +1,4 @@
-import { containerLabel } from '../../../cgroup/plan/plan.ts';
+import { containerLabel } from '../../../cgroup/plan/diff.ts';
 import { applyPlan } from '../../assembly/limits/apply.ts';
 import { type ApplyEntry, type ApplyResult } from '../../assembly/limits/apply-result.ts';
 import { EXIT, Failure } from '../../exit.ts';
@@ -11,7 +11,7 @@ import { defineCommand } from '../console/command.ts';
 import type { OutputFormat } from '../console/print.ts';
 import { drawTable, printDocument } from '../console/print.ts';
 import { HIDDEN_OFFLINE_OPTION, ON_NODE_OPTIONS, OUTPUT_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
-import { onNodeQuestion } from '../question.ts';
+import { onNodeParams } from '../parse-params.ts';
 import { runPlan } from './plan.ts';
 
 export const applyCommand = defineCommand({
@@ -30,7 +30,7 @@ export const applyCommand = defineCommand({
     if (args.offline) {
       throw new Failure(EXIT.usage, 'apply writes to a node, so it takes no --offline; use plan --offline');
     }
-    const { result, status } = await applyPlan(onNodeQuestion({ ...args, withoutAgent: true }), io);
+    const { result, status } = await applyPlan(onNodeParams({ ...args, withoutAgent: true }), io);
     printApplyResult(io, args.output, result, 'apply');
     return status;
   },

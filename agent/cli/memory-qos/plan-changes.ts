@@ -1,5 +1,5 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import { shellWord } from '../../text/shell-word.ts';
 import { visible } from '../../text/visible.ts';

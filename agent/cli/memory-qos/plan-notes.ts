@@ -1,14 +1,14 @@
 import { protectsRequests } from '../../../config/policy.ts';
-import type { PlanSetting } from '../../assembly/limits/plan.ts';
+import type { PlanSetting } from '../../assembly/limits/load-plan.ts';
+import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import { verdictLines } from '../../decide/memory-qos/outlook-text.ts';
-import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
-import type { NodeQuestion } from '../../inputs/question.ts';
+import type { NodeParams } from '../../inputs/params.ts';
 import { visible } from '../../text/visible.ts';
 
 /** The last lines of a plan: whom its memory.high would throttle. */
 export function planVerdict(
   { throttling }: MemoryQosPlan,
-  { location, cluster, stats }: NodeQuestion,
+  { location, cluster, stats }: NodeParams,
 ): readonly string[] {
   const lines = verdictLines(throttling).map(visible);
   const hasNoSource = (location ?? cluster) === undefined && (stats?.kind ?? 'cgroup') === 'cgroup';

@@ -1,9 +1,9 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
-import { containerLabel, type PlanEntry } from '../../../cgroup/plan/plan.ts';
+import { containerLabel, type PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { isOptionalFile, WRITABLE_FILES } from '../../../cgroup/tree/memory-files.ts';
+import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import { isThrottledAtOnce, judgementFinder } from '../../decide/memory-qos/outlook.ts';
 import { usageCell } from '../../decide/memory-qos/outlook-text.ts';
-import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { counted, humanBytes } from '../../text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '../../text/limit-change.ts';
 import { orderedBy, whereFirst } from '../../text/ordered-by.ts';

@@ -1,12 +1,12 @@
-import { loadPlan } from '../../assembly/limits/plan.ts';
+import { loadPlan } from '../../assembly/limits/load-plan.ts';
+import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import { stallWarnings } from '../../decide/memory-qos/outlook-text.ts';
-import type { MemoryQosPlan } from '../../decide/memory-qos/plan.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { defineCommand } from '../console/command.ts';
 import { type OutputFormat, printDocument, printText } from '../console/print.ts';
 import { CLUSTER_OPTIONS, NODE_OPTIONS, STATS_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
-import { type NodeArguments, nodeQuestion } from '../question.ts';
+import { type NodeArguments, nodeParams } from '../parse-params.ts';
 import { planDiff, planScript } from './plan-changes.ts';
 import { planNotes, planVerdict } from './plan-notes.ts';
 import { MAX_PODS, nothingToWrite, planTable } from './plan-table.ts';
@@ -46,15 +46,15 @@ interface PlanArguments extends NodeArguments {
 
 /** Also the dry run of `apply`. */
 export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> {
-  const question = nodeQuestion({ withoutAgent: args.output === 'sh', ...args });
-  const { plan, mount, ...setting } = await loadPlan(question, io, args.check);
+  const params = nodeParams({ withoutAgent: args.output === 'sh', ...args });
+  const { plan, mount, ...setting } = await loadPlan(params, io, args.check);
   reportWarnings(io, plan.warnings);
   const hasWrites = plan.summary.write > 0;
   const isBrief = args.check && args.output === 'table' && !hasWrites;
   if (isBrief) io.out(nothingToWrite(plan));
   else printPlan(io, args, plan, mount);
   if (args.output === 'table') {
-    const paragraphs = [planNotes(plan, setting), isBrief ? [] : planVerdict(plan, question)];
+    const paragraphs = [planNotes(plan, setting), isBrief ? [] : planVerdict(plan, params)];
     for (const lines of paragraphs) if (lines.length > 0) printText(io, `\n${lines.join('\n')}\n`);
   } else {
     reportWarnings(io, stallWarnings(plan));

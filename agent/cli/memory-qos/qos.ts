@@ -12,6 +12,7 @@ import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { loadConfiguration } from '../../inputs/configuration.ts';
 import { withClusterObjects } from '../../inputs/load-node.ts';
 import { machineOf, nodeObjectOf } from '../../inputs/machine.ts';
+import type { ConfigurationFiles, LoadContext, NodeParams } from '../../inputs/params.ts';
 import {
   type PodOrigin,
   podOrigin,
@@ -21,7 +22,6 @@ import {
   podsNotKnown,
 } from '../../inputs/pod-files.ts';
 import { listPodsOnce } from '../../inputs/pods.ts';
-import type { ConfigurationFiles, LoadContext, NodeQuestion } from '../../inputs/question.ts';
 import { loadRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings, type Screen } from '../../io.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
@@ -30,7 +30,7 @@ import { humanBytes } from '../../text/human.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, type OutputFormat, printDocument } from '../console/print.ts';
 import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS } from '../options.ts';
-import { type NodeArguments, nodeQuestion } from '../question.ts';
+import { type NodeArguments, nodeParams } from '../parse-params.ts';
 
 export interface QosArguments extends NodeArguments {
   readonly output: OutputFormat;
@@ -50,7 +50,7 @@ export const qosCommand = defineCommand({
 });
 
 export async function runQos(args: QosArguments, io: Io): Promise<ExitStatus> {
-  const { pods, warnings } = await classifyPods(nodeQuestion(args), io);
+  const { pods, warnings } = await classifyPods(nodeParams(args), io);
   reportWarnings(io, warnings);
   printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'QosReport', pods }, () =>
     qosTable(pods, io),
@@ -127,16 +127,16 @@ function oomScores(pod: PodEntry): string {
  * malformed pods and duplicate UIDs, 66 and 77 for missing or unreadable files.
  */
 async function classifyPods(
-  asked: NodeQuestion,
+  asked: NodeParams,
   context: LoadContext,
 ): Promise<{ readonly pods: readonly PodEntry[]; readonly warnings: readonly Warning[] }> {
-  const question = await withClusterObjects(asked, context);
-  const root = question.location && (await loadRoot(question.location));
-  const nodeObject = nodeObjectOf(question.machine, root?.captured);
-  const { memoryCapacityBytes } = machineOf(question.machine, root, nodeObject, root?.captured);
-  const origin = podOrigin(question.pods, root, nodeObject);
-  const { text } = question.pods;
-  const read = text === undefined ? await podsOf(origin, question.files, context) : podsInText(text);
+  const params = await withClusterObjects(asked, context);
+  const root = params.location && (await loadRoot(params.location));
+  const nodeObject = nodeObjectOf(params.machine, root?.captured);
+  const { memoryCapacityBytes } = machineOf(params.machine, root, nodeObject, root?.captured);
+  const origin = podOrigin(params.pods, root, nodeObject);
+  const { text } = params.pods;
+  const read = text === undefined ? await podsOf(origin, params.files, context) : podsInText(text);
   const pods = listedPods(read.pods, origin.nodeName, podSourceName(origin));
   return {
     pods: pods.map((pod) => podEntry(pod, memoryCapacityBytes)),

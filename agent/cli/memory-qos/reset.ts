@@ -2,7 +2,7 @@ import { resetLimits } from '../../assembly/limits/reset.ts';
 import { reportWarnings } from '../../io.ts';
 import { defineCommand } from '../console/command.ts';
 import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from '../options.ts';
-import { onNodeQuestion } from '../question.ts';
+import { onNodeParams } from '../parse-params.ts';
 import { printApplyResult } from './apply.ts';
 
 export const resetCommand = defineCommand({
@@ -28,7 +28,7 @@ export const resetCommand = defineCommand({
   },
   run: async (args, io) => {
     const { neutral, dryRun, thawOnly } = args;
-    const { result, status } = await resetLimits({ ...onNodeQuestion(args), neutral, dryRun, thawOnly }, io);
+    const { result, status } = await resetLimits({ ...onNodeParams(args), neutral, dryRun, thawOnly }, io);
     // The service runs it at every stop, and its table would always be empty.
     if (thawOnly && args.output === 'table') reportWarnings(io, result.warnings);
     else printApplyResult(io, args.output, result, 'reset');

@@ -4,7 +4,7 @@ import { type EvictionReport, evictionReport } from '../../decide/explain/evicti
 import { EXIT, Failure } from '../../exit.ts';
 import { loadNodeqosSettings } from '../../inputs/configuration.ts';
 import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
-import type { LoadContext, NodeQuestion } from '../../inputs/question.ts';
+import type { LoadContext, NodeParams } from '../../inputs/params.ts';
 import { hostPath, loadRoot } from '../../inputs/root.ts';
 import type { Io } from '../../io.ts';
 import type { RecordedEviction } from '../../model/recorded-eviction.ts';
@@ -16,7 +16,7 @@ import { instantOf } from '../../text/instant.ts';
 import { nearNames } from '../../text/near-names.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { type OutputFormat, printDocument } from '../console/print.ts';
-import { ifGiven, type NodeArguments, nodeQuestion } from '../question.ts';
+import { ifGiven, type NodeArguments, nodeParams } from '../parse-params.ts';
 
 interface EvictionArguments extends NodeArguments {
   readonly auditLog: string | undefined;
@@ -28,7 +28,7 @@ interface EvictionArguments extends NodeArguments {
 export async function printEvictionReport(pod: string, args: EvictionArguments, io: Io): Promise<void> {
   const { auditLog, at, output } = args;
   const report = await explainEviction(
-    { ...nodeQuestion(args), pod, auditLog, untilMs: ifGiven(at, untilMsOf) },
+    { ...nodeParams(args), pod, auditLog, untilMs: ifGiven(at, untilMsOf) },
     io,
   );
   if ('phase' in report) printHistory(report, output, io);
@@ -65,7 +65,7 @@ function untilMsOf(text: string): number {
   return Number(instant / 1_000_000n) + (text.includes('.') ? 0 : 999);
 }
 
-interface EvictionQuestion extends NodeQuestion {
+interface EvictionParams extends NodeParams {
   /** `namespace/name`. */
   readonly pod: string;
   readonly auditLog: string | undefined;
@@ -80,42 +80,42 @@ type ExplainedEviction = EvictionReport & { readonly eviction: RecordedEviction 
  * 65 if neither is known.
  */
 async function explainEviction(
-  question: EvictionQuestion,
+  params: EvictionParams,
   context: LoadContext,
 ): Promise<ExplainedEviction | PodHistory> {
   let recorded: AuditPast | undefined;
   try {
-    const log = question.auditLog ?? (await configuredLog(question));
-    recorded = await readAuditPast(log, question.pod);
-    return lastEviction(question, log, recorded, context);
+    const log = params.auditLog ?? (await configuredLog(params));
+    recorded = await readAuditPast(log, params.pod);
+    return lastEviction(params, log, recorded, context);
   } catch (error) {
     const isAboutOptions =
-      question.untilMs !== undefined || (question.auditLog !== undefined && recorded === undefined);
+      params.untilMs !== undefined || (params.auditLog !== undefined && recorded === undefined);
     if (!(error instanceof Failure) || isAboutOptions) throw error;
-    const node = await listedNode(question, context);
-    const history = await podHistory(question.pod, { node, question, recorded }, context);
+    const node = await listedNode(params, context);
+    const history = await podHistory(params.pod, { node, params, recorded }, context);
     if (history === undefined) throw error;
     return history;
   }
 }
 
 /** undefined if it cannot be loaded, as on a laptop with only a copy of the audit log. */
-async function listedNode(question: NodeQuestion, context: LoadContext): Promise<LoadedNode | undefined> {
+async function listedNode(params: NodeParams, context: LoadContext): Promise<LoadedNode | undefined> {
   try {
-    return await loadNode(question, { pods: 'optional', cgroups: 'unless-summary' }, context);
+    return await loadNode(params, { pods: 'optional', cgroups: 'unless-summary' }, context);
   } catch (error) {
-    if (error instanceof Failure && question.cluster === undefined) return undefined;
+    if (error instanceof Failure && params.cluster === undefined) return undefined;
     throw error;
   }
 }
 
 function lastEviction(
-  question: EvictionQuestion,
+  params: EvictionParams,
   log: string,
   { evictions, otherPods, unreadable }: AuditPast,
   context: LoadContext,
 ): ExplainedEviction {
-  const { pod, untilMs = Number.POSITIVE_INFINITY } = question;
+  const { pod, untilMs = Number.POSITIVE_INFINITY } = params;
   if (unreadable.length > 0)
     context.warn(`damaged eviction records were skipped: ${truncatedList(unreadable)}`);
   const eviction = evictions.findLast(({ time }) => Date.parse(time) <= untilMs);
@@ -129,7 +129,7 @@ function lastEviction(
   }
   if (otherTimes !== '')
     context.warn(`${pod} also has evictions at ${otherTimes}; choose one with --at TIME`);
-  return { ...evictionReport(eviction, question.pods.nodeName), eviction };
+  return { ...evictionReport(eviction, params.pods.nodeName), eviction };
 }
 
 function othersHint(pod: string, others: readonly string[]): string {
@@ -140,7 +140,7 @@ function othersHint(pod: string, others: readonly string[]): string {
     : `the latest are of ${truncatedList(others)}`;
 }
 
-async function configuredLog({ location, files }: NodeQuestion): Promise<string> {
+async function configuredLog({ location, files }: NodeParams): Promise<string> {
   const root = location && (await loadRoot(location));
   if (root === undefined || root.capture !== undefined) {
     throw new Failure(

@@ -8,7 +8,7 @@ import { defineCommand } from '../console/command.ts';
 import { printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
 import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
-import { nodeQuestion } from '../question.ts';
+import { nodeParams } from '../parse-params.ts';
 
 export const explainCommand = defineCommand({
   signature: 'explain <pod>',
@@ -51,7 +51,7 @@ export const explainCommand = defineCommand({
       await printEvictionReport(pod, args, io);
       return EXIT.ok;
     }
-    const explanation = await explainPod(nodeQuestion(args), pod, io);
+    const explanation = await explainPod(nodeParams(args), pod, io);
     if ('phase' in explanation) {
       const { printHistory } = await import('./explain-eviction.ts');
       printHistory(explanation, args.output, io);

@@ -12,7 +12,7 @@ import { defineCommand } from '../console/command.ts';
 import { drawTable, printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
 import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../options.ts';
-import { nodeQuestion } from '../question.ts';
+import { nodeParams } from '../parse-params.ts';
 
 export const rankCommand = defineCommand({
   signature: 'rank',
@@ -49,7 +49,7 @@ export const rankCommand = defineCommand({
       );
     }
     const { signal, compat, groups } = args;
-    const ranking = await rankNodePods({ ...nodeQuestion(args), signal, compat, groups }, io);
+    const ranking = await rankNodePods({ ...nodeParams(args), signal, compat, groups }, io);
     const { order, verdicts, warnings } = ranking;
     reportWarnings(io, warnings);
     const document = {

@@ -19,7 +19,7 @@ import { defineCommand } from '../console/command.ts';
 import { drawTable, printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
 import { ASK_OPTIONS, CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../options.ts';
-import { nodeQuestion } from '../question.ts';
+import { nodeParams } from '../parse-params.ts';
 
 export const statusCommand = defineCommand({
   signature: 'status',
@@ -33,8 +33,8 @@ export const statusCommand = defineCommand({
     ...OUTPUT_OPTIONS,
   },
   run: async (args, io) => {
-    const question = { ...nodeQuestion(args), listen: args.listen };
-    const { status, warnings, host, hugepagesBytes, gapEvidence } = await readStatusWithHost(question, io);
+    const params = { ...nodeParams(args), listen: args.listen };
+    const { status, warnings, host, hugepagesBytes, gapEvidence } = await readStatusWithHost(params, io);
     reportWarnings(io, warnings);
     const document = {
       apiVersion: API_VERSION,

@@ -1,7 +1,7 @@
 import { EXIT, Failure } from '../../exit.ts';
 import { defineCommand } from '../console/command.ts';
 import { ASK_OPTIONS, NODE_OPTIONS, STATS_OPTIONS } from '../options.ts';
-import { ifGiven, intervalOf, nodeQuestion, parseAll } from '../question.ts';
+import { ifGiven, intervalOf, nodeParams, parseAll } from '../parse-params.ts';
 import { keepRefreshing } from './refresh.ts';
 import { jsonLines, statusTables } from './stream.ts';
 
@@ -30,18 +30,17 @@ export const topCommand = defineCommand({
     },
   },
   run: async (args, io) => {
-    const { question, ...schedule } = parseAll({
+    const { params, ...schedule } = parseAll({
       intervalMs: () => intervalOf(args.interval, MIN_INTERVAL_MS),
       count: () => ifGiven(args.count, countOf) ?? Infinity,
-      question: () => ({ ...nodeQuestion(args), listen: args.listen }),
+      params: () => ({ ...nodeParams(args), listen: args.listen }),
     });
     const format = args.output ?? (io.isTerminal ? 'table' : 'jsonl');
     if (format === 'table' && io.isTerminal && io.env['TERM'] !== 'dumb') {
       const { showOverviews } = await import('./interactive.ts');
-      await showOverviews(question, schedule, io);
+      await showOverviews(params, schedule, io);
     } else {
-      const display =
-        format === 'table' ? statusTables(question, io, args.interval) : jsonLines(question, io);
+      const display = format === 'table' ? statusTables(params, io, args.interval) : jsonLines(params, io);
       await keepRefreshing(display, schedule, io);
     }
     return EXIT.ok;

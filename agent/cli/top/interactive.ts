@@ -1,4 +1,4 @@
-import type { StatusQuestion } from '../../assembly/commands/status.ts';
+import type { StatusParams } from '../../assembly/commands/status.ts';
 import { OverviewWatch } from '../../assembly/overview/watch.ts';
 import { childController } from '../../deadline.ts';
 import type { Io } from '../../io.ts';
@@ -9,8 +9,8 @@ import { type Content, type Frame, frameOf } from './screen.ts';
 import { afterKey, INITIAL_VIEW } from './view.ts';
 
 /** `top` on a terminal, which it leaves as it found it. Throws Failure if the first refresh fails. */
-export async function showOverviews(question: StatusQuestion, schedule: Schedule, io: Io): Promise<void> {
-  const watch = new OverviewWatch(question);
+export async function showOverviews(params: StatusParams, schedule: Schedule, io: Io): Promise<void> {
+  const watch = new OverviewWatch(params);
   const canvas = new Canvas(io);
   const stop = childController(io.signal);
   let view = INITIAL_VIEW;

@@ -1,9 +1,5 @@
 import { API_VERSION } from '../../../config/api-version.ts';
-import {
-  type NodeStatusReport,
-  readNodeStatus,
-  type StatusQuestion,
-} from '../../assembly/commands/status.ts';
+import { type NodeStatusReport, readNodeStatus, type StatusParams } from '../../assembly/commands/status.ts';
 import type { Io } from '../../io.ts';
 import { jsonText } from '../../text/json-text.ts';
 import { visible } from '../../text/visible.ts';
@@ -16,16 +12,16 @@ interface Refresh extends NodeStatusReport {
   readonly messages: readonly string[];
 }
 
-async function readStatus(question: StatusQuestion, { env }: Io, signal: AbortSignal): Promise<Refresh> {
+async function readStatus(params: StatusParams, { env }: Io, signal: AbortSignal): Promise<Refresh> {
   const messages: string[] = [];
-  const report = await readNodeStatus(question, { env, signal, warn: (message) => messages.push(message) });
+  const report = await readNodeStatus(params, { env, signal, warn: (message) => messages.push(message) });
   return { ...report, messages: [...messages, ...report.warnings.map(({ message }) => message)] };
 }
 
 /** One NodeStatus per line. */
-export function jsonLines(question: StatusQuestion, io: Io): Display<Refresh> {
+export function jsonLines(params: StatusParams, io: Io): Display<Refresh> {
   return {
-    read: (signal) => readStatus(question, io, signal),
+    read: (signal) => readStatus(params, io, signal),
     show: ({ status, warnings, messages }) => {
       for (const message of messages) io.warn(message);
       const document = { apiVersion: API_VERSION, kind: 'NodeStatus', ...status, warnings };
@@ -38,7 +34,7 @@ export function jsonLines(question: StatusQuestion, io: Io): Display<Refresh> {
 }
 
 /** The table of `status`, one below the other: for a pipe, or a terminal that cannot move its cursor. */
-export function statusTables(question: StatusQuestion, io: Io, interval: string): Display<Refresh> {
+export function statusTables(params: StatusParams, io: Io, interval: string): Display<Refresh> {
   let shown = '';
   const note = (message: string): string => `${wrapText(visible(message), io.columns, 2)}\n`;
   const print = (text: string): void => {
@@ -47,7 +43,7 @@ export function statusTables(question: StatusQuestion, io: Io, interval: string)
     );
   };
   return {
-    read: (signal) => readStatus(question, io, signal),
+    read: (signal) => readStatus(params, io, signal),
     show: ({ messages, ...report }) => {
       const table = statusTable({ ...report, columns: io.columns, host: undefined, nowMs: Date.now() });
       shown = [table, ...[...new Set(messages)].map(note)].join('');

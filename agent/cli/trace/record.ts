@@ -4,7 +4,7 @@ import { EXIT, Failure } from '../../exit.ts';
 import { counted } from '../../text/human.ts';
 import { defineCommand } from '../console/command.ts';
 import { ON_NODE_OPTIONS, STATS_OPTIONS } from '../options.ts';
-import { ifGiven, onNodeQuestion, parseAll } from '../question.ts';
+import { ifGiven, onNodeParams, parseAll } from '../parse-params.ts';
 
 /** A node does not change faster than this; sampling more often would only burn CPU. */
 const MIN_INTERVAL_MS = 10;
@@ -34,7 +34,7 @@ export const recordCommand = defineCommand({
     const { node, ...timing } = parseAll({
       intervalMs: () => sampleIntervalOf(args.interval),
       durationMs: () => ifGiven(args.duration, (text) => durationOf('--duration', text)) ?? Infinity,
-      node: () => onNodeQuestion(args),
+      node: () => onNodeParams(args),
     });
     const lines = await recordTrace({ ...node, ...timing, out: args.out, force: args.force }, io);
     io.err(`${args.out}: ${counted(BigInt(lines), 'observation', 'observations')}\n`);

@@ -13,7 +13,7 @@ import { defineCommand } from '../console/command.ts';
 import { printText } from '../console/print.ts';
 import { Progress } from '../console/progress.ts';
 import { CONFIGURATION_OPTIONS, POD_OPTIONS } from '../options.ts';
-import { configurationFiles, type NodeArguments } from '../question.ts';
+import { configurationFiles, type NodeArguments } from '../parse-params.ts';
 import { ComparisonTable, ReplayTable } from './replay-table.ts';
 
 interface ReplayArguments extends NodeArguments {
@@ -74,8 +74,8 @@ async function runReplay(args: ReplayArguments, io: Io): Promise<ExitStatus> {
     if (showsProgress && done !== undefined) progress.show(done);
   };
   try {
-    const question = { trace, files: configurationFiles(args), compare, compat, nodeName };
-    await replayTrace(question, { add: printer.add, flush }, io);
+    const params = { trace, files: configurationFiles(args), compare, compat, nodeName };
+    await replayTrace(params, { add: printer.add, flush }, io);
   } finally {
     progress.clear();
   }

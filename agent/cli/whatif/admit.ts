@@ -7,8 +7,8 @@ import { matchText } from '../../decide/taints/taint-report.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { type TaintMatch, taintMatch } from '../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import type { ConfigurationFiles, LoadContext } from '../../inputs/params.ts';
 import { podsOnNode } from '../../inputs/pods.ts';
-import type { ConfigurationFiles, LoadContext } from '../../inputs/question.ts';
 import { reportWarnings, type Screen } from '../../io.ts';
 import type { SchedulingPod } from '../../model/cluster.ts';
 import type { Taint } from '../../model/node.ts';
@@ -23,7 +23,7 @@ import { drawTable, printDocument } from '../console/print.ts';
 import { singleValue } from '../console/usage.ts';
 import { wrapText } from '../console/wrap.ts';
 import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, POD_OPTIONS } from '../options.ts';
-import { configurationFiles } from '../question.ts';
+import { configurationFiles } from '../parse-params.ts';
 
 export const admitCommand = defineCommand({
   signature: 'admit',
@@ -62,7 +62,7 @@ export const admitCommand = defineCommand({
     ...OUTPUT_OPTIONS,
   },
   run: async (args, io) => {
-    const question = {
+    const params = {
       podFile: args.pod,
       isStatic: args.static,
       nodeFile: args.node,
@@ -70,7 +70,7 @@ export const admitCommand = defineCommand({
       podSource: args.pods,
       files: configurationFiles(args),
     };
-    const report = await simulateAdmission(question, io);
+    const report = await simulateAdmission(params, io);
     reportWarnings(io, report.warnings);
     const document = { apiVersion: API_VERSION, kind: 'Admission', ...report };
     printDocument(io, args.output, document, () => admissionText(report, io));
@@ -112,7 +112,7 @@ function preempted({ preempts }: AdmissionReport, screen: Screen): readonly stri
   ];
 }
 
-interface AdmitQuestion {
+interface AdmitParams {
   readonly podFile: string;
   readonly isStatic: boolean;
   readonly nodeFile: string;
@@ -135,10 +135,10 @@ interface AdmissionReport extends AdmissionAnswer {
 }
 
 /** `nodeqos admit`: whether the node's kubelet would admit the pod. Throws Failure 64, 65, 66, 69 and 77. */
-async function simulateAdmission(question: AdmitQuestion, context: LoadContext): Promise<AdmissionReport> {
-  const node = readNodeFile(question.nodeFile, question.nodeName);
-  const incoming = incomingPod(question);
-  const read = await podsOnNode(question.podSource, question.files, node, context);
+async function simulateAdmission(params: AdmitParams, context: LoadContext): Promise<AdmissionReport> {
+  const node = readNodeFile(params.nodeFile, params.nodeName);
+  const incoming = incomingPod(params);
+  const read = await podsOnNode(params.podSource, params.files, node, context);
   const { pod } = incoming;
   const answer = kubeletAdmission(pod, node, read.pods);
   const allocatable = allocatableOf(node);
@@ -169,31 +169,31 @@ function untolerated({ tolerations }: SchedulingPod, taints: readonly Taint[]): 
 
 const POD_HINT = 'a pod is what this prints: kubectl get pod NAME -o json';
 
-function incomingPod(question: AdmitQuestion): {
+function incomingPod(params: AdmitParams): {
   readonly pod: SchedulingPod;
   readonly warnings: readonly Warning[];
 } {
-  const { snapshot, templates, warnings } = readSnapshot([question.podFile], POD_HINT);
+  const { snapshot, templates, warnings } = readSnapshot([params.podFile], POD_HINT);
   const pods = snapshot.pods.length > 0 ? snapshot.pods : templates;
   const [pod] = pods;
   if (pod === undefined || pods.length > 1) {
     throw new Failure(
       EXIT.badData,
-      `${question.podFile}: the file holds ${pods.length} pods, and one is wanted; give the one that is meant`,
+      `${params.podFile}: the file holds ${pods.length} pods, and one is wanted; give the one that is meant`,
     );
   }
   if (isFinished(pod)) {
     throw new Failure(
       EXIT.badData,
-      `${question.podFile}: pod ${podName(pod)} has ended; give one that is still to be admitted`,
+      `${params.podFile}: pod ${podName(pod)} has ended; give one that is still to be admitted`,
     );
   }
   if (pod.refusal !== undefined) throw new Failure(EXIT.badData, pod.refusal);
-  const refusal = question.isStatic ? undefined : creationRefusal(pod);
-  if (refusal !== undefined) throw new Failure(EXIT.badData, `${question.podFile}: ${refusal}`);
+  const refusal = params.isStatic ? undefined : creationRefusal(pod);
+  if (refusal !== undefined) throw new Failure(EXIT.badData, `${params.podFile}: ${refusal}`);
   const isAboutTheNode = ({ code }: Warning): boolean => code === 'node-not-in-snapshot';
   return {
-    pod: question.isStatic ? { ...pod, isStatic: true } : pod,
+    pod: params.isStatic ? { ...pod, isStatic: true } : pod,
     warnings: warnings.filter((one) => !isAboutTheNode(one)),
   };
 }

@@ -1,4 +1,4 @@
-import type { PreemptionQuestion } from '../../assembly/commands/preempt.ts';
+import type { PreemptionParams } from '../../assembly/commands/preempt.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { Screen } from '../../io.ts';
 import { groupedBy } from '../../text/grouped-by.ts';
@@ -22,7 +22,7 @@ import { groupLists } from './group-text.ts';
  * why it is infeasible.
  */
 export function preemptionText(
-  question: PreemptionQuestion,
+  params: PreemptionParams,
   plan: PreemptionPlan | GroupPreemptionPlan,
   screen: Screen,
 ): string {
@@ -32,16 +32,16 @@ export function preemptionText(
       ? ''
       : `\n${title}\n${items.map((item) => `${wrapText(visible(`  ${item}`), screen.columns, 4)}\n`).join('')}`;
   const { victims, advice = [], queue = [], featureGates = [], assumptions = [] } = plan;
-  const spared = sparedOf(question, plan);
+  const spared = sparedOf(params, plan);
   return [
-    line(`${preemptorText(question)} ${VERDICTS[plan.outcome]}: ${plan.reason}.`),
+    line(`${preemptorText(params)} ${VERDICTS[plan.outcome]}: ${plan.reason}.`),
     ...summaryLines(plan).map(line),
     list(
       'Other changes that would help:',
       advice.slice(1).map(({ change, result }) => `${change}: ${result}`),
     ),
     list('Ahead in the queue:', firstOf(queue.map(queuedText))),
-    podSection(`Victims, ${orderOf(question)} first:`, victims, BUDGET, screen),
+    podSection(`Victims, ${orderOf(params)} first:`, victims, BUDGET, screen),
     list(
       'Why these:',
       folded(victims.flatMap((pod) => (pod.why === undefined ? [] : [[podName(pod), pod.why]]))),
@@ -50,7 +50,7 @@ export function preemptionText(
     section('Placement of the members:', PLACES, placesOf(plan), screen),
     ...('placement' in plan ? groupLists(plan).map(([title, items]) => list(title, firstOf(items))) : []),
     list('Scores, best first:', firstOf(scoreLines(plan))),
-    ...nodeSections(question, plan, screen),
+    ...nodeSections(params, plan, screen),
     list(
       placesOf(plan).length > 0 ? 'Nodes that get no member:' : 'Nodes that do not help:',
       folded(plan.candidates.filter(({ feasible }) => !feasible).map(({ node, reason }) => [node, reason])),
@@ -130,7 +130,7 @@ function scoreLines({ scores = [] }: PreemptionPlan): readonly string[] {
 
 /** Of a long list of a single pod's candidates, only the cheapest are shown. */
 function nodeSections(
-  { kind }: PreemptionQuestion,
+  { kind }: PreemptionParams,
   { candidates }: PreemptionPlan,
   screen: Screen,
 ): readonly string[] {
@@ -175,29 +175,29 @@ function section(
     : `\n${title}\n${drawTable(head, rows, { right, fit: { column: 0, screen } })}`;
 }
 
-function preemptorText(question: PreemptionQuestion): string {
-  switch (question.kind) {
+function preemptorText(params: PreemptionParams): string {
+  switch (params.kind) {
     case 'pod':
-      return `Pod ${podName(question.pod)}`;
+      return `Pod ${podName(params.pod)}`;
     case 'group':
-      return `Group ${podName(question.group)}`;
+      return `Group ${podName(params.group)}`;
     case 'kubelet':
-      return `Pod ${podName(question.pod)} on node ${question.node}`;
+      return `Pod ${podName(params.pod)} on node ${params.node}`;
   }
 }
 
 /** The kubelet orders by priority alone; groups and start times matter only to the scheduler. */
-function orderOf({ kind }: PreemptionQuestion): string {
+function orderOf({ kind }: PreemptionParams): string {
   return kind === 'kubelet' ? 'highest priority' : 'most important';
 }
 
 /** The reprieved pods on the nominated node, or on all nodes of a group's plan. */
 function sparedOf(
-  question: PreemptionQuestion,
+  params: PreemptionParams,
   { candidates, nominatedNode }: PreemptionPlan,
 ): readonly ListedPod[] {
   return candidates
-    .filter(({ node }) => question.kind === 'group' || node === nominatedNode)
+    .filter(({ node }) => params.kind === 'group' || node === nominatedNode)
     .flatMap(({ spared }) => spared);
 }
 

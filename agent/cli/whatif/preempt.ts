@@ -1,5 +1,5 @@
 import { API_VERSION } from '../../../config/api-version.ts';
-import { type PreemptionQuestion, simulatePreemption } from '../../assembly/commands/preempt.ts';
+import { type PreemptionParams, simulatePreemption } from '../../assembly/commands/preempt.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { parsePlacement } from '../../whatif/group/given-placement.ts';
@@ -9,7 +9,7 @@ import { type OutputFormat, printDocument } from '../console/print.ts';
 import { withProgress } from '../console/progress.ts';
 import { singleValue } from '../console/usage.ts';
 import { OUTPUT_OPTIONS } from '../options.ts';
-import { optionValue } from '../question.ts';
+import { optionValue } from '../parse-params.ts';
 import { preemptionText } from './preempt-text.ts';
 
 interface PreemptArguments {
@@ -81,18 +81,18 @@ export const preemptCommand = defineCommand({
 
 /** Prints a PreemptionPlan; status 1 where there is none. Throws Failure 64, 65, 66 and 77. */
 function runPreempt(args: PreemptArguments, io: Io): ExitStatus {
-  const question = preemptionQuestion(args);
+  const params = preemptionParams(args);
   const plan = withProgress(io, 'Reading the snapshot', (show) =>
-    simulatePreemption(question, args.snapshot, show, args.compat),
+    simulatePreemption(params, args.snapshot, show, args.compat),
   );
   reportWarnings(io, plan.warnings);
   const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan };
-  printDocument(io, args.output, document, () => preemptionText(question, plan, io));
+  printDocument(io, args.output, document, () => preemptionText(params, plan, io));
   return plan.outcome === 'planned' || plan.outcome === 'not-needed' ? EXIT.ok : EXIT.no;
 }
 
 /** Throws Failure 64 for conflicting options and malformed names. */
-function preemptionQuestion(args: PreemptArguments): PreemptionQuestion {
+function preemptionParams(args: PreemptArguments): PreemptionParams {
   rejectConflicts(args);
   if (args['scheduler-name'] !== undefined && args.kubelet !== undefined) {
     throw new Failure(EXIT.usage, '--scheduler-name cannot be combined with --kubelet');
@@ -100,9 +100,9 @@ function preemptionQuestion(args: PreemptArguments): PreemptionQuestion {
   const release = args.compat === '1.36' ? '1.36' : '1.37';
   if (args.group !== undefined) {
     const group = referenceOf('group', args.group);
-    const question = { kind: 'group', group, release, schedulerName: args['scheduler-name'] } as const;
-    if (args.placement === undefined) return question;
-    return { ...question, placement: optionValue('placement', parsePlacement(args.placement)) };
+    const params = { kind: 'group', group, release, schedulerName: args['scheduler-name'] } as const;
+    if (args.placement === undefined) return params;
+    return { ...params, placement: optionValue('placement', parsePlacement(args.placement)) };
   }
   const pod = referenceOf('pod', args.pod ?? '');
   return args.kubelet === undefined

@@ -13,7 +13,7 @@ import { defineCommand } from '../console/command.ts';
 import { drawTable, type OutputFormat, printDocument } from '../console/print.ts';
 import { wrapText } from '../console/wrap.ts';
 import { CLIENT_CONFIGURATION_OPTIONS, CLUSTER_OPTIONS, OUTPUT_OPTIONS, POD_OPTIONS } from '../options.ts';
-import { type NodeArguments, nodeQuestion, optionValue } from '../question.ts';
+import { type NodeArguments, nodeParams, optionValue } from '../parse-params.ts';
 import { devicesTable } from './devices-table.ts';
 
 interface TaintsArguments extends NodeArguments {
@@ -86,14 +86,14 @@ export const taintsCommand = defineCommand({
 
 /** Prints a TaintReport. Throws Failure: 64 for a malformed taint, 65, 66 and 77. */
 async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
-  const question = {
-    of: nodeQuestion(args),
+  const params = {
+    of: nodeParams(args),
     edits: editsOf(args),
     withDefaults: args.withDefaults,
     admissionPlugins: args.enableAdmissionPlugins?.split(',').map(pluginNamed) ?? [],
     deviceFiles: args.snapshot,
   };
-  const { report, devices, warnings } = await simulateTaints(question, io);
+  const { report, devices, warnings } = await simulateTaints(params, io);
   reportWarnings(io, warnings);
   const document = { apiVersion: API_VERSION, kind: 'TaintReport', ...report, ...devices, warnings };
   printDocument(

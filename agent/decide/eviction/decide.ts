@@ -3,11 +3,11 @@ import type { EvictionDecision, PendingEviction } from '../../model/eviction.ts'
 import type { Readings } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { UsageDetail } from '../../model/pod.ts';
+import { chooseEvictions } from './choose.ts';
 import { needsGrowthSample, withGrowthSample } from './growth.ts';
 import { earlyEviction, usageToSample, withUsageSample } from './lookahead.ts';
 import { updatePending } from './pending/pending.ts';
 import { currentFailures } from './pending/retry.ts';
-import { serve } from './serve.ts';
 import { countedReadings } from './signals/accounting.ts';
 import { withOwnProtected } from './signals/own-pages.ts';
 import type { EvictionPolicy } from './state/policy.ts';
@@ -51,7 +51,7 @@ export function decideEviction(
     firstSeenMs: seen.firstSeenMs,
     pastGrace: seen.pastGrace,
     conditionSeenMs: seen.conditionSeenMs,
-    // Serving compares this tick's samples with those before.
+    // The choice compares this tick's samples with those before.
     lastSampleMs: state.lastSampleMs,
     pending: pending.pending,
     backOffUntilMs: pending.backOffUntilMs,
@@ -65,16 +65,16 @@ export function decideEviction(
     growthSamples: withGrowthSample(state.growthSamples, observation),
   };
   const context = { state: current, observation, policy };
-  const served = serve(seen.past, storageOrders(storage.limited, observation, policy), context);
-  const early = served.evictions.length === 0 ? earlyEviction(context) : undefined;
+  const chosen = chooseEvictions(seen.past, storageOrders(storage.limited, observation, policy), context);
+  const early = chosen.evictions.length === 0 ? earlyEviction(context) : undefined;
   return {
     state: { ...current, lastSampleMs: lastSamples(state, observation.readings, policy) },
     decision: {
       thresholds: seen.statuses,
       thresholdsMet: sortThresholds(seen.past),
       conditions: seen.conditions,
-      evictions: early === undefined ? served.evictions : [early],
-      withheld: served.withheld,
+      evictions: early === undefined ? chosen.evictions : [early],
+      withheld: chosen.withheld,
     },
     failed: pending.failed,
   };

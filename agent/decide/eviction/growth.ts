@@ -49,17 +49,18 @@ function isDue(samples: readonly UsageSample[], atMs: number): boolean {
 /** What a pod has taken since the oldest sample, page cache aside; 0 if that is noise or not known. A new pod took all it has. */
 export function grownBytes(pod: Pod, [oldest]: readonly UsageSample[], { usage }: Observation): bigint {
   if (oldest === undefined || usage === undefined) return 0n;
-  const bytes = heldBytes(usageOf(pod, usage)) - heldBytes(usageOf(pod, oldest.usage));
+  const bytes =
+    podUnreclaimableBytes(usageOf(pod, usage)) - podUnreclaimableBytes(usageOf(pod, oldest.usage));
   return bytes > NOISE_BYTES ? bytes : 0n;
 }
 
 /** How much more a pod can take, since it gives up its page cache for that; undefined without a limit. */
 export function roomToLimitBytes(pod: Pod, usage: PodUsage | undefined): bigint | undefined {
   const limitBytes = podMemoryLimitBytes(withStatusLimits(pod).pod);
-  return limitBytes === null ? undefined : greatest(0n, limitBytes - heldBytes(usage));
+  return limitBytes === null ? undefined : greatest(0n, limitBytes - podUnreclaimableBytes(usage));
 }
 
 /** A pod's memory without what the kernel can reclaim of it. */
-export function heldBytes(usage: PodUsage = {}): bigint {
+export function podUnreclaimableBytes(usage: PodUsage = {}): bigint {
   return countedMemoryBytes(usage, { availability: 'honest', swap: 'ignore' }) ?? 0n;
 }

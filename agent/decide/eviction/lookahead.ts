@@ -6,8 +6,8 @@ import type { PressureOrder } from '../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, UsageDetail } from '../../model/pod.ts';
-import { heldBytes, MAX_SLOWER, roomToLimitBytes } from './growth.ts';
-import { serve } from './serve.ts';
+import { chooseEvictions } from './choose.ts';
+import { MAX_SLOWER, podUnreclaimableBytes, roomToLimitBytes } from './growth.ts';
 import {
   isFalling,
   type MemoryTrend,
@@ -160,7 +160,7 @@ function evictionAt(
   const {
     evictions: [order],
     withheld,
-  } = serve([threshold], [], { ...context, observation });
+  } = chooseEvictions([threshold], [], { ...context, observation });
   if (order === undefined || withheld.length > 0) return undefined;
   const ahead = order.candidates.slice(
     0,
@@ -184,7 +184,7 @@ function recentGrowthBytes(pod: Pod, samples: readonly UsageSample[]): bigint {
   const held = samples
     .map(({ usage }) => usageOf(pod, usage))
     .filter((usage) => usage?.memoryWorkingSetBytes !== undefined && usage.activeFileBytes !== undefined)
-    .map(heldBytes);
+    .map(podUnreclaimableBytes);
   const steps = held.slice(1).map((bytes, index) => bytes - (held[index] ?? bytes));
   const atLatestPaceBytes = (steps.at(-1) ?? 0n) * BigInt(steps.length);
   const grownBytes = steps.reduce((sum, step) => sum + step, 0n);

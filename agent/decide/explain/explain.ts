@@ -1,6 +1,6 @@
 import type { EffectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
-import { containerLabel } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
+import { containerLabel } from '../../../cgroup/plan/diff.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
 import type { Assumption, VerdictEntry } from '../../model/verdict.ts';

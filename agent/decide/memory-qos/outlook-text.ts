@@ -2,6 +2,7 @@ import type { Warning } from '../../../cgroup/warning.ts';
 import { counted, preciseBytes } from '../../text/human.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { ownerName } from '../pods/pod.ts';
+import type { MemoryQosPlan } from './node-plan.ts';
 import {
   isStalling,
   isThrottledAtOnce,
@@ -10,7 +11,6 @@ import {
   type ThrottledCgroup,
   type ThrottlingOutlook,
 } from './outlook.ts';
-import type { MemoryQosPlan } from './plan.ts';
 
 /** A judged cgroup, with its node where several are shown. */
 type Located = ThrottledCgroup & { readonly node?: string };

@@ -1,5 +1,5 @@
 import { neededBytes, wouldStall } from '../../../cgroup/memory-qos/stall.ts';
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import type { MemoryUse } from '../../model/memory-use.ts';

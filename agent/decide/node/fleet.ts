@@ -1,4 +1,4 @@
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { formatLimit, kernelDefault } from '../../../cgroup/tree/memory-files.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import { amountIn } from '../../../config/numbers/percent.ts';
@@ -8,7 +8,7 @@ import type { Assumption, VerdictEntry } from '../../model/verdict.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '../../text/ordered-by.ts';
 import type { RankedPod } from '../eviction/ranking/entries.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
-import type { MemoryQosPlan } from '../memory-qos/plan.ts';
+import type { MemoryQosPlan } from '../memory-qos/node-plan.ts';
 
 /** How far a signal is from a threshold. */
 export interface Margin {

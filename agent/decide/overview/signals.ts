@@ -9,7 +9,7 @@ import { type MemoryTrend, timeToFallMs } from '../eviction/signals/memory-trend
 import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
 import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
-import { servingOrder } from '../eviction/thresholds/thresholds.ts';
+import { urgencyOrder } from '../eviction/thresholds/thresholds.ts';
 import { changePerMinute, keepsFalling, type Sample } from './rates.ts';
 
 /** A threshold is near within this share of the capacity, or within this time at the present rate. */
@@ -103,7 +103,7 @@ const byUrgency = orderedBy<ThresholdOutlook>(
   byNumber((outlook) =>
     outlook.evictsInMs === null && isMemory(outlook) ? outlook.distance : Number.MAX_VALUE,
   ),
-  (a, b) => servingOrder(a.threshold, b.threshold),
+  (a, b) => urgencyOrder(a.threshold, b.threshold),
 );
 
 /** Every observed signal with its thresholds. */

@@ -3,7 +3,7 @@ import { least, MIB } from '../../../config/numbers/bytes.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import { usable, usableWithReserve } from '../eviction/signals/own-pages.ts';
-import { marginsBytes } from './amounts.ts';
+import { marginsBytes } from '../reclaim/amounts.ts';
 
 /** Never handed out, whatever the thresholds are: the kubelet's default for memory.available. */
 const RESERVE_BYTES = 100n * MIB;

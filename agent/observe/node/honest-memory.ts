@@ -1,14 +1,14 @@
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { ReclaimSurvey } from '../../../cgroup/tree/reclaimable.ts';
+import { ReclaimableScan } from '../../../cgroup/tree/reclaimable.ts';
 import type { Signal, Threshold } from '../../../config/signal.ts';
 import { countedReadings, type MemoryAccounting } from '../../decide/eviction/signals/accounting.ts';
 import {
   displacedBytesIn,
-  isSurveyOutdated,
-  isSurveyStale,
-  isTooUrgentToSurvey,
-  type Survey,
-  type Surveyed,
+  isScanOutdated,
+  isScanStale,
+  isTooUrgentToScan,
+  type MemoryScan,
+  type ScannedSignal,
   withMemoryDetails,
 } from '../../decide/eviction/signals/honest.ts';
 import { type HostSample, withHostSample } from '../../decide/eviction/signals/host-share.ts';
@@ -18,13 +18,13 @@ import type { NodeReader } from '../../ports.ts';
 import type { Machine } from './machine.ts';
 import type { NodeRoot } from './root.ts';
 
-interface SurveyedNode {
+interface ScannedNode {
   readonly root: NodeRoot;
   readonly layout: CgroupLayout;
   readonly machine: Machine;
 }
 
-interface SurveyRules {
+interface ScanRules {
   readonly hasOwnThresholds?: boolean;
   readonly accounting?: MemoryAccounting | undefined;
   readonly thresholds: readonly Threshold[];
@@ -32,32 +32,32 @@ interface SurveyRules {
   readonly isTraced: boolean;
 }
 
-/** A survey with the readings that it gave. */
-interface PastSurvey {
-  readonly survey: Survey;
+/** A scan with the readings that it gave. */
+interface PastScan {
+  readonly scan: MemoryScan;
   readonly readings: Readings;
   readonly atMs: number;
   readonly maxAgeMs: number;
 }
 
-const MAX_SURVEY_AGE_MS = 900_000;
-/** The first survey comes before the agent has written its limits. */
-const FIRST_SURVEY_AGE_MS = 5000;
+const MAX_SCAN_AGE_MS = 900_000;
+/** The first scan comes before the agent has written its limits. */
+const FIRST_SCAN_AGE_MS = 5000;
 
 /** Walks the cgroup tree for protected page cache, and for swap if the node has any, unless `swapOf` has that. Throws nothing. */
-export function surveyMemory(
-  { root, layout, machine }: SurveyedNode,
+export function scanMemory(
+  { root, layout, machine }: ScannedNode,
   { swapFreeBytes }: MemoryTotals,
-  swapOf?: Survey,
-): Survey {
-  const survey = new ReclaimSurvey(root.cgroups, machine.memoryRecursiveProt === true);
-  const of = (signal: Signal, target: string): Surveyed => {
-    const cache = survey.protectedCache(target);
+  swapOf?: MemoryScan,
+): MemoryScan {
+  const scan = new ReclaimableScan(root.cgroups, machine.memoryRecursiveProt === true);
+  const of = (signal: Signal, target: string): ScannedSignal => {
+    const cache = scan.protectedCache(target);
     if (swapFreeBytes === undefined) return cache;
     const known = swapOf?.get(signal)?.swap;
     if (known !== undefined) return { ...cache, swap: known };
     const maySwap = target === '' || swapsAtLimits(root);
-    const roomBytes = maySwap ? survey.swappableBytes(layout.kubepods, target) : 0n;
+    const roomBytes = maySwap ? scan.swappableBytes(layout.kubepods, target) : 0n;
     return { ...cache, swap: { roomBytes, freeBytes: swapFreeBytes } };
   };
   return new Map([
@@ -72,22 +72,22 @@ function swapsAtLimits({ files }: NodeRoot): boolean {
   return read.kind !== 'read' || read.text.trim() !== '0';
 }
 
-function isOld(past: PastSurvey, readings: Readings, nowMs: number): boolean {
+function isOld(past: PastScan, readings: Readings, nowMs: number): boolean {
   const ageMs = nowMs - past.atMs;
-  return ageMs >= past.maxAgeMs || isSurveyOutdated(past.readings, readings, ageMs);
+  return ageMs >= past.maxAgeMs || isScanOutdated(past.readings, readings, ageMs);
 }
 
-/** Adds honest availability to a reader's signals, and marks what counts. Surveys are rare unless a decision depends on them. */
+/** Adds honest availability to a reader's signals, and marks what counts. Scans are rare unless a decision depends on them. */
 export function withHonestMemory(
   reader: NodeReader,
-  node: SurveyedNode,
-  { accounting, thresholds, hasOwnThresholds = false, isTraced }: SurveyRules,
+  node: ScannedNode,
+  { accounting, thresholds, hasOwnThresholds = false, isTraced }: ScanRules,
 ): NodeReader {
   const watched = accounting !== undefined || hasOwnThresholds || isTraced ? thresholds : [];
   const isSwapOnlyReported = accounting?.swap !== 'count' && !isTraced;
-  let last: PastSurvey | undefined;
+  let last: PastScan | undefined;
   /** The last one that did not skip swap. */
-  let whole: PastSurvey | undefined;
+  let whole: PastScan | undefined;
   let previous: { readonly totals: MemoryTotals; readonly atMs: number } | undefined;
   let displacedBytes = 0;
   let trend: MemoryTrend = new Map();
@@ -102,21 +102,21 @@ export function withHonestMemory(
       if (previous !== undefined)
         displacedBytes += displacedBytesIn(nowMs - previous.atMs, previous.totals, signals);
       previous = { totals: signals, atMs: nowMs };
-      const readingsBy = (survey: Survey): Readings =>
-        countedReadings(withMemoryDetails(signals.readings, signals, survey, ofHost), accounting);
-      let swapOf: Survey | undefined;
+      const readingsBy = (scan: MemoryScan): Readings =>
+        countedReadings(withMemoryDetails(signals.readings, signals, scan, ofHost), accounting);
+      let swapOf: MemoryScan | undefined;
       if (last !== undefined && whole !== undefined) {
-        const [then, readings, ageMs] = [last.readings, readingsBy(last.survey), nowMs - last.atMs];
-        if (!isOld(whole, readings, nowMs) || isTooUrgentToSurvey(trend)) {
-          if (!watched.some((one) => isSurveyStale(one, then, readings, { ageMs, displacedBytes })))
+        const [then, readings, ageMs] = [last.readings, readingsBy(last.scan), nowMs - last.atMs];
+        if (!isOld(whole, readings, nowMs) || isTooUrgentToScan(trend)) {
+          if (!watched.some((one) => isScanStale(one, then, readings, { ageMs, displacedBytes })))
             return { ...signals, readings };
-          if (isSwapOnlyReported && signals.swapFreeBytes !== undefined) swapOf = last.survey;
+          if (isSwapOnlyReported && signals.swapFreeBytes !== undefined) swapOf = last.scan;
         }
       }
-      const survey = surveyMemory(node, signals, swapOf);
+      const scan = scanMemory(node, signals, swapOf);
       displacedBytes = 0;
-      const maxAgeMs = last === undefined ? FIRST_SURVEY_AGE_MS : MAX_SURVEY_AGE_MS;
-      last = { survey, readings: readingsBy(survey), atMs: nowMs, maxAgeMs };
+      const maxAgeMs = last === undefined ? FIRST_SCAN_AGE_MS : MAX_SCAN_AGE_MS;
+      last = { scan, readings: readingsBy(scan), atMs: nowMs, maxAgeMs };
       if (swapOf === undefined) whole = last;
       return { ...signals, readings: last.readings };
     },

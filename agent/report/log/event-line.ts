@@ -19,7 +19,7 @@ import { limitChangeText, limitValueText, otherValueText } from '../../text/limi
 import { withClauses, withoutFullStop } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
 import { oomText } from '../oom-text.ts';
-import { reliefLine } from './relief-line.ts';
+import { mitigationLine } from './mitigation-line.ts';
 
 /** Syslog's levels, as far as an agent's lines need them. */
 type LineLevel = 'crit' | 'error' | 'warning' | 'notice' | 'info' | 'debug';
@@ -60,7 +60,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'reclaim':
     case 'ladder':
     case 'stuck':
-      return reliefLine(event);
+      return mitigationLine(event);
     case 'drift':
       return driftLine(event);
     case 'evicting':

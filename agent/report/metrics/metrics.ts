@@ -4,9 +4,9 @@ import type { EventSink } from '../../ports.ts';
 import { ContainerMetrics } from './container-metrics.ts';
 import { EventMetrics } from './event-metrics.ts';
 import type { MetricKinds } from './metric-kinds.ts';
+import { MitigationMetrics } from './mitigation-metrics.ts';
 import { OomMetrics } from './oom-metrics.ts';
 import { ProcessMetrics, type ProcessUsage, processUsage } from './process-metrics.ts';
-import { ReliefMetrics } from './relief-metrics.ts';
 import { TickMetrics } from './tick-metrics.ts';
 
 /** Metrics of the agent, for Prometheus. */
@@ -45,14 +45,14 @@ export async function createMetrics(
   const events = new EventMetrics(kinds, registers);
   const oomKills = new OomMetrics(kinds, registers);
   const ofContainers = new ContainerMetrics(kinds, registers);
-  const relief = new ReliefMetrics(kinds, registers);
+  const mitigations = new MitigationMetrics(kinds, registers);
   const process = new ProcessMetrics(kinds, registers);
   let last: TickRecord | undefined;
   return {
     name: 'metrics',
     event: (timed) => {
       events.count(timed.event);
-      relief.count(timed.event);
+      mitigations.count(timed.event);
       if (timed.event.kind === 'oom-kill') oomKills.count(timed.event, timed.wallMs);
     },
     tick: (record) => {

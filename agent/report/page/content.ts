@@ -1,4 +1,4 @@
-import type { PlanEntry, PlanSummary } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry, PlanSummary } from '../../../cgroup/plan/diff.ts';
 import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { overviewLimit } from '../../decide/overview/cgroups.ts';
 import type { OverviewEviction } from '../../model/overview.ts';

@@ -1,5 +1,5 @@
 import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
-import { signalOf } from '../../decide/eviction/serve.ts';
+import { signalOf } from '../../decide/eviction/choose.ts';
 import { type EvictionState, podKey } from '../../decide/eviction/state/state.ts';
 import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
 import { podName } from '../../decide/pods/pod.ts';

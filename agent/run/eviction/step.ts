@@ -1,4 +1,5 @@
 import { finishesWithin } from '../../deadline.ts';
+import { signalOf } from '../../decide/eviction/choose.ts';
 import { decideEviction, neededUsage } from '../../decide/eviction/decide.ts';
 import { isHardMemory, wouldNotLast } from '../../decide/eviction/grace.ts';
 import { withContainerUsage } from '../../decide/eviction/message.ts';
@@ -13,7 +14,6 @@ import { evictionCounted } from '../../decide/eviction/pending/limits.ts';
 import { usageWithPending } from '../../decide/eviction/pending/pending.ts';
 import { planAttempt } from '../../decide/eviction/pending/retry.ts';
 import { recheckEviction } from '../../decide/eviction/recheck.ts';
-import { signalOf } from '../../decide/eviction/serve.ts';
 import {
   diskBudgetMs,
   type MemoryTrend,
@@ -45,7 +45,7 @@ import type { Observation } from '../../model/observation.ts';
 import type { UsageByUid } from '../../model/pod.ts';
 import type { NodeReader } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
-import type { Relief } from '../relief/relief.ts';
+import type { Mitigations } from '../mitigation/mitigations.ts';
 import { DeferredTrace } from './deferred-trace.ts';
 import { Enforcements, type EnforcementsDependencies } from './enforcements.ts';
 import { withEvidence } from './evidence.ts';
@@ -65,7 +65,7 @@ export interface EvictionDependencies extends RunningDependencies, EnforcementsD
   readonly reporter: EventReporter;
   readonly pending: PendingStore;
   /** The reclaim ladder and the stuck detector, if they are in use. */
-  readonly relief?: Relief;
+  readonly mitigations?: Mitigations;
   /** The path of the operator's stop file while it exists. */
   stopFile?(): string | undefined;
   /** Appends an observation to the trace; returns an error message on failure. */
@@ -115,7 +115,7 @@ export class EvictionStep {
 
   /** Marks the pods that move up the ranking because they are stuck at memory.high. */
   markStuck(usage: UsageByUid): UsageByUid {
-    return this.#deps.relief?.markStuck(usage) ?? usage;
+    return this.#deps.mitigations?.markStuck(usage) ?? usage;
   }
 
   /** Releases every frozen pod at once. Its eviction goes on. */
@@ -146,8 +146,8 @@ export class EvictionStep {
     this.#state = syncRunningEvictions(this.#state, this.#running.started, podList(input), policy);
 
     // 3. Observe.
-    const { relief } = this.#deps;
-    relief?.beginTick(input.atMs, input.signals);
+    const { mitigations } = this.#deps;
+    mitigations?.beginTick(input.atMs, input.signals);
     const observation = { ...this.#observe(input, reader, rules), stopFile };
     if (rules.isTraced) await reporter.trouble('trace', this.#trace.add(observation, isUrgent));
 
@@ -163,14 +163,14 @@ export class EvictionStep {
     // 5. Recheck and evict, unless the ladder reclaims first.
     const { memAvailableBytes } = input.signals;
     const tick = { state, observation, policy, decision, reader, memAvailableBytes };
-    const withheld = relief?.reclaimInstead(tick) ?? decision.withheld;
+    const withheld = mitigations?.reclaimInstead(tick) ?? decision.withheld;
     const result = await this.#recheckAndEvict(
       withEvidence(withVictimsInFull({ ...decision, withheld }, reader, policy), input, clock),
       observation,
       reader,
       rules,
     );
-    relief?.review(result, observation, policy);
+    mitigations?.review(result, observation, policy);
 
     // 6. Report what was not evicted, and why.
     await this.#notices.decided(result, rules, state.usageSamples.length > 0);
@@ -313,7 +313,8 @@ export class EvictionStep {
         policy: rules.policy,
       };
       const hold =
-        recheckEviction(order, fresh) ?? this.#deps.relief?.holdBack(order, { ...fresh, decision, reader });
+        recheckEviction(order, fresh) ??
+        this.#deps.mitigations?.reclaimFirst(order, { ...fresh, decision, reader });
       if (hold !== undefined) {
         withheld.push({ signal: signalOf(order), ...withheldFor(hold) });
         continue;

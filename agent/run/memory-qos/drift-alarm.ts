@@ -1,4 +1,4 @@
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import { isProtectionFile, parseLimit } from '../../../cgroup/tree/memory-files.ts';

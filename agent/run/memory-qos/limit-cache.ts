@@ -1,5 +1,5 @@
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import { type Differences, readDifferences } from '../../../cgroup/plan/plan.ts';
+import { type Differences, readDifferences } from '../../../cgroup/plan/diff.ts';
 import type { FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import { type Limit, parseLimit } from '../../../cgroup/tree/memory-files.ts';

@@ -1,5 +1,5 @@
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import type { Differences, PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { Differences, PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { postponeLowerings } from '../../../cgroup/plan/postponed-lowerings.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { targetKey } from '../../../cgroup/tree/limit-port.ts';
@@ -30,8 +30,8 @@ import type { LimitWatch } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { UNLISTED_GRACE_MS } from '../unlisted-check.ts';
 import { DriftAlarm } from './drift-alarm.ts';
-import { HeldSums } from './held-sums.ts';
 import { LimitCache } from './limit-cache.ts';
+import { PostponedSums } from './postponed-sums.ts';
 import { RemovedOverrides } from './removed-overrides.ts';
 import { Shortfalls, shortfallText } from './shortfalls.ts';
 import {
@@ -110,7 +110,7 @@ export class MemoryQosReconciler {
   readonly #totals = new WriteTotals();
   readonly #removed = new RemovedOverrides();
   #hasStartedWrites = false;
-  readonly #held = new HeldSums();
+  readonly #postponed = new PostponedSums();
   readonly #shortfalls = new Shortfalls();
   readonly #alarm: DriftAlarm;
   /** From when on pods that are not in the list are reported; at the start, at once. */
@@ -152,7 +152,7 @@ export class MemoryQosReconciler {
     const wanted = this.#desiredFor(pods, atMs);
     const { tree } = this.#deps;
     const journal = this.#limits?.journal.journal;
-    const values = this.#removed.addTo(this.#held.applyTo(wanted, journal, tree), journal, tree);
+    const values = this.#removed.addTo(this.#postponed.applyTo(wanted, journal, tree), journal, tree);
     const read = this.#cache.differences(values, atMs);
     const lasting = keepTemporaryValues(read, journal, tree);
     const { differences, held } = postponeLowerings(lasting, wanted.notLowered);
@@ -161,7 +161,7 @@ export class MemoryQosReconciler {
     await this.#deps.reporter.trouble('cgroups', this.#obstacleOr(differences));
     await this.#reportUnlisted(wanted, atMs);
     await this.#reportWarnings(wanted.warnings);
-    this.#totals.isBlocked =
+    this.#totals.lacksAccess =
       this.#rules.mode === 'enforce' && writes === undefined && differences.summary.write > 0;
     if (this.#rules.mode === 'dry-run') {
       await this.#dryRunWrites.report(differences.differing);
@@ -303,7 +303,7 @@ export class MemoryQosReconciler {
     this.#shortfalls.update(differing, atMs);
     const overdue = this.#shortfalls.overdue(atMs);
     const obstacles = {
-      isBlocked: this.#totals.isBlocked,
+      lacksAccess: this.#totals.lacksAccess,
       backoff: this.#backoff,
       drift: this.#drift,
       leftAlone,

@@ -1,4 +1,4 @@
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import { compareLimits, isProtectionFile, parseLimit } from '../../../cgroup/tree/memory-files.ts';
@@ -50,7 +50,7 @@ export class Shortfalls {
 /** What can keep a value from being in force; targets by `targetKey`. */
 interface Obstacles {
   /** The lock, the mount or the journal is unavailable. */
-  readonly isBlocked: boolean;
+  readonly lacksAccess: boolean;
   readonly backoff: WriteBackoff;
   readonly drift: DriftState;
   readonly leftAlone: ReadonlySet<string>;
@@ -63,8 +63,8 @@ export function shortfallText({ entry, key }: Shortfall, obstacles: Obstacles): 
   return `not in force for over a minute, beginning with ${file} of ${name}: ${causeOf(key, obstacles)}; nodeqos plan shows all that is missing`;
 }
 
-function causeOf(key: string, { isBlocked, backoff, drift, leftAlone }: Obstacles): string {
-  if (isBlocked) return 'the lock, the journal or a writable cgroup mount is not available';
+function causeOf(key: string, { lacksAccess, backoff, drift, leftAlone }: Obstacles): string {
+  if (lacksAccess) return 'the lock, the journal or a writable cgroup mount is not available';
   if (leftAlone.has(key)) return 'another writer keeps lowering it, so its repairs are paused';
   if (backoff.blocker !== undefined || backoff.targets.has(key)) return 'it cannot be written';
   return drift.histories.has(key)

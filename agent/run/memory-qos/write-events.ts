@@ -1,4 +1,4 @@
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import type { WriteResult } from '../../../cgroup/write/apply.ts';
@@ -143,7 +143,7 @@ export class WriteTotals {
   #hasWritten = false;
   readonly #failures = new Set<string | undefined>();
   /** Whether the last pass had values to write, but the lock, the mount or the journal was unavailable. */
-  isBlocked = false;
+  lacksAccess = false;
 
   get hasWritten(): boolean {
     return this.#hasWritten;

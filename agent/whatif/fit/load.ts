@@ -47,11 +47,11 @@ interface LoadTrie {
 /** Computes loads, and caches them: once for all replicas, or once per pod where more than its containers' specs counts. */
 export class Loads {
   readonly names: ResourceNames;
-  readonly #requestOf: typeof heldRequest;
+  readonly #requestOf: typeof reservedRequest;
   readonly #known = new Map<SchedulingPod, Load>();
   readonly #shared: LoadTrie = { next: new Map() };
 
-  constructor(names: ResourceNames, requestOf = heldRequest) {
+  constructor(names: ResourceNames, requestOf = reservedRequest) {
     this.names = names;
     this.#requestOf = requestOf;
   }
@@ -121,7 +121,7 @@ type ResizablePod = Pod & Pick<SchedulingPod, 'containersWithEmptyStatus'>;
  * A pod's request as the scheduler counts it: for each container the maximum of spec, allocated and actuated requests,
  * then their sum (upstream: PodRequests with UseStatusResources). `ifUnset` stands in for a container without a request.
  */
-export function heldRequest(pod: ResizablePod, resource: string, ifUnset?: Quantity): Quantity {
+export function reservedRequest(pod: ResizablePod, resource: string, ifUnset?: Quantity): Quantity {
   const usesStatus = pod.nodeName !== undefined && !isAsSpecified(pod);
   if (!usesStatus && ifUnset === undefined) return podRequest(pod, resource);
   if (usesStatus && isSizedAsWhole(pod, resource)) return largestTotal(pod, resource);
@@ -160,14 +160,14 @@ const SCORING_DEFAULTS: Resources = new Map([
 
 /** A pod's request as scoring counts it (scheduler: NonZeroRequested). */
 export function scoredRequest(pod: ResizablePod, resource: string): Quantity {
-  return heldRequest(pod, resource, SCORING_DEFAULTS.get(resource));
+  return reservedRequest(pod, resource, SCORING_DEFAULTS.get(resource));
 }
 
 /** Warns of the pods that the scheduler of 1.37 counts differently, since it compares totals instead of containers. */
 export function resizeWarnings(pods: readonly SchedulingPod[]): readonly Warning[] {
   const differs = (pod: SchedulingPod): boolean =>
     ['cpu', 'memory'].some(
-      (name) => toAmount(name, heldRequest(pod, name)) !== toAmount(name, largestTotal(pod, name)),
+      (name) => toAmount(name, reservedRequest(pod, name)) !== toAmount(name, largestTotal(pod, name)),
     );
   const affected = pods.filter(
     (pod) => pod.nodeName !== undefined && !isFinished(pod) && !containersAsSpecified(pod) && differs(pod),
@@ -189,7 +189,7 @@ function largestTotal(pod: Pod, resource: string): Quantity {
  * A pod's request as its kubelet counts it: the maximum of allocated and actuated requests. The kubelet replaces the spec
  * with the allocation first (kubelet: UpdatePodFromAllocation).
  */
-export function heldAtKubelet(pod: Pod, resource: string): Quantity {
+export function reservedAtKubelet(pod: Pod, resource: string): Quantity {
   if (isAsSpecified(pod)) return podRequest(pod, resource);
   return maxQuantity(
     allocatedRequest(pod, resource),

@@ -29,7 +29,7 @@ import {
 import { groupWarnings } from './warnings.ts';
 
 /** The group to plan for, and how. */
-export interface GroupQuestion {
+export interface GroupParams {
   readonly group: PodReference;
   readonly release: SchedulerRelease;
   /** Node names by member name; absent means first fit. Members not listed are not placed. */
@@ -48,13 +48,13 @@ type Answer = Omit<GroupPreemptionPlan, 'warnings'>;
  */
 export function planGroupPreemption(
   whole: ClusterSnapshot,
-  question: GroupQuestion,
+  params: GroupParams,
 ): Parsed<GroupPreemptionPlan> {
-  const { release } = question;
+  const { release } = params;
   // 1.36 has no composite groups, so parent references are ignored.
   const snapshot = release === '1.36' ? { ...whole, compositePodGroups: [] } : whole;
   const tree = new GroupTree(snapshot);
-  const wanted = findPreemptorGroup(whole, question.group, tree, release);
+  const wanted = findPreemptorGroup(whole, params.group, tree, release);
   if (!wanted.ok) return wanted;
   const top = tree.withAncestors(wanted.value).at(-1) ?? wanted.value;
   const root = hierarchyOf(top, snapshot);
@@ -63,7 +63,7 @@ export function planGroupPreemption(
   if (rejection !== undefined) return refused(rejection);
   const answer =
     top === wanted.value
-      ? planForRoot(root, snapshot, question)
+      ? planForRoot(root, snapshot, params)
       : notTried(
           `it belongs to the ${groupLabel(top)}, which preempts as a whole; ask with --group ${podName(top)}`,
         );
@@ -88,7 +88,7 @@ function notTried(reason: string): Parsed<Answer> {
   return parsed({ ...emptyGroupPlan('not-eligible', reason), notModelled: [] });
 }
 
-function planForRoot(root: GroupBranch, snapshot: ClusterSnapshot, question: GroupQuestion): Parsed<Answer> {
+function planForRoot(root: GroupBranch, snapshot: ClusterSnapshot, params: GroupParams): Parsed<Answer> {
   const pending = pendingOf(root);
   const [first] = pending;
   if (first === undefined) {
@@ -96,12 +96,11 @@ function planForRoot(root: GroupBranch, snapshot: ClusterSnapshot, question: Gro
       ? notTried('the scheduling gates of its pods hold them back')
       : refused(`no pod of ${groupLabel(root.group)} is pending; name a group that waits for nodes`);
   }
-  const given =
-    question.placement && checkPlacement(question.placement, root.group.namespace, pending, snapshot);
+  const given = params.placement && checkPlacement(params.placement, root.group.namespace, pending, snapshot);
   if (given?.ok === false) return given;
   const odd = pending.find(({ schedulerName }) => schedulerName !== first.schedulerName);
   if (odd !== undefined) return notTried(`its pods ${first.name} and ${odd.name} name different schedulers`);
-  return parsed(planAfterQueue({ root, first, given: given?.value }, snapshot, question));
+  return parsed(planAfterQueue({ root, first, given: given?.value }, snapshot, params));
 }
 
 interface Preemptor {
@@ -116,7 +115,7 @@ const QUEUE = 'pods ahead in the queue';
 function planAfterQueue(
   { root, first, given }: Preemptor,
   snapshot: ClusterSnapshot,
-  { release, schedulerName = DEFAULT_SCHEDULER }: GroupQuestion,
+  { release, schedulerName = DEFAULT_SCHEDULER }: GroupParams,
 ): Answer {
   const caveats = new Caveats();
   const start = clusterOf(snapshot, first.schedulerName);

@@ -15,7 +15,7 @@ import {
   kubeletPreemption,
   type Requirement,
 } from './critical-preemption.ts';
-import type { Shortage } from './shortage.ts';
+import type { InsufficientResource } from './insufficient-resources.ts';
 
 /** The reason and message that the kubelet writes to a rejected pod's status. */
 interface Rejection {
@@ -107,7 +107,7 @@ function pressureRejection(pod: Pod, node: NodeObject): Rejection | undefined {
     : { reason: 'Evicted', message: `The node had condition: [${pressures.join(' ')}].` };
 }
 
-function firstByName(all: readonly Shortage[]): Rejection | undefined {
+function firstByName(all: readonly InsufficientResource[]): Rejection | undefined {
   const [first] = all.toSorted(byText(({ resource }) => resource));
   if (first === undefined) return undefined;
   const { resource, requested, used, capacity } = first;

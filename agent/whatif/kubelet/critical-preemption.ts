@@ -3,7 +3,7 @@ import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Pod, QosClass, Resources } from '../../model/pod.ts';
 import { groupedBy } from '../../text/grouped-by.ts';
 import { byNumber, byText, type Comparator, orderedBy } from '../../text/ordered-by.ts';
-import { freedBy, type Shortage, shortages } from './shortage.ts';
+import { freedBy, type InsufficientResource, insufficientResources } from './insufficient-resources.ts';
 
 /** An amount of a resource that has to be freed; above 0. */
 export interface Requirement {
@@ -17,8 +17,8 @@ export type CriticalPreemption<P extends Pod = Pod> =
   | { readonly kind: 'not-enough'; readonly unmet: readonly Requirement[] };
 
 /** The amounts to free to cover the shortages. */
-function requirementsOf(shortages: readonly Shortage[]): readonly Requirement[] {
-  return shortages.map(({ resource, requested, used, capacity }) => ({
+function requirementsOf(insufficientResources: readonly InsufficientResource[]): readonly Requirement[] {
+  return insufficientResources.map(({ resource, requested, used, capacity }) => ({
     resource,
     amount: requested - (capacity - used),
   }));
@@ -154,16 +154,16 @@ function distance(pod: Pod, needed: readonly Requirement[], freed: Freed): numbe
 /** What the kubelet's own preemption would do for a pod at its admission. */
 export type KubeletPreemption<P extends Pod = Pod> =
   | { readonly outcome: 'not-needed' }
-  | { readonly outcome: 'not-eligible'; readonly shortages: readonly Shortage[] }
+  | { readonly outcome: 'not-eligible'; readonly shortages: readonly InsufficientResource[] }
   | {
       readonly outcome: 'no-candidate';
-      readonly shortages: readonly Shortage[];
+      readonly shortages: readonly InsufficientResource[];
       /** What would still be missing after preempting every eligible pod. */
       readonly unmet: readonly Requirement[];
     }
   | {
       readonly outcome: 'planned';
-      readonly shortages: readonly Shortage[];
+      readonly shortages: readonly InsufficientResource[];
       /** BestEffort first, then Burstable, then Guaranteed, in each as the kubelet chooses them. */
       readonly victims: readonly P[];
     };
@@ -178,7 +178,7 @@ export function kubeletPreemption<P extends Pod>(
   allocatable: Resources,
 ): KubeletPreemption<P> {
   const others = pods.filter((other) => !isFinished(other) && !isSamePod(other, pod));
-  const short = shortages(pod, others, allocatable);
+  const short = insufficientResources(pod, others, allocatable);
   if (short.length === 0) return { outcome: 'not-needed' };
   if (!isCritical(pod)) return { outcome: 'not-eligible', shortages: short };
   const preemption = preemptForCritical(pod, others, requirementsOf(short));

@@ -41,7 +41,7 @@ export function planPodPreemption(
   return parsed({ ...planFor({ pod, start, release }, schedulerName), warnings });
 }
 
-interface Question {
+interface Params {
   readonly pod: SchedulingPod;
   /** The cluster before any pod has had its turn. */
   readonly start: Cluster;
@@ -50,17 +50,17 @@ interface Question {
 
 type Doubt = Pick<Unknown, 'subject' | 'detail'>;
 
-function planFor(question: Question, schedulerName: string): Omit<PreemptionPlan, 'warnings'> {
-  const { pod, start, release } = question;
+function planFor(params: Params, schedulerName: string): Omit<PreemptionPlan, 'warnings'> {
+  const { pod, start, release } = params;
   const held = whyNotAttempted(pod);
   if (held !== undefined)
     return { ...emptyPlan('not-eligible', held), advice: gateAdvice(pod, start, release), notModelled: [] };
   const { ahead, level } = queueOf(pod, start);
   const queue = runQueue(ahead, start, release);
-  const cycle = cycleAfter(queue, question);
+  const cycle = cycleAfter(queue, params);
   const doubts = [
     ...decisiveUnknowns(cycle),
-    ...queueDoubts(cycle, queue, question),
+    ...queueDoubts(cycle, queue, params),
     ...schedulerDoubts(pod, schedulerName),
   ];
   const bound =
@@ -68,7 +68,7 @@ function planFor(question: Question, schedulerName: string): Omit<PreemptionPlan
       ? start.snapshot.pods.filter(({ nodeName }) => nodeName !== undefined)
       : [];
   return {
-    ...(doubts.length > 0 ? unknownPlan(cycle, doubts) : knownPlan(cycle, queue, question)),
+    ...(doubts.length > 0 ? unknownPlan(cycle, doubts) : knownPlan(cycle, queue, params)),
     queue: queue.entries,
     featureGates: [...groupGates(bound, start.snapshot), ...tolerationGates([pod])],
     assumptions: [...cycle.filters.caveats.assumptions, ...orderAssumptions(cycle, queue, level)],
@@ -76,11 +76,11 @@ function planFor(question: Question, schedulerName: string): Omit<PreemptionPlan
   };
 }
 
-function cycleAfter({ cluster }: QueueRun, { pod, release }: Question): Cycle {
+function cycleAfter({ cluster }: QueueRun, { pod, release }: Params): Cycle {
   return runCycle(withCurrentNomination(pod, cluster), cluster, release);
 }
 
-function knownPlan(cycle: Cycle, queue: QueueRun, { pod, start, release }: Question): PlanCore {
+function knownPlan(cycle: Cycle, queue: QueueRun, { pod, start, release }: Params): PlanCore {
   const plan = { ...explainCycle(cycle, release), advice: adviceFor(cycle, start, release) };
   if (cycle.outcome === 'not-needed' || queue.cluster === start) return plan;
   const alone = runCycle(pod, start, release);
@@ -113,7 +113,7 @@ export function schedulerDoubts(
 }
 
 /** Pods ahead whose own fate is open matter only if the outcome or the victims differ without them. */
-function queueDoubts(cycle: Cycle, { untried, uncertain }: QueueRun, question: Question): readonly Doubt[] {
+function queueDoubts(cycle: Cycle, { untried, uncertain }: QueueRun, params: Params): readonly Doubt[] {
   const subject = 'pods ahead in the queue';
   if (untried > 0 && isPlaced(cycle)) {
     return [
@@ -121,11 +121,11 @@ function queueDoubts(cycle: Cycle, { untried, uncertain }: QueueRun, question: Q
     ];
   }
   if (uncertain.length === 0) return [];
-  const { pod, start, release } = question;
+  const { pod, start, release } = params;
   const certain = queueOf(pod, start).ahead.filter(
     (one) => one.podGroupName === undefined && !uncertain.includes(one),
   );
-  const other = cycleAfter(runQueue(certain, start, release), question);
+  const other = cycleAfter(runQueue(certain, start, release), params);
   const summary = (one: Cycle): string => [one.outcome, ...victimsOf(one).map(podName)].join();
   if (summary(other) === summary(cycle)) return [];
   return [

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ConfigReport } from '../../../agent/assembly/commands/check.ts';
-import { onNodeQuestion } from '../../../agent/cli/question.ts';
+import { onNodeParams } from '../../../agent/cli/parse-params.ts';
 import { configurationPaths, loadConfiguration } from '../../../agent/inputs/configuration.ts';
 import { loadRoot } from '../../../agent/inputs/root.ts';
 import { CommandInputs } from '../../fakes/program/command-inputs.ts';
@@ -131,7 +131,7 @@ describe('a running kubelet', () => {
   it('has its files watched, and is remembered while it restarts', async () => {
     const opened = await loadRoot({ root });
     const before = loadConfiguration({}, opened, new RecordingIo());
-    expect(configurationPaths(onNodeQuestion({ root }), before.texts.kubelet.paths).slice(2)).toEqual([
+    expect(configurationPaths(onNodeParams({ root }), before.texts.kubelet.paths).slice(2)).toEqual([
       `${root}/etc/k.yaml`,
       `${root}/etc/k.d`,
     ]);

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { nodeParams } from '../../../agent/cli/parse-params.ts';
 import { runProgram } from '../../../agent/cli/program.ts';
-import { nodeQuestion } from '../../../agent/cli/question.ts';
 import { Failure } from '../../../agent/exit.ts';
 import { type StatsOrigin, statsSource } from '../../../agent/inputs/stats-source.ts';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
@@ -85,7 +85,7 @@ describe('stats.source of nodeqos.yaml', () => {
 });
 
 describe('the source of statistics', () => {
-  const named = (stats: string) => nodeQuestion({ stats }).stats;
+  const named = (stats: string) => nodeParams({ stats }).stats;
   const origin = (source: string): StatsOrigin => ({ root: undefined, nodeqos: { stats: { source } } });
 
   it('is the one of nodeqos.yaml unless the command line names another', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { desiredValues } from '../../../agent/decide/memory-qos/plan.ts';
+import { desiredValues } from '../../../agent/decide/memory-qos/node-plan.ts';
 import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
 import { type MemoryQosPolicy, memoryQosPolicy } from '../../../config/policy.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import { planEntries, readDifferences, summarize } from '../../../cgroup/plan/plan.ts';
+import { planEntries, readDifferences, summarize } from '../../../cgroup/plan/diff.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import type { Limit, MemoryFile } from '../../../cgroup/tree/memory-files.ts';
 import { readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';

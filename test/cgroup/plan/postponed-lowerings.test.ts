@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readDifferences } from '../../../cgroup/plan/plan.ts';
+import { readDifferences } from '../../../cgroup/plan/diff.ts';
 import { postponeLowerings, tierSumKeys } from '../../../cgroup/plan/postponed-lowerings.ts';
 import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import { LiteralTree } from '../../fakes/files/literal-tree.ts';

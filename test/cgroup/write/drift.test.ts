@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { type LimitTarget, targetKey } from '../../../cgroup/tree/limit-port.ts';
 import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
 import type { Outcome, WriteResult } from '../../../cgroup/write/apply.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
 import { type ReconcileLimits, writesOfTick } from '../../../cgroup/write/reconcile.ts';
 

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '../../../agent/model/cluster.ts';
 import type { GroupPreemptionPlan } from '../../../agent/whatif/group/group-plan.ts';
-import { type GroupQuestion, planGroupPreemption } from '../../../agent/whatif/group/plan-group.ts';
+import { type GroupParams, planGroupPreemption } from '../../../agent/whatif/group/plan-group.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import {
   type ClusterPodParts,
@@ -68,12 +68,12 @@ export function job(
 /** The plan for the group `job` of the default namespace; fails the test where it is refused. */
 export function groupPlanFor(
   snapshot: ClusterSnapshot,
-  question: Partial<GroupQuestion> = {},
+  params: Partial<GroupParams> = {},
 ): GroupPreemptionPlan {
   const plan = planGroupPreemption(snapshot, {
     group: { namespace: 'default', name: 'job' },
     release: '1.37',
-    ...question,
+    ...params,
   });
   if (!plan.ok) throw new Error(plan.message);
   return plan.value;

@@ -8,7 +8,7 @@ import {
   type WritableLimits,
 } from '../../../agent/run/memory-qos/reconciler.ts';
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
 import { emptyJournal } from '../../../cgroup/write/journal.ts';

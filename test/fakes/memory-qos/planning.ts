@@ -1,4 +1,4 @@
-import { type MemoryQosPlan, memoryQosPlan } from '../../../agent/decide/memory-qos/plan.ts';
+import { type MemoryQosPlan, memoryQosPlan } from '../../../agent/decide/memory-qos/node-plan.ts';
 import type { PlanInputs } from '../../../agent/decide/memory-qos/plan-inputs.ts';
 import type { Pod } from '../../../agent/model/pod.ts';
 import { readPod } from '../../../agent/observe/pods/podspec.ts';

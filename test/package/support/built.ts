@@ -10,7 +10,7 @@ import type { LayerCompression } from '../../../systemd/image/oci.ts';
 /** All that a package is made of, but what package-lock.json and runtime.json pin. */
 export const SOURCES = [
   ...['agent', 'cgroup', 'config', 'systemd'],
-  ...['build.js', 'build-tool.js', 'package.json', 'package-lock.json', 'tsconfig.json'],
+  ...['build.js', 'run-typescript.js', 'package.json', 'package-lock.json', 'tsconfig.json'],
 ];
 const KEPT_MS = 2 * 3_600_000;
 const FOLDER = 'dist/package/built';
@@ -56,7 +56,7 @@ function built({ builder, name, architecture, version, compression }: Wanted): s
   const unlessThere = ['sh', '-c', 'test -e "$0" || exec "$@"', path];
   execFileSync(
     'flock',
-    [`${FOLDER}/lock`, ...unlessThere, process.execPath, 'build-tool.js', builder, ...options],
+    [`${FOLDER}/lock`, ...unlessThere, process.execPath, 'run-typescript.js', builder, ...options],
     { stdio: ['ignore', 'ignore', 'inherit'] },
   );
   return path;

@@ -169,12 +169,12 @@ function taintedNode(dice: Dice): CaseCluster {
 }
 
 /** A cluster that has not been put to a peer yet. */
-export interface Question extends CaseCluster {
+export interface Params extends CaseCluster {
   readonly name: string;
 }
 
 /** The same question for the same family and seed. */
-export function questionOf(family: Family, seed: number): Question {
+export function questionOf(family: Family, seed: number): Params {
   const name = `${family.name}-${seed}`;
   return { name, ...family.generate(new Dice(name)) };
 }

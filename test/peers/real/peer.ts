@@ -1,5 +1,5 @@
 import type { Case } from '../case.ts';
-import type { Question } from '../generate/families.ts';
+import type { Params } from '../generate/families.ts';
 
 /** A real Kubernetes component. */
 export interface Peer {
@@ -7,5 +7,5 @@ export interface Peer {
    * Sets the cluster up and records what the component does. `settleMs` is time for the objects whose arrival it does not
    * log: budgets, volumes, devices and services.
    */
-  readonly ask: (question: Question, settleMs: number) => Promise<Case>;
+  readonly ask: (params: Params, settleMs: number) => Promise<Case>;
 }

@@ -14,7 +14,7 @@ import {
   podManifest,
 } from '../case.ts';
 import { WANTED } from '../generate/draft.ts';
-import type { Question } from '../generate/families.ts';
+import type { Params } from '../generate/families.ts';
 import { ComponentLog } from './component-log.ts';
 import { create, pathOf, remove } from './objects.ts';
 import type { Peer } from './peer.ts';
@@ -65,12 +65,12 @@ class Scheduler implements Peer {
     this.#pause = pause;
   }
 
-  async ask(question: Question, settleMs: number): Promise<PodCase> {
-    const nodes = question.nodes.map(nodeManifest);
-    const objects = [...question.objects.filter(({ kind }) => kind !== 'Namespace'), ...nodes];
+  async ask(params: Params, settleMs: number): Promise<PodCase> {
+    const nodes = params.nodes.map(nodeManifest);
+    const objects = [...params.objects.filter(({ kind }) => kind !== 'Namespace'), ...nodes];
     await Promise.all(objects.map((object) => create(this.#api, object)));
     const { running, pending } = await this.#pause.during(this.#api, this.#log, async () => {
-      const pods = await this.#createPods(question.pods);
+      const pods = await this.#createPods(params.pods);
       for (const node of nodes.slice(0, 1)) await this.#flush(node, 'Update event for node');
       await this.#flush(MARKER, 'Update event for scheduled pod');
       await sleep(settleMs);
@@ -82,7 +82,7 @@ class Scheduler implements Peer {
     // Pending pods first, or they would be scheduled into the room of the others.
     await remove(this.#api, pending.map(podManifest));
     await remove(this.#api, [...running.map(podManifest), ...objects]);
-    return { ...question, pods, pod: WANTED, expected };
+    return { ...params, pods, pod: WANTED, expected };
   }
 
   async #createPods(pods: readonly CasePod[]): Promise<Record<'running' | 'pending', readonly CasePod[]>> {

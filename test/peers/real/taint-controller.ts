@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { Api } from '../../cluster/api.ts';
 import type { ControlPlane } from '../../cluster/control-plane.ts';
 import { nodeManifest, podManifest, type TaintCase } from '../case.ts';
-import type { Question } from '../generate/families.ts';
+import type { Params } from '../generate/families.ts';
 import { ComponentLog } from './component-log.ts';
 import { create } from './objects.ts';
 import type { Peer } from './peer.ts';
@@ -22,30 +22,30 @@ export async function withTaintController(
 ): Promise<void> {
   await plane.whileRunning('kube-controller-manager', FLAGS, async (output) => {
     const log = new ComponentLog(output);
-    await use({ ask: (question) => evictionOf(question, plane.api, log) });
+    await use({ ask: (params) => evictionOf(params, plane.api, log) });
   });
 }
 
 /** Reads the timer that the controller sets, so a delay of a day is exact and takes no waiting. */
-async function evictionOf(question: Question, api: Api, log: ComponentLog): Promise<TaintCase> {
+async function evictionOf(params: Params, api: Api, log: ComponentLog): Promise<TaintCase> {
   const name = randomUUID();
   log.clear();
-  for (const node of question.nodes) await create(api, nodeManifest({ ...node, name }));
+  for (const node of params.nodes) await create(api, nodeManifest({ ...node, name }));
   // Without the node lifecycle controller it cannot look up the pods of a node, so it has to know the taints first.
   await log.find(
     'the tainted node',
     ({ message, fields }) => message === 'Updating known taints on node' && fields['node'] === name,
   );
-  for (const pod of question.pods) await create(api, podManifest({ ...pod, name: `a/${name}`, node: name }));
+  for (const pod of params.pods) await create(api, podManifest({ ...pod, name: `a/${name}`, node: name }));
   const { fields } = await log.find(
-    `the decision on ${question.name}`,
+    `the decision on ${params.name}`,
     ({ message, fields: { item, pod } }) =>
       (message.startsWith(TIMER_SET) || message.startsWith(TOLERATED)) && (item ?? pod ?? '').includes(name),
   );
   const { createTime, firedTime } = fields;
   const isEvicted = createTime !== undefined && firedTime !== undefined;
   return {
-    ...question,
+    ...params,
     evictedAfterSeconds: isEvicted ? secondsOf(firedTime) - secondsOf(createTime) : null,
   };
 }

@@ -7,12 +7,12 @@ import { type MemoryTrend, NOISE_BYTES, timeLeftMs, URGENT_MS } from './memory-t
 import { usable } from './own-pages.ts';
 
 /** What takes a walk through the cgroup tree, for one memory signal. */
-export interface Surveyed extends ProtectedCache {
+export interface ScannedSignal extends ProtectedCache {
   /** What pods could swap out, and SwapFree at that time. */
   readonly swap?: { readonly roomBytes: bigint; readonly freeBytes: bigint } | undefined;
 }
 
-export type Survey = ReadonlyMap<Signal, Surveyed>;
+export type MemoryScan = ReadonlyMap<Signal, ScannedSignal>;
 
 /** All that the kernel can hand out: MemAvailable misses the cache of ZFS, which fills a node and shrinks under pressure. */
 export function withArc(
@@ -22,18 +22,18 @@ export function withArc(
   return memAvailableBytes === undefined ? undefined : memAvailableBytes + arcBytes;
 }
 
-/** Adds honest availability, swap and stalls to the surveyed signals. `hostBefore` is the recent past of a nested node's host. */
+/** Adds honest availability, swap and stalls to the scanned signals. `hostBefore` is the recent past of a nested node's host. */
 export function withMemoryDetails(
   readings: Readings,
   totals: MemoryTotals,
-  survey: Survey,
+  scan: MemoryScan,
   hostBefore: readonly HostUse[] = [],
 ): Readings {
   const detailed = new Map(readings);
-  for (const [signal, surveyed] of survey) {
+  for (const [signal, scanned] of scan) {
     const reading = readings.get(signal);
     const isOfNode = signal === 'memory.available';
-    const details = isOfNode ? nodeDetails(totals, surveyed, hostBefore) : podsDetails(totals, surveyed);
+    const details = isOfNode ? nodeDetails(totals, scanned, hostBefore) : podsDetails(totals, scanned);
     if (reading === undefined || details === undefined) continue;
     // With a stated capacity, the node's two numbers differ for other reasons too.
     const gapBytes = details.honestBytes - reading.available;
@@ -49,24 +49,24 @@ export function withMemoryDetails(
 
 type Details = MemoryDetails & { readonly honestBytes: bigint };
 
-function podsDetails(totals: MemoryTotals, surveyed: Surveyed): Details | undefined {
+function podsDetails(totals: MemoryTotals, scanned: ScannedSignal): Details | undefined {
   const { podsFreeableBytes } = totals;
-  return podsFreeableBytes === undefined ? undefined : detailsOf(podsFreeableBytes, totals, surveyed);
+  return podsFreeableBytes === undefined ? undefined : detailsOf(podsFreeableBytes, totals, scanned);
 }
 
 /** A node that is a container has what is left under its limit, or what its host has left if that is less. */
 function nodeDetails(
   totals: MemoryTotals,
-  surveyed: Surveyed,
+  scanned: ScannedSignal,
   hostBefore: readonly HostUse[],
 ): Details | undefined {
   const { nested, arcBytes } = totals;
   const machineBytes = withArc(totals.memAvailableBytes, totals);
   const arc = arcBytes === undefined ? {} : { arcBytes };
   if (nested === undefined)
-    return machineBytes === undefined ? undefined : { ...arc, ...detailsOf(machineBytes, totals, surveyed) };
+    return machineBytes === undefined ? undefined : { ...arc, ...detailsOf(machineBytes, totals, scanned) };
   const limit = nested.limitBytes === undefined ? {} : { limitBytes: nested.limitBytes };
-  const alone = detailsOf(nested.freeableBytes, totals, surveyed);
+  const alone = detailsOf(nested.freeableBytes, totals, scanned);
   if (nested.host === undefined || machineBytes === undefined) return { ...limit, ...alone };
   const spareBytes = machineBytes - alone.honestBytes;
   if (spareBytes >= 0n) {
@@ -77,7 +77,7 @@ function nodeDetails(
     ...limit,
     ...arc,
     // Protection within the container does not hold against the host's reclaim.
-    ...detailsOf(machineBytes, totals, { ...surveyed, minBytes: 0n, lowBytes: 0n }),
+    ...detailsOf(machineBytes, totals, { ...scanned, minBytes: 0n, lowBytes: 0n }),
     ...(isOthersDoing(nested.host, hostBefore) && { honestAloneBytes: alone.honestBytes }),
   };
 }
@@ -85,7 +85,7 @@ function nodeDetails(
 function detailsOf(
   freeable: bigint,
   { swapFreeBytes, psi }: MemoryTotals,
-  { minBytes, lowBytes, swap }: Surveyed,
+  { minBytes, lowBytes, swap }: ScannedSignal,
 ): Details {
   const obtainable = within(freeable - minBytes, freeable);
   const lowProtectedBytes = within(lowBytes, obtainable);
@@ -99,10 +99,10 @@ function detailsOf(
   return { ...details, swappableBytes: within(swap.roomBytes - swappedSince, swapFreeBytes) };
 }
 
-const MIN_SURVEY_AGE_MS = 1000;
+const MIN_SCAN_AGE_MS = 1000;
 /** The assumed growth of protected cache: 50 MB/s if new cache is not measured, else 2 MB/s for changed limits and deleted files. */
 const ASSUMED_BYTES_PER_MS = { unmeasured: 50_000, measured: 2000 };
-/** A signal that has moved by this share of its headroom is surveyed again. */
+/** A signal that has moved by this share of its headroom is scanned again. */
 const MOVED_SHARE = 1 / 16;
 
 /** The most that protected cache may have grown by between two ticks. It can displace other cache without moving a signal. */
@@ -117,10 +117,10 @@ export function displacedBytesIn(
 }
 
 /**
- * Whether a survey is too old to decide on a threshold with; `then` are the readings when it was made. No threshold is crossed
+ * Whether a scan is too old to decide on a threshold with; `then` are the readings when it was made. No threshold is crossed
  * on an old one.
  */
-export function isSurveyStale(
+export function isScanStale(
   { signal, value }: Threshold,
   then: Readings,
   now: Readings,
@@ -132,24 +132,24 @@ export function isSurveyStale(
   const headroom = Number(usable(reading) - amountIn(value, reading.capacity));
   const fell = Number(usable(before) - usable(reading));
   if (headroom < 0 && headroom + fell >= 0) return true;
-  return ageMs >= MIN_SURVEY_AGE_MS && (displacedBytes > headroom || Math.abs(fell) > headroom * MOVED_SHARE);
+  return ageMs >= MIN_SCAN_AGE_MS && (displacedBytes > headroom || Math.abs(fell) > headroom * MOVED_SHARE);
 }
 
-const REPORTED_SURVEY_AGE_MS = 60_000;
+const REPORTED_SCAN_AGE_MS = 60_000;
 
-/** Whether a survey is too old even to report: the node's memory has changed a lot since. */
-export function isSurveyOutdated(then: Readings, now: Readings, ageMs: number): boolean {
+/** Whether a scan is too old even to report: the node's memory has changed a lot since. */
+export function isScanOutdated(then: Readings, now: Readings, ageMs: number): boolean {
   const before = then.get('memory.available')?.honestBytes;
   const current = now.get('memory.available')?.honestBytes;
-  if (ageMs < REPORTED_SURVEY_AGE_MS || before === undefined || current === undefined) return false;
+  if (ageMs < REPORTED_SCAN_AGE_MS || before === undefined || current === undefined) return false;
   return Math.abs(Number(current - before)) >= Number(before) * MOVED_SHARE;
 }
 
 /**
- * Whether a survey that is only reported could delay an eviction: memory is running out, or has just moved by a lot. That may be the
+ * Whether a scan that is only reported could delay an eviction: memory is running out, or has just moved by a lot. That may be the
  * start of a leak, or the end of one among several.
  */
-export function isTooUrgentToSurvey(trend: MemoryTrend): boolean {
+export function isTooUrgentToScan(trend: MemoryTrend): boolean {
   return [...trend].some(([signal, samples]) => {
     const left = samples.map(({ bytes }) => Number(bytes));
     const movedBytes = Math.max(...left) - Math.min(...left);

@@ -30,7 +30,7 @@ export function thresholdsMet(
       const reading = readings.get(threshold.signal);
       return reading !== undefined && isMet(threshold, reading, withMinReclaim);
     })
-    .toSorted(servingOrder);
+    .toSorted(urgencyOrder);
 }
 
 /** How far available is above a threshold, in bytes or counts; below 0 once it is met, and 0 just before. */
@@ -73,10 +73,10 @@ export function hardMemoryThresholds(
 }
 
 /**
- * The total order in which met thresholds are served: hard before soft; memory, PIDs, disk; signal name; smaller value
+ * The total order in which met thresholds are acted on: hard before soft; memory, PIDs, disk; signal name; smaller value
  * (quantities before percentages); ID. The kubelet leaves most of this unspecified.
  */
-export const servingOrder: Comparator<Threshold> = orderedBy(
+export const urgencyOrder: Comparator<Threshold> = orderedBy(
   whereFirst((threshold) => threshold.type === 'hard'),
   byNumber((threshold) => resourceRank(threshold)),
   byText((threshold) => threshold.signal),

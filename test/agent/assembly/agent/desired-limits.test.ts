@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { desiredLimits } from '../../../../agent/assembly/agent/desired-limits.ts';
-import { desiredValues } from '../../../../agent/decide/memory-qos/plan.ts';
+import { desiredValues } from '../../../../agent/decide/memory-qos/node-plan.ts';
 import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
 import { readCgroupSnapshot } from '../../../../cgroup/tree/snapshot.ts';
 import { container, podOf } from '../../../fakes/cluster/pods.ts';
@@ -92,7 +92,9 @@ it("restates an ancestor's need only when it has grown", () => {
 
 it("finds crun's sub-cgroup of a container that was listed before its cgroup existed", () => {
   const status = { containerStatuses: [{ name: 'app', containerID: 'containerd://abc' }] };
-  const pods = [podOf({ name: 'a', metadata: { uid: 'a' }, spec: { containers: [{ name: 'app' }] }, status })];
+  const pods = [
+    podOf({ name: 'a', metadata: { uid: 'a' }, spec: { containers: [{ name: 'app' }] }, status }),
+  ];
   const tree = treeOf([]);
   const desired = desiredLimits(planInputs([], { layout: cgroupLayout('cgroupfs', '/') }), tree);
   expect(desired(pods, 0).values.at(-1)?.cgroup).toBe('kubepods/besteffort/poda/abc');

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { applyResult } from '../../../../agent/assembly/limits/apply-result.ts';
 import { printApplyResult } from '../../../../agent/cli/memory-qos/apply.ts';
-import type { PlanEntry } from '../../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
 import type { WriteResult } from '../../../../cgroup/write/apply.ts';
 import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 

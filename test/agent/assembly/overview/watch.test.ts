@@ -1,6 +1,6 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { StatusQuestion } from '../../../../agent/assembly/commands/status.ts';
+import type { StatusParams } from '../../../../agent/assembly/commands/status.ts';
 import { loadForOverview } from '../../../../agent/assembly/overview/own-view.ts';
 import { OverviewSeries } from '../../../../agent/assembly/overview/series.ts';
 import { OverviewWatch } from '../../../../agent/assembly/overview/watch.ts';
@@ -31,7 +31,7 @@ afterEach(async () => {
   node.remove();
 });
 
-function question(): StatusQuestion {
+function params(): StatusParams {
   return {
     location: { root: node.root },
     files: {},
@@ -43,8 +43,8 @@ function question(): StatusQuestion {
   };
 }
 
-function watch(more: Partial<StatusQuestion> = {}): OverviewWatch {
-  return new OverviewWatch({ ...question(), ...more });
+function watch(more: Partial<StatusParams> = {}): OverviewWatch {
+  return new OverviewWatch({ ...params(), ...more });
 }
 
 async function serve(overview: object): Promise<void> {
@@ -138,7 +138,7 @@ it.each([
 
 it('forecasts a steady fall by itself, and keeps the forecast only briefly once it stops', async () => {
   const files = {
-    node: await loadForOverview(question(), { ...CONTEXT, warn: () => undefined }),
+    node: await loadForOverview(params(), { ...CONTEXT, warn: () => undefined }),
     auditFile: undefined,
   };
   const series = new OverviewSeries();

@@ -7,7 +7,7 @@ import { planCommand } from '../../../../agent/cli/memory-qos/plan.ts';
 import { planDiff, planScript } from '../../../../agent/cli/memory-qos/plan-changes.ts';
 import { nothingToWrite, planTable } from '../../../../agent/cli/memory-qos/plan-table.ts';
 import { EXIT, Failure } from '../../../../agent/exit.ts';
-import type { PlanEntry } from '../../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
 import { cgroupTree } from '../../../fakes/files/tree.ts';
 import { planOn, podOf } from '../../../fakes/memory-qos/planning.ts';
 import { RecordingIo } from '../../../fakes/program/recording-io.ts';

@@ -8,7 +8,7 @@ import {
 } from '../../../../agent/decide/explain/explain.ts';
 import type { PodEntry } from '../../../../agent/decide/pods/pod-entry.ts';
 import { podTaintEntry } from '../../../../agent/decide/taints/tolerations.ts';
-import type { PlanEntry } from '../../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 
 const POD: PodEntry = {

@@ -10,7 +10,7 @@ import {
 } from '../../../../agent/decide/pods/resources.ts';
 import type { Pod } from '../../../../agent/model/pod.ts';
 import { podDocument } from '../../../../agent/report/trace/pod-document.ts';
-import { heldAtKubelet, heldRequest } from '../../../../agent/whatif/fit/load.ts';
+import { reservedAtKubelet, reservedRequest } from '../../../../agent/whatif/fit/load.ts';
 import { quantityToInteger } from '../../../../config/numbers/quantity.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
 import { podOf } from '../../../fakes/memory-qos/planning.ts';
@@ -101,7 +101,7 @@ describe('memory through DRA', () => {
   });
 
   it('takes room at the scheduler and at the kubelet', () => {
-    const held = [heldRequest(reporting(80), 'memory'), heldAtKubelet(reporting(80), 'memory')];
+    const held = [reservedRequest(reporting(80), 'memory'), reservedAtKubelet(reporting(80), 'memory')];
     expect(held.map((amount) => mib(quantityToInteger(amount)))).toEqual([250, 230]);
   });
 });

@@ -7,7 +7,7 @@ import { InotifyLimitWatch } from '../../../../agent/observe/node/limit-watch.ts
 import { LimitCache } from '../../../../agent/run/memory-qos/limit-cache.ts';
 import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
 import type { DesiredValue } from '../../../../cgroup/memory-qos/model.ts';
-import { readDifferences } from '../../../../cgroup/plan/plan.ts';
+import { readDifferences } from '../../../../cgroup/plan/diff.ts';
 import { want } from '../../../fakes/memory-qos/harness.ts';
 
 const CGROUPS = Array.from({ length: 16 }, (_, at) => `kubepods/pod${at}`);

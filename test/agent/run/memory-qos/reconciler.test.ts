@@ -39,7 +39,7 @@ describe('a turn', () => {
       },
       { kind: 'plan-applied', written: 1, failed: 0, wanted: 0 },
     ]);
-    expect(scene.loop.totals).toMatchObject({ hasWritten: true, isBlocked: false, failures: new Set() });
+    expect(scene.loop.totals).toMatchObject({ hasWritten: true, lacksAccess: false, failures: new Set() });
   });
 
   it('logs the first value that follows usage, and its adjustments only at the level debug', async () => {
@@ -107,21 +107,21 @@ describe('a turn', () => {
     scene.limits = undefined;
     expect(await scene.turn(0)).toEqual([]);
     expect(scene.files.calls).toEqual([]);
-    expect(scene.loop.totals).toMatchObject({ hasWritten: false, isBlocked: true, failures: new Set() });
+    expect(scene.loop.totals).toMatchObject({ hasWritten: false, lacksAccess: true, failures: new Set() });
     scene.limits = { files: scene.files, journal: scene.journal };
     expect((await scene.turn(1000)).map(({ kind }) => kind)).toEqual(['write', 'plan-applied']);
-    expect(scene.loop.totals).toMatchObject({ hasWritten: true, isBlocked: false, failures: new Set() });
+    expect(scene.loop.totals).toMatchObject({ hasWritten: true, lacksAccess: false, failures: new Set() });
   });
 
   it('is held back by nothing where nothing is to be written, nor in dry-run', async () => {
     scene.limits = undefined;
     scene.wanted = [want('pods', 'memory.high', 'max')];
     await scene.turn(0);
-    expect(scene.loop.totals.isBlocked).toBe(false);
+    expect(scene.loop.totals.lacksAccess).toBe(false);
     scene.wanted = [want('pods', 'memory.min', 8192n)];
     scene.use({ mode: 'dry-run' });
     await scene.turn(30_000);
-    expect(scene.loop.totals.isBlocked).toBe(false);
+    expect(scene.loop.totals.lacksAccess).toBe(false);
   });
 
   it('writes nothing that it could not journal, says why once, and tries again later', async () => {
@@ -138,7 +138,7 @@ describe('a turn', () => {
     expect(scene.files.contents()['pods/memory.min']).toBe('0\n');
     expect(scene.loop.totals).toMatchObject({
       hasWritten: false,
-      isBlocked: false,
+      lacksAccess: false,
       failures: new Set(['ENOSPC']),
     });
     scene.journal.failure = undefined;

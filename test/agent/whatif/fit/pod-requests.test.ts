@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { allocatedRequest, heldAtKubelet, heldRequest } from '../../../../agent/whatif/fit/load.ts';
+import { allocatedRequest, reservedAtKubelet, reservedRequest } from '../../../../agent/whatif/fit/load.ts';
 import { formatQuantity } from '../../../../config/numbers/quantity.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
 import { container, podOf, sidecar } from '../../../fakes/cluster/pods.ts';
@@ -18,7 +18,7 @@ const ONE = { nodeName: 'n', containers: [container('c', cpu('300m'))] };
 /** What counts of cpu for the scheduler, at the kubelet, and when a pod is let in or ended there. */
 function counted(spec: PlainRecord, state: PlainRecord): readonly string[] {
   const pod = podOf({ spec, status: state });
-  return [heldRequest, heldAtKubelet, allocatedRequest].map((of) => formatQuantity(of(pod, 'cpu')));
+  return [reservedRequest, reservedAtKubelet, allocatedRequest].map((of) => formatQuantity(of(pod, 'cpu')));
 }
 
 describe('what a pod that is resized in place holds', () => {

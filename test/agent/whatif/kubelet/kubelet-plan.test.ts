@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Pod, Resources } from '../../../../agent/model/pod.ts';
 import { kubeletPreemption } from '../../../../agent/whatif/kubelet/critical-preemption.ts';
-import { requestOf, shortages } from '../../../../agent/whatif/kubelet/shortage.ts';
+import { insufficientResources, requestOf } from '../../../../agent/whatif/kubelet/insufficient-resources.ts';
 import { parseQuantity } from '../../../../config/numbers/quantity.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
 import { container, podOf } from '../../../fakes/cluster/pods.ts';
@@ -87,7 +87,7 @@ describe('what a node lacks for a pod', () => {
     ],
   ])('%s', (...row) => {
     const [, requests, others, allocatable, expected] = row;
-    expect(shortages(pod('new', requests), others, allocatable)).toEqual(
+    expect(insufficientResources(pod('new', requests), others, allocatable)).toEqual(
       expected.map(([resource, requested, used, capacity]) => ({ resource, requested, used, capacity })),
     );
   });

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import {
   compareAmounts,
   isMet,
-  servingOrder,
   thresholdDistance,
   thresholdsMet,
+  urgencyOrder,
 } from '../../../../../agent/decide/eviction/thresholds/thresholds.ts';
 import { conditionsOf, pressureTaints } from '../../../../../agent/decide/node/node-status.ts';
 import type { Readings } from '../../../../../agent/model/node.ts';
@@ -101,7 +101,7 @@ describe('thresholds met at one tick', () => {
 
 describe('serving order', () => {
   const sorted = (thresholds: readonly Threshold[]): readonly string[] =>
-    thresholds.toSorted(servingOrder).map((one) => `${one.signal} ${one.type}`);
+    thresholds.toSorted(urgencyOrder).map((one) => `${one.signal} ${one.type}`);
   const hard = (signal: Signal): Threshold => threshold(signal, amount(1n));
   const soft = (signal: Signal): Threshold =>
     threshold(signal, amount(1n), { type: 'soft', gracePeriodMs: 1 });
@@ -138,9 +138,9 @@ describe('serving order', () => {
       { ...hard('pid.available'), id: 'b' },
       { ...hard('pid.available'), id: 'a' },
     ];
-    expect(two.toSorted(servingOrder).map(({ id }) => id)).toEqual(['a', 'b']);
+    expect(two.toSorted(urgencyOrder).map(({ id }) => id)).toEqual(['a', 'b']);
     const byValue = [threshold('pid.available', amount(9n)), threshold('pid.available', amount(10n))];
-    expect(byValue.toReversed().toSorted(servingOrder)).toEqual(byValue);
+    expect(byValue.toReversed().toSorted(urgencyOrder)).toEqual(byValue);
   });
   it('gives equal amounts no order', () => {
     expect(compareAmounts(amount(5n), amount(5n))).toBe(0);

@@ -11,10 +11,10 @@ import {
   temporaryHigh,
   writeRaise,
   writeTemporary,
-} from '../../act/relief/temporary-high.ts';
-import type { WriteQueue } from '../../act/relief/write-queue.ts';
+} from '../../act/mitigation/temporary-high.ts';
+import type { WriteQueue } from '../../act/mitigation/write-queue.ts';
 import { ownerName } from '../../decide/pods/pod.ts';
-import type { Throttleable } from '../../observe/relief/relief-reader.ts';
+import type { Throttleable } from '../../observe/mitigation/mitigation-reader.ts';
 import type { CgroupIdentity, Clock } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { writeEvent } from '../memory-qos/write-events.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ReliefReader } from '../../../../agent/observe/relief/relief-reader.ts';
+import { MitigationReader } from '../../../../agent/observe/mitigation/mitigation-reader.ts';
 import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
@@ -24,7 +24,7 @@ it("finds another writer's throttle in crun's sub-cgroup, and the pod's limit ab
     spec: { containers: [{ name: 'app' }] },
     status: { containerStatuses: [{ name: 'app', containerID: 'containerd://c1' }] },
   });
-  const reader = new ReliefReader(tree, () => cgroupLayout('cgroupfs', '/'));
+  const reader = new MitigationReader(tree, () => cgroupLayout('cgroupfs', '/'));
   expect(reader.throttled(() => reader.cgroupsOf([pod]), [])).toMatchObject([
     { owner: { container: 'app' }, cgroup: INNER, isThrottled: true, max: 8_192_000n },
   ]);

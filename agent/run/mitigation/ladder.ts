@@ -1,10 +1,10 @@
-import { LADDER_STEPS, type ReclaimSettings } from '../../../config/nodeqos/relief.ts';
+import { LADDER_STEPS, type ReclaimSettings } from '../../../config/nodeqos/mitigation-settings.ts';
 import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
 import type { Signal } from '../../../config/signal.ts';
 import { availableInForce } from '../../decide/eviction/signals/own-pages.ts';
 import { podKey } from '../../decide/eviction/state/state.ts';
 import { podName } from '../../decide/pods/pod.ts';
-import { isForMemory, totalBytes } from '../../decide/relief/amounts.ts';
+import { isForMemory, totalBytes } from '../../decide/reclaim/amounts.ts';
 import {
   BUDGET_WINDOW_MS,
   decideLadder,
@@ -13,12 +13,12 @@ import {
   type LadderObservation,
   type LadderProgress,
   throttledHigh,
-} from '../../decide/relief/ladder.ts';
+} from '../../decide/reclaim/ladder.ts';
 import type { EvictionDecision } from '../../model/eviction.ts';
+import type { LadderOutcome, ReclaimEvent } from '../../model/mitigation-events.ts';
 import type { Readings } from '../../model/node.ts';
-import type { LadderOutcome, ReclaimEvent } from '../../model/relief.ts';
 import type { CgroupIdentity, NodeReader } from '../../ports.ts';
-import type { ReliefDependencies } from './dependencies.ts';
+import type { MitigationDependencies } from './dependencies.ts';
 
 /** One write to memory.reclaim. It cannot be interrupted, so this is all that goes on after the ladder has ended. */
 const CHUNK_BYTES = 16n * MIB;
@@ -40,13 +40,13 @@ type StepResult = Pick<ReclaimEvent, 'outcome' | 'requestedBytes' | 'error'>;
 
 /** Carries out the ladder's decisions in the background, and keeps track of its bounds. */
 export class Ladder {
-  readonly #deps: ReliefDependencies;
+  readonly #deps: MitigationDependencies;
   /** Kept until no memory threshold is met, so that further evictions in the same shortage do not wait. */
   #attempt: Attempt | undefined;
   #requests: { readonly atMs: number; readonly bytes: bigint }[] = [];
   #readings: Readings = new Map();
 
-  constructor(deps: ReliefDependencies) {
+  constructor(deps: MitigationDependencies) {
     this.#deps = deps;
   }
 

@@ -1,5 +1,5 @@
 // The events of the reclaim ladder and of the stuck detector. Their changes of memory.high are `write` events.
-import type { LadderStep } from '../../config/nodeqos/relief.ts';
+import type { LadderStep } from '../../config/nodeqos/mitigation-settings.ts';
 import type { Signal } from '../../config/signal.ts';
 
 /** Why the ladder ended. Only `cleared` has avoided an eviction. */
@@ -61,4 +61,4 @@ export interface StuckEvent {
   readonly cause: StallCause;
 }
 
-export type ReliefEvent = ReclaimEvent | LadderEvent | StuckEvent;
+export type MitigationEvent = ReclaimEvent | LadderEvent | StuckEvent;

@@ -8,9 +8,9 @@ import { EXIT, Failure } from '../exit.ts';
 import {
   type ClusterTarget,
   type ConfigurationFiles,
-  type NodeQuestion,
-  type OnNodeQuestion,
-} from '../inputs/question.ts';
+  type NodeParams,
+  type OnNodeParams,
+} from '../inputs/params.ts';
 import { parseStatsSource } from '../inputs/stats-source.ts';
 import { present } from '../observe/files/present.ts';
 import { isDnsSubdomain } from '../text/dns-subdomain.ts';
@@ -42,14 +42,14 @@ export interface NodeArguments {
   readonly stats?: string | undefined;
 }
 
-/** Turns options into a question, without reading any file. Throws one Failure 64 that names every invalid option. */
-export function nodeQuestion(args: NodeArguments): NodeQuestion {
+/** Turns options into parameters, without reading any file. Throws one Failure 64 that names every invalid option. */
+export function nodeParams(args: NodeArguments): NodeParams {
   const cluster = clusterTarget(args);
   if (cluster !== undefined) {
-    return { ...onNodeQuestion({ ...args, nodeName: cluster.nodeName }), location: undefined, cluster };
+    return { ...onNodeParams({ ...args, nodeName: cluster.nodeName }), location: undefined, cluster };
   }
-  const question = onNodeQuestion(args);
-  return args.offline === true ? { ...question, location: undefined } : question;
+  const params = onNodeParams(args);
+  return args.offline === true ? { ...params, location: undefined } : params;
 }
 
 function clusterTarget(args: NodeArguments): ClusterTarget | undefined {
@@ -78,8 +78,8 @@ function clusterTarget(args: NodeArguments): ClusterTarget | undefined {
   throw new Failure(EXIT.usage, `--from-cluster cannot be combined with ${conflict}; leave one of them out`);
 }
 
-/** `nodeQuestion` for a command that cannot run offline. */
-export function onNodeQuestion(args: NodeArguments): OnNodeQuestion {
+/** `nodeParams` for a command that cannot run offline. */
+export function onNodeParams(args: NodeArguments): OnNodeParams {
   const { memoryCapacityBytes, pageSizeBytes, throttlingFactor, stats, files } = parseAll({
     files: () => configurationFiles(args),
     memoryCapacityBytes: () => ifGiven(args.memoryCapacity, capacityOf),

@@ -15,7 +15,7 @@ import type { Pod } from '../../model/pod.ts';
 export type Throttleable = Pick<ThrottleSample, 'owner' | 'cgroup'>;
 
 /** What the ladder and the stuck detector read beyond a tick's signals. Unknown values are undefined; nothing throws. */
-export class ReliefReader {
+export class MitigationReader {
   readonly #cgroups: FileTree;
   readonly #layout: () => CgroupLayout;
   readonly #hasLocalEvents: boolean;

@@ -2,10 +2,10 @@ import { ZERO } from '../../../config/numbers/quantity.ts';
 import { asAllocated } from '../../decide/pods/allocated.ts';
 import { isExtendedResource, rankingRequest } from '../../decide/pods/resources.ts';
 import type { Pod, Resources } from '../../model/pod.ts';
-import { allocatedRequest, heldAtKubelet, resourcesOf, toAmount } from '../fit/load.ts';
+import { allocatedRequest, reservedAtKubelet, resourcesOf, toAmount } from '../fit/load.ts';
 
 /** A resource that is insufficient for a pod: millicores for cpu, otherwise whole units. */
-export interface Shortage {
+export interface InsufficientResource {
   readonly resource: string;
   readonly requested: bigint;
   readonly used: bigint;
@@ -20,14 +20,18 @@ const FIRST = ['pods', 'cpu', 'memory', 'ephemeral-storage'];
  * by name (scheduler: NodeResourcesFit, as the kubelet calls it). The pod count is unchecked if `allocatable` has no
  * limit for it. Extended resources unknown to the node are ignored (kubelet: removeMissingExtendedResources).
  */
-export function shortages(pod: Pod, others: readonly Pod[], allocatable: Resources): readonly Shortage[] {
+export function insufficientResources(
+  pod: Pod,
+  others: readonly Pod[],
+  allocatable: Resources,
+): readonly InsufficientResource[] {
   const asked = resourcesOf([pod]).filter((name) => allocatable.has(name) || !isExtendedResource(name));
   const counted = allocatable.has('pods') ? ['pods', ...asked] : asked;
   return inKubeletOrder(counted)
     .map((resource) => ({
       resource,
       requested: requestOf(pod, resource),
-      used: saturated(others.reduce((sum, other) => sum + heldOf(other, resource), 0n)),
+      used: saturated(others.reduce((sum, other) => sum + reservedOf(other, resource), 0n)),
       capacity: toAmount(resource, allocatable.get(resource) ?? ZERO),
     }))
     .filter(({ requested, used, capacity }) => requested > capacity - used);
@@ -47,8 +51,8 @@ export function requestOf(pod: Pod, resource: string): bigint {
 }
 
 /** What an admitted pod holds of a resource. */
-function heldOf(pod: Pod, resource: string): bigint {
-  return resource === 'pods' ? 1n : toAmount(resource, heldAtKubelet(pod, resource));
+function reservedOf(pod: Pod, resource: string): bigint {
+  return resource === 'pods' ? 1n : toAmount(resource, reservedAtKubelet(pod, resource));
 }
 
 const INT64_MAX = (1n << 63n) - 1n;

@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
 import { restoreJournal } from '../../../../agent/act/memory-qos/restore.ts';
-import { decideLadder } from '../../../../agent/decide/relief/ladder.ts';
+import { decideLadder } from '../../../../agent/decide/reclaim/ladder.ts';
 import type { SignalReading } from '../../../../agent/model/node.ts';
 import { hard, readingsOf } from '../../../fakes/eviction/eviction.ts';
+import { MIB, MitigationNode, settingsOf } from '../../../fakes/eviction/mitigation-node.ts';
 import { policyOf } from '../../../fakes/eviction/policy.ts';
 import { MI, used } from '../../../fakes/eviction/ranking.ts';
-import { MIB, ReliefNode, settingsOf } from '../../../fakes/eviction/relief-node.ts';
 
 const CACHE = { bestEffort: 'enforce', burstable: 'enforce' };
 
-const outcomes = (node: ReliefNode) => node.events('ladder').map(({ outcome }) => outcome);
+const outcomes = (node: MitigationNode) => node.events('ladder').map(({ outcome }) => outcome);
 
 /** 50 MiB are missing, and one BestEffort pod has 400 MiB of cache. */
 function shortNode(reclaim: object = {}) {
-  const node = new ReliefNode({ reclaim: { ...CACHE, ...reclaim } });
+  const node = new MitigationNode({ reclaim: { ...CACHE, ...reclaim } });
   return { node, batch: node.add('batch', { anon: 1150, active: 400 }) };
 }
 
@@ -37,7 +37,7 @@ describe('the reclaim ladder', () => {
   });
 
   it('takes from BestEffort pods first, then down to requests, and never from a critical pod', async () => {
-    const node = new ReliefNode({ reclaim: CACHE });
+    const node = new MitigationNode({ reclaim: CACHE });
     const pods = [
       node.add('critical', { anon: 700, active: 300 }, { priority: 2_000_000_000 }),
       node.add('within', { active: 160 }, { memory: '200Mi' }),
@@ -58,7 +58,7 @@ describe('the reclaim ladder', () => {
   });
 
   it('is not alarmed by a signal that plunges because a file is read twice', async () => {
-    const node = new ReliefNode({ reclaim: CACHE });
+    const node = new MitigationNode({ reclaim: CACHE });
     const batch = node.add('batch', { anon: 100 });
     await node.ticks(2, 100, () => (batch.active += 750));
     await node.ticks(1);
@@ -117,7 +117,7 @@ describe('the reclaim ladder', () => {
     await node.ticks(1);
     expect([node.evicted, outcomes(node)]).toEqual([['batch'], [outcome]]);
     unblock();
-    await node.relief.stop();
+    await node.mitigations.stop();
     expect(node.reclaimWrites).toBe(1);
   });
 
@@ -144,7 +144,7 @@ describe('the reclaim ladder', () => {
   });
 
   it('says once what steps in dry-run would take', async () => {
-    const node = new ReliefNode({ reclaim: { bestEffort: 'dry-run', throttle: 'dry-run' } });
+    const node = new MitigationNode({ reclaim: { bestEffort: 'dry-run', throttle: 'dry-run' } });
     node.add('batch', { anon: 1530, active: 20 });
     await node.ticks(3);
     expect(node.lines('reclaim', 'write')).toEqual([
@@ -198,7 +198,7 @@ describe('the reclaim ladder', () => {
 
 describe('the throttle step', () => {
   async function throttled() {
-    const node = new ReliefNode({ reclaim: { throttle: 'enforce' } });
+    const node = new MitigationNode({ reclaim: { throttle: 'enforce' } });
     const batch = node.add('batch', { anon: 1550 });
     await node.ticks(2);
     expect([node.highMib(batch.cgroup), node.evicted]).toEqual([1500, []]);
@@ -213,9 +213,9 @@ describe('the throttle step', () => {
     },
     'its time is over and no eviction is allowed': ({ node }) =>
       node.ticks(1, 2000, () => (node.stopFile = 'stop')),
-    'the agent stops': ({ node }) => node.relief.stop(),
+    'the agent stops': ({ node }) => node.mitigations.stop(),
     'a reload disables it': async ({ node }) => {
-      node.relief.use(settingsOf({}));
+      node.mitigations.use(settingsOf({}));
       await node.ticks(1);
     },
     'the agent was killed and starts without the ladder': async ({ node }) => {
@@ -250,7 +250,7 @@ describe('the throttle step', () => {
   });
 
   it('is undone through systemd if it came that way, and not by a direct write in its place', async () => {
-    const node = new ReliefNode({ reclaim: { throttle: 'enforce' } });
+    const node = new MitigationNode({ reclaim: { throttle: 'enforce' } });
     node.add('batch', { anon: 1550 });
     const { files } = node.limits;
     const writers: unknown[] = [];
@@ -263,12 +263,15 @@ describe('the throttle step', () => {
       },
     };
     await node.ticks(2);
-    await node.relief.stop();
+    await node.mitigations.stop();
     expect(writers).toEqual([undefined, 'systemd']);
   });
 
   it('gives a relieved pod its relieved value back, and is not relieved itself', async () => {
-    const node = new ReliefNode({ reclaim: { throttle: 'enforce' }, stuckContainers: { mode: 'enforce' } });
+    const node = new MitigationNode({
+      reclaim: { throttle: 'enforce' },
+      stuckContainers: { mode: 'enforce' },
+    });
     const batch = node.add('batch', { anon: 101, highEvents: 1 });
     node.write(`${batch.cgroup}/memory.high`, 100 * MIB);
     node.write(`${batch.cgroup}/memory.max`, 700 * MIB);
@@ -287,7 +290,7 @@ describe('the throttle step', () => {
   });
 
   it('has avoided nothing while it only pauses a leak below the threshold', async () => {
-    const node = new ReliefNode({ reclaim: { throttle: 'enforce' } });
+    const node = new MitigationNode({ reclaim: { throttle: 'enforce' } });
     const batch = node.add('batch', { anon: 1490 });
     const stall = { share: 0.1, durationMs: 5000 };
     node.policy = { ...node.policy, accounting: { availability: 'honest', swap: 'ignore', stall } };
@@ -299,7 +302,7 @@ describe('the throttle step', () => {
   });
 
   it('writes nothing that it cannot journal, and does not wait for it', async () => {
-    const node = new ReliefNode({ reclaim: { throttle: 'enforce' } });
+    const node = new MitigationNode({ reclaim: { throttle: 'enforce' } });
     const batch = node.add('batch', { anon: 1550 });
     node.write('state', 'a file in place of the directory');
     await node.ticks(1);
@@ -309,7 +312,7 @@ describe('the throttle step', () => {
   });
 
   it.each(['ignore', 'count'] as const)('stops at the request, with eviction.swap: %s', async (swap) => {
-    const node = new ReliefNode({ reclaim: { throttle: 'enforce' } });
+    const node = new MitigationNode({ reclaim: { throttle: 'enforce' } });
     const web = node.add('web', { anon: 1505 }, { memory: '1490Mi' });
     const stall = { share: 0.1, durationMs: 5000 };
     node.policy = { ...node.policy, accounting: { availability: 'kubelet', swap, stall } };

@@ -10,8 +10,8 @@ type Values = readonly DesiredValue[];
  * While a sum may not be lowered, the value that nodeqos wrote last stays the desired one. The file alone cannot hold it: after a
  * reset, the smaller sum would be a raise.
  */
-export class HeldSums {
-  #last: { readonly values: Values; readonly journal: Journal; readonly held: Values } | undefined;
+export class PostponedSums {
+  #last: { readonly values: Values; readonly journal: Journal; readonly postponed: Values } | undefined;
 
   /** The same array while nothing changes. */
   applyTo(
@@ -20,8 +20,8 @@ export class HeldSums {
     tree: Pick<FileTree, 'inodeOf'>,
   ): Values {
     if (journal === undefined || notLowered === undefined || notLowered.size === 0) return values;
-    if (this.#last?.values === values && this.#last.journal === journal) return this.#last.held;
-    const held = values.map((value) => {
+    if (this.#last?.values === values && this.#last.journal === journal) return this.#last.postponed;
+    const postponed = values.map((value) => {
       const { cgroup, file, pod } = value;
       const key = cgroup === null || pod !== null ? '' : targetKey({ cgroup, file });
       const record = notLowered.has(key) ? journal.records.get(key) : undefined;
@@ -31,7 +31,7 @@ export class HeldSums {
         ? value
         : { ...value, desired: written, reason: 'not lowered while the pod list is incomplete' };
     });
-    this.#last = { values, journal, held };
-    return held;
+    this.#last = { values, journal, postponed };
+    return postponed;
   }
 }

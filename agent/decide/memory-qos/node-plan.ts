@@ -7,8 +7,8 @@ import { protectionClaims, shortfalls } from '../../../cgroup/memory-qos/ancesto
 import { desiredMemoryQos } from '../../../cgroup/memory-qos/desired.ts';
 import { type EffectiveProtection, effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import type { DesiredValue, QosInputs } from '../../../cgroup/memory-qos/model.ts';
-import { type Plan, planEntries, planOptionalEntries, summarize } from '../../../cgroup/plan/plan.ts';
-import { isHeld, raisesOnly } from '../../../cgroup/plan/postponed-lowerings.ts';
+import { type Plan, planEntries, planOptionalEntries, summarize } from '../../../cgroup/plan/diff.ts';
+import { isPostponed, raisesOnly } from '../../../cgroup/plan/postponed-lowerings.ts';
 import { isOptionalFile, isProtectionFile, type Limit } from '../../../cgroup/tree/memory-files.ts';
 import type { CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
@@ -73,8 +73,8 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
     snapshot,
   ).concat(optional.entries);
   const entries = inputs.isListIncomplete === true ? raisesOnly(wanted) : wanted;
-  const held = new Set(entries.filter(isHeld).map(fileKey));
-  const written = held.size === 0 ? desired : desired.filter((value) => !held.has(fileKey(value)));
+  const postponed = new Set(entries.filter(isPostponed).map(fileKey));
+  const written = postponed.size === 0 ? desired : desired.filter((value) => !postponed.has(fileKey(value)));
   const effective = snapshot === undefined ? undefined : effectiveAfter(written, snapshot, machine);
   const read = [...inputs.warnings, ...(snapshot?.warnings ?? []), ...optional.warnings];
   return {
@@ -90,7 +90,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
       ...planWarnings(inputs, effective),
       ...ancestorWarnings(tree ? shortfalls(protectionClaims(desired, layout.kubepods), tree) : []),
       ...oomRiskWarnings(desired, inputs),
-      ...heldWarnings(held.size),
+      ...postponedWarnings(postponed.size),
     ],
     ...(effective === undefined ? {} : { effective }),
     throttling: throttlingOutlook(entries, inputs),
@@ -114,7 +114,7 @@ function fileKey({ cgroup, file }: Pick<DesiredValue, 'cgroup' | 'file'>): strin
   return `${cgroup ?? ''}/${file}`;
 }
 
-function heldWarnings(count: number): readonly Warning[] {
+function postponedWarnings(count: number): readonly Warning[] {
   const values = counted(
     BigInt(count),
     'value of memory.min or memory.low is',

@@ -3,18 +3,18 @@ import { failed } from '../../../cgroup/disk/mount.ts';
 import { writeReclaim } from '../../../cgroup/disk/reclaim-file.ts';
 import { pruneJournal } from '../../../cgroup/write/journal.ts';
 import { throttleRecords } from '../../../cgroup/write/temporary.ts';
-import { hasLadder } from '../../../config/nodeqos/relief.ts';
-import { WriteQueue } from '../../act/relief/write-queue.ts';
-import { ladderInForce } from '../../decide/relief/ladder.ts';
-import { ReliefReader } from '../../observe/relief/relief-reader.ts';
+import { hasLadder } from '../../../config/nodeqos/mitigation-settings.ts';
+import { WriteQueue } from '../../act/mitigation/write-queue.ts';
+import { ladderInForce } from '../../decide/reclaim/ladder.ts';
+import { MitigationReader } from '../../observe/mitigation/mitigation-reader.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
-import { Relief, type ReliefRules } from '../../run/relief/relief.ts';
+import { type MitigationRules, Mitigations } from '../../run/mitigation/mitigations.ts';
 import { counted } from '../../text/human.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import type { AgentEnvironment, AgentInputs } from './setup.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
-interface ReliefParts {
+interface MitigationParts {
   readonly env: AgentEnvironment;
   readonly current: { readonly inputs: AgentInputs };
   readonly access: NodeWriteAccess;
@@ -25,13 +25,13 @@ const NEEDS_CGROUP_STATS =
   'the ladder is disabled, since a summary is too old to show what reclaim gains; use stats.source: cgroup';
 
 /** Builds the ladder and the stuck detector on this node. */
-export function createRelief({ env, current, access, reporter }: ReliefParts): Relief {
+export function createMitigations({ env, current, access, reporter }: MitigationParts): Mitigations {
   const { pageSizeBytes, memoryLocalEvents } = current.inputs.node.machine;
-  return new Relief(
+  return new Mitigations(
     {
       clock: env.clock,
       reporter,
-      reader: new ReliefReader(env.root.cgroups, () => current.inputs.node.layout, memoryLocalEvents),
+      reader: new MitigationReader(env.root.cgroups, () => current.inputs.node.layout, memoryLocalEvents),
       pageSizeBytes,
       queue: new WriteQueue(),
       limits: () => access.limits,
@@ -40,12 +40,14 @@ export function createRelief({ env, current, access, reporter }: ReliefParts): R
           ? failed('ENODEV', 'the cgroup mount is unavailable')
           : await writeReclaim(access.mount, place, bytes),
     },
-    reliefRules(current.inputs, env),
+    mitigationRules(current.inputs, env),
   );
 }
 
-/** Returns the step before each tick that gives `relief` the settings in force. */
-export function reliefUpdate(parts: ReliefParts & { readonly relief: Relief }): () => Promise<void> {
+/** Returns the step before each tick that gives `mitigations` the settings in force. */
+export function mitigationUpdate(
+  parts: MitigationParts & { readonly mitigations: Mitigations },
+): () => Promise<void> {
   let seen: AgentInputs | undefined;
   return async () => {
     const { inputs } = parts.current;
@@ -57,7 +59,7 @@ export function reliefUpdate(parts: ReliefParts & { readonly relief: Relief }): 
     seen = inputs;
     const isLadderBlind = hasLadder(inputs.settings.reclaim) && inputs.node.stats.kind !== 'cgroup';
     await parts.reporter.trouble('reclaim', isLadderBlind ? NEEDS_CGROUP_STATS : undefined);
-    parts.relief.use(reliefRules(inputs, parts.env));
+    parts.mitigations.use(mitigationRules(inputs, parts.env));
   };
 }
 
@@ -76,13 +78,13 @@ function warnOfThrottles({ settings, node }: AgentInputs, { root, io }: AgentEnv
   );
 }
 
-function reliefRules(
+function mitigationRules(
   { settings, node, resolvedMode }: AgentInputs,
-  { question }: AgentEnvironment,
-): ReliefRules {
+  { params }: AgentEnvironment,
+): MitigationRules {
   const { reclaim, stuckContainers, eviction } = settings;
   // A single tick cannot wait for a result.
-  const canReclaim = node.stats.kind === 'cgroup' && !question.once;
+  const canReclaim = node.stats.kind === 'cgroup' && !params.once;
   const isBesideKubelet =
     resolvedMode.kubelet !== undefined ||
     (eviction.actsByProfile === true ? resolvedMode.node.hasKubelet : eviction.alongsideKubelet === 'act');

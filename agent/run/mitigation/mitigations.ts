@@ -1,7 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { formatLimit } from '../../../cgroup/tree/memory-files.ts';
-import { hasLadder, type ReliefSettings, type StuckSettings } from '../../../config/nodeqos/relief.ts';
+import {
+  hasLadder,
+  type MitigationSettings,
+  type StuckSettings,
+} from '../../../config/nodeqos/mitigation-settings.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import { candidateOf } from '../../decide/eviction/ranking/candidate.ts';
 import { residentOnly } from '../../decide/eviction/signals/accounting.ts';
@@ -10,8 +14,8 @@ import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { EvictionState } from '../../decide/eviction/state/state.ts';
 import { type Hold, withheldFor } from '../../decide/eviction/verdict/reasons.ts';
 import { verdict } from '../../decide/eviction/verdict/verdict.ts';
-import { isForMemory } from '../../decide/relief/amounts.ts';
-import { type GrowthSample, growthBytesPerMs } from '../../decide/relief/growth.ts';
+import { isForMemory } from '../../decide/reclaim/amounts.ts';
+import { type GrowthSample, growthBytesPerMs } from '../../decide/reclaim/growth.ts';
 import { roomBytes } from '../../decide/relief/room.ts';
 import type { AgentMode } from '../../model/agent-event.ts';
 import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../../model/eviction.ts';
@@ -19,13 +23,13 @@ import type { MemoryTotals } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, UsageByUid } from '../../model/pod.ts';
 import type { NodeReader } from '../../ports.ts';
-import type { ReliefDependencies } from './dependencies.ts';
+import type { MitigationDependencies } from './dependencies.ts';
 import { Ladder } from './ladder.ts';
 import { type OverrideDependencies, Overrides } from './overrides.ts';
 import { StuckDetector } from './stuck-detector.ts';
 
 /** What is `enforce` in these settings is done, if the agent's mode is too. */
-export interface ReliefRules extends ReliefSettings {
+export interface MitigationRules extends MitigationSettings {
   /** Those of a kubelet that evicts on this node too. */
   readonly kubeletThresholds: readonly Threshold[];
   readonly mode: AgentMode;
@@ -45,15 +49,18 @@ interface EvictingTick {
 type ReclaimingTick = EvictingTick & Pick<MemoryTotals, 'memAvailableBytes'>;
 
 /** What is tried short of an eviction: the reclaim ladder and the stuck detector, as the eviction step calls them. */
-export class Relief {
-  readonly #deps: ReliefDependencies;
+export class Mitigations {
+  readonly #deps: MitigationDependencies;
   readonly #ladder: Ladder;
   readonly #stuck: StuckDetector;
-  #settings: ReliefRules;
+  #settings: MitigationRules;
   #growth: readonly GrowthSample[] = [];
   #isLifting = false;
 
-  constructor(ports: Omit<ReliefDependencies, 'overrides'> & OverrideDependencies, settings: ReliefRules) {
+  constructor(
+    ports: Omit<MitigationDependencies, 'overrides'> & OverrideDependencies,
+    settings: MitigationRules,
+  ) {
     this.#deps = { ...ports, overrides: new Overrides(ports) };
     this.#ladder = new Ladder(this.#deps);
     this.#stuck = new StuckDetector(this.#deps, stuckInForce(settings));
@@ -61,7 +68,7 @@ export class Relief {
   }
 
   /** Switches to new settings between two ticks. Relieved containers stay relieved. */
-  use(settings: ReliefRules): void {
+  use(settings: MitigationRules): void {
     const before = this.#settings;
     this.#settings = settings;
     if (isDeepStrictEqual(settings, before)) return;
@@ -99,7 +106,7 @@ export class Relief {
   }
 
   /** In place of an eviction: why it has to wait for the ladder, or undefined if it goes ahead. */
-  holdBack({ pod, cause, evidence }: PressureOrder, tick: EvictingTick): Hold | undefined {
+  reclaimFirst({ pod, cause, evidence }: PressureOrder, tick: EvictingTick): Hold | undefined {
     // A pod that is evicted early leaks too fast for the ladder.
     if (cause.kind !== 'threshold' || isEarly(cause)) return undefined;
     return this.#round(cause.threshold, { ...tick, memAvailableBytes: evidence?.memAvailableBytes }, pod);
@@ -164,6 +171,6 @@ export class Relief {
   }
 }
 
-function stuckInForce({ stuckContainers, mode }: ReliefRules): StuckSettings {
+function stuckInForce({ stuckContainers, mode }: MitigationRules): StuckSettings {
   return stuckContainers.mode === 'enforce' ? { ...stuckContainers, mode } : stuckContainers;
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { nodeParams } from '../../../agent/cli/parse-params.ts';
 import { parseArguments } from '../../../agent/cli/parser.ts';
 import { allCommands, runProgram } from '../../../agent/cli/program.ts';
-import { nodeQuestion } from '../../../agent/cli/question.ts';
 import { RecordingIo } from '../../fakes/program/recording-io.ts';
 
 describe('nodeQuestion', () => {
@@ -16,7 +16,7 @@ describe('nodeQuestion', () => {
       pods: 'api',
       stats: 'summary:s.json',
     } as const;
-    expect(nodeQuestion(args)).toEqual({
+    expect(nodeParams(args)).toEqual({
       location: { root: '/node' },
       files: { nodeqos: 'n.yaml' },
       machine: { memoryCapacityBytes: 1024n, pageSizeBytes: 16_384 },
@@ -27,7 +27,7 @@ describe('nodeQuestion', () => {
   });
 
   it('has no location offline', () => {
-    expect(nodeQuestion({ root: '/node', offline: true }).location).toBeUndefined();
+    expect(nodeParams({ root: '/node', offline: true }).location).toBeUndefined();
   });
 
   it.each([

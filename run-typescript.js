@@ -1,5 +1,5 @@
-// Runs a builder of what is handed out: `node build-tool.js systemd/deb/main.ts [options]`. The builders are in TypeScript, so
-// each is bundled first; its `main` takes the options and gives the exit status.
+// Runs a builder, suite or benchmark: `node run-typescript.js systemd/deb/main.ts [options]`. Node.js 20 cannot run TypeScript,
+// so the file is bundled first. Its `main` takes the options and gives the exit status.
 import { rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { build } from 'esbuild';

@@ -1,11 +1,11 @@
 import type { Counter, Registry } from 'prom-client';
-import { LADDER_STEPS } from '../../../config/nodeqos/relief.ts';
+import { LADDER_STEPS } from '../../../config/nodeqos/mitigation-settings.ts';
 import type { AgentEvent } from '../../model/agent-event.ts';
-import { LADDER_OUTCOMES, STUCK_ACTIONS } from '../../model/relief.ts';
+import { LADDER_OUTCOMES, STUCK_ACTIONS } from '../../model/mitigation-events.ts';
 import type { MetricKinds } from './metric-kinds.ts';
 
 /** What the reclaim ladder and the stuck detector have done. */
-export class ReliefMetrics {
+export class MitigationMetrics {
   readonly #attempts: Counter<'outcome'>;
   readonly #freed: Counter<'step'>;
   readonly #stuck: Counter<'action'>;

@@ -10,7 +10,7 @@ import { type RankedPod, rankingEntries } from './ranking/entries.ts';
 import { amountsOf } from './signals/accounting.ts';
 import { usageOf } from './state/state.ts';
 import { isNewSample } from './thresholds/evaluate.ts';
-import { servingOrder } from './thresholds/thresholds.ts';
+import { urgencyOrder } from './thresholds/thresholds.ts';
 import type { Context } from './verdict/case.ts';
 import type { Hold } from './verdict/reasons.ts';
 import { withheldFor } from './verdict/reasons.ts';
@@ -20,32 +20,32 @@ import { holdOf, type Verdict, verdict } from './verdict/verdict.ts';
 const SHOWN_CANDIDATES = 10;
 
 /** This tick's evictions, and the reasons for those withheld. */
-export interface Served {
+export interface Choice {
   readonly evictions: readonly PressureOrder[];
   readonly withheld: readonly Withheld[];
 }
 
 /**
- * Serves pods over their local storage limits and thresholds past their grace: one eviction at most. Storage limits come first,
+ * Chooses among pods over their local storage limits and thresholds past their grace: one eviction at most. Storage limits come first,
  * as in the kubelet, except during an outage, when they would keep a starving node from its fallback.
  */
-export function serve(
+export function chooseEvictions(
   past: readonly Threshold[],
   overLimit: readonly PressureOrder[],
   context: Context,
-): Served {
+): Choice {
   const isKubelet = context.policy.compat === 'kubelet';
   if (isKubelet) {
-    const evictions = overLimit.flatMap((order) => serveStorageLimit(order, context).evictions);
+    const evictions = overLimit.flatMap((order) => chooseForStorageLimit(order, context).evictions);
     if (evictions.length > 0) return { evictions, withheld: [] };
   }
-  const thresholds = past.toSorted(isKubelet ? memoryFirst : servingOrder);
+  const thresholds = past.toSorted(isKubelet ? memoryFirst : urgencyOrder);
   const limits = isKubelet ? [] : overLimit;
   const queue = context.state.outage === undefined ? [...limits, ...thresholds] : [...thresholds, ...limits];
   const reasons: Withheld[] = [];
   for (const next of queue) {
     const { evictions, withheld } =
-      'pod' in next ? serveStorageLimit(next, context) : serveThreshold(next, context);
+      'pod' in next ? chooseForStorageLimit(next, context) : chooseForThreshold(next, context);
     const [order] = evictions;
     if (order !== undefined) {
       const others = reasons.filter(({ signal, pod }) => pod !== undefined || signal !== signalOf(order));
@@ -65,7 +65,7 @@ export function signalOf({ cause }: PressureOrder): Withheld['signal'] {
 
 const memoryFirst: Comparator<Threshold> = orderedBy(
   whereFirst((threshold) => conditionOf(threshold.signal) === 'MemoryPressure'),
-  servingOrder,
+  urgencyOrder,
 );
 
 /** Keeps the first reason for each signal, plus one for each pod that a limit holds back. */
@@ -77,7 +77,7 @@ function oncePerSignal(reasons: readonly Withheld[]): readonly Withheld[] {
 }
 
 /** A pod that is exempt or on its way out is passed over without a word. */
-function serveStorageLimit(order: PressureOrder, context: Context): Served {
+function chooseForStorageLimit(order: PressureOrder, context: Context): Choice {
   const hold = holdOf(order.pod, 'storage-limit', context);
   if (hold === undefined) return { evictions: [order], withheld: [] };
   const reason = withheld(signalOf(order), hold, order.pod);
@@ -85,7 +85,7 @@ function serveStorageLimit(order: PressureOrder, context: Context): Served {
   return { evictions: [], withheld: isTold ? [reason] : [] };
 }
 
-function serveThreshold(threshold: Threshold, context: Context): Served {
+function chooseForThreshold(threshold: Threshold, context: Context): Choice {
   const { signal } = threshold;
   const reading = context.observation.readings.get(signal);
   if (reading === undefined || !isNewSample(reading, context.state.lastSampleMs.get(signal)))

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { MemoryQosReconciler } from '../../../../agent/run/memory-qos/reconciler.ts';
 import { hard } from '../../../fakes/eviction/eviction.ts';
-import { MIB, ReliefNode, settingsOf } from '../../../fakes/eviction/relief-node.ts';
+import { MIB, MitigationNode, settingsOf } from '../../../fakes/eviction/mitigation-node.ts';
 import { want } from '../../../fakes/memory-qos/harness.ts';
 
 const PROTECT = { ...settingsOf({}), liftsThrottles: true };
 
 /** A container with a limit of 200 MiB, for which Memory QoS plans a memory.high of 100 MiB. */
 function throttledNode(stuckContainers: object = {}) {
-  const node = new ReliefNode({ stuckContainers });
+  const node = new MitigationNode({ stuckContainers });
   const web = node.add('web', { anon: 10 }, { memory: '50Mi', priority: 10 });
   node.write(`${web.container}/memory.max`, 200 * MIB);
   const high = () => node.highMib(web.container);
@@ -21,7 +21,7 @@ function throttledNode(stuckContainers: object = {}) {
         tree: node.tree,
         limits: () => node.limits,
         reporter: node.reporter,
-        startsRelieved: (entry) => node.relief.startsRelieved(entry),
+        startsRelieved: (entry) => node.mitigations.startsRelieved(entry),
       },
       {
         mode: 'enforce',
@@ -214,7 +214,7 @@ describe('a node without room', () => {
 
   it('is one on which the kubelet would evict', async () => {
     const { node, high, plans, wants, actions } = throttledNode();
-    node.relief.use({ ...settingsOf({}), kubeletThresholds: [hard('memory.available', '1890Mi')] });
+    node.mitigations.use({ ...settingsOf({}), kubeletThresholds: [hard('memory.available', '1890Mi')] });
     await plans(100);
     await wants(150, 3);
     expect([high(), actions()]).toEqual([100, ['no-room']]);
@@ -224,7 +224,7 @@ describe('a node without room', () => {
 describe('a relieved value', () => {
   it.each(['enforce', 'dry-run', 'disabled'])('outlasts a reload to %s', async (mode) => {
     const { node, high, plans, wants } = await relievedNode();
-    node.relief.use(settingsOf({ stuckContainers: { mode, step: '10%' } }));
+    node.mitigations.use(settingsOf({ stuckContainers: { mode, step: '10%' } }));
     await wants(60, 3);
     await plans(100);
     expect(high()).toBe(200);
@@ -233,7 +233,7 @@ describe('a relieved value', () => {
   it('outlasts a stop and a restart, is no drift, and is restored by the next run', async () => {
     const { node, high, plans, wants } = await relievedNode();
     await wants(60, 1);
-    await node.relief.stop();
+    await node.mitigations.stop();
     node.restart();
     await plans(100);
     expect(high()).toBe(200);
@@ -286,8 +286,8 @@ describe('lifting the throttles for a stop', () => {
   it('takes our value off until the next run', async () => {
     const { node, high, plans } = throttledNode();
     await plans(100);
-    node.relief.use(PROTECT);
-    await node.relief.stop();
+    node.mitigations.use(PROTECT);
+    await node.mitigations.stop();
     expect(high()).toBe('max');
     node.restart();
     await plans(100);
@@ -296,9 +296,9 @@ describe('lifting the throttles for a stop', () => {
 
   it('is what a reload to dry-run does too', async () => {
     const { node, high, plans } = throttledNode();
-    node.relief.use(PROTECT);
+    node.mitigations.use(PROTECT);
     await plans(100);
-    node.relief.use({ ...settingsOf({ stuckContainers: { mode: 'dry-run' } }), mode: 'dry-run' });
+    node.mitigations.use({ ...settingsOf({ stuckContainers: { mode: 'dry-run' } }), mode: 'dry-run' });
     await node.ticks(1);
     expect(high()).toBe('max');
   });
@@ -306,8 +306,8 @@ describe('lifting the throttles for a stop', () => {
   it('keeps a relieved container relieved in the next run', async () => {
     const { node, high, plans, wants } = await relievedNode();
     await wants(60, 1);
-    node.relief.use(PROTECT);
-    await node.relief.stop();
+    node.mitigations.use(PROTECT);
+    await node.mitigations.stop();
     node.restart();
     await plans(100);
     expect(high()).toBe('max');
@@ -319,8 +319,8 @@ describe('lifting the throttles for a stop', () => {
     const { node, high, plans, anotherWriterSets } = throttledNode();
     await plans(100);
     anotherWriterSets(90);
-    node.relief.use(PROTECT);
-    await node.relief.stop();
+    node.mitigations.use(PROTECT);
+    await node.mitigations.stop();
     expect(high()).toBe(90);
   });
 });

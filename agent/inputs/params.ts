@@ -6,8 +6,8 @@ import { type Io } from '../io.ts';
 import { type RootOptions } from '../observe/node/root.ts';
 import { type StatsSource } from './stats-source.ts';
 
-/** What a command asks about a node, parsed and validated. cli/question.ts builds it; no code below cli/ sees an option. */
-export interface NodeQuestion {
+/** What a command asks about a node, parsed and validated. cli/parse-params.ts builds it; no code below cli/ sees an option. */
+export interface NodeParams {
   /** undefined when offline: the answer is computed from files alone. */
   readonly location: RootOptions | undefined;
   readonly files: ConfigurationFiles;
@@ -33,13 +33,13 @@ export interface ClusterAccess {
   readonly timeoutMs?: number;
 }
 
-/** The question of a command that cannot run offline. */
-export interface OnNodeQuestion extends NodeQuestion {
+/** The parameters of a command that cannot run offline. */
+export interface OnNodeParams extends NodeParams {
   readonly location: RootOptions;
 }
 
-/** The question of `run`. A defined value overrides its setting in nodeqos.yaml, after a reload too. */
-export interface RunQuestion extends OnNodeQuestion {
+/** The parameters of `run`. A defined value overrides its setting in nodeqos.yaml, after a reload too. */
+export interface RunParams extends OnNodeParams {
   readonly once: boolean;
   readonly mode: NodeQosSettings['mode'] | undefined;
   readonly intervalMs: number | undefined;

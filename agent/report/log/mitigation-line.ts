@@ -1,12 +1,12 @@
 import type {
   LadderEvent,
   LadderOutcome,
+  MitigationEvent,
   ReclaimEvent,
-  ReliefEvent,
   StallCause,
   StuckAction,
   StuckEvent,
-} from '../../model/relief.ts';
+} from '../../model/mitigation-events.ts';
 import { humanBytes, humanDuration, preciseBytes } from '../../text/human.ts';
 
 interface Line {
@@ -38,7 +38,7 @@ const CAUSES: Readonly<Record<StallCause, string>> = {
 };
 
 /** The log line for an event of the ladder or the stuck detector. */
-export function reliefLine(event: ReliefEvent): Line {
+export function mitigationLine(event: MitigationEvent): Line {
   if (event.kind === 'reclaim') return reclaimLine(event);
   return event.kind === 'ladder' ? ladderLine(event) : stuckLine(event);
 }

@@ -1,7 +1,7 @@
-import type { PlanEntry } from '../../../cgroup/plan/plan.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { ownerField } from '../../../cgroup/write/journal.ts';
-import type { StuckSettings } from '../../../config/nodeqos/relief.ts';
+import type { StuckSettings } from '../../../config/nodeqos/mitigation-settings.ts';
 import { ownerName, podName } from '../../decide/pods/pod.ts';
 import {
   decideStuck,
@@ -11,9 +11,9 @@ import {
   type ThrottleHistory,
 } from '../../decide/relief/stuck.ts';
 import type { Pod, UsageByUid } from '../../model/pod.ts';
-import type { Throttleable } from '../../observe/relief/relief-reader.ts';
+import type { Throttleable } from '../../observe/mitigation/mitigation-reader.ts';
 import { humanLimit } from '../../text/human.ts';
-import type { ReliefDependencies } from './dependencies.ts';
+import type { MitigationDependencies } from './dependencies.ts';
 import type { Override } from './overrides.ts';
 
 /** Between two samples while a container is throttled. Most stalls show in the first, thrashing in the second. */
@@ -23,7 +23,7 @@ const TICK_INTERVAL_MS = 900;
 
 /** Samples throttled containers, between ticks too, and raises and restores their memory.high in the background. */
 export class StuckDetector {
-  readonly #deps: ReliefDependencies;
+  readonly #deps: MitigationDependencies;
   #settings: StuckSettings;
   #histories: ReadonlyMap<string, ThrottleHistory> = new Map();
   #sampledAtMs = Number.NEGATIVE_INFINITY;
@@ -33,7 +33,7 @@ export class StuckDetector {
   /** The pods that `evict-first` has moved up the ranking, by cgroup. They stay there until the node has room. */
   readonly #marked = new Map<string, string>();
 
-  constructor(deps: ReliefDependencies, settings: StuckSettings) {
+  constructor(deps: MitigationDependencies, settings: StuckSettings) {
     this.#deps = deps;
     this.#settings = settings;
   }

@@ -4,7 +4,7 @@ import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/sn
 import { warning } from '../../../cgroup/warning.ts';
 import type { Profile } from '../../../config/nodeqos/settings.ts';
 import { memoryQosPolicy, statedThresholds } from '../../../config/policy.ts';
-import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/plan.ts';
+import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import { foreignListWarnings } from '../../decide/pods/list-coverage.ts';
 import { strayWarnings } from '../../decide/pods/stray-processes.ts';
 import { Failure } from '../../exit.ts';
@@ -15,7 +15,7 @@ import {
   profileWarnings,
   requireCapacity,
 } from '../../inputs/load-node.ts';
-import { type ClusterTarget, type LoadContext, type NodeQuestion } from '../../inputs/question.ts';
+import { type ClusterTarget, type LoadContext, type NodeParams } from '../../inputs/params.ts';
 import { loadReportedMemory, readSummaryText, warnIfStale } from '../../inputs/usage.ts';
 import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
 import { journalForPlan } from './plan-journal.ts';
@@ -38,20 +38,20 @@ const DEFAULT_MOUNT = '/sys/fs/cgroup';
 
 /** `nodeqos plan`. `mount` is the cgroup2 mount on the node itself, so a capture keeps its original path. Throws Failure. */
 export async function loadPlan(
-  question: NodeQuestion,
+  params: NodeParams,
   context: LoadContext,
   acceptsApplied = false,
 ): Promise<PlanSetting & { readonly plan: MemoryQosPlan; readonly mount: string }> {
-  const { cluster, stats } = question;
+  const { cluster, stats } = params;
   const statistics = stats === undefined ? {} : ({ statistics: 'required' } as const);
-  const node = await loadNode(question, { pods: 'required', cgroups: 'required', ...statistics }, context);
+  const node = await loadNode(params, { pods: 'required', cgroups: 'required', ...statistics }, context);
   checkSummary(node, context);
   let { plan } = planOfNode(node);
   // Only a memory.high is worth a request for usage.
   if (cluster !== undefined && stats === undefined && plan.throttling.cgroups.length > 0) {
     ({ plan } = planOfNode(await withFetchedSummary(node, cluster, context)));
   }
-  if (acceptsApplied && plan.summary.write > 0) plan = fulfilledPlanOfApply(node, question) ?? plan;
+  if (acceptsApplied && plan.summary.write > 0) plan = fulfilledPlanOfApply(node, params) ?? plan;
   const mount = node.root?.capture?.cgroupRoot ?? resolve(node.root?.cgroupMountPath ?? DEFAULT_MOUNT);
   // Such a kubelet's /configz still shows its default throttling factor, which looks like a setting in force.
   const { version, memoryQosGateStatedTrue } = node.kubelet;
@@ -61,8 +61,8 @@ export async function loadPlan(
 }
 
 /** Under `protect`, `apply` leaves memory.high to the agent. A node on which it has nothing left to write is as it should be, too. */
-function fulfilledPlanOfApply(node: LoadedNode, question: NodeQuestion): MemoryQosPlan | undefined {
-  const whatIf = { ...question.policy, withoutAgent: true } as const;
+function fulfilledPlanOfApply(node: LoadedNode, params: NodeParams): MemoryQosPlan | undefined {
+  const whatIf = { ...params.policy, withoutAgent: true } as const;
   const policy = memoryQosPolicy(node.kubelet, node.nodeqos, whatIf);
   if (policy.memoryThrottlingFactor === node.policy.memoryThrottlingFactor) return undefined;
   const warnings = [...profileWarnings({ ...node, policy }, {}), ...node.warnings];

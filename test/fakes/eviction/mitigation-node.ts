@@ -2,25 +2,25 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { WriteQueue } from '../../../agent/act/relief/write-queue.ts';
+import { WriteQueue } from '../../../agent/act/mitigation/write-queue.ts';
 import { qosClassInForce } from '../../../agent/decide/pods/qos-class.ts';
 import type { AgentEvent, TimedEvent } from '../../../agent/model/agent-event.ts';
 import type { SignalReading } from '../../../agent/model/node.ts';
 import type { Pod } from '../../../agent/model/pod.ts';
+import { MitigationReader } from '../../../agent/observe/mitigation/mitigation-reader.ts';
 import { readCgroupUsage } from '../../../agent/observe/node/cgroup-usage.ts';
-import { ReliefReader } from '../../../agent/observe/relief/relief-reader.ts';
 import type { Evictor, NodeReader } from '../../../agent/ports.ts';
 import { eventLine } from '../../../agent/report/log/event-line.ts';
 import { EventReporter } from '../../../agent/run/event-reporter.ts';
 import { EvictionStep } from '../../../agent/run/eviction/step.ts';
-import { Relief, type ReliefRules } from '../../../agent/run/relief/relief.ts';
+import { type MitigationRules, Mitigations } from '../../../agent/run/mitigation/mitigations.ts';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
 import { openJournalFile } from '../../../cgroup/disk/journal-file.ts';
 import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
 import { closeMount, openMount } from '../../../cgroup/disk/mount.ts';
 import type { ReclaimResult } from '../../../cgroup/disk/reclaim-file.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { RELIEF_SECTIONS, reliefSettings } from '../../../config/nodeqos/relief.ts';
+import { MITIGATION_SECTIONS, mitigationSettings } from '../../../config/nodeqos/mitigation-settings.ts';
 import { FakeClock, settled } from '../clocks/fake-clock.ts';
 import { hard, readingsOf } from './eviction.ts';
 import { policyOf } from './policy.ts';
@@ -45,16 +45,16 @@ export interface ReliefPod {
 }
 
 /** The two sections of nodeqos.yaml, with their defaults. */
-export function settingsOf(sections: { reclaim?: object; stuckContainers?: object }): ReliefRules {
-  const settings = reliefSettings({
-    reclaim: RELIEF_SECTIONS.reclaim.parse(sections.reclaim),
-    stuckContainers: RELIEF_SECTIONS.stuckContainers.parse(sections.stuckContainers),
+export function settingsOf(sections: { reclaim?: object; stuckContainers?: object }): MitigationRules {
+  const settings = mitigationSettings({
+    reclaim: MITIGATION_SECTIONS.reclaim.parse(sections.reclaim),
+    stuckContainers: MITIGATION_SECTIONS.stuckContainers.parse(sections.stuckContainers),
   });
   return { ...settings, kubeletThresholds: [], mode: 'enforce', liftsThrottles: false };
 }
 
 /** A node of 2000 MiB with a threshold of 500 MiB, in a directory: real files and journal, a modelled memory.reclaim. */
-export class ReliefNode {
+export class MitigationNode {
   readonly root = mkdtempSync(join(tmpdir(), 'nodeqos-relief-'));
   readonly tree = diskTree(this.root);
   readonly clock = new FakeClock();
@@ -69,7 +69,7 @@ export class ReliefNode {
   readonly #written = new Map<string, string>();
   #step: EvictionStep;
   limits = this.#openLimits();
-  relief: Relief;
+  mitigations: Mitigations;
   hasPodList = true;
   /** Added to the reading of memory.available. */
   details: Partial<SignalReading> = {};
@@ -80,7 +80,7 @@ export class ReliefNode {
   reclaimWrites = 0;
 
   constructor(sections: Parameters<typeof settingsOf>[0]) {
-    this.relief = this.#relief(settingsOf(sections));
+    this.mitigations = this.#mitigations(settingsOf(sections));
     this.#step = this.#evictionStep();
     onTestFinished(() => {
       rmSync(this.root, { recursive: true });
@@ -113,14 +113,14 @@ export class ReliefNode {
   /** As after SIGKILL: only the files are left. */
   restart(): void {
     this.limits = this.#openLimits();
-    this.relief = this.#relief(settingsOf({}));
+    this.mitigations = this.#mitigations(settingsOf({}));
     this.#step = this.#evictionStep();
   }
 
   /** memory.events wakes the agent between two ticks, this long after the last tick or event. */
   async throttlingEvent(afterMs: number): Promise<void> {
     this.#publish();
-    this.relief.noteThrottling();
+    this.mitigations.noteThrottling();
     await this.clock.advance(afterMs);
     await this.#queue.idle();
   }
@@ -129,7 +129,7 @@ export class ReliefNode {
     return new EvictionStep({
       clock: this.clock,
       reporter: this.reporter,
-      relief: this.relief,
+      mitigations: this.mitigations,
       pending: { save: () => Promise.resolve(undefined) },
       stopFile: () => this.stopFile,
       trace: () => undefined,
@@ -248,12 +248,12 @@ export class ReliefNode {
     return { kind: inactive + active < mib ? 'partial' : 'reclaimed' };
   }
 
-  #relief(settings: ReliefRules): Relief {
-    return new Relief(
+  #mitigations(settings: MitigationRules): Mitigations {
+    return new Mitigations(
       {
         clock: this.clock,
         reporter: this.reporter,
-        reader: new ReliefReader(this.tree, () => LAYOUT),
+        reader: new MitigationReader(this.tree, () => LAYOUT),
         pageSizeBytes: 4096,
         queue: this.#queue,
         limits: () => this.limits,

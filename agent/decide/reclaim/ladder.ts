@@ -1,10 +1,14 @@
 import { floorToPage, type Limit } from '../../../cgroup/tree/memory-files.ts';
-import type { LadderStep, ReclaimSettings, ReliefMode } from '../../../config/nodeqos/relief.ts';
+import type {
+  LadderStep,
+  MitigationMode,
+  ReclaimSettings,
+} from '../../../config/nodeqos/mitigation-settings.ts';
 import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
 import type { Threshold } from '../../../config/signal.ts';
+import type { LadderOutcome } from '../../model/mitigation-events.ts';
 import type { Readings } from '../../model/node.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
-import type { LadderOutcome } from '../../model/relief.ts';
 import type { Candidate } from '../eviction/ranking/candidate.ts';
 import { withArc } from '../eviction/signals/honest.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
@@ -120,7 +124,10 @@ export function throttledHigh(
   return high === 'max' || lowered < high ? lowered : undefined;
 }
 
-function withModes(settings: ReclaimSettings, change: (mode: ReliefMode) => ReliefMode): ReclaimSettings {
+function withModes(
+  settings: ReclaimSettings,
+  change: (mode: MitigationMode) => MitigationMode,
+): ReclaimSettings {
   const { bestEffort, burstable, throttle } = settings;
   return {
     ...settings,

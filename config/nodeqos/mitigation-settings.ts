@@ -4,20 +4,20 @@ import { duration, shareBelowOne, size } from './value-schemas.ts';
 
 /** Not `off` and `on`, which are booleans in YAML 1.1. */
 const MODES = ['disabled', 'dry-run', 'enforce'] as const;
-export type ReliefMode = (typeof MODES)[number];
+export type MitigationMode = (typeof MODES)[number];
 
 /** The steps of the ladder, in the order in which they are tried. */
 export const LADDER_STEPS = ['bestEffort', 'burstable', 'throttle'] as const;
 export type LadderStep = (typeof LADDER_STEPS)[number];
 
-export interface ReclaimSettings extends Readonly<Record<LadderStep, ReliefMode>> {
+export interface ReclaimSettings extends Readonly<Record<LadderStep, MitigationMode>> {
   /** In any minute, over all steps. */
   readonly maxBytes: bigint;
   readonly maxDurationMs: number;
 }
 
 export interface StuckSettings {
-  readonly mode: ReliefMode;
+  readonly mode: MitigationMode;
   /** Whose memory.high is raised: only the values that nodeqos wrote, unless the mode is stated. */
   readonly scope: 'own' | 'all';
   readonly afterMs: number;
@@ -27,7 +27,7 @@ export interface StuckSettings {
   readonly withoutRoom: 'report' | 'evict-first';
 }
 
-export interface ReliefSettings {
+export interface MitigationSettings {
   readonly reclaim: ReclaimSettings;
   readonly stuckContainers: StuckSettings;
 }
@@ -75,12 +75,14 @@ const stuckContainers = z.strictObject({
 });
 
 /** The two sections of nodeqos.yaml. */
-export const RELIEF_SECTIONS = {
+export const MITIGATION_SECTIONS = {
   reclaim: reclaim.prefault({}),
   stuckContainers: stuckContainers.prefault({}),
 };
 
-export function reliefSettings(document: z.output<z.ZodObject<typeof RELIEF_SECTIONS>>): ReliefSettings {
+export function mitigationSettings(
+  document: z.output<z.ZodObject<typeof MITIGATION_SECTIONS>>,
+): MitigationSettings {
   const { maxDuration, ...ladder } = document.reclaim;
   const { mode: stated, after = 0, step, restoreAfter, withoutRoom } = document.stuckContainers;
   return {
@@ -97,6 +99,6 @@ export function reliefSettings(document: z.output<z.ZodObject<typeof RELIEF_SECT
 }
 
 /** Whether any step of the ladder is enabled, if only as a dry-run. */
-export function hasLadder(steps: Readonly<Record<LadderStep, ReliefMode>>): boolean {
+export function hasLadder(steps: Readonly<Record<LadderStep, MitigationMode>>): boolean {
   return LADDER_STEPS.some((step) => steps[step] !== 'disabled');
 }
