@@ -143,7 +143,7 @@ export interface EvictionTarget {
   /** Aborted when the grace period has to end early, or from the start if there is no time for one. */
   readonly graceCut?: AbortSignal;
   /** The timeout for the peer's response, if there is a fallback. */
-  readonly timeoutMs?: number | undefined;
+  readonly timeoutMs?: number;
   /** Called by an evictor with a peer once that has answered; until then no other eviction begins. */
   readonly onAnswer?: () => void;
   /** Called by the API evictor once the pod's deletion is accepted, now or earlier. */

@@ -16,7 +16,7 @@ export interface Finding {
 /** A file's display name and content. */
 export interface TextFile {
   /** Called while a large file is parsed, with the share that is done. */
-  readonly onProgress?: ((done: number) => void) | undefined;
+  readonly onProgress?: (done: number) => void;
   readonly file: string;
   readonly text: string;
 }
@@ -39,7 +39,7 @@ export interface Fault {
   /** The path to point at if `path` has a default value and so appears in no file. */
   readonly cause?: KeyPath;
   /** The first kubelet release of which the tables cannot say that it is a fault, 39 for 1.39. */
-  readonly doubtfulFromMinor?: number | undefined;
+  readonly doubtfulFromMinor?: number;
 }
 
 /** Validation results: errors reject the file, warnings flag evident mistakes. */

@@ -63,7 +63,7 @@ export function memoryQosPolicy(
     headroom: own.headroom,
     ...(own.swap === undefined || leftToKubelet.includes('swap') ? {} : { swap: own.swap }),
     ...(leftToKubelet.length > 0 && { leftToKubelet }),
-    ...(nodeqos.overrides === undefined ? {} : { overrides: nodeqos.overrides }),
+    overrides: nodeqos.overrides,
   };
   const kubeletMinor = memoryQosMinor(kubelet);
   if (kubeletMinor === DEFAULT_MINOR) return policy;

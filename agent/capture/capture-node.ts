@@ -5,6 +5,7 @@ import type { Warning } from '../../cgroup/warning.ts';
 import type { TextFile } from '../../config/finding.ts';
 import { formatQuantity } from '../../config/numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
+import { defined } from '../../config/text/defined.ts';
 import { isCordonTaint } from '../decide/taints/taint.ts';
 import type { HostFacts } from '../model/host.ts';
 import type { NodeFilesystems, NodeObject, Taint } from '../model/node.ts';
@@ -17,7 +18,6 @@ import {
   formatManifest,
   MANIFEST_FILE,
 } from '../observe/captured/manifest.ts';
-import { present } from '../observe/files/present.ts';
 import { cgroupMountPoint } from '../observe/node/machine.ts';
 import { FAKE_MARKER, type NodeRoot } from '../observe/node/root.ts';
 import { ARC_STATS } from '../observe/node/zfs-arc.ts';
@@ -102,7 +102,7 @@ export function captureNode(source: CaptureSource): Parsed<CapturedFiles> {
     pageSizeBytes: source.pageSizeBytes,
     inputs: inputs.value,
     ...(source.filesystems.size === 0 ? {} : { filesystems: source.filesystems }),
-    ...present('host', source.host),
+    ...defined({ host: source.host }),
     failures: captured.failures,
   });
   captured.add(MANIFEST_FILE, manifest);
@@ -123,7 +123,7 @@ function cgroupLines(mounts: string): string {
 function addInputs(captured: CapturedFiles, source: CaptureSource): Parsed<CapturedInputs> {
   const { pods, node, statsSummary } = source;
   const { main, dropIns } = source.kubelet;
-  const unwrapped = { ...present('main', main && withoutWrapper(main)), dropIns };
+  const unwrapped = { ...defined({ main: main && withoutWrapper(main) }), dropIns };
   const kubelet = addConfiguration(captured, unwrapped, 'var/lib/kubelet/config.yaml', KUBELET_RULES);
   if (!kubelet.ok) {
     return kubelet;
@@ -137,22 +137,18 @@ function addInputs(captured: CapturedFiles, source: CaptureSource): Parsed<Captu
     return { path, name };
   };
   return parsed({
-    ...present('kubeletConfig', kubelet.value.main),
+    kubeletConfig: kubelet.value.main,
     kubeletDropIns: kubelet.value.dropIns,
-    ...present('kubeletStartup', capturedStartup(source.kubelet)),
-    ...present('nodeqosConfig', nodeqos.value.main),
+    kubeletStartup: capturedStartup(source.kubelet),
+    nodeqosConfig: nodeqos.value.main,
     nodeqosDropIns: nodeqos.value.dropIns,
-    ...present('pods', pods && put('nodeqos-capture/pods.json', pods.name, podListText(pods.pods))),
+    ...defined({ pods: pods && put('nodeqos-capture/pods.json', pods.name, podListText(pods.pods)) }),
     podWarnings: pods?.warnings ?? [],
-    ...present('node', node && put('nodeqos-capture/node.json', node.name, nodeText(node.node))),
-    ...present(
-      'statsSummary',
-      statsSummary && put('nodeqos-capture/summary.json', statsSummary.file, statsSummary.text),
-    ),
-    ...present('nodeName', source.nodeName),
-    ...present('memoryCapacityBytes', source.memoryCapacityBytes),
-    ...present('cgroupDriver', source.cgroupDriver),
-    ...present('stopFile', source.stopFile),
+    ...defined({ node: node && put('nodeqos-capture/node.json', node.name, nodeText(node.node)) }),
+    statsSummary: statsSummary && put('nodeqos-capture/summary.json', statsSummary.file, statsSummary.text),
+    ...defined({ nodeName: source.nodeName, memoryCapacityBytes: source.memoryCapacityBytes }),
+    cgroupDriver: source.cgroupDriver,
+    stopFile: source.stopFile,
   });
 }
 
@@ -203,9 +199,9 @@ export function nodeText(node: NodeObject): string {
     spec: { taints: listedTaints(node), ...(node.isUnschedulable ? { unschedulable: true } : {}) },
     status: {
       capacity: quantityTexts(node.capacity),
-      ...(node.allocatable === undefined ? {} : { allocatable: quantityTexts(node.allocatable) }),
+      allocatable: node.allocatable && quantityTexts(node.allocatable),
       conditions: node.conditions,
-      ...(node.kubeletVersion === undefined ? {} : { nodeInfo: { kubeletVersion: node.kubeletVersion } }),
+      nodeInfo: node.kubeletVersion === undefined ? undefined : { kubeletVersion: node.kubeletVersion },
     },
   };
   return `${stringify(document, undefined, 2) ?? ''}\n`;

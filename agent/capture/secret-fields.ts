@@ -1,6 +1,7 @@
 import { type FieldType, struct } from '../../config/kubelet/field-type.ts';
 import { KUBELET_FIELDS } from '../../config/kubelet/fields.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
+import { defined } from '../../config/text/defined.ts';
 import type { KeyPath } from '../../config/text/position.ts';
 import type { Pod } from '../model/pod.ts';
 
@@ -109,6 +110,6 @@ export function withoutSecretMetadata(pod: Pod, { eviction, overrides }: NodeQos
   return {
     ...pod,
     labels: redacted(pod.labels),
-    ...(pod.annotations && { annotations: redacted(pod.annotations) }),
+    ...defined({ annotations: pod.annotations && redacted(pod.annotations) }),
   };
 }

@@ -3,6 +3,7 @@ import { codeOf } from '../../cgroup/disk/system-error.ts';
 import { reservedCgroups } from '../../cgroup/memory-qos/allocatable.ts';
 import { cgroupLayout } from '../../cgroup/tree/layout.ts';
 import { formatFinding, type TextFile } from '../../config/finding.ts';
+import { defined } from '../../config/text/defined.ts';
 import { readDocuments } from '../../config/text/document.ts';
 import { archiveBytes, writeAtomically } from '../capture/archive-file.ts';
 import { type CaptureSource, captureNode } from '../capture/capture-node.ts';
@@ -16,7 +17,6 @@ import type { OnNodeParams } from '../inputs/params.ts';
 import type { Io } from '../io.ts';
 import { ARCHIVE_LIMITS } from '../observe/captured/archive-tree.ts';
 import type { CapturedTexts } from '../observe/captured/captured-inputs.ts';
-import { present } from '../observe/files/present.ts';
 import { filesystemsOf } from '../observe/node/disk.ts';
 import { hostFactsOf } from '../observe/node/host.ts';
 import { knownFieldsOf } from '../observe/summary/summary-shape.ts';
@@ -91,9 +91,9 @@ async function sourceOf(params: CaptureParams, node: WithRoot<LoadedNode>, io: I
     history: historyDirectoryOf(node),
     ...node.texts,
     ...podsAndNode(params, node, earlier),
-    ...present('statsSummary', summaryOf(params, node, io)),
+    ...defined({ statsSummary: summaryOf(params, node, io) }),
     ...overridesOf(params, earlier),
-    ...present('stopFile', stopFileOf(node)),
+    ...defined({ stopFile: stopFileOf(node) }),
   };
 }
 
@@ -107,15 +107,14 @@ function podsAndNode(
   const podsName = params.pods.source ?? earlier?.pods?.file ?? node.nodeqos.pods.source;
   const nodeName = params.machine.nodeFile ?? earlier?.node?.file ?? 'node';
   return {
-    ...present(
-      'pods',
-      podSnapshot && {
+    ...defined({
+      pods: podSnapshot && {
         name: withoutUrlSecrets(podsName),
         ...podSnapshot,
         pods: podSnapshot.pods.map((pod) => withoutSecretMetadata(pod, node.nodeqos)),
       },
-    ),
-    ...present('node', nodeObject && { name: nodeName, node: nodeObject }),
+      node: nodeObject && { name: nodeName, node: nodeObject },
+    }),
   };
 }
 
@@ -145,9 +144,11 @@ function overridesOf(
   earlier: CapturedTexts | undefined,
 ): Pick<CaptureSource, 'nodeName' | 'memoryCapacityBytes' | 'cgroupDriver'> {
   return {
-    ...present('nodeName', pods.nodeName ?? earlier?.nodeName),
-    ...present('memoryCapacityBytes', machine.memoryCapacityBytes ?? earlier?.memoryCapacityBytes),
-    ...present('cgroupDriver', machine.cgroupDriver ?? earlier?.cgroupDriver),
+    ...defined({
+      nodeName: pods.nodeName ?? earlier?.nodeName,
+      memoryCapacityBytes: machine.memoryCapacityBytes ?? earlier?.memoryCapacityBytes,
+      cgroupDriver: machine.cgroupDriver ?? earlier?.cgroupDriver,
+    }),
   };
 }
 

@@ -81,12 +81,12 @@ export const fakeTreeCommand = defineCommand({
 interface FakeTreeParams {
   readonly pods: string;
   readonly dir: string;
-  readonly driver?: 'systemd' | 'cgroupfs' | undefined;
-  readonly usage?: string | undefined;
+  readonly driver?: 'systemd' | 'cgroupfs';
+  readonly usage?: string;
   readonly memoryCapacityBytes: bigint;
-  readonly kubeletConfig?: string | undefined;
+  readonly kubeletConfig?: string;
   readonly kernel: string;
-  readonly nodeName?: string | undefined;
+  readonly nodeName?: string;
 }
 
 /** `nodeqos fake-tree`. Returns the path of the pod file, whose IDs match the cgroup names. */

@@ -4,6 +4,7 @@ import { type Profile } from '../../config/nodeqos/settings.ts';
 import { parseDuration } from '../../config/numbers/duration.ts';
 import { parseQuantity, quantityToInteger } from '../../config/numbers/quantity.ts';
 import { type Parsed } from '../../config/result.ts';
+import { defined } from '../../config/text/defined.ts';
 import { EXIT, Failure } from '../exit.ts';
 import {
   type ClusterTarget,
@@ -12,34 +13,33 @@ import {
   type OnNodeParams,
 } from '../inputs/params.ts';
 import { parseStatsSource } from '../inputs/stats-source.ts';
-import { present } from '../observe/files/present.ts';
 import { isDnsSubdomain } from '../text/dns-subdomain.ts';
 
 /** The parsed values of the shared options. Each command has a subset of them. */
 export interface NodeArguments {
   readonly root?: string;
-  readonly cgroupRoot?: string | undefined;
+  readonly cgroupRoot?: string;
   readonly offline?: boolean;
-  readonly fromCluster?: string | undefined;
-  readonly kubeconfig?: string | undefined;
-  readonly context?: string | undefined;
-  readonly config?: string | undefined;
-  readonly profile?: Profile | undefined;
-  readonly kubeletConfig?: string | undefined;
-  readonly kubeletConfigDir?: string | undefined;
-  readonly kubeletVersion?: string | undefined;
-  readonly node?: string | undefined;
-  readonly memoryCapacity?: string | undefined;
-  readonly pageSize?: string | undefined;
+  readonly fromCluster?: string;
+  readonly kubeconfig?: string;
+  readonly context?: string;
+  readonly config?: string;
+  readonly profile?: Profile;
+  readonly kubeletConfig?: string;
+  readonly kubeletConfigDir?: string;
+  readonly kubeletVersion?: string;
+  readonly node?: string;
+  readonly memoryCapacity?: string;
+  readonly pageSize?: string;
   readonly cgroupDriver?: CgroupDriver | 'auto';
-  readonly throttlingFactor?: string | undefined;
-  readonly reservationPolicy?: MemoryReservationPolicy | undefined;
-  readonly protection?: 'kubelet' | 'safe' | undefined;
+  readonly throttlingFactor?: string;
+  readonly reservationPolicy?: MemoryReservationPolicy;
+  readonly protection?: 'kubelet' | 'safe';
   /** No option: set by the commands whose values are written once. */
   readonly withoutAgent?: boolean;
-  readonly pods?: string | undefined;
-  readonly nodeName?: string | undefined;
-  readonly stats?: string | undefined;
+  readonly pods?: string;
+  readonly nodeName?: string;
+  readonly stats?: string;
 }
 
 /** Turns options into parameters, without reading any file. Throws one Failure 64 that names every invalid option. */
@@ -99,9 +99,11 @@ export function onNodeParams(args: NodeArguments): OnNodeParams {
       cgroupDriver,
     },
     policy: {
-      ...present('throttlingFactor', throttlingFactor),
-      ...present('reservationPolicy', args.reservationPolicy),
-      ...present('protection', args.protection),
+      ...defined({
+        throttlingFactor,
+        reservationPolicy: args.reservationPolicy,
+        protection: args.protection,
+      }),
       ...(args.withoutAgent === true && { withoutAgent: true }),
     },
     pods: { source: args.pods, nodeName: args.nodeName },

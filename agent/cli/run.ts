@@ -70,10 +70,10 @@ interface RunArguments extends NodeArguments {
   readonly dryRun: boolean;
   readonly enforce: boolean;
   readonly once: boolean;
-  readonly auditLog?: string | undefined;
-  readonly interval?: string | undefined;
-  readonly listen?: string | undefined;
-  readonly page?: string | undefined;
+  readonly auditLog?: string;
+  readonly interval?: string;
+  readonly listen?: string;
+  readonly page?: string;
 }
 
 const MIN_INTERVAL_MS = 10;

@@ -4,6 +4,7 @@ import { type KubeletSettings } from '../../config/kubelet/settings.ts';
 import { profileOption } from '../../config/nodeqos/profile.ts';
 import { readNodeQosConfiguration, salvagedSettings } from '../../config/nodeqos/read.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
+import { defined } from '../../config/text/defined.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeObject } from '../model/node.ts';
 import {
@@ -11,7 +12,6 @@ import {
   type KubeletFilePaths,
   readNodeQosFiles,
 } from '../observe/files/configuration-files.ts';
-import { present } from '../observe/files/present.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '../peers/https.ts';
 import { type KubeletInputs, kubeletInputs, readKubeletInputs } from './kubelet-configuration.ts';
 import { type ConfigurationFiles, type LoadContext, type OnNodeParams } from './params.ts';
@@ -60,7 +60,7 @@ export function loadConfiguration(
   return {
     kubelet,
     nodeqos,
-    files: { ...present('kubelet', kubeletTexts.main?.file), ...present('nodeqos', nodeqosTexts.main?.file) },
+    files: { kubelet: kubeletTexts.main?.file, nodeqos: nodeqosTexts.main?.file },
     texts: { kubelet: kubeletTexts, nodeqos: nodeqosTexts },
   };
 }
@@ -147,8 +147,8 @@ export function nodeqosConfigurationTexts(
   const captured = files.nodeqos === undefined ? root?.captured : undefined;
   return withProfileOption(
     captured === undefined
-      ? readNodeQosFiles({ ...present('root', root?.files), ...present('config', files.nodeqos) })
-      : { ...present('main', captured.nodeqosMain), dropIns: captured.nodeqosDropIns },
+      ? readNodeQosFiles({ ...defined({ root: root?.files, config: files.nodeqos }) })
+      : { ...defined({ main: captured.nodeqosMain }), dropIns: captured.nodeqosDropIns },
     files,
   );
 }

@@ -8,6 +8,7 @@ import {
 } from '../../config/kubelet/read.ts';
 import { type KubeletVersion, parseMinor, rulesMinor } from '../../config/kubelet/version.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
+import { defined } from '../../config/text/defined.ts';
 import type { NodeObject } from '../model/node.ts';
 import { isClusterSource } from '../model/pod-source.ts';
 import {
@@ -15,7 +16,6 @@ import {
   type KubeletFiles,
   readKubeletFiles,
 } from '../observe/files/configuration-files.ts';
-import { present } from '../observe/files/present.ts';
 import { type RunningKubelet, runningKubelet } from '../observe/node/running-kubelet.ts';
 import type { ConfigurationFiles } from './params.ts';
 import { type InputRoot, rootRelative } from './root.ts';
@@ -50,22 +50,22 @@ export function kubeletInputs(
   const running = tree && runningKubelet(tree);
   const version = versionOf(files, root, node, running);
   if (captured !== undefined && !isNamed && files.kubeletDropIns === undefined) {
-    const texts = { ...present('main', captured.kubeletMain), dropIns: captured.kubeletDropIns };
+    const texts = { ...defined({ main: captured.kubeletMain }), dropIns: captured.kubeletDropIns };
     return { ...configured, ...texts, ...captured.kubeletStartup, version, isRedacted: true };
   }
   const location = tree === undefined || isNamed ? configured : locate(tree, configured.paths, running);
   const texts = readKubeletFiles(
     {
-      ...present('root', tree),
-      ...present('kubeletConfig', files.kubelet),
-      ...present('kubeletConfigDir', files.kubeletDropIns),
+      ...defined({ root: tree }),
+      kubeletConfig: files.kubelet,
+      kubeletConfigDir: files.kubeletDropIns,
     },
     files.kubeletText === undefined ? location.paths : { ...location.paths, file: undefined },
   );
   return {
     ...location,
     ...texts,
-    ...present('main', files.kubeletText),
+    ...defined({ main: files.kubeletText }),
     version,
     hasKubelet: running !== undefined || isClusterSource(nodeqos.pods.source),
     isRedacted: captured !== undefined && !isNamed,

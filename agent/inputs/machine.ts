@@ -10,11 +10,11 @@ import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
 import { parseCounter } from '../../cgroup/tree/parse.ts';
 import { type Warning, warning } from '../../cgroup/warning.ts';
 import type { CgroupDriver, KubeletSettings } from '../../config/kubelet/settings.ts';
+import { defined } from '../../config/text/defined.ts';
 import { type Misplaced, misplacedWarnings } from '../decide/node/misplaced-pods.ts';
 import type { NodeObject } from '../model/node.ts';
 import { type CapturedTexts } from '../observe/captured/captured-inputs.ts';
 import { readNodeFile, readNodeText } from '../observe/cluster/node-object.ts';
-import { present } from '../observe/files/present.ts';
 import {
   DEFAULT_PAGE_SIZE_BYTES,
   hugepagesBytesOf,
@@ -60,7 +60,7 @@ export function machineOf(
       ? {}
       : { pageSizeBytes: overrides.pageSizeBytes, warnings: [] }),
   };
-  return { ...machine, ...present('hugepagesBytes', hugepagesBytesOf(readMeminfo(root?.files), machine)) };
+  return { ...machine, ...defined({ hugepagesBytes: hugepagesBytesOf(readMeminfo(root?.files), machine) }) };
 }
 
 /** The command line overrides the capture; within each, an explicit capacity overrides a Node. */

@@ -50,34 +50,34 @@ export interface RunParams extends OnNodeParams {
 
 /** Paths on this machine that replace the node's own configuration files. */
 export interface ConfigurationFiles {
-  readonly nodeqos?: string | undefined;
+  readonly nodeqos?: string;
   /** Overrides the `profile` of that file. */
-  readonly profile?: Profile | undefined;
-  readonly kubelet?: string | undefined;
+  readonly profile?: Profile;
+  readonly kubelet?: string;
   /** A fetched /configz, in place of `kubelet`. */
-  readonly kubeletText?: TextFile | undefined;
-  readonly kubeletDropIns?: string | undefined;
+  readonly kubeletText?: TextFile;
+  readonly kubeletDropIns?: string;
   /** The kubelet release that the files are for, 34 for 1.34; overrides the detected one. */
-  readonly kubeletMinor?: number | undefined;
+  readonly kubeletMinor?: number;
 }
 
 /** Each overrides what is detected, and what a capture was made with. */
 export interface MachineOverrides {
-  readonly nodeFile?: string | undefined;
+  readonly nodeFile?: string;
   /** A fetched Node, in place of `nodeFile`. */
-  readonly nodeText?: TextFile | undefined;
+  readonly nodeText?: TextFile;
   /** Selects one of several Nodes in `nodeFile`. */
-  readonly nodeName?: string | undefined;
-  readonly memoryCapacityBytes?: bigint | undefined;
-  readonly pageSizeBytes?: number | undefined;
-  readonly cgroupDriver?: CgroupDriver | undefined;
+  readonly nodeName?: string;
+  readonly memoryCapacityBytes?: bigint;
+  readonly pageSizeBytes?: number;
+  readonly cgroupDriver?: CgroupDriver;
 }
 
 export interface PodSelection {
   /** Overrides `pods.source` and has its syntax. Kept verbatim, since messages and captures quote it. */
   readonly source: string | undefined;
   /** A fetched PodList, in place of `source`. */
-  readonly text?: TextFile | undefined;
+  readonly text?: TextFile;
   readonly nodeName: string | undefined;
 }
 

@@ -5,13 +5,13 @@ import type { NodeFacts } from '../../config/eviction/derived.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import { derivesThresholds, evictionThresholds } from '../../config/policy.ts';
 import type { Threshold } from '../../config/signal.ts';
+import { defined } from '../../config/text/defined.ts';
 import { signalReadings } from '../decide/eviction/signals/signals.ts';
 import { type EvictionPolicy, evictionPolicy } from '../decide/eviction/state/policy.ts';
 import { withCapacities } from '../decide/eviction/thresholds/thresholds.ts';
 import type { Compatibility } from '../decide/pods/resources.ts';
 import type { NodeObject, Readings } from '../model/node.ts';
 import { isClusterSource } from '../model/pod-source.ts';
-import { present } from '../observe/files/present.ts';
 import { liveKubelet } from '../observe/node/kubelet-process.ts';
 import type { Machine } from '../observe/node/machine.ts';
 import { readNodeCounters } from '../observe/node/node-counters.ts';
@@ -26,19 +26,19 @@ export interface FactSources {
   readonly layout: CgroupLayout;
   readonly machine: Machine;
   readonly nodeqos: Pick<NodeQosSettings, 'pods'>;
-  readonly namedSource?: string | undefined;
-  readonly nodeObject?: NodeObject | undefined;
+  readonly namedSource?: string;
+  readonly nodeObject?: NodeObject;
 }
 
 /** Reads what derived thresholds depend on. `isKubeletSeen` spares the search for one. Throws nothing. */
 export function readNodeFacts(node: FactSources, isKubeletSeen?: boolean): NodeFacts {
   const { root, layout, machine } = node;
-  const known = present('capacityBytes', machine.memoryCapacityBytes);
+  const known = defined({ capacityBytes: machine.memoryCapacityBytes });
   // Offline, the node's files come from its kubelet.
   if (root === undefined) return { hasKubelet: true, ...known };
   const hasKubelet = impliesKubelet(node) || (isKubeletSeen ?? liveKubelet(root) !== undefined);
   return withCapacities(
-    { hasKubelet, ...known, ...present('kernelBytes', readHiddenMemory(root)?.kernelBytes) },
+    { hasKubelet, ...known, kernelBytes: readHiddenMemory(root)?.kernelBytes },
     signalReadings(readNodeCounters(root, layout, machine).counters),
   );
 }

@@ -62,7 +62,7 @@ function impossible(message: string): Warning {
 
 /** Usage as it was read, with the capacity from the same source. */
 interface UncheckedUsage extends UsageStatistics {
-  readonly capacityBytes?: bigint | undefined;
+  readonly capacityBytes?: bigint;
 }
 
 function readUsage(node: LoadedNode, compat: Compatibility): UncheckedUsage {

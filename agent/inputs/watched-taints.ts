@@ -1,5 +1,6 @@
 import { type Warning, warning } from '../../cgroup/warning.ts';
 import type { TaintSettings } from '../../config/nodeqos/settings.ts';
+import { defined } from '../../config/text/defined.ts';
 import { isSameTaint, taintText } from '../decide/taints/taint.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { Taint, TaintedNode } from '../model/node.ts';
@@ -56,10 +57,10 @@ export class WatchedTaints {
     this.#known = value;
     const foreign = this.#foreign;
     return {
-      ...(foreign === undefined ? {} : { whyUnavailable: foreign.message }),
+      ...defined({ whyUnavailable: foreign && foreign.message }),
       taints: foreign === undefined ? value?.taints : undefined,
       ...status,
-      ...(value?.node === undefined ? {} : { node: value.node }),
+      ...defined({ node: value?.node && value.node }),
     };
   }
 

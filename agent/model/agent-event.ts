@@ -154,8 +154,8 @@ export type AgentEvent =
       readonly reactionMs: number | undefined;
       readonly tookMs: number;
       /** The grace period actually granted, which memory pressure can cut short. */
-      readonly graceGrantedMs?: number | undefined;
-      readonly enforced?: Enforced | undefined;
+      readonly graceGrantedMs?: number;
+      readonly enforced?: Enforced;
       /** The kernel's OOM killer struck in the pod before the eviction had ended it. */
       readonly isOomKilled?: boolean;
       /** What went wrong without ending the eviction. */

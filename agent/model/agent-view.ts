@@ -39,5 +39,5 @@ export interface ReportedAgentState {
   /** With their transition period. */
   readonly conditions: readonly NodeCondition[];
   readonly thresholds: readonly ReportedThreshold[];
-  readonly forecasts?: readonly ForecastEntry[] | undefined;
+  readonly forecasts?: readonly ForecastEntry[];
 }

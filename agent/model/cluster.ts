@@ -76,7 +76,7 @@ export interface ClusterNode {
   readonly taints: readonly Taint[];
   /** It is cordoned, but spec.taints does not say so yet. */
   readonly isCordonUnlisted?: boolean;
-  readonly kubeletVersion?: string | undefined;
+  readonly kubeletVersion?: string;
   /** status.allocatable, or the capacity where it is not stated (API defaulting); without both nothing is known to fit. */
   readonly allocatable?: Resources;
   readonly conditions: readonly ReportedCondition[];

@@ -115,7 +115,7 @@ export interface Recovery {
   /** What all pods used at that time. Like `expected`, it is not kept on disk. */
   readonly podUsage?: UsageByUid;
   /** For memory, once the pod's cgroup is empty: what the signal will show when the kernel's sums have caught up. */
-  readonly expected?: bigint | undefined;
+  readonly expected?: bigint;
 }
 
 /** A started eviction, as persisted. */

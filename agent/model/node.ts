@@ -167,20 +167,20 @@ export interface NestedMemory {
 
 /** The numbers behind honest availability and the ladder that every tick reads anyway. */
 export interface MemoryTotals {
-  readonly memAvailableBytes?: bigint | undefined;
+  readonly memAvailableBytes?: bigint;
   /** What the cache of ZFS can give back; undefined without ZFS. */
-  readonly arcBytes?: bigint | undefined;
+  readonly arcBytes?: bigint;
   /** active_file of the root cgroup. */
-  readonly activeFileBytes?: bigint | undefined;
+  readonly activeFileBytes?: bigint;
   /** The counterpart of MemAvailable under the memory.max of the pods' cgroup. */
-  readonly podsFreeableBytes?: bigint | undefined;
+  readonly podsFreeableBytes?: bigint;
   /** Absent unless the node is a container. */
-  readonly nested?: NestedMemory | undefined;
+  readonly nested?: NestedMemory;
   /** Absent on a node without swap. */
-  readonly swapFreeBytes?: bigint | undefined;
+  readonly swapFreeBytes?: bigint;
   /** What is neither page cache nor free. */
-  readonly unreclaimableBytes?: bigint | undefined;
+  readonly unreclaimableBytes?: bigint;
   /** The page cache plus all that was ever reclaimed: it rises by what is newly cached. */
-  readonly cacheTurnoverBytes?: bigint | undefined;
-  readonly psi?: Pressure | null | undefined;
+  readonly cacheTurnoverBytes?: bigint;
+  readonly psi?: Pressure | null;
 }

@@ -28,9 +28,9 @@ export interface Observation {
   /** `namespace/name` of a pod whose eviction the API server or the runtime has not answered yet. */
   readonly unanswered?: string;
   /** What derived thresholds depend on besides the readings, so that a replay has the same ones. */
-  readonly node?: Pick<NodeFacts, 'hasKubelet' | 'kernelBytes'> | undefined;
+  readonly node?: Pick<NodeFacts, 'hasKubelet' | 'kernelBytes'>;
   /** Whether evictions go through the API server, which leaves it to the kubelet to end a pod. */
   readonly evictsThroughApi?: true;
   /** The path of the operator's stop file, while it exists. */
-  readonly stopFile?: string | undefined;
+  readonly stopFile?: string;
 }

@@ -13,30 +13,24 @@ export const OOM_LIMITS = ['container', 'pod', 'container-or-pod', 'tier', 'kube
 /** Why the kernel killed, and what led up to it. What is not known is absent. */
 export interface OomFigures {
   /** Whose limit was reached. */
-  readonly limit?:
-    | { readonly of: (typeof OOM_LIMITS)[number]; readonly bytes?: bigint | undefined }
-    | undefined;
+  readonly limit?: { readonly of: (typeof OOM_LIMITS)[number]; readonly bytes?: bigint };
   /** The container at its fullest reading of the minute before, `ageMs` before the kill was seen. */
-  readonly memory?:
-    | {
-        readonly ageMs: number;
-        readonly currentBytes: bigint;
-        readonly anonBytes: bigint;
-        readonly sharedBytes: bigint;
-        readonly kernelBytes: bigint;
-        readonly cacheBytes: bigint;
-      }
-    | undefined;
+  readonly memory?: {
+    readonly ageMs: number;
+    readonly currentBytes: bigint;
+    readonly anonBytes: bigint;
+    readonly sharedBytes: bigint;
+    readonly kernelBytes: bigint;
+    readonly cacheBytes: bigint;
+  };
   /** What the container went through in the `overMs` before. */
-  readonly before?:
-    | {
-        readonly overMs: number;
-        readonly grownBytes: bigint;
-        readonly stalledMs?: number | undefined;
-        readonly refaultedBytes?: bigint | undefined;
-        readonly highEvents?: bigint | undefined;
-      }
-    | undefined;
+  readonly before?: {
+    readonly overMs: number;
+    readonly grownBytes: bigint;
+    readonly stalledMs?: number;
+    readonly refaultedBytes?: bigint;
+    readonly highEvents?: bigint;
+  };
   /** Fastest first; only where pods share the limit. */
-  readonly growing?: readonly GrownPod[] | undefined;
+  readonly growing?: readonly GrownPod[];
 }

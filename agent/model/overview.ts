@@ -171,7 +171,7 @@ export interface OverviewEviction {
   /** That of its audit record, or `evicting` while there is none. */
   readonly outcome: string;
   /** The kernel's OOM killer was first. */
-  readonly oomKilled?: boolean | undefined;
+  readonly oomKilled?: boolean;
 }
 
 export interface OverviewWrite {

@@ -32,11 +32,11 @@ export interface PodEvent {
 export interface ContainerStrain {
   readonly container: string;
   /** How often it was throttled at memory.high. */
-  readonly highEvents?: bigint | undefined;
+  readonly highEvents?: bigint;
   /** Set while its memory is at that limit. */
-  readonly atHighBytes?: bigint | undefined;
-  readonly stalledMs?: number | undefined;
-  readonly refaultedBytes?: bigint | undefined;
+  readonly atHighBytes?: bigint;
+  readonly stalledMs?: number;
+  readonly refaultedBytes?: bigint;
 }
 
 /** What the audit log has under one pod name, oldest first. */

@@ -4,26 +4,26 @@
 export interface ContainerExit {
   readonly exitCode: number;
   /** Such as OOMKilled, Error or Completed. */
-  readonly reason?: string | undefined;
-  readonly startedAt?: string | undefined;
-  readonly finishedAt?: string | undefined;
+  readonly reason?: string;
+  readonly startedAt?: string;
+  readonly finishedAt?: string;
 }
 
 /** From a container's status. */
 export interface ContainerPast {
   readonly restarts: number;
   /** `state.terminated`. */
-  readonly exit?: ContainerExit | undefined;
+  readonly exit?: ContainerExit;
   /** `lastState.terminated`. */
-  readonly exitBefore?: ContainerExit | undefined;
+  readonly exitBefore?: ContainerExit;
   /** It waits in CrashLoopBackOff. */
-  readonly isBackingOff?: boolean | undefined;
+  readonly isBackingOff?: boolean;
 }
 
 /** Why Kubernetes has ended a pod, or is ending it. */
 export interface Disruption {
   /** `status.reason` of a failed pod, such as Evicted; else that of the condition DisruptionTarget. */
   readonly reason: string;
-  readonly message?: string | undefined;
-  readonly time?: string | undefined;
+  readonly message?: string;
+  readonly time?: string;
 }

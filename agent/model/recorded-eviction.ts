@@ -8,13 +8,13 @@ export interface RecordedShortage {
   readonly threshold: Pick<Threshold, 'signal' | 'type' | 'value'>;
   readonly available: bigint;
   readonly capacity: bigint;
-  readonly expectedGrowthBytes?: bigint | undefined;
-  readonly ownProtectedBytes?: bigint | undefined;
-  readonly honestBytes?: bigint | undefined;
-  readonly isHonest?: boolean | undefined;
-  readonly memAvailableBytes?: bigint | undefined;
-  readonly psi?: { readonly some: { readonly avg10: number } } | null | undefined;
-  readonly metSince?: string | undefined;
+  readonly expectedGrowthBytes?: bigint;
+  readonly ownProtectedBytes?: bigint;
+  readonly honestBytes?: bigint;
+  readonly isHonest?: boolean;
+  readonly memAvailableBytes?: bigint;
+  readonly psi?: { readonly some: { readonly avg10: number } } | null;
+  readonly metSince?: string;
 }
 
 /** An announced forecast, as the audit log has it. */
@@ -35,24 +35,24 @@ export interface RecordedEviction {
   readonly name: string;
   readonly uid: string | null;
   /** The kind of its controller; null if it has none. */
-  readonly controller?: string | null | undefined;
+  readonly controller?: string | null;
   /** Of the whole pod. Absent if a container has none, and in records of 0.1.0. */
-  readonly memoryLimitBytes?: bigint | undefined;
+  readonly memoryLimitBytes?: bigint;
   /** The forecast that announced the shortage, from an earlier record. */
   readonly forecast?: RecordedForecast;
   /** The pods that grew in the minute before a memory shortage, fastest first. */
-  readonly growing?: readonly GrownPod[] | undefined;
+  readonly growing?: readonly GrownPod[];
   readonly cause: RecordedShortage | { readonly signal: StorageLimit } | { readonly taint: Taint };
   readonly message: string;
   readonly rank: readonly EvictionCandidate[];
   readonly evictor: string;
-  readonly attempt?: number | undefined;
+  readonly attempt?: number;
   readonly gracePeriodSeconds: number;
-  readonly graceGrantedMs?: number | undefined;
-  readonly oomKilled?: boolean | undefined;
+  readonly graceGrantedMs?: number;
+  readonly oomKilled?: boolean;
   /** Absent if only the start of the eviction was recorded. */
-  readonly outcome?: EvictionOutcome['kind'] | undefined;
-  readonly why?: string | undefined;
-  readonly because?: string | undefined;
-  readonly handedOver?: boolean | undefined;
+  readonly outcome?: EvictionOutcome['kind'];
+  readonly why?: string;
+  readonly because?: string;
+  readonly handedOver?: boolean;
 }

@@ -28,7 +28,7 @@ export interface Native {
   /** mlock2(2): keeps the pages of a range in memory once they have been used, without reading the others. */
   lockPages(address: bigint, lengthBytes: bigint): NativeResult<void>;
   /** malloc_trim(3): returns the allocator's free pages to the kernel. Only glibc has it. */
-  readonly trimHeap?: (() => void) | undefined;
+  readonly trimHeap?: () => void;
   /** inotify_init1(2). `onOverflow` is called when the kernel has dropped events. */
   openInotify(onOverflow: () => void): NativeResult<Inotify>;
   /** Sends one datagram to a Unix socket: a path, or `@name` in the abstract namespace. */

@@ -1,4 +1,5 @@
 import type { ForecastSettings } from '../../config/nodeqos/settings.ts';
+import { defined } from '../../config/text/defined.ts';
 import { nextSampleInMs } from '../decide/eviction/lookahead.ts';
 import { withArc } from '../decide/eviction/signals/honest.ts';
 import {
@@ -238,21 +239,20 @@ export class Agent {
       tookMs: clock.nowMs() - tick.atMs,
       nextInMs: tick.nextInMs,
       readings: signals.readings,
-      ...(signals.psi === undefined ? {} : { psi: signals.psi }),
-      ...(signals.memAvailableBytes === undefined ? {} : { memAvailableBytes: signals.memAvailableBytes }),
+      ...defined({ psi: signals.psi, memAvailableBytes: signals.memAvailableBytes }),
       podCount: pods.pods?.length ?? 0,
       pending: evictions.pending,
-      ...(evictions.taints.status === undefined ? {} : { taints: evictions.taints.status }),
-      ...(pods.pods === undefined ? {} : { podsAgeMs: pods.ageMs }),
+      taints: evictions.taints.status,
+      podsAgeMs: pods.pods && pods.ageMs,
       tiers: pods.pods === undefined ? [] : this.#config.tiers(pods.pods),
       decision: tick.decision,
       ...(tick.forecasts.length === 0 ? {} : { forecasts: tick.forecasts }),
-      ...(this.#memoryQos === undefined ? {} : { memoryQos: this.#memoryQos }),
+      memoryQos: this.#memoryQos,
       agent: {
         ...this.#deps.processStatus(),
         mode,
         evictions: eviction.evictions,
-        ...(evictionsBecause === undefined ? {} : { evictionsBecause }),
+        ...defined({ evictionsBecause }),
         ...this.#visibility.status,
         troubles: reporter.troubles,
       },

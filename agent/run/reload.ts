@@ -56,7 +56,7 @@ export class Reload {
     return {
       configurationValid: this.#error === undefined,
       configurationLoadedAtMs: this.#loadedAtMs,
-      ...(this.#error === undefined ? {} : { configurationError: this.#error }),
+      configurationError: this.#error,
     };
   }
 

@@ -52,7 +52,7 @@ function acquireOnDisk(path: string, command: string, nowMs: number, listen?: st
     command,
     since: new Date(nowMs).toISOString(),
     token: newToken(),
-    ...(listen === undefined ? {} : { listen }),
+    listen,
   };
   const own = `${path}.${owner.token}`;
   let lock: Lock | undefined;

@@ -31,7 +31,7 @@ export interface QosPod {
   /** The pod-level limit without overhead, which a container without a limit inherits. */
   readonly podLevelLimitBytes: bigint | null;
   /** The part of `requestBytes` that is RuntimeClass overhead. */
-  readonly overheadBytes?: bigint | undefined;
+  readonly overheadBytes?: bigint;
   readonly cgroup: string | null;
   readonly containers: readonly QosContainer[];
   /** The cgroup in which gVisor or Kata runs all containers; it may be the pod's own. */
@@ -55,8 +55,8 @@ interface QosNode {
   /** The kubelet's absolute allocatable; undefined if the capacity is unknown. */
   readonly allocatableBytes: bigint | undefined;
   /** The two inputs of LimitedSwap; undefined if unknown. */
-  readonly capacityBytes?: bigint | undefined;
-  readonly swapTotalBytes?: bigint | undefined;
+  readonly capacityBytes?: bigint;
+  readonly swapTotalBytes?: bigint;
   readonly pageSizeBytes: number;
   readonly reserved: readonly ReservedCgroup[];
   /** The current memory.min of kubepods; `protection: safe` keeps it while it is within tolerance. */
@@ -66,9 +66,9 @@ interface QosNode {
 }
 
 interface CurrentValues {
-  readonly min?: Limit | undefined;
-  readonly low?: Limit | undefined;
-  readonly currentBytes?: bigint | undefined;
+  readonly min?: Limit;
+  readonly low?: Limit;
+  readonly currentBytes?: bigint;
 }
 
 export type QosLevel = 'node' | 'qos' | 'pod' | 'container';

@@ -1,3 +1,4 @@
+import { defined } from '../../config/text/defined.ts';
 import { parseLimit } from './memory-files.ts';
 
 /**
@@ -57,7 +58,7 @@ export interface MemoryEvents {
 /** Parses memory.events or memory.events.local, skipping unused counters of newer kernels. */
 export function parseMemoryEvents(text: string): MemoryEvents {
   const values = parseFlatKeyed(text);
-  return withoutUndefined({
+  return defined({
     low: values.get('low'),
     high: values.get('high'),
     max: values.get('max'),
@@ -77,7 +78,7 @@ export interface SwapEvents {
 /** Reads memory.swap.events. */
 export function parseSwapEvents(text: string): SwapEvents {
   const values = parseFlatKeyed(text);
-  return withoutUndefined({ high: values.get('high'), max: values.get('max'), fail: values.get('fail') });
+  return defined({ high: values.get('high'), max: values.get('max'), fail: values.get('fail') });
 }
 
 /** cgroup.events: whether any process is in the subtree, and whether it is frozen. */
@@ -89,7 +90,7 @@ export interface CgroupEvents {
 /** Reads cgroup.events. */
 export function parseCgroupEvents(text: string): CgroupEvents {
   const values = parseFlatKeyed(text);
-  return withoutUndefined({ populated: flag(values.get('populated')), frozen: flag(values.get('frozen')) });
+  return defined({ populated: flag(values.get('populated')), frozen: flag(values.get('frozen')) });
 }
 
 function flag(value: bigint | undefined): boolean | undefined {
@@ -123,7 +124,7 @@ export function parseSwapFiles(texts: {
   readonly max: string | undefined;
   readonly peak: string | undefined;
 }): SwapFiles {
-  return withoutUndefined({
+  return defined({
     currentBytes: texts.current === undefined ? undefined : parseCounter(texts.current),
     high: texts.high === undefined ? undefined : parseLimit(texts.high),
     max: texts.max === undefined ? undefined : parseLimit(texts.max),
@@ -151,13 +152,6 @@ export function workingSetInText(
   return workingSetBytes(current, inactive);
 }
 
-type Defined<T> = { [K in keyof T]?: Exclude<T[K], undefined> };
-
-/** Drops undefined properties: unknown values are absent. */
-function withoutUndefined<T extends object>(values: T): Defined<T> {
-  return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as Defined<T>;
-}
-
 /** Averages in percent of time stalled, and the total in microseconds, as the kernel prints them. */
 interface PressureAverages {
   readonly avg10: number;
@@ -183,7 +177,7 @@ export function parsePressure(text: string): PressureFile | undefined {
   if (some === undefined && full === undefined) {
     return undefined;
   }
-  return { ...(some === undefined ? {} : { some }), ...(full === undefined ? {} : { full }) };
+  return { ...defined({ some, full }) };
 }
 
 function averages(

@@ -201,7 +201,7 @@ function recordDrift(before: DriftHistory, change: Change, nowMs: number): Recor
 function recordReset(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {
   const { cgroup, file, wrote, found, likelyWriter } = change;
   const { tally, count } = tallyReset(before.resets, nowMs);
-  const reset = { likelyWriter: likelyWriter(), ...(count === undefined ? {} : { count }) };
+  const reset = { likelyWriter: likelyWriter(), count };
   return { next: { ...before, found, resets: tally }, drift: { cgroup, file, wrote, found, reset } };
 }
 

@@ -81,7 +81,7 @@ function writtenAgain(earlier: JournalRecord, write: JournalRecord): JournalReco
     ...ownerField(write.owner ?? earlier.owner),
     ...restoreField(write.restoreTo),
     ...(previous === before ? {} : { previous }),
-    ...(writer === undefined ? {} : { writer }),
+    writer,
   };
   return { cgroup, file, inode, before, written, ...optional };
 }
@@ -242,9 +242,7 @@ function optionalFields(
   const isValid =
     (previous === undefined || typeof previous === 'string') &&
     (writer === undefined || writer === 'systemd');
-  return isValid
-    ? { ...(previous === undefined ? {} : { previous }), ...(writer === undefined ? {} : { writer }) }
-    : undefined;
+  return isValid ? { previous, writer } : undefined;
 }
 
 function parseObject(line: string): Readonly<Record<string, unknown>> | undefined {

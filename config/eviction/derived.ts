@@ -2,6 +2,7 @@
 import { GIB, greatest, least, MIB } from '../numbers/bytes.ts';
 import { amountIn } from '../numbers/percent.ts';
 import type { Amount, Signal, Threshold, ThresholdBasis } from '../signal.ts';
+import { defined } from '../text/defined.ts';
 import { sortThresholds } from './thresholds.ts';
 
 /** What derived thresholds depend on besides the configuration. An absent amount is not known. */
@@ -66,10 +67,10 @@ function basisOf(
   // The honest number has the kernel's memory taken off already: a large kernel is no reason to evict from a node at rest.
   const hiddenBytes = availability === 'honest' ? least(kernelBytes ?? 0n, LOW_BYTES) : (kernelBytes ?? 0n);
   return {
-    ...(capacityBytes === undefined ? {} : { capacityBytes }),
-    ...(limitBytes === undefined ? {} : { limitBytes }),
+    capacityBytes,
+    ...defined({ limitBytes }),
     kubeletBytes,
-    ...(kernelBytes === undefined ? {} : { kernelBytes }),
+    kernelBytes,
     marginBytes: marginOf(limitBytes ?? capacityBytes),
     restingBytes: greatest(kubeletBytes, hiddenBytes),
   };

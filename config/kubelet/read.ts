@@ -1,5 +1,6 @@
 import type { Fault, Finding, TextFile } from '../finding.ts';
 import { findingIn, type Source, sortFindings } from '../source.ts';
+import { defined } from '../text/defined.ts';
 import type { PlainRecord } from '../text/plain-value.ts';
 import { formatPath } from '../text/position.ts';
 import { FORMER_THROTTLING_FACTOR, withDefaults } from './defaults.ts';
@@ -32,9 +33,9 @@ export interface KubeletReading {
 }
 
 export interface KubeletReadOptions {
-  readonly version?: KubeletVersion | undefined;
+  readonly version?: KubeletVersion;
   /** The command line of the kubelet that runs with these files. */
-  readonly flags?: KubeletFlags | undefined;
+  readonly flags?: KubeletFlags;
   /** There is a drop-in directory, though it may be empty. */
   readonly hasDropInDirectory?: boolean;
   /** For commands that use the settings rather than judge them: see `startupFaults`. */
@@ -94,7 +95,7 @@ export function readKubeletConfiguration(
     derived.settings.memoryThrottlingFactor === FORMER_THROTTLING_FACTOR;
   const settings: KubeletSettings = {
     ...derived.settings,
-    ...(version && { version }),
+    ...defined({ version }),
     ...(mayBeDefault && { memoryThrottlingFactorMayBeDefault: true }),
   };
   return {

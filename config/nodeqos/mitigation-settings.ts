@@ -1,5 +1,6 @@
 // The settings of the reclaim ladder and of the stuck detector.
 import * as z from 'zod';
+import { defined } from '../text/defined.ts';
 import { duration, shareBelowOne, size } from './value-schemas.ts';
 
 /** Not `off` and `on`, which are booleans in YAML 1.1. */
@@ -91,7 +92,7 @@ export function mitigationSettings(
       mode: stated ?? 'enforce',
       scope: stated === undefined ? 'own' : 'all',
       afterMs: after,
-      ...(step !== undefined && { step }),
+      ...defined({ step }),
       restoreAfterMs: restoreAfter,
       withoutRoom,
     },

@@ -37,7 +37,7 @@ interface AnnotationBounds {
 export interface OverrideRule {
   readonly namespaces: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
-  readonly set: { readonly [N in OverrideName]?: OverrideValues[N] | undefined };
+  readonly set: { readonly [N in OverrideName]?: OverrideValues[N] };
 }
 
 /** `overrides` of nodeqos.yaml. */
@@ -60,7 +60,7 @@ export interface Override<T> {
 }
 
 /** The overrides in force for one pod. */
-export type PodOverrides = { readonly [N in OverrideName]?: Override<OverrideValues[N]> | undefined };
+export type PodOverrides = { readonly [N in OverrideName]?: Override<OverrideValues[N]> };
 
 /** Bytes from a quantity, or `max`; undefined for anything else. */
 export function parseSizeOrMax(text: string): bigint | 'max' | undefined {

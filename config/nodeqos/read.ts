@@ -9,6 +9,7 @@ import {
 } from '../eviction/thresholds.ts';
 import type { Fault, Finding, TextFile } from '../finding.ts';
 import { findingIn, mergePatch, positionIn, readSource, type Source, sortFindings } from '../source.ts';
+import { defined } from '../text/defined.ts';
 import {
   asList,
   asRecord,
@@ -255,13 +256,6 @@ function settingsOf(
 /** Renames `deadline` to `deadlineMs` in a client's settings. */
 function withDeadlineMs<T extends { deadline: number }>({ deadline, ...rest }: T) {
   return { ...defined(rest), deadlineMs: deadline };
-}
-
-/** Drops undefined properties, since consumers distinguish absent from undefined. */
-function defined<T extends object>(object: T): { [K in keyof T]: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as {
-    [K in keyof T]: Exclude<T[K], undefined>;
-  };
 }
 
 /** Converts zod issues into messages that name the value and a remedy. */

@@ -17,7 +17,7 @@ export interface Usage {
   readonly descriptors: number;
 }
 
-export function usageOf({ pid = Number.NaN }: { readonly pid?: number | undefined }): Usage {
+export function usageOf({ pid = Number.NaN }: { readonly pid?: number }): Usage {
   const read = (file: string): string => readFileSync(`/proc/${pid}/${file}`, 'latin1');
   const status = read('status');
   const mb = (key: string): number =>

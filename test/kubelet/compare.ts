@@ -33,7 +33,7 @@ interface Pair {
   readonly file: string;
   readonly kubelet: string | undefined;
   readonly nodeqos: string | undefined;
-  readonly reason?: string | undefined;
+  readonly reason?: string;
 }
 
 /** Where nodeqos differs from the kubelet on purpose. Anything else fails the test. */

@@ -53,10 +53,10 @@ interface Drawn {
   readonly priority: number;
   readonly cpu: number;
   readonly phase: string;
-  readonly startedAt?: number | undefined;
+  readonly startedAt?: number;
   readonly labels?: PlainRecord;
-  readonly group?: string | undefined;
-  readonly hostPort?: number | undefined;
+  readonly group?: string;
+  readonly hostPort?: number;
 }
 
 function podFrom(name: string, drawn: Drawn): PlainRecord {

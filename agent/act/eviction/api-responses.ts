@@ -109,7 +109,7 @@ export function readEvictedPod(answer: ApiAnswer, uid: string, asked: RbacReques
   if (found !== uid || hasEnded(answer.body)) return { kind: 'gone' };
   const endsBy = asString(metadata['deletionTimestamp']);
   const finalizers = (asList(metadata['finalizers']) ?? []).flatMap((one) => asString(one) ?? []);
-  return { kind: 'there', finalizers, ...(endsBy === undefined ? {} : { endsBy }) };
+  return { kind: 'there', finalizers, endsBy };
 }
 
 /** Why an evicted pod is still there, as the end of a message. */

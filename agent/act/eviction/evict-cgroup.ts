@@ -15,7 +15,7 @@ export interface CgroupEvictorOptions {
   readonly processes: Processes | undefined;
   readonly clock: Clock;
   /** Tried before SIGTERM, to send each image's own stop signal. Returns whether the containers have exited. */
-  readonly stopContainers?: ((target: EvictionTarget, signal: AbortSignal) => Promise<boolean>) | undefined;
+  readonly stopContainers?: (target: EvictionTarget, signal: AbortSignal) => Promise<boolean>;
   /** Overrides TERMINATION_TIMEOUT_MS for a run of a single tick. */
   readonly longestDyingMs?: number;
 }

@@ -1,4 +1,5 @@
 import { type Amount, isSignal, type Threshold } from '../../../config/signal.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type {
   EvictionCause,
   PendingEviction,
@@ -24,9 +25,9 @@ export function printPending(pending: PendingEviction): Json {
   const { usage, unfinished, shortage, ...rest } = pending;
   return {
     ...rest,
-    ...(shortage === undefined ? {} : { shortage: printShortage(shortage) }),
-    ...(usage === undefined ? {} : { usage: printUsage(usage) }),
-    ...(unfinished === undefined ? {} : { unfinished: printUnfinished(unfinished) }),
+    ...defined({ shortage: shortage && printShortage(shortage) }),
+    usage: usage && printUsage(usage),
+    unfinished: unfinished && printUnfinished(unfinished),
   };
 }
 
@@ -43,8 +44,8 @@ export function parsePending(value: unknown): PendingEviction | undefined {
   return {
     ...identity,
     usage: usage.value,
-    ...(unfinished.value === undefined ? {} : { unfinished: unfinished.value }),
-    ...(shortage.value === undefined ? {} : { shortage: shortage.value }),
+    unfinished: unfinished.value,
+    ...defined({ shortage: shortage.value }),
   };
 }
 

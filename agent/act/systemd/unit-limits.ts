@@ -42,7 +42,7 @@ export interface UnitLimitsOptions {
   /** The setting that is in force: with `systemd`, what cannot be set through it fails; with `auto`, it is written directly. */
   readonly writer: () => LimitWriter | 'auto';
   /** Called with the reason when systemd becomes unavailable or denies a unit, and with undefined when it works again. */
-  readonly onAvailability?: ((whyUnavailable: string | undefined) => void) | undefined;
+  readonly onAvailability?: (whyUnavailable: string | undefined) => void;
 }
 
 /**

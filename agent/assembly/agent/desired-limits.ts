@@ -16,7 +16,6 @@ import { unlistedPods, unlistedSums } from '../../decide/memory-qos/plan-warning
 import { qosPods } from '../../decide/memory-qos/qos-pods.ts';
 import { oncePerPod } from '../../decide/pods/per-pod.ts';
 import type { Pod } from '../../model/pod.ts';
-import { present } from '../../observe/files/present.ts';
 import type { MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
 import { UsageFollower } from './followed-usage.ts';
 import { planWarner } from './plan-warner.ts';
@@ -104,7 +103,7 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
           ...planned.flatMap((pod) => pod.ineffective),
         ]),
       ],
-      ...present('followUsage', follower && ((nowMs: number) => follower.follow(values, nowMs))),
+      followUsage: follower && ((nowMs: number) => follower.follow(values, nowMs)),
     };
   };
 }

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { derivesThresholds } from '../../../config/policy.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { MEMORY_SIGNALS } from '../../decide/eviction/signals/memory-trend.ts';
 import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { ReportedEvictionMode } from '../../model/agent-event.ts';
@@ -20,15 +21,11 @@ export function reportedEvictionMode({
 }: Pick<ActiveConfiguration, 'eviction'>): ReportedEvictionMode {
   return {
     evictions,
-    ...(because === undefined ? {} : { because }),
-    ...(taints === undefined
-      ? {}
-      : {
-          taints: {
-            evictions: taints.evictions,
-            ...(taints.because === undefined ? {} : { because: taints.because }),
-          },
-        }),
+    ...defined({ because }),
+    taints: taints && {
+      evictions: taints.evictions,
+      ...(taints.because === undefined ? {} : { because: taints.because }),
+    },
   };
 }
 

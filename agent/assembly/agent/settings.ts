@@ -1,13 +1,13 @@
 import { isInCgroupFilesystem } from '../../../cgroup/disk/directories.ts';
 import { parseListen } from '../../../config/nodeqos/listen-address.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { type Configuration, loadConfiguration } from '../../inputs/configuration.ts';
 import type { RunParams } from '../../inputs/params.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import type { Io } from '../../io.ts';
 import type { NodeObject } from '../../model/node.ts';
-import { present } from '../../observe/files/present.ts';
 import type { WritablePaths } from '../limits/write-session.ts';
 
 /** nodeqos.yaml with the command line's overrides applied. */
@@ -17,7 +17,7 @@ export function settingsInForce(nodeqos: NodeQosSettings, params: RunParams): No
     ...nodeqos,
     mode,
     loop: { ...nodeqos.loop, intervalMs, minIntervalMs: Math.min(nodeqos.loop.minIntervalMs, intervalMs) },
-    audit: { ...nodeqos.audit, ...present('file', params.auditLog) },
+    audit: { ...nodeqos.audit, ...defined({ file: params.auditLog }) },
     listen,
     page: { listen: params.page ?? nodeqos.page.listen },
   };

@@ -1,6 +1,7 @@
 import type { NodeFacts } from '../../../config/eviction/derived.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import { statedThresholds } from '../../../config/policy.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { dryEvictor } from '../../act/eviction/evict-dry.ts';
 import type { Processes } from '../../act/eviction/processes.ts';
 import {
@@ -261,7 +262,7 @@ export function evictionRules(
     fallbacks: fallbacks.map((name) => evictorNamed(name, deps)),
     mayKill: evictions === 'on' && evictor === 'api' && settings.eviction.evictor === 'auto',
     evictions,
-    ...(because === undefined ? {} : { because }),
+    ...defined({ because }),
     ...(evictions === 'on' && kubelet === undefined && { newKubelet: () => env.kubelet.glance() }),
     isTraced: settings.trace.enabled,
     node: facts,

@@ -8,6 +8,7 @@ import {
   statedThresholds,
 } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
 import { alwaysMetWarnings } from '../../decide/eviction/thresholds/thresholds.ts';
 import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
@@ -16,7 +17,6 @@ import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { type NodeSetup, profileWarnings } from '../../inputs/load-node.ts';
 import { namedPodFile } from '../../inputs/pod-files.ts';
 import { reportWarnings } from '../../io.ts';
-import { present } from '../../observe/files/present.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import type { NodeReader } from '../../ports.ts';
@@ -136,9 +136,11 @@ async function startFacts(
   const thresholds = evictionThresholds(node.kubelet, settings, resolvedMode.node);
   return {
     root: root.name,
-    ...present('kernelRelease', machine.kernelRelease),
-    ...present('memoryCapacityBytes', machine.memoryCapacityBytes),
-    ...present('bootId', machine.bootId),
+    ...defined({
+      kernelRelease: machine.kernelRelease,
+      memoryCapacityBytes: machine.memoryCapacityBytes,
+      bootId: machine.bootId,
+    }),
     pageSizeBytes: machine.pageSizeBytes,
     cgroupDriver: layout.driver,
     kubepods: layout.kubepods,
@@ -147,7 +149,7 @@ async function startFacts(
     memoryQos: settings.memoryQos.enabled,
     intervalMs: settings.loop.intervalMs,
     ...(await writerFacts({ node, settings }, root)),
-    ...present('system', await hostFactsOf(root)),
+    ...defined({ system: await hostFactsOf(root) }),
   };
 }
 

@@ -18,6 +18,7 @@ import {
 } from '../../../config/policy.ts';
 import { type ProfileReport, profileReport } from '../../../config/profile-report.ts';
 import { type Threshold } from '../../../config/signal.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
 import {
   type HiddenMemory,
@@ -34,7 +35,6 @@ import { readNodeFacts } from '../../inputs/thresholds.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
 import { type ConfigurationTexts } from '../../observe/files/configuration-files.ts';
 import { OversizedInput } from '../../observe/files/input-file.ts';
-import { present } from '../../observe/files/present.ts';
 import { readHiddenMemory } from '../../observe/node/own-memory.ts';
 import { type NodeRoot } from '../../observe/node/root.ts';
 import { checkInputs } from './check-inputs.ts';
@@ -144,7 +144,7 @@ function checkFiles(params: CheckParams, root: InputRoot, context: LoadContext):
   return {
     report: {
       ...report,
-      ...present('kubeletVersion', inputs.version && versionReport(inputs.version, kubelet.settings)),
+      ...defined({ kubeletVersion: inputs.version && versionReport(inputs.version, kubelet.settings) }),
     },
     paths: configurationPaths({ ...params, files }, inputs.paths),
   };
@@ -155,7 +155,7 @@ function versionReport(version: KubeletVersion, settings: KubeletSettings | unde
   const gate =
     settings &&
     (settings.memoryQosGateStatedTrue ?? (settings.memoryQosGate && isGateOn({}, 'MemoryQoS', minor)));
-  return { rules: `1.${minor}`, source: version.source, ...present('memoryQosGate', gate) };
+  return { rules: `1.${minor}`, source: version.source, memoryQosGate: gate };
 }
 
 /** The kubelet creates no reserved cgroup, and does not start if one that it must enforce is missing. */
@@ -214,7 +214,7 @@ export function configReport(
 ): ConfigReport {
   const errors = [...nodeqos.errors, ...kubelet.errors].map(ordered);
   const warnings = [...nodeqos.warnings, ...kubelet.warnings].map(ordered);
-  const notes = present('notes', kubelet.notes?.length === 0 ? undefined : kubelet.notes);
+  const notes = defined({ notes: kubelet.notes?.length === 0 ? undefined : kubelet.notes });
   const head = { apiVersion: API_VERSION, kind: 'ConfigReport' } as const;
   if (kubelet.settings === undefined || nodeqos.settings === undefined) {
     return { ...head, valid: false, errors, warnings, ...notes };
@@ -238,8 +238,8 @@ export function configReport(
 function ordered({ file, line, column, path, message }: Finding): Finding {
   return {
     file,
-    ...(line === undefined ? {} : { line }),
-    ...(column === undefined ? {} : { column }),
+    line,
+    column,
     path,
     message,
   };
@@ -260,7 +260,7 @@ function effective(
         gracePeriodMs,
         minReclaim,
         derived,
-        ...present('basis', basis),
+        ...defined({ basis }),
       }),
     ),
     evictionPressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),

@@ -112,7 +112,7 @@ function presentOf(
     ...rankings,
     assumes: tick.assumes,
     taints: node.nodeObject === undefined ? null : podTaintEntry(pod, node.nodeObject.taints),
-    ...(graceSeconds === undefined ? {} : { shutdownGraceSeconds: graceSeconds }),
+    shutdownGraceSeconds: graceSeconds,
   };
   return { facts, standings, warnings };
 }

@@ -40,7 +40,7 @@ export async function readPodPast(
   }: {
     readonly node: LoadedNode | undefined;
     readonly params: NodeParams;
-    readonly recorded?: RecordedPast | undefined;
+    readonly recorded?: RecordedPast;
   },
   context: LoadContext,
 ): Promise<PodPast> {

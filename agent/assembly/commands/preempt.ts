@@ -21,7 +21,7 @@ export type PreemptionParams =
       readonly kind: 'pod';
       readonly pod: PodReference;
       readonly release: SchedulerRelease;
-      readonly schedulerName?: string | undefined;
+      readonly schedulerName?: string;
     }
   | ({ readonly kind: 'group' } & GroupParams)
   | { readonly kind: 'kubelet'; readonly pod: PodReference; readonly node: string };

@@ -17,7 +17,6 @@ import { interruptibly, reportWarnings } from '../../io.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
 import { readInputFile } from '../../observe/files/input-file.ts';
-import { present } from '../../observe/files/present.ts';
 import { withHonestMemory } from '../../observe/node/honest-memory.ts';
 import { nodeReader } from '../../observe/node/node-reader.ts';
 import { countingOwnPages, readHiddenMemory } from '../../observe/node/own-memory.ts';
@@ -132,7 +131,7 @@ async function recorder(params: OnNodeParams, io: Io, nowMs: number): Promise<Re
         ...observed,
         atMs: nowMs,
         pods: list,
-        node: { hasKubelet, ...present('kernelBytes', readHiddenMemory(root)?.kernelBytes) },
+        node: { hasKubelet, kernelBytes: readHiddenMemory(root)?.kernelBytes },
         ...(unlistedPods === 0 ? {} : { unlistedPods }),
         ...(ageMs === 0 ? {} : { podsAgeMs: ageMs }),
       };

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type { GapEvidence } from '../../decide/node/memory-gap.ts';
 import {
   type NodeMemoryPressure,
@@ -22,7 +23,7 @@ import { fetchOverview } from '../../observe/overview/agent-overview.ts';
 
 export interface StatusParams extends NodeParams {
   /** Overrides the agent's address in its lock file and in nodeqos.yaml. */
-  readonly listen?: string | undefined;
+  readonly listen?: string;
 }
 
 /** The status of a node at one moment. */
@@ -77,8 +78,10 @@ export async function readStatusWithHost(
 function nodeMemoryPressure(node: LoadedNode): NodeMemoryPressure {
   const { root, machine } = node;
   return {
-    ...(root === undefined ? {} : { psi: readMemoryPressure(root, machine) ?? null }),
-    ...(machine.memAvailableBytes === undefined ? {} : { memAvailableBytes: machine.memAvailableBytes }),
+    ...defined({
+      psi: root && (readMemoryPressure(root, machine) ?? null),
+      memAvailableBytes: machine.memAvailableBytes,
+    }),
   };
 }
 

@@ -4,6 +4,7 @@ import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
 import { currentClaims, type Shortfall, shortfalls } from '../../../cgroup/memory-qos/ancestors.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { floorToPage } from '../../../cgroup/tree/memory-files.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { SystemBus } from '../../act/systemd/system-bus.ts';
 import { polkitSupport, serviceUser, systemdVersion } from '../../act/systemd/unit-manager.ts';
 import type { DoctorFacts, SystemdFacts } from '../../decide/doctor/facts.ts';
@@ -18,7 +19,6 @@ import { readOwnUser } from '../../observe/doctor/access.ts';
 import { cgroupFacts } from '../../observe/doctor/cgroup-facts.ts';
 import { kernelFacts, pressureFacts } from '../../observe/doctor/kernel-facts.ts';
 import { listProcesses } from '../../observe/doctor/processes.ts';
-import { present } from '../../observe/files/present.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
 import { type NodeRoot } from '../../observe/node/root.ts';
 import { hasSystemd, SYSTEM_BUS } from '../limits/limit-writer.ts';
@@ -82,7 +82,7 @@ export async function gatherFacts(params: OnNodeParams, env: Io['env']): Promise
     pressure: pressureFacts(root, machine.kernelRelease, native),
     systemd: {
       driver: {
-        ...present('found', found),
+        found,
         configured: kubelet.cgroupDriver,
         isStated: kubelet.cgroupDriverStated,
         used: driver,
@@ -91,15 +91,15 @@ export async function gatherFacts(params: OnNodeParams, env: Io['env']): Promise
       ...(await busOf(root)),
     },
     kubelet: {
-      ...present('alive', runningKubelet(context)),
+      alive: runningKubelet(context),
       configuration: configuration.kubeletFacts,
-      ...present('version', node?.kubeletVersion ?? (kubelet.version && `v1.${kubelet.version.minor}`)),
+      ...defined({ version: node?.kubeletVersion ?? (kubelet.version && `v1.${kubelet.version.minor}`) }),
       ...gateOf(configuration),
       ...reservationOf(configuration),
-      ...present('readOnlyPort', kubelet.readOnlyPort),
+      readOnlyPort: kubelet.readOnlyPort,
       credentials: credentialsOf(context),
     },
-    runtime: present('sockets', socketsOf(context)),
+    runtime: defined({ sockets: socketsOf(context) }),
     writers: writerFacts(context, own),
     own,
   };
@@ -150,6 +150,6 @@ async function busOf(root: NodeRoot): Promise<Pick<SystemdFacts, 'bus' | 'polkit
   bus.close();
   return {
     bus: answer.kind === 'version' ? { version: answer.version } : { error: answer.error },
-    ...present('polkit', polkit),
+    polkit,
   };
 }

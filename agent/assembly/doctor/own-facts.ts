@@ -10,7 +10,6 @@ import { isNative, type Native, type NativeUnavailable } from '../../native/nati
 import { probeStateDirectory } from '../../observe/doctor/access.ts';
 import { readConfinement } from '../../observe/doctor/confinement.ts';
 import { probeListenAddress } from '../../observe/doctor/listening.ts';
-import { present } from '../../observe/files/present.ts';
 import type { Machine } from '../../observe/node/machine.ts';
 import { readNodeCounters } from '../../observe/node/node-counters.ts';
 import { readHiddenMemory } from '../../observe/node/own-memory.ts';
@@ -44,27 +43,25 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
     podsSource: (pods.kind === 'there' ? pods.takes : undefined) ?? nodeqos.pods.source,
     podsProbe: pods,
     statsProbe: probeStatsSource(context),
-    ...present('runtimeError', runtimeUnavailable(context)),
-    ...present('kubeconfigError', inputs.kubeconfigError),
+    runtimeError: runtimeUnavailable(context),
+    kubeconfigError: inputs.kubeconfigError,
     policy: {
       throttles: policy.memoryThrottlingFactor !== null,
       protects: protectsRequests(policy),
     },
-    ...present('memoryRoom', hidden && memoryHeadroom(thresholds, hidden, nodeqos.eviction)),
+    memoryRoom: hidden && memoryHeadroom(thresholds, hidden, nodeqos.eviction),
     signals: {
       wanted: sorted(thresholds.map(({ signal }) => signal)),
       observed: sorted([...readings.keys()]),
     },
-    ...present(
-      'stateDirectory',
+    stateDirectory:
       stateDirectory === undefined ? undefined : probeStateDirectory(stateDirectory, hasDacOverride),
-    ),
-    ...present('lock', stateDirectory === undefined ? undefined : readLockStatus(stateDirectory)),
-    ...present('user', isHost ? user : undefined),
-    ...present('confinement', readConfinement(root.files)),
-    ...present('nativeError', isNative(native) ? undefined : native.whyUnavailable),
+    lock: stateDirectory === undefined ? undefined : readLockStatus(stateDirectory),
+    user: isHost ? user : undefined,
+    confinement: readConfinement(root.files),
+    nativeError: isNative(native) ? undefined : native.whyUnavailable,
     node: { version: process.version, isSupported: isSupported(process.versions.node) },
-    ...present('listen', isHost ? probeListenAddress(root.files, nodeqos.listen) : undefined),
+    listen: isHost ? probeListenAddress(root.files, nodeqos.listen) : undefined,
   };
 }
 

@@ -82,7 +82,7 @@ export function runtimeUnavailable({ root, configuration }: DoctorContext): stri
 }
 
 function available(found: string, takes?: string): SourceFacts {
-  return { kind: 'there', found, ...(takes === undefined ? {} : { takes }) };
+  return { kind: 'there', found, takes };
 }
 
 function unavailable(found: string, remedy: string): SourceFacts {

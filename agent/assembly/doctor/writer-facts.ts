@@ -5,7 +5,6 @@ import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
 import type { NodeqosFacts, WriterFacts } from '../../decide/doctor/facts.ts';
 import { foreignValues, type JournalContents, unitDropIns } from '../../observe/doctor/foreign-values.ts';
 import { findOomd, otherAgents, type ProcessList, runningNodeqos } from '../../observe/doctor/processes.ts';
-import { present } from '../../observe/files/present.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import type { DoctorContext } from './context.ts';
 import { stateDirectoryOf } from './own-facts.ts';
@@ -21,9 +20,9 @@ export function writerFacts(context: DoctorContext, own: Pick<NodeqosFacts, 'loc
   return {
     units,
     hiddenUnits: hidden,
-    ...present('oomd', findOomd(processes, root.cgroups)),
-    ...present('agents', otherAgents(processes, root.cgroups)),
-    ...present('otherNodeqos', othersOf(processes, own)),
+    oomd: findOomd(processes, root.cgroups),
+    agents: otherAgents(processes, root.cgroups),
+    otherNodeqos: othersOf(processes, own),
     values,
   };
 }

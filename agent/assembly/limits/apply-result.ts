@@ -4,6 +4,7 @@ import type { LimitWriter } from '../../../cgroup/tree/limit-port.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import type { Outcome, WriteResult } from '../../../cgroup/write/apply.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
 
 /** A plan entry with its outcome and error, both absent in a dry run. `error` is null on success. */
@@ -45,8 +46,8 @@ export function applyResult(
     dryRun: false,
     entries: results.map(({ write, outcome, error, writer, because }) => ({
       ...{ ...write, outcome, error },
-      ...(writer === undefined ? {} : { writer }),
-      ...(because === undefined ? {} : { because }),
+      writer,
+      ...defined({ because }),
     })),
     summary: { written: count('written'), failed: count('failed'), vanished: count('vanished'), ...others },
     warnings,

@@ -65,5 +65,5 @@ function plannedWrite(entry: PlanEntry, root: NodeRoot): readonly PlannedWrite[]
     return [];
   }
   const inode = root.cgroups.inodeOf(cgroup);
-  return [{ entry, ...ownerField(entry), cgroup, file, desired, ...(inode === undefined ? {} : { inode }) }];
+  return [{ entry, ...ownerField(entry), cgroup, file, desired, inode }];
 }

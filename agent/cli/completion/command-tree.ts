@@ -1,4 +1,5 @@
 import type { Options } from 'yargs';
+import { defined } from '../../../config/text/defined.ts';
 import type { AnyCommand } from '../console/command.ts';
 
 /** How a shell completes an option value or positional argument. */
@@ -86,7 +87,7 @@ function describeOption(name: string, option: Options): OptionDescription {
   const letter = typeof alias === 'string' && alias.length === 1 ? alias : undefined;
   return {
     name,
-    ...(letter === undefined ? {} : { letter }),
+    ...defined({ letter }),
     describe,
     ...(type === 'boolean' ? {} : { value: { kind: kindOf(name), choices: choices.map(String) } }),
     ...(typeof byDefault === 'string' ? { default: byDefault } : {}),

@@ -1,4 +1,5 @@
 import { API_VERSION } from '../../../config/api-version.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { readStatusWithHost } from '../../assembly/commands/status.ts';
 import { availableInForce } from '../../decide/eviction/signals/own-pages.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
@@ -40,7 +41,7 @@ export const statusCommand = defineCommand({
       apiVersion: API_VERSION,
       kind: 'NodeStatus',
       ...status,
-      ...(host === undefined ? {} : { host }),
+      ...defined({ host }),
       warnings,
     };
     printDocument(io, args.output, document, () =>
@@ -64,7 +65,7 @@ export interface StatusView {
   readonly status: NodeStatus;
   readonly host: HostFacts | undefined;
   readonly hugepagesBytes: bigint | undefined;
-  readonly gapEvidence?: GapEvidence | undefined;
+  readonly gapEvidence?: GapEvidence;
   /** Wall clock, milliseconds. */
   readonly nowMs: number;
 }

@@ -18,7 +18,7 @@ import { ComparisonTable, ReplayTable } from './replay-table.ts';
 
 interface ReplayArguments extends NodeArguments {
   readonly trace: string;
-  readonly compare?: string | undefined;
+  readonly compare?: string;
   readonly compat: Compatibility;
   readonly output: 'table' | 'jsonl';
 }

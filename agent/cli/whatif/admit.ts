@@ -117,7 +117,7 @@ interface AdmitParams {
   readonly isStatic: boolean;
   readonly nodeFile: string;
   /** Selects one of several Nodes in the file. */
-  readonly nodeName?: string | undefined;
+  readonly nodeName?: string;
   /** The source of the pods that are on the node already. */
   readonly podSource: string;
   readonly files: ConfigurationFiles;
@@ -147,7 +147,7 @@ async function simulateAdmission(params: AdmitParams, context: LoadContext): Pro
     ...read.warnings.filter((one) => one.code !== 'pods-without-node' || one.pod !== podName(pod)),
     ...tolerationWarnings(pod),
     ...affinityWarnings(pod),
-    ...nodeWarnings([{ name: node.name, ...(allocatable === undefined ? {} : { allocatable }) }]),
+    ...nodeWarnings([{ name: node.name, allocatable }]),
   ];
   return {
     namespace: pod.namespace,

@@ -14,12 +14,12 @@ import { preemptionText } from './preempt-text.ts';
 
 interface PreemptArguments {
   readonly snapshot: readonly string[];
-  readonly pod?: string | undefined;
-  readonly group?: string | undefined;
-  readonly kubelet?: string | undefined;
-  readonly compat?: string | undefined;
-  readonly placement?: string | undefined;
-  readonly 'scheduler-name'?: string | undefined;
+  readonly pod?: string;
+  readonly group?: string;
+  readonly kubelet?: string;
+  readonly compat?: string;
+  readonly placement?: string;
+  readonly 'scheduler-name'?: string;
   readonly output: OutputFormat;
 }
 

@@ -17,12 +17,12 @@ import { type NodeArguments, nodeParams, optionValue } from '../parse-params.ts'
 import { devicesTable } from './devices-table.ts';
 
 interface TaintsArguments extends NodeArguments {
-  readonly add?: readonly string[] | undefined;
-  readonly remove?: readonly string[] | undefined;
-  readonly taint?: readonly string[] | undefined;
+  readonly add?: readonly string[];
+  readonly remove?: readonly string[];
+  readonly taint?: readonly string[];
   readonly withDefaults: boolean;
-  readonly enableAdmissionPlugins?: string | undefined;
-  readonly snapshot?: readonly string[] | undefined;
+  readonly enableAdmissionPlugins?: string;
+  readonly snapshot?: readonly string[];
   readonly output: OutputFormat;
 }
 

@@ -1,4 +1,5 @@
 import { conditionOf, type Threshold } from '../../../config/signal.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type { EvictionCandidate, PressureOrder, Withheld } from '../../model/eviction.ts';
 import type { SignalReading } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
@@ -150,7 +151,7 @@ function evictionCandidate(entry: RankedPod): EvictionCandidate {
     overRequest,
     ...(firstBecause === undefined || firstBy === undefined ? {} : { firstBecause, firstBy }),
     ...(isPriorityUnknown && { isPriorityUnknown }),
-    ...(pageCacheBytes === undefined ? {} : { pageCacheBytes }),
+    ...defined({ pageCacheBytes }),
     evictable,
     reason,
     why,

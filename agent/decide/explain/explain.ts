@@ -2,6 +2,7 @@ import type { EffectiveProtection } from '../../../cgroup/memory-qos/effective.t
 import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { containerLabel } from '../../../cgroup/plan/diff.ts';
 import type { Signal } from '../../../config/signal.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
 import type { Assumption, VerdictEntry } from '../../model/verdict.ts';
 import { humanBytes, ordinal, preciseBytes } from '../../text/human.ts';
@@ -63,8 +64,8 @@ export function cgroupsOfPod(
       );
       return {
         ...entry,
-        ...(planned && { effective: { min: planned.min, low: planned.low } }),
-        ...(now && { effectiveNow: { min: now.min, low: now.low } }),
+        ...defined({ effective: planned && { min: planned.min, low: planned.low } }),
+        effectiveNow: now && { min: now.min, low: now.low },
       };
     });
 }

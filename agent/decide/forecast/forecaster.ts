@@ -16,7 +16,7 @@ export interface ForecastRules {
   readonly windowMs: number;
   /** Pods are measured from twice this time before a threshold. */
   readonly horizonMs: number;
-  readonly accounting?: MemoryAccounting | undefined;
+  readonly accounting?: MemoryAccounting;
 }
 
 export interface ForecastInput extends Pick<Observation, 'atMs' | 'readings' | 'pods' | 'layout'> {
@@ -122,7 +122,7 @@ export class Forecaster {
       threshold,
       timeLeftMs: Math.round(timeLeftMs + delayMs),
       fallPerSecond,
-      ...(growing === undefined ? {} : { growing }),
+      growing,
     };
   }
 }

@@ -6,6 +6,7 @@ import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
 import { isPositive, type Quantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type { Pod, ResourceRequirements, StatusRequests } from '../../model/pod.ts';
 import { humanBytes } from '../../text/human.ts';
 import { podLevelWithStatus, unclaimedLimits } from '../pods/allocated.ts';
@@ -49,7 +50,7 @@ export function withStatusLimits(pod: Pod): InForce<Pod> {
   const stated = podLevelWithStatus(pod);
   const podLevel = stated && inForce(stated, 'the pod', false);
   return {
-    pod: warnings.length === 0 ? pod : { ...pod, containers, ...(podLevel && { podLevel }) },
+    pod: warnings.length === 0 ? pod : { ...pod, containers, ...defined({ podLevel }) },
     warnings,
   };
 }

@@ -16,6 +16,7 @@ import { withRestoredValues } from '../../../cgroup/write/restored-values.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '../../../config/policy.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { counted } from '../../text/human.ts';
 import { ancestorWarnings } from './ancestor-warnings.ts';
 import { ineffectiveValueWarnings } from './ineffective-values.ts';
@@ -92,7 +93,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
       ...oomRiskWarnings(desired, inputs),
       ...postponedWarnings(postponed.size),
     ],
-    ...(effective === undefined ? {} : { effective }),
+    ...defined({ effective }),
     throttling: throttlingOutlook(entries, inputs),
   };
 }
@@ -105,8 +106,7 @@ function plannedPolicy(policy: MemoryQosPolicy): PlannedPolicy {
     memoryReservationPolicy,
     protection,
     ...(kubeletMinor === undefined ? {} : { kubeletVersion: `1.${kubeletMinor}` }),
-    ...(protectsByDefault === undefined ? {} : { protectsByDefault }),
-    ...(policy.leftToKubelet && { leftToKubelet: policy.leftToKubelet }),
+    ...defined({ protectsByDefault, leftToKubelet: policy.leftToKubelet }),
   };
 }
 
@@ -159,8 +159,7 @@ export function qosInputs(inputs: PlanInputs): QosInputs {
       capacityBytes: machine.memoryCapacityBytes,
       swapTotalBytes: machine.swapTotalBytes,
       reserved: reservedCgroups(kubelet, layout),
-      ...(currentRootMin === undefined ? {} : { currentRootMin }),
-      ...(snapshot === undefined ? {} : { current: snapshot.byCgroup }),
+      ...defined({ currentRootMin, current: snapshot && snapshot.byCgroup }),
     },
     policy,
     layout,
@@ -178,15 +177,14 @@ function plannedNode(inputs: PlanInputs): PlannedNode {
   const allocatable = capacity === undefined ? undefined : absoluteAllocatableBytes(capacity, kubelet);
   const status = statusAllocatable(inputs, capacity);
   return {
-    ...(capacity === undefined ? {} : { memoryCapacityBytes: capacity }),
-    ...(allocatable === undefined ? {} : { memoryAllocatableBytes: allocatable }),
-    ...(status === undefined ? {} : { statusAllocatableBytes: status }),
+    ...defined({
+      memoryCapacityBytes: capacity,
+      memoryAllocatableBytes: allocatable,
+      statusAllocatableBytes: status,
+    }),
     pageSizeBytes: machine.pageSizeBytes,
     cgroupDriver: layout.driver,
-    ...(machine.kernelRelease === undefined ? {} : { kernelRelease: machine.kernelRelease }),
-    ...(machine.memoryRecursiveProt === undefined
-      ? {}
-      : { memoryRecursiveProt: machine.memoryRecursiveProt }),
+    ...defined({ kernelRelease: machine.kernelRelease, memoryRecursiveProt: machine.memoryRecursiveProt }),
   };
 }
 

@@ -34,10 +34,10 @@ export interface PlanInputs {
   /** Undefined: offline. */
   readonly snapshot: CgroupSnapshot | undefined;
   /** For what the snapshot does not have, such as optional files and memory.stat. */
-  readonly tree?: FileTree | undefined;
-  readonly journal?: Journal | undefined;
+  readonly tree?: FileTree;
+  readonly journal?: Journal;
   /** The kubelet's statistics, for usage that the tree does not give. */
-  readonly reportedMemory?: ReportedMemory | undefined;
+  readonly reportedMemory?: ReportedMemory;
   /** Whether `run` would relieve a container that stalls at memory.high. */
   readonly hasRelief?: boolean;
   /** `pods` is missing some running pods, so the plan lowers no protection. */

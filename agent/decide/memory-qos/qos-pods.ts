@@ -89,8 +89,8 @@ function qosPod(allocated: Pod, context: Context): QosPod {
     sandbox,
     ...(isCritical(pod) ? { isCritical: true } : {}),
     ...(pod.isResizeInProgress === true ? { isResizing: true } : {}),
-    ...(context.overrides && { overrides: limitOverrides(pod, context.overrides) }),
-    ...(reading?.workingSetBytes === undefined ? {} : { workingSetBytes: reading.workingSetBytes }),
+    overrides: context.overrides && limitOverrides(pod, context.overrides),
+    workingSetBytes: reading?.workingSetBytes === undefined ? undefined : reading.workingSetBytes,
   };
 }
 

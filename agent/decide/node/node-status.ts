@@ -6,6 +6,7 @@ import {
   type Threshold,
   type ThresholdBasis,
 } from '../../../config/signal.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type { AgentView, ReportedAgentState, ReportedThreshold } from '../../model/agent-view.ts';
 import type { ForecastEntry } from '../../model/forecast.ts';
 import type { Pressure, Readings, SignalAmounts, Taint } from '../../model/node.ts';
@@ -114,7 +115,7 @@ export function withAgentState(status: NodeStatus, memory: ReportedAgentState): 
     conditions: memory.conditions,
     taints: pressureTaints(memory.conditions),
     agent: memory.view,
-    ...(memory.forecasts === undefined ? {} : { forecasts: memory.forecasts }),
+    ...defined({ forecasts: memory.forecasts }),
   };
 }
 

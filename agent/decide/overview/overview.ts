@@ -40,15 +40,15 @@ import { whyBefore } from './tie-break.ts';
 /** What an overview is made from. One line of a trace is enough; what is left out is shown as unknown. */
 export interface OverviewInputs extends DecisionInputs, Omit<Trends, 'memoryTrend'> {
   readonly wallMs: number;
-  readonly nodeName?: string | undefined;
+  readonly nodeName?: string;
   /** The evictions that the agent's tick withheld. */
   readonly withheld?: readonly Withheld[];
   readonly assumes?: readonly Assumption[];
   readonly agent?: OverviewAgent;
-  readonly psi?: Pressure | null | undefined;
-  readonly tree?: MemoryTree | undefined;
+  readonly psi?: Pressure | null;
+  readonly tree?: MemoryTree;
   readonly containers?: readonly WatchedContainer[];
-  readonly recent?: RecentActions | undefined;
+  readonly recent?: RecentActions;
   readonly warnings?: readonly string[];
 }
 

@@ -6,6 +6,7 @@ import {
   subtractQuantities,
   ZERO,
 } from '../../../config/numbers/quantity.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type { Claiming, Pod, ResourceRequirements, Resources, StatusRequests } from '../../model/pod.ts';
 
 /** The resources that can be resized in place (KEP-1287). */
@@ -31,7 +32,7 @@ export function asAllocated(pod: Pod): Pod {
   return {
     ...pod,
     containers: pod.containers.map((container) => ({ ...container, ...allocation(container) })),
-    ...(podLevel === undefined ? {} : { podLevel: allocation(podLevel) }),
+    ...defined({ podLevel: podLevel && allocation(podLevel) }),
   };
 }
 
@@ -94,7 +95,7 @@ export function podLevelWithStatus({
   return {
     ...podLevel,
     allocatedRequests: asStated(podLevel.requests, allocatedRequests),
-    ...(actualLimits === undefined ? {} : { actualLimits: asStated(podLevel.limits, actualLimits) }),
+    ...defined({ actualLimits: actualLimits && asStated(podLevel.limits, actualLimits) }),
   };
 }
 

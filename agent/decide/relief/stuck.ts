@@ -55,9 +55,9 @@ export interface ThrottleHistory {
   readonly baseline: ThrottleSample;
   readonly baselineAtMs: number;
   readonly throttledAtMs: number;
-  readonly stall?: Stall | undefined;
+  readonly stall?: Stall;
   /** While it is relieved: since when it would fit under the original value. */
-  readonly fitsSinceMs?: number | undefined;
+  readonly fitsSinceMs?: number;
 }
 
 export interface StuckObservation {

@@ -132,11 +132,10 @@ function taintEviction(
   const afterSeconds = shortest === undefined ? 0n : secondsOf(shortest);
   return {
     taint,
-    ...(shortest === undefined ? {} : { toleration: shortest }),
+    toleration: shortest,
     afterSeconds,
-    ...(taint.timeAddedMs === undefined
-      ? {}
-      : { atMs: taint.timeAddedMs + Number(afterSeconds) * MS_PER_SECOND }),
+    atMs:
+      taint.timeAddedMs === undefined ? undefined : taint.timeAddedMs + Number(afterSeconds) * MS_PER_SECOND,
   };
 }
 

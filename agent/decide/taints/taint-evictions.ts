@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import type { EvictionOrder, TaintCause, WithheldForTaint } from '../../model/eviction.ts';
 import type { Taint } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
@@ -72,7 +73,7 @@ export function waitingForTaints(
     .map(({ pod: { namespace, name, uid }, deadlineMs }) => ({
       namespace,
       name,
-      ...(uid === undefined ? {} : { uid }),
+      ...defined({ uid }),
       evictAtMs: deadlineMs,
     }));
 }

@@ -193,9 +193,7 @@ export function tolerationEntry(toleration: Toleration): TolerationEntry {
     operator: toleration.operator === '' ? 'Equal' : toleration.operator,
     ...(toleration.value === '' ? {} : { value: toleration.value }),
     ...(toleration.effect === '' ? {} : { effect: toleration.effect }),
-    ...(toleration.tolerationSeconds === undefined
-      ? {}
-      : { tolerationSeconds: toleration.tolerationSeconds }),
+    tolerationSeconds: toleration.tolerationSeconds,
   };
 }
 

@@ -1,8 +1,8 @@
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import type { TextFile } from '../../../config/finding.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { present } from '../files/present.ts';
 import { aboutToParse } from '../files/slow-input.ts';
 import type { KubeletStartup } from './kubelet-startup.ts';
 import type { CapturedInput, CaptureManifest } from './manifest.ts';
@@ -42,18 +42,17 @@ export function capturedTexts(root: CapturedRoot): CapturedTexts | undefined {
   const { inputs } = root.capture;
   const text = (input: CapturedInput): TextFile => readInput(root, input);
   return {
-    ...present('kubeletMain', inputs.kubeletConfig && text(inputs.kubeletConfig)),
+    kubeletMain: inputs.kubeletConfig && text(inputs.kubeletConfig),
     kubeletDropIns: inputs.kubeletDropIns.map(text),
-    ...present('kubeletStartup', inputs.kubeletStartup),
-    ...present('nodeqosMain', inputs.nodeqosConfig && text(inputs.nodeqosConfig)),
+    kubeletStartup: inputs.kubeletStartup,
+    nodeqosMain: inputs.nodeqosConfig && text(inputs.nodeqosConfig),
     nodeqosDropIns: inputs.nodeqosDropIns.map(text),
-    ...present('pods', inputs.pods && text(inputs.pods)),
+    ...defined({ pods: inputs.pods && text(inputs.pods) }),
     podWarnings: inputs.podWarnings,
-    ...present('node', inputs.node && text(inputs.node)),
-    ...present('statsSummary', inputs.statsSummary && text(inputs.statsSummary)),
-    ...present('nodeName', inputs.nodeName),
-    ...present('memoryCapacityBytes', inputs.memoryCapacityBytes),
-    ...present('cgroupDriver', inputs.cgroupDriver),
+    ...defined({ node: inputs.node && text(inputs.node) }),
+    statsSummary: inputs.statsSummary && text(inputs.statsSummary),
+    ...defined({ nodeName: inputs.nodeName, memoryCapacityBytes: inputs.memoryCapacityBytes }),
+    cgroupDriver: inputs.cgroupDriver,
   };
 }
 

@@ -1,8 +1,8 @@
 import type { KubeletFlags } from '../../../config/kubelet/flags.ts';
 import type { KubeletReadOptions } from '../../../config/kubelet/read.ts';
 import { fieldAt, numberAt, textAt } from '../../../config/kubelet/values.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { asRecord, asString, type PlainValue } from '../../../config/text/plain-value.ts';
-import { present } from '../files/present.ts';
 
 /** What a capture knows of the kubelet besides its files. */
 export type KubeletStartup = Pick<KubeletReadOptions, 'version' | 'flags' | 'hasDropInDirectory'>;
@@ -24,8 +24,8 @@ function readFlags(value: PlainValue | undefined): KubeletFlags | undefined {
   return (
     fields && {
       file: textAt(value, 'file'),
-      ...present('config', asString(fieldAt(value, 'config'))),
-      ...present('configDir', asString(fieldAt(value, 'configDir'))),
+      ...defined({ config: asString(fieldAt(value, 'config')) }),
+      configDir: asString(fieldAt(value, 'configDir')),
       fields,
     }
   );

@@ -2,6 +2,7 @@ import { stringify } from 'lossless-json';
 import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
+import { defined } from '../../../config/text/defined.ts';
 import {
   asInteger,
   asList,
@@ -13,7 +14,6 @@ import {
 } from '../../../config/text/plain-value.ts';
 import type { HostFacts } from '../../model/host.ts';
 import type { FilesystemStats, NodeFilesystems } from '../../model/node.ts';
-import { present } from '../files/present.ts';
 import { type KubeletStartup, readKubeletStartup } from './kubelet-startup.ts';
 
 /** A file or directory that existed but was unreadable; reading it from the capture fails the same way. */
@@ -139,7 +139,7 @@ export function readManifest(value: PlainValue): Parsed<CaptureManifest> {
     pageSizeBytes: Number(pageSize),
     inputs,
     ...(filesystems === 'none' ? {} : { filesystems }),
-    ...present('host', readHost(asRecord(valueAt(document, 'host')))),
+    ...defined({ host: readHost(asRecord(valueAt(document, 'host'))) }),
     failures,
   });
 }
@@ -164,19 +164,21 @@ function readInputs(record: PlainRecord | undefined): CapturedInputs | undefined
   }
   const single = (key: string): CapturedInput | undefined => readInput(valueAt(record, key) ?? null);
   return {
-    ...present('kubeletConfig', single('kubeletConfig')),
+    kubeletConfig: single('kubeletConfig'),
     kubeletDropIns,
-    ...present('kubeletStartup', readKubeletStartup(valueAt(record, 'kubeletStartup'))),
-    ...present('nodeqosConfig', single('nodeqosConfig')),
+    kubeletStartup: readKubeletStartup(valueAt(record, 'kubeletStartup')),
+    nodeqosConfig: single('nodeqosConfig'),
     nodeqosDropIns,
-    ...present('pods', single('pods')),
+    ...defined({ pods: single('pods') }),
     podWarnings,
-    ...present('node', single('node')),
-    ...present('statsSummary', single('statsSummary')),
-    ...present('nodeName', asString(valueAt(record, 'nodeName'))),
-    ...present('memoryCapacityBytes', asInteger(valueAt(record, 'memoryCapacityBytes'))),
-    ...present('cgroupDriver', readDriver(valueAt(record, 'cgroupDriver'))),
-    ...present('stopFile', record?.['stopFile'] === null ? null : asString(valueAt(record, 'stopFile'))),
+    ...defined({ node: single('node') }),
+    statsSummary: single('statsSummary'),
+    ...defined({
+      nodeName: asString(valueAt(record, 'nodeName')),
+      memoryCapacityBytes: asInteger(valueAt(record, 'memoryCapacityBytes')),
+    }),
+    cgroupDriver: readDriver(valueAt(record, 'cgroupDriver')),
+    stopFile: record?.['stopFile'] === null ? null : asString(valueAt(record, 'stopFile')),
   };
 }
 
@@ -214,12 +216,12 @@ function readHost(record: PlainRecord | undefined): HostFacts | undefined {
   const text = (key: string): string | undefined => asString(valueAt(record, key));
   const cpuCount = asInteger(valueAt(record, 'cpuCount'));
   return {
-    ...present('operatingSystem', text('operatingSystem')),
-    ...present('kernel', text('kernel')),
-    ...present('architecture', text('architecture')),
-    ...present('virtualisation', text('virtualisation')),
-    ...present('cpuCount', cpuCount === undefined ? undefined : Number(cpuCount)),
-    ...present('memoryTotalBytes', asInteger(valueAt(record, 'memoryTotalBytes'))),
+    operatingSystem: text('operatingSystem'),
+    kernel: text('kernel'),
+    architecture: text('architecture'),
+    virtualisation: text('virtualisation'),
+    cpuCount: cpuCount === undefined ? undefined : Number(cpuCount),
+    memoryTotalBytes: asInteger(valueAt(record, 'memoryTotalBytes')),
   };
 }
 

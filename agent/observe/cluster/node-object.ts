@@ -2,6 +2,7 @@ import { formatFinding, type TextFile } from '../../../config/finding.ts';
 import { type Quantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { taintFault } from '../../../config/taints/taint.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { readObjectDocuments } from '../../../config/text/document.ts';
 import { asList, asRecord, asString, type PlainValue, valueAt } from '../../../config/text/plain-value.ts';
 import { isCordonTaint, isSameTaint, withCordon } from '../../decide/taints/taint.ts';
@@ -119,9 +120,9 @@ function nodeOf(value: PlainValue): NodeObject {
   return {
     name,
     labels: node.map('metadata').texts('labels'),
-    ...(kubeletVersion === undefined ? {} : { kubeletVersion }),
-    ...(capacity === undefined ? {} : { memoryCapacityBytes: quantityToInteger(capacity) }),
-    ...(allocatable === undefined ? {} : { memoryAllocatableBytes: quantityToInteger(allocatable) }),
+    kubeletVersion,
+    ...defined({ memoryCapacityBytes: capacity && quantityToInteger(capacity) }),
+    memoryAllocatableBytes: allocatable && quantityToInteger(allocatable),
     hugepagesCapacityBytes: hugepages(status.quantities('capacity')),
     capacity: status.quantities('capacity'),
     ...(status.has('allocatable') ? { allocatable: status.quantities('allocatable') } : {}),
@@ -129,7 +130,7 @@ function nodeOf(value: PlainValue): NodeObject {
     isUnschedulable: node.map('spec').flag('unschedulable') === true,
     ...(isCordonUnlisted(node.map('spec')) ? { isCordonUnlisted: true } : {}),
     conditions: conditionsOf(status),
-    ...(operatingSystem === undefined ? {} : { operatingSystem }),
+    operatingSystem,
     ...(status.map('features').flag('supplementalGroupsPolicy') === true
       ? { hasSupplementalGroupsPolicy: true }
       : {}),
@@ -210,7 +211,7 @@ export function readClusterNode(node: Fields): ClusterNode {
     taints: readTaints(node.map('spec')),
     ...(isCordonUnlisted(node.map('spec')) ? { isCordonUnlisted: true } : {}),
     kubeletVersion: status.map('nodeInfo').text('kubeletVersion'),
-    ...(allocatable === undefined ? {} : { allocatable }),
+    allocatable,
     conditions: status
       .maps('conditions')
       .map((condition) => ({ type: condition.text('type') ?? '', status: condition.text('status') ?? '' })),

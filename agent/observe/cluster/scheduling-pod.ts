@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import type { KeyPath } from '../../../config/text/document.ts';
 import type { PlainValue } from '../../../config/text/plain-value.ts';
 import { DEFAULT_SCHEDULER, type PodResourceClaim, type SchedulingPod } from '../../model/cluster.ts';
@@ -6,7 +7,6 @@ import type { Labels } from '../../model/selector.ts';
 import { instantOf } from '../../text/instant.ts';
 import { cacheKey } from '../../text/json-text.ts';
 import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
-import { present } from '../files/present.ts';
 import { readPreemptionPolicy } from '../pods/pod-groups.ts';
 import { readPod } from '../pods/podspec.ts';
 import {
@@ -61,8 +61,10 @@ export class SchedulingPodReader {
     if (known !== undefined) return known;
     const affinity = spec.map('affinity');
     const read = {
-      ...present('requiredNodeTerms', readNodeTerms(affinity.map('nodeAffinity'), REQUIRED)),
-      ...present('podAffinity', readPodAffinity(affinity, labels)),
+      ...defined({
+        requiredNodeTerms: readNodeTerms(affinity.map('nodeAffinity'), REQUIRED),
+        podAffinity: readPodAffinity(affinity, labels),
+      }),
     };
     this.#affinities.set(key, read);
     return read;
@@ -91,22 +93,17 @@ function readPendingFields(pod: Fields, labels: Labels): SchedulingFields {
     ...spec.maps('volumes').flatMap((volume) => volume.map('image').text('reference') ?? []),
   ];
   return {
-    ...present('nominatedNodeName', pod.map('status').text('nominatedNodeName')),
-    ...present('createdAt', readTime(pod.map('metadata'), 'creationTimestamp')),
-    ...present('schedulerName', schedulerName === DEFAULT_SCHEDULER ? undefined : schedulerName),
-    ...present(
-      'schedulingGates',
-      nonEmpty(spec.maps('schedulingGates').map((gate) => gate.text('name') ?? '')),
-    ),
-    ...present(
-      'preferredNodeTerms',
-      nonEmpty(readPreferredNodeTerms(spec.map('affinity').map('nodeAffinity'))),
-    ),
-    ...present(
-      'spreadConstraints',
-      nonEmpty(spec.maps('topologySpreadConstraints').map((one) => readSpreadConstraint(one, labels))),
-    ),
-    ...present('nodeFeatures', nonEmpty(readNodeFeatures(spec))),
+    ...defined({
+      nominatedNodeName: pod.map('status').text('nominatedNodeName'),
+      createdAt: readTime(pod.map('metadata'), 'creationTimestamp'),
+      schedulerName: schedulerName === DEFAULT_SCHEDULER ? undefined : schedulerName,
+      schedulingGates: nonEmpty(spec.maps('schedulingGates').map((gate) => gate.text('name') ?? '')),
+      preferredNodeTerms: nonEmpty(readPreferredNodeTerms(spec.map('affinity').map('nodeAffinity'))),
+      spreadConstraints: nonEmpty(
+        spec.maps('topologySpreadConstraints').map((one) => readSpreadConstraint(one, labels)),
+      ),
+      nodeFeatures: nonEmpty(readNodeFeatures(spec)),
+    }),
     images: images.map((image) =>
       image.lastIndexOf(':') > image.lastIndexOf('/') ? image : `${image}:latest`,
     ),

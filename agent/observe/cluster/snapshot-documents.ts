@@ -1,4 +1,5 @@
 import { formatFinding, type TextFile } from '../../../config/finding.ts';
+import { defined } from '../../../config/text/defined.ts';
 import {
   type KeyPath,
   parseJson,
@@ -109,7 +110,7 @@ export function* snapshotObjects(
 
 function objectOf(value: PlainValue, path: KeyPath, kind: string): SnapshotObject {
   const apiVersion = new Fields(value, path).text('apiVersion');
-  return { kind, ...(apiVersion === undefined ? {} : { apiVersion }), value, path };
+  return { kind, ...defined({ apiVersion }), value, path };
 }
 
 function kindOf(object: Fields, fallback: string | undefined, wanted: string): string {

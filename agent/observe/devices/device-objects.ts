@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import { deviceTaintEffect } from '../../decide/taints/device-taints.ts';
 import type {
   AllocatedDevice,
@@ -8,7 +9,6 @@ import type {
   ResourceClaim,
 } from '../../model/device.ts';
 import { FieldFault, type Fields } from '../files/fields.ts';
-import { present } from '../files/present.ts';
 import { readToleration } from '../pods/podspec.ts';
 
 /** The devices of one ResourceSlice, and its pool generation. */
@@ -32,7 +32,7 @@ export function readResourceSlice(object: Fields): SliceDevices {
       pool,
       device: required(device, 'name'),
       taints: body.maps('taints').map(readDeviceTaint),
-      ...(nodeName === undefined ? {} : { nodeName }),
+      ...defined({ nodeName }),
     };
   });
   return { driver, pool, generation: spec.map('pool').integer('generation', 64) ?? 0n, devices };
@@ -112,7 +112,7 @@ function readDeviceTaint(taint: Fields): DeviceTaint {
     key: required(taint, 'key'),
     value: taint.text('value') ?? '',
     effect: effect.value,
-    ...present('timeAddedMs', taint.timeMs('timeAdded')),
+    timeAddedMs: taint.timeMs('timeAdded'),
   };
 }
 

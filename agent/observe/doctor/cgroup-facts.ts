@@ -8,7 +8,6 @@ import type {
   CgroupLevel,
   Hierarchy,
 } from '../../decide/doctor/facts.ts';
-import { present } from '../files/present.ts';
 import {
   cgroup2Fault,
   cgroup2MountAt,
@@ -33,17 +32,17 @@ export function cgroupFacts(root: NodeRoot, layout: CgroupLayout, overrides: boo
   const rootRead = cgroups.readFile('cgroup.controllers');
   return {
     mountPoint: cgroups.nameOf(''),
-    ...present('hierarchy', mounts && hierarchyOf(mounts, mount)),
-    ...present('options', mount?.options),
-    ...present('fault', cgroup2Fault(root)?.message),
+    hierarchy: mounts && hierarchyOf(mounts, mount),
+    options: mount?.options,
+    fault: cgroup2Fault(root)?.message,
     rootRead: rootRead.kind === 'failed' ? { code: rootRead.code } : rootRead.kind,
     isNested: isNestedRoot(cgroups),
     levels: levelsOf(cgroups, layout),
     kubepods,
     files: rootRead.kind === 'read' ? filesOf(root, kubepods) : {},
-    ...present('limitWrite', limitWrite(root, kubepods, overrides)),
+    limitWrite: limitWrite(root, kubepods, overrides),
     ancestors: layout.ancestors.map((cgroup) => protectionOf(cgroups, cgroup)),
-    ...present('stray', findStrayProcesses(cgroups)),
+    stray: findStrayProcesses(cgroups),
     placements: countPlacements(cgroups, layout),
   };
 }
@@ -71,8 +70,8 @@ function levelOf(tree: FileTree, cgroup: string, role: CgroupLevel['role']): Cgr
     cgroup,
     role,
     isThere: tree.readDirectory(cgroup).kind !== 'missing',
-    ...present('controllers', wordsOf(tree, `${prefix}cgroup.controllers`)),
-    ...present('subtreeControl', wordsOf(tree, `${prefix}cgroup.subtree_control`)),
+    controllers: wordsOf(tree, `${prefix}cgroup.controllers`),
+    subtreeControl: wordsOf(tree, `${prefix}cgroup.subtree_control`),
   };
 }
 
@@ -111,5 +110,5 @@ function protectionOf(tree: FileTree, cgroup: string): AncestorProtection {
     const read = tree.readFile(`${cgroup}/${file}`);
     return read.kind === 'read' ? parseLimit(read.text) : undefined;
   };
-  return { cgroup, ...present('min', limit('memory.min')), ...present('low', limit('memory.low')) };
+  return { cgroup, min: limit('memory.min'), low: limit('memory.low') };
 }

@@ -1,9 +1,9 @@
 import { closeSync } from 'node:fs';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { parsePressure } from '../../../cgroup/tree/parse.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type { KernelFacts, PressureFacts } from '../../decide/doctor/facts.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
-import { present } from '../files/present.ts';
 import type { MachineObservation } from '../node/machine.ts';
 import type { NodeRoot } from '../node/root.ts';
 import { PRESSURE_TRIGGERS } from '../wake/psi.ts';
@@ -24,12 +24,14 @@ export function kernelFacts(
   const isKnown =
     isPageSizeGiven || (isSeen && machine.warnings.every(({ code }) => code !== 'page-size-unknown'));
   return {
-    ...present('release', machine.kernelRelease),
-    ...present('memoryCapacityBytes', machine.memoryCapacityBytes),
+    release: machine.kernelRelease,
+    ...defined({ memoryCapacityBytes: machine.memoryCapacityBytes }),
     nesting: machine.nesting,
-    ...present('pageSizeBytes', isKnown ? machine.pageSizeBytes : undefined),
-    ...present('swapTotalBytes', readSwapTotal(root.files)),
-    ...present('pidfd', root.kind === 'host' && isNative(native) ? tryPidfd(native) : undefined),
+    ...defined({
+      pageSizeBytes: isKnown ? machine.pageSizeBytes : undefined,
+      swapTotalBytes: readSwapTotal(root.files),
+    }),
+    pidfd: root.kind === 'host' && isNative(native) ? tryPidfd(native) : undefined,
   };
 }
 
@@ -62,9 +64,9 @@ export function pressureFacts(
   return {
     memory,
     file: files.nameOf(FILE),
-    ...present('bootOption', bootOption(files)),
-    ...present('built', release === undefined ? undefined : builtWith(files, release)),
-    ...present('trigger', canTry ? tryTriggers(native, files.nameOf(FILE)) : undefined),
+    bootOption: bootOption(files),
+    built: release === undefined ? undefined : builtWith(files, release),
+    trigger: canTry ? tryTriggers(native, files.nameOf(FILE)) : undefined,
   };
 }
 

@@ -29,7 +29,7 @@ export interface KubeletFiles extends ConfigurationTexts {
 /** Where the kubelet's configuration is: paths inside the root. */
 export interface KubeletFilePaths {
   readonly file: string | undefined;
-  readonly dropInDir?: string | undefined;
+  readonly dropInDir?: string;
 }
 
 const NODEQOS_FILE = 'etc/nodeqos/nodeqos.yaml';

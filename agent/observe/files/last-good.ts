@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import { pathSignature } from '../../../config/watch.ts';
 import { Failure } from '../../exit.ts';
 
@@ -46,7 +47,7 @@ export class LastGood<T> {
     return {
       value: this.#value,
       ageMs: this.#goodAtMs === undefined ? 0 : nowMs - this.#goodAtMs,
-      ...(this.#failure === undefined ? {} : { whyUnavailable: this.#failure.message }),
+      ...defined({ whyUnavailable: this.#failure && this.#failure.message }),
     };
   }
 

@@ -9,11 +9,11 @@ import {
 } from '../../../cgroup/tree/parse.ts';
 import { isPopulated } from '../../../cgroup/tree/populated.ts';
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Compatibility } from '../../decide/pods/resources.ts';
 import type { Pod, PodUsage, UsageByUid, UsageDetail } from '../../model/pod.ts';
-import { present } from '../files/present.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import type { SwapUse } from './node-counters.ts';
 
@@ -67,10 +67,10 @@ export function readCgroupUsage(
       ...memory,
       ...readSwap(cgroups, cgroup, swap),
       ...readTasks(cgroups, cgroup, detail),
-      ...present(
-        'containerMemoryBytes',
-        detail === 'full' ? containerWorkingSets(cgroups, layout, pod, cgroup) : undefined,
-      ),
+      ...defined({
+        containerMemoryBytes:
+          detail === 'full' ? containerWorkingSets(cgroups, layout, pod, cgroup) : undefined,
+      }),
     });
   }
   return { usage, warnings: [...absent, ...unreadable] };
@@ -128,15 +128,17 @@ function readMemory(reader: CgroupReader, pod: Pod, cgroup: string): PodUsage {
     ...(current === undefined || stat.inactive_file === undefined
       ? {}
       : { memoryWorkingSetBytes: workingSetBytes(current, stat.inactive_file) }),
-    ...present('activeFileBytes', stat.active_file),
-    ...present('reclaimableSlabBytes', stat.slab_reclaimable),
-    ...present('hugetlbBytes', stat.hugetlb),
+    ...defined({
+      activeFileBytes: stat.active_file,
+      reclaimableSlabBytes: stat.slab_reclaimable,
+      hugetlbBytes: stat.hugetlb,
+    }),
   };
 }
 
 function readSwap(cgroups: FileTree, cgroup: string, swap: SwapUse): PodUsage {
   if (swap === 'none') return {};
-  return present('swapBytes', swap === 'empty' ? 0n : swappedBytes(cgroups, cgroup));
+  return defined({ swapBytes: swap === 'empty' ? 0n : swappedBytes(cgroups, cgroup) });
 }
 
 function readTasks(cgroups: FileTree, cgroup: string, detail: UsageDetail): PodUsage {
@@ -147,7 +149,7 @@ function readTasks(cgroups: FileTree, cgroup: string, detail: UsageDetail): PodU
     detail === 'full' || taskCount === undefined
       ? countProcesses(cgroups, cgroup, cgroups.readDirectory(cgroup))
       : undefined;
-  return { ...present('taskCount', taskCount), ...present('processCount', processCount) };
+  return { ...defined({ taskCount, processCount }) };
 }
 
 /**

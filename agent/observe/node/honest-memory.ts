@@ -26,7 +26,7 @@ interface ScannedNode {
 
 interface ScanRules {
   readonly hasOwnThresholds?: boolean;
-  readonly accounting?: MemoryAccounting | undefined;
+  readonly accounting?: MemoryAccounting;
   readonly thresholds: readonly Threshold[];
   /** A trace may be replayed under any accounting. */
   readonly isTraced: boolean;

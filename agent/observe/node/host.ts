@@ -2,7 +2,6 @@ import { arch, cpus, release } from 'node:os';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { HostFacts } from '../../model/host.ts';
-import { present } from '../files/present.ts';
 
 type HostFiles = Pick<FileTree, 'readFile'>;
 
@@ -36,12 +35,12 @@ export async function observeHost(files: HostFiles): Promise<HostFacts> {
   // mem() only reads /proc. The library's osInfo(), system() and cpu() run programs through a shell.
   const memory = await information.mem().catch(() => undefined);
   return {
-    ...present('operatingSystem', operatingSystem(files)),
+    operatingSystem: operatingSystem(files),
     kernel: release(),
     architecture: arch(),
-    ...present('virtualisation', virtualisation(files)),
-    ...present('cpuCount', cpus().length || undefined),
-    ...present('memoryTotalBytes', memory && BigInt(memory.total)),
+    virtualisation: virtualisation(files),
+    cpuCount: cpus().length || undefined,
+    memoryTotalBytes: memory && BigInt(memory.total),
   };
 }
 

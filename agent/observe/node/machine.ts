@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { endianness } from 'node:os';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type { HugepageReservation, Nesting } from '../../model/node.ts';
-import { present } from '../files/present.ts';
 import { cgroup2MountAt, type Mount, parseMounts } from './cgroup2.ts';
 import { observeNesting } from './nested-root.ts';
 import { ownNamespaceRoot } from './own-cgroup.ts';
@@ -57,16 +57,20 @@ export function observeMachine(root: NodeRoot): MachineObservation {
   // A mount of another namespace may carry other options, so a root without the file tells nothing.
   const mount = cgroup2MountAt(mounts, cgroupMountPoint(root));
   return {
-    ...present('memoryCapacityBytes', meminfo.get('MemTotal')),
-    ...present('memAvailableBytes', meminfo.get('MemAvailable')),
-    ...present('swapTotalBytes', meminfo.get('SwapTotal')),
-    ...present('hugepagesBytes', hugepagesIn(meminfo)),
-    ...present('kernelRelease', readWord(root.files, 'proc/sys/kernel/osrelease')),
-    ...present('memoryRecursiveProt', mount?.options.includes('memory_recursiveprot')),
+    ...defined({
+      memoryCapacityBytes: meminfo.get('MemTotal'),
+      memAvailableBytes: meminfo.get('MemAvailable'),
+      swapTotalBytes: meminfo.get('SwapTotal'),
+      hugepagesBytes: hugepagesIn(meminfo),
+      kernelRelease: readWord(root.files, 'proc/sys/kernel/osrelease'),
+      memoryRecursiveProt: mount?.options.includes('memory_recursiveprot'),
+    }),
     ...(mount?.options.includes('memory_localevents') === true && { memoryLocalEvents: true }),
-    ...present('ownNamespaceRoot', observeOwnNamespaceRoot(root, mount)),
-    ...present('nesting', observeNesting(root.cgroups, mounts)),
-    ...present('bootId', readBootId(root.files)),
+    ...defined({
+      ownNamespaceRoot: observeOwnNamespaceRoot(root, mount),
+      nesting: observeNesting(root.cgroups, mounts),
+      bootId: readBootId(root.files),
+    }),
     ...pageSize,
   };
 }

@@ -155,12 +155,12 @@ export function swapUseIn(meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>): Sw
 
 /** Task counts and pressure from /proc; an unreadable number is absent. */
 export interface ProcNumbers {
-  readonly pidMax?: bigint | undefined;
-  readonly threadsMax?: bigint | undefined;
+  readonly pidMax?: bigint;
+  readonly threadsMax?: bigint;
   /** Tasks, threads included. */
-  readonly tasks?: bigint | undefined;
+  readonly tasks?: bigint;
   /** /proc/pressure/memory; absent if the kernel has none or it is off. */
-  readonly memoryPressure?: Pressure | undefined;
+  readonly memoryPressure?: Pressure;
 }
 
 /** Reads /proc below a node's root. Throws nothing. */

@@ -1,6 +1,7 @@
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import { isPopulated } from '../../../cgroup/tree/populated.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { withArc } from '../../decide/eviction/signals/honest.ts';
 import { plausiblePodUsage, plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
 import { filesystemLayout, signalReadings } from '../../decide/eviction/signals/signals.ts';
@@ -62,7 +63,7 @@ function readSignals(
   return {
     readings,
     psi: counters.memoryPressure ?? null,
-    ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
+    ...defined({ memAvailableBytes }),
     arcBytes: counters.arcBytes,
     activeFileBytes: counters.activeFileBytes,
     podsFreeableBytes,
@@ -70,7 +71,7 @@ function readSignals(
     swapFreeBytes,
     cacheTurnoverBytes,
     unreclaimableBytes,
-    ...(counters.hugepages === undefined ? {} : { hugepages: counters.hugepages }),
+    ...defined({ hugepages: counters.hugepages }),
     layout: filesystemLayout(counters.filesystems),
     unavailableReasons: [...warnings.map(({ message }) => message), ...unavailableReasons],
   };

@@ -1,6 +1,7 @@
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { compareLimits, type Limit, parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { withArc } from '../../decide/eviction/signals/honest.ts';
 import {
   type OwnMemory,
@@ -10,7 +11,6 @@ import {
 } from '../../decide/eviction/signals/own-pages.ts';
 import type { HiddenMemory } from '../../decide/eviction/thresholds/memory-headroom.ts';
 import type { NodeReader } from '../../ports.ts';
-import { present } from '../files/present.ts';
 import { readMeminfo } from './machine.ts';
 import { observeNesting } from './nested-root.ts';
 import { ownNamespaceRoot } from './own-cgroup.ts';
@@ -95,7 +95,7 @@ export function readHiddenMemory(root: NodeRoot): HiddenMemory | undefined {
   const ofNode = observeNesting(root.cgroups, []) === undefined ? ofMachine : 0n;
   return {
     capacityBytes,
-    ...present('kernelBytes', ofNode),
-    ...present('ownProtectedBytes', own && protectedCacheBytes(own)),
+    kernelBytes: ofNode,
+    ...defined({ ownProtectedBytes: own && protectedCacheBytes(own) }),
   };
 }

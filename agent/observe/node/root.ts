@@ -33,7 +33,7 @@ export interface NodeRoot {
 /** The values of `--root` and `--cgroup-root`. */
 export interface RootOptions {
   readonly root: string;
-  readonly cgroupRoot?: string | undefined;
+  readonly cgroupRoot?: string;
 }
 
 /** The file that makes a directory a fake node. */
@@ -93,7 +93,7 @@ function openDirectory(path: string, options: RootOptions): NodeRoot {
     cgroupMountPath,
     stateDirectory: `${path}/var/lib/nodeqos`,
     isFake: hasMarker(onDisk) || hasMarker(cgroups),
-    ...(capture === undefined ? {} : { capture }),
+    capture,
   };
 }
 
@@ -118,7 +118,7 @@ async function openArchive(path: string, options: RootOptions): Promise<NodeRoot
     files,
     cgroups: capture === undefined ? subtree(files, below) : capturedCgroups(files, capture, below),
     isFake: hasMarker(files),
-    ...(capture === undefined ? {} : { capture }),
+    capture,
   };
 }
 

@@ -1,12 +1,12 @@
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { oncePerPod } from '../../decide/pods/per-pod.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import { podMemoryRequestBytes } from '../../decide/pods/resources.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
 import type { TierStats } from '../../model/tick.ts';
-import { present } from '../files/present.ts';
 import type { NodeRoot } from './root.ts';
 
 /**
@@ -22,7 +22,7 @@ export function tierReader(
     if (known?.of !== pods) known = { of: pods, tiers: TIERS.map((qosClass) => requestsOf(qosClass, pods)) };
     return known.tiers.map((tier) => ({
       ...tier,
-      ...present('usageBytes', usageOf(tier.qosClass, root, layout)),
+      ...defined({ usageBytes: usageOf(tier.qosClass, root, layout) }),
     }));
   };
 }

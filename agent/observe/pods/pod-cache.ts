@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import { finishesWithin } from '../../deadline.ts';
 import { Failure } from '../../exit.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
@@ -11,7 +12,6 @@ import type {
   SourcedSnapshot,
 } from '../../ports.ts';
 import { LastGood, type WatchedSource } from '../files/last-good.ts';
-import { present } from '../files/present.ts';
 
 export interface WatchedPodCacheOptions {
   readonly source: PodSource;
@@ -62,10 +62,10 @@ export class WatchedPodCache implements PodCache {
     return {
       pods: this.#pods,
       ageMs: this.#goodAtMs === undefined ? 0 : nowMs - this.#goodAtMs,
-      ...present('notice', notice),
+      notice,
       ...(this.#hasUpdate ? {} : { isAwaited: true }),
-      ...(this.#failure === undefined ? {} : { whyUnavailable: this.#failure.message }),
-      ...(this.#from === undefined ? {} : { from: this.#from }),
+      ...defined({ whyUnavailable: this.#failure && this.#failure.message }),
+      from: this.#from,
     };
   }
 

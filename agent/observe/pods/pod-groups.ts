@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import { resolvedGroup } from '../../decide/pods/group-priority.ts';
 import { GroupTree } from '../../decide/pods/group-tree.ts';
 import type { Resolved } from '../../decide/pods/priority.ts';
@@ -34,14 +35,14 @@ function commonOf(group: Fields, kind: string, minimum: Minimum): Omit<PodGroup,
   const createdAtMs = group.map('metadata').timeMs('creationTimestamp');
   return {
     ...namespacedName(group, kind),
-    ...(parent === undefined ? {} : { parent }),
-    ...(policy === undefined ? {} : { policy }),
-    ...(disruptionMode === undefined ? {} : { disruptionMode }),
-    ...(priorityClassName === undefined ? {} : { priorityClassName }),
+    parent,
+    policy,
+    disruptionMode,
+    ...defined({ priorityClassName }),
     ...(priority === undefined ? {} : { priority: Number(priority) }),
     ...readPreemptionPolicy(spec),
     ...topologyOf(spec.map('schedulingConstraints')),
-    ...(createdAtMs === undefined ? {} : { createdAtMs }),
+    createdAtMs,
   };
 }
 

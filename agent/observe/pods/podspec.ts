@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import type { KeyPath } from '../../../config/text/document.ts';
 import type { PlainValue } from '../../../config/text/plain-value.ts';
 import { withDefaults } from '../../decide/pods/pod-defaults.ts';
@@ -5,7 +6,6 @@ import { isPodLevelResource } from '../../decide/pods/resources.ts';
 import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from '../../model/pod.ts';
 import { ANNOTATION_PREFIX } from '../../model/pod.ts';
 import { FieldFault, Fields, type SharedAmounts } from '../files/fields.ts';
-import { present } from '../files/present.ts';
 import { withClaimedResources } from './claimed-resources.ts';
 import {
   isResizeInProgress,
@@ -49,6 +49,7 @@ function podOf(pod: Fields): Pod {
   const resize = pendingResizeReason(status);
   const name = nameOf(metadata);
   const { uid, cgroupUid, isStatic, isMirror } = identityOf(metadata);
+  const controller = metadata.maps('ownerReferences').find((owner) => owner.flag('controller') === true);
   const read: Unfinished<Pod> = {
     namespace: metadata.text('namespace') ?? 'default',
     name,
@@ -61,44 +62,40 @@ function podOf(pod: Fields): Pod {
     tolerations: spec.maps('tolerations').map(readToleration),
     volumes: spec.maps('volumes').map(volumeOf),
     labels: metadata.texts('labels'),
+    ...defined({
+      uid,
+      cgroupUid,
+      annotations: ownAnnotations(metadata.map('annotations')),
+      nodeName: spec.text('nodeName'),
+      phase: status.text('phase'),
+      disruption: readDisruption(status),
+      startTime: status.text('startTime'),
+      priority: priority === undefined ? undefined : Number(priority),
+      // Only in traces and captures: see report/trace/pod-document.ts.
+      mayBeCritical: pod.map('nodeqos').flag('mayBeCritical') === true || undefined,
+      priorityClassName: spec.text('priorityClassName'),
+      runtimeClassName: spec.text('runtimeClassName'),
+      podGroupName: spec.map('schedulingGroup').text('podGroupName'),
+      controllerKind: controller?.text('kind'),
+      controllerName: controller?.text('name'),
+      controllerUid: controller?.text('uid'),
+      controllerApiVersion: controller?.text('apiVersion'),
+      reportedQosClass: qosClassOf(status.text('qosClass')),
+      podLevel,
+      hostPorts: hostPorts.length === 0 ? undefined : hostPorts,
+      isResizeInfeasible: resize === 'Infeasible' || undefined,
+      isResizeDeferred: resize === 'Deferred' || undefined,
+      isResizeInProgress: isResizeInProgress(status) || undefined,
+      allocatedRequests: statusRequests.allocatedRequests,
+      actualRequests: statusRequests.actualRequests,
+      actualLimits: statusRequests.actualLimits,
+      terminationGracePeriodSeconds: grace === undefined ? undefined : Number(grace),
+    }),
   };
-  add(read, 'uid', uid);
-  add(read, 'cgroupUid', cgroupUid);
-  add(read, 'annotations', ownAnnotations(metadata.map('annotations')));
-  add(read, 'nodeName', spec.text('nodeName'));
-  add(read, 'phase', status.text('phase'));
-  add(read, 'disruption', readDisruption(status));
-  add(read, 'startTime', status.text('startTime'));
-  add(read, 'priority', priority === undefined ? undefined : Number(priority));
-  // Only in traces and captures: see report/trace/pod-document.ts.
-  add(read, 'mayBeCritical', pod.map('nodeqos').flag('mayBeCritical') === true ? true : undefined);
-  add(read, 'priorityClassName', spec.text('priorityClassName'));
-  add(read, 'runtimeClassName', spec.text('runtimeClassName'));
-  add(read, 'podGroupName', spec.map('schedulingGroup').text('podGroupName'));
-  const controller = metadata.maps('ownerReferences').find((owner) => owner.flag('controller') === true);
-  add(read, 'controllerKind', controller?.text('kind'));
-  add(read, 'controllerName', controller?.text('name'));
-  add(read, 'controllerUid', controller?.text('uid'));
-  add(read, 'controllerApiVersion', controller?.text('apiVersion'));
-  add(read, 'reportedQosClass', qosClassOf(status.text('qosClass')));
-  add(read, 'podLevel', podLevel);
-  add(read, 'hostPorts', hostPorts.length === 0 ? undefined : hostPorts);
-  add(read, 'isResizeInfeasible', resize === 'Infeasible' ? true : undefined);
-  add(read, 'isResizeDeferred', resize === 'Deferred' ? true : undefined);
-  add(read, 'isResizeInProgress', isResizeInProgress(status) ? true : undefined);
-  add(read, 'allocatedRequests', statusRequests.allocatedRequests);
-  add(read, 'actualRequests', statusRequests.actualRequests);
-  add(read, 'actualLimits', statusRequests.actualLimits);
-  add(read, 'terminationGracePeriodSeconds', grace === undefined ? undefined : Number(grace));
   return withClaimedResources(read, pod);
 }
 
 type Unfinished<T> = { -readonly [key in keyof T]: T[key] };
-
-/** Sets a key unless the value is undefined. Mutates, since copying would dominate the cost of reading a large cluster. */
-function add<K extends keyof Pod>(pod: Unfinished<Pod>, key: K, value: Pod[K] | undefined): void {
-  if (value !== undefined) pod[key] = value;
-}
 
 function nameOf(metadata: Fields): string {
   const name = metadata.text('name');
@@ -186,7 +183,7 @@ function volumeOf(volume: Fields): PodVolume {
     name: volume.text('name') ?? '',
     kind: VOLUME_KINDS.find((kind) => volume.has(kind)) ?? 'other',
     memoryBacked: medium === 'Memory' || medium.startsWith('HugePages'),
-    ...present('sizeLimit', emptyDir.quantity('sizeLimit')),
+    sizeLimit: emptyDir.quantity('sizeLimit'),
   };
 }
 

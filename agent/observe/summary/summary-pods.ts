@@ -1,4 +1,5 @@
 import { sumOfKnown } from '../../../config/numbers/bytes.ts';
+import { defined } from '../../../config/text/defined.ts';
 import {
   asList,
   asRecord,
@@ -95,8 +96,7 @@ function storageOf(container: PlainRecord): ContainerStorage | undefined {
   const logsBytes = partOf(container, 'logs', 'usedBytes');
   if (rootfsBytes === undefined && logsBytes === undefined) return undefined;
   return {
-    ...(rootfsBytes === undefined ? {} : { rootfsBytes }),
-    ...(logsBytes === undefined ? {} : { logsBytes }),
+    ...defined({ rootfsBytes, logsBytes }),
   };
 }
 

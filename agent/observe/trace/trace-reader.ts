@@ -34,7 +34,7 @@ export type TraceReading =
 
 export interface TraceReaderOptions {
   /** Selects the pods if the trace names several nodes. */
-  readonly nodeName?: string | undefined;
+  readonly nodeName?: string;
   /** Receives non-fatal problems of the trace. */
   readonly warn: (message: string) => void;
 }
@@ -110,7 +110,7 @@ export class TraceReader {
       wallMs: wallMsOf(valueAt(record, 'time')),
       readings,
       pods: this.#pods ?? NO_PODS,
-      ...(podsAgeMs === undefined ? {} : { podsAgeMs }),
+      podsAgeMs,
       ...(unlistedPods === undefined ? {} : { unlistedPods: Number(unlistedPods) }),
       ...nodeOf(asRecord(valueAt(record, 'node'))),
       usage: this.#usage,
@@ -211,7 +211,7 @@ function readingOf(record: ReturnType<typeof asRecord>, path: FieldFault['path']
     available: amount('available'),
     capacity: amount('capacity'),
     ...details,
-    ...(atMs === undefined ? {} : { atMs }),
+    atMs,
     source: 'the trace',
   };
 }

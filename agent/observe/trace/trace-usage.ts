@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import { type KeyPath, parseJson } from '../../../config/text/document.ts';
 import {
   isRecord,
@@ -90,8 +91,7 @@ function storageOf(value: PlainValue, below: KeyPath): ReadonlyMap<string, Conta
       const rootfsBytes = countAt(parts, 'rootfsBytes', [...below, name]);
       const logsBytes = countAt(parts, 'logsBytes', [...below, name]);
       const storage: ContainerStorage = {
-        ...(rootfsBytes === undefined ? {} : { rootfsBytes }),
-        ...(logsBytes === undefined ? {} : { logsBytes }),
+        ...defined({ rootfsBytes, logsBytes }),
       };
       return [name, storage];
     }),

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { stringify } from 'lossless-json';
 import type { ApiAccess } from '../../../config/nodeqos/settings.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { parseJson } from '../../../config/text/document.ts';
 import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
 import { childController } from '../../deadline.ts';
@@ -137,7 +138,7 @@ class HttpsApiClient implements ApiClient {
     }
     const body = parseJson((await readBody(response)).toString('utf8'));
     const retryAfterMs = this.#retryAfterMs(headers['retry-after']);
-    return { status, body, ...(retryAfterMs === undefined ? {} : { retryAfterMs }) };
+    return { status, body, ...defined({ retryAfterMs }) };
   };
 
   /** Seconds, or a date (RFC 9110, 10.2.3). */

@@ -2,9 +2,9 @@ import { X509Certificate } from 'node:crypto';
 import type { RequestOptions } from 'node:https';
 import { createSecureContext } from 'node:tls';
 import type { ApiAccess } from '../../../config/nodeqos/settings.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { readInputFile } from '../../observe/files/input-file.ts';
-import { present } from '../../observe/files/present.ts';
 import { PEM_CERTIFICATE, SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 import { type ApiAccount, type FileOrText, inClusterAccount } from './account.ts';
 import { readKubeconfig } from './kubeconfig.ts';
@@ -38,9 +38,9 @@ export function readApiCredentials(sources: CredentialSources): ApiCredentials {
   const headers: Record<string, string> =
     token === undefined ? {} : { authorization: `Bearer ${tokenOf(token, account)}` };
   const tls = {
-    ...present('ca', ca && textOf(ca)),
+    ...defined({ ca: ca && textOf(ca) }),
     ...(client === undefined ? {} : { cert: textOf(client.certificate), key: textOf(client.key) }),
-    ...present('servername', serverName),
+    ...defined({ servername: serverName }),
   };
   requireUsable(account, tls);
   const system = ca === undefined ? { systemAuthorities: readSystemAuthorities(sources.env) } : {};

@@ -135,8 +135,8 @@ class Kubeconfig {
     const serverName = cluster.text('tls-server-name');
     return {
       server,
-      ...(ca === undefined ? {} : { ca }),
-      ...(serverName === undefined ? {} : { serverName }),
+      ca,
+      serverName,
     };
   }
 
@@ -153,7 +153,7 @@ class Kubeconfig {
     if (token === undefined && client === undefined) {
       throw new FieldFault(user.path, 'has neither a token nor a client certificate; give it one of them');
     }
-    return { ...(token === undefined ? {} : { token }), ...(client === undefined ? {} : { client }) };
+    return { token, client };
   }
 
   #clientOf(user: Fields): ApiAccount['client'] {

@@ -1,4 +1,5 @@
 import type { QosClass } from '../../../cgroup/tree/layout.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import type { Container, ContainerId, Pod } from '../../model/pod.ts';
 
@@ -71,10 +72,7 @@ function joined(manifest: Pod, { pod, qosClass }: RunningCriPod): Pod {
   return {
     ...manifest,
     name: pod.name,
-    ...(uid === undefined ? {} : { uid }),
-    ...(cgroupUid === undefined ? {} : { cgroupUid }),
-    ...(phase === undefined ? {} : { phase }),
-    ...(qosClass === undefined ? {} : { reportedQosClass: qosClass }),
+    ...defined({ uid, cgroupUid, phase, reportedQosClass: qosClass }),
     containers: manifest.containers.map((container) => identified(container, ids.get(container.name))),
   };
 }

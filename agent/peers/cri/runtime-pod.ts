@@ -1,5 +1,6 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import { parsePodCgroup, type QosClass } from '../../../cgroup/tree/layout.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import { ANNOTATION_PREFIX } from '../../model/pod.ts';
 import { groupedBy } from '../../text/grouped-by.ts';
@@ -94,7 +95,7 @@ export function podDocument(pod: KnownPod): PlainRecord {
     },
     spec: {
       hostNetwork: detail !== 'unknown' && detail.isOnHostNetwork,
-      ...(grace === undefined ? {} : { terminationGracePeriodSeconds: grace }),
+      ...defined({ terminationGracePeriodSeconds: grace }),
       containers: containers.map(({ id, name }) => ({
         name,
         resources: resources(limits.get(id), qosClass),
@@ -102,7 +103,7 @@ export function podDocument(pod: KnownPod): PlainRecord {
     },
     status: {
       phase: 'Running',
-      ...(qosClass === undefined ? {} : { qosClass }),
+      ...defined({ qosClass }),
       containerStatuses: containers.map(({ id, name }) => ({
         name,
         containerID: `${runtime}://${id}`,

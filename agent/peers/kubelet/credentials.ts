@@ -60,8 +60,8 @@ export function readCredentials(
   const client = clientCertificate(access, files);
   const token = client === undefined || access.tokenFile !== undefined ? bearer(access, files) : undefined;
   return {
-    ...(token === undefined ? {} : { token }),
-    ...(client === undefined ? {} : { client }),
+    token,
+    client,
     ...trustedCertificates(access, address, files),
   };
 }

@@ -31,7 +31,7 @@ export interface KubeletClientOptions {
   readonly url: string;
   readonly access: KubeletAccess;
   /** The node's name, if known. */
-  readonly nodeName?: string | undefined;
+  readonly nodeName?: string;
   /** Default: those of this machine. */
   readonly files?: KubeletFiles;
   readonly clock: Clock;

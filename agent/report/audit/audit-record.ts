@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import { amountsOf } from '../../decide/eviction/signals/accounting.ts';
 import { forecastEntry } from '../../decide/forecast/describe.ts';
 import { podMemoryLimitBytes } from '../../decide/pods/resources.ts';
@@ -41,7 +42,7 @@ function fieldsOf(event: AgentEvent): object {
       return {
         ...orderFields(event.order),
         evictor: event.evictor,
-        ...(event.insteadOf === undefined ? {} : { insteadOf: event.insteadOf }),
+        insteadOf: event.insteadOf,
       };
     case 'eviction':
       return evictionFields(event);
@@ -72,13 +73,13 @@ type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
 function evictionModeFields({ evictions, because, taints }: ReportedEvictionMode): object {
   return {
     evictions,
-    ...(because === undefined ? {} : { because }),
-    ...(taints === undefined ? {} : { taints }),
+    ...defined({ because }),
+    taints,
   };
 }
 
 function reloadFields({ ok, changes, error }: EventOf<'reload'>): object {
-  return { ok, changes, ...(error === undefined ? {} : { error }) };
+  return { ok, changes, ...defined({ error }) };
 }
 
 /** `signal` holds only the first signal; `signals` holds all of them. */
@@ -90,9 +91,9 @@ function writeFields(event: EventOf<'write'>): object {
   const { pod, container, cgroup, file, from, to, reason, outcome, error, writer, because } = event;
   return {
     ...{ pod, container, cgroup, file, from, to, reason, outcome },
-    ...(error === undefined ? {} : { error }),
-    ...(writer === undefined ? {} : { writer }),
-    ...(because === undefined ? {} : { because }),
+    ...defined({ error }),
+    writer,
+    ...defined({ because }),
   };
 }
 
@@ -107,8 +108,8 @@ function driftFields(event: EventOf<'drift'>): object {
   const { pod, container, cgroup, file, wrote, found, leftAlone, reset } = event;
   return {
     ...{ pod, container, cgroup, file, wrote, found },
-    ...(leftAlone === undefined ? {} : { leftAlone }),
-    ...(reset === undefined ? {} : { reset }),
+    leftAlone,
+    reset,
   };
 }
 
@@ -119,7 +120,7 @@ function withheldFields(event: EventOf<'no-eviction'>): object {
     return {
       signal: event.signal,
       ...limit,
-      ...(event.pod === undefined ? {} : { pod: event.pod }),
+      ...defined({ pod: event.pod }),
       reason: event.reason,
       why: event.why,
     };
@@ -151,12 +152,12 @@ function evictionFields({
     outcome: outcome.kind,
     ...whyOf(outcome),
     ...(isHandedOver === true ? { handedOver: true } : {}),
-    ...(reactionMs === undefined ? {} : { reactionMs: Math.round(reactionMs) }),
+    reactionMs: reactionMs === undefined ? undefined : Math.round(reactionMs),
     tookMs: Math.round(tookMs),
-    ...(graceGrantedMs === undefined ? {} : { graceGrantedMs: Math.round(graceGrantedMs) }),
+    graceGrantedMs: graceGrantedMs === undefined ? undefined : Math.round(graceGrantedMs),
     ...(enforced === undefined ? {} : enforcedFields(enforced)),
     ...(isOomKilled === true ? { oomKilled: true } : {}),
-    ...(warnings === undefined ? {} : { warnings }),
+    ...defined({ warnings }),
   };
 }
 
@@ -164,7 +165,7 @@ function enforcedFields({ frozenMs, killed, alsoFrozen }: Enforced): object {
   const others = alsoFrozen.map((one) => ({ ...nameFields(one.pod), frozenMs: Math.round(one.frozenMs) }));
   return {
     ...(frozenMs === undefined ? {} : { frozenMs: Math.round(frozenMs) }),
-    ...(killed === undefined ? {} : { killedBecause: killed.because }),
+    ...defined({ killedBecause: killed && killed.because }),
     ...(others.length === 0 ? {} : { alsoFrozen: others }),
   };
 }
@@ -188,7 +189,7 @@ function orderFields(order: EvictionOrder): object {
   const name = {
     ...nameFields(pod),
     controller: pod.controllerKind ?? null,
-    ...(order.retry === undefined ? {} : { attempt: order.retry.attempt }),
+    attempt: order.retry && order.retry.attempt,
   };
   if (cause.kind !== 'threshold') {
     const what = cause.kind === 'taint' ? { signal: null, taint: cause.taint } : { signal: cause.limit };
@@ -215,9 +216,8 @@ function evidenceFields(evidence: EvictionEvidence = {}): object {
   const { memAvailableBytes, psi, metSinceMs, confirmedBy, growing } = evidence;
   return {
     growing,
-    ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
-    ...(psi === undefined ? {} : { psi }),
-    ...(confirmedBy === undefined ? {} : { confirmedBy }),
-    ...(metSinceMs === undefined ? {} : { metSince: new Date(metSinceMs).toISOString() }),
+    ...defined({ memAvailableBytes, psi }),
+    confirmedBy,
+    metSince: metSinceMs === undefined ? undefined : new Date(metSinceMs).toISOString(),
   };
 }

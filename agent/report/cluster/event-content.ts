@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import { resourceName } from '../../decide/eviction/message.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
 import { noticeText } from '../../decide/forecast/describe.ts';
@@ -221,12 +222,12 @@ function annotationsOf(event: Eviction): Readonly<Record<string, string>> {
   return {
     'nodeqos.dev/controller': pod.controllerKind ?? 'none',
     'nodeqos.dev/evictor': evictor,
-    ...(own === undefined ? {} : { 'nodeqos.dev/why': visible(`the pod ${own.why}`) }),
+    ...defined({ 'nodeqos.dev/why': own && visible(`the pod ${own.why}`) }),
     ...(memAvailableBytes === undefined
       ? {}
       : { 'nodeqos.dev/mem-available': amountText('memory.available', memAvailableBytes) }),
     ...(frozenMs === undefined ? {} : { 'nodeqos.dev/frozen': `${Math.round(frozenMs)}ms` }),
-    ...(killed === undefined ? {} : { 'nodeqos.dev/killed': killed.because }),
+    ...defined({ 'nodeqos.dev/killed': killed && killed.because }),
     ...thresholdOf(order),
     ...(cause.kind === 'storage-limit' ? { 'nodeqos.dev/limit': cause.limit } : {}),
   };

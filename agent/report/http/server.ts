@@ -10,6 +10,7 @@ import { isIP, type Socket } from 'node:net';
 import { hostname } from 'node:os';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import { type ListenAddress, parseListen } from '../../../config/nodeqos/listen-address.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { visible } from '../../text/visible.ts';
 import { limitConnections, limitPipelining, limitRequestsPerRead } from './connection-limit.ts';
 import type { Health } from './health.ts';
@@ -86,7 +87,7 @@ async function open(
 ): Promise<string | undefined> {
   if (address.kind === 'tcp') {
     const { host, port } = address;
-    await listening(server, { port, ...(host === undefined ? {} : { host }) });
+    await listening(server, { port, ...defined({ host }) });
     return undefined;
   }
   const { path } = address;

@@ -1,4 +1,5 @@
 import { API_VERSION } from '../../../config/api-version.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { amountsOf } from '../../decide/eviction/signals/accounting.ts';
 import { forecastEntry } from '../../decide/forecast/describe.ts';
 import type { SignalEntry, ThresholdEntry } from '../../decide/node/node-status.ts';
@@ -25,19 +26,18 @@ export function stateDocument(record: TickRecord, { stateDir }: StatePaths): obj
     kind: 'AgentState',
     signals: signalEntries(record),
     thresholds: decision.thresholds.map((status) => thresholdEntry(status, record)),
-    ...(record.forecasts === undefined ? {} : { forecasts: record.forecasts.map(forecastEntry) }),
+    forecasts: record.forecasts && record.forecasts.map(forecastEntry),
     conditions: decision.conditions,
     taints: pressureTaints(decision.conditions),
-    ...(record.psi === undefined ? {} : { psi: record.psi }),
-    ...(record.memAvailableBytes === undefined ? {} : { memAvailableBytes: record.memAvailableBytes }),
+    ...defined({ psi: record.psi, memAvailableBytes: record.memAvailableBytes }),
     agent: { ...agentView(record), ...agentMore(agent, stateDir) },
     tick: { tookMs: record.tookMs, nextInMs: record.nextInMs },
-    pods: { count: record.podCount, ...(record.podsAgeMs === undefined ? {} : { ageMs: record.podsAgeMs }) },
+    pods: { count: record.podCount, ...defined({ ageMs: record.podsAgeMs }) },
     tiers: record.tiers,
     memoryQos: record.memoryQos ?? null,
     thresholdsMet: decision.thresholdsMet.map(({ signal, type, value }) => ({ signal, type, value })),
     withheld: decision.withheld,
-    ...(record.taints === undefined ? {} : { taintEvictions: taintEntry(record.taints, record) }),
+    ...defined({ taintEvictions: record.taints && taintEntry(record.taints, record) }),
     pending: record.pending.map((eviction) => pendingEntry(eviction, record)),
     troubles: agent.troubles,
   };
@@ -71,11 +71,11 @@ function agentView(record: TickRecord): AgentView {
     version: agent.version,
     mode: agent.mode,
     evictions: agent.evictions,
-    ...(agent.evictionsBecause === undefined ? {} : { evictionsBecause: agent.evictionsBecause }),
+    ...defined({ evictionsBecause: agent.evictionsBecause }),
     startedAt: timeText(agent.startedAtMs),
     lastTickAt: timeText(record.wallMs),
     configurationValid: agent.configurationValid,
-    ...(agent.configurationError === undefined ? {} : { configurationError: agent.configurationError }),
+    configurationError: agent.configurationError,
     psiTrigger: agent.psiTrigger,
   };
 }

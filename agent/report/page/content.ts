@@ -21,7 +21,7 @@ export function evictionDecision(
     outcome,
     oomKilled,
     insteadOf,
-  }: Omit<OverviewEviction, 'uid'> & { readonly insteadOf?: string | undefined },
+  }: Omit<OverviewEviction, 'uid'> & { readonly insteadOf?: string },
   report?: string,
 ): PageDecision {
   const instead = insteadOf === undefined ? '' : `, instead of ${insteadOf}`;

@@ -1,5 +1,6 @@
 import { stringify } from 'lossless-json';
 import { formatQuantity } from '../../../config/numbers/quantity.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type { PlainRecord, PlainValue } from '../../../config/text/plain-value.ts';
 import type {
   Container,
@@ -61,12 +62,12 @@ export function podDocument(pod: Pod): PlainRecord {
     apiVersion: 'v1',
     kind: 'Pod',
     // Not an annotation: the owner of a pod could set one, and so exempt it from eviction. The API drops unknown fields.
-    ...withoutAbsent({
+    ...defined({
       nodeqos: unlessEmpty(
-        withoutAbsent({ mayBeCritical: pod.mayBeCritical, hasUnrankedClaims: pod.hasUnrankedClaims }),
+        defined({ mayBeCritical: pod.mayBeCritical, hasUnrankedClaims: pod.hasUnrankedClaims }),
       ),
     }),
-    metadata: withoutAbsent({
+    metadata: defined({
       name: pod.name,
       namespace: pod.namespace,
       uid: pod.uid,
@@ -78,7 +79,7 @@ export function podDocument(pod: Pod): PlainRecord {
         pod.controllerKind === undefined
           ? undefined
           : [
-              withoutAbsent({
+              defined({
                 apiVersion: pod.controllerApiVersion,
                 kind: pod.controllerKind,
                 name: pod.controllerName,
@@ -87,7 +88,7 @@ export function podDocument(pod: Pod): PlainRecord {
               }),
             ],
     }),
-    spec: withoutAbsent({
+    spec: defined({
       nodeName: pod.nodeName,
       priority: pod.priority,
       priorityClassName: pod.priorityClassName,
@@ -97,7 +98,7 @@ export function podDocument(pod: Pod): PlainRecord {
       hostNetwork: pod.hostNetwork ? true : undefined,
       resources: pod.podLevel === undefined ? undefined : requirements(pod.podLevel),
       overhead: unlessEmpty(resources(pod.overhead)),
-      tolerations: unlessEmpty(pod.tolerations.map((toleration) => withoutAbsent({ ...toleration }))),
+      tolerations: unlessEmpty(pod.tolerations.map((toleration) => defined({ ...toleration }))),
       volumes: unlessEmpty(pod.volumes.map(volume)),
       initContainers: unlessEmpty(ofTypes(pod, 'init', 'sidecar').map(containerSpec)),
       containers: ofTypes(pod, 'regular').map((container, index) => ({
@@ -107,7 +108,7 @@ export function podDocument(pod: Pod): PlainRecord {
       })),
       ephemeralContainers: unlessEmpty(ofTypes(pod, 'ephemeral').map(containerSpec)),
     }),
-    status: withoutAbsent({
+    status: defined({
       phase: pod.phase,
       ...(pod.phase === 'Failed' && { reason: pod.disruption?.reason, message: pod.disruption?.message }),
       qosClass: pod.reportedQosClass,
@@ -125,7 +126,7 @@ export function podDocument(pod: Pod): PlainRecord {
 /** Our own, and the three that say where a pod is from; the UID of a mirror pod's cgroup is only in its annotation. */
 function annotations(pod: Pod): PlainRecord {
   const hash = pod.cgroupUid === undefined || pod.cgroupUid === pod.uid ? undefined : pod.cgroupUid;
-  return withoutAbsent({
+  return defined({
     'kubernetes.io/config.source': pod.isStatic ? 'file' : undefined,
     'kubernetes.io/config.mirror': pod.isMirror ? (hash ?? pod.uid ?? '') : undefined,
     'kubernetes.io/config.hash': hash,
@@ -142,7 +143,7 @@ function ofTypes(pod: Pod, ...types: readonly Container['type'][]): readonly Con
 }
 
 function containerSpec(container: Container): PlainRecord {
-  return withoutAbsent({
+  return defined({
     name: container.name,
     restartPolicy: container.type === 'sidecar' ? 'Always' : undefined,
     resources: unlessEmpty(requirements(container)),
@@ -151,7 +152,7 @@ function containerSpec(container: Container): PlainRecord {
 
 function claimedEntries(pod: Pod): readonly PlainRecord[] {
   return [{ name: undefined, claimed: pod.claimed }, ...pod.containers].flatMap(({ name, claimed }) =>
-    claimed === undefined ? [] : [withoutAbsent({ containerName: name, ...requirements(claimed) })],
+    claimed === undefined ? [] : [defined({ containerName: name, ...requirements(claimed) })],
   );
 }
 
@@ -159,7 +160,7 @@ function conditions(pod: Pod): readonly PlainValue[] | undefined {
   const { reason, message, time } = pod.disruption ?? {};
   const disruption = { type: 'DisruptionTarget', status: 'True', reason, message, lastTransitionTime: time };
   return unlessEmpty<readonly PlainValue[]>([
-    ...(reason === undefined ? [] : [withoutAbsent(disruption)]),
+    ...(reason === undefined ? [] : [defined(disruption)]),
     ...(pod.isResizeInfeasible === true ? [{ type: 'PodResizePending', reason: 'Infeasible' }] : []),
     ...(pod.isResizeDeferred === true ? [{ type: 'PodResizePending', reason: 'Deferred' }] : []),
     ...(pod.isResizeInProgress === true ? [{ type: 'PodResizeInProgress' }] : []),
@@ -168,7 +169,7 @@ function conditions(pod: Pod): readonly PlainValue[] | undefined {
 
 /** The resources that the kubelet has allocated, and those that the runtime has applied. */
 function statusRequests({ allocatedRequests, actualRequests, actualLimits }: StatusRequests): PlainRecord {
-  return withoutAbsent({
+  return defined({
     allocatedResources: allocatedRequests === undefined ? undefined : resources(allocatedRequests),
     resources: unlessEmpty(
       requirements({ requests: actualRequests ?? new Map(), limits: actualLimits ?? new Map() }),
@@ -189,7 +190,7 @@ function statuses(containers: readonly Container[]): readonly PlainValue[] {
         container.actualLimits !== undefined,
     )
     .map((container) =>
-      withoutAbsent({
+      defined({
         ...statusRequests(container),
         name: container.name,
         containerID: container.containerId === undefined ? undefined : containerUri(container.containerId),
@@ -201,9 +202,9 @@ function statuses(containers: readonly Container[]): readonly PlainValue[] {
 function states({ terminated, past }: Container): PlainRecord {
   const { restarts, exit = { exitCode: 0 }, exitBefore, isBackingOff } = past ?? {};
   const waiting = isBackingOff === true ? { waiting: { reason: 'CrashLoopBackOff' } } : undefined;
-  return withoutAbsent({
-    state: terminated ? { terminated: withoutAbsent({ ...exit }) } : waiting,
-    lastState: exitBefore && { terminated: withoutAbsent({ ...exitBefore }) },
+  return defined({
+    state: terminated ? { terminated: defined({ ...exit }) } : waiting,
+    lastState: exitBefore && { terminated: defined({ ...exitBefore }) },
     restartCount: restarts,
   });
 }
@@ -218,7 +219,7 @@ function volume({ name, kind, memoryBacked, sizeLimit }: PodVolume): PlainRecord
   }
   const source =
     kind === 'emptyDir'
-      ? withoutAbsent({
+      ? defined({
           medium: memoryBacked ? 'Memory' : undefined,
           sizeLimit: sizeLimit === undefined ? undefined : formatQuantity(sizeLimit),
         })
@@ -227,7 +228,7 @@ function volume({ name, kind, memoryBacked, sizeLimit }: PodVolume): PlainRecord
 }
 
 function requirements({ requests, limits }: ResourceRequirements): PlainRecord {
-  return withoutAbsent({
+  return defined({
     requests: unlessEmpty(resources(requests)),
     limits: unlessEmpty(resources(limits)),
   });
@@ -235,16 +236,6 @@ function requirements({ requests, limits }: ResourceRequirements): PlainRecord {
 
 function resources(amounts: Resources): PlainRecord {
   return Object.fromEntries([...amounts].map(([name, quantity]) => [name, formatQuantity(quantity)]));
-}
-
-function withoutAbsent(fields: Readonly<Record<string, PlainValue | undefined>>): PlainRecord {
-  const present: Record<string, PlainValue> = {};
-  for (const [key, value] of Object.entries(fields)) {
-    if (value !== undefined) {
-      present[key] = value;
-    }
-  }
-  return present;
 }
 
 function unlessEmpty<T extends PlainRecord | readonly PlainValue[]>(value: T): T | undefined {

@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import { memoryDetails } from '../../decide/eviction/signals/accounting.ts';
 import { oncePerPod } from '../../decide/pods/per-pod.ts';
@@ -28,9 +29,9 @@ export function traceLine(observation: Observation, before: TraceLine | undefine
   const head = {
     atMs: observation.atMs,
     time: observation.wallMs === undefined ? undefined : new Date(observation.wallMs).toISOString(),
-    ...(observation.unlistedPods === undefined ? {} : { unlistedPods: observation.unlistedPods }),
-    ...(observation.podsAgeMs === undefined ? {} : { podsAgeMs: observation.podsAgeMs }),
-    ...(node === undefined ? {} : { node: { hasKubelet: node.hasKubelet, kernelBytes: node.kernelBytes } }),
+    ...defined({ unlistedPods: observation.unlistedPods }),
+    podsAgeMs: observation.podsAgeMs,
+    ...defined({ node: node && { hasKubelet: node.hasKubelet, kernelBytes: node.kernelBytes } }),
     signals: signalsDocument(observation.readings),
   };
   const parts = [
@@ -61,7 +62,7 @@ function signalsDocument(readings: Readings): Readonly<Record<string, Omit<Signa
     available,
     capacity,
     ...memoryDetails(details),
-    ...(atMs === undefined ? {} : { atMs }),
+    atMs,
   }));
 }
 
@@ -73,13 +74,12 @@ function usageDocument(usage: PodUsage): PlainRecord {
   const { volumeBytes, containerStorage, containerMemoryBytes } = usage;
   return {
     ...Object.fromEntries(numbers),
-    ...(volumeBytes === undefined ? {} : { volumeBytes: mapped(volumeBytes, (bytes) => bytes) }),
-    ...(containerStorage === undefined
-      ? {}
-      : { containerStorage: mapped(containerStorage, (storage): PlainRecord => ({ ...storage })) }),
-    ...(containerMemoryBytes === undefined
-      ? {}
-      : { containerMemoryBytes: mapped(containerMemoryBytes, (bytes) => bytes) }),
+    ...defined({
+      volumeBytes: volumeBytes && mapped(volumeBytes, (bytes) => bytes),
+      containerStorage:
+        containerStorage && mapped(containerStorage, (storage): PlainRecord => ({ ...storage })),
+      containerMemoryBytes: containerMemoryBytes && mapped(containerMemoryBytes, (bytes) => bytes),
+    }),
   };
 }
 

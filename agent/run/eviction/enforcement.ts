@@ -1,4 +1,5 @@
 import type { Signal } from '../../../config/signal.ts';
+import { defined } from '../../../config/text/defined.ts';
 import { childController, finishesWithin } from '../../deadline.ts';
 import {
   ANSWER_WITHIN_MS,
@@ -131,8 +132,8 @@ export class Enforcement {
     const own = this.#freezes.find(({ pod }) => pod === this.#eviction.pod);
     const others = this.#freezes.filter((one) => one !== own);
     return {
-      ...(own === undefined ? {} : { frozenMs: msOf(own) }),
-      ...(this.#killed === undefined ? {} : { killed: this.#killed }),
+      ...defined({ frozenMs: own && msOf(own) }),
+      killed: this.#killed,
       alsoFrozen: others.map((one) => ({ pod: one.pod, frozenMs: msOf(one) })),
       failures: [...this.#failures],
     };

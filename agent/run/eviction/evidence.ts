@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import { starvedResource } from '../../decide/eviction/signals/usage.ts';
 import type { EvictionDecision, EvictionEvidence, EvictionOrder } from '../../model/eviction.ts';
 import type { Clock, SignalObservation } from '../../ports.ts';
@@ -38,9 +39,8 @@ function evidenceOf(
   const growing = isMemory ? grownPods?.() : undefined;
   return {
     growing: growing?.length === 0 ? undefined : growing,
-    ...(memAvailableBytes === undefined ? {} : { memAvailableBytes }),
-    ...(psi === undefined ? {} : { psi }),
-    ...(status?.confirmedBy === undefined ? {} : { confirmedBy: status.confirmedBy }),
+    ...defined({ memAvailableBytes, psi }),
+    confirmedBy: status?.confirmedBy === undefined ? undefined : status.confirmedBy,
     ...(status?.metSinceMs === undefined
       ? {}
       : { metSinceMs: Math.round(clock.wallMs() - (clock.nowMs() - status.metSinceMs)) }),

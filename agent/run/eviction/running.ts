@@ -20,7 +20,7 @@ export interface StartedEviction {
   readonly isFallback?: boolean;
   /** An earlier run began it, and it never reached the pod. */
   readonly isWithdrawn?: true;
-  readonly timeoutMs?: number | undefined;
+  readonly timeoutMs?: number;
   /** From when the threshold called for it to the call of the evictor; undefined where no threshold did. */
   readonly reactionMs: number | undefined;
 }
@@ -31,7 +31,7 @@ export interface EndedEviction extends StartedEviction {
   readonly endedAtMs: number;
   /** undefined: the pod was not asked to terminate. */
   readonly graceGrantedMs: number | undefined;
-  readonly enforced?: Enforced | undefined;
+  readonly enforced?: Enforced;
   readonly isOomKilled?: boolean;
   /** `takeEmptied` has returned it. */
   readonly isEmptied?: boolean;
@@ -104,7 +104,7 @@ export class RunningEvictions {
     const { evictor, order, place, gracePeriodSeconds, timeoutMs } = started;
     const target: EvictionTarget = {
       ...{ pod: order.pod, place, gracePeriodSeconds, timeoutMs },
-      ...(grace === undefined ? {} : { graceCut: grace.cut }),
+      graceCut: grace && grace.cut,
       onAnswer: () => {
         run.isAnswered = true;
       },

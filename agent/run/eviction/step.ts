@@ -255,7 +255,7 @@ export class EvictionStep {
         reactionMs: eviction.reactionMs,
         tookMs: endedAtMs - startedAtMs,
         graceGrantedMs: eviction.graceGrantedMs,
-        ...(enforced === undefined ? {} : { enforced }),
+        enforced,
         ...(isOomKilled ? { isOomKilled } : {}),
         ...(warnings.length === 0 ? {} : { warnings }),
         ...(isFallback ? { isFallback } : {}),
@@ -279,11 +279,11 @@ export class EvictionStep {
     return {
       ...podList(input),
       readings,
-      ...(asked === undefined ? {} : { unanswered: podName(asked) }),
+      unanswered: asked && podName(asked),
       ...(rules.evictor.name === 'api' ? { evictsThroughApi: true } : {}),
       ...(unlistedPods === 0 ? {} : { unlistedPods }),
       usage: usageNow && usageWithPending(usageNow, this.#state.pending),
-      ...(usageNow && { usageNow }),
+      usageNow,
       layout: signals.layout,
       node: rules.node,
     };

@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import { podKey } from '../../decide/eviction/state/state.ts';
 import type { Context } from '../../decide/eviction/verdict/case.ts';
 import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
@@ -191,7 +192,7 @@ function statusOf(
 ): TaintEvictionStatus {
   return {
     evictions,
-    ...(because === undefined ? {} : { evictionsBecause: because }),
+    ...defined({ evictionsBecause: because }),
     taints: taints.filter(({ effect }) => effect === 'NoExecute'),
     waiting,
   };

@@ -73,7 +73,7 @@ export interface MemoryQosRules {
 
 export interface ReconcilerDependencies {
   readonly tree: FileTree;
-  readonly watch?: LimitWatch | undefined;
+  readonly watch?: LimitWatch;
   /** undefined while the lock, the mount or the journal is unavailable. */
   limits(): WritableLimits | undefined;
   readonly reporter: EventReporter;

@@ -5,6 +5,7 @@ import type { WriteResult } from '../../../cgroup/write/apply.ts';
 import type { Drift } from '../../../cgroup/write/drift.ts';
 import { ownerField } from '../../../cgroup/write/journal.ts';
 import type { LocatedEntry } from '../../../cgroup/write/reconcile.ts';
+import { defined } from '../../../config/text/defined.ts';
 import type { FinishedWrites, RequestedWrite } from '../../act/memory-qos/limit-writes.ts';
 import { type AgentEvent, isRoutine, type LimitOwner } from '../../model/agent-event.ts';
 import type { EventReporter } from '../event-reporter.ts';
@@ -66,8 +67,8 @@ export function writeEvent({
     ...ended,
     isAdjustment: write.isAdjustment,
     ...(error === null ? {} : { error }),
-    ...(writer === undefined ? {} : { writer }),
-    ...(because === undefined ? {} : { because }),
+    writer,
+    ...defined({ because }),
     ...(write.isRoutine === true && outcome === 'written' ? { isRoutine: true } : {}),
   };
 }

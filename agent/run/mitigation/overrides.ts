@@ -237,6 +237,6 @@ function requestedWrite({ owner, cgroup, inode, from, to, restoreTo, reason }: O
     file: 'memory.high',
     from: formatLimit(from),
     desired: formatLimit(to),
-    ...(restoreTo !== undefined && { restoreTo: formatLimit(restoreTo) }),
+    restoreTo: restoreTo === undefined ? undefined : formatLimit(restoreTo),
   };
 }

@@ -1,3 +1,4 @@
+import { defined } from '../../../config/text/defined.ts';
 import type { Obstacle } from '../fit/filter.ts';
 import type { ExplainedPod } from '../preempt/preemption-plan.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
@@ -67,7 +68,7 @@ function preempt(cycle: GroupCycle): GroupPlanCore {
     return { ...emptyGroupPlan('not-needed', reason), placement: placementOf(found.placed) };
   }
   const cheaper = release === '1.37' && given === undefined ? cheaperPlacement(context, found) : undefined;
-  return { ...preemptingPlan(cycle, found), ...(cheaper && { cheaperPlacement: cheaper }) };
+  return { ...preemptingPlan(cycle, found), ...defined({ cheaperPlacement: cheaper }) };
 }
 
 function fittingPlan(cycle: GroupCycle, { placed, shortfalls }: Attempt): GroupPlanCore {

@@ -139,7 +139,7 @@ function antiSelectorsOf({ podAffinity }: SchedulingPod): readonly LabelSelector
 function requiredTermsOf({
   podAffinity,
   spreadConstraints = [],
-}: SchedulingPod): readonly { readonly selector?: LabelSelector | undefined }[] {
+}: SchedulingPod): readonly { readonly selector?: LabelSelector }[] {
   const spread = spreadConstraints.filter(({ isRequired }) => isRequired);
   return [...(podAffinity?.required ?? []), ...(podAffinity?.requiredAnti ?? []), ...spread];
 }

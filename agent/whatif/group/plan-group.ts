@@ -35,7 +35,7 @@ export interface GroupParams {
   /** Node names by member name; absent means first fit. Members not listed are not placed. */
   readonly placement?: ReadonlyMap<string, string>;
   /** The scheduler that follows the default rules. */
-  readonly schedulerName?: string | undefined;
+  readonly schedulerName?: string;
 }
 
 type Answer = Omit<GroupPreemptionPlan, 'warnings'>;

@@ -168,9 +168,7 @@ function eviction({ pod, cause, gracePeriodSeconds }: PressureOrder): ReplayedEv
         signal: cause.threshold.signal,
         type: cause.threshold.type,
         gracePeriodSeconds,
-        ...(cause.expectedGrowthBytes === undefined
-          ? {}
-          : { expectedGrowthBytes: cause.expectedGrowthBytes }),
+        expectedGrowthBytes: cause.expectedGrowthBytes,
       }
     : { namespace, name, uid, signal: cause.limit, type: 'hard', gracePeriodSeconds };
 }

@@ -42,7 +42,7 @@ const NOTHING: DriftState = { unconfirmed: new Set(), histories: new Map() };
 const UNSURE: DriftState = { unconfirmed: new Set([KEY]), histories: new Map() };
 
 interface Looked extends Partial<DriftObservation> {
-  readonly record?: JournalRecord | undefined;
+  readonly record?: JournalRecord;
 }
 
 /** One place that reads `current` where 4096 is wanted; it differs unless it reads that. */

@@ -17,7 +17,7 @@ export interface FakeProcess {
   /** Milliseconds from SIGTERM to its end; undefined: it ignores it. */
   readonly endsInMs?: number;
   /** Milliseconds from being killed to its end; undefined: never, it is stuck in the kernel. */
-  readonly diesInMs?: number | undefined;
+  readonly diesInMs?: number;
 }
 
 interface Cgroup {

@@ -37,8 +37,8 @@ export const policies: fc.Arbitrary<MemoryQosPolicy> = fc.record({
 
 interface PodShape {
   readonly containers: readonly {
-    readonly request?: number | undefined;
-    readonly limit?: number | undefined;
+    readonly request?: number;
+    readonly limit?: number;
     readonly cpu: boolean;
   }[];
   readonly overhead: number;

@@ -5,7 +5,7 @@ import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
 /** What differs from a node where all is well; a field that is undefined is taken away. */
 export type FactsChange = {
   readonly [S in keyof DoctorFacts]?: {
-    readonly [K in keyof DoctorFacts[S]]?: DoctorFacts[S][K] | undefined;
+    readonly [K in keyof DoctorFacts[S]]?: DoctorFacts[S][K];
   };
 };
 

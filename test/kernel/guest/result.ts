@@ -13,7 +13,7 @@ export interface CaseResult {
 export interface KernelCase {
   readonly name: string;
   /** The kernels that it runs on; `FASTEST` by default. Unless NODEQOS_FULL=1 or its name asks for all, only the last. */
-  readonly kernels?: readonly KernelName[] | undefined;
+  readonly kernels?: readonly KernelName[];
   run(notes: Notes): Promise<void> | void;
 }
 

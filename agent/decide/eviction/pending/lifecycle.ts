@@ -1,3 +1,4 @@
+import { defined } from '../../../../config/text/defined.ts';
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '../../../model/eviction.ts';
 import type { Observation } from '../../../model/observation.ts';
 import { availableInForce } from '../signals/own-pages.ts';
@@ -26,18 +27,17 @@ function pendingEviction(
           signal: cause.threshold.signal,
           available: availableInForce(cause),
           back: 0n,
-          ...(podUsage && { podUsage }),
+          podUsage,
         }
       : undefined;
   return {
     namespace,
     name,
-    ...(uid === undefined ? {} : { uid }),
-    ...(cgroupUid === undefined ? {} : { cgroupUid }),
+    ...defined({ uid, cgroupUid }),
     evictedAtMs: atMs,
     gracePeriodSeconds,
     usage,
-    ...(shortage === undefined ? {} : { shortage }),
+    ...defined({ shortage }),
   };
 }
 
@@ -47,7 +47,7 @@ export function withResumeInfo(
   { pod, cause }: EvictionOrder,
   place: { readonly cgroup: string; readonly inode: bigint } | undefined,
 ): EvictionState {
-  const unfinished = { cause, ...(place === undefined ? {} : { place }) };
+  const unfinished = { cause, ...defined({ place }) };
   const pending = state.pending.map((eviction) =>
     podKey(eviction) === podKey(pod) ? { ...eviction, unfinished } : eviction,
   );

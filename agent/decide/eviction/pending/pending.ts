@@ -131,7 +131,7 @@ interface Outlook {
   readonly reading: SignalReading;
   readonly pending: readonly PendingEviction[];
   readonly layout: FilesystemLayout;
-  readonly accounting?: MemoryAccounting | undefined;
+  readonly accounting?: MemoryAccounting;
 }
 
 /** What the signal lacks of the threshold after the pending evictions, ignoring minimum reclaim. An unmeasured pod counts as 0. */

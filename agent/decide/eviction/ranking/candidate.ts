@@ -1,5 +1,6 @@
 import type { OverrideSettings } from '../../../../config/nodeqos/overrides.ts';
 import type { Signal } from '../../../../config/signal.ts';
+import { defined } from '../../../../config/text/defined.ts';
 import type { Promoter } from '../../../model/eviction.ts';
 import type { FilesystemLayout } from '../../../model/node.ts';
 import type { GroupPriority, Pod, PodUsage, UsageByUid } from '../../../model/pod.ts';
@@ -13,8 +14,8 @@ import { measuredUsage, requestFor, starvedResource, storageRequest } from '../s
 export interface RankingRules extends GroupRules {
   readonly signal: Signal;
   readonly layout: FilesystemLayout;
-  readonly accounting?: MemoryAccounting | undefined;
-  readonly overrides?: OverrideSettings | undefined;
+  readonly accounting?: MemoryAccounting;
+  readonly overrides?: OverrideSettings;
 }
 
 /** A pod with the values that determine its rank. */
@@ -34,10 +35,10 @@ export interface Candidate {
   /** The reclaimable page cache in its working set; undefined if not measured or not a memory signal. */
   readonly pageCache?: bigint;
   /** Other parts of its working set that an eviction adds nothing of to honest availability. */
-  readonly reclaimableSlabBytes?: bigint | undefined;
-  readonly hugetlbBytes?: bigint | undefined;
+  readonly reclaimableSlabBytes?: bigint;
+  readonly hugetlbBytes?: bigint;
   /** Its memory in swap; undefined if not measured. */
-  readonly swapBytes?: bigint | undefined;
+  readonly swapBytes?: bigint;
   /** How many processes the process IDs of `usage` belong to, where those include threads; null: not known. */
   readonly processCount?: bigint | null;
   /** Why it ranks before the other pods that exceed their requests; absent unless it exceeds its own. */
@@ -57,7 +58,7 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
   return {
     pod,
     ...priorityFields(pod, rules),
-    ...(group === undefined ? {} : { group }),
+    ...defined({ group }),
     usage,
     ...pageCacheOf(podUsage, rules),
     reclaimableSlabBytes: podUsage?.reclaimableSlabBytes,

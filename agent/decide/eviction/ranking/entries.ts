@@ -1,4 +1,6 @@
 // A queue as people and programs read it.
+
+import { defined } from '../../../../config/text/defined.ts';
 import type { EvictionCandidate } from '../../../model/eviction.ts';
 import type { QosClass } from '../../../model/pod.ts';
 import { counted, humanBytes, ordinal } from '../../../text/human.ts';
@@ -65,10 +67,10 @@ function rankedPod({ candidate, hold }: Place, rank: number, rules: RankingRules
     request: request ?? null,
     exceedsRequest: hasExcess ? candidate.exceeds : null,
     overRequest: hasExcess ? candidate.over : null,
-    ...(firstBecause === undefined ? {} : { firstBecause }),
+    firstBecause,
     ...(firstBy && { firstBy }),
     ...(isPriorityUnknown && { isPriorityUnknown }),
-    ...(pageCacheBytes === undefined ? {} : { pageCacheBytes }),
+    ...defined({ pageCacheBytes }),
     critical: isCritical(pod),
     evictable: hold === undefined,
     reason: hold?.kind ?? null,

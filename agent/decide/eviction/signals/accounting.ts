@@ -38,7 +38,7 @@ export function amountsOf(reading: SignalAmounts): SignalAmounts {
     capacity,
     ...memoryDetails(reading),
     ...(isHonest && { isHonest }),
-    ...(expectedGrowthBytes === undefined ? {} : { expectedGrowthBytes }),
+    expectedGrowthBytes,
   };
 }
 

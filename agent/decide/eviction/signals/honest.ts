@@ -1,6 +1,7 @@
 import { type ProtectedCache, within } from '../../../../cgroup/tree/reclaimable.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { Signal, Threshold } from '../../../../config/signal.ts';
+import { defined } from '../../../../config/text/defined.ts';
 import type { HostUse, MemoryDetails, MemoryTotals, Readings } from '../../../model/node.ts';
 import { isOthersDoing } from './host-share.ts';
 import { type MemoryTrend, NOISE_BYTES, timeLeftMs, URGENT_MS } from './memory-trend.ts';
@@ -9,7 +10,7 @@ import { usable } from './own-pages.ts';
 /** What takes a walk through the cgroup tree, for one memory signal. */
 export interface ScannedSignal extends ProtectedCache {
   /** What pods could swap out, and SwapFree at that time. */
-  readonly swap?: { readonly roomBytes: bigint; readonly freeBytes: bigint } | undefined;
+  readonly swap?: { readonly roomBytes: bigint; readonly freeBytes: bigint };
 }
 
 export type MemoryScan = ReadonlyMap<Signal, ScannedSignal>;
@@ -92,7 +93,7 @@ function detailsOf(
   const details = {
     honestBytes: obtainable - lowProtectedBytes,
     ...(lowProtectedBytes === 0n ? {} : { lowProtectedBytes }),
-    ...(psi?.full === undefined ? {} : { stallUs: psi.full.totalUs }),
+    ...defined({ stallUs: psi?.full && psi.full.totalUs }),
   };
   if (swap === undefined || swapFreeBytes === undefined) return details;
   const swappedSince = within(swap.freeBytes - swapFreeBytes, swap.roomBytes);

@@ -13,32 +13,32 @@ import type {
 /** The fields of the root cgroup's memory.stat that make up the node's usage. */
 interface RootMemory {
   /** Only the root of a container has a memory.current, and the kubelet then takes that. */
-  readonly currentBytes?: bigint | undefined;
-  readonly anonBytes?: bigint | undefined;
-  readonly fileBytes?: bigint | undefined;
-  readonly inactiveFileBytes?: bigint | undefined;
+  readonly currentBytes?: bigint;
+  readonly anonBytes?: bigint;
+  readonly fileBytes?: bigint;
+  readonly inactiveFileBytes?: bigint;
 }
 
 /** The cgroup that holds all pods. */
 export interface KubepodsMemory {
-  readonly max?: bigint | 'max' | undefined;
-  readonly currentBytes?: bigint | undefined;
-  readonly inactiveFileBytes?: bigint | undefined;
+  readonly max?: bigint | 'max';
+  readonly currentBytes?: bigint;
+  readonly inactiveFileBytes?: bigint;
 }
 
 /** One sample of a node's raw counters; an absent field was missing or unreadable. */
 export interface NodeCounters {
   /** MemTotal of /proc/meminfo. */
-  readonly memTotalBytes?: bigint | undefined;
-  readonly hugepages?: HugepageReservation | undefined;
-  readonly root?: RootMemory | undefined;
-  readonly nested?: NestedMemory | undefined;
-  readonly kubepods?: KubepodsMemory | undefined;
-  readonly pidMax?: bigint | undefined;
-  readonly threadsMax?: bigint | undefined;
+  readonly memTotalBytes?: bigint;
+  readonly hugepages?: HugepageReservation;
+  readonly root?: RootMemory;
+  readonly nested?: NestedMemory;
+  readonly kubepods?: KubepodsMemory;
+  readonly pidMax?: bigint;
+  readonly threadsMax?: bigint;
   /** Tasks, threads included: the number after the slash in /proc/loadavg. */
-  readonly tasks?: bigint | undefined;
-  readonly filesystems?: NodeFilesystems | undefined;
+  readonly tasks?: bigint;
+  readonly filesystems?: NodeFilesystems;
 }
 
 /** The kubelet's summary treats a memory limit strictly above 2^62 as unlimited. */
@@ -73,7 +73,7 @@ export function rootUsageBytes(anonBytes: bigint, fileBytes: bigint): bigint {
 }
 
 /** Filesystem statistics with optional fields, as in a saved summary. */
-export type PartialFilesystemStats = { readonly [K in keyof FilesystemStats]?: bigint | undefined };
+export type PartialFilesystemStats = { readonly [K in keyof FilesystemStats]?: bigint };
 
 /**
  * Infers the layout: split if containerfs differs from imagefs, dedicated if imagefs differs from nodefs in capacity or

@@ -34,7 +34,7 @@ export interface MeasureRules {
   readonly signal: Signal;
   readonly layout: FilesystemLayout;
   readonly compat: Compatibility;
-  readonly accounting?: MemoryAccounting | undefined;
+  readonly accounting?: MemoryAccounting;
 }
 
 /**

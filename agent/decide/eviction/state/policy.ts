@@ -28,7 +28,7 @@ export interface EvictionPolicy {
   readonly withinRequests: NodeQosSettings['eviction']['withinRequests'];
   readonly limits: NodeQosSettings['eviction']['limits'];
   readonly protected: NodeQosSettings['eviction']['protected'];
-  readonly overrides?: NodeQosSettings['overrides'] | undefined;
+  readonly overrides?: NodeQosSettings['overrides'];
   /** Whether a pod in a group counts with the priority of its group. */
   readonly groups: NodeQosSettings['eviction']['groups'];
   /** `eviction.budgetRefused: retry`. */

@@ -2,6 +2,7 @@ import { type Warning, warning } from '../../../../cgroup/warning.ts';
 import type { NodeFacts } from '../../../../config/eviction/derived.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import { type Amount, conditionOf, type Signal, type Threshold } from '../../../../config/signal.ts';
+import { defined } from '../../../../config/text/defined.ts';
 import type { Readings, SignalAmounts, SignalReading } from '../../../model/node.ts';
 import { byNumber, byText, type Comparator, orderedBy, whereFirst } from '../../../text/ordered-by.ts';
 import { MEMORY_SIGNALS } from '../signals/memory-trend.ts';
@@ -44,9 +45,7 @@ export function withCapacities(node: NodeFacts, readings: Readings): NodeFacts {
   const podsLimitBytes = readings.get('allocatableMemory.available')?.capacity;
   return {
     ...node,
-    ...(capacityBytes === undefined ? {} : { capacityBytes }),
-    ...(limitBytes === undefined ? {} : { limitBytes }),
-    ...(podsLimitBytes === undefined ? {} : { podsLimitBytes }),
+    ...defined({ capacityBytes, limitBytes, podsLimitBytes }),
   };
 }
 

@@ -16,7 +16,7 @@ export interface TickIntervals {
 interface Sample {
   readonly readings: Readings;
   readonly atMs: number;
-  readonly memAvailableBytes?: bigint | undefined;
+  readonly memAvailableBytes?: bigint;
 }
 
 /** The current sample and, after the first tick, the previous one. */

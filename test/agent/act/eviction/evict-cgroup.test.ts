@@ -55,7 +55,7 @@ async function evict(
     graceS?: number;
     signal?: AbortSignal;
     pod?: Pod;
-    place?: CgroupIdentity | undefined;
+    place?: CgroupIdentity;
     signals?: boolean;
   } = {},
 ): Promise<Evicted> {

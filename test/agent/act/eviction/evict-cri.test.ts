@@ -25,7 +25,7 @@ function cart(metadata: object = {}): Pod {
 
 interface Wish {
   readonly pod?: Pod;
-  readonly place?: CgroupIdentity | undefined;
+  readonly place?: CgroupIdentity;
   readonly graceS?: number;
   readonly timeoutMs?: number;
   readonly removes?: boolean;

@@ -11,7 +11,7 @@ import { MEMORY_HARD, NODEFS_SOFT, tickRecord } from '../../../fakes/program/tic
 
 function record(
   atMs: number,
-  met: { readonly memory?: boolean | undefined; readonly disk?: boolean },
+  met: { readonly memory?: boolean; readonly disk?: boolean },
   conditions: readonly NodeCondition[] = [],
 ): TickRecord {
   const base = tickRecord({ atMs });
