@@ -90,7 +90,7 @@ export async function fetchInputs(
   };
 }
 
-/** The question with the Node and its pods, unless it names them. Needs no node proxy. Throws Failure 65, 66, 69 and 77. */
+/** The params with the Node and its pods, unless they name them. Needs no node proxy. Throws Failure 65, 66, 69 and 77. */
 export async function withNodeAndPods(
   params: NodeParams,
   target: ClusterTarget,

@@ -90,7 +90,7 @@ export async function loadNode(
   return { ...node, warnings: [...fetched.warnings, ...node.warnings] };
 }
 
-/** For a command that needs only a Node and its pods: the question with them, if it names a node of a cluster. Throws Failure. */
+/** For a command that needs only a Node and its pods: the params with them, if those name a node of a cluster. Throws Failure. */
 export async function withClusterObjects(params: NodeParams, context: LoadContext): Promise<NodeParams> {
   if (params.cluster === undefined) return params;
   const { withNodeAndPods } = await import('./from-cluster.ts');
