@@ -313,7 +313,7 @@ it('does not report a resumed eviction as failed while it is pending', async () 
     },
   ]);
   const failures = () =>
-    shop.log.filter((line) => !line.startsWith('no eviction for') && line.includes('still there'));
+    shop.log.filter((line) => !line.startsWith('no eviction for') && line.includes('did not end it'));
   for (let second = 0; second < 40; second += 1) {
     await shop.run(1);
     expect(failures().length + shop.node.turn.pending.length).toBeLessThan(2);

@@ -20,10 +20,8 @@ interface Noted {
   readonly atMs: number;
 }
 
-/** A container that rests is noted this often, for the time in which it was watched. */
-const NOTE_EVERY_MS = MINUTE_MS;
-/** The agent was stopped or the machine asleep, which is no watching. */
-const LONGEST_GAP_MS = 5 * MINUTE_MS;
+/** Every container is noted when the day is stored. After a longer gap the agent was stopped, which is no watching. */
+const LONGEST_GAP_MS = 30 * MINUTE_MS;
 /** A peak is news if it is higher by a twentieth. */
 const NEWS_DIVISOR = 20n;
 
@@ -47,18 +45,14 @@ export class Today {
     return this.#hasNews;
   }
 
-  /** Notes the containers that have changed or are due, or with `isComplete` all. */
+  /** Notes the containers that have changed or ended, or with `isComplete` all. */
   note(containers: readonly WatchedContainer[], now: Moment, isComplete = false): void {
     const noted = new Map<string, Noted>();
     for (const one of containers) {
       const known = this.#noted.get(one.cgroup);
       const isSame = known?.sample === one.latest && known.container === one.container;
-      const untilMs = one.endedAtMs ?? now.atMs;
-      const dueAfterMs = isComplete || one.endedAtMs !== undefined ? 0 : NOTE_EVERY_MS;
-      noted.set(
-        one.cgroup,
-        isSame && untilMs - known.atMs <= dueAfterMs ? known : this.#note(one, known, now),
-      );
+      const untilMs = one.endedAtMs ?? (isComplete ? now.atMs : 0);
+      noted.set(one.cgroup, isSame && known.atMs >= untilMs ? known : this.#note(one, known, now));
     }
     this.#noted = noted;
     if (this.#histories.size > MAX_CONTAINERS * 1.25) this.#prune();

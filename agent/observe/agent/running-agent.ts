@@ -142,7 +142,7 @@ const forecastSchema = z.object({
         growthPerSecond: z.number(),
       }),
     )
-    .exactOptional(),
+    .optional(),
 });
 
 const agentStateSchema = z.object({
@@ -163,11 +163,11 @@ const agentStateSchema = z.object({
     version: z.string(),
     mode: z.enum(['dry-run', 'enforce']),
     evictions: z.enum(['on', 'dry', 'off']),
-    evictionsBecause: z.string().exactOptional(),
+    evictionsBecause: z.string().optional(),
     startedAt: z.string(),
     lastTickAt: z.string(),
     configurationValid: z.boolean(),
-    configurationError: z.string().exactOptional(),
+    configurationError: z.string().optional(),
     psiTrigger: z.boolean(),
   }),
   forecasts: z.array(forecastSchema).optional(),

@@ -18,16 +18,16 @@ const growing = z.array(z.object({ ...identity, grownBytes: integer, overMs: z.n
 const candidate = z.object({
   ...identity,
   priority: z.number(),
-  group: z.string().exactOptional(),
-  firstBecause: z.string().exactOptional(),
-  firstBy: z.enum(['annotation', 'rule', 'stuck']).exactOptional(),
-  isPriorityUnknown: z.literal(true).exactOptional(),
-  pageCacheBytes: integer.exactOptional(),
+  group: z.string().optional(),
+  firstBecause: z.string().optional(),
+  firstBy: z.enum(['annotation', 'rule', 'stuck']).optional(),
+  isPriorityUnknown: z.literal(true).optional(),
+  pageCacheBytes: integer.optional(),
   usage: integer.nullable(),
   request: integer.nullable(),
   overRequest: integer.nullable(),
   evictable: z.boolean(),
-  reason: z.string().nullable().exactOptional(),
+  reason: z.string().nullable().optional(),
   why: z.string(),
 });
 

@@ -64,9 +64,9 @@ const pod = z.object({
   priority: number,
   turn: known,
   exemption: text.nullable(),
-  reason: reason.exactOptional(),
+  reason: reason.optional(),
   why: text,
-  grounds: text.exactOptional(),
+  grounds: text.optional(),
   workingSetBytes: known,
   requestBytes: number,
   overRequestBytes: known,
@@ -122,7 +122,7 @@ const overviewSchema = z.object({
       reason,
       why: text,
     })
-    .exactOptional(),
+    .optional(),
   assumes: z.array(z.enum(ASSUMPTIONS)).default([]),
   pods: z.array(pod),
   tiers: z.array(

@@ -73,6 +73,8 @@ export const POD_MESSAGES: Messages = {
   PodStatus: {
     phase: one('string', 1),
     conditions: many('PodCondition', 2),
+    message: one('string', 3),
+    reason: one('string', 4),
     startTime: one('Time', 7),
     containerStatuses: many('ContainerStatus', 8),
     qosClass: one('string', 9),
@@ -84,15 +86,33 @@ export const POD_MESSAGES: Messages = {
     // The numbers of the fields inside are not known.
     extraNodeAllocatableResources: many('Unread', 24),
   },
-  PodCondition: { type: one('string', 1), reason: one('string', 5) },
+  PodCondition: {
+    type: one('string', 1),
+    status: one('string', 2),
+    lastTransitionTime: one('Time', 4),
+    reason: one('string', 5),
+    message: one('string', 6),
+  },
   ContainerStatus: {
     name: one('string', 1),
     state: one('ContainerState', 2),
+    lastState: one('ContainerState', 3),
+    restartCount: one('int32', 5),
     containerID: one('string', 8),
     allocatedResources: mapOf('Quantity', 10),
     resources: one('ResourceRequirements', 11),
   },
-  ContainerState: { terminated: one('Unread', 3) },
+  ContainerState: {
+    waiting: one('ContainerStateWaiting', 1),
+    terminated: one('ContainerStateTerminated', 3),
+  },
+  ContainerStateWaiting: { reason: one('string', 1) },
+  ContainerStateTerminated: {
+    exitCode: one('int32', 1),
+    reason: one('string', 3),
+    startedAt: one('Time', 5),
+    finishedAt: one('Time', 6),
+  },
   ClaimStatus: {
     containers: many('string', 2),
     mapping: many('ClaimMapping', 4),

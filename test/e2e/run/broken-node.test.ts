@@ -125,7 +125,7 @@ describe.skipIf(!canMount).concurrent('run (needs root and unshare -m)', () => {
       run.start('mount --bind "$MOUNT" "$MOUNT"; mount -o remount,ro,bind "$MOUNT"');
       await run.untilTrouble('the filesystem is read-only');
       run.node.hunger();
-      await run.agent.says(/could not be evicted|is still there|still-there|refused/);
+      await run.agent.says(/did not end it/);
       await run.untilState(({ troubles }) => troubles.some((one) => one.startsWith('cgroups')), 'trouble');
       expect([run.node.killed, run.node.changed()]).toEqual([[], []]);
       expect((await run.ask('/healthz')).status).toBe(200);

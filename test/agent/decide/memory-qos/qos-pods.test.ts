@@ -52,6 +52,7 @@ describe('qosPods', () => {
           qosClass: 'Burstable',
           requestBytes: 2n,
           limitBytes: 8193n,
+          overheadBytes: 1n,
           podLevel: false,
           podLevelLimitBytes: null,
           cgroup: 'kubepods/burstable/podu-1',

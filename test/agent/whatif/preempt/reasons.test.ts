@@ -172,7 +172,12 @@ describe('a pod is not said to fit', () => {
       metadata: { name: 'p' },
       spec: {
         template: { spec: { containers: [{ name: 'c' }] } },
-        volumeClaimTemplates: [{ metadata: { name: 'data' } }],
+        volumeClaimTemplates: [
+          {
+            metadata: { name: 'data' },
+            spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
+          },
+        ],
       },
     };
     const { templates } = readSnapshotTexts([{ file: 'set.json', text: JSON.stringify(set) }]);
