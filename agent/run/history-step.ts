@@ -7,7 +7,7 @@ import type { WatchedContainer } from '../model/sizing.ts';
 import type { Clock, HistoryStore } from '../ports.ts';
 import type { EventReporter } from './event-reporter.ts';
 
-/** The day is stored after half of the agent's age, within these bounds, and after the least if there is news. */
+/** The day is stored after a quarter of the agent's age, within these bounds, and after the least if there is news. */
 const STORE_EVERY_MS = { least: 10_000, most: 900_000 } as const;
 const LAST_WRITE_MS = 500;
 
@@ -43,7 +43,7 @@ export class HistoryStep {
     const { least, most } = STORE_EVERY_MS;
     const everyMs = this.#today.hasNews
       ? least
-      : Math.min(Math.max((now.atMs - this.#startedAtMs) / 2, least), most);
+      : Math.min(Math.max((now.atMs - this.#startedAtMs) / 4, least), most);
     if (now.atMs - this.#storedAtMs >= everyMs) this.#writing ??= this.#store(now);
   }
 

@@ -213,12 +213,21 @@ describe('a sandbox', () => {
   });
 
   it.each<[string, Runtime, PlainRecord, (at: RuntimeNode) => unknown]>([
-    ['has exited', 'containerd', CLASS, (at) => rmSync(at.container, { recursive: true })],
+    [
+      'has exited',
+      'containerd',
+      CLASS,
+      (at) => {
+        rmSync(at.container, { recursive: true });
+      },
+    ],
     [
       'has restarted',
       'containerd',
       CLASS,
-      (at) => renameSync(at.container, at.container.replace(/c1\.scope$/, 'c2.scope')),
+      (at) => {
+        renameSync(at.container, at.container.replace(/c1\.scope$/, 'c2.scope'));
+      },
     ],
     ['has restarted without a pause container', 'cri-o', {}, (at) => at.keepOnly('crio-c2.scope')],
   ])('is not seen in a pod whose container %s', async (...[, runtime, spec, change]) => {

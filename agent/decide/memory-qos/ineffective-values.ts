@@ -38,13 +38,12 @@ function innerCgroupWarning(pod: QosPod, container: QosContainer, context: Conte
   const { cgroup } = container;
   const { inputs, tree, isRecursive } = context;
   if (cgroup === null) return [];
-  const atRisk = containerValues(pod, container, inputs).filter((value) =>
-    canBeOverruled(value, isRecursive),
-  );
-  if (atRisk.length === 0) return [];
   const inner = childCgroups(tree, cgroup).filter((child) => hasProcesses(tree, child));
-  const lost = atRisk.filter((value) => inner.every((child) => isOverruled(value, child, tree)));
-  if (inner.length === 0 || lost.length === 0) return [];
+  if (inner.length === 0) return [];
+  const lost = containerValues(pod, container, inputs).filter(
+    (value) => canBeOverruled(value, isRecursive) && inner.every((child) => isOverruled(value, child, tree)),
+  );
+  if (lost.length === 0) return [];
   const remedies = [
     ...(lost.some(({ file }) => isProtectionFile(file)) ? ['mount cgroup2 with memory_recursiveprot'] : []),
     'if crun has made them, remove the annotation that names its sub-cgroup',

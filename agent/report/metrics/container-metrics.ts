@@ -16,8 +16,12 @@ export class ContainerMetrics {
   readonly #refaults: ContainerCounter;
   readonly #throttles: ContainerCounter;
   readonly #omitted: Gauge;
+  readonly #registry: Registry;
+  #last: { readonly containers: readonly WatchedContainer[]; readonly text: string } | undefined;
 
-  constructor({ Counter, Gauge }: MetricKinds, registers: Registry[]) {
+  constructor({ Counter, Gauge }: MetricKinds, registry: Registry) {
+    const registers = [registry];
+    this.#registry = registry;
     const counter = (name: string, help: string): ContainerCounter =>
       new Counter({ name, help, labelNames, registers });
     this.#stalls = counter(
@@ -41,7 +45,22 @@ export class ContainerMetrics {
     this.#omitted.remove();
   }
 
-  show(containers: readonly WatchedContainer[], nowMs: number): void {
+  /** These are most of the series, and on a node at rest none changes between two scrapes. Without a tick there are none. */
+  async text(containers: readonly WatchedContainer[], nowMs: number | undefined): Promise<string> {
+    if (nowMs === undefined) return await this.#registry.metrics();
+    const last = this.#last;
+    if (
+      last?.containers.length === containers.length &&
+      containers.every((one, at) => one === last.containers[at])
+    )
+      return last.text;
+    this.#show(containers, nowMs);
+    const text = await this.#registry.metrics();
+    this.#last = { containers, text };
+    return text;
+  }
+
+  #show(containers: readonly WatchedContainer[], nowMs: number): void {
     const running = containers
       .filter(({ endedAtMs }) => endedAtMs === undefined)
       .map((one) => {

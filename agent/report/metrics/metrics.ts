@@ -44,7 +44,7 @@ export async function createMetrics(
   const ticks = new TickMetrics(kinds, registers);
   const events = new EventMetrics(kinds, registers);
   const oomKills = new OomMetrics(kinds, registers);
-  const ofContainers = new ContainerMetrics(kinds, registers);
+  const ofContainers = new ContainerMetrics(kinds, new Registry());
   const mitigations = new MitigationMetrics(kinds, registers);
   const process = new ProcessMetrics(kinds, registers);
   let last: TickRecord | undefined;
@@ -60,12 +60,11 @@ export async function createMetrics(
       ticks.count(record);
       events.expect(record.decision.thresholds.map(({ threshold }) => threshold.signal));
     },
-    text: () => {
+    text: async () => {
       // Gauges are set on scrape, to keep ticks cheap.
       if (last !== undefined) ticks.show(last);
-      if (last !== undefined) ofContainers.show(containers(), last.atMs);
       process.show(stats());
-      return registry.metrics();
+      return `${await registry.metrics()}\n${await ofContainers.text(containers(), last?.atMs)}`;
     },
     contentType: registry.contentType,
   };

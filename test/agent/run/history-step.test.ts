@@ -96,8 +96,10 @@ class WatchedNode {
       this.#writes.push(written);
       return written;
     };
-    const trouble = (_: string, sentence?: string) =>
-      Promise.resolve(void (sentence && this.troubles.push(sentence)));
+    const trouble = (_: string, sentence?: string) => {
+      if (sentence !== undefined) this.troubles.push(sentence);
+      return Promise.resolve();
+    };
     const watch = new ContainerWatch();
     return {
       watch,
