@@ -97,7 +97,6 @@ function pushPod(values: DesiredValue[], pod: QosPod, inputs: QosInputs): void {
       values.push(...inner);
     }
   } else if (pod.sandbox !== pod.cgroup) {
-    // No memory.high: a sandbox cannot give back what the programs inside regard as page cache, so it would only stall.
     const sandbox: Owner = { ...owner, level: 'container', container: SANDBOX, cgroup: pod.sandbox };
     push(values, sandbox, 'memory.min', minProtection(pod, claimant, inputs));
     push(values, sandbox, 'memory.low', lowProtection(pod, claimant, inputs));

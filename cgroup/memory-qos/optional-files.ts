@@ -36,8 +36,9 @@ export function swapMax(pod: QosPod, container: QosContainer, inputs: QosInputs)
 export function podSwapMax(pod: QosPod, inputs: QosInputs): ExplainedLimit | undefined {
   if (!hasPodSwap(pod, inputs)) return undefined;
   const stated = pod.overrides?.['swap-max'];
-  // The kubelet's value would cap those of the containers.
-  if (stated !== undefined) return { limit: 'max', reason: `${stated.source} limits each container` };
+  // The kubelet's value would cap those of the containers. In a sandbox they get none, so it is the only cap.
+  if (stated !== undefined && pod.sandbox === undefined)
+    return { limit: 'max', reason: `${stated.source} limits each container` };
   const { swap } = inputs.policy;
   if (swap === undefined) return undefined;
   return swap === 'NoSwap' ? NO_SWAP : limitedSwap(pod, podLevelOf(pod), inputs);

@@ -7,6 +7,12 @@ import { containerThrottling, type ExplainedLimit, podThrottling } from './throt
 /** memory.high of one cgroup by the formula. */
 type Formula = (inputs: QosInputs) => ExplainedLimit;
 
+/** A sandbox cannot give back what the programs inside regard as page cache. */
+const SANDBOXED: ExplainedLimit = {
+  limit: 'max',
+  reason: 'a sandbox would only stall, so it is not throttled',
+};
+
 /** memory.high of a container with its pod's overrides. Where a size does not suit it, the formula applies. */
 export function containerHigh(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
   if (pod.overrides === undefined || pod.qosClass === 'Guaranteed')
@@ -26,6 +32,7 @@ export function containerHigh(pod: QosPod, container: QosContainer, inputs: QosI
 
 /** memory.high of a pod's own cgroup with its overrides. A size is for containers, but `max` lifts this value too. */
 export function podHigh(pod: QosPod, inputs: QosInputs): ExplainedLimit {
+  if (pod.sandbox !== undefined) return SANDBOXED;
   if (pod.overrides === undefined || pod.qosClass === 'Guaranteed' || !pod.podLevel)
     return podThrottling(pod, inputs);
   const formula: Formula = (changed) => podThrottling(pod, changed);

@@ -205,6 +205,15 @@ describe('a sandbox', () => {
     expect(await at.text('doctor')).toContain('1 pod runs in a sandbox');
   });
 
+  it('is not throttled through its pod, and keeps the swap limit of a pod with resources of its own', async () => {
+    const resources = { requests: { memory: '256Mi' }, limits: { memory: '512Mi' } };
+    const at = await RuntimeNode.of('systemd', 'containerd', { ...CLASS, resources });
+    at.keepOnly('cri-containerd-5a.scope');
+    write(at.pod, { 'memory.swap.max': `${32 * MI}` });
+    await at.node.run('apply', ...at.options, '--kubelet-version', '1.38');
+    expect(valuesIn(at.pod).slice(0, 3)).toEqual([WITH_OVERHEAD, 'max', `${32 * MI}`]);
+  });
+
   it('needs no RuntimeClass under containerd, and no warning where nothing is lost', async () => {
     const at = await RuntimeNode.of('systemd', 'containerd');
     const sandbox = at.keepOnly('cri-containerd-5a.scope');

@@ -1,5 +1,5 @@
 // Values that a container is meant to have and that cannot reach its processes.
-import { containerValues } from '../../../cgroup/memory-qos/desired.ts';
+import { containerValues, podValues } from '../../../cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosContainer, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
 import {
   compareLimits,
@@ -26,9 +26,10 @@ export function ineffectiveValueWarnings(pod: QosPod, context: Context): readonl
 }
 
 function sandboxWarning(pod: QosPod, cgroup: string, inputs: QosInputs): readonly Warning[] {
-  const lost = pod.containers
-    .flatMap((container) => containerValues(pod, container, inputs))
-    .filter(({ file, desired }) => !isProtectionFile(file) && desired !== 'max');
+  const lost = podValues({ ...pod, sandbox: undefined }, inputs).filter(
+    ({ level, file, desired }) =>
+      desired !== 'max' && (level === 'pod' ? file === 'memory.high' : !isProtectionFile(file)),
+  );
   if (lost.length === 0) return [];
   const message = `pod ${podName(pod)}: its containers get no ${filesOf(lost)}, since they run inside one sandbox (gVisor, Kata Containers), where no cgroup of the node reaches them; the pod's own limit and protection hold`;
   return [{ code: 'sandboxed-pod', message, cgroup, pod: podName(pod) }];
