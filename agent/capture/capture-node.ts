@@ -88,7 +88,7 @@ export function captureNode(source: CaptureSource): Parsed<CapturedFiles> {
   for (const file of CAPTURED_PROC_FILES) {
     captured.copyFile(root.files, file, file);
   }
-  captured.copyFile(root.files, 'proc/mounts', 'proc/mounts', cgroupLines);
+  captured.copyFile(root.files, 'proc/mounts', 'proc/mounts', neededMounts);
   captureCgroups(captured, root.cgroups, source.layouts, source.reserved);
   if (source.history !== undefined) addHistory(captured, source.history);
   const inputs = addInputs(captured, source);
@@ -115,9 +115,9 @@ function addHistory(captured: CapturedFiles, directory: FileTree): void {
   else for (const name of files) captured.copyFile(directory, name, `${CAPTURED_HISTORY}/${name}`);
 }
 
-/** Other mounts reveal volumes and secrets, and no command needs them. */
-function cgroupLines(mounts: string): string {
-  return mounts.replace(/^(?!\S+ \S+ cgroup2? ).*\n?/gm, '');
+/** Those of cgroups, and that of lxcfs over /proc/meminfo. Other mounts reveal volumes and secrets, and no command needs them. */
+function neededMounts(mounts: string): string {
+  return mounts.replace(/^(?!\S+ (?:\S+ cgroup2?|\/proc\/meminfo) ).*\n?/gm, '');
 }
 
 function addInputs(captured: CapturedFiles, source: CaptureSource): Parsed<CapturedInputs> {

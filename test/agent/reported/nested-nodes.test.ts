@@ -130,6 +130,8 @@ describe('the limit or /proc/meminfo is not what it seems', () => {
       'proc/spl/kstat/zfs/arcstats': `c_min 4 0\nsize 4 ${8 * GI}\n`,
     });
     expect(await memoryOf(node.ask('status'))).toEqual({ available: 1548, capacity: 2048, honest: 1548 });
+    putFiles(node, { 'proc/spl/kstat/zfs/arcstats': 'c_min 4 0\nsize 4 0\n' });
+    expect((await memoryOf(node.askCapture('status'))).honest).toBe(1548);
     expect(await node.eviction(...PROTECT)).toBeUndefined();
   });
 
