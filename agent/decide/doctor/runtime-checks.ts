@@ -1,4 +1,5 @@
 import { SOCKET_OWNERS } from '../../../cgroup/tree/runtimes.ts';
+import { isClusterSource } from '../../model/pod-source.ts';
 import { counted } from '../../text/human.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, NodeqosFacts, SocketFacts } from './facts.ts';
@@ -44,7 +45,7 @@ function socketChecks({ runtime, own }: DoctorFacts): readonly DoctorCheck[] {
 
 /** Pods of a cluster are listed and evicted through its servers. */
 function needsRuntime({ podsSource, settings }: NodeqosFacts): boolean {
-  return settings.eviction.evictor === 'cri' || !/^(?:api$|kubelet:)/.test(podsSource);
+  return settings.eviction.evictor === 'cri' || !isClusterSource(podsSource);
 }
 
 /** The configured socket, whatever its state, else the first one that exists. */

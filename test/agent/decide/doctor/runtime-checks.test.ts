@@ -39,6 +39,12 @@ describe('the container runtime', () => {
       'ok: not needed: pods come from api',
     ]),
     [
+      'none, with pods from the Pods API',
+      'runtime-socket',
+      { runtime: { sockets: [{ ...STATED, state: 'missing' }] }, own: { podsSource: 'pods-api:/p.sock' } },
+      'ok: not needed: pods come from pods-api:/p.sock',
+    ],
+    [
       'what is no socket is none',
       'runtime-socket',
       { runtime: { sockets: [{ ...CONTAINERD, state: 'no-socket' }] } },
