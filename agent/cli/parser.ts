@@ -16,6 +16,9 @@ export interface Invocation {
 /** Ends the parsing from a handler. If the handler returned, yargs would lay out the whole help page, just in case. */
 const PARSED = new Error('the command line is parsed');
 
+/** The one option that takes several files. */
+const FILE_LIST = '--snapshot';
+
 /** Returns what to run, or undefined after printing the help or the version. Throws Failure 64. */
 export async function parseArguments(
   argv: readonly string[],
@@ -63,7 +66,7 @@ export async function parseArguments(
     );
   }
   try {
-    await parser.parseAsync([...argv], {}, (_error, _args, output) => {
+    await parser.parseAsync(withStandardInput(argv), {}, (_error, _args, output) => {
       if (output === '') return;
       const help =
         selected === undefined ? overview(commands, columns) : `${output}\n\n${examples(selected)}`;
@@ -73,6 +76,16 @@ export async function parseArguments(
     if (error !== PARSED) throw error;
   }
   return invocation;
+}
+
+/** yargs ends a list of values at a lone `-`, unless that is joined to its option. */
+function withStandardInput(argv: readonly string[]): readonly string[] {
+  let option = '';
+  return argv.flatMap((word, at) => {
+    if (word === '-' && option === FILE_LIST) return `${FILE_LIST}=-`;
+    if (word.startsWith('-')) option = word.split('=')[0] ?? '';
+    return word === FILE_LIST && argv[at + 1] === '-' ? [] : word;
+  });
 }
 
 function withOptions(builder: Argv, command: AnyCommand): Argv {

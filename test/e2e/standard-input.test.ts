@@ -12,6 +12,15 @@ describe('standard input', () => {
     );
   });
 
+  it('can be a snapshot', () => {
+    const input = [
+      '{"kind":"Node","metadata":{"name":"n"},"status":{"allocatable":{"memory":"4Gi","pods":"9"}}}',
+      '{"kind":"Pod","metadata":{"name":"p"},"spec":{"containers":[{"name":"c"}]}}',
+    ].join('\n');
+    const argv = ['preempt', '--snapshot', '-', '--pod', 'default/p', '-o', 'json'];
+    expect(JSON.parse(nodeqos(argv, { input }).stdout)).toMatchObject({ outcome: 'not-needed' });
+  });
+
   it('is named in an error', () => {
     expect(nodeqos(['qos', '--offline', '--pods', '-'], { input: '' }).stderr).toMatch(
       /^nodeqos: standard input: /,
