@@ -24,7 +24,7 @@ import {
 import { isFinished, podName } from '../../decide/pods/pod.ts';
 import { podEntry } from '../../decide/pods/pod-entry.ts';
 import { priorityOf, shutdownGraceSeconds } from '../../decide/pods/priority.ts';
-import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
+import { withTolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { podTaintEntry } from '../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { firstTickOf } from '../../inputs/first-tick.ts';
@@ -97,12 +97,10 @@ function presentOf(
   const { memoryRecursiveProt: recursive, pageSizeBytes } = node.machine;
   const effectiveNow =
     snapshot && effectiveProtection(snapshot, { recursive, pageSizeBytes, planned: () => undefined });
-  const warnings = [
-    ...plan.warnings,
-    ...withoutDuplicates(tick.warnings.ofUsage, plan.warnings),
-    ...storageWarning(node),
-    ...tolerationWarnings(pod),
-  ].filter((one) => one.pod === null || one.pod === podName(pod));
+  const warnings = withTolerationWarnings(
+    [...plan.warnings, ...withoutDuplicates(tick.warnings.ofUsage, plan.warnings), ...storageWarning(node)],
+    [pod],
+  ).filter((one) => one.pod === null || one.pod === podName(pod));
   const graceSeconds = shutdownGraceSeconds(priorityOf(pod), node.kubelet.shutdownGraceByPriority ?? []);
   const { standings, ...rankings } = rankingsOf(pod, situationOf(tick));
   const facts: PodFacts = {

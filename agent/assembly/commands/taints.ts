@@ -7,7 +7,7 @@ import {
 import { type DeviceReport, deviceReport } from '../../decide/taints/device-report.ts';
 import { isCordonTaint, type TaintEdits } from '../../decide/taints/taint.ts';
 import { type TaintReport, taintReport } from '../../decide/taints/taint-report.ts';
-import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
+import { withTolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { withClusterObjects } from '../../inputs/load-node.ts';
 import { nodeObjectOf } from '../../inputs/machine.ts';
@@ -55,9 +55,7 @@ export async function simulateTaints(params: TaintsParams, context: LoadContext)
     report: report.value,
     devices: found && deviceReport(found.snapshot, node.name, pods),
     warnings: [
-      ...read.warnings,
-      ...cordonStays(node, edits),
-      ...pods.flatMap(tolerationWarnings),
+      ...withTolerationWarnings([...read.warnings, ...cordonStays(node, edits)], pods),
       ...(found?.warnings ?? []),
     ],
   };

@@ -19,6 +19,17 @@ export function tolerationWarnings(pod: Pod): readonly Warning[] {
   });
 }
 
+/** The code of what the check of manifests finds in a toleration's values. */
+export const INVALID_TOLERATION = 'manifest-invalid-toleration';
+
+/** Adds the pods' `tolerationWarnings` in place of those of the check of manifests, which do not say what follows. */
+export function withTolerationWarnings(
+  warnings: readonly Warning[],
+  pods: readonly Pod[],
+): readonly Warning[] {
+  return [...warnings.filter(({ code }) => code !== INVALID_TOLERATION), ...pods.flatMap(tolerationWarnings)];
+}
+
 /** A stable code, and the end of a sentence that begins with the toleration. */
 type Fault = readonly [code: string, fault: string];
 

@@ -3,6 +3,7 @@ import { formatFinding } from '../../../config/finding.ts';
 import type { StructuredDocument } from '../../../config/text/document.ts';
 import { asRecord, asString, type PlainRecord, valueAt } from '../../../config/text/plain-value.ts';
 import { withoutPositions } from '../../../config/text/position.ts';
+import { INVALID_TOLERATION } from '../../decide/taints/toleration-warnings.ts';
 import { Fields } from '../files/fields.ts';
 import { findingOf, type ManifestObject } from '../files/manifest-objects.ts';
 import { templatePod } from '../pods/workloads.ts';
@@ -42,10 +43,8 @@ export class ManifestCheck {
         isShown ? placed : { ...placed, document: withoutPositions(null) },
         mistake,
       );
-      const isAccepted = mistake.isAccepted === true;
-      if (isShown)
-        this.#warnings.push(warning(isAccepted ? 'manifest-doubtful' : 'manifest-invalid', message));
-      if (!isAccepted) refusal ??= message;
+      if (isShown) this.#warnings.push(warning(warningCode(mistake), message));
+      if (mistake.isAccepted !== true) refusal ??= message;
       this.#count += 1;
     }
     return refusal;
@@ -62,6 +61,13 @@ export class ManifestCheck {
     const name = count === 1 ? prefix : `${prefix}${count}`;
     return { ...object, value: { ...asRecord(object.value), metadata: { ...metadata, name } } };
   }
+}
+
+function warningCode({ path, isAccepted }: Mistake): string {
+  if (isAccepted === true) return 'manifest-doubtful';
+  const isOfToleration =
+    path.at(-3) === 'tolerations' && ['key', 'operator', 'value', 'effect'].includes(String(path.at(-1)));
+  return isOfToleration ? INVALID_TOLERATION : 'manifest-invalid';
 }
 
 function mistakesOf({ document, object }: PlacedObject): readonly Mistake[] {

@@ -180,6 +180,7 @@ export const POD_SPEC: Shape = {
   required: ['containers'],
   rule: (spec) => {
     const containers = [...spec.maps('containers'), ...spec.maps('initContainers')];
+    const runtimeClass = spec.text('runtimeClassName');
     const hasOverhead = spec.map('overhead').keys().length > 0;
     return [
       ...[
@@ -200,8 +201,15 @@ export const POD_SPEC: Shape = {
         spec,
         'overhead',
         hasOverhead &&
-          !spec.has('runtimeClassName') &&
+          runtimeClass === undefined &&
           'overhead comes from a RuntimeClass; add runtimeClassName',
+      ),
+      ...doubt(
+        spec,
+        'runtimeClassName',
+        runtimeClass !== undefined &&
+          !spec.has('overhead') &&
+          `any overhead of RuntimeClass ${runtimeClass} is not counted; copy its overhead.podFixed to overhead, or write overhead: {}`,
       ),
     ];
   },

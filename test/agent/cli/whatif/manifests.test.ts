@@ -91,6 +91,19 @@ it('says that one replica was tried, and how a budget without a status counts', 
   ]);
 });
 
+it.each(['qos', 'admit', 'preempt'] as const)(
+  '%s says that it misses the overhead of a RuntimeClass',
+  async (name) => {
+    const answerFor = (spec: object) =>
+      ask(COMMANDS[name], [pod('web', { runtimeClassName: 'kata', ...spec })]);
+    const doubt: unknown = expect.stringContaining('RuntimeClass kata');
+    const answer = await answerFor({});
+    expect(answer.status).toBe(0);
+    expect(answer.warnings).toContainEqual(doubt);
+    expect((await answerFor({ overhead: {} })).warnings).not.toContainEqual(doubt);
+  },
+);
+
 describe('a workload where a pod is expected', () => {
   it.each(['Deployment', 'StatefulSet', 'DaemonSet', 'Job', 'CronJob'])(
     '%s counts by its template',
@@ -166,6 +179,17 @@ describe('taints', () => {
     expect(await ask(`${COMMANDS.taints} ${taint} --enable-admission-plugins ${plugin}`, pods)).toMatchObject(
       { pods: [{ schedulable: true }, { schedulable: false }], notes: [] },
     );
+  });
+
+  it('warns once of an invalid toleration, and of an unknown key in one', async () => {
+    const tolerations = [
+      { key: 'a', operator: 'In' },
+      { key: 'b', efect: 'NoSchedule' },
+    ];
+    expect((await ask(COMMANDS.taints, [pod('web', { nodeName: 'n1', tolerations })])).warnings).toEqual([
+      expect.stringContaining('did you mean effect?'),
+      expect.stringContaining('"In", which matches nothing'),
+    ]);
   });
 
   it('takes several changes as kubectl taint does', async () => {
