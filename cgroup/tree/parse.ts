@@ -177,7 +177,7 @@ export function parsePressure(text: string): PressureFile | undefined {
   if (some === undefined && full === undefined) {
     return undefined;
   }
-  return { ...defined({ some, full }) };
+  return defined({ some, full });
 }
 
 function averages(

@@ -139,9 +139,15 @@ interface Derived {
   readonly settings?: NodeQosSettings;
 }
 
+const ANY_REMEDY = 'correct it or remove the key';
+
 function derive(configuration: PlainRecord): Derived {
   // Generating a parser takes longer than this one parse.
-  const result = NODEQOS_SCHEMA.safeParse(configuration, { jitless: true });
+  const result = NODEQOS_SCHEMA.safeParse(configuration, {
+    jitless: true,
+    // Applies where a schema has no remedy of its own.
+    error: ({ code }) => (code === 'invalid_type' ? ANY_REMEDY : undefined),
+  });
   if (!result.success) {
     return { errors: faultsOf(result.error.issues, configuration), warnings: [] };
   }
@@ -283,9 +289,9 @@ function issueMessage(issue: z.core.$ZodIssue, value: PlainValue | undefined): s
   const got = value === undefined ? 'nothing' : `${typeName(value)}${shown(value)}`;
   switch (issue.code) {
     case 'invalid_type':
-      return `expected ${EXPECTED[issue.expected] ?? issue.expected}, got ${got}; ${issue.message.startsWith('write ') ? issue.message : 'correct it or remove the key'}`;
+      return `expected ${EXPECTED[issue.expected] ?? issue.expected}, got ${got}; ${issue.message}`;
     case 'invalid_union':
-      return `expected a quantity or a whole number, got ${got}; correct it or remove the key`;
+      return `expected a quantity or a whole number, got ${got}; ${ANY_REMEDY}`;
     case 'invalid_value':
       return `got ${got}; write ${issue.values.map(String).join(' or ')}`;
     case 'too_small':

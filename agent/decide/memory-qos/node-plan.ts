@@ -159,7 +159,7 @@ export function qosInputs(inputs: PlanInputs): QosInputs {
       capacityBytes: machine.memoryCapacityBytes,
       swapTotalBytes: machine.swapTotalBytes,
       reserved: reservedCgroups(kubelet, layout),
-      ...defined({ currentRootMin, current: snapshot && snapshot.byCgroup }),
+      ...defined({ currentRootMin, current: snapshot?.byCgroup }),
     },
     policy,
     layout,

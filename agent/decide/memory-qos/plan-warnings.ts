@@ -7,6 +7,7 @@ import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { rulesMinor } from '../../../config/kubelet/version.ts';
 import { protectsRequests, type Reservation } from '../../../config/policy.ts';
 import { humanBytes } from '../../text/human.ts';
+import { baseName } from '../../text/paths.ts';
 import { exposedWarnings } from '../node/exposed-node.ts';
 import { isMemoryQosOn } from './likely-writer.ts';
 import { SAFE_REMEDY } from './oom-risk.ts';
@@ -155,9 +156,7 @@ function leakWarning(
   if (leaks.length === 0) {
     return [];
   }
-  const listed = leaks
-    .map(({ cgroup, min }) => `${humanBytes(min)} to ${cgroup.slice(cgroup.lastIndexOf('/') + 1)}`)
-    .join(', ');
+  const listed = leaks.map(({ cgroup, min }) => `${humanBytes(min)} to ${baseName(cgroup)}`).join(', ');
   const message = `system services would lose their page cache before the pods do, since the kernel passes the unused memory.min of ${layout.kubepods} on (memory_recursiveprot): ${listed}; ${SAFE_REMEDY}`;
   return [{ code: 'protection-leak', message, cgroup: layout.kubepods, pod: null }];
 }

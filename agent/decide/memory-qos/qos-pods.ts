@@ -90,7 +90,7 @@ function qosPod(allocated: Pod, context: Context): QosPod {
     ...(isCritical(pod) ? { isCritical: true } : {}),
     ...(pod.isResizeInProgress === true ? { isResizing: true } : {}),
     overrides: context.overrides && limitOverrides(pod, context.overrides),
-    workingSetBytes: reading?.workingSetBytes === undefined ? undefined : reading.workingSetBytes,
+    workingSetBytes: reading?.workingSetBytes,
   };
 }
 

@@ -47,7 +47,7 @@ export class LastGood<T> {
     return {
       value: this.#value,
       ageMs: this.#goodAtMs === undefined ? 0 : nowMs - this.#goodAtMs,
-      ...defined({ whyUnavailable: this.#failure && this.#failure.message }),
+      ...defined({ whyUnavailable: this.#failure?.message }),
     };
   }
 

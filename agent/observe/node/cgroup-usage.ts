@@ -149,7 +149,7 @@ function readTasks(cgroups: FileTree, cgroup: string, detail: UsageDetail): PodU
     detail === 'full' || taskCount === undefined
       ? countProcesses(cgroups, cgroup, cgroups.readDirectory(cgroup))
       : undefined;
-  return { ...defined({ taskCount, processCount }) };
+  return defined({ taskCount, processCount });
 }
 
 /**

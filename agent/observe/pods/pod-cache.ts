@@ -64,7 +64,7 @@ export class WatchedPodCache implements PodCache {
       ageMs: this.#goodAtMs === undefined ? 0 : nowMs - this.#goodAtMs,
       notice,
       ...(this.#hasUpdate ? {} : { isAwaited: true }),
-      ...defined({ whyUnavailable: this.#failure && this.#failure.message }),
+      ...defined({ whyUnavailable: this.#failure?.message }),
       from: this.#from,
     };
   }

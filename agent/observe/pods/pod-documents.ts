@@ -136,7 +136,7 @@ function collect(
     for (const stated of objects) {
       const object = collected.manifests.named(stated);
       collectObject(object, document, collected);
-      collected.manifests.check({ file, document, object: object });
+      collected.manifests.check({ file, document, object });
     }
     return undefined;
   } catch (error) {

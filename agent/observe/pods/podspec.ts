@@ -50,7 +50,7 @@ function podOf(pod: Fields): Pod {
   const name = nameOf(metadata);
   const { uid, cgroupUid, isStatic, isMirror } = identityOf(metadata);
   const controller = metadata.maps('ownerReferences').find((owner) => owner.flag('controller') === true);
-  const read: Unfinished<Pod> = {
+  const read: Pod = {
     namespace: metadata.text('namespace') ?? 'default',
     name,
     isStatic,
@@ -94,8 +94,6 @@ function podOf(pod: Fields): Pod {
   };
   return withClaimedResources(read, pod);
 }
-
-type Unfinished<T> = { -readonly [key in keyof T]: T[key] };
 
 function nameOf(metadata: Fields): string {
   const name = metadata.text('name');

@@ -95,9 +95,7 @@ function storageOf(container: PlainRecord): ContainerStorage | undefined {
   const rootfsBytes = partOf(container, 'rootfs', 'usedBytes');
   const logsBytes = partOf(container, 'logs', 'usedBytes');
   if (rootfsBytes === undefined && logsBytes === undefined) return undefined;
-  return {
-    ...defined({ rootfsBytes, logsBytes }),
-  };
+  return defined({ rootfsBytes, logsBytes });
 }
 
 function partOf(entry: PlainRecord, part: string, key: string): bigint | undefined {

@@ -90,10 +90,7 @@ function storageOf(value: PlainValue, below: KeyPath): ReadonlyMap<string, Conta
       const parts = recordOf(containers[name], [...below, name]);
       const rootfsBytes = countAt(parts, 'rootfsBytes', [...below, name]);
       const logsBytes = countAt(parts, 'logsBytes', [...below, name]);
-      const storage: ContainerStorage = {
-        ...defined({ rootfsBytes, logsBytes }),
-      };
-      return [name, storage];
+      return [name, defined({ rootfsBytes, logsBytes })];
     }),
   );
 }

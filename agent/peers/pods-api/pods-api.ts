@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { childController } from '../../deadline.ts';
+import { comparePods } from '../../decide/pods/pod.ts';
 import { Failure } from '../../exit.ts';
 import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '../../ports.ts';
-import { byText, orderedBy } from '../../text/ordered-by.ts';
 import { GrpcConnection } from '../grpc/connection.ts';
 import { type DecodedPod, decodedPod } from './decoded-pod.ts';
 import { brokenAnswer, failedCall, serverName, timedOut } from './failures.ts';
@@ -28,12 +28,6 @@ export interface PodsApiOptions {
 const RETRY_MS = 1000;
 /** A watch has no heartbeat and its events no versions. Starting anew shows a kubelet that hangs, and mends a stale event. */
 const RESYNC_MS = 30_000;
-
-const BY_NAME = orderedBy<DecodedPod>(
-  byText(({ pod }) => pod.namespace),
-  byText(({ pod }) => pod.name),
-  byText(({ pod }) => pod.uid ?? ''),
-);
 
 /** The kubelet's local Pods API (KEP-4188) as a pod source. Nothing is loaded and nothing connected before the first call. */
 export class PodsApi implements PodSource<SourcedSnapshot> {
@@ -139,7 +133,7 @@ export class PodsApi implements PodSource<SourcedSnapshot> {
 
   /** The previous snapshot if nothing that nodeqos reads has changed. */
   #snapshotOf(decoded: readonly DecodedPod[]): SourcedSnapshot {
-    const sorted = decoded.toSorted(BY_NAME);
+    const sorted = decoded.toSorted((a, b) => comparePods(a.pod, b.pod));
     const snapshot = {
       pods: sorted.map(({ pod }) => pod),
       warnings: sorted.flatMap(({ warning }) => warning ?? []),

@@ -17,8 +17,8 @@ export type CriticalPreemption<P extends Pod = Pod> =
   | { readonly kind: 'not-enough'; readonly unmet: readonly Requirement[] };
 
 /** The amounts to free to cover the shortages. */
-function requirementsOf(insufficientResources: readonly InsufficientResource[]): readonly Requirement[] {
-  return insufficientResources.map(({ resource, requested, used, capacity }) => ({
+function requirementsOf(shortages: readonly InsufficientResource[]): readonly Requirement[] {
+  return shortages.map(({ resource, requested, used, capacity }) => ({
     resource,
     amount: requested - (capacity - used),
   }));

@@ -93,7 +93,7 @@ function detailsOf(
   const details = {
     honestBytes: obtainable - lowProtectedBytes,
     ...(lowProtectedBytes === 0n ? {} : { lowProtectedBytes }),
-    ...defined({ stallUs: psi?.full && psi.full.totalUs }),
+    ...defined({ stallUs: psi?.full?.totalUs }),
   };
   if (swap === undefined || swapFreeBytes === undefined) return details;
   const swappedSince = within(swap.freeBytes - swapFreeBytes, swap.roomBytes);
