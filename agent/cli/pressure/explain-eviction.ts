@@ -1,6 +1,7 @@
 import { API_VERSION } from '../../../config/api-version.ts';
 import { type PodHistory, podHistory } from '../../assembly/commands/pod-past.ts';
 import { type EvictionReport, evictionReport } from '../../decide/explain/eviction-report.ts';
+import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadNodeqosSettings } from '../../inputs/configuration.ts';
 import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
@@ -94,7 +95,11 @@ async function explainEviction(
     if (!(error instanceof Failure) || isAboutOptions) throw error;
     const node = await listedNode(params, context);
     const history = await podHistory(params.pod, { node, params, recorded }, context);
-    if (history === undefined) throw error;
+    // Of a pod that is still active, only an Event can tell that an earlier one of its name was ended.
+    const isActive = node?.pods.some((one) => podName(one) === params.pod) === true;
+    const hasEnded =
+      !isActive || history?.happened.events.some(({ reason }) => reason !== 'OOMKilled') === true;
+    if (history === undefined || !hasEnded) throw error;
     return history;
   }
 }

@@ -151,6 +151,11 @@ describe('explain begins with what happened', () => {
     expect(copy.stdout).toContain('Container app was OOM-killed at');
   });
 
+  it('but not with --evicted for a pod that still runs', async () => {
+    const { status, stderr } = await (await nodeWith(KILL)).run('explain', 'api', '--evicted');
+    expect([status, stderr]).toEqual([65, expect.stringContaining('has no eviction of default/api')]);
+  });
+
   it('and rejects two namespaces', async () => {
     expect((await run('explain', 'a/b', '-n', 'c')).status).toBe(64);
   });
