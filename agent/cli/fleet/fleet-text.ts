@@ -45,7 +45,7 @@ export function fleetText(all: readonly FleetNode[], showsWrites: boolean, scree
   );
   const writes = showsWrites ? read.flatMap(writeRows) : [];
   const failures = nodes.flatMap((node) =>
-    'error' in node ? [node.error.startsWith(node.name) ? node.error : `${node.name}: ${node.error}`] : [],
+    'error' in node ? [`${node.name}${node.capture === null ? '' : ' was not read'}: ${node.error}`] : [],
   );
   return [
     drawTable(HEAD, rows, { right: [3, 4, 5, 6, 7, 8, 9], fit: { column: 3, screen } }),
