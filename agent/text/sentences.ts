@@ -19,3 +19,8 @@ export function truncatedList(names: readonly string[]): string {
   const left = names.length - MAX_NAMES;
   return left > 0 ? `${names.slice(0, MAX_NAMES).join(', ')} and ${left} more` : names.join(', ');
 }
+
+/** a, b and c. */
+export function listed(items: readonly string[]): string {
+  return items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1) ?? ''}`;
+}

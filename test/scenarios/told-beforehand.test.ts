@@ -138,7 +138,7 @@ nodeqos run gives a container that would stall a higher memory.high from the sta
       'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nstuckContainers: {mode: disabled}\n',
     );
     const { stdout } = await node.run('plan', '--config', config, ...FACTOR);
-    expect(stdout).toContain('Neither nodeqos run nor nodeqos apply would relieve');
+    expect(stdout).toContain('Nothing would relieve');
   });
 
   it('does not take a missing memory.stat for an absence of page cache', async () => {

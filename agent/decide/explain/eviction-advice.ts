@@ -9,7 +9,7 @@ import { isInBytes, type StarvedResource, starvedResource } from '../eviction/si
 import { podName } from '../pods/pod.ts';
 
 /** Something that would keep an eviction from happening again. */
-export interface Advice {
+export interface EvictionAdvice {
   readonly change: 'request' | 'limit' | 'priority' | 'usage' | 'promotion' | 'toleration' | 'node';
   readonly title: string;
   readonly detail: string;
@@ -39,7 +39,7 @@ function isVictim(
 }
 
 /** What to change, most effective first. A request or priority is tried on the recorded ranking before it is suggested. */
-export function evictionAdvice(eviction: RecordedEviction): readonly Advice[] {
+export function evictionAdvice(eviction: RecordedEviction): readonly EvictionAdvice[] {
   const { cause, rank } = eviction;
   if ('taint' in cause) return [tolerationAdvice(cause.taint)];
   if ('signal' in cause) return [STORAGE_LIMIT_ADVICE[cause.signal], USAGE_ADVICE.disk];
@@ -74,7 +74,7 @@ function growersOf({
 }
 
 /** Empty unless another pod grew fastest. */
-function otherGrowerAdvice(eviction: RecordedEviction): readonly Advice[] {
+function otherGrowerAdvice(eviction: RecordedEviction): readonly EvictionAdvice[] {
   const [fastest] = growersOf(eviction);
   if (fastest === undefined || isVictim(fastest, eviction)) return [];
   return [
@@ -88,7 +88,7 @@ function otherGrowerAdvice(eviction: RecordedEviction): readonly Advice[] {
 }
 
 /** Undefined unless most of the usage was page cache. */
-function pageCacheAdvice({ pageCacheBytes }: EvictionCandidate): readonly Advice[] | undefined {
+function pageCacheAdvice({ pageCacheBytes }: EvictionCandidate): readonly EvictionAdvice[] | undefined {
   if (pageCacheBytes === undefined) return undefined;
   return [
     {
@@ -145,7 +145,7 @@ function requestAdvice(
   usage: bigint,
   { capacity }: RecordedShortage,
   { memoryLimitBytes }: RecordedEviction,
-): Advice {
+): EvictionAdvice {
   const isMemory = starvedResource(contest.signal) === 'memory';
   const resource = isMemory ? 'memory' : 'ephemeral-storage';
   const limit = isMemory ? memoryLimitBytes : undefined;
@@ -175,7 +175,7 @@ function requestAdvice(
   };
 }
 
-function promotionAdvice(contest: Contest): readonly Advice[] {
+function promotionAdvice(contest: Contest): readonly EvictionAdvice[] {
   const { firstBecause, firstBy = 'stuck', ...plain } = contest.victim;
   const first = firstInstead(contest, keysOf(plain));
   if (firstBecause === undefined || first === null) return [];
@@ -198,7 +198,7 @@ const PROMOTION_REMEDIES: Readonly<Record<Promoter, readonly [title: string, cau
 };
 
 /** Empty where no priority helps, as for the only pod over its request, or where the pod's own is not known. */
-function priorityAdvice(contest: Contest): readonly Advice[] {
+function priorityAdvice(contest: Contest): readonly EvictionAdvice[] {
   const { victim, others } = contest;
   if (victim.isPriorityUnknown === true) return [];
   const priority = Math.max(victim.priority, others[0]?.priority ?? 0) + 1;
@@ -216,7 +216,7 @@ function priorityAdvice(contest: Contest): readonly Advice[] {
   ];
 }
 
-function tolerationAdvice({ key }: Taint): Advice {
+function tolerationAdvice({ key }: Taint): EvictionAdvice {
   const value = `{key: ${JSON.stringify(key)}, operator: Exists, effect: NoExecute}`;
   return {
     change: 'toleration',
@@ -226,40 +226,40 @@ function tolerationAdvice({ key }: Taint): Advice {
   };
 }
 
-const WITHIN_REQUEST_ADVICE: Advice = {
+const WITHIN_REQUEST_ADVICE: EvictionAdvice = {
   change: 'node',
   title: "Tell the node's operator",
   detail:
     'The pod stayed within its request, so the shortage came from the system or from pods that may not be evicted. The operator can raise systemReserved and kubeReserved, or set eviction.withinRequests: never.',
 };
 
-const UNRANKED_ADVICE: Advice = {
+const UNRANKED_ADVICE: EvictionAdvice = {
   change: 'node',
   title: "Ask the node's operator",
   detail: "The record does not have the pod's usage, so it supports no advice. The agent's log may say more.",
 };
 
-const UNMEASURED_ADVICE: Advice = {
+const UNMEASURED_ADVICE: EvictionAdvice = {
   change: 'node',
   title: "Tell the node's operator",
   detail:
     'There were no statistics for the pod, and this node evicts such pods first. nodeqos doctor shows why statistics are missing, and eviction.unmeasured: skip spares such pods.',
 };
 
-const PEAK_ADVICE: Advice = {
+const PEAK_ADVICE: EvictionAdvice = {
   change: 'request',
   title: 'If that growth is expected, request its peak',
   detail:
     'The node evicts a fast-growing pod shortly before memory runs low (eviction.lookahead), but never one that is within its request.',
 };
 
-const EXPECTED_GROWTH_ADVICE: Advice = {
+const EXPECTED_GROWTH_ADVICE: EvictionAdvice = {
   change: 'request',
   title: PEAK_ADVICE.title,
   detail: 'It was still growing when it was evicted, so the peak is higher than the usage in this report.',
 };
 
-const USAGE_ADVICE: Readonly<Record<StarvedResource, Advice>> = {
+const USAGE_ADVICE: Readonly<Record<StarvedResource, EvictionAdvice>> = {
   memory: {
     change: 'usage',
     title: 'Find out why its memory grew',
@@ -286,7 +286,7 @@ const USAGE_ADVICE: Readonly<Record<StarvedResource, Advice>> = {
 
 const OWN_LIMIT = 'The limit applies even while the node has room, and a higher request makes no difference.';
 
-const STORAGE_LIMIT_ADVICE: Readonly<Record<StorageLimit, Advice>> = {
+const STORAGE_LIMIT_ADVICE: Readonly<Record<StorageLimit, EvictionAdvice>> = {
   'emptydirfs.limit': {
     change: 'limit',
     title: 'Raise emptyDir.sizeLimit of that volume',

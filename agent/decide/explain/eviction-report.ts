@@ -5,14 +5,14 @@ import { humanBytes, humanDuration } from '../../text/human.ts';
 import { withoutFullStop } from '../../text/sentences.ts';
 import { amountText, type StarvedResource, starvedResource, valueText } from '../eviction/signals/usage.ts';
 import { podName } from '../pods/pod.ts';
-import { type Advice, evictionAdvice, victimOf } from './eviction-advice.ts';
+import { type EvictionAdvice, evictionAdvice, victimOf } from './eviction-advice.ts';
 import { grownSentence, quotedMessage } from './oom-figures.ts';
 
 /** One eviction, for the owner of the pod. The texts are raw: whoever prints them escapes them. */
 export interface EvictionReport {
   readonly title: string;
   readonly happened: readonly string[];
-  readonly advice: readonly Advice[];
+  readonly advice: readonly EvictionAdvice[];
   readonly numbers: readonly { readonly label: string; readonly value: string }[];
   /** How the pods were ordered, or why there is no ranking. */
   readonly rankingRule: string;

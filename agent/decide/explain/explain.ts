@@ -1,11 +1,11 @@
 import type { EffectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import { containerLabel } from '../../../cgroup/plan/diff.ts';
+import { containerLabel, type PlanEntry } from '../../../cgroup/plan/diff.ts';
 import type { Signal } from '../../../config/signal.ts';
-import { defined } from '../../../config/text/defined.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
 import type { Assumption, VerdictEntry } from '../../model/verdict.ts';
+import { groupedBy } from '../../text/grouped-by.ts';
 import { humanBytes, ordinal, preciseBytes } from '../../text/human.ts';
+import { listed } from '../../text/sentences.ts';
 import { assumptionLines, verdictSentence } from '../../text/verdict.ts';
 import type { RankedPod } from '../eviction/ranking/entries.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
@@ -14,7 +14,6 @@ import { verdictSentences } from '../memory-qos/outlook-text.ts';
 import type { PodEntry } from '../pods/pod-entry.ts';
 import { taintSentences } from '../taints/taint-report.ts';
 import type { PodTaintEntry } from '../taints/tolerations.ts';
-import { listed } from './oom-figures.ts';
 
 type Protection = Pick<EffectiveProtection, 'min' | 'low'>;
 
@@ -64,7 +63,7 @@ export function cgroupsOfPod(
       );
       return {
         ...entry,
-        ...defined({ effective: planned && { min: planned.min, low: planned.low } }),
+        effective: planned && { min: planned.min, low: planned.low },
         effectiveNow: now && { min: now.min, low: now.low },
       };
     });
@@ -155,14 +154,6 @@ function podLimitSentence({ containers }: PodEntry): readonly string[] {
   return [`The pod-level limit of ${humanBytes(bytes)} applies to ${names}, for lack of a container limit.`];
 }
 
-/** Items by key, in the order of their first occurrence. */
-function grouped<T>(
-  items: readonly T[],
-  keyOf: (item: T) => string,
-): readonly (readonly [string, readonly T[]])[] {
-  return [...new Set(items.map(keyOf))].map((key) => [key, items.filter((item) => keyOf(item) === key)]);
-}
-
 /** A sentence for each value that is or will be set, and one for each reason to set none. */
 function limitSentences(entries: readonly ExplainedCgroup[]): readonly string[] {
   const isUnset = ({ file, desired, current }: ExplainedCgroup): boolean =>
@@ -176,7 +167,7 @@ function limitSentences(entries: readonly ExplainedCgroup[]): readonly string[] 
   const missing = [...new Set(entries.filter(({ action }) => action === 'missing').map(ownerText))];
   return [
     ...set.map(valueSentence),
-    ...grouped(unset, ({ reason }) => reason).map(([reason, all]) => {
+    ...[...groupedBy(unset, ({ reason }) => reason)].map(([reason, all]) => {
       const files = [...new Set(all.map(({ file }) => file))];
       const owners = [...new Set(all.map(ownerText))];
       const isGeneral = entries.every((one) => one.container === null || owners.includes(ownerText(one)));
@@ -228,7 +219,7 @@ function standingSentences(standings: readonly Standing[]): readonly string[] {
     turn === undefined
       ? `it is not evicted: ${grounds}`
       : `it is ${ordinal(turn)} in line: it ${grounds}${pod === null ? `; but ${why}` : ''}`;
-  return grouped(standings, answer).map(([text, all]) => {
+  return [...groupedBy(standings, answer)].map(([text, all]) => {
     const names = all.map(({ verdict: { signal } }) =>
       starvedResource(signal) === 'memory' ? 'memory' : signal,
     );
@@ -245,10 +236,12 @@ function shutdownSentence({ shutdownGraceSeconds: seconds, pod }: PodFacts): rea
 }
 
 function oomScoreSentence({ containers }: PodEntry): readonly string[] {
-  const scores = grouped(
-    containers.filter(({ oomScoreAdj }) => oomScoreAdj !== null),
-    ({ oomScoreAdj }) => String(oomScoreAdj),
-  );
+  const scores = [
+    ...groupedBy(
+      containers.filter(({ oomScoreAdj }) => oomScoreAdj !== null),
+      ({ oomScoreAdj }) => String(oomScoreAdj),
+    ),
+  ];
   if (scores.length === 0) return [];
   const values = scores.map(([score, all]) =>
     scores.length === 1 ? score : `${score} for ${listed(all.map(({ name }) => name))}`,

@@ -3,10 +3,11 @@ import type { ContainerStrain, PodPast, RecordedOomKill, RecordedStall } from '.
 import type { ContainerExit, Disruption } from '../../model/pod-status.ts';
 import type { RecordedEviction } from '../../model/recorded-eviction.ts';
 import { humanBytes, humanDuration } from '../../text/human.ts';
+import { listed } from '../../text/sentences.ts';
 import { withStatusLimits } from '../memory-qos/limits-in-force.ts';
 import { memoryLimitBytes, podMemoryLimitBytes } from '../pods/resources.ts';
 import { evictionReport, evictionVerdict } from './eviction-report.ts';
-import { listed, oomFigureSentences, quotedMessage, strainClauses, timesText } from './oom-figures.ts';
+import { oomFigureSentences, quotedMessage, strainClauses, timesText } from './oom-figures.ts';
 
 /** The agent sees a kill within a tick of the runtime; the rest allows for a node that is stalling. */
 const SAME_KILL_MS = 30_000;

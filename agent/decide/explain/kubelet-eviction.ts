@@ -2,7 +2,7 @@ import type { Pod } from '../../model/pod.ts';
 import { humanBytes } from '../../text/human.ts';
 import { podName } from '../pods/pod.ts';
 import { podMemoryLimitBytes, podMemoryRequestBytes } from '../pods/resources.ts';
-import type { Advice } from './eviction-advice.ts';
+import type { EvictionAdvice } from './eviction-advice.ts';
 import type { EvictionReport } from './eviction-report.ts';
 
 /** The owner's report of a pod that the kubelet evicted, from its status alone; undefined for any other pod. */
@@ -30,7 +30,7 @@ export function kubeletEvictionReport(pod: Pod, happened: readonly string[]): Ev
   };
 }
 
-const ADVICE: Advice = {
+const ADVICE: EvictionAdvice = {
   change: 'usage',
   title: 'Compare what the message says it used with what it should need',
   detail:

@@ -1,6 +1,6 @@
 import type { GrownPod, OomFigures } from '../../model/oom.ts';
 import { counted, humanBytes, humanDuration } from '../../text/human.ts';
-import { withoutFullStop } from '../../text/sentences.ts';
+import { listed, withoutFullStop } from '../../text/sentences.ts';
 import { podName } from '../pods/pod.ts';
 
 /** The figures of an OOM kill as sentences, for the log, the Event and `explain`. */
@@ -81,9 +81,4 @@ export function quotedMessage(message: string): string {
   return withoutFullStop(message).replace(/(?<= )(\d{4,})Ki\b/g, (_, digits: string) =>
     humanBytes(BigInt(digits) * 1024n),
   );
-}
-
-/** a, b and c. */
-export function listed(items: readonly string[]): string {
-  return items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1) ?? ''}`;
 }

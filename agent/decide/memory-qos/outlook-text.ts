@@ -91,7 +91,7 @@ export function usageCell({ usedBytes, highBytes }: ThrottledCgroup): string {
 function whatFollows(relief: boolean): string {
   return relief
     ? 'nodeqos run gives a container that would stall a higher memory.high from the start.'
-    : "Neither nodeqos run nor nodeqos apply would relieve a container that stalls: delete stuckContainers.mode, as profile: protect expects, or raise the container's limit.";
+    : "Nothing would relieve a container that stalls: delete stuckContainers.mode, as profile: protect expects, or raise the container's limit.";
 }
 
 /** The predicate of a sentence about a container. */
