@@ -11,13 +11,14 @@ export interface PageSnapshot {
   readonly plan: PagePlan | { readonly unavailable: string };
 }
 
-/** A trace has no wall clock, so all its times count from its first observation. */
 export type PageOrigin =
   | { readonly kind: 'agent' }
   | { readonly kind: 'capture'; readonly file: string }
   | {
       readonly kind: 'trace';
       readonly file: string;
+      /** Without a clock, as a trace of 0.1.0 is, all its times count from its first observation. */
+      readonly hasClock: boolean;
       /** The times that can be shown, and the index of this one. */
       readonly momentsMs: readonly number[];
       readonly moment: number;

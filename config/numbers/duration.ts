@@ -1,5 +1,7 @@
 import { type Parsed, parsed, refused } from '../result.ts';
 
+export const MINUTE_MS = 60_000;
+
 const NANOSECONDS: ReadonlyMap<string, bigint> = new Map([
   ['ns', 1n],
   ['us', 1_000n],

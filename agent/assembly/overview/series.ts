@@ -1,7 +1,7 @@
 import { Forecaster } from '../../decide/forecast/forecaster.ts';
 import { nodeOverview, type OverviewInputs, overviewSample } from '../../decide/overview/overview.ts';
 import { countedObservation } from '../../decide/overview/queue.ts';
-import { type Sample, withSample } from '../../decide/overview/rates.ts';
+import { type Sample, withOverviewSample } from '../../decide/overview/rates.ts';
 import type { NodeSetup } from '../../inputs/load-node.ts';
 import type { Forecast } from '../../model/forecast.ts';
 import type { NodeOverview } from '../../model/overview.ts';
@@ -37,7 +37,10 @@ export class OverviewSeries {
     const tree = node.root && (await readMemoryTree(node.root.cgroups, node, pause));
     const recent = auditFile === undefined ? undefined : await this.#audit.read(auditFile, pause);
     const observation = countedObservation(inputs);
-    this.#samples = withSample(this.#samples, overviewSample(observation, tree, inputs.policy.accounting));
+    this.#samples = withOverviewSample(
+      this.#samples,
+      overviewSample(observation, tree, inputs.policy.accounting),
+    );
     const own = this.#forecaster.update({ ...observation, usage: () => undefined }, inputs.policy.thresholds);
     if (own.length > 0) this.#lastForecast = { own, atMs: observation.atMs };
     const held = observation.atMs - this.#lastForecast.atMs < FORECAST_HOLD_MS ? this.#lastForecast.own : [];

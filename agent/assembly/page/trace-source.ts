@@ -3,7 +3,7 @@ import { countedReadings } from '../../decide/eviction/signals/accounting.ts';
 import { Forecaster } from '../../decide/forecast/forecaster.ts';
 import { nodeOverview, overviewSample } from '../../decide/overview/overview.ts';
 import type { DecisionInputs } from '../../decide/overview/queue.ts';
-import { type Sample, withSample } from '../../decide/overview/rates.ts';
+import { type Sample, withOverviewSample } from '../../decide/overview/rates.ts';
 import type { NodeParams } from '../../inputs/params.ts';
 import type { Io } from '../../io.ts';
 import type { Forecast } from '../../model/forecast.ts';
@@ -56,7 +56,13 @@ export async function traceSource(
       ...[earlier, inputs.observation].map((one) => overviewSample(one, undefined, inputs.policy.accounting)),
     ].sort((a, b) => a.atMs - b.atMs);
     return {
-      origin: { kind: 'trace', file: basename(file), momentsMs: moments.map((one) => one.atMs), moment },
+      origin: {
+        kind: 'trace',
+        file: basename(file),
+        hasClock: digest.hasClock,
+        momentsMs: moments.map((one) => one.atMs),
+        moment,
+      },
       overview: nodeOverview({
         ...inputs,
         wallMs: atMs,
@@ -86,11 +92,13 @@ class TraceDigest {
   readonly memory = new MemoryHistory(CHART_SAMPLES);
   readonly decisions: PageDecision[] = [];
   isCut = false;
+  hasClock = false;
   readonly #lows = new MemoryHistory<Moment>(MAX_MOMENTS);
   readonly #evictions: Moment[] = [];
   readonly #forecaster = new Forecaster({ windowMs: FORECAST_WINDOW_MS, horizonMs: 0 });
   #signals: readonly Sample[] = [];
-  #startMs: number | undefined;
+  /** From the times of the trace to those that are shown. It is set once, so a step of the clock reorders nothing. */
+  #offsetMs: number | undefined;
   #conditions: ReplayedTick['conditions'] = [];
   /** Two observations at least RATE_SPAN_MS apart, the older one first. */
   #checkpoints: readonly [Observation, Observation] | undefined;
@@ -98,15 +106,18 @@ class TraceDigest {
   add(inputs: DecisionInputs, tick: ReplayedTick): void {
     const readings = countedReadings(inputs.observation.readings, inputs.policy.accounting);
     const observation = { ...inputs.observation, readings };
-    this.#startMs ??= tick.atMs;
+    if (this.#offsetMs === undefined) {
+      this.hasClock = observation.wallMs !== undefined;
+      this.#offsetMs = (observation.wallMs ?? 0) - tick.atMs;
+    }
     const [older, newer] = this.#checkpoints ?? [observation, observation];
     this.#checkpoints = tick.atMs - newer.atMs >= RATE_SPAN_MS ? [newer, observation] : [older, newer];
-    const sample = memorySample(tick.atMs - this.#startMs, readings);
+    const sample = memorySample(tick.atMs + this.#offsetMs, readings);
     const forecasts = this.#forecaster.update(
       { ...observation, usage: () => undefined },
       inputs.policy.thresholds,
     );
-    this.#signals = withSample(
+    this.#signals = withOverviewSample(
       this.#signals,
       overviewSample({ ...observation, usage: undefined }, undefined),
     );

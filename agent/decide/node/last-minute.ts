@@ -1,5 +1,7 @@
 // What the containers' samples say of the minute before an OOM kill or an eviction.
+
 import { greatest, MIB } from '../../../config/numbers/bytes.ts';
+import { MINUTE_MS } from '../../../config/numbers/duration.ts';
 import type { OomKill } from '../../model/agent-event.ts';
 import type { GrownPod, OomFigures } from '../../model/oom.ts';
 import type { WatchedContainer } from '../../model/sizing.ts';
@@ -7,7 +9,7 @@ import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
 import { podKey } from '../eviction/state/state.ts';
 import { podName } from '../pods/pod.ts';
 import { memoryLimitBytes } from '../pods/resources.ts';
-import { heldBytes, lastMinute, MINUTE_MS } from '../sizing/samples.ts';
+import { heldBytes, lastMinute } from '../sizing/samples.ts';
 
 /** Less is what a healthy program does between two collections of garbage. */
 const MIN_GROWTH_BYTES = 8n * MIB;

@@ -1,8 +1,9 @@
+import { MINUTE_MS } from '../../../config/numbers/duration.ts';
 import type { OverviewContainer } from '../../model/overview.ts';
 import type { WatchedContainer } from '../../model/sizing.ts';
 import { podKey } from '../eviction/state/state.ts';
 import { memoryLimitBytes } from '../pods/resources.ts';
-import { heldBytes, lastMinute, MINUTE_MS } from '../sizing/samples.ts';
+import { heldBytes, lastMinute } from '../sizing/samples.ts';
 import { numberOrNull } from './cgroups.ts';
 import { MIN_SPAN_MS } from './rates.ts';
 

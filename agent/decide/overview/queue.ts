@@ -3,9 +3,9 @@ import type { NodeCondition, Signal } from '../../../config/signal.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { VerdictEntry } from '../../model/verdict.ts';
 import type { Candidate, RankingRules } from '../eviction/ranking/candidate.ts';
-import { groundsOf, type RankedPod, rankingEntries } from '../eviction/ranking/entries.ts';
+import { cacheText, groundsOf, type RankedPod, rankingEntries } from '../eviction/ranking/entries.ts';
 import { countedReadings } from '../eviction/signals/accounting.ts';
-import { amountText, isInBytes } from '../eviction/signals/usage.ts';
+import { amountText, isInBytes, starvedResource } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE } from '../eviction/state/state.ts';
 import { evaluateThresholds } from '../eviction/thresholds/evaluate.ts';
@@ -113,9 +113,11 @@ function whyFirst(victim: Candidate, others: readonly Candidate[], rules: Rankin
   if (usage === undefined || !isInBytes(rules.signal) || distinction === undefined)
     return groundsOf({ candidate: victim, hold: undefined }, rules);
   const text = (amount: bigint): string => amountText(rules.signal, amount);
-  if (request === 0n) return `uses ${text(usage)} without a request${distinction}`;
+  const isPartial = rules.accounting?.availability === 'honest' && starvedResource(rules.signal) === 'memory';
+  const ending = `${isPartial ? cacheText(usage, victim, rules) : ''}${distinction}`;
+  if (request === 0n) return `uses ${text(usage)} without a request${ending}`;
   const excess = victim.exceeds ? `${text(usage - request)} more than` : `${text(usage)}, within`;
-  return `uses ${excess} its request of ${text(request)}${distinction}`;
+  return `uses ${excess} its request of ${text(request)}${ending}`;
 }
 
 /** The end of the sentence, with the words that join it. */

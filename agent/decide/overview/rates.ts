@@ -1,4 +1,5 @@
-const MINUTE_MS = 60_000;
+import { MINUTE_MS } from '../../../config/numbers/duration.ts';
+
 /** Over a shorter time, noise would be blown up to a minute. */
 export const MIN_SPAN_MS = 2000;
 const KEEP_EVERY_MS = 5000;
@@ -13,7 +14,7 @@ export interface Sample {
 }
 
 /** Adds a sample to those of about the last minute, oldest first. The one before it stays however old it is. */
-export function withSample(samples: readonly Sample[], sample: Sample): readonly Sample[] {
+export function withOverviewSample(samples: readonly Sample[], sample: Sample): readonly Sample[] {
   const [before, last] = [samples.at(-2), samples.at(-1)];
   const everyMs = samples.length <= FIRST_SAMPLES ? KEEP_FIRST_EVERY_MS : KEEP_EVERY_MS;
   const isDense = before !== undefined && last !== undefined && last.atMs - before.atMs < everyMs;
@@ -33,7 +34,11 @@ export function changePerMinute(samples: readonly Sample[], name: string): numbe
 /** Whether a value keeps falling, however unevenly: no one step makes up most of its fall, and no rise undoes much of it. */
 export function keepsFalling(samples: readonly Sample[], name: string): boolean {
   const series = samples.flatMap(({ values }) => values.get(name) ?? []);
+  return series.length >= FIRST_SAMPLES && isLastingFall(series);
+}
+
+export function isLastingFall(series: readonly bigint[]): boolean {
   const drops = series.slice(1).map((value, index) => Number((series[index] ?? value) - value));
   const fall = drops.reduce((sum, drop) => sum + drop, 0);
-  return series.length >= FIRST_SAMPLES && drops.every((drop) => drop < 0.75 * fall && -drop < 0.1 * fall);
+  return drops.every((drop) => drop < 0.75 * fall && -drop < 0.1 * fall);
 }

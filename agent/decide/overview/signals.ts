@@ -1,20 +1,21 @@
+import { MINUTE_MS } from '../../../config/numbers/duration.ts';
 import { amountIn } from '../../../config/numbers/percent.ts';
 import type { Signal, Threshold } from '../../../config/signal.ts';
 import type { ThresholdStatus } from '../../model/eviction.ts';
 import type { Forecast } from '../../model/forecast.ts';
-import type { Readings } from '../../model/node.ts';
+import type { Readings, SignalReading } from '../../model/node.ts';
 import type { OverviewSignal, OverviewThreshold, Severity } from '../../model/overview.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '../../text/ordered-by.ts';
-import { type MemoryTrend, timeToFallMs } from '../eviction/signals/memory-trend.ts';
+import { type MemoryTrend, NOISE_BYTES } from '../eviction/signals/memory-trend.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
 import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
 import { urgencyOrder } from '../eviction/thresholds/thresholds.ts';
-import { changePerMinute, keepsFalling, type Sample } from './rates.ts';
+import { changePerMinute, isLastingFall, keepsFalling, type Sample } from './rates.ts';
 
 /** A threshold is near within this share of the capacity, or within this time at the present rate. */
 const NEAR_SHARE = 0.05;
-const NEAR_MS = 10 * 60_000;
+const NEAR_MS = 10 * MINUTE_MS;
 /** With less time left than this, the last seconds count by themselves: a longer look would come too late. */
 const IMMINENT_MS = 30_000;
 
@@ -34,6 +35,8 @@ export interface ThresholdOutlook extends OverviewThreshold {
   readonly threshold: Threshold;
   /** How far the signal is above it. */
   readonly distance: number;
+  /** The change of the signal that its times rest on. */
+  readonly ratePerMinute: number | null;
 }
 
 /** The thresholds of observed signals, the one that will evict first at the front. */
@@ -42,6 +45,7 @@ export function thresholdOutlooks(
   { readings, atMs }: TimedReadings,
   trends: Trends,
 ): readonly ThresholdOutlook[] {
+  const thresholds = statuses.map(({ threshold }) => threshold);
   return statuses
     .flatMap(({ threshold, metSinceMs }): readonly ThresholdOutlook[] => {
       const { signal, type, value, gracePeriodMs } = threshold;
@@ -49,12 +53,13 @@ export function thresholdOutlooks(
       if (reading === undefined) return [];
       const amount = Number(amountIn(value, reading.capacity));
       const distance = Number(usable(reading)) - amount;
-      const known = { threshold, type, amount, distance };
+      const ratePerMinute = shownRatePerMinute(signal, reading, thresholds, trends);
+      const known = { threshold, type, amount, distance, ratePerMinute };
       if (metSinceMs !== undefined) {
         const evictsInMs = Math.max(0, Math.ceil(metSinceMs + gracePeriodMs - atMs));
         return [{ ...known, severity: 'met', crossedInMs: null, evictsInMs }];
       }
-      const crossedInMs = timeToCrossMs(threshold, distance, trends);
+      const crossedInMs = timeToCrossMs(known, trends);
       const isNear = isNearby(distance, reading.capacity) || (crossedInMs ?? Infinity) < NEAR_MS;
       const evictsInMs = crossedInMs === null ? null : Math.max(1, crossedInMs + gracePeriodMs);
       return [{ ...known, severity: isNear ? 'near' : 'ok', crossedInMs, evictsInMs }];
@@ -67,30 +72,66 @@ export function isNearby(distance: number, capacity: bigint): boolean {
   return distance < Number(capacity) * NEAR_SHARE;
 }
 
-function ratePerMinute(signal: Signal, { forecasts = [], samples = [] }: Trends): number | null {
+function lastingRatePerMinute(signal: Signal, { forecasts = [], samples = [] }: Trends): number | null {
   const forecast = forecasts.find(({ threshold }) => threshold.signal === signal);
   return forecast === undefined ? changePerMinute(samples, signal) : Math.round(-60 * forecast.fallPerSecond);
+}
+
+/** The fastest fall in the last seconds, or 0. One step among several samples is none: memory often falls in steps. */
+function latestRatePerMinute(signal: Signal, { memoryTrend }: Trends): number {
+  const samples = memoryTrend?.get(signal) ?? [];
+  const rates = samples.flatMap((first, index) => {
+    const since = samples.slice(index);
+    const last = since.at(-1) ?? first;
+    const isFall =
+      first.bytes - last.bytes > NOISE_BYTES &&
+      (samples.length === 2 || isLastingFall(since.map(({ bytes }) => bytes)));
+    return isFall
+      ? Math.round((Number(last.bytes - first.bytes) * MINUTE_MS) / (last.atMs - first.atMs))
+      : [];
+  });
+  return Math.min(0, ...rates);
+}
+
+/** One rate for a signal and all its thresholds, so that amount, rate and times agree. */
+function shownRatePerMinute(
+  signal: Signal,
+  reading: SignalReading,
+  thresholds: readonly Threshold[],
+  trends: Trends,
+): number | null {
+  const [lasting, latest] = [lastingRatePerMinute(signal, trends), latestRatePerMinute(signal, trends)];
+  const isImminent = thresholds.some((one) => {
+    if (one.signal !== signal) return false;
+    const distance = Number(usable(reading) - amountIn(one.value, reading.capacity));
+    return distance >= 0 && timeAtRateMs(distance, latest) < IMMINENT_MS;
+  });
+  return isImminent ? Math.min(latest, lasting ?? 0) : lasting;
+}
+
+function timeAtRateMs(distance: number, ratePerMinute: number): number {
+  return ratePerMinute < 0 ? Math.round((distance * MINUTE_MS) / -ratePerMinute) : Infinity;
 }
 
 /**
  * Never longer than the amount and the rate beside it give: a forecast takes a sudden drop for a spike at first. A fall that
  * is too uneven for a forecast has a time once the threshold is near.
  */
-function lastingTimeLeftMs({ id, signal }: Threshold, distance: number, trends: Trends): number | null {
+function timeToCrossMs(
+  {
+    threshold: { id, signal },
+    distance,
+    ratePerMinute,
+  }: Pick<ThresholdOutlook, 'threshold' | 'distance' | 'ratePerMinute'>,
+  trends: Trends,
+): number | null {
+  if (distance < 0) return null;
   const { forecasts = [], samples = [] } = trends;
-  const rate = ratePerMinute(signal, trends) ?? 0;
-  const atRateMs = rate < 0 ? Math.round((distance * 60_000) / -rate) : Infinity;
+  const atRateMs = timeAtRateMs(distance, ratePerMinute ?? 0);
   const forecast = forecasts.find(({ threshold }) => threshold.id === id);
   if (forecast !== undefined) return Math.min(forecast.timeLeftMs, atRateMs);
-  return atRateMs < NEAR_MS && keepsFalling(samples, signal) ? atRateMs : null;
-}
-
-function timeToCrossMs(threshold: Threshold, distance: number, trends: Trends): number | null {
-  if (distance < 0) return null;
-  const lastingMs = lastingTimeLeftMs(threshold, distance, trends);
-  const { memoryTrend = new Map() } = trends;
-  const latestMs = Math.round(timeToFallMs(memoryTrend, threshold.signal, distance));
-  return latestMs < Math.min(IMMINENT_MS, lastingMs ?? Infinity) ? latestMs : lastingMs;
+  const isFalling = ratePerMinute === latestRatePerMinute(signal, trends) || keepsFalling(samples, signal);
+  return atRateMs < NEAR_MS && isFalling ? atRateMs : null;
 }
 
 const isMemory = ({ threshold }: ThresholdOutlook): boolean => starvedResource(threshold.signal) === 'memory';
@@ -119,7 +160,7 @@ export function overviewSignals(
         signal,
         available: Number(usable(reading)),
         capacity: Number(reading.capacity),
-        changePerMinute: ratePerMinute(signal, trends),
+        changePerMinute: own[0]?.ratePerMinute ?? lastingRatePerMinute(signal, trends),
         severity: SEVERITIES.find((one) => own.some(({ severity }) => severity === one)) ?? 'ok',
         thresholds: own
           .map(({ type, amount, severity, crossedInMs, evictsInMs }) => ({

@@ -36,11 +36,12 @@ async function serving(
   return async (path) => (await answerOf({ socketPath }, path)).text;
 }
 
-function trace(node: BuiltNode, availableMib: (second: number) => number): string {
+function trace(node: BuiltNode, availableMib: (second: number) => number, startMs?: number): string {
   const usage = { db: { memoryWorkingSetBytes: GI }, hog: { memoryWorkingSetBytes: 700 * MI } };
   const lines = Array.from({ length: 2000 }, (_, second) =>
     JSON.stringify({
       atMs: 5000 + second * 1000,
+      time: startMs && new Date(startMs + second * 1000),
       signals: { 'memory.available': { available: availableMib(second) * MI, capacity: 16 * GI } },
       ...(second === 0 ? { pods: PODS, usage } : {}),
       ...(second === 1500 ? { pods: PODS.slice(0, 1) } : {}),
@@ -83,6 +84,16 @@ describe('nodeqos view', () => {
       evictions: [{ pod: 'default/db' }],
     });
     expect(await get('/snapshot?moment=240')).toContain('no such moment');
+  });
+
+  it('shows a trace by its clock', async () => {
+    const node = await builtNode();
+    const file = trace(node, (second) => 600 + Math.abs(second - 77), Date.parse('2026-03-01T03:00:00Z'));
+    const get = await serving(node, 'view', file, '--listen');
+    expect(JSON.parse(await get('/snapshot'))).toMatchObject({
+      origin: { hasClock: true },
+      overview: { atMs: Date.parse('2026-03-01T03:01:17Z') },
+    });
   });
 
   it('opens a calm trace at its lowest, and says that its thresholds are defaults', async () => {

@@ -1,5 +1,6 @@
 // A queue as people and programs read it.
 
+import { MIB } from '../../../../config/numbers/bytes.ts';
 import { defined } from '../../../../config/text/defined.ts';
 import type { EvictionCandidate } from '../../../model/eviction.ts';
 import type { QosClass } from '../../../model/pod.ts';
@@ -153,8 +154,11 @@ function dominantPart(bytes: bigint, usage: bigint): bigint | undefined {
   return part > 0n && part * 2n >= usage ? part : undefined;
 }
 
-/** Flags usage that is mostly page cache, slab or huge pages: such a pod only looks like a memory hog. */
-function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: RankingRules): string {
+/**
+ * Flags usage that is mostly page cache, slab or huge pages: such a pod only looks like a memory hog. Under honest
+ * availability, names what sets the usage noticeably apart from the working set that kubectl top shows.
+ */
+export function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: RankingRules): string {
   const { pod, pageCache = 0n, reclaimableSlabBytes = 0n, hugetlbBytes = 0n } = candidate;
   const isHonest = accounting?.availability === 'honest';
   const unless = qosClassInForce(pod) === 'Guaranteed' ? ' unless memory.min protects it' : '';
@@ -164,7 +168,7 @@ function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: 
     [compat === 'kubelet' ? 0n : hugetlbBytes, 'huge pages'],
   ];
   const texts = parts.flatMap(([bytes, what]) => {
-    if (isHonest) return bytes > usage ? [`${humanBytes(bytes)} of ${what}`] : [];
+    if (isHonest) return bytes >= MIB && bytes * 10n >= usage ? [`${humanBytes(bytes)} of ${what}`] : [];
     const part = dominantPart(bytes, usage);
     return part === undefined ? [] : [`${humanBytes(part)} of it ${what}`];
   });

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { decideEviction } from '../../../../agent/decide/eviction/decide.ts';
 import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
 import { nodeOverview, overviewSample } from '../../../../agent/decide/overview/overview.ts';
-import { changePerMinute, type Sample, withSample } from '../../../../agent/decide/overview/rates.ts';
+import { changePerMinute, type Sample, withOverviewSample } from '../../../../agent/decide/overview/rates.ts';
 import { podName } from '../../../../agent/decide/pods/pod.ts';
 import { hard, Story } from '../../../fakes/eviction/eviction.ts';
 import { ENFORCING, HARD, overviewInputs, SOFT } from '../../../fakes/eviction/overview.ts';
@@ -182,10 +182,55 @@ it('lists exempt pods last, with changes but no forecast from a single step', ()
   expect(JSON.parse(JSON.stringify(overview))).toEqual(overview);
 });
 
+it.each([
+  ['one step', [100, 100, 100, 100, 100, 0], -650, null],
+  ['two steps', [200, 100, 100, 100, 100, 0], -650, null],
+  ['a leak that began two seconds ago', [200, 200, 200, 200, 100, 0], -6000, 22_000],
+])('gives a rate and a time that agree after %s', (_, aboveMib, rateMib, crossedInMs) => {
+  const lastSeconds = aboveMib.map((mib, index) => ({
+    atMs: (index - 5) * 1000,
+    bytes: BigInt(2700 + mib) * MI,
+  }));
+  const memory = { trend: new Map([['memory.available', lastSeconds] as const]), isStalled: false };
+  const samples = [3350n, 2700n].map((mib, index) => ({
+    atMs: (index - 1) * 60_000,
+    values: new Map([['memory.available', mib * MI]]),
+  }));
+  const state = { ...INITIAL_EVICTION_STATE, memory };
+  const { signals } = nodeOverview({
+    ...overviewInputs(PODS, '2700Mi'),
+    policy: policyOf([HARD]),
+    state,
+    samples,
+  });
+  expect(signals).toMatchObject([{ changePerMinute: rateMib * 2 ** 20, thresholds: [{ crossedInMs }] }]);
+});
+
+it('says what the usage leaves out under honest availability', () => {
+  const accounting = {
+    availability: 'honest',
+    swap: 'ignore',
+    stall: { share: 0.1, durationMs: 1000 },
+  } as const;
+  const { observation, ...inputs } = overviewInputs([pod('a', 500)], '8Gi');
+  const usage = new Map(
+    [...(observation.usage ?? [])].map(([uid, one]) => [uid, { ...one, activeFileBytes: 200n * MI }]),
+  );
+  const { next, pods } = nodeOverview({
+    ...inputs,
+    observation: { ...observation, usage },
+    policy: policyOf([HARD], { accounting }),
+  });
+  expect(next.why).toContain(
+    '200Mi more than its request of 100Mi (not counting 200Mi of active page cache)',
+  );
+  expect(pods[0]?.grounds).toContain('uses 300Mi (not counting 200Mi of active page cache)');
+});
+
 it('gives a time after four samples a second apart', () => {
   const samples = [30, 20, 10, 0].reduce<readonly Sample[]>(
     (earlier, mib, second) =>
-      withSample(earlier, {
+      withOverviewSample(earlier, {
         atMs: second * 1000,
         values: new Map([['memory.available', BigInt(2024 + mib) * MI]]),
       }),
@@ -198,7 +243,10 @@ it('gives a time after four samples a second apart', () => {
 it.each([100, 1000, 100_000])('measures the last minute with few samples, every %i ms', (stepMs) => {
   let samples: readonly Sample[] = [];
   for (let atMs = 0; atMs <= 200_000; atMs += stepMs) {
-    samples = withSample(samples, { atMs, values: new Map([['x', BigInt(Math.max(atMs, 100_000))]]) });
+    samples = withOverviewSample(samples, {
+      atMs,
+      values: new Map([['x', BigInt(Math.max(atMs, 100_000))]]),
+    });
   }
   expect(changePerMinute(samples, 'x')).toBe(60_000);
   expect(samples.length).toBeLessThan(15);
