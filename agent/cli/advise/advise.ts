@@ -45,7 +45,7 @@ export const adviseCommand = defineCommand({
       type: 'string',
       default: `${MIN_WATCHED_MS / 3_600_000}h`,
       requiresArg: true,
-      describe: 'Call a request too high only after this long; less if its busiest time was watched',
+      describe: 'How long a container must be watched before its request can be called too high',
     },
   },
   run: async (args, io) => {

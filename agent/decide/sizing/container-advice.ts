@@ -68,7 +68,7 @@ function nearLimit({ heldBytes, limitBytes }: ContainerHistory): Finding | undef
   return {
     code: 'limit-too-low',
     severity: 'high',
-    what: `held ${size(heldBytes)} that cannot be reclaimed, and is OOM-killed at ${size(limitBytes)}`,
+    what: `held ${size(heldBytes)} that cannot be reclaimed, and would be OOM-killed at ${size(limitBytes)}`,
     limitBytes: percentOf(heldBytes, MARGINS.limit),
   };
 }
@@ -98,9 +98,7 @@ function overRequest(history: ContainerHistory): Finding | undefined {
   const withCache =
     neededBytes - heldBytes < WORTH.raisingBytes ? '' : ` (${size(neededBytes)} with page cache)`;
   const risk =
-    history.isCritical === true
-      ? 'the scheduler gives that memory to others too'
-      : 'it is among the first to be evicted';
+    history.isCritical === true ? 'the scheduler gives that memory to others too' : 'a shortage can evict it';
   return {
     code: 'request-too-low',
     severity: oomKills > 0 ? 'high' : 'medium',
@@ -161,7 +159,7 @@ function isWatchedEnough(history: ContainerHistory, { minWatchedMs }: SizingRule
   return watchedMs > 0 && (isJob(history) ? lastSeenMs - firstSeenMs : watchedMs) >= minWatchedMs;
 }
 
-/** A container that was seen longer ago than this has ended. */
+/** A container that was seen longer ago than this has ended. A capture without a history has no time, which is 0. */
 const ENDED_AFTER_MS = 600_000;
 
 function adviceOf(
@@ -173,7 +171,9 @@ function adviceOf(
   const { namespace, kind, workload, container, pod, firstSeenMs, lastSeenMs, ...evidence } = history;
   const basis = [
     history.watchedMs === 0 ? 'one reading' : `watched for ${humanDuration(history.watchedMs)}`,
-    ...(nowMs - lastSeenMs > ENDED_AFTER_MS ? [`last ${humanDuration(nowMs - lastSeenMs)} ago`] : []),
+    ...(lastSeenMs > 0 && nowMs - lastSeenMs > ENDED_AFTER_MS
+      ? [`last ${humanDuration(nowMs - lastSeenMs)} ago`]
+      : []),
   ];
   const leak =
     history.isGrowing === true

@@ -150,6 +150,12 @@ describe('advise', () => {
     }
   });
 
+  it('gives no age to a capture without a history in fleet', async () => {
+    const [captured, live] = [await smallNode(), await BuiltNode.of({ pods: [runningPod('other', '1Gi')] })];
+    await captured.run('capture', captured.path('node.tar.gz'));
+    expect((await run('fleet', captured.path('node.tar.gz'), live.root)).stdout).toContain('(one reading)');
+  });
+
   it('is summed by workload in fleet', async () => {
     const nodes = [await smallNode('900Mi'), await smallNode('1700Mi')];
     const { advice } = await report('fleet', ...nodes.map(({ root }) => root));

@@ -105,7 +105,7 @@ describe('the advice for a container', () => {
   it('says what it rests on, and warns of a leak', () => {
     const leaker = history({ heldBytes: mi(600), watchedMs: 600_000, lastSeenMs: DAY_MS, isGrowing: true });
     expect(containerAdvice(leaker, RULES)?.sentence).toBe(
-      'It held 600Mi and requests 512Mi, so it is among the first to be evicted (watched for 10 min, last 24 h ago). It was still growing: a leak outgrows any size, so rule that out first.',
+      'It held 600Mi and requests 512Mi, so a shortage can evict it (watched for 10 min, last 24 h ago). It was still growing: a leak outgrows any size, so rule that out first.',
     );
   });
 
