@@ -18,11 +18,15 @@ export function roomBytes(
 ): bigint {
   const reading = readings.get('memory.available');
   if (reading === undefined) return 0n;
+  // The kubelet's number ignores the limit of a node that is a container.
+  const underLimitBytes =
+    reading.limitBytes === undefined || reading.isHonest === true ? undefined : reading.honestBytes;
   // A hard threshold is only confirmed once the reserve is spent too.
   const ofType = (type: Threshold['type'], amount: (reading: SignalReading) => bigint): readonly bigint[] =>
     marginsBytes(thresholds.own.filter((threshold) => threshold.type === type).map(atRest), readings, amount);
   return least(
     usableWithReserve(reading) - RESERVE_BYTES,
+    ...(underLimitBytes === undefined ? [] : [underLimitBytes - RESERVE_BYTES]),
     ...ofType('hard', usableWithReserve),
     ...ofType('soft', usable),
     ...marginsBytes(thresholds.kubelet, readings, ({ available }) => available),

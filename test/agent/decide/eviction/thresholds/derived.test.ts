@@ -14,6 +14,12 @@ const KUBELETS = [hard(SIGNAL, '100Mi')];
 const mi = (count: number): bigint => BigInt(Math.round(count)) * MI;
 const NODE: NodeFacts = { hasKubelet: true, capacityBytes: mi(8192), kernelBytes: mi(60) };
 
+it("relief has no room beyond the limit of a node's container, which the kubelet's number ignores", () => {
+  const reading = { available: mi(14_000), capacity: mi(16_384), honestBytes: mi(300), source: 'a test' };
+  const roomOf = (one: SignalReading) => roomBytes(new Map([[SIGNAL, one]]), { own: [], kubelet: KUBELETS });
+  expect([roomOf({ ...reading, limitBytes: mi(2048) }), roomOf(reading)]).toEqual([mi(200), mi(13_900)]);
+});
+
 describe('the thresholds of the profile', () => {
   const inMib = (ofKubelet: readonly Threshold[], node: Partial<NodeFacts>) =>
     derivedThresholds(ofKubelet, { ...NODE, ...node }, 'honest').map(
