@@ -4,6 +4,8 @@ import type { Warning } from '../cgroup/warning.ts';
 export interface Io {
   /** Writes data to stdout, as it is. */
   out(text: string): void;
+  /** The same for binary data; absent where the command does not own the process. */
+  outBytes?(bytes: Uint8Array): void;
   /** Writes to stderr, as it is. */
   err(text: string): void;
   /** Logs a warning on stderr, once per distinct message. */

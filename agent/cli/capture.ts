@@ -24,11 +24,17 @@ import { defineCommand } from './console/command.ts';
 import { ON_NODE_OPTIONS, STATS_OPTIONS } from './options.ts';
 import { onNodeParams } from './parse-params.ts';
 
+const STANDARD_OUTPUT = '-';
+
 export const captureCommand = defineCommand({
   signature: 'capture <archive>',
   summary: 'Capture this node, without secrets, into a .tar.gz for --root',
   positionals: {
-    archive: { type: 'string', demandOption: true, describe: 'The archive to write, such as node.tar.gz' },
+    archive: {
+      type: 'string',
+      demandOption: true,
+      describe: 'The archive to write, such as node.tar.gz; - is standard output',
+    },
   },
   options: {
     ...ON_NODE_OPTIONS,
@@ -37,8 +43,13 @@ export const captureCommand = defineCommand({
   },
   run: async (args, io) => {
     const { archive, force } = args;
+    if (archive === STANDARD_OUTPUT && (io.isTerminal || io.outBytes === undefined))
+      throw new Failure(
+        EXIT.usage,
+        'an archive cannot go to a terminal; redirect it, and with kubectl exec leave out -t',
+      );
     await writeCapture({ ...onNodeParams(args), archive, force }, io);
-    io.out(`${archive}\n`);
+    if (archive !== STANDARD_OUTPUT) io.out(`${archive}\n`);
     return EXIT.ok;
   },
 });
@@ -59,7 +70,8 @@ async function writeCapture(params: CaptureParams, io: Io): Promise<void> {
   const { packed, unpackedBytes, contentBytes } = await archiveBytes(captured.value);
   // Dying now would leave the temporary file behind.
   io.signals?.catch();
-  if (!writeArchive(params, packed)) {
+  if (params.archive === STANDARD_OUTPUT) io.outBytes?.(packed);
+  else if (!writeArchive(params, packed)) {
     throw new Failure(EXIT.usage, `${params.archive} already exists; --force replaces it`);
   }
   if (unpackedBytes > ARCHIVE_LIMITS.unpackedBytes || contentBytes > ARCHIVE_LIMITS.contentBytes) {

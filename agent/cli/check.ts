@@ -143,8 +143,10 @@ function profileLines({ profile }: ConfigReport): string {
   return `\nProfile ${profile.name}:\n${drawTable(['KEY', 'VALUE', 'FROM'], rows)}`;
 }
 
-function origin({ source, value, profileValue, file, line, needs }: ProfileSetting): string {
-  if (source === 'profile') return 'the profile';
+function origin({ key, source, value, profileValue, file, line, needs }: ProfileSetting): string {
+  // Only a stated mode covers the values of other writers too.
+  if (source === 'profile')
+    return key === 'stuckContainers.mode' ? "the profile, for nodeqos' own values" : 'the profile';
   if (source === 'withheld') return `${String(profileValue)} needs ${needs ?? ''}`;
   const place = source === 'kubelet' ? 'the kubelet' : [file, line].join(':');
   return value === profileValue ? place : `${place}, overrides ${String(profileValue)}`;

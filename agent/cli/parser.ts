@@ -58,7 +58,10 @@ export async function parseArguments(
         return withOptions(builder, command);
       },
       (parsed) => {
-        const args = lastOfRepeated(parsed, command);
+        const args = { ...lastOfRepeated(parsed, command) };
+        // yargs makes a positional `-` empty.
+        if (argv.includes('-'))
+          for (const name of Object.keys(command.positionals)) if (args[name] === '') args[name] = '-';
         rejectEmptyValues(args, command as Command);
         invocation = { command, args: withNodeVariables(args, (command as Command).options, io.env) };
         throw PARSED;

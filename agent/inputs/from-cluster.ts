@@ -7,7 +7,8 @@ import type { ClusterAccess, ClusterTarget, LoadContext, NodeParams } from './pa
 /** Parameters, completed with what was fetched for them. */
 export interface FetchedInputs {
   readonly params: NodeParams;
-  readonly summary: TextFile | undefined;
+  /** A Failure only where the statistics are optional. */
+  readonly summary: TextFile | Failure | undefined;
   readonly warnings: readonly Warning[];
 }
 
@@ -72,15 +73,18 @@ function requestsFor(name: string): Readonly<Record<'node' | 'pods' | 'configz' 
 export async function fetchInputs(
   params: NodeParams,
   target: ClusterTarget,
-  needsSummary: boolean,
+  statistics: 'required' | 'optional' | undefined,
   context: LoadContext,
 ): Promise<FetchedInputs> {
   const { files, stats } = params;
   const requests = requestsFor(target.nodeName);
   const options = kubectlOptions(target, context);
   const fetched = await withNodeAndPods(params, target, context);
-  const summary =
-    needsSummary && stats === undefined ? await required(requests.summary, params, options) : undefined;
+  const summaryAnswer =
+    statistics === 'required'
+      ? () => required(requests.summary, params, options)
+      : () => send(requests.summary, options);
+  const summary = statistics !== undefined && stats === undefined ? await summaryAnswer() : undefined;
   const configz = files.kubelet === undefined ? await send(requests.configz, options) : undefined;
   const isFailed = configz instanceof Failure;
   return {

@@ -3,8 +3,8 @@ import { type FileTree, subtree } from '../../cgroup/tree/file-tree.ts';
 import type { Warning } from '../../cgroup/warning.ts';
 import { greatest } from '../../config/numbers/bytes.ts';
 import { byContainer, dayOf, KEPT_DAYS, killedByStatus, seenOnce } from '../decide/sizing/history.ts';
-import { type Need, needOf } from '../decide/sizing/need.ts';
-import { workloadKey } from '../decide/sizing/workload.ts';
+import { type ContainerNeed, needOf } from '../decide/sizing/need.ts';
+import { workloadContainer, workloadKey } from '../decide/sizing/workload.ts';
 import type { Container, Pod } from '../model/pod.ts';
 import type { ContainerHistory } from '../model/sizing.ts';
 import { CAPTURED_HISTORY } from '../observe/captured/manifest.ts';
@@ -21,8 +21,6 @@ export interface NodeHistory {
   readonly histories: readonly ContainerHistory[];
   /** The sum of the peaks of the containers that run. */
   readonly peaksBytes: bigint;
-  /** Now, or for a capture the end of its history. */
-  readonly nowMs: number;
   readonly warnings: readonly Warning[];
 }
 
@@ -50,10 +48,12 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
     .flatMap((pod) => pod.containers.flatMap((container) => killedByStatus(pod, container, nowMs) ?? []))
     .filter((one) => !seenKilled.has(workloadKey(one)));
   const all = byContainer([...stored, ...killed, ...present]);
+  const here = new Set(
+    node.pods.flatMap((pod) => pod.containers.map(({ name }) => workloadKey(workloadContainer(pod, name)))),
+  );
   return {
-    histories: [...all.values()],
+    histories: [...all].map(([key, one]) => (here.has(key) ? one : { ...one, isGone: true })),
     peaksBytes: present.reduce((sum, one) => sum + (all.get(workloadKey(one))?.heldBytes ?? 0n), 0n),
-    nowMs,
     warnings: 'code' in files ? [files] : days.flatMap(({ warnings }) => warnings),
   };
 }
@@ -61,7 +61,7 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
 interface PresentNeed {
   readonly pod: Pod;
   readonly container: Container;
-  readonly need: Need;
+  readonly need: ContainerNeed;
 }
 
 /** From the cgroup tree, else from the kubelet's statistics. The newest pod comes last, since it has the latest sizes. */

@@ -58,6 +58,8 @@ export interface LoadedNode extends NodeSetup {
   readonly podSnapshot: PodSnapshot | undefined;
   /** Why an optional pod source returned no list. */
   readonly podsFailure?: Failure;
+  /** Why a cluster gave no optional statistics. */
+  readonly summaryFailure?: Failure;
   /** The active pods of this node. */
   readonly pods: readonly Pod[];
   /** A /stats/summary from a file, a kubelet or the capture; undefined if usage comes from the cgroup tree. */
@@ -85,9 +87,15 @@ export async function loadNode(
 ): Promise<LoadedNode> {
   if (params.cluster === undefined) return await readNode(params, needs, context);
   const { fetchInputs } = await import('./from-cluster.ts');
-  const fetched = await fetchInputs(params, params.cluster, needs.statistics !== undefined, context);
-  const node = await readNode(fetched.params, needs, context, fetched.summary);
-  return { ...node, warnings: [...fetched.warnings, ...node.warnings] };
+  const fetched = await fetchInputs(params, params.cluster, needs.statistics, context);
+  const [summary, summaryFailure] =
+    fetched.summary instanceof Failure ? [undefined, fetched.summary] : [fetched.summary];
+  const node = await readNode(fetched.params, needs, context, summary);
+  const missing =
+    summaryFailure === undefined
+      ? []
+      : [warning('summary-unavailable', `usage is not known: ${summaryFailure.message}`)];
+  return { ...node, summaryFailure, warnings: [...missing, ...fetched.warnings, ...node.warnings] };
 }
 
 /** For a command that needs only a Node and its pods: the params with them, if those name a node of a cluster. Throws Failure. */

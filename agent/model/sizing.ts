@@ -83,6 +83,8 @@ export interface ContainerHistory extends WorkloadContainer, Size {
   readonly oomLimitBytes?: bigint;
   /** Only the pod's status tells of the kill, and that does not say whose limit it was. Never stored. */
   readonly isOomLimitAssumed?: true;
+  /** No pod of the node has it now. Never stored. */
+  readonly isGone?: true;
 }
 
 export const SEVERITIES = ['high', 'medium', 'low'] as const;

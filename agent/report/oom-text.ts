@@ -11,6 +11,6 @@ export function oomText(kill: OomKill): string {
 function victimText({ processes, pod, container, cgroup, isInferred }: OomKill): string {
   const killed = `the kernel's OOM killer killed ${processes === 1 ? '1 process' : `${processes} processes`}`;
   if (pod === undefined) return `${killed} of an unknown pod in ${cgroup}`;
-  const inferred = isInferred ? ' (inferred: the only one without a cgroup)' : '';
+  const inferred = isInferred ? ' (inferred: no other has ended)' : '';
   return `${killed} of ${podName(pod)}, ${container === undefined ? 'in an unknown container' : `container ${container}`}${inferred}`;
 }

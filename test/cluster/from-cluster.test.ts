@@ -105,6 +105,7 @@ describe('--from-cluster', () => {
       [['plan', '--throttling-factor', '0.9'], stats, 'would have room'],
       [['rank'], stats, 'team-lab/notebook-alice'],
       [['status'], stats, 'hard 500Mi'],
+      [['advise'], stats, 'should be resized'],
       [['explain', 'shop/postgres-0'], stats, 'uses 930Mi'],
     ] as const) {
       const { stdout, stderr } = await nodeqos(...command, ...FROM);

@@ -127,3 +127,20 @@ describe('a near miss on the command line', () => {
     expect([status, stderr]).toEqual([65, expect.stringMatching(/compressed.* gunzip/)]);
   });
 });
+
+it('warns that apply would stall a container only where apply throttles', async () => {
+  const containers = [container('app', { memory: '256Mi' }, { memory: '1Gi' })];
+  const node = await BuiltNode.of({
+    pods: [
+      runningPod('full', '', {
+        spec: { containers },
+        status: { containerStatuses: [{ name: 'app', containerID: 'containerd://c1' }] },
+      }),
+    ],
+    usage: { 'full/app': '990Mi' },
+  });
+  const warned = async (...argv: readonly string[]) =>
+    (await node.run('plan', '--profile', 'protect', '-o', 'json', ...argv)).warnings.join();
+  expect(await warned()).not.toContain('nobody will relieve it');
+  expect(await warned('--throttling-factor', '0.9')).toContain('nobody will relieve it');
+});

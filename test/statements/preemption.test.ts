@@ -126,10 +126,7 @@ describe('pod priority and preemption', () => {
     const pending = podNamed('p', { priority: 'mid', requests: 'L', status: { nominatedNodeName: 'n' } });
     const full = podNamed('a', { requests: 'L', node: 'n' });
     const plan = planFor(snapshotOf(pending, nodeNamed('n'), full, nodeNamed('m')));
-    expect([plan.outcome, plan.reason]).toEqual([
-      'not-needed',
-      'it fits on m without preemption (on 1 of 2 nodes)',
-    ]);
+    expect([plan.outcome, plan.reason]).toEqual(['not-needed', 'it fits on m (on 1 of 2 nodes)']);
   });
 
   it('P26, P36: a pod of higher priority may have the node that is nominated for another', () => {

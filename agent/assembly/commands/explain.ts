@@ -66,16 +66,15 @@ export async function explainPod(
   name: string,
   context: LoadContext,
 ): Promise<PodExplanation | PodHistory> {
-  const node = await loadNode(
-    params,
-    { pods: 'required', cgroups: 'required', statistics: 'required' },
-    context,
-  );
+  // Many users may not read a cluster's statistics, and what happened to a pod needs none.
+  const statistics = params.cluster === undefined ? 'required' : 'optional';
+  const node = await loadNode(params, { pods: 'required', cgroups: 'required', statistics }, context);
   const pod = node.pods.find((one) => podName(one) === name);
   if (pod === undefined) return (await podHistory(name, { node, params }, context)) ?? unknownPod(name, node);
   const happened = await readPodPast(name, pod, { node, params }, context);
-  const { facts, standings, warnings } = presentOf(pod, node, context);
   const told = happenedSentences(pod, happened);
+  if (told.length === 0 && node.summaryFailure !== undefined) throw node.summaryFailure;
+  const { facts, standings, warnings } = presentOf(pod, node, context);
   const past = {
     heading: 'What happened',
     sentences: told.length > 0 ? [...told, SEE_ADVICE] : [NOTHING_HAPPENED],

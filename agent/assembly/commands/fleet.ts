@@ -61,9 +61,11 @@ export async function readFleet(
   await Promise.all(workers);
   answers.sort((a, b) => worstFirst(a.node, b.node));
   const deciding = answers.find(({ status }) => status === EXIT.ok) ?? answers[0];
-  const known = answers.flatMap(({ history }) => history ?? []);
-  const rules = { minWatchedMs: MIN_WATCHED_MS, nowMs: Math.max(0, ...known.map(({ nowMs }) => nowMs)) };
-  const sizes = adviceReport(acrossNodes(known.flatMap(({ histories }) => histories)), [], rules);
+  const sizes = adviceReport(
+    acrossNodes(answers.flatMap(({ history }) => history?.histories ?? [])),
+    [],
+    MIN_WATCHED_MS,
+  );
   return { nodes: answers.map(({ node }) => node), sizes, status: deciding?.status ?? EXIT.ok };
 }
 

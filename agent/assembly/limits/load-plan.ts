@@ -30,6 +30,8 @@ export interface PlanOfNode {
 export interface PlanSetting {
   readonly isOffInKubelet: boolean;
   readonly profile: Profile;
+  /** Whether `apply` and a script would write the plan's memory.high too, which under `protect` only the agent does. */
+  readonly throttlesWithoutAgent: boolean;
 }
 
 /** The first kubelet whose MemoryQoS gate is on by default. */
@@ -57,13 +59,17 @@ export async function loadPlan(
   const { version, memoryQosGateStatedTrue } = node.kubelet;
   const isOffInKubelet =
     version !== undefined && version.minor < GATE_ON_SINCE_MINOR && memoryQosGateStatedTrue !== true;
-  return { plan, mount, isOffInKubelet, profile: node.nodeqos.profile };
+  const throttlesWithoutAgent = policyOfApply(node, params).memoryThrottlingFactor !== null;
+  return { plan, mount, isOffInKubelet, profile: node.nodeqos.profile, throttlesWithoutAgent };
+}
+
+function policyOfApply({ kubelet, nodeqos }: LoadedNode, { policy }: NodeParams): LoadedNode['policy'] {
+  return memoryQosPolicy(kubelet, nodeqos, { ...policy, withoutAgent: true });
 }
 
 /** Under `protect`, `apply` leaves memory.high to the agent. A node on which it has nothing left to write is as it should be, too. */
 function fulfilledPlanOfApply(node: LoadedNode, params: NodeParams): MemoryQosPlan | undefined {
-  const whatIf = { ...params.policy, withoutAgent: true } as const;
-  const policy = memoryQosPolicy(node.kubelet, node.nodeqos, whatIf);
+  const policy = policyOfApply(node, params);
   if (policy.memoryThrottlingFactor === node.policy.memoryThrottlingFactor) return undefined;
   const warnings = [...profileWarnings({ ...node, policy }, {}), ...node.warnings];
   const { plan } = planOfNode({ ...node, policy, warnings });

@@ -39,7 +39,7 @@ export function basisText({ advice, basis }: AdviceReport, withHistory: string, 
     ...(watched === 0 || tooEarly === 0
       ? []
       : [
-          `${count(tooEarly)} may request too much; that is told after ${humanDuration(minWatchedMs)}, or earlier with advise --min-watched.`,
+          `${count(tooEarly)} may request too much, but must first be watched for ${humanDuration(minWatchedMs)}; advise --min-watched lowers that.`,
         ]),
   ];
   return paragraph(sentences.join(' '), screen, 0);

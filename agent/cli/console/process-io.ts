@@ -41,12 +41,13 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
   }
   const isOutFile = fstatSync(owner.stdout.fd).isFile();
   const nonBlocking = new Map<NodeJS.WriteStream, NonBlockingStream>();
-  const write = (stream: NodeJS.WriteStream, text: string): void => {
+  const write = (stream: NodeJS.WriteStream, text: string | Uint8Array): void => {
     if (failed.has(stream)) return;
     try {
       // Node's stream for a file ignores a short write, which is how a disk that fills up first shows. writeFileSync loops.
       if (stream === owner.stdout && isOutFile) writeFileSync(owner.stdout.fd, Buffer.from(text));
-      else (nonBlocking.get(stream) ?? stream).write(text);
+      else if (typeof text === 'string') (nonBlocking.get(stream) ?? stream).write(text);
+      else stream.write(text);
     } catch (error) {
       fail(stream, error as NodeJS.ErrnoException);
     }
@@ -54,6 +55,9 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
   return {
     out: (text) => {
       write(owner.stdout, text);
+    },
+    outBytes: (bytes) => {
+      write(owner.stdout, bytes);
     },
     err: (text) => {
       write(owner.stderr, text);

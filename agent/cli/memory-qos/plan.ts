@@ -56,7 +56,7 @@ export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> 
   if (args.output === 'table') {
     const paragraphs = [planNotes(plan, setting), isBrief ? [] : planVerdict(plan, params)];
     for (const lines of paragraphs) if (lines.length > 0) printText(io, `\n${lines.join('\n')}\n`);
-  } else {
+  } else if (setting.throttlesWithoutAgent) {
     reportWarnings(io, stallWarnings(plan));
   }
   return args.check && hasWrites ? EXIT.no : EXIT.ok;

@@ -49,7 +49,9 @@ function memorySentence(memory: NonNullable<OomFigures['memory']>): string {
     .filter(([bytes]) => bytes > 0n && bytes * 100n >= memory.currentBytes)
     .map(([bytes, what]) => `${humanBytes(bytes)} ${what}`);
   const when =
-    memory.ageMs < 1000 ? 'At the time' : `At its fullest reading, ${humanDuration(memory.ageMs)} earlier,`;
+    memory.ageMs < 1000
+      ? 'At its last reading, a moment earlier,'
+      : `At its fullest reading, ${humanDuration(memory.ageMs)} earlier,`;
   return `${when} the container held ${humanBytes(memory.currentBytes)}${named.length === 0 ? '' : `: ${listed(named)}`}.`;
 }
 

@@ -1,7 +1,7 @@
 import { greatest } from '../../../config/numbers/bytes.ts';
 import { type Advice, type ContainerHistory, SEVERITIES } from '../../model/sizing.ts';
 import { byNumber, byText, orderedBy, reversed } from '../../text/ordered-by.ts';
-import { containerAdvice, mayRequestTooMuch, type SizingRules } from './container-advice.ts';
+import { containerAdvice, mayRequestTooMuch } from './container-advice.ts';
 import { byContainer, joined } from './history.ts';
 
 /** Most programs have a busy hour each day. */
@@ -25,16 +25,18 @@ export interface AdviceReport {
 export function adviceReport(
   histories: readonly ContainerHistory[],
   ofNode: readonly Advice[],
-  rules: SizingRules,
+  minWatchedMs: number,
 ): AdviceReport {
   return {
-    advice: [...ofNode, ...histories.flatMap((one) => containerAdvice(one, rules) ?? [])].sort(worstFirst),
+    advice: [...ofNode, ...histories.flatMap((one) => containerAdvice(one, minWatchedMs) ?? [])].sort(
+      worstFirst,
+    ),
     basis: {
       containers: histories.length,
       watched: histories.filter(({ watchedMs }) => watchedMs > 0).length,
       watchedMs: histories.reduce((longest, { watchedMs }) => Math.max(longest, watchedMs), 0),
-      tooEarly: histories.filter((one) => mayRequestTooMuch(one, rules)).length,
-      minWatchedMs: rules.minWatchedMs,
+      tooEarly: histories.filter((one) => mayRequestTooMuch(one, minWatchedMs)).length,
+      minWatchedMs,
     },
   };
 }
@@ -50,6 +52,7 @@ export function acrossNodes(histories: readonly ContainerHistory[]): readonly Co
   const join = (a: ContainerHistory, b: ContainerHistory): ContainerHistory => ({
     ...joined(a, b),
     watchedMs: Math.max(a.watchedMs, b.watchedMs),
+    isGone: a.isGone && b.isGone,
   });
   return [...byContainer(oldestFirst, join).values()];
 }
@@ -57,8 +60,11 @@ export function acrossNodes(histories: readonly ContainerHistory[]): readonly Co
 /** By how much a request or limit has to rise; negative if it falls. */
 function changeBytes({ evidence, suggested }: Advice): bigint {
   const changes = (['requestBytes', 'limitBytes'] as const).flatMap((key) => {
-    const [from, to] = [evidence[key], suggested?.[key]];
-    return typeof from === 'bigint' && to !== undefined ? [to - from] : [];
+    const [from, to] = [
+      evidence[key],
+      suggested === null && key === 'requestBytes' ? evidence['neededBytes'] : suggested?.[key],
+    ];
+    return typeof from === 'bigint' && typeof to === 'bigint' ? [to - from] : [];
   });
   return greatest(changes[0] ?? 0n, ...changes);
 }

@@ -13,12 +13,6 @@ const NEAR_LIMIT_PERCENT = 90n;
 /** Less than this is not worth a rollout. */
 const WORTH = { raisingBytes: 8n * MIB, loweringBytes: 32n * MIB, loweringToPercent: 80n } as const;
 
-export interface SizingRules {
-  /** Only a container that was watched for this long can be said to request too much. */
-  readonly minWatchedMs: number;
-  readonly nowMs: number;
-}
-
 interface Finding extends Pick<Advice, 'code' | 'severity'> {
   /** Continues "It ...". */
   readonly what: string;
@@ -34,31 +28,35 @@ const CHECKS: readonly ((history: ContainerHistory) => Finding | undefined)[] = 
   cacheNotCovered,
 ];
 
-export function containerAdvice(history: ContainerHistory, rules: SizingRules): Advice | undefined {
+/** Only a container that was watched for `minWatchedMs` can be said to request too much. */
+export function containerAdvice(history: ContainerHistory, minWatchedMs: number): Advice | undefined {
   for (const check of CHECKS) {
     const finding = check(history);
-    if (finding !== undefined) return adviceOf(history, finding, raised(history, finding), rules);
+    if (finding === undefined) continue;
+    // A higher limit buys a leak time, but no request fits one.
+    const isUnsettled = history.isGrowing === true && finding.limitBytes === undefined;
+    return adviceOf(history, finding, isUnsettled ? undefined : raised(history, finding));
   }
-  const lower = isWatchedEnough(history, rules) ? lowered(history) : undefined;
+  const lower = isWatchedEnough(history, minWatchedMs) ? lowered(history) : undefined;
   if (lower === undefined) return undefined;
   const what = `never needed more than ${size(history.neededBytes)}, and ${requests(history)}`;
-  return adviceOf(history, { code: 'request-too-high', severity: 'low', what }, lower, rules);
+  return adviceOf(history, { code: 'request-too-high', severity: 'low', what }, lower);
 }
 
 /** Whether it would be told to request less, had it been watched for longer. */
-export function mayRequestTooMuch(history: ContainerHistory, rules: SizingRules): boolean {
-  return containerAdvice(history, rules) === undefined && lowered(history) !== undefined;
+export function mayRequestTooMuch(history: ContainerHistory, minWatchedMs: number): boolean {
+  return containerAdvice(history, minWatchedMs) === undefined && lowered(history) !== undefined;
 }
 
 function oomKilled(history: ContainerHistory): Finding | undefined {
   const { oomKills, oomLimitBytes = 0n, limitBytes, isOomLimitAssumed } = history;
-  const times = oomKills === 1 ? '' : ` ${oomKills} times`;
-  const where = isOomLimitAssumed === true ? ', probably at' : ' at';
+  const where =
+    isOomLimitAssumed === true ? ', probably at' : oomKills === 1 ? ' at' : ` ${oomKills} times, last at`;
   if (limitBytes === undefined || oomLimitBytes < limitBytes) return undefined;
   return {
     code: 'oom-killed',
     severity: 'high',
-    what: `was OOM-killed${times}${where} its limit of ${size(limitBytes)}, so its real peak is not known`,
+    what: `was OOM-killed${where} its limit of ${size(limitBytes)}, so its real peak is not known`,
     limitBytes: percentOf(limitBytes, MARGINS.afterOomKill),
   };
 }
@@ -93,16 +91,18 @@ function thrashesAtLimit({
 }
 
 function overRequest(history: ContainerHistory): Finding | undefined {
-  const { heldBytes, neededBytes, requestBytes, oomKills } = history;
+  const { heldBytes, neededBytes, requestBytes, oomKills, oomLimitBytes } = history;
   if (requestBytes === undefined || heldBytes <= requestBytes) return undefined;
   const withCache =
     neededBytes - heldBytes < WORTH.raisingBytes ? '' : ` (${size(neededBytes)} with page cache)`;
   const risk =
     history.isCritical === true ? 'the scheduler gives that memory to others too' : 'a shortage can evict it';
+  // Kills at a limit that has been raised since say nothing of the request.
+  const isNodesVictim = oomKills > 0 && oomLimitBytes === undefined;
   return {
     code: 'request-too-low',
-    severity: oomKills > 0 ? 'high' : 'medium',
-    what: `held ${size(heldBytes)}${withCache} and ${requests(history)}${oomKills > 0 ? ', and was OOM-killed' : `, so ${risk}`}`,
+    severity: isNodesVictim ? 'high' : 'medium',
+    what: `held ${size(heldBytes)}${withCache} and ${requests(history)}${isNodesVictim ? ', and was OOM-killed when the node ran out of memory' : `, so ${risk}`}`,
   };
 }
 
@@ -134,7 +134,10 @@ function fittingRequestBytes({ neededBytes }: ContainerHistory): bigint {
 
 /** A Guaranteed pod stays one, and no request is above its limit. */
 function raised(history: ContainerHistory, finding: Finding): Resize {
-  const wantedBytes = greatest(fittingRequestBytes(history), history.oomLimitBytes ?? 0n);
+  const wantedBytes = fittingRequestBytes({
+    ...history,
+    neededBytes: greatest(history.neededBytes, history.oomLimitBytes ?? 0n),
+  });
   const limitBytes = finding.limitBytes && greatest(roundedUp(finding.limitBytes), wantedBytes);
   if (history.requestBytes === undefined) return { limitBytes };
   if (history.isGuaranteed && limitBytes !== undefined) return { requestBytes: limitBytes, limitBytes };
@@ -142,10 +145,11 @@ function raised(history: ContainerHistory, finding: Finding): Resize {
   return { requestBytes: requestBytes > history.requestBytes ? requestBytes : undefined, limitBytes };
 }
 
-/** A container that was killed, or still grows, has not shown its peak. */
+/** A container that was killed, or still grows, has not shown its peak. Nor has the agent, whose peak is in a shortage. */
 function lowered(history: ContainerHistory): Resize | undefined {
   const { requestBytes, neededBytes, isGuaranteed, oomKills, isGrowing } = history;
-  if (requestBytes === undefined || oomKills > 0 || isGrowing === true) return undefined;
+  if (requestBytes === undefined || oomKills > 0 || isGrowing === true || history.container === 'nodeqos')
+    return undefined;
   const bytes = isGuaranteed
     ? roundedUp(percentOf(neededBytes, MARGINS.limit))
     : fittingRequestBytes(history);
@@ -154,30 +158,22 @@ function lowered(history: ContainerHistory): Resize | undefined {
   return { requestBytes: bytes, limitBytes: isGuaranteed ? bytes : undefined };
 }
 
-function isWatchedEnough(history: ContainerHistory, { minWatchedMs }: SizingRules): boolean {
+function isWatchedEnough(history: ContainerHistory, minWatchedMs: number): boolean {
   const { watchedMs, firstSeenMs, lastSeenMs } = history;
   return watchedMs > 0 && (isJob(history) ? lastSeenMs - firstSeenMs : watchedMs) >= minWatchedMs;
 }
 
-/** A container that was seen longer ago than this has ended. A capture without a history has no time, which is 0. */
-const ENDED_AFTER_MS = 600_000;
-
 function adviceOf(
   history: ContainerHistory,
   { code, severity, what }: Finding,
-  resize: Resize,
-  { nowMs }: SizingRules,
+  resize: Resize | undefined,
 ): Advice {
   const { namespace, kind, workload, container, pod, firstSeenMs, lastSeenMs, ...evidence } = history;
-  const basis = [
-    history.watchedMs === 0 ? 'one reading' : `watched for ${humanDuration(history.watchedMs)}`,
-    ...(lastSeenMs > 0 && nowMs - lastSeenMs > ENDED_AFTER_MS
-      ? [`last ${humanDuration(nowMs - lastSeenMs)} ago`]
-      : []),
-  ];
+  const basis = history.watchedMs === 0 ? 'one reading' : `watched for ${humanDuration(history.watchedMs)}`;
+  const gone = history.isGone === true ? '; it is not on the node now' : '';
   const leak =
     history.isGrowing === true
-      ? ' It was still growing: a leak outgrows any size, so rule that out first.'
+      ? ' It was still growing, so look for a leak first: that outgrows any size.'
       : '';
   const since = history.watchedMs === 0 ? undefined : new Date(firstSeenMs).toISOString();
   return {
@@ -187,8 +183,8 @@ function adviceOf(
     pod,
     container,
     workload: { kind, name: workload },
-    sentence: `It ${what} (${basis.join(', ')}).${leak}`,
+    sentence: `It ${what} (${basis}${gone}).${leak}`,
     evidence: { ...evidence, since, until: since && new Date(lastSeenMs).toISOString() },
-    suggested: { ...resize, paste: pasteOf(history, resize) },
+    suggested: resize === undefined ? null : { ...resize, paste: pasteOf(history, resize) },
   };
 }

@@ -2,7 +2,7 @@ import { greatest } from '../../../config/numbers/bytes.ts';
 import type { Container, Pod } from '../../model/pod.ts';
 import type { ContainerHistory } from '../../model/sizing.ts';
 import { byNumber, byText, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
-import { type Need, NO_NEED } from './need.ts';
+import { type ContainerNeed, NO_NEED } from './need.ts';
 import { sizeOf, workloadContainer, workloadKey } from './workload.ts';
 
 /** The history is kept by the day in UTC: today, and the seven days before. */
@@ -16,7 +16,12 @@ export function dayOf(wallMs: number, daysAgo = 0): string {
 }
 
 /** The history of a single reading. */
-export function seenOnce(pod: Pod, container: Container, need: Need, wallMs: number): ContainerHistory {
+export function seenOnce(
+  pod: Pod,
+  container: Container,
+  need: ContainerNeed,
+  wallMs: number,
+): ContainerHistory {
   return {
     ...workloadContainer(pod, container.name),
     ...sizeOf(pod, container),
@@ -48,7 +53,9 @@ export function joined(earlier: ContainerHistory, later: ContainerHistory): Cont
   const sum = (a: bigint, b: bigint): bigint => a + b;
   return {
     ...later,
-    firstSeenMs: Math.min(earlier.firstSeenMs, later.firstSeenMs),
+    // A reading in a capture has no time of its own.
+    firstSeenMs:
+      earlier.firstSeenMs === 0 ? later.firstSeenMs : Math.min(earlier.firstSeenMs, later.firstSeenMs),
     watchedMs: earlier.watchedMs + later.watchedMs,
     heldBytes: greatest(earlier.heldBytes, later.heldBytes),
     neededBytes: greatest(earlier.neededBytes, later.neededBytes),

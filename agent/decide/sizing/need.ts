@@ -8,7 +8,7 @@ const THRASHING = { cacheDivisor: 4n, leastBytes: 8n * MIB } as const;
 /** Refaults show that page cache is missing, and only roughly how much. The next week of history corrects the guess. */
 const MISSING = { timesCache: 3n, orBytes: 256n * MIB } as const;
 
-export interface Need {
+export interface ContainerNeed {
   readonly heldBytes: bigint;
   /** That, and the page cache that it uses or lacks. */
   readonly neededBytes: bigint;
@@ -16,22 +16,24 @@ export interface Need {
   readonly thrashedAtBytes?: bigint;
 }
 
-export const NO_NEED: Need = { heldBytes: 0n, neededBytes: 0n };
+export const NO_NEED: ContainerNeed = { heldBytes: 0n, neededBytes: 0n };
 
-export function needOf(container: Pick<WatchedContainer, 'latest' | 'minute'>): Need {
+export function needOf(container: Pick<WatchedContainer, 'latest' | 'minute'>): ContainerNeed {
   const { latest } = container;
   const { cacheBytes, activeCacheBytes, reclaimedBytes, currentBytes } = latest;
-  const held = heldBytes(latest);
+  // What is in swap needs a request, but does not count towards the limit.
+  const total = heldBytes(latest);
+  const held = total - latest.swapBytes;
   const rereadBytes = least(lastMinute(container, latest.atMs).refaultedBytes, reclaimedBytes);
   const isThrashing =
     rereadBytes >= greatest(cacheBytes / THRASHING.cacheDivisor, THRASHING.leastBytes) && reusesFiles(latest);
-  if (!isThrashing) return { heldBytes: held, neededBytes: held + activeCacheBytes };
+  if (!isThrashing) return { heldBytes: held, neededBytes: total + activeCacheBytes };
   const missingBytes = least(
     awayBytes(latest) ?? cacheBytes / 2n,
     rereadBytes,
     greatest(cacheBytes * MISSING.timesCache, MISSING.orBytes),
   );
-  return { heldBytes: held, neededBytes: held + cacheBytes + missingBytes, thrashedAtBytes: currentBytes };
+  return { heldBytes: held, neededBytes: total + cacheBytes + missingBytes, thrashedAtBytes: currentBytes };
 }
 
 /**
@@ -70,14 +72,15 @@ export function nextGrowth(growth: Growth | undefined, held: bigint, atMs: numbe
   return isStep ? { ...growth, steps: growth.steps + 1, stepBytes: held, stepAtMs: atMs } : growth;
 }
 
-/** Whether it has grown by 5% in the last quarter of its life, not for the first time, and kept that; undefined while it starts. */
+/** Whether it has grown by 5% in the last quarter of its life, not for the first time, and kept that; undefined while it starts, unless it has ended before its time. */
 export function isGrowing(
   { sinceMs, steps, stepBytes, stepAtMs }: Growth,
   held: bigint,
   atMs: number,
+  isCutShort: boolean,
 ): boolean | undefined {
   const ageMs = atMs - sinceMs;
-  if (ageMs < GROWING.leastAgeMs) return undefined;
+  if (ageMs < GROWING.leastAgeMs && !isCutShort) return undefined;
   return (
     steps >= GROWING.leastSteps &&
     atMs - stepAtMs < ageMs * GROWING.lastShareOfAge &&

@@ -1,7 +1,7 @@
 import { greatest } from '../../../config/numbers/bytes.ts';
+import { MINUTE_MS } from '../../../config/numbers/duration.ts';
 import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
 
-export const MINUTE_MS = 60_000;
 /** A minute of every second's sample would take megabytes on a busy node. */
 const KEPT_EVERY_MS = 5000;
 

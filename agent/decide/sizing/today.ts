@@ -1,9 +1,10 @@
+import { MINUTE_MS } from '../../../config/numbers/duration.ts';
 import type { Container, Pod } from '../../model/pod.ts';
 import type { ContainerHistory, ContainerSample, WatchedContainer } from '../../model/sizing.ts';
 import { byContainer, joined, MAX_CONTAINERS, mostWorthKeeping, seenOnce } from './history.ts';
 import { type Growth, isGrowing, NO_NEED, needOf, nextGrowth } from './need.ts';
-import { MINUTE_MS, riseBetween } from './samples.ts';
-import { workloadKey } from './workload.ts';
+import { riseBetween } from './samples.ts';
+import { isJob, workloadKey } from './workload.ts';
 
 /** A moment by both clocks. */
 export interface Moment {
@@ -86,14 +87,15 @@ export class Today {
     const need = needOf(one);
     const seen = seenOnce(pod, container, need, wallMs);
     const key = known?.key ?? workloadKey(seen);
-    const growth = nextGrowth(known?.growth, need.heldBytes, atMs);
+    const growth = nextGrowth(known?.growth, need.heldBytes, latest.atMs);
     const { refaultedBytes, stalledUs, highEvents } = riseBetween(known?.sample ?? latest, latest);
     const sinceMs = Math.max(known?.atMs ?? atMs, this.#watchedUntilMs.get(key) ?? 0);
     if (known !== undefined) this.#watchedUntilMs.set(key, atMs);
+    const isCutShort = one.endedAtMs !== undefined && !isJob(seen);
     this.#add(key, {
       ...seen,
       watchedMs: atMs - sinceMs > LONGEST_GAP_MS ? 0 : Math.round(atMs - sinceMs),
-      isGrowing: isGrowing(growth, need.heldBytes, atMs),
+      isGrowing: isGrowing(growth, need.heldBytes, isCutShort ? latest.atMs : atMs, isCutShort),
       refaultedBytes,
       stalledUs,
       highEvents,

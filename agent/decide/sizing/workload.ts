@@ -4,8 +4,8 @@ import { isCritical } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { memoryLimitBytes, memoryRequestBytes } from '../pods/resources.ts';
 
-/** A CronJob names each Job after the minute of its start. */
-const JOB_OF_CRONJOB = /^(.+)-\d{8,}$/;
+/** A CronJob names each Job after the minute of its start, counted from 1970. A date such as 20260301 is less. */
+const JOB_OF_CRONJOB = /^(.+)-(?:2[5-9]|[3-9]\d)\d{6}$/;
 
 /** For pods whose labels were left out. Argo names its ReplicaSets alike. */
 const HASH = /-([b-df-hj-np-tv-xz2-9]{8,10})$/;

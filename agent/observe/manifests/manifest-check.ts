@@ -76,7 +76,11 @@ function mistakesOf({ document, object }: PlacedObject): readonly Mistake[] {
   if (shape === undefined) return [];
   const isAlone = path.length === 0;
   // A single object may have been saved to be edited. A list is what a cluster runs, and can be huge.
-  if (isFromCluster(object)) return isAlone ? caught(() => timelessMistakes(podSpecOf(object))) : [];
+  if (isFromCluster(object)) {
+    if (!isAlone) return [];
+    const misspelt = caught(() => mistakesIn(new Fields(value, path), shape)).filter(isMisspeltResource);
+    return [...misspelt, ...caught(() => timelessMistakes(podSpecOf(object)))];
+  }
   if ((valueAt(asRecord(value), 'apiVersion') ?? apiVersion) !== apiVersion)
     return caught(() => timelessMistakes(podSpecOf(object)));
   const twice = (isAlone ? document.duplicates : []).map(
@@ -87,6 +91,11 @@ function mistakesOf({ document, object }: PlacedObject): readonly Mistake[] {
     }),
   );
   return [...caught(() => mistakesIn(new Fields(value, path), shape)), ...twice];
+}
+
+/** No newer release would name a field so close to `resources`, or to one in it. */
+function isMisspeltResource({ path, meant }: Mistake): boolean {
+  return meant !== undefined && (path.includes('resources') || meant.split('.').includes('resources'));
 }
 
 function podSpecOf(object: ManifestObject): Fields {

@@ -36,15 +36,30 @@ export const BYTES: Check = (owner, key) => {
 /** Requests, limits or overhead. */
 export const AMOUNTS: Check = (owner, key) => {
   const amounts = owner.map(key);
-  return [...owner.quantities(key)].flatMap(([name, amount]) =>
-    name === 'memory' || name === 'ephemeral-storage'
-      ? BYTES(amounts, name)
-      : mistake(amounts, name, nameFault(name) ?? amountFault(name, amount)),
-  );
+  return [...owner.quantities(key)].flatMap(([name, amount]) => {
+    if (name === 'memory' || name === 'ephemeral-storage') return BYTES(amounts, name);
+    if (name === 'cpu') return doubt(amounts, name, cpuDoubt(amount));
+    const meant = name.includes('/') ? undefined : likely(name, STANDARD_RESOURCES);
+    return mistake(amounts, name, nameFault(name) ?? amountFault(name, amount)).map((one) => ({
+      ...one,
+      meant,
+    }));
+  });
 };
 
+/** Hardly a machine has this many. */
+const DOUBTFUL_CORES = 450n;
+
+function cpuDoubt(amount: Quantity): string | undefined {
+  const cores = quantityToInteger(amount);
+  const typed = formatQuantity(amount);
+  return cores < DOUBTFUL_CORES
+    ? undefined
+    : `${typed} is ${cores} cores; for thousandths of a core write m, as in 500m`;
+}
+
 function nameFault(name: string): string | undefined {
-  if (name === 'cpu' || name.startsWith(HUGE_PAGES)) return undefined;
+  if (name.startsWith(HUGE_PAGES)) return undefined;
   if (name.includes('/')) return qualifiedNameFault(name);
   const meant = /gpu/i.test(name)
     ? 'nvidia.com/gpu'

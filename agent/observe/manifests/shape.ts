@@ -8,6 +8,8 @@ export interface Mistake {
   readonly message: string;
   /** The API accepts it, though it can hardly be meant. */
   readonly isAccepted?: true;
+  /** The known name that an unknown one is close to. */
+  readonly meant?: string;
 }
 
 /** Checks the field `key`, which is present. May throw FieldFault. */
@@ -29,7 +31,10 @@ export interface Shape {
 /** The mistakes in a map and below it. Throws nothing. */
 export function mistakesIn(object: Fields, shape: Shape, above?: Shape): readonly Mistake[] {
   const found = object.keys().flatMap((key) => {
-    if (!isKnown(key, shape)) return mistake(object, key, unknownField(key, shape, above));
+    if (!isKnown(key, shape)) {
+      const meant = pathBelow(key, shape) ?? likely(key, namesOf(shape));
+      return [{ path: [...object.path, key], message: unknownField(key, meant, shape, above), meant }];
+    }
     return object.has(key) ? caught(() => mistakesOfField(object, key, shape)) : [];
   });
   // A misspelt field is missing too, and one message says it all.
@@ -78,8 +83,7 @@ function isKnown(key: string, shape: Shape): boolean {
   return namesOf(shape).includes(key);
 }
 
-function unknownField(key: string, shape: Shape, above: Shape | undefined): string {
-  const meant = pathBelow(key, shape) ?? likely(key, namesOf(shape));
+function unknownField(key: string, meant: string | undefined, shape: Shape, above?: Shape): string {
   if (above !== undefined && isKnown(key, above) && meant?.toLowerCase() !== key.toLowerCase())
     return 'unknown field here; it belongs one level up, so indent it less';
   if (meant !== undefined) return `unknown field; did you mean ${meant}?`;

@@ -1,5 +1,6 @@
 import { MIB } from '../../../config/numbers/bytes.ts';
-import { heldBytes, MINUTE_MS, riseBetween, withSample } from '../../decide/sizing/samples.ts';
+import { MINUTE_MS } from '../../../config/numbers/duration.ts';
+import { heldBytes, riseBetween, withSample } from '../../decide/sizing/samples.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
 import {

@@ -42,7 +42,7 @@ export function explainCycle(cycle: Cycle, release: SchedulerRelease): PlanCore 
       return {
         ...emptyPlan(
           'no-candidate',
-          `no candidate node: none of ${nodeCount(nodes.length)} would take it${despite}`,
+          `${nodes.length === 1 ? 'the only node would not' : `none of ${nodeCount(nodes.length)} would`} take it${despite}`,
         ),
         candidates: nodes.map((node) => infeasibleCandidate(node, cycle, cycle.search)),
       };
@@ -69,7 +69,7 @@ function fittingPlan(cycle: FittingCycle, release: SchedulerRelease): PlanCore {
     scores,
     node: { name },
   } = cycle;
-  const fits = `it fits on ${name} without preemption (on ${scores.length} of ${nodeCount(cluster.nodes.size)})`;
+  const fits = `it fits on ${name} (on ${scores.length} of ${nodeCount(cluster.nodes.size)})`;
   const plan = {
     ...emptyPlan('not-needed', fits),
     nominatedNode: name,

@@ -19,7 +19,10 @@ export function pendingPod(snapshot: ClusterSnapshot, wanted: PodReference): Par
   const pod = snapshot.pods.find(
     ({ namespace, name }) => namespace === wanted.namespace && name === wanted.name,
   );
-  if (pod === undefined) return refused(`the snapshot holds no pod ${label}; name one that is pending`);
+  if (pod === undefined)
+    return refused(
+      `the snapshot holds no pod ${label}; name one that is pending, or add its manifest to --snapshot and check its apiVersion and kind`,
+    );
   const why = notPending(pod);
   if (why !== undefined) return refused(`pod ${label} is not pending: ${why}; name one that is`);
   const rejection = creationRefusal(pod);

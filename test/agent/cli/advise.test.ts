@@ -76,7 +76,7 @@ describe('advise', () => {
     ]);
     const { stdout } = await run('advise', '--offline', '--pods', pods);
     expect(stdout).toContain('It was OOM-killed, probably at its limit of 128Mi');
-    expect(stdout).toContain('resources: {requests: {memory: 128Mi}, limits: {memory: 192Mi}}');
+    expect(stdout).toContain('resources: {requests: {memory: 152Mi}, limits: {memory: 192Mi}}');
   });
 
   it('leaves out days that are older than a week, and warns of those of a newer release', async () => {

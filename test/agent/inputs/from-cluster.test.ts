@@ -63,6 +63,24 @@ describe('--from-cluster', () => {
     expect(stderr).not.toContain('proxy');
   });
 
+  it('tells of an OOM kill without the statistics, and otherwise says that it needs them', async () => {
+    const pod = (name: string, status: string): string =>
+      `{apiVersion: v1, kind: Pod, metadata: {namespace: shop, name: ${name}}, spec: {nodeName: n1, containers: [{name: app, resources: {limits: {memory: 1Gi}}}]}, status: {${status}}}`;
+    const killed =
+      'containerStatuses: [{name: app, restartCount: 1, lastState: {terminated: {exitCode: 137, reason: OOMKilled}}}]';
+    kubectl(`case "$*" in
+      */n1) echo '{kind: Node, metadata: {name: n1}, status: {capacity: {memory: 8G}}}';;
+      *nodeName=n1) echo '{kind: List, items: [${pod('killed', killed)}, ${pod('calm', '')}]}';;
+      *) exit 1;;
+    esac`);
+    for (const argv of [['explain', 'shop/killed'], ['advise']]) {
+      const { status, stdout, warnings } = await run(...argv, '--from-cluster', 'n1');
+      expect([status, stdout]).toEqual([0, expect.stringContaining('OOM-killed')]);
+      expect(warnings).toContainEqual(expect.stringContaining('usage is not known'));
+    }
+    expect((await run('explain', 'shop/calm', '--from-cluster', 'n1')).status).toBe(69);
+  });
+
   it("takes the profile over the defaults in an older kubelet's /configz, and throttles in no script", async () => {
     kubectl(`case "$*" in
       */configz) echo '{"kubeletconfig": {"memoryThrottlingFactor": 0.9, "memoryReservationPolicy": "None"}}';;

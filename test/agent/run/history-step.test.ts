@@ -214,6 +214,20 @@ describe('the history of a container', () => {
     expect(await node.stored()).toMatchObject({ leak: { isGrowing: true }, warm: { isGrowing: false } });
   });
 
+  it('takes one that ends within seconds of growth for a leak too, unless it is a job', async () => {
+    const node = new WatchedNode();
+    node.add(podNamed('server'), { anon: 10 });
+    node.add(podNamed('job', 'Job'), { anon: 10 });
+    for (let second = 1; second < 10; second += 1) {
+      for (const name of ['server', 'job']) node.use(name, { anon: 200 * second });
+      await node.tick();
+    }
+    for (const name of ['server', 'job']) node.remove(name);
+    await node.tick(5);
+    const stored = await node.stored();
+    expect([stored['server']?.isGrowing, stored['job']?.isGrowing]).toEqual([true, undefined]);
+  });
+
   it('goes on across replicas and restarts of pod and agent, and counts their time once', async () => {
     const node = new WatchedNode();
     node.add(podNamed('db-0', 'StatefulSet', 'db'), { anon: 150 });

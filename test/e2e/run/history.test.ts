@@ -1,5 +1,9 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { gunzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { beside, CALM_MIB, FLOUR, onCalmNode } from '../support/agent-on-node.ts';
+import { BINARY } from '../support/binary.ts';
 
 describe('the history of an agent in dry-run', () => {
   it(
@@ -22,3 +26,17 @@ describe('the history of an agent in dry-run', () => {
     }),
   );
 });
+
+it(
+  'can leave a pod in a capture on standard output',
+  onCalmNode(async (on) => {
+    await (await on.started([])).kill('SIGTERM');
+    const archive = on.node.path('piped.tar.gz');
+    writeFileSync(
+      archive,
+      execFileSync(process.execPath, [BINARY, 'capture', '-', '--root', on.node.root], { stdio: 'pipe' }),
+    );
+    expect(gunzipSync(readFileSync(archive)).toString('latin1')).toMatch(/history\/[\d-]+\.v1\.jsonl/);
+    expect((await beside(['advise', '--root', archive])).status).toBe(0);
+  }),
+);

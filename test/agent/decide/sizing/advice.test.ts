@@ -9,21 +9,20 @@ import { podOf } from '../../../fakes/cluster/pods.ts';
 import { HOSTILE_NAMES } from '../../../fakes/program/hostile-names.ts';
 
 const DAY_MS = 86_400_000;
-const RULES = { minWatchedMs: DAY_MS, nowMs: 2 * DAY_MS };
 const mi = (count: number) => BigInt(count) << 20n;
 
 function history(parts: Partial<ContainerHistory>): ContainerHistory {
   const heldBytes = parts.heldBytes ?? mi(400);
   return {
     ...{ namespace: 'shop', kind: 'Deployment', workload: 'api', container: 'app', pod: 'api-1' },
-    ...{ firstSeenMs: 0, lastSeenMs: 2 * DAY_MS, watchedMs: 2 * DAY_MS, oomKills: 0, isGuaranteed: false },
+    ...{ firstSeenMs: 1, lastSeenMs: 2 * DAY_MS, watchedMs: 2 * DAY_MS, oomKills: 0, isGuaranteed: false },
     ...{ requestBytes: mi(512), heldBytes, neededBytes: heldBytes },
     ...parts,
   };
 }
 
 function told(parts: Partial<ContainerHistory>) {
-  const advice = containerAdvice(history(parts), RULES);
+  const advice = containerAdvice(history(parts), DAY_MS);
   const inMi = (bytes?: bigint) => (bytes === undefined ? '-' : bytes >> 20n);
   return (
     advice &&
@@ -57,9 +56,16 @@ describe('the advice for a container', () => {
     [
       'was killed at its limit between two readings',
       { ...killed, limitBytes: mi(1024) },
-      'high oom-killed 1024/1536',
+      'high oom-killed 1216/1536',
     ],
     ['was killed at a limit that has been raised since', { ...killed, limitBytes: mi(1536) }, undefined],
+    [
+      'was, and now holds more than its request',
+      { ...killed, limitBytes: mi(1536), heldBytes: mi(1200) },
+      'medium request-too-low 1408/-',
+    ],
+    ['leaks', { heldBytes: mi(2000), isGrowing: true }, 'medium request-too-low -/-'],
+    ['is the agent', { requestBytes: mi(4096), container: 'nodeqos' }, undefined],
     [
       'was killed for the node while over its request',
       { oomKills: 1, heldBytes: mi(600), limitBytes: mi(2048) },
@@ -103,9 +109,9 @@ describe('the advice for a container', () => {
   });
 
   it('says what it rests on, and warns of a leak', () => {
-    const leaker = history({ heldBytes: mi(600), watchedMs: 600_000, lastSeenMs: DAY_MS, isGrowing: true });
-    expect(containerAdvice(leaker, RULES)?.sentence).toBe(
-      'It held 600Mi and requests 512Mi, so a shortage can evict it (watched for 10 min, last 24 h ago). It was still growing: a leak outgrows any size, so rule that out first.',
+    const leaker = history({ heldBytes: mi(600), watchedMs: 600_000, isGone: true, isGrowing: true });
+    expect(containerAdvice(leaker, DAY_MS)?.sentence).toBe(
+      'It held 600Mi and requests 512Mi, so a shortage can evict it (watched for 10 min; it is not on the node now). It was still growing, so look for a leak first: that outgrows any size.',
     );
   });
 
@@ -134,7 +140,7 @@ describe('the advice for a container', () => {
           thrashedAtBytes: isThrashing ? within(heldBytes + mi(cache >> 1)) : undefined,
           ...(isKilled && { oomKills: 1, oomLimitBytes: limitBytes }),
         });
-        const { suggested } = containerAdvice(before, RULES) ?? {};
+        const { suggested } = containerAdvice(before, DAY_MS) ?? {};
         const after = {
           ...before,
           requestBytes: suggested?.requestBytes ?? requestBytes,
@@ -144,7 +150,7 @@ describe('the advice for a container', () => {
           after.requestBytes >= heldBytes && after.requestBytes <= (after.limitBytes ?? after.requestBytes),
         ).toBe(true);
         if (isGuaranteed) expect(after.requestBytes).toBe(after.limitBytes);
-        expect(containerAdvice(after, RULES)).toBeUndefined();
+        expect(containerAdvice(after, DAY_MS)).toBeUndefined();
       },
     );
     fc.assert(property, { seed: 1, numRuns: 2000 });
@@ -162,7 +168,7 @@ describe('a report', () => {
         history({ workload: 'killed', limitBytes: mi(512), oomKills: 1, oomLimitBytes: mi(512) }),
       ],
       [],
-      RULES,
+      DAY_MS,
     );
     expect(advice.map(({ workload }) => workload?.name)).toEqual(['killed', 'near', 'large', 'small']);
     expect(basis).toMatchObject({ containers: 5, watched: 5, tooEarly: 1 });
@@ -198,7 +204,7 @@ describe('a workload', () => {
     ],
     ['shop-frontend-x2vqn', 'ReplicaSet', 'shop-frontend', {}, 'ReplicaSet shop-frontend'],
     ['backup-29012300-zzk4d', 'Job', 'backup-29012300', {}, 'CronJob backup'],
-    ['migrate-20260301-zzk4d', 'Job', 'migrate-v2', {}, 'Job migrate-v2'],
+    ['migrate-20260301-zzk4d', 'Job', 'migrate-20260301', {}, 'Job migrate-20260301'],
     ['db-0', 'StatefulSet', 'db', {}, 'StatefulSet db'],
     ['etcd-n1', 'Node', 'n1', {}, 'Pod etcd-n1'],
   ])('of %s, owned by %s %s with %j', (name, kind, owner, labels, expected) => {

@@ -21,6 +21,8 @@ describe('a mistake in a manifest', () => {
 
   it.each([
     ['resource: {}', '', 'did you mean resources?'],
+    ['resources: {requests: {cpu: 500}}', '', '500 is 500 cores'],
+    ['resources: {requests: {cpu: 100Mi}}', '', 'as in 500m'],
     ['resources: {limit: {}}', '', 'did you mean limits?'],
     ['resources: {memory: 1Gi}', '', 'did you mean requests.memory?'],
     ['requests: {memory: 1Gi}', '', 'did you mean resources.requests?'],
@@ -85,6 +87,15 @@ describe('an object that a cluster has accepted', () => {
     expect(said(future(metadata))).toHaveLength(2);
   });
 
+  it.each(['resource: {}', 'requests: {}', 'resources: {request: {}}', 'resources: {limits: {Memory: 1Gi}}'])(
+    'was edited if it has %s',
+    (container) => {
+      expect(said(pod(container, '', 'name: a, resourceVersion: "7"'))).toEqual([
+        expect.stringContaining('did you mean'),
+      ]);
+    },
+  );
+
   it('was edited if a request is above its limit', () => {
     const text = pod(
       'resources: {requests: {cpu: 2}, limits: {cpu: 1}}',
@@ -117,7 +128,7 @@ it.skipIf(data === undefined)('raises no false alarm on real manifests (NODEQOS_
     const reading = readPodDocuments({ file, text: readFileSync(join(data ?? '', file), 'utf8') });
     return reading.ok ? reading.value.warnings.filter(({ code }) => code.startsWith('manifest-')) : [];
   });
-  // 512m of memory twice, Gt with 0900, and three containers without a name.
+  // 512m of memory twice, Gt with 0900, three pods of Kata without overhead, and three containers without a name.
   expect(alarms.map(({ message }) => /\d+(?=-)/.exec(message)?.[0]).sort()).toEqual([
     '04',
     '04',
@@ -125,5 +136,8 @@ it.skipIf(data === undefined)('raises no false alarm on real manifests (NODEQOS_
     '23',
     '26',
     '26',
+    '31',
+    '31',
+    '31',
   ]);
 });

@@ -8,7 +8,7 @@ import { container, podOf } from '../../../fakes/cluster/pods.ts';
 import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
 
 const TIER = 'kubepods/besteffort';
-const INFERRED = '(inferred: the only one without a cgroup)';
+const INFERRED = '(inferred: no other has ended)';
 
 /** Containers by name, with their IDs. */
 function pod(name: string, ids: Readonly<Record<string, string>>): Pod {

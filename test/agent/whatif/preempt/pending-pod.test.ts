@@ -22,12 +22,12 @@ describe('the pod that is asked about', () => {
     [
       'is not there',
       [podNamed('q'), nodeNamed('n')],
-      'the snapshot holds no pod default/p; name one that is pending',
+      'the snapshot holds no pod default/p; name one that is pending, or add its manifest to --snapshot and check its apiVersion and kind',
     ],
     [
       'is of another namespace',
       [podNamed('p', { namespace: 'other' }), nodeNamed('n')],
-      'the snapshot holds no pod default/p; name one that is pending',
+      'the snapshot holds no pod default/p; name one that is pending, or add its manifest to --snapshot and check its apiVersion and kind',
     ],
     [
       'has a node',

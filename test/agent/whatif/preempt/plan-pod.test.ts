@@ -45,7 +45,7 @@ describe('the victims of one node', () => {
     );
     expect(plan).toMatchObject({
       outcome: 'no-candidate',
-      reason: 'no candidate node: none of 1 node would take it even without all pods of lower priority',
+      reason: 'the only node would not take it even without all pods of lower priority',
       nominatedNode: null,
       tiedNodes: [],
       victims: [],
@@ -204,7 +204,7 @@ describe('the victims of one node', () => {
     );
     expect([plan.outcome, plan.reason]).toEqual([
       'no-candidate',
-      'no candidate node: none of 2 nodes would take it, regardless of preemption',
+      'none of 2 nodes would take it, regardless of preemption',
     ]);
   });
 
@@ -318,7 +318,7 @@ describe('who may preempt', () => {
     expect(plan).toMatchObject({
       outcome: 'not-needed',
       reason:
-        'it fits on node2 without preemption (on 2 of 3 nodes); node2, node3 are equal, and the scheduler takes any of them',
+        'it fits on node2 (on 2 of 3 nodes); node2, node3 are equal, and the scheduler takes any of them',
       nominatedNode: 'node2',
       tiedNodes: ['node2', 'node3'],
       victims: [],
