@@ -30,7 +30,7 @@ export interface WatchedContainer {
   readonly pod: Pod;
   readonly container: Container;
   readonly cgroup: string;
-  /** It stands until the cgroup changes, so it can be minutes old. */
+  /** It stands until the cgroup changes, so it can be many minutes old. */
   readonly latest: ContainerSample;
   /** Oldest first and some seconds apart, from the last one that is over a minute older than `latest`, up to `latest`. */
   readonly minute: readonly ContainerSample[];

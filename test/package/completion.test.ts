@@ -26,6 +26,8 @@ const FREE_VALUES = [
   'kubelet-version',
   'listen',
   'memory-capacity',
+  'min-watched',
+  'namespace',
   'node-name',
   'page',
   'page-size',

@@ -18,7 +18,7 @@ const MOVED_BYTES = 2n * MIB;
 const STALLED_US = 10_000n;
 
 /** What kubepods has done since the containers were last looked at, and how old their samples may get meanwhile. */
-const MAX_AGE_MS = { resting: 5 * MINUTE_MS, moving: MINUTE_MS, struggling: 5000 } as const;
+const MAX_AGE_MS = { resting: 15 * MINUTE_MS, moving: MINUTE_MS, struggling: 5000 } as const;
 type Activity = keyof typeof MAX_AGE_MS;
 
 /**

@@ -47,7 +47,7 @@ describe('the demo', () => {
     const [, ...scenes] = io.stdout.split(/^\d\. /m).map((scene) => scene.replaceAll(/\s+/g, ' '));
     expect(scenes).toEqual(
       [
-        /HIGH .*shop\/catalog.* is OOM-killed at 1Gi/,
+        /HIGH .*shop\/catalog.* would be OOM-killed at 1Gi/,
         /catalog high max -> 947Mi .* postgres min 0 -> \d+Mi .* shop\/catalog-4mzxk \(catalog\) would stall/,
         /(?=.*wrote memory\.min of shop\/postgres-0).* max -> 1Gi \(relieved: /,
         /Conditions: none Memory available: 3\d\d\.\dMi as the kubelet counts.* Honest availability: 2\.\dGi/,
