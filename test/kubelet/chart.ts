@@ -82,7 +82,7 @@ export class ChartOnNode {
         .stdout;
     const plan = await inPod('plan');
     expect(plan).toContain('driver systemd');
-    expect(plan).toMatch(/^default\/report +Burstable\n +\(pod\) +low +16777216 /m);
+    expect(plan).toMatch(/^default\/report +Burstable\n +\(pod\) +low +16Mi /m);
     expect(await inPod('rank')).toMatch(/default\/report +.* 4\d(\.\d)?Mi /);
   }
 
