@@ -91,7 +91,7 @@ export class Today {
     const { refaultedBytes, stalledUs, highEvents } = riseBetween(known?.sample ?? latest, latest);
     const sinceMs = Math.max(known?.atMs ?? atMs, this.#watchedUntilMs.get(key) ?? 0);
     if (known !== undefined) this.#watchedUntilMs.set(key, atMs);
-    const isCutShort = one.endedAtMs !== undefined && !isJob(seen);
+    const isCutShort = one.endedAtMs !== undefined && !isJob(seen) && container.type !== 'init';
     this.#add(key, {
       ...seen,
       watchedMs: atMs - sinceMs > LONGEST_GAP_MS ? 0 : Math.round(atMs - sinceMs),
