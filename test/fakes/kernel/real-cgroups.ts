@@ -51,9 +51,9 @@ export class RealCgroups {
     return statSync(this.path(cgroup), { bigint: true }).ino;
   }
 
-  /** Starts a shell script in a cgroup and waits for its first line. */
-  async run(cgroup: string, script: string): Promise<ChildProcess> {
-    const child = spawn('sh', ['-c', `read go; echo started; ${script}`], {
+  /** Starts a shell script in a cgroup and waits until it runs. A trap belongs in `setUp`, which is done by then. */
+  async run(cgroup: string, script: string, setUp = ':'): Promise<ChildProcess> {
+    const child = spawn('sh', ['-c', `read go; ${setUp}; echo started; ${script}`], {
       stdio: ['pipe', 'pipe', 'ignore'],
     });
     this.#children.push(child);

@@ -67,7 +67,7 @@ describe.skipIf('whyUnavailable' in usable)('a pod of real processes', () => {
     ['held by pidfds', true],
     ['known by PID alone', false],
   ])('ends by itself when it is asked to, %s', async (_, isNative) => {
-    const app = await cgroups.run(`${pod}/${APP}`, 'trap "exit 3" TERM; while :; do sleep 0.05; done');
+    const app = await cgroups.run(`${pod}/${APP}`, 'while :; do sleep 0.05; done', 'trap "exit 3" TERM');
     await cgroups.run(`${pod}/${SANDBOX}`, 'exec sleep 300');
     const ended = new Promise((resolve) =>
       app.once('exit', (code, signal) => {
@@ -80,7 +80,7 @@ describe.skipIf('whyUnavailable' in usable)('a pod of real processes', () => {
   });
 
   it('is killed when it does not', async () => {
-    const app = await cgroups.run(`${pod}/${APP}`, 'trap "" TERM; while :; do sleep 0.05; done');
+    const app = await cgroups.run(`${pod}/${APP}`, 'while :; do sleep 0.05; done', 'trap "" TERM');
     const ended = new Promise((resolve) =>
       app.once('exit', (code, signal) => {
         resolve({ code, signal });
