@@ -3,11 +3,7 @@
 import { Registry } from 'prom-client';
 import { vi } from 'vitest';
 import { z } from 'zod';
-import {
-  type ArgumentDescription,
-  type CommandDescription,
-  type OptionDescription,
-} from '../../agent/cli/completion/command-tree.ts';
+import { type CommandDescription, type OptionDescription } from '../../agent/cli/completion/command-tree.ts';
 import { createMetrics } from '../../agent/report/metrics/metrics.ts';
 import { COMMAND_TREE } from '../../systemd/command-tree.ts';
 import { exitStatuses } from '../../systemd/man/exit-statuses.ts';
@@ -16,7 +12,6 @@ import { codeList, escaped, table } from './markdown.ts';
 
 /** An option that this many commands declare alike is described once. */
 const SHARED_FROM = 4;
-const OPTION_COLUMNS = ['Option', 'Meaning', 'Default'];
 
 const METRIC = z.object({
   name: z.string(),
@@ -71,9 +66,12 @@ export async function metricsTable(): Promise<string> {
 export function commandTables(): string {
   const shared = sharedOptions(COMMAND_TREE.flatMap(({ options }) => options));
   return [
-    ...COMMAND_TREE.flatMap((command) => commandSection(command, shared)),
+    table(
+      ['Command', 'What it does', 'Its own options'],
+      COMMAND_TREE.map((command) => commandRow(command, shared)),
+    ),
     '## Shared options',
-    table(OPTION_COLUMNS, shared.map(optionRow)),
+    table(['Option', 'Meaning', 'Default'], shared.map(optionRow)),
   ].join('\n\n');
 }
 
@@ -87,27 +85,19 @@ function isSame(a: OptionDescription, b: OptionDescription): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
 }
 
-function commandSection(
-  command: CommandDescription,
-  shared: readonly OptionDescription[],
-): readonly string[] {
-  const rows = [
-    ...command.arguments.map(argumentRow),
-    ...command.options.filter((option) => !shared.some((other) => isSame(option, other))).map(optionRow),
+function commandRow(command: CommandDescription, shared: readonly OptionDescription[]): readonly string[] {
+  const own = command.options.filter((option) => !shared.some((other) => isSame(option, other)));
+  const usage = [
+    command.name,
+    ...command.arguments.map(({ name, isOptional }) =>
+      isOptional ? `[${name.toUpperCase()}]` : name.toUpperCase(),
+    ),
+    ...own.filter(({ isRequired }) => isRequired).map(({ name }) => `--${name} …`),
   ];
   return [
-    `## ${command.name}`,
-    `${escaped(command.summary)}.`,
-    ...(rows.length === 0 ? [] : [table(OPTION_COLUMNS, rows)]),
-  ];
-}
-
-function argumentRow({ name, describe, isOptional }: ArgumentDescription): readonly string[] {
-  const { meaning, describedDefault } = splitDefault(describe);
-  return [
-    `\`${name.toUpperCase()}\` (argument)`,
-    escaped(meaning),
-    isOptional ? escaped(describedDefault ?? 'none') : 'required',
+    `\`${usage.join(' ')}\``,
+    escaped(command.summary),
+    codeList(own.filter(({ isRequired }) => !isRequired).map(({ name }) => `--${name}`)),
   ];
 }
 

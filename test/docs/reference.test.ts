@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { auditTables } from './audit-tables.ts';
+import { captures } from './markdown.ts';
 import { commandTables, exitStatusTable, metricsTable, settingsTable } from './reference-tables.ts';
 
 const MARKER = '<!-- Generated from here on: UPDATE=1 npx vitest run test/docs -->';
@@ -26,17 +27,9 @@ describe('docs/reference', () => {
   );
 
   it('calls an argument required only if its command refuses to run without it', () => {
-    const rows = commandTables().split('\n');
-    const defaultOf = (name: string) =>
-      rows
-        .find((row) => row.startsWith(`| \`${name}\` (argument)`))
-        ?.split(' | ')
-        .at(-1);
-    expect(['FILE', 'CAPTURES', 'TAINT', 'TRACE'].map(defaultOf)).toEqual([
-      "this node's |",
-      'none |',
-      'none |',
-      'required |',
-    ]);
+    const usages = captures(commandTables(), /^\| `(.*?)`/gm);
+    expect(usages).toEqual(
+      expect.arrayContaining(['check [FILE]', 'fleet [CAPTURES]', 'taints [TAINT]', 'replay TRACE']),
+    );
   });
 });
