@@ -146,8 +146,12 @@ function isUrgent(node: LadderObservation, cacheBytes: bigint, remainingMs: numb
     return reading === undefined ? 0n : usable(reading) + cacheBytes;
   });
   // MemAvailable knows the kernel's own memory, and the signals know which cache is ours to take.
-  const kernelsBytes = withArc(memAvailableBytes, readings.get('memory.available'));
-  const leftBytes = least(kernelsBytes ?? ofSignals[0] ?? 0n, ...ofSignals);
+  const ofNode = readings.get('memory.available');
+  const kernelsBytes = withArc(memAvailableBytes, ofNode) ?? ofSignals[0] ?? 0n;
+  // Neither MemAvailable nor the kubelet's signals know the limit of a node that is a container.
+  const { limitBytes, honestBytes = kernelsBytes, lowProtectedBytes = 0n } = ofNode ?? {};
+  const ownBytes = limitBytes === undefined ? kernelsBytes : honestBytes + lowProtectedBytes;
+  const leftBytes = least(kernelsBytes, ownBytes, ...ofSignals);
   if (growthBytesPerMs === undefined) return leftBytes < MIN_LEFT_BLIND_BYTES;
   return Number(leftBytes - MIN_LEFT_BYTES) < growthBytesPerMs * (remainingMs + EVICTION_MARGIN_MS);
 }

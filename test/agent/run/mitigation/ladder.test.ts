@@ -78,6 +78,17 @@ describe('the reclaim ladder', () => {
     expect([node.evicted, outcomes(node), node.reclaimWrites]).toEqual([['batch'], [outcome], 0]);
   });
 
+  it.each([
+    ['urgent', { honestBytes: 100n * MI }],
+    ['cleared', { honestBytes: 100n * MI, lowProtectedBytes: 300n * MI }],
+    ['cleared', { honestBytes: 400n * MI }],
+  ])('goes by what is left under the limit of a node that is a container: %s', async (outcome, left) => {
+    const { node } = shortNode();
+    node.details = { limitBytes: 1600n * MI, ...left };
+    await node.ticks(4);
+    expect(outcomes(node)[0]).toBe(outcome);
+  });
+
   it('evicts a fast leak in the tick that crosses the threshold, whatever cache there is', async () => {
     const { node, batch } = shortNode({ throttle: 'enforce' });
     batch.anon = 1050;
