@@ -1,13 +1,13 @@
 import type { ForecastSettings } from '../../../config/nodeqos/settings.ts';
 import type { Amount, NodeCondition, Signal } from '../../../config/signal.ts';
-import { decideEviction } from '../../decide/eviction/decide.ts';
+import { decideEviction, type EvictionDecisionResult } from '../../decide/eviction/decide.ts';
 import { areSamplesTooRare } from '../../decide/eviction/lookahead.ts';
 import { evictionStarted } from '../../decide/eviction/pending/lifecycle.ts';
 import { evictionCounted } from '../../decide/eviction/pending/limits.ts';
 import { withoutUnlisted } from '../../decide/eviction/pending/pending.ts';
 import { countedReadings } from '../../decide/eviction/signals/accounting.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
-import { type EvictionState, INITIAL_EVICTION_STATE } from '../../decide/eviction/state/state.ts';
+import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../../decide/eviction/state/state.ts';
 import { Announcer } from '../../decide/forecast/announcer.ts';
 import { forecastEntry } from '../../decide/forecast/describe.ts';
 import { Forecaster } from '../../decide/forecast/forecaster.ts';
@@ -61,6 +61,9 @@ export const REPLAY_ASSUMES: readonly Assumption[] = [
   'no-stop-file',
 ];
 
+/** How long the kubelet waits for a pod that it has killed to be cleaned up, before it looks again (podCleanupTimeout). */
+const KUBELET_CLEANUP_MS = 30_000;
+
 /**
  * Feeds a trace to the agent's decision function under one policy. An eviction starts immediately and stays pending until
  * the trace no longer lists the pod; it does not affect later measurements.
@@ -69,6 +72,8 @@ export class Replay {
   #policy: EvictionPolicy;
   #state: EvictionState = INITIAL_EVICTION_STATE;
   readonly #warnings: Warnings | undefined;
+  /** The pods that the kubelet has evicted and the trace still lists, by `podKey`: until when it waits for each. */
+  readonly #awaitedUntilMs = new Map<string, number>();
 
   constructor(policy: EvictionPolicy, forecast?: ForecastSettings) {
     if (forecast?.announce === true && policy.compat === 'nodeqos')
@@ -93,19 +98,28 @@ export class Replay {
   ): ReplayedTick {
     const isFirst = this.#state === INITIAL_EVICTION_STATE;
     const before = withoutUnlisted(this.#state, observation, this.#policy);
-    const { state, decision } = decideEviction(before, observation, this.#policy);
-    // The kubelet keeps no record of the pods that it evicted.
-    this.#state =
-      this.#policy.compat === 'kubelet'
-        ? state
-        : withReleases(state, decision.evictions, observation, this.#policy);
-    const tick = {
-      ...replayed(observation, decision),
-      ...(this.#policy.compat === 'nodeqos' && explained(decision, isFirst)),
-    };
+    const isKubelet = this.#policy.compat === 'kubelet';
+    const { state, decision } = isKubelet
+      ? this.#decideAsKubelet(before, observation)
+      : decideEviction(before, observation, this.#policy);
+    this.#state = isKubelet ? state : withReleases(state, decision.evictions, observation, this.#policy);
+    const tick = { ...replayed(observation, decision), ...(!isKubelet && explained(decision, isFirst)) };
     onDecided?.({ state, observation, policy: this.#policy }, tick);
     const forecasts = this.#warnings?.(observation, decision) ?? [];
     return forecasts.length === 0 ? tick : { ...tick, forecasts };
+  }
+
+  /** The kubelet evicts no other pod while it waits for one to end, and an evicted pod is no longer active. */
+  #decideAsKubelet(state: EvictionState, observation: Observation): EvictionDecisionResult {
+    const { atMs, pods } = observation;
+    const awaited = this.#awaitedUntilMs;
+    for (const key of awaited.keys()) if (!pods.some((pod) => podKey(pod) === key)) awaited.delete(key);
+    const isWaiting = [...awaited.values()].some((untilMs) => atMs < untilMs);
+    const active = isWaiting ? [] : pods.filter((pod) => !awaited.has(podKey(pod)));
+    const result = decideEviction(state, { ...observation, pods: active }, this.#policy);
+    for (const { pod, gracePeriodSeconds } of result.decision.evictions)
+      awaited.set(podKey(pod), atMs + gracePeriodSeconds * 1000 + KUBELET_CLEANUP_MS);
+    return result;
   }
 }
 

@@ -123,13 +123,13 @@ describe('replay -o jsonl', () => {
     );
   });
 
-  it('evicts again under the rules of the kubelet', async () => {
+  it('evicts a pod once under the rules of the kubelet', async () => {
     const run = await replay(trace(), '-o', 'jsonl', '--compat', 'kubelet');
     expect(linesOf(run)).toMatchObject([
       { evict: null },
       { evict: null },
       { evict: WEB },
-      { evict: WEB },
+      { evict: null },
       { evict: null },
     ]);
   });

@@ -84,12 +84,13 @@ it('takes a pod that the trace lists no more for gone', () => {
   expect(ticks.map(({ evict }) => evict?.name)).toEqual(['web', undefined, 'db']);
 });
 
-it('evicts at every tick under the rules of the kubelet, which keeps no eviction history', () => {
-  const ticks = replayed(policyOf([HARD], { compat: 'kubelet' }), [tick(0, '50Mi'), tick(1_000, '50Mi')]);
-  expect(ticks.map(({ evict }) => evict)).toEqual([
-    evicted('web', 'u1', 'hard', 1),
-    evicted('web', 'u1', 'hard', 1),
-  ]);
+it.each([
+  ['has waited in vain', [tick(31_000, '50Mi'), tick(62_000, '50Mi')]],
+  ['sees it gone', [2_000, 3_000].map((atMs) => tick(atMs, '50Mi', { pods: [DATABASE] }))],
+])('evicts a pod once under the rules of the kubelet, and the next when it %s', (_, later) => {
+  const policy = policyOf([HARD], { compat: 'kubelet' });
+  const ticks = replayed(policy, [tick(0, '50Mi'), tick(1_000, '50Mi'), ...later]);
+  expect(ticks.map(({ evict }) => evict?.name)).toEqual(['web', undefined, 'db', undefined]);
 });
 
 it('names no UID where the pod has none', () => {
