@@ -204,22 +204,22 @@ const FILES: readonly FileSubject[] = [
   {
     file: 'cgroup.kill',
     since: [5, 14],
-    consequence: 'a pod is killed by signalling each of its processes, which a fork can escape',
+    consequence: 'without it a pod is killed by signalling each of its processes, which a fork can escape',
   },
   {
     file: 'cgroup.freeze',
     since: [5, 2],
-    consequence: 'processes are signalled while they run and fork',
+    consequence: 'without it no pod is frozen, and processes are signalled while they run and fork',
   },
   {
     file: 'memory.reclaim',
     since: [5, 19],
-    consequence: 'page cache cannot be reclaimed from a pod without lowering its limits',
+    consequence: 'without it page cache can be reclaimed from a pod only by lowering its limits',
   },
   {
     file: 'memory.peak',
     since: [5, 19],
-    consequence: 'the peak usage of a pod is not known',
+    consequence: 'without it the peak usage of a pod is not known',
   },
 ];
 

@@ -1,4 +1,4 @@
-import { chooseEvictor, evictionMode, type UnavailableEvictors } from '../eviction/mode.ts';
+import { type ChosenEvictor, chooseEvictor, evictionMode, evictorSetting } from '../eviction/mode.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
 import { chosenSocket } from './runtime-checks.ts';
@@ -8,30 +8,40 @@ const WAKE_UP: Feature = { id: 'wake-up', title: 'Eviction: woken by PSI' };
 const BY_CGROUP: Feature = { id: 'evictor-cgroup', title: 'Evictor cgroup' };
 const BY_RUNTIME: Feature = { id: 'evictor-cri', title: 'Evictor cri' };
 const BY_API: Feature = { id: 'evictor-api', title: 'Evictor api' };
+const FREEZING: Feature = { id: 'freezing', title: 'Freezing a leaking pod' };
 const BESIDE: Feature = { id: 'beside-kubelet', title: 'Beside a kubelet' };
 
 /** Which eviction features will work. `blocker` is the failed prerequisite, if any. */
 export function evictionFeatures(facts: DoctorFacts, blocker: string | undefined): readonly DoctorFeature[] {
   const cri = runtimeFeature(facts);
   const api = apiFeature(facts);
-  const unavailable = unavailableEvictors(facts);
+  const evictor = chosenEvictor(facts);
   return [
     signalsFeature(facts, blocker),
     wakeUpFeature(facts),
     cgroupFeature(facts, blocker),
     cri,
     api,
-    blocker === undefined ? besideFeature(facts, unavailable) : no(BESIDE, blocker),
+    blocker === undefined ? freezingFeature(facts, evictor) : no(FREEZING, blocker),
+    blocker === undefined ? besideFeature(facts, evictor) : no(BESIDE, blocker),
   ];
 }
 
-/** The evictors without a usable endpoint, as far as can be determined without connecting. */
-export function unavailableEvictors(facts: DoctorFacts): UnavailableEvictors {
-  return { ...unavailableIf('cri', runtimeFeature(facts)), ...unavailableIf('api', apiFeature(facts)) };
+/** The evictor that the agent would take, and whether it has an endpoint, as far as can be told without connecting. */
+export function chosenEvictor(facts: DoctorFacts): ChosenEvictor {
+  const { own, kubelet } = facts;
+  return chooseEvictor(
+    evictorSetting(own.settings.eviction, typeof kubelet.alive === 'string'),
+    own.podsSource,
+    {
+      cri: whyNot(runtimeFeature(facts)),
+      api: whyNot(apiFeature(facts)),
+    },
+  );
 }
 
-function unavailableIf(evictor: 'cri' | 'api', { works, because }: DoctorFeature): UnavailableEvictors {
-  return works === 'no' ? { [evictor]: because } : {};
+function whyNot({ works, because }: DoctorFeature): string | undefined {
+  return works === 'no' ? because : undefined;
 }
 
 function signalsFeature({ own }: DoctorFacts, blocker: string | undefined): DoctorFeature {
@@ -66,18 +76,9 @@ function cgroupFeature(
   blocker: string | undefined,
 ): DoctorFeature {
   if (blocker !== undefined) return no(BY_CGROUP, blocker);
-  if (typeof cgroup.limitWrite === 'object') {
-    return no(
-      BY_CGROUP,
-      `this user may not write to cgroups (${cgroup.limitWrite.code}); another one may, such as root`,
-    );
-  }
-  if (own.user?.capabilities.includes('CAP_KILL') === false) {
-    return no(
-      BY_CGROUP,
-      'this user may not signal the processes of pods (CAP_KILL); another one may, such as root',
-    );
-  }
+  if (typeof cgroup.limitWrite === 'object') return no(BY_CGROUP, unwritable(cgroup.limitWrite));
+  if (own.user?.capabilities.includes('CAP_KILL') === false)
+    return no(BY_CGROUP, 'it needs CAP_KILL to send pods SIGTERM; the other evictors do not');
   if (root.kind === 'capture')
     return partly(BY_CGROUP, 'permission to kill pods can only be checked on the node');
   const limitations = [
@@ -89,6 +90,26 @@ function cgroupFeature(
   return limitations.length === 0
     ? yes(BY_CGROUP, 'processes are signalled, and after the grace period cgroup.kill kills the rest')
     : partly(BY_CGROUP, limitations.join('; '));
+}
+
+function unwritable({ code }: { readonly code: string }): string {
+  return `this user may not write to cgroups (${code})`;
+}
+
+/** Judged by permissions alone: no pod is frozen to find out. */
+function freezingFeature({ cgroup, own }: DoctorFacts, { name, unavailable }: ChosenEvictor): DoctorFeature {
+  const { evictor } = own.settings.eviction;
+  if (evictor !== 'auto') return no(FREEZING, `it needs eviction.evictor: auto, and that is ${evictor}`);
+  if (cgroup.files['cgroup.freeze'] === false) return no(FREEZING, 'there is no cgroup.freeze');
+  if (typeof cgroup.limitWrite === 'object') return no(FREEZING, unwritable(cgroup.limitWrite));
+  if (own.stateDirectory === undefined || cgroup.limitWrite === undefined)
+    return partly(FREEZING, "it can only be checked on a node that has pods' cgroups");
+  const { path, state } = own.stateDirectory;
+  if (state !== 'writable' && state !== 'to-be-made')
+    return no(FREEZING, `each freeze is recorded first, and ${path} may not be written`);
+  return name === 'api' && unavailable === undefined
+    ? yes(FREEZING, 'cgroups may be written, so a fast leak is frozen while the API server is asked')
+    : no(FREEZING, 'it bridges an eviction through the API server, and pods are not evicted that way here');
 }
 
 function runtimeFeature({ runtime, own }: DoctorFacts): DoctorFeature {
@@ -124,7 +145,7 @@ function apiFeature({ kubelet, own, root }: DoctorFacts): DoctorFeature {
 }
 
 /** The eviction mode that enforce would give, regardless of the current mode. */
-function besideFeature({ kubelet, own }: DoctorFacts, unavailable: UnavailableEvictors): DoctorFeature {
+function besideFeature({ kubelet, own }: DoctorFacts, evictor: ChosenEvictor): DoctorFeature {
   const { eviction } = own.settings;
   if (kubelet.alive === undefined) {
     return partly(
@@ -136,7 +157,7 @@ function besideFeature({ kubelet, own }: DoctorFacts, unavailable: UnavailableEv
     eviction,
     mode: 'enforce',
     kubelet: kubelet.alive ?? undefined,
-    evictor: chooseEvictor(eviction.evictor, own.podsSource, unavailable),
+    evictor,
   });
   if (mode.refusal !== undefined) return no(BESIDE, mode.refusal);
   switch (mode.evictions) {

@@ -127,7 +127,7 @@ function swapCheck({ swapTotalBytes }: KernelFacts): DoctorCheck {
 
 function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolean): DoctorCheck {
   if (pidfd === 'works') return ok(PIDFD, 'pidfd_open works');
-  const consequence = 'processes of a pod are signalled by PID, as listed in their frozen cgroup';
+  const consequence = 'without pidfds, processes are signalled by PID, as listed in their frozen cgroup';
   if (pidfd !== undefined) {
     return problem(PIDFD, 'missing', `pidfd_open is refused (${pidfd.code})`, {
       consequence,

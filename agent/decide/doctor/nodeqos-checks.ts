@@ -96,17 +96,17 @@ function lockCheck({ lock }: NodeqosFacts): DoctorCheck {
 function userCheck({ user }: NodeqosFacts): DoctorCheck {
   if (user === undefined) {
     return problem(USER, 'not-known', 'can only be checked on the node', {
-      consequence: "limits and processes are root's and the pods' own",
+      consequence: 'only root, or a user with CAP_DAC_OVERRIDE, may write limits',
       remedy: 'run the doctor on the node, as the user that nodeqos will have',
     });
   }
   const missing = NEEDED.filter((capability) => !user.capabilities.includes(capability));
   const who = user.uid === 0 ? 'root' : `user ${user.uid}`;
   if (missing.length === 0) return ok(USER, `${who}, with ${[...user.capabilities].toSorted().join(', ')}`);
-  if (user.uid === 0) {
+  if (user.uid === 0 || !missing.includes('CAP_DAC_OVERRIDE')) {
     return ok(
       USER,
-      `root, without ${missing.join(' and ')}: enough to write limits and to evict through the API server`,
+      `${who}, without ${missing.join(' and ')}: enough to write limits and to evict through the API server`,
     );
   }
   return problem(USER, 'warning', `${who}, without ${missing.join(' and ')}`, {

@@ -9,7 +9,7 @@ const HEADROOM: Subject = { id: 'memory-room', group, title: 'Eviction headroom'
 const TRIGGER: Subject = { id: 'psi-trigger', group, title: 'Pressure triggers' };
 
 const NO_WAKEUP =
-  'a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart';
+  'without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart';
 
 /** Checks PSI, PSI triggers, and the headroom between the hard threshold and the OOM killer. */
 export function pressureChecks({ pressure, own, root }: DoctorFacts): readonly DoctorCheck[] {
@@ -21,7 +21,7 @@ export function pressureChecks({ pressure, own, root }: DoctorFacts): readonly D
 }
 
 function psiCheck({ memory, file, bootOption, built }: PressureFacts): DoctorCheck {
-  const consequence = 'pressure is not shown beside decisions, and does not wake the agent';
+  const consequence = 'without PSI, pressure is not shown beside decisions, and does not wake the agent';
   if (memory === 'read') return ok(PSI, `${file} is read`);
   if (typeof memory !== 'string' && memory.code !== 'EOPNOTSUPP') {
     return problem(PSI, 'not-known', `${file} cannot be read (${memory.code})`, {

@@ -10,7 +10,7 @@ const ACCESS: Subject = { id: 'runtime-access', group, title: 'Runtime socket ac
 const CGROUPS: Subject = { id: 'container-cgroups', group, title: 'Container cgroups' };
 
 const NO_RUNTIME =
-  'pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri)';
+  'without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri)';
 
 /** Checks where the container runtime listens and whether this user may connect. No request is made. */
 export function runtimeChecks(facts: DoctorFacts): readonly DoctorCheck[] {

@@ -1,6 +1,6 @@
-import { chooseEvictor, evictionMode } from '../eviction/mode.ts';
+import { evictionMode } from '../eviction/mode.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
-import { unavailableEvictors } from './eviction-features.ts';
+import { chosenEvictor } from './eviction-features.ts';
 import type { DoctorFacts, SourceFacts } from './facts.ts';
 
 const group = 'nodeqos' as const;
@@ -38,7 +38,7 @@ function sourceCheck(subject: Subject, facts: SourceFacts, consequence: string):
 function evictorCheck(facts: DoctorFacts): DoctorCheck {
   const { own, kubelet } = facts;
   const { eviction } = own.settings;
-  const evictor = chooseEvictor(eviction.evictor, own.podsSource, unavailableEvictors(facts));
+  const evictor = chosenEvictor(facts);
   const { because } = evictionMode({
     eviction,
     mode: 'enforce',

@@ -77,7 +77,7 @@ function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
 
 function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
   const remedy = 'remove them (systemctl revert UNIT), or leave those limits to systemd';
-  const consequence = 'systemd writes them at each daemon-reload, over what nodeqos wrote to the file';
+  const consequence = 'a limit in a drop-in overwrites that of nodeqos at each daemon-reload';
   if (units === undefined) {
     return problem(UNITS, 'not-known', 'can only be checked on the node', {
       consequence,
@@ -97,7 +97,7 @@ function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
 }
 
 function oomdCheck({ oomd }: WriterFacts, isHost: boolean): DoctorCheck {
-  const consequence = 'it kills whole cgroups by swap and pressure, beside the evictions of nodeqos';
+  const consequence = 'where it runs, it may kill a whole cgroup before nodeqos evicts a pod';
   if (oomd === undefined) {
     const { found, remedy } = notObservable(isHost);
     return problem(OOMD, 'not-known', found, { consequence, remedy });
@@ -115,7 +115,7 @@ function agentsCheck({ agents }: WriterFacts, isHost: boolean): DoctorCheck {
   if (agents === undefined) {
     const { found, remedy } = notObservable(isHost);
     return problem(AGENTS, 'not-known', found, {
-      consequence: 'two agents evict two pods, or write the same limits',
+      consequence: 'another agent would evict a second pod for one shortage, or overwrite limits',
       remedy,
     });
   }
@@ -139,7 +139,10 @@ function whatAgentsDo(agents: readonly OtherAgent[]): string {
 function otherNodeqosCheck({ otherNodeqos }: WriterFacts, isHost: boolean): DoctorCheck {
   if (otherNodeqos === undefined) {
     const { found, remedy } = notObservable(isHost);
-    return problem(NODEQOS, 'not-known', found, { consequence: 'two agents evict two pods', remedy });
+    return problem(NODEQOS, 'not-known', found, {
+      consequence: 'a second agent would evict a second pod for one shortage',
+      remedy,
+    });
   }
   return otherNodeqos.length === 0
     ? ok(NODEQOS, 'none besides the one that holds the lock')

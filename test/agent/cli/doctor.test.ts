@@ -77,7 +77,7 @@ describe('doctor', () => {
     );
     expect(told(all, 'cgroup-driver')).toBe('ok: cgroupfs, by the tree');
     expect(told(all, 'memory-qos-plan')).toMatch(/^no: nodeqos\.yaml: NODE/);
-    expect([all.status, all.checks.length, all.works.length]).toEqual([69, 43, 11]);
+    expect([all.status, all.checks.length, all.works.length]).toEqual([69, 43, 12]);
     expect(all.stderr).toMatch(
       /^nodeqos: nodeqos cannot do its work here: nodeqos\.yaml: NODE.*; fix the file; .*\n$/,
     );
@@ -123,7 +123,7 @@ describe('doctor', () => {
     expect(told(all, 'cgroup-mount')).toBe(
       'missing: a hybrid host: the memory controller is on the v1 hierarchy, beside a cgroup2 mount without it',
     );
-    expect([all.status, all.checks.length, all.works.length]).toEqual([69, 43, 11]);
+    expect([all.status, all.checks.length, all.works.length]).toEqual([69, 43, 12]);
     expect(all.stderr).toBe(
       'nodeqos: nodeqos cannot do its work here: cgroup v2: a hybrid host: the memory controller is on the v1 hierarchy, beside a cgroup2 mount without it; boot with systemd.unified_cgroup_hierarchy=1\n',
     );

@@ -90,13 +90,13 @@ describe('what of evictions will work', () => {
       'by cgroups that may not be written',
       'evictor-cgroup',
       { cgroup: { limitWrite: { code: 'EACCES' } } },
-      'no: this user may not write to cgroups (EACCES); another one may, such as root',
+      'no: this user may not write to cgroups (EACCES)',
     ],
     [
       'by cgroups without CAP_KILL',
       'evictor-cgroup',
       { own: { user: { uid: 998, capabilities: ['CAP_DAC_OVERRIDE'] } } },
-      'no: this user may not signal the processes of pods (CAP_KILL); another one may, such as root',
+      'no: it needs CAP_KILL to send pods SIGTERM; the other evictors do not',
     ],
     [
       'by cgroups of a capture',
@@ -245,5 +245,32 @@ describe('what of evictions will work', () => {
     ],
   ])('%s', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);
+  });
+});
+
+describe('whether a pod can be frozen', () => {
+  const kubelet = { credentials: [{ of: 'api', path: '/k', state: 'readable' }] } as const;
+  const told = ({ own, ...change }: FactsChange) =>
+    toldOf('freezing', { kubelet, ...change, own: { podsSource: 'api', ...own } });
+
+  it.each<[FactsChange, RegExp]>([
+    [{}, /^yes: /],
+    [{ own: { user: { uid: 0, capabilities: [] } } }, /^yes: /],
+    [{ own: { settings: settings('eviction: {evictor: api}') } }, /^no: it needs eviction.evictor: auto/],
+    [{ cgroup: { files: { 'cgroup.freeze': false } } }, /^no: there is no cgroup.freeze/],
+    [{ cgroup: { limitWrite: { code: 'EROFS' } } }, /^no: .*cgroups \(EROFS\)/],
+    [{ own: { stateDirectory: { path: '/s', state: { code: 'EACCES' } } } }, /^no: .*\/s may not be written/],
+    [{ own: { stateDirectory: undefined } }, /^partly: /],
+    [{ kubelet: { credentials: [] } }, /^no: .*not evicted that way/],
+    [{ own: { podsSource: 'cri:/s' } }, /^no: .*not evicted that way/],
+    [
+      {
+        kubelet: { ...kubelet, alive: ALIVE },
+        own: { podsSource: 'cri:/s', settings: settings('profile: protect') },
+      },
+      /^yes: /,
+    ],
+  ])('case %#', (change, expected) => {
+    expect(told(change)).toMatch(expected);
   });
 });

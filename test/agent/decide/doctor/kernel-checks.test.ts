@@ -100,25 +100,25 @@ describe('the kernel and the machine', () => {
       'pidfds that are refused',
       'pidfd',
       { kernel: { pidfd: { code: 'ENOSYS' } } },
-      'missing: pidfd_open is refused (ENOSYS) | processes of a pod are signalled by PID, as listed in their frozen cgroup | use kernel 5.3 or newer; in a container, let its seccomp profile pass pidfd_open',
+      'missing: pidfd_open is refused (ENOSYS) | without pidfds, processes are signalled by PID, as listed in their frozen cgroup | use kernel 5.3 or newer; in a container, let its seccomp profile pass pidfd_open',
     ],
     [
       'pidfds without the native module',
       'pidfd',
       { kernel: { pidfd: undefined }, own: { nativeError: 'koffi is not there' } },
-      'missing: unavailable without the native module | processes of a pod are signalled by PID, as listed in their frozen cgroup | install the package of nodeqos, or the library koffi beside it',
+      'missing: unavailable without the native module | without pidfds, processes are signalled by PID, as listed in their frozen cgroup | install the package of nodeqos, or the library koffi beside it',
     ],
     [
       'pidfds of a node elsewhere',
       'pidfd',
       { root: { kind: 'capture' }, kernel: { pidfd: undefined }, own: { nativeError: 'koffi is not there' } },
-      'not-known: can only be checked on the node | processes of a pod are signalled by PID, as listed in their frozen cgroup | run the doctor on the node',
+      'not-known: can only be checked on the node | without pidfds, processes are signalled by PID, as listed in their frozen cgroup | run the doctor on the node',
     ],
     [
       'pidfds that nobody tried',
       'pidfd',
       { kernel: { pidfd: undefined } },
-      'not-known: can only be checked on the node | processes of a pod are signalled by PID, as listed in their frozen cgroup | run the doctor on the node',
+      'not-known: can only be checked on the node | without pidfds, processes are signalled by PID, as listed in their frozen cgroup | run the doctor on the node',
     ],
   ])('%s', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);

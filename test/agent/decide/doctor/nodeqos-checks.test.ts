@@ -90,7 +90,7 @@ describe('nodeqos itself', () => {
       'a user with one of them',
       'user',
       { own: { user: { uid: 998, capabilities: ['CAP_DAC_OVERRIDE'] } } },
-      'warning: user 998, without CAP_KILL | this user can read and plan, but neither write limits nor evict pods | run as root, or as nodeqos.service does, which has these capabilities; the doctor then sees more as well',
+      'ok: user 998, without CAP_KILL: enough to write limits and to evict through the API server',
     ],
     [
       'a plain user',
@@ -102,7 +102,7 @@ describe('nodeqos itself', () => {
       'the user of a capture',
       'user',
       { own: { user: undefined } },
-      "not-known: can only be checked on the node | limits and processes are root's and the pods' own | run the doctor on the node, as the user that nodeqos will have",
+      'not-known: can only be checked on the node | only root, or a user with CAP_DAC_OVERRIDE, may write limits | run the doctor on the node, as the user that nodeqos will have',
     ],
     ['the native module', 'native', {}, 'ok: loads'],
     [

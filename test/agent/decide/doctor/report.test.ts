@@ -70,6 +70,7 @@ describe('a report', () => {
       'evictor-cgroup: Evictor cgroup',
       'evictor-cri: Evictor cri',
       'evictor-api: Evictor api',
+      'freezing: Freezing a leaking pod',
       'beside-kubelet: Beside a kubelet',
     ]);
   });
