@@ -63,6 +63,10 @@ interface QosNode {
   readonly currentRootMin?: Limit;
   /** By cgroup, as far as it was read; it shows what another writer left in the tiers, and what a running agent follows. */
   readonly current?: ReadonlyMap<string, CurrentValues>;
+  /** The agent's own container, whose values it cannot write. */
+  readonly unwritable?: string;
+  /** An enforcing agent runs, so a value that follows usage is its business. */
+  readonly hasAgent?: boolean;
 }
 
 interface CurrentValues {

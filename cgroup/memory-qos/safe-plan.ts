@@ -23,7 +23,11 @@ export function safeRootMin(pods: readonly QosPod[], inputs: QosInputs): Explain
   const target = floorToPage(neededBytes, node.pageSizeBytes);
   const reason = `${classes.join(' and ')} pods use ${humanLimit(neededBytes)} of their memory.min`;
   const planned = { limit: toKernelLimit(neededBytes, node.pageSizeBytes), reason };
-  return keptBetween(planned, node.currentRootMin, target, mostBytes);
+  const allBytes = used.reduce((sum, ofClass) => sum + ofClass.allBytes, 0n);
+  const current = node.currentRootMin;
+  // A higher value is that of another layout.
+  const isOurs = typeof current === 'bigint' && current > 0n && current <= allBytes + tolerance(allBytes);
+  return keptBetween(planned, current, target, mostBytes, isOurs && node.hasAgent);
 }
 
 /** The sum of the Burstable requests, or the lower value in the file if that covers what they use. */
@@ -37,7 +41,7 @@ export function keptBurstableSum(
   const pods = all.filter(({ qosClass }) => qosClass === 'Burstable');
   if (!pods.every((pod) => isApplied(pod, inputs))) return planned;
   const { neededBytes, mostBytes } = usedProtection(pods, inputs);
-  return keptBetween(planned, current, neededBytes, mostBytes);
+  return keptBetween(planned, current, neededBytes, mostBytes, inputs.node.hasAgent);
 }
 
 /** The memory.min of a pod, or the lower value in the file if that leaves out only inactive page cache. */
@@ -48,7 +52,8 @@ export function keptPodMin(pod: QosPod, planned: ExplainedLimit, inputs: QosInpu
   if (!isLowered(planned, min, inputs) || overrides?.protection?.value === 'kubelet') return planned;
   if (!isApplied(pod, inputs)) return planned;
   const { minBytes } = plannedProtection(pod, inputs);
-  return keptBetween(planned, min, least(workingSetBytes, minBytes), currentBytes + tolerance(minBytes));
+  const mostBytes = currentBytes + tolerance(minBytes);
+  return keptBetween(planned, min, least(workingSetBytes, minBytes), mostBytes, inputs.node.hasAgent);
 }
 
 function isLowered({ limit }: ExplainedLimit, current: Limit | undefined, { policy }: QosInputs): boolean {
@@ -63,6 +68,7 @@ function isApplied(pod: QosPod, inputs: QosInputs): boolean {
     const claimant = containerClaimant(pod, container);
     return (
       current === undefined ||
+      container.cgroup === inputs.node.unwritable ||
       (current.min === minProtection(pod, claimant, inputs).limit &&
         current.low === lowProtection(pod, claimant, inputs).limit)
     );
@@ -73,7 +79,7 @@ function isApplied(pod: QosPod, inputs: QosInputs): boolean {
 function usedProtection(
   pods: readonly QosPod[],
   inputs: QosInputs,
-): { readonly neededBytes: bigint; readonly mostBytes: bigint } {
+): { readonly neededBytes: bigint; readonly mostBytes: bigint; readonly allBytes: bigint } {
   const { current } = inputs.node;
   let [neededBytes, heldBytes, allBytes] = [0n, 0n, 0n];
   for (const pod of pods) {
@@ -87,7 +93,7 @@ function usedProtection(
     heldBytes += least(reading?.currentBytes ?? pod.workingSetBytes ?? plannedBytes, plannedBytes);
   }
   const wantedBytes = least(heldBytes + SPARE_BYTES, allBytes);
-  return { neededBytes, mostBytes: wantedBytes + tolerance(wantedBytes) };
+  return { neededBytes, mostBytes: wantedBytes + tolerance(wantedBytes), allBytes };
 }
 
 function keptBetween(
@@ -95,7 +101,10 @@ function keptBetween(
   current: Limit | undefined,
   neededBytes: bigint,
   mostBytes: bigint,
+  hasAgent = false,
 ): ExplainedLimit {
+  if (hasAgent && current !== undefined)
+    return { limit: current, reason: `${planned.reason}; the running agent makes it follow usage` };
   const fits =
     typeof current === 'bigint' && current >= neededBytes - tolerance(neededBytes) && current <= mostBytes;
   return fits

@@ -87,6 +87,12 @@ describe('planWarnings', () => {
     expect(warned({ kubelet: kubeletSettings({ memoryQosGateStatedFalse: false }) })).toEqual([GATE]);
   });
 
+  it('the gate of a kubelet that is newer than every known one, by its own release', () => {
+    const version = { minor: 99, source: 'node' } as const;
+    const [gate] = warned({ kubelet: kubeletSettings({ memoryQosGateStatedFalse: false, version }) });
+    expect(gate?.message).toMatch(/^kubelet 1\.99 may write/);
+  });
+
   it('protection safe, where it protects anything', () => {
     expect(warned({ policy: { ...POLICY, protection: 'safe' } })).toEqual([
       {

@@ -232,3 +232,28 @@ describe('memoryQosPlan', () => {
     );
   });
 });
+
+describe('a memory.low of kubepods that follows usage', () => {
+  const MI = 1n << 20n;
+  const actionOf = (low: bigint, containerLow: bigint, changes: Parameters<typeof planOn>[2]) => {
+    const tree = cgroupTree({
+      'kubepods.slice': { low },
+      'kubepods.slice/kubepods-burstable.slice': {},
+      [POD]: { current: 50n * MI, inactiveFile: 0n },
+      [CONTAINER]: { low: containerLow },
+    });
+    const { entries } = planOn(tree, [WEB], { policy: { ...POLICY, protection: 'safe' }, ...changes });
+    return entries.find(({ cgroup, file }) => cgroup === 'kubepods.slice' && file === 'memory.low')?.action;
+  };
+
+  it("stays although the agent's own container, which it cannot write, has no protection", () => {
+    expect(actionOf(52n * MI, 0n, {})).toBe('write');
+    expect(actionOf(52n * MI, 0n, { machine: { ...MACHINE, ownNamespaceRoot: CONTAINER } })).toBe('keep');
+  });
+
+  it('is left to an enforcing agent that lags behind, unless it is gone', () => {
+    expect(actionOf(20n * MI, 256n * MI, {})).toBe('write');
+    expect(actionOf(20n * MI, 256n * MI, { hasAgent: true })).toBe('keep');
+    expect(actionOf(0n, 256n * MI, { hasAgent: true })).toBe('write');
+  });
+});

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
 import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { warning } from '../../../cgroup/warning.ts';
@@ -17,6 +18,7 @@ import {
 } from '../../inputs/load-node.ts';
 import { type ClusterTarget, type LoadContext, type NodeParams } from '../../inputs/params.ts';
 import { loadReportedMemory, readSummaryText, warnIfStale } from '../../inputs/usage.ts';
+import { stateDirectoryIn } from '../../observe/agent/state-directory.ts';
 import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
 import { journalForPlan } from './plan-journal.ts';
 
@@ -46,7 +48,8 @@ export async function loadPlan(
 ): Promise<PlanSetting & { readonly plan: MemoryQosPlan; readonly mount: string }> {
   const { cluster, stats } = params;
   const statistics = stats === undefined ? {} : ({ statistics: 'required' } as const);
-  const node = await loadNode(params, { pods: 'required', cgroups: 'required', ...statistics }, context);
+  const loaded = await loadNode(params, { pods: 'required', cgroups: 'required', ...statistics }, context);
+  const node = { ...loaded, hasAgent: await hasEnforcingAgent(loaded) };
   checkSummary(node, context);
   let { plan } = planOfNode(node);
   // Only a memory.high is worth a request for usage.
@@ -61,6 +64,17 @@ export async function loadPlan(
     version !== undefined && version.minor < GATE_ON_SINCE_MINOR && memoryQosGateStatedTrue !== true;
   const throttlesWithoutAgent = policyOfApply(node, params).memoryThrottlingFactor !== null;
   return { plan, mount, isOffInKubelet, profile: node.nodeqos.profile, throttlesWithoutAgent };
+}
+
+/** Only under `protection: safe` does a plan depend on that. */
+async function hasEnforcingAgent({ root, nodeqos, policy }: LoadedNode): Promise<boolean> {
+  const directory = root && stateDirectoryIn(root, nodeqos.stateDir);
+  if (directory === undefined || policy.protection !== 'safe') return false;
+  const lock = readLockStatus(directory);
+  if (lock.kind !== 'held') return false;
+  const { findRunningAgent } = await import('../../observe/agent/running-agent.ts');
+  const found = await findRunningAgent(directory, lock.listen ?? nodeqos.listen);
+  return found.kind === 'answers' && found.memory.view.mode === 'enforce';
 }
 
 function policyOfApply({ kubelet, nodeqos }: LoadedNode, { policy }: NodeParams): LoadedNode['policy'] {
@@ -107,7 +121,7 @@ async function withFetchedSummary(
  * Reads the cgroup tree, unless offline, and plans. Writes nothing. Throws Failure 64 or 69 if a value depends on an
  * unknown memory capacity.
  */
-export function planOfNode(node: LoadedNode): PlanOfNode {
+export function planOfNode(node: LoadedNode & { readonly hasAgent?: boolean }): PlanOfNode {
   const { root, kubelet, nodeqos, policy, layout, machine } = node;
   const snapshot =
     root === undefined
@@ -130,6 +144,7 @@ export function planOfNode(node: LoadedNode): PlanOfNode {
     snapshot,
     tree: root?.cgroups,
     journal,
+    hasAgent: node.hasAgent,
     reportedMemory: loadReportedMemory(node),
     hasRelief: nodeqos.stuckContainers.mode === 'enforce',
     isListIncomplete: coverage.unlisted.length > 0,

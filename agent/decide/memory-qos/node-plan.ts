@@ -151,7 +151,6 @@ export function desiredValues(inputs: PlanInputs): {
 /** What the formulas need besides the pods. */
 export function qosInputs(inputs: PlanInputs): QosInputs {
   const { kubelet, layout, machine, policy, snapshot } = inputs;
-  const currentRootMin = snapshot?.kubepods?.min;
   return {
     node: {
       allocatableBytes: plannedNode(inputs).memoryAllocatableBytes,
@@ -159,7 +158,10 @@ export function qosInputs(inputs: PlanInputs): QosInputs {
       capacityBytes: machine.memoryCapacityBytes,
       swapTotalBytes: machine.swapTotalBytes,
       reserved: reservedCgroups(kubelet, layout),
-      ...defined({ currentRootMin, current: snapshot?.byCgroup }),
+      currentRootMin: snapshot?.kubepods?.min,
+      current: snapshot?.byCgroup,
+      unwritable: machine.ownNamespaceRoot,
+      hasAgent: inputs.hasAgent,
     },
     policy,
     layout,

@@ -42,6 +42,8 @@ export interface PlanInputs {
   readonly hasRelief?: boolean;
   /** `pods` is missing some running pods, so the plan lowers no protection. */
   readonly isListIncomplete?: boolean;
+  /** An agent runs here in enforce mode. */
+  readonly hasAgent?: boolean;
   /** Warnings from loading the inputs; the plan lists them first. */
   readonly warnings: readonly Warning[];
 }

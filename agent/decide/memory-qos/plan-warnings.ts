@@ -4,7 +4,7 @@ import { tierSumKeys } from '../../../cgroup/plan/postponed-lowerings.ts';
 import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.ts';
 import { isPopulated } from '../../../cgroup/tree/populated.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { rulesMinor } from '../../../config/kubelet/version.ts';
+import { DEFAULT_MINOR } from '../../../config/kubelet/version.ts';
 import { protectsRequests, type Reservation } from '../../../config/policy.ts';
 import { humanBytes } from '../../text/human.ts';
 import { baseName } from '../../text/paths.ts';
@@ -48,7 +48,7 @@ function kernelWarning(release: string | undefined): readonly Warning[] {
 }
 
 function gateWarning({ kubelet }: PlanInputs): readonly Warning[] {
-  const minor = rulesMinor(kubelet.version);
+  const minor = kubelet.version?.minor ?? DEFAULT_MINOR;
   const message = `kubelet 1.${minor} may write the same files, since its MemoryQoS feature gate is on; set featureGates.MemoryQoS: false to leave them to nodeqos`;
   return isMemoryQosOn(kubelet) ? [warning('memory-qos-gate', message)] : [];
 }
@@ -76,11 +76,11 @@ function leftToKubeletWarnings({ policy }: PlanInputs): readonly Warning[] {
   );
 }
 
-function safeWarning({ policy }: PlanInputs): readonly Warning[] {
+function safeWarning({ policy, hasAgent }: PlanInputs): readonly Warning[] {
   const message =
     'with protection: safe, the memory.min of kubepods is sized for what the pods use now; only nodeqos run keeps it up to date';
   const isSafe = policy.protection === 'safe' && protectsRequests(policy);
-  return isSafe ? [warning('protection-safe', message)] : [];
+  return isSafe && hasAgent !== true ? [warning('protection-safe', message)] : [];
 }
 
 function swapWarning({ policy, machine }: PlanInputs): readonly Warning[] {

@@ -97,6 +97,17 @@ describe.concurrent('run --enforce and the limits of cgroups', () => {
   );
 
   it(
+    'is known to plan, which leaves it the values that follow usage',
+    onCalmNode(async (on) => {
+      on.configure('memoryQos: {reservationPolicy: TieredReservation, protection: safe}');
+      const agent = await on.started(['--enforce']);
+      await on.written(agent);
+      const { stdout } = await beside(['plan', '--root', on.node.root]);
+      expect(stdout).toMatch(/^ +min +\S+ .*the running agent makes it follow usage$/m);
+    }),
+  );
+
+  it(
     'plans a new pod at once when its cgroups come, and forgets one that goes',
     onCalmNode(async (on) => {
       const agent = await on.started(['--enforce', '--interval', '1s']);
