@@ -85,15 +85,23 @@ function scaleOf(suffix: string, text: string): Parsed<Scale> {
     return parsed({ exponent: 0, factor: 1024n ** BigInt(binary), format: 'BinarySI' });
   }
   const written = /^[eE]([+-]?[0-9]+)$/.exec(suffix)?.[1];
-  if (written === undefined) {
-    return refused(
-      `${JSON.stringify(text)} is not a quantity: ${JSON.stringify(suffix)} is not one of the units ${UNITS}`,
-    );
-  }
+  if (written === undefined)
+    return refused(`${JSON.stringify(text)} is not a quantity${unitRemedy(suffix, text)}`);
   const exponent = Number(written);
   return Math.abs(exponent) > INT32_MAX
     ? refused(`${JSON.stringify(text)} is not a quantity: its exponent is outside 32 bits`)
     : parsed({ exponent, factor: 1n, format: 'DecimalExponent' });
+}
+
+/** 5GB may mean 5G or 5Gi, and 5gib only the latter. */
+function unitRemedy(suffix: string, text: string): string {
+  const [, letter, binary] = /^ ?([KMGTP])(I)?B?$/.exec(suffix.toUpperCase()) ?? [];
+  // "500 m" is rather cpu than megabytes.
+  if (letter === undefined || suffix === ' m')
+    return `: ${JSON.stringify(suffix)} is not one of the units ${UNITS}`;
+  const number = text.slice(0, -suffix.length);
+  const decimal = binary === undefined ? `${number}${letter === 'K' ? 'k' : letter} or ` : '';
+  return `; write ${decimal}${number}${letter}i`;
 }
 
 /** A whole number as a quantity. */

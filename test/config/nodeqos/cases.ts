@@ -98,7 +98,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
     'audit: {maxBytes: 0}\ntrace: {maxBytes: 64MB}',
     [
       'f:3:9: audit.maxBytes: 0 is not a valid size; write one above 0, such as 64Mi',
-      'f:4:9: trace.maxBytes: "64MB" is not a quantity: "MB" is not one of the units n, u, m, k, M, G, T, P, E, Ki, Mi, Gi, Ti, Pi, Ei',
+      'f:4:9: trace.maxBytes: "64MB" is not a quantity; write 64M or 64Mi',
     ],
     [],
   ],

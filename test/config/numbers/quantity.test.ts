@@ -87,6 +87,7 @@ const notQuantity = (text: string): string =>
   `${JSON.stringify(text)} is not a quantity; write a number such as 512Mi, 1.5Gi, 200m or 1e9`;
 const badUnit = (text: string, unit: string): string =>
   `${JSON.stringify(text)} is not a quantity: ${JSON.stringify(unit)} is not one of the units n, u, m, k, M, G, T, P, E, Ki, Mi, Gi, Ti, Pi, Ei`;
+const meant = (text: string, right: string): string => `"${text}" is not a quantity; write ${right}`;
 const badExponent = (text: string): string =>
   `${JSON.stringify(text)} is not a quantity: its exponent is outside 32 bits`;
 
@@ -101,10 +102,13 @@ const BAD: Readonly<Record<string, string>> = {
   '1..5': notQuantity('1..5'),
   '--1': notQuantity('--1'),
   '1Gi ': badUnit('1Gi ', 'Gi '),
-  '1 Gi': badUnit('1 Gi', ' Gi'),
-  '1K': badUnit('1K', 'K'),
-  '1ki': badUnit('1ki', 'ki'),
-  '1MB': badUnit('1MB', 'MB'),
+  '1 Gi': meant('1 Gi', '1Gi'),
+  '1K': meant('1K', '1k or 1Ki'),
+  '1ki': meant('1ki', '1Ki'),
+  '1MB': meant('1MB', '1M or 1Mi'),
+  '5GB': meant('5GB', '5G or 5Gi'),
+  '1.5GiB': meant('1.5GiB', '1.5Gi'),
+  '500 m': badUnit('500 m', ' m'),
   '1b': badUnit('1b', 'b'),
   '1e': badUnit('1e', 'e'),
   '1e+': badUnit('1e+', 'e+'),

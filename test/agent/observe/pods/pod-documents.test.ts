@@ -257,7 +257,7 @@ items:
         limits:
           memory: 1GB
 `,
-      'pods.yaml:12:11: items[1].spec.containers[0].resources.limits.memory: pod shop/broken: "1GB" is not a quantity: "GB" is not one of the units n, u, m, k, M, G, T, P, E, Ki, Mi, Gi, Ti, Pi, Ei',
+      'pods.yaml:12:11: items[1].spec.containers[0].resources.limits.memory: pod shop/broken: "1GB" is not a quantity; write 1G or 1Gi',
     ],
     [
       'a pod without a name, which cannot be named',

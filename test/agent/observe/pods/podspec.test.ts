@@ -283,10 +283,7 @@ describe('a pod that is refused', () => {
     [
       'has a malformed quantity',
       podDocument({ spec: { initContainers: [container('a', {}, { memory: '1GB' })] } }),
-      [
-        'spec initContainers 0 resources limits memory',
-        '"1GB" is not a quantity: "GB" is not one of the units n, u, m, k, M, G, T, P, E, Ki, Mi, Gi, Ti, Pi, Ei',
-      ],
+      ['spec initContainers 0 resources limits memory', '"1GB" is not a quantity; write 1G or 1Gi'],
     ],
     [
       'has an empty quantity',
