@@ -20,19 +20,9 @@ function ownerOf({
 }
 
 /** The event for a write that dry-run skipped. */
-function dryRunWriteEvent(entry: LocatedEntry, isAdjustment: true | undefined): AgentEvent {
-  const { cgroup, file, current: from, desired: to, reason } = entry;
-  return {
-    kind: 'write',
-    ...ownerOf(entry),
-    cgroup,
-    file,
-    from,
-    to,
-    reason,
-    outcome: 'wanted',
-    isAdjustment,
-  };
+export function dryRunWriteEvent(write: Omit<RequestedWrite, 'inode'>): AgentEvent {
+  const { pod, container, cgroup, file, from, desired: to, reason, isAdjustment } = write;
+  return { kind: 'write', pod, container, cgroup, file, from, to, reason, outcome: 'wanted', isAdjustment };
 }
 
 /** The events for finished writes, and their sum unless all of them were routine or adjustments. */
@@ -131,7 +121,8 @@ export class DryRunWrites {
       this.#reported.set(key, what);
       if (before.get(key) === what) continue;
       const isAdjustment = before.has(key) ? entry.followsUsage : undefined;
-      events.push(dryRunWriteEvent({ ...entry, ...this.#relieved?.(entry), cgroup }, isAdjustment));
+      const write = { ...entry, ...ownerOf(entry), ...this.#relieved?.(entry), cgroup, from: current };
+      events.push(dryRunWriteEvent({ ...write, isAdjustment }));
     }
     if (events.length === 0) return;
     const sum = { kind: 'plan-applied', written: 0, failed: 0, wanted: events.length } as const;

@@ -17,7 +17,7 @@ import { ownerName } from '../../decide/pods/pod.ts';
 import type { Throttleable } from '../../observe/mitigation/mitigation-reader.ts';
 import type { CgroupIdentity, Clock } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
-import { writeEvent } from '../memory-qos/write-events.ts';
+import { dryRunWriteEvent, writeEvent } from '../memory-qos/write-events.ts';
 
 const RETRY_MS = 10_000;
 const NO_JOURNAL = 'the lock or the journal is unavailable, so the value could not be restored later';
@@ -94,18 +94,7 @@ export class Overrides {
   }
 
   reportDryRun(override: Override): void {
-    const { pod, container, cgroup, file, from, desired: to, reason } = requestedWrite(override);
-    void this.#deps.reporter.event({
-      kind: 'write',
-      pod,
-      container,
-      cgroup,
-      file,
-      from,
-      to,
-      reason,
-      outcome: 'wanted',
-    });
+    void this.#deps.reporter.event(dryRunWriteEvent(requestedWrite(override)));
   }
 
   /** Restores a value in the background, after the writes that are queued. */
