@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { evictionEnded } from '../../agent/decide/eviction/pending/lifecycle.ts';
 import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import { withheldFor } from '../../agent/decide/eviction/verdict/reasons.ts';
 import { container } from '../fakes/cluster/pods.ts';
 import { hard, Story, soft } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';
@@ -131,6 +132,13 @@ describe('behind a pod that a budget keeps', () => {
     ],
   ])('a pod goes that %s', (_, rate, others, parts) => {
     expect(refused(rate, others, parts).evicted).toEqual(['next 1']);
+  });
+  it('a leak that was evicted is waited for, which is no failure', () => {
+    const hold = { kind: 'too-small', pod: 'default/leak', behind: { kind: 'evicted' } } as const;
+    expect(withheldFor(hold)).toMatchObject({
+      why: 'waiting for default/leak to terminate; the pods after it are too small to help',
+      waitsFor: 'release',
+    });
   });
   it('no pod goes for a deep shortage that all of them together would hardly ease', () => {
     const story = storyOf();

@@ -33,6 +33,22 @@ describe('plan on a large node', () => {
   });
 });
 
+describe('explain', () => {
+  it('says plainly that a pod is within its request, and warns only of its own risks', async () => {
+    const fixed = { cpu: 1, memory: '1Gi' };
+    const db = runningPod('db', '', { spec: { containers: [container('app', fixed, fixed)] } });
+    const node = await BuiltNode.of({ pods: [db, runningPod('web', '1Gi')], usage: { 'web/app': '100Mi' } });
+    const { stdout, warnings } = await node.run('explain', 'web', ...PROTECT);
+    expect(stdout).toMatch(/not evicted: it uses \S+Mi, within its request of 1Gi/);
+    expect(warnings).toEqual([]);
+    const codesOf = async (pod: string) =>
+      (await node.ask('explain', pod, '--reservation-policy', 'TieredReservation')).warnings.map(
+        ({ code }) => code,
+      );
+    expect([await codesOf('web'), await codesOf('db')]).toEqual([[], ['min-equals-limit']]);
+  });
+});
+
 describe('what people read', () => {
   it.each([['plan'], ['apply'], ['fleet', '--writes'], ['run', '--once', '--listen', 'none']])(
     'has no amount in bytes: %s',
@@ -67,7 +83,7 @@ describe('a node close to its threshold', () => {
       const fleet = (await run('fleet', node.root, ...PROTECT)).stdout;
       const status = (await node.run('status', ...PROTECT)).stdout;
       expect(/^n1 +(\S+)/m.exec(fleet)?.[1]).toBe(state);
-      expect(status).toContain(`  ${isWithin ? 'low, but no stall' : state}\n`);
+      expect(status).toContain(`  ${isWithin ? 'low, not yet confirmed' : state}\n`);
       for (const text of [fleet, status]) expect(text.includes('is below its threshold, but')).toBe(isWithin);
     },
   );

@@ -1,12 +1,13 @@
 import { effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import { type Warning } from '../../../cgroup/warning.ts';
 import { type Signal } from '../../../config/signal.ts';
-import { groundsOf, type RankedPod } from '../../decide/eviction/ranking/entries.ts';
+import { consumption, groundsOf, type RankedPod } from '../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../decide/eviction/signals/usage.ts';
 import { skipText } from '../../decide/eviction/verdict/reasons.ts';
 import {
   belongsTo,
   cgroupsOfPod,
+  concerns,
   explanationSections,
   type PodFacts,
   type Section,
@@ -30,7 +31,6 @@ import { EXIT, Failure } from '../../exit.ts';
 import { firstTickOf } from '../../inputs/first-tick.ts';
 import { type LoadedNode, loadNode } from '../../inputs/load-node.ts';
 import { type LoadContext, type NodeParams } from '../../inputs/params.ts';
-import { storageWarning } from '../../inputs/usage.ts';
 import { type Pod } from '../../model/pod.ts';
 import type { PodPast } from '../../model/pod-past.ts';
 import type { VerdictEntry } from '../../model/verdict.ts';
@@ -97,9 +97,9 @@ function presentOf(
   const effectiveNow =
     snapshot && effectiveProtection(snapshot, { recursive, pageSizeBytes, planned: () => undefined });
   const warnings = withTolerationWarnings(
-    [...plan.warnings, ...withoutDuplicates(tick.warnings.ofUsage, plan.warnings), ...storageWarning(node)],
+    [...plan.warnings, ...withoutDuplicates(tick.warnings.ofUsage, plan.warnings)],
     [pod],
-  ).filter((one) => one.pod === null || one.pod === podName(pod));
+  );
   const graceSeconds = shutdownGraceSeconds(priorityOf(pod), node.kubelet.shutdownGraceByPriority ?? []);
   const { standings, ...rankings } = rankingsOf(pod, situationOf(tick));
   const facts: PodFacts = {
@@ -111,7 +111,7 @@ function presentOf(
     taints: node.nodeObject === undefined ? null : podTaintEntry(pod, node.nodeObject.taints),
     shutdownGraceSeconds: graceSeconds,
   };
-  return { facts, standings, warnings };
+  return { facts, standings, warnings: warnings.filter((one) => concerns(one, facts)) };
 }
 
 /** Drops warnings about files and cgroups that `others` already cover: plan and usage read the same tree. */
@@ -164,6 +164,10 @@ function standingIn(judged: EvictionQueue, pod: Pod): readonly Standing[] {
     (starvedResource(rules.signal) === 'memory' || place.candidate.usage !== undefined);
   if (!isRelevant && rules.signal !== 'memory.available') return [];
   const verdict = verdictEntry(judged);
+  if (place.hold?.kind === 'within-request') {
+    const grounds = `it ${consumption(place.candidate, rules)}, and such pods are spared (eviction.withinRequests: never)`;
+    return [{ verdict, turn: undefined, grounds }];
+  }
   if (place.hold !== undefined) return [{ verdict, turn: undefined, grounds: skipText(place.hold) }];
   const turn = queue.filter(({ hold }) => hold === undefined).indexOf(place) + 1;
   return [{ verdict, turn, grounds: groundsOf(place, rules) }];

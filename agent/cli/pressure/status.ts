@@ -131,7 +131,7 @@ function stateText(
   isNear: boolean,
   nowMs: number,
 ): string {
-  if (deferred === true) return 'low, but no stall';
+  if (deferred === true) return 'low, not yet confirmed';
   if (!met) return isNear ? 'NEAR' : 'ok';
   const since =
     typeof metSinceMs === 'number' ? ` for ${humanDuration(Math.max(0, nowMs - metSinceMs))}` : '';

@@ -147,7 +147,7 @@ export function kernelLine(
     .map(({ signal, severity }) => text(`${signal} ${severity.toUpperCase()}`, SEVERITY_COLOURS[severity]));
   const facts = [
     honest === null ? '' : `${bytesText(honest)} free or reclaimable (kubelet: ${bytesText(kubelet)})`,
-    stallPercent === null ? '' : `stall ${Math.round(stallPercent)}%`,
+    stallPercent === null ? '' : `PSI some ${Math.round(stallPercent)}%`,
     hidden.length > urgent.length
       ? `${counted(BigInt(hidden.length - urgent.length), 'more signal', 'more signals')} ok`
       : '',

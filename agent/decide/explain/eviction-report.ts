@@ -38,7 +38,7 @@ export function evictionReport(eviction: RecordedEviction, nodeName?: string): E
     ['Node', nodeName],
     ['Pod UID', eviction.uid ?? undefined],
     ...('threshold' in cause ? [...podRows(eviction, cause.threshold.signal), ...nodeRows(cause)] : []),
-    ['Grace period', `${eviction.gracePeriodSeconds} s`],
+    ['Grace period', graceText(eviction)],
     ['Evictor', eviction.evictor],
     ['Attempt', eviction.attempt?.toString()],
   ];
@@ -107,6 +107,16 @@ function outcomeSentence(eviction: RecordedEviction): string {
     case undefined:
       return 'The eviction began, but no outcome is recorded: it is still under way, or the agent was killed.';
   }
+}
+
+/** The one that applied comes first. */
+function graceText({ gracePeriodSeconds: asked, graceGrantedMs: grantedMs }: RecordedEviction): string {
+  if (grantedMs === undefined) return `${asked} s`;
+  if (grantedMs < asked * 1000) return `${humanDuration(grantedMs)}, cut from ${asked} s`;
+  const seconds = Math.floor(grantedMs / 1000);
+  return seconds === asked
+    ? `${asked} s`
+    : `${seconds} s (nodeqos asked for ${asked} s, and the kubelet gave more)`;
 }
 
 function graceSentence({ gracePeriodSeconds, graceGrantedMs, oomKilled }: RecordedEviction): string {

@@ -1,5 +1,6 @@
 import type { EffectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
 import { containerLabel, type PlanEntry } from '../../../cgroup/plan/diff.ts';
+import type { Warning } from '../../../cgroup/warning.ts';
 import type { Signal } from '../../../config/signal.ts';
 import type { Pod, QosClass } from '../../model/pod.ts';
 import type { Assumption, VerdictEntry } from '../../model/verdict.ts';
@@ -67,6 +68,19 @@ export function cgroupsOfPod(
         effectiveNow: now && { min: now.min, low: now.low },
       };
     });
+}
+
+/** Advice on the node's settings, which is for `plan` to give. */
+const OF_SETTINGS = ['memory-qos-gate', 'protection-safe', 'protection-leak'];
+
+/** Whether a warning is about this pod, a cgroup above or below it, or the inputs as a whole. */
+export function concerns({ code, pod: name, cgroup }: Warning, { pod, cgroups }: PodFacts): boolean {
+  if (name !== null) return name === `${pod.namespace}/${pod.name}`;
+  if (code === 'min-equals-limit') return pod.memoryRequestBytes === pod.memoryLimitBytes;
+  if (OF_SETTINGS.includes(code)) return false;
+  const own = cgroups.find(({ level }) => level === 'pod')?.cgroup ?? null;
+  if (own === null || cgroup === null || cgroup === '') return true;
+  return `${own}/`.startsWith(`${cgroup}/`) || cgroup.startsWith(`${own}/`);
 }
 
 /** A part of an explanation. */

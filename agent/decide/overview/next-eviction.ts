@@ -51,7 +51,7 @@ export function kubeletCaveat(outlooks: readonly ThresholdOutlook[], readings: R
     const reading = readings.get(signal);
     if (severity === 'met' || reading === undefined || reading.available >= amount) continue;
     const when = gracePeriodMs === 0 ? 'now' : `within ${humanDuration(gracePeriodMs)}`;
-    return `a kubelet with this threshold would evict ${when}: it counts ${amountText(signal, reading.available)} of ${signal}, below the ${type} threshold of ${signalAmountText(signal, amount)}`;
+    return `the kubelet counts only ${amountText(signal, reading.available)} of ${signal}: if its ${type} threshold is ${signalAmountText(signal, amount)} too, it evicts ${when}`;
   }
   return null;
 }

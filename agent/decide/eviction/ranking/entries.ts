@@ -106,7 +106,7 @@ function priorityText({ pod, priority, isPriorityUnknown, group }: Candidate): s
     : `priority ${priority} of its group ${group.root} (its own is ${priorityOf(pod)})`;
 }
 
-function consumption(candidate: Candidate, rules: RankingRules): string {
+export function consumption(candidate: Candidate, rules: RankingRules): string {
   const resource = starvedResource(rules.signal);
   const { usage, request } = candidate;
   if (usage === undefined) return unmeasured(resource);

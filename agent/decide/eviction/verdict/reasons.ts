@@ -148,7 +148,11 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
     label: 'no stand-in',
   }),
   'too-small': ({ pod, behind }) => ({
-    why: `${pod} cannot be evicted now, and the pods after it are too small to help: ${causeOf(behind)}`,
+    why:
+      behind.kind === 'evicted' || behind.kind === 'terminating'
+        ? `waiting for ${pod} to terminate; the pods after it are too small to help`
+        : `${pod} cannot be evicted now, and the pods after it are too small to help: ${causeOf(behind)}`,
+    waitsFor: behind.kind === 'evicted' ? 'release' : undefined,
     ofPod: `it is too small to make up for ${pod}`,
     label: 'too small to help',
   }),

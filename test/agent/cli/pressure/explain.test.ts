@@ -73,6 +73,13 @@ describe('explain', () => {
       (await explain('shop/new', '--root', node.root, '-o', 'json')).explanation().warnings,
     ).toContainEqual(expect.objectContaining({ code: 'pod-not-found', pod: 'shop/new' }));
   });
+  it("leaves advice on the node's settings to plan", async () => {
+    const { explanation } = await explain('shop/api', '--root', node.root, '-o', 'json', ...TIERED);
+    expect(explanation().warnings.map(({ code }) => code)).toEqual([
+      'container-without-id',
+      'memory-recursiveprot-unknown',
+    ]);
+  });
   it('has the taints of a node that is given', async () => {
     const args = ['--root', node.root, '--node', node.path('node.json'), '-o', 'json'];
     expect((await explain('shop/cache', ...args)).explanation().taints).toEqual({

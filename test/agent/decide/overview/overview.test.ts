@@ -255,11 +255,11 @@ it.each([100, 1000, 100_000])('measures the last minute with few samples, every 
 it.each([
   [
     300n,
-    'a kubelet with this threshold would evict now: it counts 300Mi of memory.available, below the hard threshold of 500Mi',
+    'the kubelet counts only 300Mi of memory.available: if its hard threshold is 500Mi too, it evicts now',
   ],
   [
     500n,
-    'a kubelet with this threshold would evict within 90 s: it counts 500Mi of memory.available, below the soft threshold of 1Gi',
+    'the kubelet counts only 500Mi of memory.available: if its soft threshold is 1Gi too, it evicts within 90 s',
   ],
   [1024n, null],
 ])('says what a kubelet would do that counts %s MiB on a node full of cache', (mib, caveat) => {
