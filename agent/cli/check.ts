@@ -16,13 +16,14 @@ import { visible } from '../text/visible.ts';
 import { defineCommand } from './console/command.ts';
 import { drawTable, type OutputFormat, printDocument, thresholdAmountText } from './console/print.ts';
 import {
+  CLUSTER_OPTIONS,
   CONFIGURATION_OPTIONS,
   MACHINE_OPTIONS,
   OUTPUT_OPTIONS,
   POD_OPTIONS,
   ROOT_OPTIONS,
 } from './options.ts';
-import { type NodeArguments, onNodeParams } from './parse-params.ts';
+import { type NodeArguments, nodeParams } from './parse-params.ts';
 
 interface CheckArguments extends NodeArguments {
   readonly file: string | undefined;
@@ -41,6 +42,11 @@ export const checkCommand = defineCommand({
     },
   },
   options: {
+    ...CLUSTER_OPTIONS,
+    'from-cluster': {
+      ...CLUSTER_OPTIONS['from-cluster'],
+      describe: 'Name of a node whose Node and kubelet configuration are fetched with kubectl; only reads',
+    },
     ...ROOT_OPTIONS,
     ...CONFIGURATION_OPTIONS,
     node: { ...MACHINE_OPTIONS.node, describe: 'A v1 Node, for its kubelet version' },
@@ -57,6 +63,8 @@ export const checkCommand = defineCommand({
 
 /** Returns 0 if both configurations are valid, else 1. Throws Failure 66 and 77 for unreadable files. */
 async function check(args: CheckArguments, io: Io): Promise<ExitStatus> {
+  if (args.watch && args.fromCluster !== undefined)
+    throw new Failure(EXIT.usage, '--watch follows files, and cannot be combined with --from-cluster');
   const first = await checkOnce(args, io);
   if (!args.watch) {
     return first.status;
@@ -84,7 +92,7 @@ async function checkOnce(
   args: CheckArguments,
   io: Io,
 ): Promise<{ readonly status: ExitStatus; readonly paths: readonly string[] }> {
-  const { report, paths } = await checkConfiguration({ ...onNodeParams(args), path: args.file }, io);
+  const { report, paths } = await checkConfiguration({ ...nodeParams(args), path: args.file }, io);
   printDocument(io, args.output, report, () => configReportText(report));
   return { status: report.valid ? EXIT.ok : EXIT.no, paths };
 }

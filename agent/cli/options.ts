@@ -136,6 +136,23 @@ export const CLUSTER_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
+/** For the commands that read more than one node. */
+export const WHOLE_CLUSTER_OPTIONS = {
+  cluster: {
+    type: 'boolean',
+    default: false,
+    describe: 'Read the cluster with kubectl; implied by the options below',
+  },
+  context: {
+    ...CLUSTER_OPTIONS.context,
+    describe: "Context of the cluster [default: kubectl's current one]",
+  },
+  kubeconfig: {
+    ...CLUSTER_OPTIONS.kubeconfig,
+    describe: "Kubeconfig of the cluster [default: kubectl's own]",
+  },
+} as const satisfies Record<string, Options>;
+
 /** `apply` and `run` need a node. They parse --offline in order to point to the command that takes it. */
 export const HIDDEN_OFFLINE_OPTION = {
   offline: { ...NODE_OPTIONS.offline, hidden: true },

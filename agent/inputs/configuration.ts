@@ -14,7 +14,7 @@ import {
 } from '../observe/files/configuration-files.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '../peers/https.ts';
 import { type KubeletInputs, kubeletInputs, readKubeletInputs } from './kubelet-configuration.ts';
-import { type ConfigurationFiles, type LoadContext, type OnNodeParams } from './params.ts';
+import { type ConfigurationFiles, type LoadContext, type NodeParams } from './params.ts';
 import { knowsApi } from './remote-clients.ts';
 import { type InputRoot } from './root.ts';
 
@@ -129,10 +129,10 @@ export function warnWithoutKubelet({ main, dropIns, flags }: KubeletInputs, cont
 
 /** The paths on this machine to watch for a change of either configuration, whether they exist or not. */
 export function configurationPaths(
-  { location, files }: OnNodeParams,
+  { location, files }: NodeParams,
   { file, dropInDir }: KubeletFilePaths,
 ): readonly string[] {
-  const inRoot = (path: string): string => `${location.root.replace(/\/+$/, '')}${path}`;
+  const inRoot = (path: string): string => `${location?.root.replace(/\/+$/, '') ?? ''}${path}`;
   const own = files.nodeqos ?? inRoot('/etc/nodeqos/nodeqos.yaml');
   const dropIns = files.kubeletDropIns ?? (dropInDir === undefined ? undefined : inRoot(dropInDir));
   const main = files.kubelet ?? files.kubeletText?.file ?? (file === undefined ? undefined : inRoot(file));

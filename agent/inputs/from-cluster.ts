@@ -1,7 +1,7 @@
 import { type Warning, warning } from '../../cgroup/warning.ts';
 import type { TextFile } from '../../config/finding.ts';
 import { EXIT, Failure } from '../exit.ts';
-import { type KubectlError, type KubectlOptions, kubectlGet } from '../peers/kubectl.ts';
+import { type KubectlError, type KubectlOptions, kubectlGet, subjectOf } from '../peers/kubectl.ts';
 import type { ClusterAccess, ClusterTarget, LoadContext, NodeParams } from './params.ts';
 
 /** Parameters, completed with what was fetched for them. */
@@ -14,12 +14,15 @@ export interface FetchedInputs {
 
 /** Long enough for a login in a browser. */
 const TIMEOUT_MS = 120_000;
+/** A cluster has no objects of a kind that it does not serve. */
+const EMPTY_LIST = '{"kind": "List", "items": []}';
 const CHECK_CLUSTER =
   'check that kubectl get nodes works, or choose a cluster with --context or --kubeconfig';
 
 interface Request {
   readonly what: string;
-  readonly path: string;
+  /** What follows `kubectl get`. */
+  readonly words: readonly string[];
   /** As `kubectl auth can-i` takes it. */
   readonly permission: string;
   /** The option that replaces the request. */
@@ -35,7 +38,7 @@ function requestsFor(name: string): Readonly<Record<'node' | 'pods' | 'configz' 
   return {
     node: {
       what: `the Node ${name}`,
-      path: node,
+      words: ['--raw', node],
       permission: 'get nodes',
       option: '--node FILE',
       check: CHECK_CLUSTER,
@@ -43,14 +46,14 @@ function requestsFor(name: string): Readonly<Record<'node' | 'pods' | 'configz' 
     },
     pods: {
       what: `the pods of ${name}`,
-      path: `/api/v1/pods?fieldSelector=spec.nodeName=${name}`,
+      words: ['--raw', `/api/v1/pods?fieldSelector=spec.nodeName=${name}`],
       permission: 'list pods -A',
       option: '--pods FILE',
       check: CHECK_CLUSTER,
     },
     configz: {
       what: `the kubelet configuration of ${name}`,
-      path: `${node}/proxy/configz`,
+      words: ['--raw', `${node}/proxy/configz`],
       permission,
       option: '--kubelet-config FILE',
       check:
@@ -58,7 +61,7 @@ function requestsFor(name: string): Readonly<Record<'node' | 'pods' | 'configz' 
     },
     summary: {
       what: `the statistics of ${name}`,
-      path: `${node}/proxy/stats/summary`,
+      words: ['--raw', `${node}/proxy/stats/summary`],
       permission,
       option: '--stats summary:FILE',
       check: 'check that the node is Ready and the API server can reach its kubelet',
@@ -100,15 +103,32 @@ export async function withNodeAndPods(
   target: ClusterTarget,
   context: LoadContext,
 ): Promise<NodeParams> {
-  const { machine, pods } = params;
+  const { pods } = params;
   const requests = requestsFor(target.nodeName);
   const options = kubectlOptions(target, context);
-  const nodeText =
-    machine.nodeFile === undefined
-      ? (machine.nodeText ?? (await required(requests.node, params, options)))
-      : undefined;
+  const fetched = await withNode(params, requests.node, options);
   const text = pods.source === undefined ? await required(requests.pods, params, options) : undefined;
-  return { ...params, machine: { ...machine, nodeText }, pods: { ...pods, text } };
+  return { ...fetched, pods: { ...pods, text } };
+}
+
+/** The params with the Node and its kubelet's configuration, unless they name them. Throws Failure 65, 66, 69 and 77. */
+export async function withNodeAndConfigz(
+  params: NodeParams,
+  target: ClusterTarget,
+  context: LoadContext,
+): Promise<NodeParams> {
+  const { files } = params;
+  const requests = requestsFor(target.nodeName);
+  const options = kubectlOptions(target, context);
+  const fetched = await withNode(params, requests.node, options);
+  if ((files.kubelet ?? files.kubeletText) !== undefined) return fetched;
+  return { ...fetched, files: { ...files, kubeletText: await required(requests.configz, params, options) } };
+}
+
+async function withNode(params: NodeParams, request: Request, options: KubectlOptions): Promise<NodeParams> {
+  const { machine } = params;
+  if ((machine.nodeFile ?? machine.nodeText) !== undefined) return params;
+  return { ...params, machine: { ...machine, nodeText: await required(request, params, options) } };
 }
 
 async function required(
@@ -137,7 +157,10 @@ export async function fetchPodEvents(
   const [namespace = '', name = ''] = pod.split('/').map(encodeURIComponent);
   const request = {
     what: `the Events of ${pod}`,
-    path: `/api/v1/namespaces/${namespace}/events?fieldSelector=involvedObject.kind=Pod,involvedObject.name=${name}`,
+    words: [
+      '--raw',
+      `/api/v1/namespaces/${namespace}/events?fieldSelector=involvedObject.kind=Pod,involvedObject.name=${name}`,
+    ],
     permission: `list events -n ${namespace}`,
     option: "a copy of the node's audit.jsonl as --audit-log FILE",
     check: CHECK_CLUSTER,
@@ -156,7 +179,7 @@ export async function fetchNodeList(
     : CHECK_CLUSTER;
   const request = {
     what: 'the list of nodes',
-    path: `/api/v1/nodes?${query.toString()}`,
+    words: ['--raw', `/api/v1/nodes?${query.toString()}`],
     permission: 'list nodes',
     option: 'captures',
     check,
@@ -164,6 +187,24 @@ export async function fetchNodeList(
   const answer = await send(request, kubectlOptions(access, context));
   if (answer instanceof Failure) throw answer;
   return answer;
+}
+
+/** All objects of some kinds, such as `nodes,pods`, in one namespace or in all. kubectl finds their versions and joins the pages. */
+export async function fetchKinds(
+  kinds: string,
+  namespace: string | undefined,
+  access: ClusterAccess,
+  context: LoadContext,
+): Promise<TextFile | Failure> {
+  const where = namespace === undefined ? '-A' : `--namespace=${namespace}`;
+  const request = {
+    what: `the ${kinds.replaceAll(',', ', ')}`,
+    words: [kinds, where, '-o', 'json'],
+    permission: `list ${kinds.includes(',') ? 'KIND' : kinds} ${where}`,
+    option: 'saved objects as --snapshot FILE',
+    check: CHECK_CLUSTER,
+  };
+  return await send(request, kubectlOptions(access, context));
 }
 
 function kubectlOptions(
@@ -177,8 +218,10 @@ function kubectlOptions(
 }
 
 async function send(request: Request, options: KubectlOptions): Promise<TextFile | Failure> {
-  const result = await kubectlGet(request.path, options);
-  return 'body' in result ? { file: request.path, text: result.body } : failureOf(request, result.error);
+  const result = await kubectlGet(request.words, options);
+  const file = subjectOf(request.words);
+  if ('body' in result) return { file, text: result.body };
+  return result.error === 'not-served' ? { file, text: EMPTY_LIST } : failureOf(request, result.error);
 }
 
 function failureOf({ what, permission, option, check, ifNotFound }: Request, error: KubectlError): Failure {

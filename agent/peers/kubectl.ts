@@ -18,27 +18,28 @@ export interface KubectlOptions {
 
 /** The response body, or why kubectl failed. Its own message has been logged. */
 export type KubectlResult = { readonly body: string } | { readonly error: KubectlError };
-export type KubectlError = 'forbidden' | 'unauthorized' | 'not-found' | 'other';
+export type KubectlError = 'forbidden' | 'unauthorized' | 'not-found' | 'not-served' | 'other';
 
 const MAX_BODY_BYTES = 64 * 1024 * 1024;
 const KEPT_STDERR_CHARACTERS = 4096;
 
 /**
- * One GET through `kubectl get --raw`, without a shell. This is the only program that nodeqos runs: it brings every
+ * Runs `kubectl get` with the `words`, without a shell. This is the only program that nodeqos runs: it brings every
  * credential plugin and proxy that a kubeconfig can name. Throws Failure 69 if it cannot be started or times out, and 65
  * for an oversized response.
  */
 export async function kubectlGet(
-  path: string,
+  words: readonly string[],
   { flags, env, timeoutMs, log }: KubectlOptions,
 ): Promise<KubectlResult> {
-  const args = [...flags, 'get', '--raw', path];
+  const args = [...flags, 'get', ...words];
+  const what = subjectOf(words);
   log(`+ kubectl ${visible(args.map(shellWord).join(' '))}\n`);
   // A terminal is passed on for login prompts; a pipe may hold another input.
   const child = spawn('kubectl', args, { env, stdio: [isatty(0) ? 'inherit' : 'ignore', 'pipe', 'pipe'] });
   const stopped = new AbortController();
   const timer = setTimeout(() => {
-    const message = `kubectl got no answer for ${path} within ${humanDuration(timeoutMs)}; check the connection to the cluster, and that the node is Ready`;
+    const message = `kubectl got no answer for ${what} within ${humanDuration(timeoutMs)}; check the connection to the cluster, and that the node is Ready`;
     stopped.abort(new Failure(EXIT.unavailable, message));
   }, timeoutMs);
   const chunks: Buffer[] = [];
@@ -49,7 +50,7 @@ export async function kubectlGet(
     if (bodyBytes <= MAX_BODY_BYTES) chunks.push(chunk);
     else
       stopped.abort(
-        new Failure(EXIT.badData, `${path}: the response is larger than 64 MB; save it and give the file`),
+        new Failure(EXIT.badData, `${what}: the response is larger than 64 MB; save it and give the file`),
       );
   });
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
@@ -73,6 +74,11 @@ export async function kubectlGet(
   }
 }
 
+/** The path or the kinds that `kubectl get` is asked for. */
+export function subjectOf(words: readonly string[]): string {
+  return words.find((word) => !word.startsWith('-')) ?? '';
+}
+
 function notStarted(code: string): Failure {
   const why = code === 'ENOENT' ? 'is not on the PATH' : `cannot be started (${code})`;
   return new Failure(
@@ -85,5 +91,6 @@ function notStarted(code: string): Failure {
 function errorOf(stderr: string): KubectlError {
   if (stderr.includes('(Forbidden)')) return 'forbidden';
   if (stderr.includes('(NotFound)')) return 'not-found';
+  if (stderr.includes("doesn't have a resource type")) return 'not-served';
   return /\(Unauthorized\)|must be logged in|getting credentials/.test(stderr) ? 'unauthorized' : 'other';
 }

@@ -121,6 +121,60 @@ describe('--from-cluster', () => {
     ]);
   });
 
+  it('checks the configuration of a node, and fails rather than check the defaults', async () => {
+    const { status, stdout, stderr } = await nodeqos('check', ...FROM, '--profile', 'protect');
+    expect([status, stdout], stderr).toEqual([0, expect.stringContaining('checked as kubelet 1.34')]);
+    expect(stdout).toMatch(/^memory\.available +hard +705Mi .*from the profile$/m);
+    const as = ['--kubeconfig', join(cluster.plane.folder, 'viewer')];
+    expect(await nodeqos('check', ...FROM, ...as)).toMatchObject({ status: 77, stdout: '' });
+  });
+
+  it('tells whether a manifest fits, as from a snapshot that kubectl saves', async () => {
+    const manifest = saved(
+      'api.yaml',
+      `{apiVersion: v1, kind: Namespace, metadata: {name: shop}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: api, namespace: shop}
+spec:
+  selector: {matchLabels: {app: api}}
+  template:
+    metadata: {labels: {app: api}}
+    spec:
+      priorityClassName: system-cluster-critical
+      containers: [{name: api, image: api, resources: {requests: {memory: 6Gi}}}]
+`,
+    );
+    const asAdmin = ['--kubeconfig', join(cluster.plane.folder, 'kubeconfig')];
+    const live = await nodeqos('preempt', ...asAdmin, '--pod', manifest);
+    expect([live.status, live.stdout], live.stderr).toEqual([0, expect.stringContaining('shop/postgres-0')]);
+    const kinds = 'nodes,pods,pdb,priorityclasses';
+    const snapshot = saved(
+      'cluster.json',
+      (await cluster.plane.kubectl('get', kinds, '-A', '-o', 'json')).stdout,
+    );
+    expect((await nodeqos('preempt', '--snapshot', snapshot, '--pod', manifest)).stdout).toBe(live.stdout);
+    expect((await nodeqos('preempt', '--cluster', '--pod', manifest)).status).toBe(77);
+  });
+
+  it("fetches the volumes of a pod that has one, and takes a manifest's pod over the cluster's", async () => {
+    await cluster.plane.api.send('POST', '/api/v1/namespaces/shop/persistentvolumeclaims', {
+      metadata: { name: 'data' },
+      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
+    });
+    const spec = {
+      containers: [{ name: 'db', image: 'db' }],
+      volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }],
+    };
+    const metadata = { name: 'postgres-0', namespace: 'shop' };
+    const manifest = saved('db.json', JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata, spec }));
+    const asAdmin = ['--kubeconfig', join(cluster.plane.folder, 'kubeconfig')];
+    const { status, stdout, stderr } = await nodeqos('preempt', ...asAdmin, '--pod', manifest, '-o', 'json');
+    expect([status, JSON.parse(stdout)], stderr).toMatchObject([1, { outcome: 'no-candidate' }]);
+    expect(stdout).toContain('the volume claim shop/data is not bound yet');
+  });
+
   it('surveys a fleet, in which a node without a kubelet is a row', async () => {
     await cluster.plane.api.send('POST', '/api/v1/nodes', {
       metadata: { name: 'worker-4' },

@@ -21,7 +21,7 @@ interface CheckInputs {
 export function checkInputs(
   path: string | undefined,
   files: ConfigurationFiles,
-  root: InputRoot,
+  root: InputRoot | undefined,
 ): CheckInputs {
   if (path === undefined) return { files, nodeqos: nodeqosConfigurationTexts(files, root) };
   const rejectOption = (option: string, value: string | undefined): void => {

@@ -29,7 +29,7 @@ import { Failure } from '../../exit.ts';
 import { configurationPaths, warnWithoutKubelet, withPodsFromApi } from '../../inputs/configuration.ts';
 import { kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
 import { machineOf, nodeObjectOf } from '../../inputs/machine.ts';
-import { type LoadContext, type OnNodeParams } from '../../inputs/params.ts';
+import { type LoadContext, type NodeParams } from '../../inputs/params.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { readNodeFacts } from '../../inputs/thresholds.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
@@ -78,7 +78,7 @@ interface VersionReport {
   readonly memoryQosGate?: boolean;
 }
 
-interface CheckParams extends OnNodeParams {
+interface CheckParams extends NodeParams {
   /** The argument of `check FILE`. */
   readonly path: string | undefined;
 }
@@ -89,11 +89,16 @@ interface CheckResult {
   readonly paths: readonly string[];
 }
 
-/** `nodeqos check`. Throws Failure 66 and 77 for unreadable files. */
+/** `nodeqos check`. Throws Failure 66 and 77 for unreadable files, and 69 for a cluster that does not answer. */
 export async function checkConfiguration(params: CheckParams, context: LoadContext): Promise<CheckResult> {
-  const root = await loadRoot(params.location);
+  const { location, cluster, path } = params;
+  const root = location && (await loadRoot(location));
   try {
-    return checkFiles(params, root, context);
+    const { files, nodeqos } = checkInputs(path, params.files, root);
+    const named = { ...params, files };
+    if (cluster === undefined) return checkFiles(named, nodeqos, root, context);
+    const { withNodeAndConfigz } = await import('../../inputs/from-cluster.ts');
+    return checkFiles(await withNodeAndConfigz(named, cluster, context), nodeqos, root, context);
   } catch (error) {
     if (!(error instanceof OversizedInput)) throw error;
     const report = configReport({ errors: [error.finding], warnings: [] }, { errors: [], warnings: [] });
@@ -104,25 +109,29 @@ export async function checkConfiguration(params: CheckParams, context: LoadConte
   }
 }
 
-function checkFiles(params: CheckParams, root: InputRoot, context: LoadContext): CheckResult {
-  const { files, nodeqos: own } = checkInputs(params.path, params.files, root);
+function checkFiles(
+  params: NodeParams,
+  own: ConfigurationTexts,
+  root: InputRoot | undefined,
+  context: LoadContext,
+): CheckResult {
   const nodeqosReading = readNodeQosConfiguration(own.main, own.dropIns);
   const nodeqos = nodeqosReading.settings ?? defaultSettings();
-  const nodeObject = nodeObjectOf(params.machine, root.captured);
-  const inputs = kubeletInputs(files, root, nodeqos, nodeObject);
+  const nodeObject = nodeObjectOf(params.machine, root?.captured);
+  const inputs = kubeletInputs(params.files, root, nodeqos, nodeObject);
   warnWithoutKubelet(inputs, context);
   const kubelet = readKubeletInputs(inputs, 'strict');
-  const driver = detectDriver(root.cgroups, kubelet.settings?.cgroupRoot ?? '/');
+  const driver = root && detectDriver(root.cgroups, kubelet.settings?.cgroupRoot ?? '/');
   // The memory of a workstation on which a file is checked says nothing about the node that it is for.
-  const isNode = root.kind !== 'host' || driver !== undefined;
+  const node = root?.kind === 'host' && driver === undefined ? undefined : root;
   const missing =
-    driver === undefined || kubelet.settings === undefined
+    node === undefined || driver === undefined || kubelet.settings === undefined
       ? []
-      : missingCgroups(kubelet.settings, driver, root);
+      : missingCgroups(kubelet.settings, driver, node);
   const facts = readNodeFacts({
-    root: isNode ? root : undefined,
+    root: node,
     layout: cgroupLayout(driver ?? 'systemd', kubelet.settings?.cgroupRoot ?? '/'),
-    machine: machineOf(params.machine, isNode ? root : undefined, nodeObject, root.captured),
+    machine: machineOf(params.machine, node, nodeObject, root?.captured),
     nodeqos: withPodsFromApi(nodeqos, root, context.env),
     nodeObject,
   });
@@ -134,19 +143,19 @@ function checkFiles(params: CheckParams, root: InputRoot, context: LoadContext):
       ...nodeqosReading,
       warnings: [
         ...nodeqosReading.warnings,
-        ...taintWarnings(nodeqos.taints, root, own),
+        ...(root === undefined ? [] : taintWarnings(nodeqos.taints, root, own)),
         ...useless.map((one) => ({ ...one, file: own.main?.file ?? own.dropIns[0]?.file ?? 'nodeqos.yaml' })),
       ],
     },
-    isNode ? readHiddenMemory(root) : undefined,
+    node && readHiddenMemory(node),
     facts,
   );
   return {
     report: {
       ...report,
-      ...defined({ kubeletVersion: inputs.version && versionReport(inputs.version, kubelet.settings) }),
+      kubeletVersion: inputs.version && versionReport(inputs.version, kubelet.settings),
     },
-    paths: configurationPaths({ ...params, files }, inputs.paths),
+    paths: configurationPaths(params, inputs.paths),
   };
 }
 
@@ -260,7 +269,7 @@ function effective(
         gracePeriodMs,
         minReclaim,
         derived,
-        ...defined({ basis }),
+        basis,
       }),
     ),
     evictionPressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),

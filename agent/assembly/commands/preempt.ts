@@ -1,8 +1,11 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { type Parsed } from '../../../config/result.ts';
+import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { type ClusterSnapshot } from '../../model/cluster.ts';
-import { readSnapshot, type SnapshotRead } from '../../observe/cluster/read-snapshot.ts';
+import { readSnapshotTexts, type SnapshotRead } from '../../observe/cluster/read-snapshot.ts';
+import type { ListFile } from '../../observe/files/list-file.ts';
+import { truncatedList } from '../../text/sentences.ts';
 import { type GroupParams, planGroupPreemption } from '../../whatif/group/plan-group.ts';
 import { hierarchyWarnings } from '../../whatif/group/warnings.ts';
 import { planKubeletPreemption } from '../../whatif/kubelet/plan-preemption.ts';
@@ -26,25 +29,36 @@ export type PreemptionParams =
   | ({ readonly kind: 'group' } & GroupParams)
   | { readonly kind: 'kubelet'; readonly pod: PodReference; readonly node: string };
 
+/** The one pod or workload of a manifest. Throws Failure 65. */
+export function preemptorIn(manifest: ListFile): PodReference {
+  const { snapshot, templates } = readSnapshotTexts([manifest], 'give the manifest of a pod or a workload');
+  const pods = [...snapshot.pods, ...templates];
+  const [pod] = pods;
+  if (pod !== undefined && pods.length === 1) return { namespace: pod.namespace, name: pod.name };
+  const remedy =
+    pod === undefined
+      ? 'it holds no pod and no workload; check its apiVersion and kind'
+      : `it holds ${truncatedList(pods.map(podName))}; give it as --snapshot, and one of them as --pod`;
+  throw new Failure(EXIT.badData, `${manifest.file}: ${remedy}`);
+}
+
 /**
- * `nodeqos preempt`: plans on a cluster snapshot, whose warnings are added to the plan's.
- * Without `compat` the nodes tell whether the scheduler is of 1.38.
- * Throws Failure 65, 66 and 77.
+ * `nodeqos preempt`: plans on a cluster snapshot, whose warnings are added to the plan's. `source` names it in errors.
+ * Without `compat` the nodes tell whether the scheduler is of 1.38. Throws Failure 65.
  */
 export function simulatePreemption(
   asked: PreemptionParams,
-  snapshotFiles: readonly string[],
-  onProgress?: (done: number) => void,
+  read: SnapshotRead,
+  source: string,
   compat?: string,
 ): PreemptionPlan {
-  const read = readSnapshot(snapshotFiles, undefined, onProgress);
   const params = asked.kind === 'group' ? asked : { ...asked, pod: orGenerated(asked.pod, read) };
   const snapshot = params.kind === 'group' ? read.snapshot : withTemplate(read, params.pod);
   const isNewer = compat === undefined ? hasNewerScheduler(snapshot) : compat === '1.38';
   const plan = planFor(params, isNewer ? asNewerSchedulerReads(snapshot) : snapshot);
   if (!plan.ok) {
     const hasPlace = snapshot.pods.some(({ refusal }) => refusal === plan.message);
-    throw new Failure(EXIT.badData, hasPlace ? plan.message : `${snapshotFiles.join(', ')}: ${plan.message}`);
+    throw new Failure(EXIT.badData, hasPlace ? plan.message : `${source}: ${plan.message}`);
   }
   return {
     ...plan.value,
@@ -58,7 +72,7 @@ export function simulatePreemption(
   };
 }
 
-const ONE_REPLICA = warning(
+export const ONE_REPLICA = warning(
   'one-replica',
   'the answer is for one new pod of this workload; whether further replicas fit was not tried',
 );

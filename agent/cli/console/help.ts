@@ -76,6 +76,7 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   top: { 'On the node, twice a second': '--interval 500ms' },
   qos: { 'The output of kubectl get pods -A -o json': '--offline --pods pods.json' },
   check: {
+    'The recommended settings, for a node of your cluster': '--from-cluster worker-3 --profile protect',
     "A kubelet's configuration, before you roll it out": 'config.yaml --kubelet-version 1.34',
   },
   doctor: { 'On the node': '', 'A captured node': '--root node.tar.gz' },
@@ -93,6 +94,8 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'Write limits and evict': '--profile protect --enforce',
   },
   preempt: {
+    'Would it fit in your cluster?': '--cluster --pod deployment.yaml',
+    'Why is it pending?': '--cluster --pod shop/checkout-7',
     'With the output of kubectl get nodes,pods,pdb,priorityclasses -A -o json':
       '--snapshot cluster.json --pod shop/checkout-7',
   },

@@ -8,7 +8,7 @@ import { adviceText, basisText } from '../advise/advice-text.ts';
 import { defineCommand } from '../console/command.ts';
 import { printDocument } from '../console/print.ts';
 import { Progress } from '../console/progress.ts';
-import { CLUSTER_OPTIONS, CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, WHAT_IF_OPTIONS } from '../options.ts';
+import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, WHAT_IF_OPTIONS, WHOLE_CLUSTER_OPTIONS } from '../options.ts';
 import { onNodeParams, optionValue } from '../parse-params.ts';
 import { fleetText, fleetWarnings } from './fleet-text.ts';
 
@@ -19,19 +19,7 @@ export const fleetCommand = defineCommand({
     captures: { type: 'string', array: true, describe: 'Captured nodes: archives or directories' },
   },
   options: {
-    cluster: {
-      type: 'boolean',
-      default: false,
-      describe: 'Read every node; implied by a context, kubeconfig or selector',
-    },
-    context: {
-      ...CLUSTER_OPTIONS.context,
-      describe: "Context of the cluster [default: kubectl's current one]",
-    },
-    kubeconfig: {
-      ...CLUSTER_OPTIONS.kubeconfig,
-      describe: "Kubeconfig of the cluster [default: kubectl's own]",
-    },
+    ...WHOLE_CLUSTER_OPTIONS,
     selector: {
       alias: 'l',
       type: 'string',

@@ -1,5 +1,6 @@
 import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
+import { ONE_REPLICA } from '../../assembly/commands/preempt.ts';
 import { isFinished, podName } from '../../decide/pods/pod.ts';
 import { creationRefusal } from '../../decide/pods/priority.ts';
 import { taintText } from '../../decide/taints/taint.ts';
@@ -194,7 +195,10 @@ function incomingPod(params: AdmitParams): {
   const isAboutTheNode = ({ code }: Warning): boolean => code === 'node-not-in-snapshot';
   return {
     pod: params.isStatic ? { ...pod, isStatic: true } : pod,
-    warnings: warnings.filter((one) => !isAboutTheNode(one)),
+    warnings: [
+      ...(pods === templates ? [ONE_REPLICA] : []),
+      ...warnings.filter((one) => !isAboutTheNode(one)),
+    ],
   };
 }
 

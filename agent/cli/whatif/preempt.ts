@@ -1,19 +1,24 @@
+import { existsSync } from 'node:fs';
 import { API_VERSION } from '../../../config/api-version.ts';
-import { type PreemptionParams, simulatePreemption } from '../../assembly/commands/preempt.ts';
+import { type PreemptionParams, preemptorIn, simulatePreemption } from '../../assembly/commands/preempt.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import type { ClusterAccess } from '../../inputs/params.ts';
 import { type Io, reportWarnings } from '../../io.ts';
+import { readSnapshotTexts, type SnapshotRead, snapshotFiles } from '../../observe/cluster/read-snapshot.ts';
+import { type ListFile, readListFile } from '../../observe/files/list-file.ts';
 import { parsePlacement } from '../../whatif/group/given-placement.ts';
 import type { PodReference } from '../../whatif/preempt/pending-pod.ts';
 import { defineCommand } from '../console/command.ts';
 import { type OutputFormat, printDocument } from '../console/print.ts';
 import { withProgress } from '../console/progress.ts';
 import { singleValue } from '../console/usage.ts';
-import { OUTPUT_OPTIONS } from '../options.ts';
+import { OUTPUT_OPTIONS, WHOLE_CLUSTER_OPTIONS } from '../options.ts';
 import { optionValue } from '../parse-params.ts';
 import { preemptionText } from './preempt-text.ts';
 
-interface PreemptArguments {
-  readonly snapshot: readonly string[];
+interface PreemptArguments extends ClusterAccess {
+  readonly cluster: boolean;
+  readonly snapshot?: readonly string[];
   readonly pod?: string;
   readonly group?: string;
   readonly kubelet?: string;
@@ -28,10 +33,10 @@ export const preemptCommand = defineCommand({
   summary: 'Show which pods would be preempted for a pod or a pod group, and why',
   positionals: {},
   options: {
+    ...WHOLE_CLUSTER_OPTIONS,
     snapshot: {
       type: 'string',
       array: true,
-      demandOption: true,
       requiresArg: true,
       describe:
         'Files with the output of kubectl get nodes,pods,pdb,priorityclasses,podgroups -A -o yaml (or json); may be repeated',
@@ -40,7 +45,7 @@ export const preemptCommand = defineCommand({
       type: 'string',
       requiresArg: true,
       coerce: singleValue<string | undefined>('pod'),
-      describe: 'NAMESPACE/NAME of a pending pod',
+      describe: 'NAMESPACE/NAME of a pending pod or a workload, or a .yaml or .json file with its manifest',
     },
     group: {
       type: 'string',
@@ -76,27 +81,55 @@ export const preemptCommand = defineCommand({
     },
     ...OUTPUT_OPTIONS,
   },
-  run: async (args, io) => Promise.resolve(runPreempt(args, io)),
+  run: runPreempt,
 });
 
-/** Prints a PreemptionPlan; status 1 where there is none. Throws Failure 64, 65, 66 and 77. */
-function runPreempt(args: PreemptArguments, io: Io): ExitStatus {
-  const params = preemptionParams(args);
-  const plan = withProgress(io, 'Reading the snapshot', (show) =>
-    simulatePreemption(params, args.snapshot, show, args.compat),
-  );
+/** Prints a PreemptionPlan; status 1 where there is none. Throws Failure 64, 65, 66, 69 and 77. */
+async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
+  rejectConflicts(args);
+  const manifest = args.pod !== undefined && isManifest(args.pod) ? readListFile(args.pod) : undefined;
+  const params = preemptionParams(args, manifest);
+  const read = await snapshotOf(args, params, manifest === undefined ? [] : [manifest], io);
+  const source = isCluster(args) ? 'the cluster' : (args.snapshot ?? []).join(', ');
+  const plan = simulatePreemption(params, read, source, args.compat);
   reportWarnings(io, plan.warnings);
   const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan };
   printDocument(io, args.output, document, () => preemptionText(params, plan, io));
   return plan.outcome === 'planned' || plan.outcome === 'not-needed' ? EXIT.ok : EXIT.no;
 }
 
-/** Throws Failure 64 for conflicting options and malformed names. */
-function preemptionParams(args: PreemptArguments): PreemptionParams {
-  rejectConflicts(args);
-  if (args['scheduler-name'] !== undefined && args.kubelet !== undefined) {
-    throw new Failure(EXIT.usage, '--scheduler-name cannot be combined with --kubelet');
-  }
+/** A pod's name may end like a file's, but then it has a namespace before it. */
+function isManifest(text: string): boolean {
+  return /\.(?:ya?ml|json)$/.test(text) && (text.split('/').length !== 2 || existsSync(text));
+}
+
+function isCluster({ cluster, context, kubeconfig }: PreemptArguments): boolean {
+  return cluster || (context ?? kubeconfig) !== undefined;
+}
+
+async function snapshotOf(
+  args: PreemptArguments,
+  params: PreemptionParams,
+  manifests: readonly ListFile[],
+  io: Io,
+): Promise<SnapshotRead> {
+  const { snapshot: paths = [], context, kubeconfig } = args;
+  if (!isCluster(args))
+    return withProgress(io, 'Reading the snapshot', (show) =>
+      readSnapshotTexts([...manifests, ...snapshotFiles(paths, show)]),
+    );
+  const { clusterSnapshot } = await import('../../inputs/cluster-snapshot.ts');
+  const preemptor = params.kind === 'group' ? params.group : params.pod;
+  return await clusterSnapshot(
+    [...manifests, ...snapshotFiles(paths)],
+    preemptor,
+    { context, kubeconfig },
+    io,
+  );
+}
+
+/** Throws Failure 64 for malformed names, and 65 for a manifest without exactly one pod. */
+function preemptionParams(args: PreemptArguments, manifest: ListFile | undefined): PreemptionParams {
   const release = args.compat === '1.36' ? '1.36' : '1.37';
   if (args.group !== undefined) {
     const group = referenceOf('group', args.group);
@@ -104,13 +137,17 @@ function preemptionParams(args: PreemptArguments): PreemptionParams {
     if (args.placement === undefined) return params;
     return { ...params, placement: optionValue('placement', parsePlacement(args.placement)) };
   }
-  const pod = referenceOf('pod', args.pod ?? '');
+  const pod = manifest === undefined ? referenceOf('pod', args.pod ?? '') : preemptorIn(manifest);
   return args.kubelet === undefined
     ? { kind: 'pod', pod, release, schedulerName: args['scheduler-name'] }
     : { kind: 'kubelet', pod, node: args.kubelet };
 }
 
-function rejectConflicts({ pod, group, kubelet, compat, placement }: PreemptArguments): void {
+function rejectConflicts(args: PreemptArguments): void {
+  const { snapshot, pod, group, kubelet, compat, placement } = args;
+  if (snapshot === undefined && !isCluster(args)) {
+    throw new Failure(EXIT.usage, 'give --cluster to read the cluster through kubectl, or --snapshot FILE');
+  }
   if ((pod === undefined) === (group === undefined)) {
     throw new Failure(EXIT.usage, 'give either --pod or --group: the preemptor');
   }
@@ -119,6 +156,9 @@ function rejectConflicts({ pod, group, kubelet, compat, placement }: PreemptArgu
   }
   if (kubelet !== undefined && compat !== undefined) {
     throw new Failure(EXIT.usage, '--compat is about the scheduler and cannot be combined with --kubelet');
+  }
+  if (kubelet !== undefined && args['scheduler-name'] !== undefined) {
+    throw new Failure(EXIT.usage, '--scheduler-name cannot be combined with --kubelet');
   }
   if (placement !== undefined && group === undefined) {
     throw new Failure(EXIT.usage, '--placement requires --group: a single pod is tried on every node');

@@ -37,24 +37,34 @@ export interface SnapshotRead {
  * warning. Throws Failure: 66 and 77 for unreadable files, 65 for malformed objects and duplicate names or UIDs.
  * A pod that the API would reject gets a `refusal` and a warning.
  */
-export function readSnapshot(
+export function readSnapshot(paths: readonly string[], wanted = SNAPSHOT_HINT): SnapshotRead {
+  return readSnapshotTexts(snapshotFiles(paths), wanted);
+}
+
+/** The files, to be parsed. Throws Failure 65, 66 and 77. */
+export function snapshotFiles(
   paths: readonly string[],
-  wanted = SNAPSHOT_HINT,
   onProgress?: (done: number) => void,
-): SnapshotRead {
+): readonly ListFile[] {
   const progress = onProgress && progressOfFiles(paths, onProgress);
-  return readSnapshotTexts(
-    paths.map((path, index) => readListFile(path, undefined, progress?.[index])),
-    wanted,
-  );
+  return paths.map((path, index) => readListFile(path, undefined, progress?.[index]));
 }
 
 /** The same for texts that are already in memory. */
 export function readSnapshotTexts(inputs: readonly ListFile[], wanted = SNAPSHOT_HINT): SnapshotRead {
+  return readInAnyWay(inputs, { wanted, isMerged: false });
+}
+
+/** The same for inputs that may overlap: the first object of a kind and name counts. */
+export function readMergedSnapshot(inputs: readonly ListFile[]): SnapshotRead {
+  return readInAnyWay(inputs, { wanted: SNAPSHOT_HINT, isMerged: true });
+}
+
+function readInAnyWay(inputs: readonly ListFile[], reading: Omit<Reading, 'how'>): SnapshotRead {
   try {
-    return readAll(inputs, { how: 'by-pieces', wanted });
+    return readAll(inputs, { ...reading, how: 'by-pieces' });
   } catch (error) {
-    if (error instanceof InvalidListItem) return readAll(inputs, { how: 'whole', wanted });
+    if (error instanceof InvalidListItem) return readAll(inputs, { ...reading, how: 'whole' });
     throw error;
   }
 }
@@ -63,12 +73,14 @@ export function readSnapshotTexts(inputs: readonly ListFile[], wanted = SNAPSHOT
 interface Reading {
   readonly how: 'by-pieces' | 'whole';
   readonly wanted: string;
+  readonly isMerged: boolean;
 }
 
 function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
   const collected = new SnapshotCollector();
   const refused = new RefusedPods();
-  const warnings = inputs.flatMap((input) => collectFile(input, reading, collected, refused));
+  const isNew = reading.isMerged ? firstOfItsName() : (): boolean => true;
+  const warnings = inputs.flatMap((input) => collectFile(input, { ...reading, isNew }, collected, refused));
   const classes = knownClasses(collected.priorityClasses);
   const pods = collected.pods.map((pod) => resolvedPod(refused.marked(pod, classes), classes));
   const podGroups = collected.podGroups.map((group) => resolvedGroup(group, classes));
@@ -100,9 +112,19 @@ function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
   };
 }
 
+function firstOfItsName(): (object: SnapshotObject) => boolean {
+  const seen = new Set<string>();
+  return (object) => {
+    const key = `${object.kind} ${displayName(object)?.replace(/^default\//, '')}`;
+    const isNew = !seen.has(key);
+    seen.add(key);
+    return isNew;
+  };
+}
+
 function collectFile(
   input: ListFile,
-  { how, wanted }: Reading,
+  { how, wanted, isNew }: Reading & { readonly isNew: (object: SnapshotObject) => boolean },
   collected: SnapshotCollector,
   refused: RefusedPods,
 ): readonly Warning[] {
@@ -115,6 +137,7 @@ function collectFile(
     placed({ input, document, wanted }, () => {
       for (const stated of snapshotObjects(document.value, items, wanted)) {
         const object = refused.manifests.named(stated);
+        if (!isNew(object)) continue;
         const pods = object.kind === 'Pod' ? collected.pods : collected.templates;
         const next = pods.length;
         if (!addNamed(collected, object)) skipped.push(object.kind);

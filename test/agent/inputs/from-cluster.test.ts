@@ -104,6 +104,40 @@ describe('--from-cluster', () => {
     expect(stdout).not.toMatch(/memory\.high \d/);
   });
 
+  it('lets preempt do without the kinds that are forbidden or not served, and warns only of the first', async () => {
+    const pod = `{apiVersion: v1, kind: Pod, metadata: {name: web}, spec: {containers: [{name: app, image: app}]}}`;
+    const member = `{apiVersion: v1, kind: Pod, metadata: {name: job}, spec: {nodeName: n1, schedulingGroup: {podGroupName: g}, containers: [{name: app, image: app}]}}`;
+    kubectl(`case "$2" in
+      nodes,*) echo '{kind: Node, metadata: {name: n1}, status: {allocatable: {memory: 8G, pods: 9}}}';;
+      pods) echo '{kind: List, items: [${pod}, ${member}]}';;
+      *podgroups) echo "error: the server doesn't have a resource type" >&2; exit 1;;
+      *) echo 'Error from server (Forbidden)' >&2; exit 1;;
+    esac`);
+    const { status, stderr, warnings } = await run('preempt', '--cluster', '--pod', 'default/web');
+    expect([status, stderr]).toEqual([0, expect.stringContaining('+ kubectl get podgroups -A -o json')]);
+    expect(warnings.filter((one) => one.includes('kubectl could not'))).toEqual([
+      expect.stringContaining('the services, deployments, replicasets, statefulsets: permission denied'),
+    ]);
+  });
+
+  it.each([
+    ['two.yaml', ['Pod', 'Pod'], 'it holds default/a0, default/a1; give it as --snapshot'],
+    ['none.yaml', ['ConfigMap'], 'it holds no pod and no workload'],
+  ])('asks no cluster about %s, which has not one pod', async (name, kinds, message) => {
+    const documents = kinds.map(
+      (kind, at) =>
+        `{apiVersion: v1, kind: ${kind}, metadata: {name: a${at}}, spec: {containers: [{name: app, image: app}]}}`,
+    );
+    const { status, stderr } = await run(
+      'preempt',
+      '--cluster',
+      '--pod',
+      place.write(name, documents.join('\n---\n')),
+    );
+    expect([status, stderr]).toEqual([65, expect.stringContaining(message)]);
+    expect(stderr).not.toContain('+ kubectl');
+  });
+
   it.each([
     [['--from-cluster', 'n1/status'], "give a node's name"],
     [['--from-cluster', 'n1', '--offline'], 'cannot be combined with --offline'],
@@ -131,7 +165,7 @@ describe('kubectl', () => {
   ])('%s', async (_what, script, options, message) => {
     kubectl(script);
     await expect(
-      kubectlGet('/p', { flags: [], env, timeoutMs: 600_000, log: () => undefined, ...options }),
+      kubectlGet(['--raw', '/p'], { flags: [], env, timeoutMs: 600_000, log: () => undefined, ...options }),
     ).rejects.toThrow(message);
   });
 });

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { readSnapshot } from '../../../../agent/observe/cluster/read-snapshot.ts';
+import { readSnapshotTexts, snapshotFiles } from '../../../../agent/observe/cluster/read-snapshot.ts';
 import { IS_FULL } from '../../../tools/sizes.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'nodeqos-progress-'));
@@ -33,7 +33,7 @@ function percentsOf(...texts: readonly string[]): readonly number[] {
     return join(directory, `${index}`);
   });
   const percents: number[] = [];
-  readSnapshot(paths, undefined, (done) => percents.push(Math.round(done * 100)));
+  readSnapshotTexts(snapshotFiles(paths, (done) => percents.push(Math.round(done * 100))));
   return percents;
 }
 
