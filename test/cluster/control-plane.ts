@@ -2,7 +2,7 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { randomInt, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
@@ -10,6 +10,7 @@ import { promisify } from 'node:util';
 import { CertificateAuthority } from '../fakes/peers/certificates.ts';
 import { Api } from './api.ts';
 import { type BinaryName, binary } from './binaries.ts';
+import { startNodeTunnel } from './node-tunnel.ts';
 import { AUDIT_POLICY, ServerAudit } from './server-audit.ts';
 import { until } from './until.ts';
 
@@ -19,8 +20,9 @@ const CONTROLLERS = 'deployment,replicaset,daemonset,disruption,serviceaccount,r
 /** What a real kubelet and Helm need besides. */
 const MORE_CONTROLLERS = 'job,garbagecollector,nodelifecycle,root-ca-cert-publisher';
 
-/** The one node of a whole cluster. The API server reaches a kubelet by its node's name, and this one resolves. */
-export const WHOLE_CLUSTER_NODE = 'localhost';
+/** The one node of a whole cluster, and the address of every test machine. */
+export const WHOLE_CLUSTER_NODE = 'worker-1';
+const MACHINE_ADDRESS = '10.0.2.100';
 
 /** Admission plugins that would change the objects of a test, or need a controller. */
 const MUTATING_PLUGINS =
@@ -37,6 +39,7 @@ interface Ports {
   readonly api: number;
   readonly etcd: number;
   readonly etcdPeers: number;
+  readonly kubelet: number;
 }
 
 /** Real etcd, kube-apiserver (RBAC, the default admission plugins, an audit log) and kube-controller-manager on the loopback. */
@@ -50,6 +53,7 @@ export class ControlPlane {
   readonly #ports: Ports;
   readonly #extent: Extent;
   #serverFlags: Flags = {};
+  #tunnel: Server | undefined;
 
   /** `admission`: settings for admission plugins, as the `plugins` of an AdmissionConfiguration. */
   static async start(admission: readonly object[] = [], serverFlags: Flags = {}): Promise<ControlPlane> {
@@ -74,10 +78,16 @@ export class ControlPlane {
     extent: Extent,
     serverFlags: Flags = {},
   ): Promise<ControlPlane> {
-    const ports = { api: await freePort(), etcd: await freePort(), etcdPeers: await freePort() };
+    const ports = {
+      api: await freePort(),
+      etcd: await freePort(),
+      etcdPeers: await freePort(),
+      kubelet: await freePort(),
+    };
     const plane = new ControlPlane(ports, admission, extent);
     plane.#serverFlags = serverFlags;
     try {
+      if (extent === 'whole') await plane.#startTunnel();
       plane.#startEtcd();
       await plane.#startServers();
       return plane;
@@ -115,6 +125,11 @@ export class ControlPlane {
     };
     for (const [name, text] of Object.entries(files)) writeFileSync(this.#path(name), text);
     this.api = new Api(`https://127.0.0.1:${ports.api}`, this.#authority.certificate, token);
+  }
+
+  /** Where on the loopback the API server of a whole cluster finds its kubelet. */
+  get kubeletPort(): number {
+    return this.#ports.kubelet;
   }
 
   /** The text of a kubeconfig for this server with the given `user`. */
@@ -180,7 +195,14 @@ export class ControlPlane {
   async stop(): Promise<void> {
     this.api.close();
     for (const name of [...this.#running.keys()].reverse()) await this.#kill(name);
+    this.#tunnel?.close();
     rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  async #startTunnel(): Promise<void> {
+    const { server, serverFlags } = await startNodeTunnel(this.folder, MACHINE_ADDRESS, this.#ports.kubelet);
+    this.#tunnel = server;
+    this.#serverFlags = serverFlags;
   }
 
   #startEtcd(): void {

@@ -5,21 +5,19 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 
-/** From a range for documentation. It only names the node to the tunnel, and is never dialled. */
-export const NODE_ADDRESS = '203.0.113.3';
-
 /**
  * The API server's way to the test's kubelet. A Node with a loopback address is not proxied to, so the server is set up like
  * that of a managed cluster: its traffic to nodes goes to an egress proxy on a Unix socket. This one leads to `kubeletPort` on
- * the loopback and nowhere else. The caller closes the server.
+ * the loopback and nowhere else; `nodeAddress` only names the node, and is never dialled. The caller closes the server.
  */
 export async function startNodeTunnel(
   folder: string,
+  nodeAddress: string,
   kubeletPort: number,
 ): Promise<{ readonly server: Server; readonly serverFlags: Readonly<Record<string, string>> }> {
   const udsName = join(folder, 'egress.sock');
   const server = createServer().on('connect', ({ url }, client) => {
-    if (url !== `${NODE_ADDRESS}:${kubeletPort}`) {
+    if (url !== `${nodeAddress}:${kubeletPort}`) {
       client.destroy();
       return;
     }
@@ -37,5 +35,8 @@ export async function startNodeTunnel(
       egressSelections: [{ name: 'cluster', connection }],
     }),
   );
-  return { server, serverFlags: { 'egress-selector-config-file': file } };
+  return {
+    server,
+    serverFlags: { 'egress-selector-config-file': file, 'kubelet-preferred-address-types': 'InternalIP' },
+  };
 }

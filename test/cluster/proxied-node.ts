@@ -7,7 +7,7 @@ import { CertificateAuthority } from '../fakes/peers/certificates.ts';
 import { KubeletServer, sendJson } from '../fakes/peers/kubelet-server.ts';
 import type { Api } from './api.ts';
 import { ControlPlane } from './control-plane.ts';
-import { NODE_ADDRESS, startNodeTunnel } from './node-tunnel.ts';
+import { startNodeTunnel } from './node-tunnel.ts';
 import { until } from './until.ts';
 
 interface ApiPod {
@@ -15,6 +15,8 @@ interface ApiPod {
   readonly spec: { readonly priority: number; readonly containers: readonly { readonly name: string }[] };
 }
 
+/** From a range for documentation. */
+const NODE_ADDRESS = '203.0.113.3';
 const MIB = 1024 * 1024;
 const CAPACITY_BYTES = 10_240 * MIB;
 const DAEMONS_BYTES = 600 * MIB;
@@ -60,7 +62,7 @@ export async function startProxiedCluster(name: string): Promise<ProxiedCluster>
   const kubelet = await KubeletServer.start({
     serving: new CertificateAuthority().issue({ commonName: name, use: 'server' }),
   });
-  const { server, serverFlags } = await startNodeTunnel(folder, kubelet.port);
+  const { server, serverFlags } = await startNodeTunnel(folder, NODE_ADDRESS, kubelet.port);
   let plane: ControlPlane | undefined;
   const stop = async (): Promise<void> => {
     await plane?.stop();

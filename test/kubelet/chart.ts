@@ -1,7 +1,12 @@
 // What a user of the Helm chart meets in the first week, on one node of a whole cluster.
+import { execFile } from 'node:child_process';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 import { expect } from 'vitest';
+import { binary } from '../cluster/binaries.ts';
 import type { ControlPlane } from '../cluster/control-plane.ts';
 import { CHART, helm } from '../cluster/helm.ts';
+import { BINARY } from '../e2e/support/binary.ts';
 import { type KubeletNode, PODS } from './kubelet-node.ts';
 import { MIB, type Pod } from './objects.ts';
 
@@ -84,6 +89,16 @@ export class ChartOnNode {
     expect(plan).toContain('driver systemd');
     expect(plan).toMatch(/^default\/report +Burstable\n +\(pod\) +low +16Mi /m);
     expect(await inPod('rank')).toMatch(/default\/report +.* 4\d(\.\d)?Mi /);
+    const { folder } = this.#plane;
+    const env = { PATH: dirname(binary('kubectl')), HOME: folder, KUBECONFIG: join(folder, 'kubeconfig') };
+    const fromLaptop = async (...args: readonly string[]): Promise<string> =>
+      (
+        await promisify(execFile)(process.execPath, [BINARY, ...args, '--from-cluster', this.#node.name], {
+          env,
+        })
+      ).stdout;
+    expect(await fromLaptop('rank')).toContain('default/report');
+    expect(await fromLaptop('check', '--profile', 'protect')).toContain('The configuration is valid');
   }
 
   /** The only replica under a budget leaks beside a small BestEffort pod, whose memory would not last a second. */

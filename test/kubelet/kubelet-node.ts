@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Api } from '../cluster/api.ts';
 import { binary } from '../cluster/binaries.ts';
-import { type ControlPlane, freePort, WHOLE_CLUSTER_NODE } from '../cluster/control-plane.ts';
+import { type ControlPlane, WHOLE_CLUSTER_NODE } from '../cluster/control-plane.ts';
 import { until } from '../cluster/until.ts';
 import { KernelFailure } from '../kernel/machine/guest-process.ts';
 import { Machine } from '../kernel/machine/machine.ts';
@@ -99,7 +99,7 @@ export class KubeletNode {
   ): Promise<Result> {
     const socket = join(plane.folder, `${options.name}.sock`);
     const control = `${socket}.control`;
-    const port = options.name === WHOLE_CLUSTER_NODE ? await freePort() : undefined;
+    const port = options.name === WHOLE_CLUSTER_NODE ? plane.kubeletPort : undefined;
     const configuration = { ...(port !== undefined && servingOn(port)), ...options.configuration };
     const hardware = {
       linux: options.linux ?? '6.12',
