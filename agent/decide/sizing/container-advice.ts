@@ -175,6 +175,10 @@ function adviceOf(
     history.isGrowing === true
       ? ' It was still growing, so look for a leak first: that outgrows any size.'
       : '';
+  const ofPod =
+    history.requestBytes === undefined && resize?.limitBytes !== undefined
+      ? ' If the pod has a limit of its own, raise that too: none of its containers may have more.'
+      : '';
   const since = history.watchedMs === 0 ? undefined : new Date(firstSeenMs).toISOString();
   return {
     code,
@@ -183,7 +187,7 @@ function adviceOf(
     pod,
     container,
     workload: { kind, name: workload },
-    sentence: `It ${what} (${basis}${gone}).${leak}`,
+    sentence: `It ${what} (${basis}${gone}).${leak}${ofPod}`,
     evidence: { ...evidence, since, until: since && new Date(lastSeenMs).toISOString() },
     suggested: resize === undefined ? null : { ...resize, paste: pasteOf(history, resize) },
   };

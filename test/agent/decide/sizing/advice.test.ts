@@ -108,6 +108,13 @@ describe('the advice for a container', () => {
     expect(told(parts)).toBe(expected);
   });
 
+  it('tells of the limit of a pod that has resources of its own', () => {
+    const sentence = (requestBytes?: bigint) =>
+      containerAdvice(history({ requestBytes, limitBytes: mi(410) }), DAY_MS)?.sentence;
+    expect(sentence(undefined)).toContain('If the pod has a limit of its own, raise that too');
+    expect(sentence(mi(410))).not.toContain('of its own');
+  });
+
   it('says what it rests on, and warns of a leak', () => {
     const leaker = history({ heldBytes: mi(600), watchedMs: 600_000, isGone: true, isGrowing: true });
     expect(containerAdvice(leaker, DAY_MS)?.sentence).toBe(
