@@ -93,8 +93,6 @@ async function rowOf(program: Program, run: Run): Promise<readonly string[]> {
   const limitMib = Math.min(fromLow.limitMib, fromHigh.limitMib);
   const requestMib = Math.min(fromLow.requestMib, fromHigh.requestMib);
   const checked = await run({ program, aim: 'check', requestMib, limitMib });
-  const second = isThrashing(checked) ? await run({ program, aim: 'check', ...advised(checked) }) : undefined;
-  const again = second === undefined ? '' : `; then advised ${second.requestMib}: ${fateOf(second)}`;
   const heldMib = Math.max(low.heldMib, high.heldMib);
   const shortMib = Math.floor(requestMib / SHORT_DIVISOR);
   const short =
@@ -108,10 +106,16 @@ async function rowOf(program: Program, run: Run): Promise<readonly string[]> {
     program,
     String(heldMib),
     `${fromLow.requestMib}, ${fromHigh.requestMib}`,
-    fateOf(checked) + again,
+    `${fateOf(checked)}${isThrashing(checked) ? await costOfRereading(checked, run) : ''}`,
     short,
     sampled.join(', '),
   ];
+}
+
+/** Beside the same neighbour, against a request that is far too high. */
+async function costOfRereading({ program, tookMs }: Result, run: Run): Promise<string> {
+  const ample = await run({ program, aim: 'check', ...FAR_TOO_HIGH });
+  return `; ${(tookMs / ample.tookMs).toFixed(2)} times as long as with ${ample.requestMib} (${fateOf(ample)})`;
 }
 
 function advised({ advice, requestMib, limitMib }: Result): Size {
