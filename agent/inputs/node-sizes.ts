@@ -1,5 +1,6 @@
 import { absoluteAllocatableBytes } from '../../cgroup/memory-qos/allocatable.ts';
-import { flatKeyedValue } from '../../cgroup/tree/parse.ts';
+import { textOf } from '../../cgroup/tree/file-tree.ts';
+import { anonAndSharedBytes } from '../../cgroup/tree/parse.ts';
 import { derivedThresholds } from '../../config/eviction/derived.ts';
 import { PROTECT } from '../../config/nodeqos/profile.ts';
 import { amountIn } from '../../config/numbers/percent.ts';
@@ -54,12 +55,7 @@ export function loadNodeSizes(node: LoadedNode, context: LoadContext): Omit<Node
 function outsideBytesOf(node: LoadedNode): bigint | undefined {
   const { root, layout } = node;
   if (root === undefined) return loadOutsideBytes(node);
-  const heldIn = (path: string): bigint | undefined => {
-    const read = root.cgroups.readFile(path);
-    const text = read.kind === 'read' ? read.text : '';
-    const anon = flatKeyedValue(text, 'anon');
-    return anon === undefined ? undefined : anon + (flatKeyedValue(text, 'shmem') ?? 0n);
-  };
+  const heldIn = (path: string): bigint | undefined => anonAndSharedBytes(textOf(root.cgroups, path));
   const [all, ofPods] = [heldIn('memory.stat'), heldIn(`${layout.kubepods}/memory.stat`)];
   return all === undefined || ofPods === undefined || findStrayProcesses(root.cgroups) !== undefined
     ? undefined

@@ -1,5 +1,5 @@
 import { compareBytewise } from '../byte-order.ts';
-import type { FileTree } from '../tree/file-tree.ts';
+import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { parseLimit } from '../tree/memory-files.ts';
 import type { DesiredValue } from './model.ts';
 
@@ -69,8 +69,7 @@ export function currentClaims(cgroup: string, tree: Pick<FileTree, 'readFile'>):
 }
 
 function finiteLimit(tree: Pick<FileTree, 'readFile'>, path: string): bigint | undefined {
-  const read = tree.readFile(path);
-  const limit = read.kind === 'read' ? parseLimit(read.text) : undefined;
+  const limit = parseLimit(textOf(tree, path));
   return limit === 'max' ? undefined : limit;
 }
 

@@ -27,6 +27,12 @@ export interface FileTree {
   nameOf(path: string): string;
 }
 
+/** Empty if the file cannot be read, which every parser takes as unknown. Not for a reader that has to say why. */
+export function textOf(tree: Pick<FileTree, 'readFile'>, path: string): string {
+  const read = tree.readFile(path);
+  return read.kind === 'read' ? read.text : '';
+}
+
 /** The part of a tree below a directory, as a tree of its own. */
 export function subtree(tree: FileTree, directory: string): FileTree {
   const below = (path: string): string => (path === '' ? directory : `${directory}/${path}`);

@@ -196,3 +196,9 @@ function averages(
     totalUs: BigInt(total),
   };
 }
+
+/** From memory.stat: what reclaim can take only to swap. */
+export function anonAndSharedBytes(stat: string): bigint | undefined {
+  const anon = flatKeyedValue(stat, 'anon');
+  return anon === undefined ? undefined : anon + (flatKeyedValue(stat, 'shmem') ?? 0n);
+}

@@ -1,6 +1,6 @@
 // Where a runtime has put the processes of a container, as far as the tree shows it.
 import { MIB } from '../../config/numbers/bytes.ts';
-import type { FileTree } from './file-tree.ts';
+import { type FileTree, textOf } from './file-tree.ts';
 import { parseCgroupEvents, parseCounter } from './parse.ts';
 import { CRUN_SUBGROUP, isMonitor } from './runtimes.ts';
 
@@ -43,9 +43,4 @@ export function childCgroups(tree: PlacementTree, cgroup: string): readonly stri
 /** Whether a cgroup is known to have processes, in it or below. */
 export function hasProcesses(tree: PlacementTree, cgroup: string): boolean {
   return parseCgroupEvents(textOf(tree, `${cgroup}/cgroup.events`)).populated === true;
-}
-
-function textOf(tree: PlacementTree, path: string): string {
-  const read = tree.readFile(path);
-  return read.kind === 'read' ? read.text : '';
 }

@@ -1,5 +1,5 @@
 import { effectiveOfChildren } from '../memory-qos/effective.ts';
-import type { FileTree } from './file-tree.ts';
+import { type FileTree, textOf } from './file-tree.ts';
 import { parseLimit } from './memory-files.ts';
 import { flatKeyedValue, parseCounter } from './parse.ts';
 
@@ -128,8 +128,7 @@ export class ReclaimableScan {
     const path = `${cgroup}/${file}`;
     const known = this.#texts.get(path);
     if (known !== undefined) return known;
-    const read = this.#tree.readFile(path);
-    const text = read.kind === 'read' ? read.text : '';
+    const text = textOf(this.#tree, path);
     this.#texts.set(path, text);
     return text;
   }

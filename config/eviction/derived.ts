@@ -1,5 +1,5 @@
 // The hard memory thresholds of the profile protect: ahead of the kubelet's by a margin that fits the node.
-import { GIB, greatest, least, MIB } from '../numbers/bytes.ts';
+import { GIB, greatest, least, MIB, roundedUpTo } from '../numbers/bytes.ts';
 import { amountIn } from '../numbers/percent.ts';
 import type { Amount, Signal, Threshold, ThresholdBasis } from '../signal.ts';
 import { defined } from '../text/defined.ts';
@@ -37,7 +37,7 @@ export function derivedThresholds(
   const hardOf = (signal: Signal): readonly Threshold[] =>
     ofKubelet.filter((one) => one.signal === signal && one.type === 'hard');
   const [ofNode, ofPods] = [hardOf('memory.available'), hardOf('allocatableMemory.available')];
-  const kernelBytes = node.kernelBytes && roundedUp(node.kernelBytes, KERNEL_STEP_BYTES);
+  const kernelBytes = node.kernelBytes && roundedUpTo(node.kernelBytes, KERNEL_STEP_BYTES);
   // What the kernel holds for pods is charged to kubepods, and so counted in that signal.
   const forPods = basisOf(ofPods, { capacityBytes: node.podsLimitBytes ?? node.capacityBytes }, availability);
   const limitBytes = availability === 'honest' ? node.limitBytes : undefined;
@@ -79,7 +79,7 @@ function basisOf(
 function marginOf(capacityBytes: bigint | undefined): bigint {
   if (capacityBytes === undefined) return MARGIN.leastBytes;
   const share = greatest(MARGIN.leastBytes, (capacityBytes * MARGIN.percent) / 100n);
-  return roundedUp(least(share, MARGIN.mostBytes, capacityBytes / MARGIN_PARTS), MIB);
+  return roundedUpTo(least(share, MARGIN.mostBytes, capacityBytes / MARGIN_PARTS), MIB);
 }
 
 function threshold(signal: Signal, replaced: readonly Threshold[], basis: ThresholdBasis): Threshold {
@@ -89,16 +89,12 @@ function threshold(signal: Signal, replaced: readonly Threshold[], basis: Thresh
     id: `${signal} hard derived`,
     signal,
     type: 'hard',
-    value: { quantity: roundedUp(greatest(kubeletBytes, kernelBytes), MIB) + marginBytes },
+    value: { quantity: roundedUpTo(greatest(kubeletBytes, kernelBytes), MIB) + marginBytes },
     gracePeriodMs: 0,
     minReclaim: replaced[0]?.minReclaim ?? null,
     derived: false,
     basis,
   };
-}
-
-function roundedUp(bytes: bigint, stepBytes: bigint): bigint {
-  return ((bytes + stepBytes - 1n) / stepBytes) * stepBytes;
 }
 
 /**

@@ -10,6 +10,10 @@ export function greatest(first: bigint, ...others: readonly bigint[]): bigint {
   return others.reduce((a, b) => (b > a ? b : a), first);
 }
 
+export function roundedUpTo(bytes: bigint, stepBytes: bigint): bigint {
+  return ((bytes + stepBytes - 1n) / stepBytes) * stepBytes;
+}
+
 const UNITS = ['Ki', 'Mi', 'Gi', 'Ti', 'Pi', 'Ei'] as const;
 
 /** Formats bytes: 400Mi, 22.1Mi, -1.5Gi, 512 bytes. Rounded to one decimal, which is omitted if it is 0. */

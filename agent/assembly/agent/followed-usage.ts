@@ -11,9 +11,9 @@ import type { DesiredValue, QosInputs, QosPod } from '../../../cgroup/memory-qos
 import { type CacheUse, parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
 import { plannedProtection } from '../../../cgroup/memory-qos/protection.ts';
 import { releaseRules } from '../../../cgroup/memory-qos/releases.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { floorToPage } from '../../../cgroup/tree/memory-files.ts';
-import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
+import { anonAndSharedBytes, parseCounter } from '../../../cgroup/tree/parse.ts';
 import { greatest, humanLimit, least, MIB } from '../../../config/numbers/bytes.ts';
 import { rootLimitBytes } from '../../observe/node/nested-root.ts';
 
@@ -95,7 +95,7 @@ export class UsageFollower {
   }
 
   #read(totals: Totals, atMs: number): void {
-    const minOf = (cgroup: string): bigint => parseCounter(this.#text(`${cgroup}/memory.min`)) ?? 0n;
+    const minOf = (cgroup: string): bigint => parseCounter(textOf(this.#tree, `${cgroup}/memory.min`)) ?? 0n;
     const node = followNode(
       this.#last?.node,
       { atMs, pods: this.#pods.map((pod) => this.#readPod(pod)), rooms: this.#rooms(totals) },
@@ -120,17 +120,15 @@ export class UsageFollower {
 
   #totals(): Totals {
     const { kubepods } = this.#inputs.layout;
-    const stat = this.#text('memory.stat');
-    const anon = flatKeyedValue(stat, 'anon');
     return {
-      kubepods: this.#useOf(kubepods, this.#text(`${kubepods}/memory.current`)),
-      takenBytes: anon === undefined ? undefined : anon + (flatKeyedValue(stat, 'shmem') ?? 0n),
+      kubepods: this.#useOf(kubepods, textOf(this.#tree, `${kubepods}/memory.current`)),
+      takenBytes: anonAndSharedBytes(textOf(this.#tree, 'memory.stat')),
     };
   }
 
   #rooms({ kubepods, takenBytes }: Totals): readonly (Room | undefined)[] {
     const { layout, node } = this.#inputs;
-    const limitBytes = parseCounter(this.#text(`${layout.kubepods}/memory.max`));
+    const limitBytes = parseCounter(textOf(this.#tree, `${layout.kubepods}/memory.max`));
     return [
       room(node.capacityBytes, takenBytes),
       room(rootLimitBytes(this.#tree), takenBytes),
@@ -139,12 +137,11 @@ export class UsageFollower {
   }
 
   #useOf(cgroup: string, current: string): CacheUse | undefined {
-    return parseCacheUse(current, this.#text(`${cgroup}/memory.stat`), this.#inputs.node.pageSizeBytes);
-  }
-
-  #text(path: string): string {
-    const read = this.#tree.readFile(path);
-    return read.kind === 'read' ? read.text : '';
+    return parseCacheUse(
+      current,
+      textOf(this.#tree, `${cgroup}/memory.stat`),
+      this.#inputs.node.pageSizeBytes,
+    );
   }
 }
 

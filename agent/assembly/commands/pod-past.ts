@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs';
+import { textOf } from '../../../cgroup/tree/file-tree.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import { type EvictionReport, evictionReport } from '../../decide/explain/eviction-report.ts';
 import { happenedSentences, statusPast } from '../../decide/explain/happened.ts';
@@ -54,8 +55,7 @@ function strainOf(pod: Pod | undefined, node: LoadedNode | undefined): readonly 
   const sampled = { tree: node.root.cgroups, layout: node.layout, pageSizeBytes: node.machine.pageSizeBytes };
   return readContainers(sampled, [pod], 0).map(({ container, cgroup, latest }) => {
     const { currentBytes, highEvents, stalledUs, refaultedBytes } = latest;
-    const read = sampled.tree.readFile(`${cgroup}/memory.high`);
-    const highBytes = read.kind === 'read' ? parseCounter(read.text) : undefined;
+    const highBytes = parseCounter(textOf(sampled.tree, `${cgroup}/memory.high`));
     return {
       container: container.name,
       highEvents,

@@ -1,6 +1,8 @@
 // Values that a container is meant to have and that cannot reach its processes.
+
 import { containerValues, podValues } from '../../../cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosContainer, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
+import { textOf } from '../../../cgroup/tree/file-tree.ts';
 import {
   compareLimits,
   isProtectionFile,
@@ -60,8 +62,7 @@ function canBeOverruled({ file, desired }: DesiredValue, isRecursive: boolean | 
 }
 
 function isOverruled({ file, desired }: DesiredValue, child: string, tree: PlacementTree): boolean {
-  const read = tree.readFile(`${child}/${file}`);
-  const own = read.kind === 'read' ? parseLimit(read.text) : undefined;
+  const own = parseLimit(textOf(tree, `${child}/${file}`));
   if (own === undefined) return false;
   if (file === 'memory.swap.max') return compareLimits(own, desired) < 0;
   return own === (file === 'memory.oom.group' ? 1n : 0n);

@@ -2,7 +2,7 @@
 // below what it may use, and already does use.
 import type { QosContainer, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
 import { containerHigh, podHigh } from '../../../cgroup/memory-qos/throttling-overrides.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
 import { isPositive, type Quantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
@@ -92,8 +92,7 @@ export function withCgroupLimits(pod: QosPod, { inputs, tree }: CgroupLimitInput
   const inForce = <T extends QosPod | QosContainer>(part: T, whose: string): T => {
     const { cgroup, limitBytes } = part;
     if (cgroup === null || limitBytes === null) return part;
-    const read = tree.readFile(`${cgroup}/memory.max`);
-    const max = read.kind === 'read' ? parseLimit(read.text) : undefined;
+    const max = parseLimit(textOf(tree, `${cgroup}/memory.max`));
     if (max === undefined) return part;
     if (max === 'max' ? pod.isResizing !== true : max <= limitBytes + limitBytes / WELL_ABOVE_DIVISOR)
       return part;

@@ -1,6 +1,6 @@
 import { neededBytes, wouldStall } from '../../../cgroup/memory-qos/stall.ts';
 import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import type { MemoryUse } from '../../model/memory-use.ts';
 import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
@@ -60,13 +60,10 @@ export function throttlingOutlook(
 }
 
 function useInTree(cgroup: string, tree: FileTree | undefined): MemoryUse | undefined {
-  const textOf = (file: string): string => {
-    const read = tree?.readFile(`${cgroup}/${file}`);
-    return read?.kind === 'read' ? read.text : '';
-  };
-  const usedBytes = parseCounter(textOf('memory.current'));
+  const text = (file: string): string => (tree === undefined ? '' : textOf(tree, `${cgroup}/${file}`));
+  const usedBytes = parseCounter(text('memory.current'));
   if (usedBytes === undefined) return undefined;
-  const needed = neededBytes(usedBytes, textOf('memory.stat'));
+  const needed = neededBytes(usedBytes, text('memory.stat'));
   return needed === undefined
     ? { usedBytes, neededAtMostBytes: usedBytes }
     : { usedBytes, neededBytes: needed };

@@ -1,4 +1,4 @@
-import { GIB, greatest, MIB } from '../../../config/numbers/bytes.ts';
+import { GIB, greatest, MIB, roundedUpTo } from '../../../config/numbers/bytes.ts';
 
 const LEAST_BYTES = 16n * MIB;
 const LEAST_STEP_BYTES = 2n * MIB;
@@ -12,7 +12,7 @@ export function percentOf(bytes: bigint, percent: bigint): bigint {
 export function roundedUp(bytes: bigint): bigint {
   let stepBytes = LEAST_STEP_BYTES;
   while (stepBytes * STEPS <= bytes) stepBytes *= 2n;
-  return greatest(((bytes + stepBytes - 1n) / stepBytes) * stepBytes, LEAST_BYTES);
+  return greatest(roundedUpTo(bytes, stepBytes), LEAST_BYTES);
 }
 
 /** An exact quantity, as a manifest takes it. */

@@ -11,7 +11,7 @@ export function heldBytes({ anonBytes, sharedBytes, kernelBytes, swapBytes }: Co
 }
 
 /** The samples of the last minute after another one. */
-export function withSample(
+export function nextMinute(
   minute: readonly ContainerSample[],
   sample: ContainerSample,
 ): readonly ContainerSample[] {

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { neededBytes } from '../../../cgroup/memory-qos/stall.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { compareLimits, type Limit, parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { flatKeyedValue, parseCounter, parsePressure, workingSetInText } from '../../../cgroup/tree/parse.ts';
@@ -113,8 +113,7 @@ export class MitigationReader {
 
   /** Empty if it cannot be read, which every parser takes as unknown. */
   #text(cgroup: string, file: string): string {
-    const read = this.#cgroups.readFile(`${cgroup}/${file}`);
-    return read.kind === 'read' ? read.text : '';
+    return textOf(this.#cgroups, `${cgroup}/${file}`);
   }
 }
 

@@ -1,4 +1,4 @@
-import type { DirectoryRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type DirectoryRead, type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import {
   flatKeyedValue,
@@ -85,7 +85,7 @@ const MIN_LEFT_BYTES = 1n << 20n;
  */
 function leftBehind(cgroups: FileTree, pod: Pod, cgroup: string, swap: SwapUse): PodUsage | undefined {
   if (mayFillHostTmpfs(pod)) return undefined;
-  const sharedBytes = flatKeyedValue(textOf(cgroups, `${cgroup}/memory.stat`) ?? '', 'shmem') ?? 0n;
+  const sharedBytes = flatKeyedValue(textOf(cgroups, `${cgroup}/memory.stat`), 'shmem') ?? 0n;
   const swapped = readSwap(cgroups, cgroup, swap);
   if (sharedBytes + (swapped.swapBytes ?? 0n) < MIN_LEFT_BYTES) return undefined;
   return {
@@ -143,7 +143,7 @@ function readSwap(cgroups: FileTree, cgroup: string, swap: SwapUse): PodUsage {
 
 function readTasks(cgroups: FileTree, cgroup: string, detail: UsageDetail): PodUsage {
   if (detail === 'memory') return {};
-  const taskCount = parseCounter(textOf(cgroups, `${cgroup}/pids.current`) ?? '');
+  const taskCount = parseCounter(textOf(cgroups, `${cgroup}/pids.current`));
   // Without the pids controller, processes stand in for tasks.
   const processCount =
     detail === 'full' || taskCount === undefined
@@ -175,21 +175,16 @@ function containerWorkingSets(
 
 /** undefined if a number cannot be read. */
 function workingSetOf(cgroups: FileTree, cgroup: string): bigint | undefined {
-  const current = parseCounter(textOf(cgroups, `${cgroup}/memory.current`) ?? '');
+  const current = parseCounter(textOf(cgroups, `${cgroup}/memory.current`));
   return workingSetInText(current, textOf(cgroups, `${cgroup}/memory.stat`));
 }
 
 /** Pages in the swap cache are in memory too, and so in the working set. */
 function swappedBytes(cgroups: FileTree, cgroup: string): bigint | undefined {
-  const bytes = parseCounter(textOf(cgroups, `${cgroup}/memory.swap.current`) ?? '');
+  const bytes = parseCounter(textOf(cgroups, `${cgroup}/memory.swap.current`));
   if (bytes === undefined || bytes === 0n) return bytes;
-  const cached = flatKeyedValue(textOf(cgroups, `${cgroup}/memory.stat`) ?? '', 'swapcached') ?? 0n;
+  const cached = flatKeyedValue(textOf(cgroups, `${cgroup}/memory.stat`), 'swapcached') ?? 0n;
   return bytes > cached ? bytes - cached : 0n;
-}
-
-function textOf(cgroups: FileTree, path: string): string | undefined {
-  const read = cgroups.readFile(path);
-  return read.kind === 'read' ? read.text : undefined;
 }
 
 /** The processes in a cgroup and below it, as the kubelet counts them: without their threads. */

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { endianness } from 'node:os';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { defined } from '../../../config/text/defined.ts';
 import type { HugepageReservation, Nesting } from '../../model/node.ts';
@@ -142,8 +142,7 @@ export function readBootId(files: FileTree): string | undefined {
 }
 
 function readWord(files: FileTree, path: string): string | undefined {
-  const read = files.readFile(path);
-  const word = read.kind === 'read' ? read.text.trim() : '';
+  const word = textOf(files, path).trim();
   return word === '' ? undefined : word;
 }
 

@@ -1,6 +1,6 @@
 // A node that is itself a container (kind, minikube, k3d, LXC). The root of its cgroups is an ordinary cgroup of the host, and
 // most of /proc describes that host.
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import { greatest, least } from '../../../config/numbers/bytes.ts';
 import type { Nesting } from '../../model/node.ts';
@@ -32,6 +32,5 @@ export function swapFreeWithin(cgroups: FileTree, freeBytes: bigint): bigint | u
 
 /** Undefined for `max` too. */
 function counterIn(cgroups: FileTree, file: string): bigint | undefined {
-  const read = cgroups.readFile(file);
-  return read.kind === 'read' ? parseCounter(read.text) : undefined;
+  return parseCounter(textOf(cgroups, file));
 }

@@ -1,4 +1,4 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { parseCounter, parsePressure } from '../../../cgroup/tree/parse.ts';
@@ -165,11 +165,10 @@ export interface ProcNumbers {
 
 /** Reads /proc below a node's root. Throws nothing. */
 export function readProc(files: FileTree): ProcNumbers {
-  const loadavg = textOf(files, 'proc/loadavg');
   return {
     pidMax: counterOf(files, 'proc/sys/kernel/pid_max'),
     threadsMax: counterOf(files, 'proc/sys/kernel/threads-max'),
-    tasks: loadavg === undefined ? undefined : parseTasks(loadavg),
+    tasks: parseTasks(textOf(files, 'proc/loadavg')),
     memoryPressure: pressureIn(files, MACHINE_PRESSURE),
   };
 }
@@ -192,18 +191,11 @@ export function readMemoryPressure({ files, cgroups }: NodeRoot, { nesting }: Ma
 
 /** A file that is missing, and one that opens and then answers EOPNOTSUPP (psi=0), both mean that there is none: absent, never 0. */
 function pressureIn(files: FileTree, path: string): Pressure | undefined {
-  const text = textOf(files, path);
-  const { some, full } = (text === undefined ? undefined : parsePressure(text)) ?? {};
+  const { some, full } = parsePressure(textOf(files, path)) ?? {};
   if (some === undefined) return undefined;
   return full === undefined ? { some } : { some, full };
 }
 
 function counterOf(files: FileTree, path: string): bigint | undefined {
-  const text = textOf(files, path);
-  return text === undefined ? undefined : parseCounter(text);
-}
-
-function textOf(files: FileTree, path: string): string | undefined {
-  const read = files.readFile(path);
-  return read.kind === 'read' ? read.text : undefined;
+  return parseCounter(textOf(files, path));
 }

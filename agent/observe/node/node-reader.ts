@@ -1,3 +1,4 @@
+import { textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import { isPopulated } from '../../../cgroup/tree/populated.ts';
@@ -30,8 +31,7 @@ export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): 
     memAvailableBytes: () =>
       withArc(readMeminfo(root.files).get('MemAvailable'), { arcBytes: readArcBytes(root.files) }),
     podsUsageBytes: () => {
-      const read = root.cgroups.readFile(`${layout.kubepods}/memory.current`);
-      return read.kind === 'read' ? parseCounter(read.text) : undefined;
+      return parseCounter(textOf(root.cgroups, `${layout.kubepods}/memory.current`));
     },
     pods: (nowMs): CachedPods => pods.read(nowMs),
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),

@@ -1,4 +1,4 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
 import { withOomFigures } from '../../decide/node/last-minute.ts';
@@ -99,9 +99,9 @@ export class OomKills {
 
   /** Returns how often the cgroup's own limit has been breached. */
   #noteOwnBreach(cgroup: string, known: Tally, found: Findings): number {
-    const ownOoms = Number(flatKeyedValue(this.#textOf(`${cgroup}/memory.events.local`), 'oom') ?? 0n);
+    const ownOoms = Number(flatKeyedValue(textOf(this.#tree, `${cgroup}/memory.events.local`), 'oom') ?? 0n);
     if (ownOoms <= known.ownOoms) return known.ownOoms;
-    const limitBytes = parseCounter(this.#textOf(`${cgroup}/memory.max`));
+    const limitBytes = parseCounter(textOf(this.#tree, `${cgroup}/memory.max`));
     found.breaches.push({ cgroup, times: ownOoms - known.ownOoms, isOwn: true, limitBytes });
     return ownOoms;
   }
@@ -129,10 +129,5 @@ export class OomKills {
     return kills === undefined
       ? undefined
       : { kills: Number(kills), ooms: ooms === undefined ? undefined : Number(ooms) };
-  }
-
-  #textOf(path: string): string {
-    const read = this.#tree.readFile(path);
-    return read.kind === 'read' ? read.text : '';
   }
 }

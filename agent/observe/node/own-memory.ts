@@ -1,4 +1,4 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { compareLimits, type Limit, parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
 import { defined } from '../../../config/text/defined.ts';
@@ -69,11 +69,6 @@ function lowestMin(cgroups: FileTree, cgroup: string): Limit | undefined {
   return lowest;
 }
 
-function textOf(tree: FileTree, path: string): string {
-  const read = tree.readFile(path);
-  return read.kind === 'read' ? read.text : '';
-}
-
 /** Kernel memory that is neither anon nor file, and that reclaim does not free. Not every kernel lists the last two. */
 const KERNEL_KEYS = ['SUnreclaim', 'KernelStack', 'PageTables', 'SecPageTables', 'Percpu'] as const;
 
@@ -82,8 +77,7 @@ export function readHiddenMemory(root: NodeRoot): HiddenMemory | undefined {
   const meminfo = readMeminfo(root.files);
   const capacityBytes = meminfo.get('MemTotal');
   if (capacityBytes === undefined) return undefined;
-  const reserve = root.files.readFile('proc/sys/vm/min_free_kbytes');
-  const reserveKib = reserve.kind === 'read' ? parseCounter(reserve.text) : undefined;
+  const reserveKib = parseCounter(textOf(root.files, 'proc/sys/vm/min_free_kbytes'));
   // The sum is a lower bound in any case, so a part that is not listed only makes it lower.
   const kernelBytes = KERNEL_KEYS.reduce(
     (sum, key) => sum + (meminfo.get(key) ?? 0n),

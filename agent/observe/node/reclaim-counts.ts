@@ -1,6 +1,6 @@
 // /proc/pressure/memory also books the sleep at one cgroup's memory.high, and the thrashing at its memory.max. These counters move
 // only when the node, or all pods together, run short.
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { flatKeyedValue } from '../../../cgroup/tree/parse.ts';
 import type { Signal } from '../../../config/signal.ts';
@@ -55,6 +55,5 @@ function machineReclaims(files: FileTree): bigint | undefined {
 
 /** memory.events would count the limits of pods and containers too. */
 function limitHits(cgroups: FileTree, cgroup: string): bigint | undefined {
-  const read = cgroups.readFile(`${cgroup}/memory.events.local`);
-  return read.kind === 'read' ? flatKeyedValue(read.text, 'max') : undefined;
+  return flatKeyedValue(textOf(cgroups, `${cgroup}/memory.events.local`), 'max');
 }

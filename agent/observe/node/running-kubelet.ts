@@ -1,5 +1,5 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { type KubeletFlags, parseKubeletFlags } from '../../../config/kubelet/flags.ts';
 import { kubeletPids } from './kubelet-process.ts';
 
@@ -29,11 +29,6 @@ export function runningKubelet(files: FileTree): RunningKubelet | undefined {
     }
   }
   return lastSeen.get(files);
-}
-
-function textOf(files: FileTree, path: string): string {
-  const read = files.readFile(path);
-  return read.kind === 'read' ? read.text : '';
 }
 
 /**

@@ -1,3 +1,4 @@
+import { textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import { defined } from '../../../config/text/defined.ts';
@@ -40,6 +41,5 @@ function requestsOf(qosClass: QosClass, pods: readonly Pod[]): TierStats {
 function usageOf(qosClass: QosClass, root: NodeRoot, layout: CgroupLayout): bigint | undefined {
   if (qosClass === 'Guaranteed') return undefined;
   const cgroup = qosClass === 'Burstable' ? layout.burstable : layout.besteffort;
-  const read = root.cgroups.readFile(`${cgroup}/memory.current`);
-  return read.kind === 'read' ? parseCounter(read.text) : undefined;
+  return parseCounter(textOf(root.cgroups, `${cgroup}/memory.current`));
 }

@@ -1,4 +1,4 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
@@ -36,10 +36,7 @@ export async function readMemoryTree(
 }
 
 function readCgroup(tree: FileTree, cgroup: string, children: readonly MemoryReading[]): MemoryReading {
-  const text = (file: string): string => {
-    const read = tree.readFile(`${cgroup}/${file}`);
-    return read.kind === 'read' ? read.text : '';
-  };
+  const text = (file: string): string => textOf(tree, `${cgroup}/${file}`);
   return {
     cgroup,
     children,

@@ -1,6 +1,6 @@
 import { MIB } from '../../../config/numbers/bytes.ts';
 import { MINUTE_MS } from '../../../config/numbers/duration.ts';
-import { heldBytes, riseBetween, withSample } from '../../decide/sizing/samples.ts';
+import { heldBytes, nextMinute, riseBetween } from '../../decide/sizing/samples.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
 import {
@@ -112,7 +112,7 @@ function followed(
   if (isFresh && (activity === 'resting' || isCurrent())) return known;
   const sample = readSample(node, cgroup, atMs);
   if (sample === undefined) return ended(known, atMs);
-  return { pod, container, cgroup, latest: sample, minute: withSample(minute, sample) };
+  return { pod, container, cgroup, latest: sample, minute: nextMinute(minute, sample) };
 }
 
 function ended(known: WatchedContainer, atMs: number): WatchedContainer {

@@ -1,5 +1,5 @@
 import { parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { flatKeyedValue, parseCounter, parsePressure } from '../../../cgroup/tree/parse.ts';
 import { greatest } from '../../../config/numbers/bytes.ts';
@@ -98,10 +98,4 @@ function kernelBytesIn(stat: string): bigint {
     flatKeyedValue(stat, 'kernel') ??
     bytes('kernel_stack') + bytes('pagetables') + bytes('percpu') + bytes('slab');
   return greatest(kernel - bytes('slab_reclaimable'), 0n) + bytes('sock');
-}
-
-/** Empty if it cannot be read, which every parser takes as unknown. */
-function textOf(tree: FileTree, path: string): string {
-  const read = tree.readFile(path);
-  return read.kind === 'read' ? read.text : '';
 }
