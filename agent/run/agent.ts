@@ -1,5 +1,4 @@
 import type { ForecastSettings } from '../../config/nodeqos/settings.ts';
-import { defined } from '../../config/text/defined.ts';
 import { nextSampleInMs } from '../decide/eviction/lookahead.ts';
 import { withArc } from '../decide/eviction/signals/honest.ts';
 import {
@@ -239,20 +238,21 @@ export class Agent {
       tookMs: clock.nowMs() - tick.atMs,
       nextInMs: tick.nextInMs,
       readings: signals.readings,
-      ...defined({ psi: signals.psi, memAvailableBytes: signals.memAvailableBytes }),
+      psi: signals.psi,
+      memAvailableBytes: signals.memAvailableBytes,
       podCount: pods.pods?.length ?? 0,
       pending: evictions.pending,
       taints: evictions.taints.status,
       podsAgeMs: pods.pods && pods.ageMs,
       tiers: pods.pods === undefined ? [] : this.#config.tiers(pods.pods),
       decision: tick.decision,
-      ...(tick.forecasts.length === 0 ? {} : { forecasts: tick.forecasts }),
+      forecasts: tick.forecasts.length === 0 ? undefined : tick.forecasts,
       memoryQos: this.#memoryQos,
       agent: {
         ...this.#deps.processStatus(),
         mode,
         evictions: eviction.evictions,
-        ...defined({ evictionsBecause }),
+        evictionsBecause,
         ...this.#visibility.status,
         troubles: reporter.troubles,
       },

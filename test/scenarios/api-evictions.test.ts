@@ -226,6 +226,6 @@ describe('an eviction that begins', () => {
     node.used = new Map([['uid-web', 300n * MI]]);
     await node.look(0);
     expect(node.saved).toMatchObject([{ name: 'web', unfinished: { cause: { kind: 'threshold' } } }]);
-    expect(node.saved[0]?.unfinished).not.toHaveProperty('place');
+    expect(node.saved[0]?.unfinished?.place).toBeUndefined();
   });
 });

@@ -1,5 +1,4 @@
 import { API_VERSION } from '../../../config/api-version.ts';
-import { defined } from '../../../config/text/defined.ts';
 import { readStatusWithHost } from '../../assembly/commands/status.ts';
 import { availableInForce } from '../../decide/eviction/signals/own-pages.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
@@ -41,7 +40,7 @@ export const statusCommand = defineCommand({
       apiVersion: API_VERSION,
       kind: 'NodeStatus',
       ...status,
-      ...defined({ host }),
+      host,
       warnings,
     };
     printDocument(io, args.output, document, () =>

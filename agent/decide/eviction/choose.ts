@@ -1,5 +1,4 @@
 import { conditionOf, type Threshold } from '../../../config/signal.ts';
-import { defined } from '../../../config/text/defined.ts';
 import type { EvictionCandidate, PressureOrder, Withheld } from '../../model/eviction.ts';
 import type { SignalReading } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
@@ -111,8 +110,7 @@ function chooseForThreshold(threshold: Threshold, context: Context): Choice {
 }
 
 function withheld(signal: Withheld['signal'], hold: Hold, pod?: Pod): Withheld {
-  const whose = pod !== undefined && hold.kind === 'owner-limit' ? { pod: podName(pod) } : {};
-  return { signal, ...withheldFor(hold), ...whose };
+  return { signal, ...withheldFor(hold), pod: hold.kind === 'owner-limit' ? pod && podName(pod) : undefined };
 }
 
 function thresholdOrder(
@@ -145,13 +143,15 @@ function evictionCandidate(entry: RankedPod): EvictionCandidate {
     name,
     uid,
     priority,
-    ...(group === undefined || ownPriority === undefined ? {} : { group, ownPriority }),
+    group,
+    ownPriority,
     usage,
     request,
     overRequest,
-    ...(firstBecause === undefined || firstBy === undefined ? {} : { firstBecause, firstBy }),
-    ...(isPriorityUnknown && { isPriorityUnknown }),
-    ...defined({ pageCacheBytes }),
+    firstBecause,
+    firstBy,
+    isPriorityUnknown,
+    pageCacheBytes,
     evictable,
     reason,
     why,

@@ -130,11 +130,11 @@ function keysOf({
   return {
     pod: { namespace, name },
     priority,
-    ...(isPriorityUnknown && { isPriorityUnknown }),
+    isPriorityUnknown,
     usage: usage ?? undefined,
     request: request ?? undefined,
     exceeds,
-    ...(exceeds && firstBecause !== undefined ? { firstBecause } : {}),
+    firstBecause: exceeds ? firstBecause : undefined,
     over: usage === null ? 0n : usage - (request ?? 0n),
   };
 }

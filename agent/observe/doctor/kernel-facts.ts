@@ -1,7 +1,6 @@
 import { closeSync } from 'node:fs';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { parsePressure } from '../../../cgroup/tree/parse.ts';
-import { defined } from '../../../config/text/defined.ts';
 import type { KernelFacts, PressureFacts } from '../../decide/doctor/facts.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
 import type { MachineObservation } from '../node/machine.ts';
@@ -25,12 +24,10 @@ export function kernelFacts(
     isPageSizeGiven || (isSeen && machine.warnings.every(({ code }) => code !== 'page-size-unknown'));
   return {
     release: machine.kernelRelease,
-    ...defined({ memoryCapacityBytes: machine.memoryCapacityBytes }),
+    memoryCapacityBytes: machine.memoryCapacityBytes,
     nesting: machine.nesting,
-    ...defined({
-      pageSizeBytes: isKnown ? machine.pageSizeBytes : undefined,
-      swapTotalBytes: readSwapTotal(root.files),
-    }),
+    pageSizeBytes: isKnown ? machine.pageSizeBytes : undefined,
+    swapTotalBytes: readSwapTotal(root.files),
     pidfd: root.kind === 'host' && isNative(native) ? tryPidfd(native) : undefined,
   };
 }

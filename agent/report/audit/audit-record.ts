@@ -1,4 +1,3 @@
-import { defined } from '../../../config/text/defined.ts';
 import { amountsOf } from '../../decide/eviction/signals/accounting.ts';
 import { forecastEntry } from '../../decide/forecast/describe.ts';
 import { podMemoryLimitBytes } from '../../decide/pods/resources.ts';
@@ -71,15 +70,11 @@ function fieldsOf(event: AgentEvent): object {
 type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
 
 function evictionModeFields({ evictions, because, taints }: ReportedEvictionMode): object {
-  return {
-    evictions,
-    ...defined({ because }),
-    taints,
-  };
+  return { evictions, because, taints };
 }
 
 function reloadFields({ ok, changes, error }: EventOf<'reload'>): object {
-  return { ok, changes, ...defined({ error }) };
+  return { ok, changes, error };
 }
 
 /** `signal` holds only the first signal; `signals` holds all of them. */
@@ -89,12 +84,7 @@ function conditionFields({ type, status, signals }: EventOf<'condition'>): objec
 
 function writeFields(event: EventOf<'write'>): object {
   const { pod, container, cgroup, file, from, to, reason, outcome, error, writer, because } = event;
-  return {
-    ...{ pod, container, cgroup, file, from, to, reason, outcome },
-    ...defined({ error }),
-    writer,
-    ...defined({ because }),
-  };
+  return { pod, container, cgroup, file, from, to, reason, outcome, error, writer, because };
 }
 
 function oomFields(event: EventOf<'oom-kill'>): object {
@@ -115,18 +105,17 @@ function driftFields(event: EventOf<'drift'>): object {
 
 /** An eviction for a taint has no signal. */
 function withheldFields(event: EventOf<'no-eviction'>): object {
-  const limit = event.limit === undefined ? {} : { limit: event.limit };
   if (!('taint' in event)) {
     return {
       signal: event.signal,
-      ...limit,
-      ...defined({ pod: event.pod }),
+      limit: event.limit,
+      pod: event.pod,
       reason: event.reason,
       why: event.why,
     };
   }
   const { pod, taint, reason, why } = event;
-  return { ...nameFields(pod), signal: null, taint, ...limit, reason, why };
+  return { ...nameFields(pod), signal: null, taint, limit: event.limit, reason, why };
 }
 
 function nameFields({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 'uid'>): object {
@@ -151,22 +140,22 @@ function evictionFields({
     evictor,
     outcome: outcome.kind,
     ...whyOf(outcome),
-    ...(isHandedOver === true ? { handedOver: true } : {}),
+    handedOver: isHandedOver === true ? true : undefined,
     reactionMs: reactionMs === undefined ? undefined : Math.round(reactionMs),
     tookMs: Math.round(tookMs),
     graceGrantedMs: graceGrantedMs === undefined ? undefined : Math.round(graceGrantedMs),
     ...(enforced === undefined ? {} : enforcedFields(enforced)),
-    ...(isOomKilled === true ? { oomKilled: true } : {}),
-    ...defined({ warnings }),
+    oomKilled: isOomKilled === true ? true : undefined,
+    warnings,
   };
 }
 
 function enforcedFields({ frozenMs, killed, alsoFrozen }: Enforced): object {
   const others = alsoFrozen.map((one) => ({ ...nameFields(one.pod), frozenMs: Math.round(one.frozenMs) }));
   return {
-    ...(frozenMs === undefined ? {} : { frozenMs: Math.round(frozenMs) }),
-    ...defined({ killedBecause: killed && killed.because }),
-    ...(others.length === 0 ? {} : { alsoFrozen: others }),
+    frozenMs: frozenMs === undefined ? undefined : Math.round(frozenMs),
+    killedBecause: killed?.because,
+    alsoFrozen: others.length === 0 ? undefined : others,
   };
 }
 
@@ -177,7 +166,7 @@ function whyOf(outcome: EvictionOutcome): object {
     case 'unreachable':
       return { why: outcome.why };
     case 'dry-run':
-      return outcome.because === undefined ? {} : { because: outcome.because };
+      return { because: outcome.because };
     case 'gone':
       return {};
   }
@@ -200,7 +189,7 @@ function orderFields(order: EvictionOrder): object {
   const memoryLimitBytes = podMemoryLimitBytes(pod);
   return {
     ...name,
-    ...(memoryLimitBytes === null ? {} : { memoryLimitBytes }),
+    memoryLimitBytes: memoryLimitBytes ?? undefined,
     signal,
     threshold: { signal, type, value },
     ...amountsOf(cause),
@@ -216,7 +205,8 @@ function evidenceFields(evidence: EvictionEvidence = {}): object {
   const { memAvailableBytes, psi, metSinceMs, confirmedBy, growing } = evidence;
   return {
     growing,
-    ...defined({ memAvailableBytes, psi }),
+    memAvailableBytes,
+    psi,
     confirmedBy,
     metSince: metSinceMs === undefined ? undefined : new Date(metSinceMs).toISOString(),
   };

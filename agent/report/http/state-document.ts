@@ -1,5 +1,4 @@
 import { API_VERSION } from '../../../config/api-version.ts';
-import { defined } from '../../../config/text/defined.ts';
 import { amountsOf } from '../../decide/eviction/signals/accounting.ts';
 import { forecastEntry } from '../../decide/forecast/describe.ts';
 import type { SignalEntry, ThresholdEntry } from '../../decide/node/node-status.ts';
@@ -29,15 +28,16 @@ export function stateDocument(record: TickRecord, { stateDir }: StatePaths): obj
     forecasts: record.forecasts && record.forecasts.map(forecastEntry),
     conditions: decision.conditions,
     taints: pressureTaints(decision.conditions),
-    ...defined({ psi: record.psi, memAvailableBytes: record.memAvailableBytes }),
+    psi: record.psi,
+    memAvailableBytes: record.memAvailableBytes,
     agent: { ...agentView(record), ...agentMore(agent, stateDir) },
     tick: { tookMs: record.tookMs, nextInMs: record.nextInMs },
-    pods: { count: record.podCount, ...defined({ ageMs: record.podsAgeMs }) },
+    pods: { count: record.podCount, ageMs: record.podsAgeMs },
     tiers: record.tiers,
     memoryQos: record.memoryQos ?? null,
     thresholdsMet: decision.thresholdsMet.map(({ signal, type, value }) => ({ signal, type, value })),
     withheld: decision.withheld,
-    ...defined({ taintEvictions: record.taints && taintEntry(record.taints, record) }),
+    taintEvictions: record.taints && taintEntry(record.taints, record),
     pending: record.pending.map((eviction) => pendingEntry(eviction, record)),
     troubles: agent.troubles,
   };
@@ -60,7 +60,7 @@ function thresholdEntry(status: ThresholdStatus, record: TickRecord): ThresholdE
     met,
     metSinceMs: since,
     inGrace: status.inGrace,
-    ...(status.isDeferred && { deferred: true }),
+    deferred: status.isDeferred ? true : undefined,
   };
 }
 
@@ -71,7 +71,7 @@ function agentView(record: TickRecord): AgentView {
     version: agent.version,
     mode: agent.mode,
     evictions: agent.evictions,
-    ...defined({ evictionsBecause: agent.evictionsBecause }),
+    evictionsBecause: agent.evictionsBecause,
     startedAt: timeText(agent.startedAtMs),
     lastTickAt: timeText(record.wallMs),
     configurationValid: agent.configurationValid,

@@ -29,9 +29,9 @@ export function traceLine(observation: Observation, before: TraceLine | undefine
   const head = {
     atMs: observation.atMs,
     time: observation.wallMs === undefined ? undefined : new Date(observation.wallMs).toISOString(),
-    ...defined({ unlistedPods: observation.unlistedPods }),
+    unlistedPods: observation.unlistedPods,
     podsAgeMs: observation.podsAgeMs,
-    ...defined({ node: node && { hasKubelet: node.hasKubelet, kernelBytes: node.kernelBytes } }),
+    node: node && { hasKubelet: node.hasKubelet, kernelBytes: node.kernelBytes },
     signals: signalsDocument(observation.readings),
   };
   const parts = [

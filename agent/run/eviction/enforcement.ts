@@ -1,5 +1,4 @@
 import type { Signal } from '../../../config/signal.ts';
-import { defined } from '../../../config/text/defined.ts';
 import { childController, finishesWithin } from '../../deadline.ts';
 import {
   ANSWER_WITHIN_MS,
@@ -132,7 +131,7 @@ export class Enforcement {
     const own = this.#freezes.find(({ pod }) => pod === this.#eviction.pod);
     const others = this.#freezes.filter((one) => one !== own);
     return {
-      ...defined({ frozenMs: own && msOf(own) }),
+      frozenMs: own && msOf(own),
       killed: this.#killed,
       alsoFrozen: others.map((one) => ({ pod: one.pod, frozenMs: msOf(one) })),
       failures: [...this.#failures],

@@ -1,4 +1,3 @@
-import { defined } from '../../../config/text/defined.ts';
 import { starvedResource } from '../../decide/eviction/signals/usage.ts';
 import type { EvictionDecision, EvictionEvidence, EvictionOrder } from '../../model/eviction.ts';
 import type { Clock, SignalObservation } from '../../ports.ts';
@@ -39,10 +38,12 @@ function evidenceOf(
   const growing = isMemory ? grownPods?.() : undefined;
   return {
     growing: growing?.length === 0 ? undefined : growing,
-    ...defined({ memAvailableBytes, psi }),
-    confirmedBy: status?.confirmedBy === undefined ? undefined : status.confirmedBy,
-    ...(status?.metSinceMs === undefined
-      ? {}
-      : { metSinceMs: Math.round(clock.wallMs() - (clock.nowMs() - status.metSinceMs)) }),
+    memAvailableBytes,
+    psi,
+    confirmedBy: status?.confirmedBy,
+    metSinceMs:
+      status?.metSinceMs === undefined
+        ? undefined
+        : Math.round(clock.wallMs() - (clock.nowMs() - status.metSinceMs)),
   };
 }

@@ -1,5 +1,4 @@
 import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
-import { defined } from '../../../config/text/defined.ts';
 import { signalOf } from '../../decide/eviction/choose.ts';
 import { type EvictionState, podKey } from '../../decide/eviction/state/state.ts';
 import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
@@ -146,7 +145,7 @@ export class EvictionNotices {
 
 /** The outcome of an eviction in dry-run. */
 export function dryOutcome(because: string | undefined): EvictionOutcome {
-  return { kind: 'dry-run', ...defined({ because }) };
+  return { kind: 'dry-run', because };
 }
 
 function causeKey({ cause }: PressureOrder): string {

@@ -256,10 +256,10 @@ export class EvictionStep {
         tookMs: endedAtMs - startedAtMs,
         graceGrantedMs: eviction.graceGrantedMs,
         enforced,
-        ...(isOomKilled ? { isOomKilled } : {}),
-        ...(warnings.length === 0 ? {} : { warnings }),
-        ...(isFallback ? { isFallback } : {}),
-        ...(signal.aborted && outcome.kind === 'still-there' ? { isHandedOver: true } : {}),
+        isOomKilled: isOomKilled || undefined,
+        warnings: warnings.length === 0 ? undefined : warnings,
+        isFallback: isFallback || undefined,
+        isHandedOver: signal.aborted && outcome.kind === 'still-there' ? true : undefined,
       });
     }
     if (ended.length > 0 && !signal.aborted) await this.#save();
@@ -280,8 +280,8 @@ export class EvictionStep {
       ...podList(input),
       readings,
       unanswered: asked && podName(asked),
-      ...(rules.evictor.name === 'api' ? { evictsThroughApi: true } : {}),
-      ...(unlistedPods === 0 ? {} : { unlistedPods }),
+      evictsThroughApi: rules.evictor.name === 'api' ? true : undefined,
+      unlistedPods: unlistedPods === 0 ? undefined : unlistedPods,
       usage: usageNow && usageWithPending(usageNow, this.#state.pending),
       usageNow,
       layout: signals.layout,
@@ -355,7 +355,7 @@ export class EvictionStep {
       kind: 'evicting',
       order,
       evictor: evictor.name,
-      ...(isFallback ? { insteadOf: configured.name } : {}),
+      insteadOf: isFallback ? configured.name : undefined,
     });
     // Persist before any signal is sent, so that the next run knows of it if the agent is killed right after.
     await this.#save();

@@ -1,4 +1,3 @@
-import { defined } from '../../../config/text/defined.ts';
 import { podKey } from '../../decide/eviction/state/state.ts';
 import type { Context } from '../../decide/eviction/verdict/case.ts';
 import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
@@ -192,7 +191,7 @@ function statusOf(
 ): TaintEvictionStatus {
   return {
     evictions,
-    ...defined({ evictionsBecause: because }),
+    evictionsBecause: because,
     taints: taints.filter(({ effect }) => effect === 'NoExecute'),
     waiting,
   };

@@ -5,7 +5,6 @@ import type { WriteResult } from '../../../cgroup/write/apply.ts';
 import type { Drift } from '../../../cgroup/write/drift.ts';
 import { ownerField } from '../../../cgroup/write/journal.ts';
 import type { LocatedEntry } from '../../../cgroup/write/reconcile.ts';
-import { defined } from '../../../config/text/defined.ts';
 import type { FinishedWrites, RequestedWrite } from '../../act/memory-qos/limit-writes.ts';
 import { type AgentEvent, isRoutine, type LimitOwner } from '../../model/agent-event.ts';
 import type { EventReporter } from '../event-reporter.ts';
@@ -56,10 +55,10 @@ export function writeEvent({
   return {
     ...ended,
     isAdjustment: write.isAdjustment,
-    ...(error === null ? {} : { error }),
+    error: error ?? undefined,
     writer,
-    ...defined({ because }),
-    ...(write.isRoutine === true && outcome === 'written' ? { isRoutine: true } : {}),
+    because,
+    isRoutine: write.isRoutine === true && outcome === 'written' ? true : undefined,
   };
 }
 

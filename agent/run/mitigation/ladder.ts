@@ -161,9 +161,8 @@ export class Ladder {
     if (isThrottle) attempt.throttle = result.requestedBytes > 0n ? 'applied' : 'failed';
     else if (result.outcome !== 'reclaimed') attempt.exhausted.add(podKey(action.pod));
     const after = usage();
-    const freed =
-      before === undefined || after === undefined ? {} : { freedBytes: greatest(0n, before - after) };
-    this.#report(action, { ...result, ...freed });
+    const freedBytes = before === undefined || after === undefined ? undefined : greatest(0n, before - after);
+    this.#report(action, { ...result, freedBytes });
   }
 
   async #reclaim(attempt: Attempt, { bytes }: LadderAction, place: CgroupIdentity): Promise<StepResult> {

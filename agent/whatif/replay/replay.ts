@@ -161,7 +161,7 @@ function replayed({ atMs, wallMs }: Observation, decision: EvictionDecision): Re
     conditions: decision.conditions,
     thresholdsMet: decision.thresholdsMet.map(({ signal, type, value }) => ({ signal, type, value })),
     evict: evict ?? null,
-    ...(alsoEvict.length === 0 ? {} : { alsoEvict }),
+    alsoEvict: alsoEvict.length === 0 ? undefined : alsoEvict,
   };
 }
 
@@ -169,7 +169,10 @@ function explained(
   { withheld }: EvictionDecision,
   isFirst: boolean,
 ): Pick<ReplayedTick, 'withheld' | 'assumes'> {
-  return { ...(withheld.length > 0 && { withheld }), ...(isFirst && { assumes: REPLAY_ASSUMES }) };
+  return {
+    withheld: withheld.length > 0 ? withheld : undefined,
+    assumes: isFirst ? REPLAY_ASSUMES : undefined,
+  };
 }
 
 function eviction({ pod, cause, gracePeriodSeconds }: PressureOrder): ReplayedEviction {

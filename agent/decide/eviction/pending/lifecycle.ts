@@ -1,4 +1,3 @@
-import { defined } from '../../../../config/text/defined.ts';
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '../../../model/eviction.ts';
 import type { Observation } from '../../../model/observation.ts';
 import { availableInForce } from '../signals/own-pages.ts';
@@ -33,11 +32,12 @@ function pendingEviction(
   return {
     namespace,
     name,
-    ...defined({ uid, cgroupUid }),
+    uid,
+    cgroupUid,
     evictedAtMs: atMs,
     gracePeriodSeconds,
     usage,
-    ...defined({ shortage }),
+    shortage,
   };
 }
 
@@ -47,7 +47,7 @@ export function withResumeInfo(
   { pod, cause }: EvictionOrder,
   place: { readonly cgroup: string; readonly inode: bigint } | undefined,
 ): EvictionState {
-  const unfinished = { cause, ...defined({ place }) };
+  const unfinished = { cause, place };
   const pending = state.pending.map((eviction) =>
     podKey(eviction) === podKey(pod) ? { ...eviction, unfinished } : eviction,
   );
@@ -104,7 +104,7 @@ function settlingEviction(
   const late = state.backOffUntilMs.has(key) ? pendingEviction(order, atMs) : undefined;
   const eviction = known ?? late;
   if (outcome.kind !== 'gone' || eviction?.shortage === undefined) return [];
-  return [{ ...eviction, goneAtMs: atMs, ...(awaitsUnmount === true && { awaitsUnmount }) }];
+  return [{ ...eviction, goneAtMs: atMs, awaitsUnmount: awaitsUnmount === true || undefined }];
 }
 
 /** An eviction whose evictor has not returned yet. */
@@ -182,7 +182,7 @@ function clampedToNow(eviction: PendingEviction, atMs: number): PendingEviction 
   return {
     ...eviction,
     evictedAtMs: Math.min(evictedAtMs, atMs),
-    ...(goneAtMs === undefined ? {} : { goneAtMs: Math.min(goneAtMs, atMs) }),
+    goneAtMs: goneAtMs === undefined ? undefined : Math.min(goneAtMs, atMs),
   };
 }
 

@@ -1,6 +1,5 @@
 import type { OverrideSettings } from '../../../../config/nodeqos/overrides.ts';
 import type { Signal } from '../../../../config/signal.ts';
-import { defined } from '../../../../config/text/defined.ts';
 import type { Promoter } from '../../../model/eviction.ts';
 import type { FilesystemLayout } from '../../../model/node.ts';
 import type { GroupPriority, Pod, PodUsage, UsageByUid } from '../../../model/pod.ts';
@@ -58,7 +57,7 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
   return {
     pod,
     ...priorityFields(pod, rules),
-    ...defined({ group }),
+    group,
     usage,
     ...pageCacheOf(podUsage, rules),
     reclaimableSlabBytes: podUsage?.reclaimableSlabBytes,

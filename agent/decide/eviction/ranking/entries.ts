@@ -1,7 +1,6 @@
 // A queue as people and programs read it.
 
 import { MIB } from '../../../../config/numbers/bytes.ts';
-import { defined } from '../../../../config/text/defined.ts';
 import type { EvictionCandidate } from '../../../model/eviction.ts';
 import type { QosClass } from '../../../model/pod.ts';
 import { counted, humanBytes, ordinal } from '../../../text/human.ts';
@@ -69,9 +68,9 @@ function rankedPod({ candidate, hold }: Place, rank: number, rules: RankingRules
     exceedsRequest: hasExcess ? candidate.exceeds : null,
     overRequest: hasExcess ? candidate.over : null,
     firstBecause,
-    ...(firstBy && { firstBy }),
-    ...(isPriorityUnknown && { isPriorityUnknown }),
-    ...defined({ pageCacheBytes }),
+    firstBy,
+    isPriorityUnknown,
+    pageCacheBytes,
     critical: isCritical(pod),
     evictable: hold === undefined,
     reason: hold?.kind ?? null,

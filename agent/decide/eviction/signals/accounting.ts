@@ -37,7 +37,7 @@ export function amountsOf(reading: SignalAmounts): SignalAmounts {
     available,
     capacity,
     ...memoryDetails(reading),
-    ...(isHonest && { isHonest }),
+    isHonest,
     expectedGrowthBytes,
   };
 }

@@ -108,7 +108,7 @@ function nodeMemory({ memTotalBytes: capacity, root, nested }: NodeCounters): Si
   return {
     available: capacity - workingSet,
     capacity,
-    ...(nested?.limitBytes !== undefined && { limitBytes: nested.limitBytes }),
+    limitBytes: nested?.limitBytes,
     source: `MemTotal - (${usage} - inactive_file) of the root cgroup`,
   };
 }

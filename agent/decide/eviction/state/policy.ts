@@ -60,7 +60,7 @@ export function evictionPolicy(
     ...(compat === 'nodeqos' && derivesThresholds(nodeqos)
       ? { accounting: { availability, swap, stall } }
       : accountingRules(nodeqos.eviction, compat)),
-    ...(lookaheadMs > 0 && compat === 'nodeqos' ? { lookaheadMs } : {}),
+    lookaheadMs: lookaheadMs > 0 && compat === 'nodeqos' ? lookaheadMs : undefined,
     pressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),
     maxPodGracePeriodSeconds: maxPodGracePeriodSeconds(kubelet, nodeqos),
     unmeasured: nodeqos.eviction.unmeasured,
@@ -69,9 +69,9 @@ export function evictionPolicy(
     protected: nodeqos.eviction.protected,
     overrides: nodeqos.overrides,
     groups: nodeqos.eviction.groups,
-    ...(derivesThresholds(nodeqos) || thresholds !== undefined ? { hasOwnThresholds: true } : {}),
-    ...(budgetRefused === 'retry' ? { retriesBudgets: true } : {}),
-    ...(evictor === 'api' ? { neverKills: true } : {}),
+    hasOwnThresholds: derivesThresholds(nodeqos) || thresholds !== undefined ? true : undefined,
+    retriesBudgets: budgetRefused === 'retry' ? true : undefined,
+    neverKills: evictor === 'api' ? true : undefined,
     backOffMs: nodeqos.eviction.backOffMs,
     maxPodListAgeMs: nodeqos.pods.maxAgeMs,
     storageLimits: enforcedStorageLimits(kubelet),

@@ -49,8 +49,8 @@ export function memoryHeadroom(
     thresholdBytes,
     ...hidden,
     roomBytes: greatest(0n, thresholdBytes - (isHonest ? 0n : (hidden.kernelBytes ?? 0n))),
-    ...(isHonest && { isHonest }),
-    ...(eviction?.evictor === 'api' && { growsForMs: KUBELET_ENDS_POD_MS }),
+    isHonest: isHonest || undefined,
+    growsForMs: eviction?.evictor === 'api' ? KUBELET_ENDS_POD_MS : undefined,
   };
 }
 

@@ -189,7 +189,7 @@ function wordingOf<K extends Hold['kind']>(hold: HoldOf<K>): Wording {
 /** Why no pod is evicted, with the remedy, as records carry it. */
 export function withheldFor(hold: Hold): Pick<Withheld, 'reason' | 'why' | 'limit' | 'waitsFor'> {
   const { why, limit, waitsFor } = wordingOf(hold);
-  return { reason: hold.kind, why, ...(limit && { limit }), ...(waitsFor && { waitsFor }) };
+  return { reason: hold.kind, why, limit, waitsFor };
 }
 
 /** Why a pod is passed over, as the rest of a sentence that starts with "skipped: ". */

@@ -89,7 +89,7 @@ describe('a leak that the kubelet would end too late', () => {
       killedBecause: 'running-out',
       warnings: ['it was not frozen: the disk is full'],
     });
-    expect(record).not.toHaveProperty('frozenMs');
+    expect(record).toHaveProperty('frozenMs', undefined);
     expect(node.done).not.toContain('freeze leaker');
   });
 
@@ -101,7 +101,7 @@ describe('a leak that the kubelet would end too late', () => {
       graceGrantedMs: 2000,
       warnings: ['it was not frozen: read-only', 'it was not killed: read-only'],
     });
-    expect(record).not.toHaveProperty('killedBecause');
+    expect(record).toHaveProperty('killedBecause', undefined);
     expect([node.kernel.held, node.onRecord.size]).toEqual([0, 0]);
   });
 
@@ -146,7 +146,7 @@ describe('a pod is left to its kubelet', () => {
     const node = leakAt(10);
     await node.runUntil(() => node.done.includes('accept leaker'));
     node.pod('leaker').racer.usedMib += 30;
-    expect(await untilRecorded(node)).not.toHaveProperty('killedBecause');
+    expect(await untilRecorded(node)).toHaveProperty('killedBecause', undefined);
   });
 
   it('until eight seconds have passed without the kubelet ending it', async () => {
