@@ -142,6 +142,13 @@ it('shows a long caveat to its end, where the remedy is', () => {
   expect(screenOf({ overview: { ...overview, next } }, INITIAL_VIEW)).toContain('remedy');
 });
 
+it("names the node's pressure as the kernel does, since it is not the stall that confirms a shortage", () => {
+  const { overview } = contentOf(['a']);
+  expect(screenOf({ overview: { ...overview, stallPercent: 38.26 } }, INITIAL_VIEW)).toContain(
+    'PSI some 38%',
+  );
+});
+
 /** Each pod gets one container of this name, and that of the first pod is stalled and throttled. */
 function withContainers({ overview }: Content, name: string): Content {
   const amounts = {
