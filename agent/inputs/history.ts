@@ -2,6 +2,7 @@ import { diskTree } from '../../cgroup/disk/disk-tree.ts';
 import { type FileTree, subtree } from '../../cgroup/tree/file-tree.ts';
 import type { Warning } from '../../cgroup/warning.ts';
 import { greatest } from '../../config/numbers/bytes.ts';
+import { isFinished } from '../decide/pods/pod.ts';
 import { byContainer, dayOf, KEPT_DAYS, killedByStatus, seenOnce } from '../decide/sizing/history.ts';
 import { type ContainerNeed, needOf } from '../decide/sizing/need.ts';
 import { workloadContainer, workloadKey } from '../decide/sizing/workload.ts';
@@ -44,10 +45,12 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   const present = presentNeeds(node).map(({ pod, container, need }) => seenOnce(pod, container, need, nowMs));
   // The agent knows more of a kill than the status does.
   const seenKilled = new Set(stored.filter(({ oomKills }) => oomKills > 0).map(workloadKey));
-  const killed = node.pods
-    .flatMap((pod) => pod.containers.flatMap((container) => killedByStatus(pod, container, nowMs) ?? []))
-    .filter((one) => !seenKilled.has(workloadKey(one)));
-  const all = byContainer([...stored, ...killed, ...present]);
+  const killedIn = (pods: readonly Pod[]): readonly ContainerHistory[] =>
+    pods
+      .flatMap((pod) => pod.containers.flatMap((container) => killedByStatus(pod, container, nowMs) ?? []))
+      .filter((one) => !seenKilled.has(workloadKey(one)));
+  const ended = newestOfEachWorkload(node.podSnapshot?.pods ?? []).filter(isFinished);
+  const all = byContainer([...killedIn(ended), ...stored, ...killedIn(node.pods), ...present]);
   const here = new Set(
     node.pods.flatMap((pod) => pod.containers.map(({ name }) => workloadKey(workloadContainer(pod, name)))),
   );
@@ -56,6 +59,16 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
     peaksBytes: present.reduce((sum, one) => sum + (all.get(workloadKey(one))?.heldBytes ?? 0n), 0n),
     warnings: 'code' in files ? [files] : days.flatMap(({ warnings }) => warnings),
   };
+}
+
+/** A failed run of a job stays listed after its limit was raised. */
+function newestOfEachWorkload(pods: readonly Pod[]): readonly Pod[] {
+  const byWorkload = oldestFirst(pods).map((pod) => [workloadKey(workloadContainer(pod, '')), pod] as const);
+  return [...new Map(byWorkload).values()];
+}
+
+function oldestFirst(pods: readonly Pod[]): readonly Pod[] {
+  return pods.toSorted(byText(({ startTime = '' }) => startTime));
 }
 
 interface PresentNeed {
@@ -67,7 +80,7 @@ interface PresentNeed {
 /** From the cgroup tree, else from the kubelet's statistics. The newest pod comes last, since it has the latest sizes. */
 function presentNeeds(node: LoadedNode): readonly PresentNeed[] {
   const { root, layout, machine } = node;
-  const pods = node.pods.toSorted(byText(({ startTime = '' }) => startTime));
+  const pods = oldestFirst(node.pods);
   const read =
     root === undefined
       ? []

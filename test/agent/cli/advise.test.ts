@@ -79,6 +79,28 @@ describe('advise', () => {
     expect(stdout).toContain('resources: {requests: {memory: 152Mi}, limits: {memory: 192Mi}}');
   });
 
+  it('takes one from the last run of a job, and none from an earlier run', async () => {
+    const node = await smallNode();
+    const runOf = (name: string, startTime: string, reason: string) => ({
+      ...runningPod(name, '', {
+        spec: { containers: [container('app', { memory: '64Mi' }, { memory: '128Mi' })] },
+        status: {
+          startTime,
+          phase: reason === 'Completed' ? 'Succeeded' : 'Failed',
+          containerStatuses: [{ name: 'app', state: { terminated: { exitCode: 137, reason } } }],
+        },
+      }),
+      metadata: { name, ownerReferences: [{ kind: 'Job', name: 'import', controller: true }] },
+    });
+    const killed = runOf('import-a', '2026-03-01T02:00:00Z', 'OOMKilled');
+    const advised = async (...pods: object[]) =>
+      (await run('advise', '--offline', '--pods', node.list(pods))).stdout;
+    expect(await advised(killed)).toMatch(/Job default\/import.*OOM-killed.*limits: \{memory: 192Mi/s);
+    expect(await advised(runOf('import-b', '2026-03-02T02:00:00Z', 'Completed'), killed)).not.toContain(
+      'OOM',
+    );
+  });
+
   it('leaves out days that are older than a week, and warns of those of a newer release', async () => {
     const node = await smallNode();
     copyFileSync(STORED, dayFile(node, 9));
