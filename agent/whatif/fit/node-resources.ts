@@ -1,3 +1,4 @@
+import { MIB } from '../../../config/numbers/bytes.ts';
 import { formatQuantity, type Quantity, quantityOf } from '../../../config/numbers/quantity.ts';
 import type { HostPort, Resources } from '../../model/pod.ts';
 import { amountsOf, type Load, type ResourceNames } from './load.ts';
@@ -132,7 +133,7 @@ export function isPortTaken(port: HostPort, taken: readonly HostPort[]): boolean
 export function insufficiencyText(shortage: InsufficientResource): string {
   switch (shortage.kind) {
     case 'resource':
-      return `${shortage.resource}: ${amountText(shortage.resource, shortage.wanted)} wanted, ${amountText(shortage.resource, shortage.free)} free`;
+      return `${shortage.resource}: ${amountText(shortage.resource, shortage.wanted)} wanted, ${amountText(shortage.resource, roundedDown(shortage.resource, shortage.free))} free`;
     case 'pods':
       return `too many pods: the limit is ${shortage.allowed}`;
     case 'port':
@@ -142,7 +143,14 @@ export function insufficiencyText(shortage: InsufficientResource): string {
 
 /** Formats an amount (millicores for cpu, otherwise whole units) as a quantity. */
 export function amountText(resource: string, amount: bigint): string {
-  return formatQuantity(fromAmount(resource, amount));
+  // A request of 2G is not shown as 1953125Ki.
+  const isDecimal = isInBytes(resource) && amount % MIB !== 0n && amount % 1_000_000n === 0n;
+  return formatQuantity(isDecimal ? quantityOf(amount, 'DecimalSI') : fromAmount(resource, amount));
+}
+
+/** What is free, in whole Mi. */
+export function roundedDown(resource: string, amount: bigint): bigint {
+  return isInBytes(resource) && amount > MIB ? amount - (amount % MIB) : amount;
 }
 
 export function fromAmount(resource: string, amount: bigint): Quantity {

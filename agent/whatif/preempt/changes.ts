@@ -1,4 +1,3 @@
-import { MIB } from '../../../config/numbers/bytes.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { priorityOf } from '../../decide/pods/priority.ts';
 import { podRequest } from '../../decide/pods/resources.ts';
@@ -11,7 +10,7 @@ import type { Cluster } from '../fit/cluster.ts';
 import type { ObstacleKind } from '../fit/filter.ts';
 import { resourcesOf, toAmount } from '../fit/load.ts';
 import { untoleratedTaints } from '../fit/node-fit.ts';
-import { amountText, fromAmount } from '../fit/node-resources.ts';
+import { amountText, fromAmount, roundedDown } from '../fit/node-resources.ts';
 import { PodFilters } from '../fit/pod-filters.ts';
 import { Budgets } from './budgets.ts';
 import { type Cycle, type PreemptingCycle, unitsBelow, victimsOf } from './cycle.ts';
@@ -81,10 +80,6 @@ export function requestChanges(pod: SchedulingPod, nodes: readonly BlockedNode[]
       isDrastic: shareKept(best) < 0.5,
     },
   ];
-}
-
-function roundedDown(resource: string, amount: bigint): bigint {
-  return resource !== 'cpu' && amount > MIB ? amount - (amount % MIB) : amount;
 }
 
 /** Each try costs a cycle. */

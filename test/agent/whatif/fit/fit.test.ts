@@ -52,7 +52,16 @@ describe('resources', () => {
         p({ requests: { memory: '512Mi' } }),
         other({ requests: { memory: '536870913' } }),
       ],
-      unschedulable('memory: 512Mi wanted, 536870911 free'),
+      unschedulable('memory: 512Mi wanted, 511Mi free'),
+    ],
+    [
+      'a decimal request stays one',
+      [
+        nodeNamed('n', { allocatable: { memory: '2Gi' } }),
+        p({ requests: { memory: '2G' } }),
+        other({ requests: { memory: '1Gi' } }),
+      ],
+      unschedulable('memory: 2G wanted, 1Gi free'),
     ],
     [
       'local storage and devices count too, and all that is short is named',
