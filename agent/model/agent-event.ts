@@ -24,7 +24,6 @@ export type AgentComponent =
   | 'audit'
   | 'blindness'
   | 'cgroups'
-  | 'configuration'
   | 'drift'
   | 'events'
   | 'eviction'

@@ -52,6 +52,7 @@ function startWarnings(
     nodeObject,
     layout,
     snapshot: undefined,
+    hasAgent: true,
     warnings: [],
   };
   const ofPlan = settings.memoryQos.enabled

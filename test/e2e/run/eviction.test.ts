@@ -73,6 +73,7 @@ describe.concurrent('run --enforce when memory runs short', () => {
         () => existsSync(file) && readFileSync(file, 'utf8').includes('flour-report'),
         'it is saved',
       );
+      expect(agent.stdout + agent.stderr).not.toContain('only nodeqos run keeps it up to date');
     }),
   );
 
