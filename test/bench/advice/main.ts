@@ -14,6 +14,7 @@ const PAGES_PER_MIB = 256;
 const FAR_TOO_LOW_MIB = 4;
 const FAR_TOO_HIGH = { requestMib: 1000, limitMib: 1100 } as const;
 const SHORT_DIVISOR = 1.3;
+const TIMED_PAIRS = 3;
 /** A program thrashes if it reads this share of its request again. */
 const THRASHING_SHARE = 0.25;
 
@@ -112,10 +113,15 @@ async function rowOf(program: Program, run: Run): Promise<readonly string[]> {
   ];
 }
 
-/** Beside the same neighbour, against a request that is far too high. */
-async function costOfRereading({ program, tookMs }: Result, run: Run): Promise<string> {
-  const ample = await run({ program, aim: 'check', ...FAR_TOO_HIGH });
-  return `; ${(tookMs / ample.tookMs).toFixed(2)} times as long as with ${ample.requestMib} (${fateOf(ample)})`;
+/** Its time, to that with a request that is far too high. The two take turns, since the host's load changes. */
+async function costOfRereading({ program, requestMib, limitMib }: Result, run: Run): Promise<string> {
+  const ratios: number[] = [];
+  for (let pair = 1; pair <= TIMED_PAIRS; pair += 1) {
+    const tight = await run({ program, aim: 'check', requestMib, limitMib, pair });
+    const ample = await run({ program, aim: 'check', ...FAR_TOO_HIGH, pair });
+    ratios.push(tight.tookMs / ample.tookMs);
+  }
+  return `; ${median(ratios).toFixed(2)} times as long as with ${FAR_TOO_HIGH.requestMib}`;
 }
 
 function advised({ advice, requestMib, limitMib }: Result): Size {

@@ -27,6 +27,8 @@ export interface Size {
 export interface Trial extends Size {
   readonly program: Program;
   readonly aim: 'watch' | 'check';
+  /** Tells the repeats of a timed run apart. */
+  readonly pair?: number;
 }
 
 export interface Outcome extends Omit<Measurement, 'lowestAvailableMib'> {

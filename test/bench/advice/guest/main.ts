@@ -22,10 +22,10 @@ const PROGRAM_PLAYS: Readonly<Record<Program, Play>> = {
   spike: job('exec python3 scripts/load.py spike 200'),
 };
 
-async function measure({ program, aim, ...size }: Trial): Promise<Outcome> {
+async function measure({ program, aim, requestMib, limitMib }: Trial): Promise<Outcome> {
   let played: Promise<string | null> | undefined;
   const outcome = await onFreshNode(0, async () => {
-    const subject = new Container({ name: program, ...size }, 0);
+    const subject = new Container({ name: program, requestMib, limitMib }, 0);
     const neighbour = new Container({ name: 'neighbour', isExtra: true }, 0);
     const pods = [subject, neighbour];
     listPods(pods);
