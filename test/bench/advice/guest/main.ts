@@ -17,8 +17,8 @@ const LONGEST_MS = 300_000;
 const PROGRAM_PLAYS: Readonly<Record<Program, Play>> = {
   ...PLAYS,
   postgres: queries,
-  // Beyond the part that the neighbour reads.
-  stream: job('exec dd if=archive of=/dev/null bs=1M skip=4096 count=2000'),
+  // Beyond the part that the neighbour reads. It stays, so that the agent is sure to see its page cache.
+  stream: job('dd if=archive of=/dev/null bs=1M skip=4096 count=2000; sleep 3'),
   spike: job('exec python3 scripts/load.py spike 200'),
 };
 
