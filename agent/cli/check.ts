@@ -152,6 +152,7 @@ function profileLines({ profile }: ConfigReport): string {
 }
 
 function origin({ key, source, value, profileValue, file, line, needs }: ProfileSetting): string {
+  if (source === 'profile' && key === 'loop.pollMemory') return 'either profile';
   // Only a stated mode covers the values of other writers too.
   if (source === 'profile')
     return key === 'stuckContainers.mode' ? "the profile, for nodeqos' own values" : 'the profile';
@@ -196,7 +197,7 @@ function settingRows(configuration: EffectiveConfiguration): readonly (readonly 
     ],
     ['memory reservation policy', configuration.memoryReservationPolicy],
     ['MemoryQoS gate', configuration.memoryQosGate ? 'on' : 'off'],
-    ['cgroup driver', configuration.cgroupDriver],
+    ['configured cgroup driver', configuration.cgroupDriver],
     ['cgroup root', configuration.cgroupRoot],
     ['kube-reserved', recordText(configuration.kubeReserved)],
     ['system-reserved', recordText(configuration.systemReserved)],

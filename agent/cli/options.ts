@@ -7,7 +7,7 @@ export const ROOT_OPTIONS = {
     type: 'string',
     default: '/',
     requiresArg: true,
-    describe: 'Prefix for /proc, /sys/fs/cgroup, /var/lib/kubelet and /etc: a captured or fake node',
+    describe: 'A captured or fake node: prefix for /proc, /sys, /etc and /var, the state directory included',
   },
   'cgroup-root': {
     type: 'string',

@@ -17,7 +17,7 @@ export const resetCommand = defineCommand({
     neutral: {
       type: 'boolean',
       default: false,
-      describe: 'Set min and low to 0 and high to max on every kubepods cgroup, with or without a journal',
+      describe: 'Set min and low to 0 and high to max on every kubepods cgroup, even where no journal exists',
     },
     'thaw-only': {
       type: 'boolean',

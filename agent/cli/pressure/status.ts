@@ -77,7 +77,9 @@ export function statusTable(view: StatusView): string {
     ...basisSentences(status.thresholds).map((text) => line(view, text)),
     ...unobserved(status).map((text) => line(view, text)),
     `Conditions: ${status.conditions.length === 0 ? 'none' : status.conditions.join(', ')}\n`,
-    ...status.taints.map((taint) => `Taint that follows: ${taint.key}:${taint.effect}\n`),
+    ...status.taints.map(
+      (taint) => `Taint, once the kubelet reports that too: ${taint.key}:${taint.effect}\n`,
+    ),
     ...verdictLines(status).map((text) => line(view, text)),
     ...(status.forecasts ?? []).map((forecast) => line(view, visible(`Forecast: ${forecastText(forecast)}`))),
     ...memoryNotes(view).map((text) => line(view, text)),

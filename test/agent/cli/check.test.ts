@@ -356,7 +356,7 @@ longest grace of a soft eviction  0s
 memory throttling factor          none, so no memory.high
 memory reservation policy         None
 MemoryQoS gate                    on
-cgroup driver                     cgroupfs
+configured cgroup driver          cgroupfs
 cgroup root                       /
 kube-reserved                     cpu 100m, memory 1Gi
 system-reserved                   none

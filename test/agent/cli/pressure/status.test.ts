@@ -112,7 +112,7 @@ describe('status', () => {
         '',
         'Not measured, so their thresholds cannot be checked: nodefs.available',
         'Conditions: MemoryPressure',
-        'Taint that follows: node.kubernetes.io/memory-pressure:NoSchedule',
+        'Taint, once the kubelet reports that too: node.kubernetes.io/memory-pressure:NoSchedule',
         'Now that allocatableMemory.available meets its hard threshold, shop/cache is evicted first: it uses',
         '  60Mi without a request, and has the lowest priority (-5) of the 2 evictable pods over their',
         '  requests.',
