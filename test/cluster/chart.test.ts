@@ -228,6 +228,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     ['profile=safe', 'protect'],
     ['config.profile=protect', 'set profile instead'],
     ['config.listen=none', 'the probes need'],
+    ['config.stateDir=/var/lib/nodeqos2', 'can write only in /var/lib/nodeqos'],
     ['mode=enforce', 'ownNode needs Kubernetes 1.30'],
   ])('rejects %s on Kubernetes 1.29', async (values, message) => {
     const stderr: unknown = expect.stringContaining(message);

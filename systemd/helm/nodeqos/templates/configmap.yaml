@@ -7,6 +7,9 @@
 {{- if hasKey .Values.config "listen" }}
 {{- fail "remove config.listen: the probes need 0.0.0.0:9477; networkPolicy=true closes that port to other pods" }}
 {{- end }}
+{{- if not (hasPrefix "/var/lib/nodeqos/" (printf "%v/" (.Values.config.stateDir | default "/var/lib/nodeqos"))) }}
+{{- fail "remove config.stateDir: the agent can write only in /var/lib/nodeqos" }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
