@@ -37,6 +37,8 @@ interface PendingFields {
   readonly nodeFeatures?: readonly string[];
   /** It is the template of a StatefulSet, which adds volume claims to each replica. */
   readonly hasClaimTemplates?: boolean;
+  /** Of a template: how many pods its workload runs at once. Absent for a DaemonSet and a CronJob. */
+  readonly replicas?: number;
   /** One for each container and image volume, with a tag or digest. */
   readonly images?: readonly string[];
 }

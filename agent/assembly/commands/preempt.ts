@@ -2,7 +2,7 @@ import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { type Parsed } from '../../../config/result.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { type ClusterSnapshot } from '../../model/cluster.ts';
+import { type ClusterSnapshot, type SchedulingPod } from '../../model/cluster.ts';
 import { readSnapshotTexts, type SnapshotRead } from '../../observe/cluster/read-snapshot.ts';
 import type { ListFile } from '../../observe/files/list-file.ts';
 import { truncatedList } from '../../text/sentences.ts';
@@ -17,12 +17,15 @@ import {
 import { type PodReference } from '../../whatif/preempt/pending-pod.ts';
 import { planPodPreemption } from '../../whatif/preempt/plan-pod.ts';
 import { type PreemptionPlan, type SchedulerRelease } from '../../whatif/preempt/preemption-plan.ts';
+import { missingReplicas, planReplicas } from '../../whatif/preempt/replicas.ts';
 
 /** Preemption by the scheduler for a pod or a group, or by the kubelet of one node. */
 export type PreemptionParams =
   | {
       readonly kind: 'pod';
       readonly pod: PodReference;
+      /** It was given as a file: all the replicas of a workload are asked about. */
+      readonly isManifest?: boolean;
       readonly release: SchedulerRelease;
       readonly schedulerName?: string;
     }
@@ -53,9 +56,23 @@ export function simulatePreemption(
   compat?: string,
 ): PreemptionPlan {
   const params = asked.kind === 'group' ? asked : { ...asked, pod: orGenerated(asked.pod, read) };
-  const snapshot = params.kind === 'group' ? read.snapshot : withTemplate(read, params.pod);
-  const isNewer = compat === undefined ? hasNewerScheduler(snapshot) : compat === '1.38';
-  const plan = planFor(params, isNewer ? asNewerSchedulerReads(snapshot) : snapshot);
+  const template = params.kind === 'group' ? undefined : templateOf(read, params.pod);
+  const isNewer = compat === undefined ? hasNewerScheduler(read.snapshot) : compat === '1.38';
+  const including = (newPods: readonly SchedulingPod[]): ClusterSnapshot => ({
+    ...read.snapshot,
+    pods: [...read.snapshot.pods, ...newPods],
+  });
+  const planOn = (cluster: ClusterSnapshot): Parsed<PreemptionPlan> =>
+    planFor(params, isNewer ? asNewerSchedulerReads(cluster) : cluster);
+  const snapshot = template === undefined ? read.snapshot : including([template]);
+  const count =
+    params.kind === 'pod' && params.isManifest
+      ? template && missingReplicas(template, read.snapshot)
+      : undefined;
+  const plan =
+    template === undefined || count === undefined
+      ? planOn(snapshot)
+      : planReplicas(template, count, (newPods) => planOn(including(newPods)));
   if (!plan.ok) {
     const hasPlace = snapshot.pods.some(({ refusal }) => refusal === plan.message);
     throw new Failure(EXIT.badData, hasPlace ? plan.message : `${source}: ${plan.message}`);
@@ -63,7 +80,7 @@ export function simulatePreemption(
   return {
     ...plan.value,
     warnings: [
-      ...(snapshot === read.snapshot ? [] : [ONE_REPLICA]),
+      ...(template !== undefined && count === undefined ? [ONE_REPLICA] : []),
       ...read.warnings,
       ...plan.value.warnings,
       ...groupWarnings(params, snapshot),
@@ -86,14 +103,11 @@ function orGenerated(wanted: PodReference, { snapshot, templates }: SnapshotRead
   return find(wanted.name) ?? find(`${wanted.name}-`) ?? wanted;
 }
 
-/** Adds a new pod of the workload that is asked about, unless a pod has that name. */
-function withTemplate({ snapshot, templates }: SnapshotRead, wanted: PodReference): ClusterSnapshot {
+/** A new pod of the workload that is asked about, unless a pod has that name. */
+function templateOf({ snapshot, templates }: SnapshotRead, wanted: PodReference): SchedulingPod | undefined {
   const isWanted = ({ namespace, name }: PodReference): boolean =>
     namespace === wanted.namespace && name === wanted.name;
-  const template = templates.find(isWanted);
-  return template === undefined || snapshot.pods.some(isWanted)
-    ? snapshot
-    : { ...snapshot, pods: [...snapshot.pods, template] };
+  return snapshot.pods.some(isWanted) ? undefined : templates.find(isWanted);
 }
 
 function planFor(params: PreemptionParams, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {

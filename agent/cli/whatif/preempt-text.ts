@@ -34,7 +34,7 @@ export function preemptionText(
   const { victims, advice = [], queue = [], featureGates = [], assumptions = [] } = plan;
   const spared = sparedOf(params, plan);
   return [
-    line(`${preemptorText(params)} ${VERDICTS[plan.outcome]}: ${plan.reason}.`),
+    line(`${preemptorText(params, plan)} ${VERDICTS[plan.outcome]}: ${plan.reason}.`),
     ...summaryLines(plan).map(line),
     list(
       'Other changes that would help:',
@@ -175,10 +175,12 @@ function section(
     : `\n${title}\n${drawTable(head, rows, { right, fit: { column: 0, screen } })}`;
 }
 
-function preemptorText(params: PreemptionParams): string {
+function preemptorText(params: PreemptionParams, { replica }: PreemptionPlan): string {
   switch (params.kind) {
     case 'pod':
-      return `Pod ${podName(params.pod)}`;
+      return replica === undefined || replica.of === 1
+        ? `Pod ${podName(params.pod)}`
+        : `New replica ${replica.number} of ${replica.of} of ${podName(params.pod)}`;
     case 'group':
       return `Group ${podName(params.group)}`;
     case 'kubelet':

@@ -139,7 +139,7 @@ function preemptionParams(args: PreemptArguments, manifest: ListFile | undefined
   }
   const pod = manifest === undefined ? referenceOf('pod', args.pod ?? '') : preemptorIn(manifest);
   return args.kubelet === undefined
-    ? { kind: 'pod', pod, release, schedulerName: args['scheduler-name'] }
+    ? { kind: 'pod', pod, isManifest: manifest !== undefined, release, schedulerName: args['scheduler-name'] }
     : { kind: 'kubelet', pod, node: args.kubelet };
 }
 

@@ -13,7 +13,7 @@ import { FieldFault, Fields } from '../files/fields.ts';
 import { namespacedName, requiredName } from '../files/manifest-objects.ts';
 import { readCompositePodGroup, readPodGroup } from '../pods/pod-groups.ts';
 import { readPriorityClass } from '../pods/priority-classes.ts';
-import { templatePod } from '../pods/workloads.ts';
+import { replicasOf, templatePod } from '../pods/workloads.ts';
 import { DEVICE_KINDS, DeviceCollector } from './device-collector.ts';
 import { readClusterNode } from './node-object.ts';
 import { SchedulingPodReader } from './scheduling-pod.ts';
@@ -118,6 +118,7 @@ export class SnapshotCollector {
     this.templates.push({
       ...pod,
       hasClaimTemplates,
+      replicas: replicasOf(object),
       tolerations: withAutomaticTolerations(pod).tolerations,
     });
     return true;

@@ -1,4 +1,4 @@
-import { asRecord } from '../../../config/text/plain-value.ts';
+import { asInteger, asRecord } from '../../../config/text/plain-value.ts';
 import type { Pod } from '../../model/pod.ts';
 import { Fields } from '../files/fields.ts';
 import { type ManifestObject, namespacedName } from '../files/manifest-objects.ts';
@@ -28,6 +28,16 @@ export function templatePod({ kind, value, path }: ManifestObject): ManifestObje
     ownerReferences: [{ kind, name, controller: true }],
   };
   return { kind: 'Pod', value: { apiVersion: 'v1', kind: 'Pod', metadata, spec }, path: template.path };
+}
+
+/** How many pods a workload runs at once; undefined where its manifest does not tell. */
+export function replicasOf({ kind, value, path }: ManifestObject): number | undefined {
+  if (kind === 'DaemonSet' || kind === 'CronJob') return undefined;
+  const spec = new Fields(value, path).map('spec');
+  const count = (key: string, unstated: number): number => Number(asInteger(spec.plain(key)) ?? unstated);
+  return kind === 'Job'
+    ? Math.min(count('parallelism', 1), count('completions', Infinity))
+    : count('replicas', 1);
 }
 
 /**

@@ -109,6 +109,8 @@ export interface PreemptionCandidate {
 
 /** What the scheduler would do for an unschedulable pod or group. */
 export interface PreemptionPlan {
+  /** For a manifest of a workload: which of its new replicas the plan is for. The earlier ones are in `queue`. */
+  readonly replica?: { readonly number: number; readonly of: number };
   readonly outcome: PreemptionOutcome;
   readonly reason: string;
   /** The node that the scheduler picks, with or without preemption. Null for groups, and if there is none. */
