@@ -18,7 +18,8 @@ import { until } from './until.ts';
 const CONTROLLERS = 'deployment,replicaset,daemonset,disruption,serviceaccount,resourcequota,namespace';
 
 /** What a real kubelet and Helm need besides. */
-const MORE_CONTROLLERS = 'job,garbagecollector,nodelifecycle,root-ca-cert-publisher';
+const MORE_CONTROLLERS =
+  'job,garbagecollector,nodelifecycle,taint-eviction-controller,root-ca-cert-publisher';
 
 /** The one node of a whole cluster, and the address of every test machine. */
 export const WHOLE_CLUSTER_NODE = 'worker-1';
