@@ -148,7 +148,7 @@ function profileLines({ profile }: ConfigReport): string {
     String(setting.value ?? 'none'),
     origin(setting),
   ]);
-  return `\nProfile ${profile.name}:\n${drawTable(['KEY', 'VALUE', 'FROM'], rows)}`;
+  return `\nProfile ${profile.name}:\n${drawTable(['KEY', 'VALUE', 'FROM'], rows)}\nMost nodes need no other setting than this profile. nodeqos advise tells whether the reservations fit.\n`;
 }
 
 function origin({ key, source, value, profileValue, file, line, needs }: ProfileSetting): string {

@@ -98,7 +98,7 @@ describe('planWarnings', () => {
       {
         code: 'protection-safe',
         message:
-          'with protection: safe, the memory.min of kubepods is sized for what the pods use now; only nodeqos run keeps it up to date',
+          'with protection: safe, the protection of kubepods has to follow what the pods use; only nodeqos run keeps it up to date',
         cgroup: null,
         pod: null,
       },

@@ -102,7 +102,7 @@ describe('on a node', () => {
   default/near (app) is close to being throttled: its memory.current is 900Mi and it needs 900Mi under a memory.high of 1000Mi
 1 container would have room: default/idle (app).
 The usage of 1 container is not known, so throttling cannot be ruled out: default/unread (app).
-nodeqos run gives a container that would stall a higher memory.high from the start.
+Under nodeqos run none of them stalls: it gives such a container a higher memory.high from the start.
 `);
   });
 

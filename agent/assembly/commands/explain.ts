@@ -70,7 +70,8 @@ export async function explainPod(
   const statistics = params.cluster === undefined ? 'required' : 'optional';
   const node = await loadNode(params, { pods: 'required', cgroups: 'required', statistics }, context);
   const pod = node.pods.find((one) => podName(one) === name);
-  if (pod === undefined) return (await podHistory(name, { node, params }, context)) ?? unknownPod(name, node);
+  if (pod === undefined)
+    return (await podHistory(name, { node, params }, context)) ?? unknownPod(name, node, params);
   const happened = await readPodPast(name, pod, { node, params }, context);
   const told = happenedSentences(pod, happened);
   if (told.length === 0 && node.summaryFailure !== undefined) throw node.summaryFailure;
@@ -127,14 +128,18 @@ function withoutDuplicates(warnings: readonly Warning[], others: readonly Warnin
 }
 
 /** Throws Failure 65, suggesting similar names. */
-function unknownPod(wanted: string, { pods, podSnapshot }: LoadedNode): never {
+function unknownPod(wanted: string, { pods, podSnapshot }: LoadedNode, { cluster }: NodeParams): never {
   const listed = [...pods, ...(podSnapshot?.pods.filter(isFinished) ?? [])];
   const near = nearNames(wanted, listed.map(podName));
   const hint =
     near.length === 0
       ? `there are ${listed.length} pods here, none with a name like it`
       : `perhaps ${near.join(' or ')} is meant`;
-  throw new Failure(EXIT.badData, `no pod ${visible(wanted)} is on this node or on record; ${visible(hint)}`);
+  const pending = cluster === undefined ? '' : '. For a pending pod, ask nodeqos preempt --cluster';
+  throw new Failure(
+    EXIT.badData,
+    `no pod ${visible(wanted)} is on this node or on record; ${visible(hint)}${pending}`,
+  );
 }
 
 function rankingsOf(

@@ -101,9 +101,7 @@ async function eventsOf(
   context: LoadContext,
 ): Promise<readonly PodEvent[]> {
   const isWanted =
-    pod === undefined ||
-    pod.disruption?.reason === 'EvictionByEvictionAPI' ||
-    pod.containers.some(({ past }) => [past?.exit?.reason, past?.exitBefore?.reason].includes('OOMKilled'));
+    pod === undefined || pod.disruption?.reason === 'EvictionByEvictionAPI' || wasOomKilled(pod);
   if (cluster === undefined || !isWanted) return [];
   const { podEvents } = await import('../../inputs/pod-events.ts');
   return await podEvents(name, cluster, context);
@@ -125,5 +123,17 @@ export async function podHistory(
   const own = eviction && evictionReport(eviction, params.pods.nodeName);
   const others = happenedSentences(pod, { ...happened, evictions: [] });
   const report = ofKubelet ?? (own && { ...own, happened: [...own.happened, ...others] });
-  return { pod: name, phase: pod?.phase ?? null, happened, sentences, report: report ?? null };
+  const told = report === undefined ? [...sentences, ...whereToLook(pod, params)] : sentences;
+  return { pod: name, phase: pod?.phase ?? null, happened, sentences: told, report: report ?? null };
+}
+
+function whereToLook(pod: Pod | undefined, { cluster }: NodeParams): readonly string[] {
+  if (pod !== undefined) return wasOomKilled(pod) ? ['nodeqos advise tells which limit to set.'] : [];
+  return cluster === undefined
+    ? []
+    : ["If nodeqos evicted it, explain in the pod of this node's agent has the whole report."];
+}
+
+function wasOomKilled({ containers }: Pod): boolean {
+  return containers.some(({ past }) => [past?.exit?.reason, past?.exitBefore?.reason].includes('OOMKilled'));
 }

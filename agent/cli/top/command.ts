@@ -36,6 +36,10 @@ export const topCommand = defineCommand({
       params: () => ({ ...nodeParams(args), listen: args.listen }),
     });
     const format = args.output ?? (io.isTerminal ? 'table' : 'jsonl');
+    if (format === 'jsonl' && (args.output ?? args.count) === undefined)
+      io.warn(
+        'there is no terminal, so this prints JSON until it is stopped; use kubectl exec -it, or nodeqos status',
+      );
     if (format === 'table' && io.isTerminal && io.env['TERM'] !== 'dumb') {
       const { showOverviews } = await import('./interactive.ts');
       await showOverviews(params, schedule, io);

@@ -90,7 +90,7 @@ export function usageCell({ usedBytes, highBytes }: ThrottledCgroup): string {
 
 function whatFollows(relief: boolean): string {
   return relief
-    ? 'nodeqos run gives a container that would stall a higher memory.high from the start.'
+    ? 'Under nodeqos run none of them stalls: it gives such a container a higher memory.high from the start.'
     : "Nothing would relieve a container that stalls: delete stuckContainers.mode, as profile: protect expects, or raise the container's limit.";
 }
 

@@ -78,7 +78,7 @@ function leftToKubeletWarnings({ policy }: PlanInputs): readonly Warning[] {
 
 function safeWarning({ policy, hasAgent }: PlanInputs): readonly Warning[] {
   const message =
-    'with protection: safe, the memory.min of kubepods is sized for what the pods use now; only nodeqos run keeps it up to date';
+    'with protection: safe, the protection of kubepods has to follow what the pods use; only nodeqos run keeps it up to date';
   const isSafe = policy.protection === 'safe' && protectsRequests(policy);
   return isSafe && hasAgent !== true ? [warning('protection-safe', message)] : [];
 }

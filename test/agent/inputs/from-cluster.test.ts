@@ -193,7 +193,7 @@ it('explains a pod that is gone by its Events, and says so if they cannot be rea
   ];
   kubectl(answers(`echo '${JSON.stringify({ items })}'`));
   expect((await run(...explain)).stdout).toMatch(
-    /happened\n {2}Event Evicted at 2026-03-01 03:10:00 UTC: It was using 2Gi.\n$/,
+    /happened\n {2}Event Evicted at 2026-03-01 03:10:00 UTC: It was using 2Gi.\n {2}If nodeqos evicted it, .*\n$/,
   );
   kubectl(answers('exit 1'));
   expect(await run(...explain)).toMatchObject({

@@ -61,6 +61,16 @@ describe('top', () => {
     }
   });
 
+  it('says why it prints JSON without end, unless that was asked for', async () => {
+    const warningsOf = async (...args: readonly string[]) => {
+      const io = Object.assign(new RecordingIo(), { signal: AbortSignal.abort() });
+      await top(io, ...args);
+      return io.warnings.join();
+    };
+    expect(await warningsOf()).toContain('there is no terminal');
+    expect(await warningsOf('-o', 'jsonl')).not.toContain('terminal');
+  });
+
   it('draws on a screen of its own on a terminal, and leaves it at the end', async () => {
     const io = terminal(50, 'xterm');
     expect(await top(io, '--count', '2')).toBe(0);
