@@ -82,10 +82,7 @@ export async function withWriteSession<T>(
   const { stateDirectory, cgroupMountPath } = paths;
   if (isInCgroupFilesystem(stateDirectory, cgroupMountPath)) {
     const reason = `is in the cgroup filesystem (mounted at ${cgroupMountPath}), where a new directory is a new cgroup`;
-    throw new Failure(
-      EXIT.badData,
-      `stateDir: ${stateDirectory} ${reason}; choose a path outside the mount in nodeqos.yaml`,
-    );
+    throw new Failure(EXIT.badData, `stateDir: ${stateDirectory} ${reason}; choose a path outside the mount`);
   }
   writer.io.signals?.catch();
   const release = lockFor(writer, acquireLock(stateDirectory, writer.command, Date.now()));
