@@ -1,6 +1,8 @@
 import type { TextFile } from '../../../config/finding.ts';
 import { textAt } from '../../../config/kubelet/values.ts';
+import { NODEQOS_SCHEMA } from '../../../config/nodeqos/schema.ts';
 import { readFirstDocument } from '../../../config/text/document.ts';
+import { asRecord } from '../../../config/text/plain-value.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { nodeqosConfigurationTexts, withProfileOption } from '../../inputs/configuration.ts';
 import type { ConfigurationFiles } from '../../inputs/params.ts';
@@ -50,5 +52,10 @@ function isNodeQosFile(input: TextFile): boolean {
   const reading = readFirstDocument(input);
   const value = 'finding' in reading ? undefined : reading.document?.value;
   const identity = textAt(value, 'apiVersion') + textAt(value, 'kind');
-  return identity === '' ? input.file.includes('nodeqos.yaml') : /nodeqos/i.test(identity);
+  if (identity !== '') return /nodeqos/i.test(identity);
+  const keys = Object.keys(asRecord(value) ?? {});
+  return (
+    input.file.includes('nodeqos.yaml') ||
+    (keys.length > 0 && keys.every((key) => key in NODEQOS_SCHEMA.shape))
+  );
 }

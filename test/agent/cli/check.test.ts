@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
 import { type ConfigReport, configReport } from '../../../agent/assembly/commands/check.ts';
 import { checkCommand, configReportText } from '../../../agent/cli/check.ts';
+import { runProgram } from '../../../agent/cli/program.ts';
 import type { ExitStatus } from '../../../agent/exit.ts';
 import { Failure } from '../../../agent/exit.ts';
 import type { Io } from '../../../agent/io.ts';
@@ -167,6 +168,13 @@ describe('check', () => {
         },
       },
     ]);
+  });
+
+  it("asks for nodeqos' header in a file that has only its keys", async () => {
+    const io = new RecordingIo();
+    const file = write('snippet.yaml', 'eviction: {budgetRefused: retry}\n');
+    expect(await runProgram(['check', file, '--root', root], io)).toBe(1);
+    expect(io.stdout).toContain('write NodeQosConfiguration');
   });
 
   it('exits 1 with every error of both files, nodeqos.yaml first', async () => {
