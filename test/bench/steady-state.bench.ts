@@ -1,8 +1,9 @@
 // What the agent takes from a node at rest, and whether its memory grows while pods come and go. It runs as the overlay `protect`
 // ships it: on the packaged Node.js, with pods from an API server, probed and scraped.
 import { execFileSync } from 'node:child_process';
-import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
+import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cgroupLayout, type QosClass } from '../../cgroup/tree/layout.ts';
 import { nodeRuntime } from '../../systemd/deb/runtime.ts';
@@ -119,6 +120,23 @@ function nearlyFullNode(podCount: number, containers?: number): BenchNode {
   return node;
 }
 
+/** Each second, one container in five takes or frees 4Mi, and so do its pod and kubepods. */
+function busyNode(podCount: number, containers?: number): BenchNode {
+  const node = benchNode(podCount, containers);
+  const kubepods = `${node.root}/sys/fs/cgroup/kubepods.slice`;
+  const scopes = readdirSync(kubepods, { recursive: true, encoding: 'utf8' })
+    .filter((path) => path.endsWith('.scope'))
+    .filter((_, index) => index % 5 === 0);
+  const files = ['.', ...scopes, ...scopes.map(dirname)].map((path) => `${kubepods}/${path}/memory.current`);
+  let stepBytes = 4 * 1024 * 1024;
+  setInterval(() => {
+    for (const file of files)
+      writeFileSync(file, `${Number(readFileSync(file, 'utf8')) + stepBytes}`.padEnd(16), { flag: 'r+' });
+    stepBytes = -stepBytes;
+  }, 1000).unref();
+  return node;
+}
+
 async function emptyNode(): Promise<Usage> {
   const empty = startNode(RUNTIME.binary, ['-e', 'setInterval(() => {}, 1000)']);
   await sleep(SECONDS * 1000);
@@ -128,10 +146,11 @@ async function emptyNode(): Promise<Usage> {
 }
 
 async function reportRest(): Promise<void> {
-  const [few, many, polling, empty] = await Promise.all([
+  const [few, many, polling, busy, empty] = await Promise.all([
     runsAtRest(PODS),
     runsAtRest(MANY_PODS),
     runsAtRest(PODS, nearlyFullNode),
+    runsAtRest(PODS, busyNode),
     emptyNode(),
   ]);
   const memory = (of: (figure: keyof Usage) => number): string =>
@@ -146,6 +165,7 @@ async function reportRest(): Promise<void> {
       `  ${PODS} pods: ${memory(few)}; ${cpu(few)}`,
       `  ${MANY_PODS} pods: ${memory(many)}; ${cpu(many)}`,
       `  ${PODS} pods on a nearly full node: ${cpu(polling)}`,
+      `  ${PODS} pods whose memory moves: ${memory(busy)}; ${cpu(busy)}`,
       ratioLine(`CPU at rest, ${PODS} pods, percent of one core`, few('cpuPercent'), 0.5),
       ratioLine(`MB resident at rest, ${PODS} pods`, few('residentMb'), 75),
       ratioLine(`CPU, ${MANY_PODS} pods / ${PODS}`, many('cpuPercent') / few('cpuPercent'), 5),
