@@ -1,7 +1,7 @@
 // What the agent takes from a node at rest, and whether its memory grows while pods come and go. It runs as the overlay `protect`
 // ships it: on the packaged Node.js, with pods from an API server, probed and scraped.
 import { execFileSync } from 'node:child_process';
-import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -130,7 +130,8 @@ function busyNode(podCount: number, containers?: number): BenchNode {
   const files = ['.', ...scopes, ...scopes.map(dirname)].map((path) => `${kubepods}/${path}/memory.current`);
   let stepBytes = 4 * 1024 * 1024;
   setInterval(() => {
-    for (const file of files)
+    // The node is removed when its agent stops.
+    for (const file of files.filter(existsSync))
       writeFileSync(file, `${Number(readFileSync(file, 'utf8')) + stepBytes}`.padEnd(16), { flag: 'r+' });
     stepBytes = -stepBytes;
   }, 1000).unref();

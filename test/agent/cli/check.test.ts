@@ -174,7 +174,7 @@ describe('check', () => {
     const io = new RecordingIo();
     const file = write('snippet.yaml', 'eviction: {budgetRefused: retry}\n');
     expect(await runProgram(['check', file, '--root', root], io)).toBe(1);
-    expect(io.stdout).toContain('write NodeQosConfiguration');
+    expect(io.outText).toContain('write NodeQosConfiguration');
   });
 
   it('exits 1 with every error of both files, nodeqos.yaml first', async () => {
