@@ -12,7 +12,10 @@ import type { ClusterAccess, LoadContext } from './params.ts';
 const WORKLOADS = 'services,deployments,replicasets,statefulsets';
 
 /** Kinds that are fetched only if a pod needs them. Those that a cluster may not serve have a request of their own. */
-const FOR_PODS: readonly { readonly lists: readonly string[]; isNeeded(pod: SchedulingPod): boolean }[] = [
+const FOR_PODS: readonly {
+  readonly lists: readonly string[];
+  readonly isNeeded: (pod: SchedulingPod) => boolean;
+}[] = [
   {
     lists: ['pvc,pv,storageclasses,csinodes,volumeattachments,csidrivers,csistoragecapacities'],
     isNeeded: (pod) =>
@@ -38,12 +41,12 @@ export async function clusterSnapshot(
 ): Promise<SnapshotRead> {
   const failures: Failure[] = [];
   const required = async (kinds: string): Promise<ListFile> => {
-    const answer = await fetchKinds(kinds, undefined, access, context);
+    const answer = await fetchKinds({ kinds }, access, context);
     if (answer instanceof Failure) throw answer;
     return answer;
   };
   const optional = async (kinds: string, namespace?: string): Promise<readonly ListFile[]> => {
-    const answer = await fetchKinds(kinds, namespace, access, context);
+    const answer = await fetchKinds({ kinds, namespace, isOptional: true }, access, context);
     if (!(answer instanceof Failure)) return [answer];
     failures.push(answer);
     return [];

@@ -14,7 +14,6 @@ export interface FetchedInputs {
 
 /** Long enough for a login in a browser. */
 const TIMEOUT_MS = 120_000;
-/** A cluster has no objects of a kind that it does not serve. */
 const EMPTY_LIST = '{"kind": "List", "items": []}';
 const CHECK_CLUSTER =
   'check that kubectl get nodes works, or choose a cluster with --context or --kubeconfig';
@@ -30,6 +29,8 @@ interface Request {
   /** What to check if it fails for another reason than credentials. */
   readonly check: string;
   readonly ifNotFound?: string;
+  /** A cluster may not serve the kind, and then has no such objects. kubectl says the same if it cannot discover any kind. */
+  readonly isOptional?: boolean;
 }
 
 function requestsFor(name: string): Readonly<Record<'node' | 'pods' | 'configz' | 'summary', Request>> {
@@ -191,8 +192,11 @@ export async function fetchNodeList(
 
 /** All objects of some kinds, such as `nodes,pods`, in one namespace or in all. kubectl finds their versions and joins the pages. */
 export async function fetchKinds(
-  kinds: string,
-  namespace: string | undefined,
+  {
+    kinds,
+    namespace,
+    isOptional,
+  }: { readonly kinds: string; readonly namespace?: string; readonly isOptional?: boolean },
   access: ClusterAccess,
   context: LoadContext,
 ): Promise<TextFile | Failure> {
@@ -202,6 +206,7 @@ export async function fetchKinds(
     words: [kinds, where, '-o', 'json'],
     permission: `list ${kinds.includes(',') ? 'KIND' : kinds} ${where}`,
     option: 'saved objects as --snapshot FILE',
+    isOptional,
     check: CHECK_CLUSTER,
   };
   return await send(request, kubectlOptions(access, context));
@@ -221,7 +226,9 @@ async function send(request: Request, options: KubectlOptions): Promise<TextFile
   const result = await kubectlGet(request.words, options);
   const file = subjectOf(request.words);
   if ('body' in result) return { file, text: result.body };
-  return result.error === 'not-served' ? { file, text: EMPTY_LIST } : failureOf(request, result.error);
+  return result.error === 'not-served' && request.isOptional === true
+    ? { file, text: EMPTY_LIST }
+    : failureOf(request, result.error);
 }
 
 function failureOf({ what, permission, option, check, ifNotFound }: Request, error: KubectlError): Failure {

@@ -120,6 +120,15 @@ describe('--from-cluster', () => {
     ]);
   });
 
+  it('does not take pods that kubectl cannot discover for an empty cluster', async () => {
+    kubectl(`case "$2" in
+      nodes,*) echo '{kind: Node, metadata: {name: n1}}';;
+      *) echo "error: the server doesn't have a resource type" >&2; exit 1;;
+    esac`);
+    const { status, stderr } = await run('preempt', '--cluster', '--pod', 'default/web');
+    expect([status, stderr]).toEqual([69, expect.stringContaining('kubectl could not read the pods')]);
+  });
+
   it.each([
     ['two.yaml', ['Pod', 'Pod'], 'it holds default/a0, default/a1; give it as --snapshot'],
     ['none.yaml', ['ConfigMap'], 'it holds no pod and no workload'],
