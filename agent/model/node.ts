@@ -20,6 +20,8 @@ export interface MemoryDetails {
   readonly activeCacheBytes?: bigint;
   /** The page cache that only memory.low protects. */
   readonly lowProtectedBytes?: bigint;
+  /** Rises by the page cache that was there already when memory.min came to protect it. Nobody has taken that memory. */
+  readonly newlyProtectedBytes?: bigint;
   /** Memory of pods that could still be swapped out; absent without swap. */
   readonly swappableBytes?: bigint;
   /** The node's total of full memory stalls; absent without PSI. */
@@ -36,6 +38,7 @@ export const MEMORY_DETAILS = [
   'arcBytes',
   'activeCacheBytes',
   'lowProtectedBytes',
+  'newlyProtectedBytes',
   'swappableBytes',
   'stallUs',
   'reclaimCount',

@@ -9,6 +9,8 @@ export interface ProtectedCache {
   readonly minBytes: bigint;
   /** Under memory.low only: it is reclaimed last. */
   readonly lowBytes: bigint;
+  /** All the page cache of each cgroup that has a memory.min. */
+  readonly cacheUnderMin: ReadonlyMap<string, bigint>;
 }
 
 interface Protection {
@@ -40,13 +42,15 @@ export class ReclaimableScan {
   /** The cache that is spared when `target` runs out of memory; '' is the node. */
   protectedCache(target: string): ProtectedCache {
     let [minBytes, lowBytes] = [0n, 0n];
+    const cacheUnderMin = new Map<string, bigint>();
     for (const { cgroup, min, low } of this.#protectedLeaves(target)) {
       const cache = this.#onLists(cgroup, 'file');
       const spared = (protection: bigint): bigint => cache - within(this.#usage(cgroup) - protection, cache);
       minBytes += spared(min);
+      if (min > 0n) cacheUnderMin.set(cgroup, cache);
       if (low > min) lowBytes += spared(low) - spared(min);
     }
-    return { minBytes, lowBytes };
+    return { minBytes, lowBytes, cacheUnderMin };
   }
 
   /** The memory below `top` that memory.swap.max and memory.min allow to be swapped out when `target` runs out. */

@@ -38,6 +38,7 @@ const FOR_PRESSURE: EvictionOrder = {
     swappableBytes: 0n,
     stallUs: 0n,
     reclaimCount: 0n,
+    newlyProtectedBytes: 0n,
     isHonest: true,
   },
   evidence: { memAvailableBytes: 0n, psi: null, metSinceMs: 0, confirmedBy: 'stall', growing: [] },

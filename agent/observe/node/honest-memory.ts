@@ -3,6 +3,7 @@ import { ReclaimableScan } from '../../../cgroup/tree/reclaimable.ts';
 import type { Signal, Threshold } from '../../../config/signal.ts';
 import { countedReadings, type MemoryAccounting } from '../../decide/eviction/signals/accounting.ts';
 import {
+  afterScan,
   displacedBytesIn,
   isScanOutdated,
   isScanStale,
@@ -113,7 +114,7 @@ export function withHonestMemory(
           if (isSwapOnlyReported && signals.swapFreeBytes !== undefined) swapOf = last.scan;
         }
       }
-      const scan = scanMemory(node, signals, swapOf);
+      const scan = afterScan(last?.scan, scanMemory(node, signals, swapOf));
       displacedBytes = 0;
       const maxAgeMs = last === undefined ? FIRST_SCAN_AGE_MS : MAX_SCAN_AGE_MS;
       last = { scan, readings: readingsBy(scan), atMs: nowMs, maxAgeMs };

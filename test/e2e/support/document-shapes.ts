@@ -266,6 +266,7 @@ const NODE_STATUS = z.looseObject({
       lowProtectedBytes: bytes.optional(),
       swappableBytes: bytes.optional(),
       stallUs: bytes.optional(),
+      newlyProtectedBytes: bytes.optional(),
       source: text,
     }),
   ),

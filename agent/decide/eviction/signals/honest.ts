@@ -1,4 +1,5 @@
 import { type ProtectedCache, within } from '../../../../cgroup/tree/reclaimable.ts';
+import { greatest } from '../../../../config/numbers/bytes.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { Signal, Threshold } from '../../../../config/signal.ts';
 import { defined } from '../../../../config/text/defined.ts';
@@ -8,12 +9,28 @@ import { type MemoryTrend, NOISE_BYTES, timeLeftMs, URGENT_MS } from './memory-t
 import { usable } from './own-pages.ts';
 
 /** What takes a walk through the cgroup tree, for one memory signal. */
-export interface ScannedSignal extends ProtectedCache {
+export interface ScannedSignal extends ProtectedCache, Pick<MemoryDetails, 'newlyProtectedBytes'> {
   /** What pods could swap out, and SwapFree at that time. */
   readonly swap?: { readonly roomBytes: bigint; readonly freeBytes: bigint };
 }
 
 export type MemoryScan = ReadonlyMap<Signal, ScannedSignal>;
+
+/**
+ * A scan that counts on from the one before. Protected cache rises when a pod loads more, and also when memory.min is raised: at
+ * the agent's start, and each time that it repairs a kubelet's reset. Only the first is a pod's doing.
+ */
+export function afterScan(before: MemoryScan | undefined, scan: MemoryScan): MemoryScan {
+  const counted = ([signal, now]: readonly [Signal, ScannedSignal]): readonly [Signal, ScannedSignal] => {
+    const then = before?.get(signal) ?? now;
+    let raisedBytes = now.minBytes - then.minBytes;
+    for (const [cgroup, bytes] of now.cacheUnderMin)
+      raisedBytes -= greatest(bytes - (then.cacheUnderMin.get(cgroup) ?? bytes), 0n);
+    const totalBytes = (then.newlyProtectedBytes ?? 0n) + greatest(raisedBytes, 0n);
+    return [signal, { ...now, newlyProtectedBytes: totalBytes === 0n ? undefined : totalBytes }];
+  };
+  return new Map([...scan].map(counted));
+}
 
 /** All that the kernel can hand out: MemAvailable misses the cache of ZFS, which fills a node and shrinks under pressure. */
 export function withArc(
@@ -86,14 +103,14 @@ function nodeDetails(
 function detailsOf(
   freeable: bigint,
   { swapFreeBytes, psi }: MemoryTotals,
-  { minBytes, lowBytes, swap }: ScannedSignal,
+  { minBytes, lowBytes, newlyProtectedBytes, swap }: ScannedSignal,
 ): Details {
   const obtainable = within(freeable - minBytes, freeable);
   const lowProtectedBytes = within(lowBytes, obtainable);
   const details = {
     honestBytes: obtainable - lowProtectedBytes,
     ...(lowProtectedBytes === 0n ? {} : { lowProtectedBytes }),
-    ...defined({ stallUs: psi?.full?.totalUs }),
+    ...defined({ newlyProtectedBytes, stallUs: psi?.full?.totalUs }),
   };
   if (swap === undefined || swapFreeBytes === undefined) return details;
   const swappedSince = within(swap.freeBytes - swapFreeBytes, swap.roomBytes);

@@ -13,6 +13,7 @@ export const MEMORY_SIGNALS: readonly Signal[] = ['memory.available', 'allocatab
 export interface Sample {
   readonly atMs: number;
   readonly bytes: bigint;
+  readonly newlyProtectedBytes?: bigint;
 }
 
 /** Recent samples of the usable amount of each memory signal, oldest first. */
@@ -39,10 +40,28 @@ export function withSamples(
     const reading = readings.get(signal);
     if (reading === undefined) continue;
     const { atMs = nowMs } = reading;
+    const now = {
+      atMs,
+      bytes: usableWithReserve(reading),
+      newlyProtectedBytes: reading.isHonest && reading.newlyProtectedBytes,
+    };
     const earlier = (trend.get(signal) ?? []).filter((sample) => sample.atMs < atMs);
-    next.set(signal, withSample(earlier, { atMs, bytes: usableWithReserve(reading) }, windowMs));
+    next.set(
+      signal,
+      withSample(
+        earlier.map((sample) => asProtectedAt(now, sample)),
+        now,
+        windowMs,
+      ),
+    );
   }
   return next;
+}
+
+/** What new protection has taken off is no fall, so it is taken off an earlier sample too. */
+function asProtectedAt({ newlyProtectedBytes }: Sample, earlier: Sample): Sample {
+  const stepBytes = (newlyProtectedBytes ?? 0n) - (earlier.newlyProtectedBytes ?? 0n);
+  return stepBytes > 0n ? { ...earlier, bytes: earlier.bytes - stepBytes, newlyProtectedBytes } : earlier;
 }
 
 /** The newest usable amount of a memory signal; undefined if it is not observed. */

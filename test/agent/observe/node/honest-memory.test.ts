@@ -1,9 +1,15 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { MemoryAccounting } from '../../../../agent/decide/eviction/signals/accounting.ts';
+import {
+  confirmation,
+  NO_MEMORY_HISTORY,
+  withMemorySample,
+} from '../../../../agent/decide/eviction/thresholds/confirmation.ts';
 import { withHonestMemory } from '../../../../agent/observe/node/honest-memory.ts';
 import { nodeReader } from '../../../../agent/observe/node/node-reader.ts';
 import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
 import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
+import { derivedThresholds } from '../../../../config/eviction/derived.ts';
 import { hard } from '../../../fakes/eviction/eviction.ts';
 import { MI, used } from '../../../fakes/eviction/ranking.ts';
 import { type Files, NodeFolder } from '../../../fakes/node/node-folder.ts';
@@ -163,6 +169,52 @@ describe('honest availability of a tree', () => {
     expect((await run('replay', trace, ...honest)).stdout).toContain(': 0 evictions.');
     folder.write({ 'trace.jsonl': folder.read('trace.jsonl').replaceAll('honestBytes', 'unknown') });
     expect((await run('replay', trace, ...honest)).warnings.join()).toContain('the trace lacks the numbers');
+  });
+});
+
+describe('a node within the margin of its threshold', () => {
+  const [threshold] = derivedThresholds(
+    [hard('memory.available', '100Mi')],
+    { hasKubelet: true, capacityBytes: 2000n * MI },
+    'honest',
+  ).filter(({ signal }) => signal === 'memory.available');
+  const tree = (ofKubepods: number, cache = 600): Files => ({
+    ...pods({ cache, min: ofKubepods }, { cache, min: 900 }),
+    ...cgroup('kubepods/besteffort', { anon: 300, cache, min: 900 }),
+  });
+
+  /** Steps are 5 s apart, so that each is scanned: the tree, and MemAvailable in MiB. */
+  function confirmations(...steps: readonly (readonly [Files, number])[]) {
+    const { reader } = nodeWith(tree(0), HONEST);
+    let history = NO_MEMORY_HISTORY;
+    return steps.map(([files, availableMib], index) => {
+      const turnover = `anon 0\nfile 0\ninactive_file 0\npgsteal ${index * 1_000_000}\n`;
+      folder.writeCgroups({ ...files, 'memory.stat': turnover });
+      folder.write(meminfo(availableMib));
+      const atMs = index * 5000;
+      const { readings } = reader.signals(atMs);
+      history = withMemorySample(history, { readings, atMs }, HONEST);
+      const reading = readings.get('memory.available');
+      const confirmed = threshold && reading && confirmation(threshold, reading, history);
+      return `${Number(reading?.honestBytes) / 2 ** 20} ${confirmed ?? 'rests'}`;
+    });
+  }
+
+  it('is not running out when protection is first written, or repaired after a reset', () => {
+    expect(confirmations([tree(0), 850], [tree(900), 850], [tree(0), 850], [tree(900), 850])).toEqual([
+      '850 rests',
+      '250 rests',
+      '850 rests',
+      '250 rests',
+    ]);
+  });
+
+  it('is running out if a pod leaks at that moment', () => {
+    expect(confirmations([tree(0), 950], [tree(900), 850]).at(-1)).toBe('250 running-out');
+  });
+
+  it('is running out if protected page cache grows', () => {
+    expect(confirmations([tree(900, 400), 850], [tree(900), 850]).at(-1)).toBe('250 running-out');
   });
 });
 
