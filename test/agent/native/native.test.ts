@@ -227,8 +227,7 @@ describe('triggers on pressure', () => {
     expect(fired).toBe(1);
     trigger?.disarm();
     trigger?.disarm();
-    await new Promise((resolve) => setTimeout(resolve, 50));
-    expect(openDescriptors()).toBe(before);
+    await expect.poll(openDescriptors, { timeout: LONGEST_EVENT_MS }).toBe(before);
   });
 
   it.each([
@@ -266,8 +265,7 @@ describe('triggers on pressure', () => {
     });
     expect(armed.ok).toBe(true);
     await cgroups.remove();
-    await new Promise((resolve) => setTimeout(resolve, 200));
-    expect(openDescriptors()).toBe(before);
+    await expect.poll(openDescriptors, { timeout: LONGEST_EVENT_MS }).toBe(before);
     expect(calls).toBe(0);
   });
 });
