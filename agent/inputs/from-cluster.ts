@@ -33,7 +33,9 @@ interface Request {
   readonly isOptional?: boolean;
 }
 
-function requestsFor(name: string): Readonly<Record<'node' | 'pods' | 'configz' | 'summary', Request>> {
+type NodeInput = 'node' | 'pods' | 'configz' | 'summary';
+
+function requestsFor(name: string): Readonly<Record<NodeInput, Request>> {
   const node = `/api/v1/nodes/${name}`;
   const permission = 'get nodes --subresource=proxy';
   return {
@@ -81,15 +83,14 @@ export async function fetchInputs(
   context: LoadContext,
 ): Promise<FetchedInputs> {
   const { files, stats } = params;
-  const requests = requestsFor(target.nodeName);
-  const options = kubectlOptions(target, context);
   const fetched = await withNodeAndPods(params, target, context);
-  const summaryAnswer =
-    statistics === 'required'
-      ? () => required(requests.summary, params, options)
-      : () => send(requests.summary, options);
+  const summaryAnswer = (): Promise<TextFile | Failure> =>
+    statistics === 'required' ? required('summary', params, target, context) : fetchSummary(target, context);
   const summary = statistics !== undefined && stats === undefined ? await summaryAnswer() : undefined;
-  const configz = files.kubelet === undefined ? await send(requests.configz, options) : undefined;
+  const configz =
+    files.kubelet === undefined
+      ? await send(requestsFor(target.nodeName).configz, kubectlOptions(target, context))
+      : undefined;
   const isFailed = configz instanceof Failure;
   return {
     params: { ...fetched, files: { ...files, kubeletText: isFailed ? undefined : configz } },
@@ -105,10 +106,8 @@ export async function withNodeAndPods(
   context: LoadContext,
 ): Promise<NodeParams> {
   const { pods } = params;
-  const requests = requestsFor(target.nodeName);
-  const options = kubectlOptions(target, context);
-  const fetched = await withNode(params, requests.node, options);
-  const text = pods.source === undefined ? await required(requests.pods, params, options) : undefined;
+  const fetched = await withNode(params, target, context);
+  const text = pods.source === undefined ? await required('pods', params, target, context) : undefined;
   return { ...fetched, pods: { ...pods, text } };
 }
 
@@ -119,27 +118,31 @@ export async function withNodeAndConfigz(
   context: LoadContext,
 ): Promise<NodeParams> {
   const { files } = params;
-  const requests = requestsFor(target.nodeName);
-  const options = kubectlOptions(target, context);
-  const fetched = await withNode(params, requests.node, options);
+  const fetched = await withNode(params, target, context);
   if ((files.kubelet ?? files.kubeletText) !== undefined) return fetched;
-  return { ...fetched, files: { ...files, kubeletText: await required(requests.configz, params, options) } };
+  return { ...fetched, files: { ...files, kubeletText: await required('configz', params, target, context) } };
 }
 
-async function withNode(params: NodeParams, request: Request, options: KubectlOptions): Promise<NodeParams> {
+async function withNode(
+  params: NodeParams,
+  target: ClusterTarget,
+  context: LoadContext,
+): Promise<NodeParams> {
   const { machine } = params;
   if ((machine.nodeFile ?? machine.nodeText) !== undefined) return params;
-  return { ...params, machine: { ...machine, nodeText: await required(request, params, options) } };
+  return { ...params, machine: { ...machine, nodeText: await required('node', params, target, context) } };
 }
 
 async function required(
-  request: Request,
+  input: NodeInput,
   { machine }: NodeParams,
-  options: KubectlOptions,
+  target: ClusterTarget,
+  context: LoadContext,
 ): Promise<TextFile> {
+  const request = requestsFor(target.nodeName)[input];
   // Only `fleet` has fetched the Node already, and it takes no files for a single node.
   const option = machine.nodeText === undefined ? request.option : 'captures';
-  const answer = await send({ ...request, option }, options);
+  const answer = await send({ ...request, option }, kubectlOptions(target, context));
   if (answer instanceof Failure) throw answer;
   return answer;
 }

@@ -4,7 +4,7 @@ import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import { type EvictionReport, evictionReport } from '../../decide/explain/eviction-report.ts';
 import { happenedSentences, statusPast } from '../../decide/explain/happened.ts';
 import { kubeletEvictionReport } from '../../decide/explain/kubelet-eviction.ts';
-import { isFinished, podName } from '../../decide/pods/pod.ts';
+import { isFinished, podName, wasOomKilled } from '../../decide/pods/pod.ts';
 import { Failure } from '../../exit.ts';
 import { stateDirectoryOf } from '../../inputs/first-tick.ts';
 import type { LoadedNode } from '../../inputs/load-node.ts';
@@ -101,7 +101,9 @@ async function eventsOf(
   context: LoadContext,
 ): Promise<readonly PodEvent[]> {
   const isWanted =
-    pod === undefined || pod.disruption?.reason === 'EvictionByEvictionAPI' || wasOomKilled(pod);
+    pod === undefined ||
+    pod.disruption?.reason === 'EvictionByEvictionAPI' ||
+    pod.containers.some(wasOomKilled);
   if (cluster === undefined || !isWanted) return [];
   const { podEvents } = await import('../../inputs/pod-events.ts');
   return await podEvents(name, cluster, context);
@@ -128,12 +130,9 @@ export async function podHistory(
 }
 
 function whereToLook(pod: Pod | undefined, { cluster }: NodeParams): readonly string[] {
-  if (pod !== undefined) return wasOomKilled(pod) ? ['nodeqos advise tells which limit to set.'] : [];
+  if (pod !== undefined)
+    return pod.containers.some(wasOomKilled) ? ['nodeqos advise tells which limit to set.'] : [];
   return cluster === undefined
     ? []
     : ["If nodeqos evicted it, explain in the pod of this node's agent has the whole report."];
-}
-
-function wasOomKilled({ containers }: Pod): boolean {
-  return containers.some(({ past }) => [past?.exit?.reason, past?.exitBefore?.reason].includes('OOMKilled'));
 }

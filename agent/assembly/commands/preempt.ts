@@ -1,4 +1,4 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { type Warning } from '../../../cgroup/warning.ts';
 import { type Parsed } from '../../../config/result.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
@@ -17,7 +17,7 @@ import {
 import { type PodReference } from '../../whatif/preempt/pending-pod.ts';
 import { planPodPreemption } from '../../whatif/preempt/plan-pod.ts';
 import { type PreemptionPlan, type SchedulerRelease } from '../../whatif/preempt/preemption-plan.ts';
-import { missingReplicas, planReplicas } from '../../whatif/preempt/replicas.ts';
+import { missingReplicas, ONE_REPLICA, planReplicas } from '../../whatif/preempt/replicas.ts';
 
 /** Preemption by the scheduler for a pod or a group, or by the kubelet of one node. */
 export type PreemptionParams =
@@ -88,11 +88,6 @@ export function simulatePreemption(
     ],
   };
 }
-
-export const ONE_REPLICA = warning(
-  'one-replica',
-  'the answer is for one new pod of this workload; whether further replicas fit was not tried',
-);
 
 /** `job` also names the object with `generateName: job-`. */
 function orGenerated(wanted: PodReference, { snapshot, templates }: SnapshotRead): PodReference {

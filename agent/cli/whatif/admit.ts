@@ -1,6 +1,5 @@
 import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
-import { ONE_REPLICA } from '../../assembly/commands/preempt.ts';
 import { isFinished, podName } from '../../decide/pods/pod.ts';
 import { creationRefusal } from '../../decide/pods/priority.ts';
 import { taintText } from '../../decide/taints/taint.ts';
@@ -19,6 +18,7 @@ import { visible } from '../../text/visible.ts';
 import { nodeWarnings } from '../../whatif/fit/node-fit.ts';
 import { affinityWarnings } from '../../whatif/fit/selectors.ts';
 import { type AdmissionAnswer, allocatableOf, kubeletAdmission } from '../../whatif/kubelet/admission.ts';
+import { ONE_REPLICA } from '../../whatif/preempt/replicas.ts';
 import { defineCommand } from '../console/command.ts';
 import { drawTable, printDocument } from '../console/print.ts';
 import { singleValue } from '../console/usage.ts';

@@ -1,5 +1,5 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
-import type { Pod } from '../../model/pod.ts';
+import type { Container, Pod } from '../../model/pod.ts';
 
 /** `namespace/name`, as used in messages. */
 export function podName(pod: Pick<Pod, 'namespace' | 'name'>): string {
@@ -49,4 +49,18 @@ export function comparePods(a: Pod, b: Pod): number {
 /** Whether two lists hold the very same objects. */
 export function areSamePods(a: readonly Pod[], b: readonly Pod[]): boolean {
   return a.length === b.length && a.every((pod, index) => pod === b[index]);
+}
+
+/** Whether a pod is in the namespace of a workload's template, and has all its labels. A template without labels matches none. */
+export function isReplicaOf(pod: Pod, { namespace, labels }: Pod): boolean {
+  return (
+    labels.size > 0 &&
+    pod.namespace === namespace &&
+    [...labels].every(([key, value]) => pod.labels.get(key) === value)
+  );
+}
+
+/** By its status, which tells of the last two runs. */
+export function wasOomKilled({ past }: Container): boolean {
+  return [past?.exit?.reason, past?.exitBefore?.reason].includes('OOMKilled');
 }

@@ -2,6 +2,7 @@ import { greatest } from '../../../config/numbers/bytes.ts';
 import type { Container, Pod } from '../../model/pod.ts';
 import type { ContainerHistory } from '../../model/sizing.ts';
 import { byNumber, byText, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
+import { wasOomKilled } from '../pods/pod.ts';
 import { type ContainerNeed, NO_NEED } from './need.ts';
 import { sizeOf, workloadContainer, workloadKey } from './workload.ts';
 
@@ -35,8 +36,7 @@ export function seenOnce(
 
 /** The same for a container whose status says that it was OOM-killed; undefined if it does not. */
 export function killedByStatus(pod: Pod, container: Container, wallMs: number): ContainerHistory | undefined {
-  const { exit, exitBefore } = container.past ?? {};
-  if (![exit?.reason, exitBefore?.reason].includes('OOMKilled')) return undefined;
+  if (!wasOomKilled(container)) return undefined;
   const seen = seenOnce(pod, container, NO_NEED, wallMs);
   return { ...seen, oomKills: 1, oomLimitBytes: seen.limitBytes, isOomLimitAssumed: true };
 }

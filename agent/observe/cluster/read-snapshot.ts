@@ -52,15 +52,15 @@ export function snapshotFiles(
 
 /** The same for texts that are already in memory. */
 export function readSnapshotTexts(inputs: readonly ListFile[], wanted = SNAPSHOT_HINT): SnapshotRead {
-  return readInAnyWay(inputs, { wanted, isMerged: false });
+  return readByPiecesOrWhole(inputs, { wanted, isMerged: false });
 }
 
 /** The same for inputs that may overlap: the first object of a kind and name counts. */
 export function readMergedSnapshot(inputs: readonly ListFile[]): SnapshotRead {
-  return readInAnyWay(inputs, { wanted: SNAPSHOT_HINT, isMerged: true });
+  return readByPiecesOrWhole(inputs, { wanted: SNAPSHOT_HINT, isMerged: true });
 }
 
-function readInAnyWay(inputs: readonly ListFile[], reading: Omit<Reading, 'how'>): SnapshotRead {
+function readByPiecesOrWhole(inputs: readonly ListFile[], reading: Omit<Reading, 'how'>): SnapshotRead {
   try {
     return readAll(inputs, { ...reading, how: 'by-pieces' });
   } catch (error) {

@@ -2,7 +2,7 @@ import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { isSharedDirectory, isWritableByOthers } from '../../../cgroup/disk/directories.ts';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { DEFAULT_SOCKETS } from '../../../cgroup/tree/runtimes.ts';
 import type { SocketFacts, StateDirectoryFacts } from '../../decide/doctor/facts.ts';
 
@@ -88,8 +88,7 @@ export interface OwnUser {
 
 /** The effective user and capabilities of this process by /proc/self/status; undefined if it is missing. */
 export function readOwnUser(files: Pick<FileTree, 'readFile'>): OwnUser | undefined {
-  const read = files.readFile('proc/self/status');
-  const text = read.kind === 'read' ? read.text : '';
+  const text = textOf(files, 'proc/self/status');
   const [, uid] = /^Uid:\t\d+\t(\d+)\t/m.exec(text) ?? [];
   const [, hex] = /^CapEff:\t([0-9a-f]+)$/m.exec(text) ?? [];
   if (uid === undefined || hex === undefined) return undefined;

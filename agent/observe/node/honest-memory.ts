@@ -1,9 +1,9 @@
+import { textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { ReclaimableScan } from '../../../cgroup/tree/reclaimable.ts';
 import type { Signal, Threshold } from '../../../config/signal.ts';
 import { countedReadings, type MemoryAccounting } from '../../decide/eviction/signals/accounting.ts';
 import {
-  afterScan,
   displacedBytesIn,
   isScanOutdated,
   isScanStale,
@@ -11,6 +11,7 @@ import {
   type MemoryScan,
   type ScannedSignal,
   withMemoryDetails,
+  withNewlyProtected,
 } from '../../decide/eviction/signals/honest.ts';
 import { type HostSample, withHostSample } from '../../decide/eviction/signals/host-share.ts';
 import { type MemoryTrend, withSamples } from '../../decide/eviction/signals/memory-trend.ts';
@@ -69,8 +70,7 @@ export function scanMemory(
 
 /** With a swappiness of 0 the kernel swaps only when the whole node is out of memory. */
 function swapsAtLimits({ files }: NodeRoot): boolean {
-  const read = files.readFile('proc/sys/vm/swappiness');
-  return read.kind !== 'read' || read.text.trim() !== '0';
+  return textOf(files, 'proc/sys/vm/swappiness').trim() !== '0';
 }
 
 function isOld(past: PastScan, readings: Readings, nowMs: number): boolean {
@@ -114,7 +114,7 @@ export function withHonestMemory(
           if (isSwapOnlyReported && signals.swapFreeBytes !== undefined) swapOf = last.scan;
         }
       }
-      const scan = afterScan(last?.scan, scanMemory(node, signals, swapOf));
+      const scan = withNewlyProtected(last?.scan, scanMemory(node, signals, swapOf));
       displacedBytes = 0;
       const maxAgeMs = last === undefined ? FIRST_SCAN_AGE_MS : MAX_SCAN_AGE_MS;
       last = { scan, readings: readingsBy(scan), atMs: nowMs, maxAgeMs };

@@ -30,9 +30,7 @@ export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): 
     signals: (nowMs) => readSignals({ root, layout, machine }, nowMs),
     memAvailableBytes: () =>
       withArc(readMeminfo(root.files).get('MemAvailable'), { arcBytes: readArcBytes(root.files) }),
-    podsUsageBytes: () => {
-      return parseCounter(textOf(root.cgroups, `${layout.kubepods}/memory.current`));
-    },
+    podsUsageBytes: () => parseCounter(textOf(root.cgroups, `${layout.kubepods}/memory.current`)),
     pods: (nowMs): CachedPods => pods.read(nowMs),
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
     usage: (list, detail = 'full') => {

@@ -1,4 +1,5 @@
 import { asInteger, asRecord } from '../../../config/text/plain-value.ts';
+import { isReplicaOf } from '../../decide/pods/pod.ts';
 import type { Pod } from '../../model/pod.ts';
 import { Fields } from '../files/fields.ts';
 import { type ManifestObject, namespacedName } from '../files/manifest-objects.ts';
@@ -49,14 +50,12 @@ export function isRepresented(
   pods: readonly Pod[],
   workloads: readonly Workload[],
 ): boolean {
-  const { namespace, labels } = workload.template;
+  const { namespace } = workload.template;
   const metadata = new Fields(workload.object.value).map('metadata');
   if (metadata.has('uid') && pods.some(({ uid }) => uid !== undefined)) return true;
-  const isReplica = (pod: Pod): boolean =>
-    pod.namespace === namespace && [...labels].every(([key, value]) => pod.labels.get(key) === value);
   const isOwner = ({ object, template }: Workload): boolean =>
     template.namespace === namespace && workload.owners.includes(`${object.kind}/${template.name}`);
-  return (labels.size > 0 && pods.some(isReplica)) || workloads.some(isOwner);
+  return pods.some((pod) => isReplicaOf(pod, workload.template)) || workloads.some(isOwner);
 }
 
 /** A workload of an input, with the pod that its template makes. */

@@ -1,8 +1,14 @@
 // Whether all the replicas of a manifest fit. They are queued one after another.
+import { warning } from '../../../cgroup/warning.ts';
 import type { Parsed } from '../../../config/result.ts';
-import { isFinished } from '../../decide/pods/pod.ts';
+import { isFinished, isReplicaOf } from '../../decide/pods/pod.ts';
 import type { ClusterSnapshot, SchedulingPod } from '../../model/cluster.ts';
 import type { PreemptionOutcome, PreemptionPlan } from './preemption-plan.ts';
+
+export const ONE_REPLICA = warning(
+  'one-replica',
+  'the answer is for one new pod of this workload; whether further replicas fit was not tried',
+);
 
 const MAX_REPLICAS = 1000;
 /** After every pod that exists, and before one that has no time of creation. */
@@ -10,14 +16,9 @@ const JUST_CREATED = 1n << 100n;
 
 /** How many replicas a workload lacks; undefined if it lacks none, or if that cannot be told or tried. */
 export function missingReplicas(template: SchedulingPod, { pods }: ClusterSnapshot): number | undefined {
-  const { namespace, labels, replicas } = template;
-  if (replicas === undefined) return undefined;
-  const isReplica = (pod: SchedulingPod): boolean =>
-    pod.namespace === namespace &&
-    !pod.terminating &&
-    !isFinished(pod) &&
-    [...labels].every(([key, value]) => pod.labels.get(key) === value);
-  const missing = replicas - (labels.size === 0 ? 0 : pods.filter(isReplica).length);
+  if (template.replicas === undefined) return undefined;
+  const running = pods.filter((pod) => isReplicaOf(pod, template) && !pod.terminating && !isFinished(pod));
+  const missing = template.replicas - running.length;
   return missing >= 1 && missing <= MAX_REPLICAS ? missing : undefined;
 }
 

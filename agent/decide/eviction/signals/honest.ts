@@ -20,7 +20,7 @@ export type MemoryScan = ReadonlyMap<Signal, ScannedSignal>;
  * A scan that counts on from the one before. Protected cache rises when a pod loads more, and also when memory.min is raised: at
  * the agent's start, and each time that it repairs a kubelet's reset. Only the first is a pod's doing.
  */
-export function afterScan(before: MemoryScan | undefined, scan: MemoryScan): MemoryScan {
+export function withNewlyProtected(before: MemoryScan | undefined, scan: MemoryScan): MemoryScan {
   const counted = ([signal, now]: readonly [Signal, ScannedSignal]): readonly [Signal, ScannedSignal] => {
     const then = before?.get(signal) ?? now;
     let raisedBytes = now.minBytes - then.minBytes;
