@@ -94,7 +94,7 @@ describe('the bundle', () => {
 
   it('names a chunk after the library that it is, and no other file is executable', () => {
     const names = [...filesOf('one').keys()].map((name) => basename(name).replace(/-[0-9A-Z]{8}\.cjs$/, ''));
-    expect(names).toEqual(expect.arrayContaining(['nodeqos.mjs', 'prom-client', 'systeminformation']));
+    expect(names).toEqual(expect.arrayContaining(['nodeqos.mjs', 'metric-set', 'systeminformation']));
     for (const name of filesOf('one').keys())
       expect([name, statSync(join(folder, 'one', name)).mode & 0o777]).toEqual([
         name,

@@ -1,196 +1,179 @@
-import type { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import { isProtectionFile } from '../../../cgroup/tree/memory-files.ts';
-import type { Signal } from '../../../config/signal.ts';
-import type { AgentEvent, WriteOutcome } from '../../model/agent-event.ts';
-import { EVICTION_LIMITS, type EvictionCause, type EvictionOutcome } from '../../model/eviction.ts';
-import type { MetricKinds } from './metric-kinds.ts';
+// The metrics that count events. Each function declares some, and says which event feeds them.
+import { LADDER_STEPS } from '../../../config/nodeqos/mitigation-settings.ts';
+import { EVICTION_LIMITS, type EvictionCause } from '../../model/eviction.ts';
+import { LADDER_OUTCOMES, STUCK_ACTIONS } from '../../model/mitigation-events.ts';
+import { containerLabels } from './container-metrics.ts';
+import type { MetricSet } from './metric-set.ts';
 
-const FILES = ['memory.min', 'memory.low', 'memory.high'] as const;
-const WRITE_OUTCOMES: readonly WriteOutcome[] = ['written', 'failed', 'vanished', 'wanted'];
-const EVICTION_OUTCOMES: readonly EvictionOutcome['kind'][] = [
-  'gone',
-  'still-there',
-  'refused',
-  'unreachable',
-  'dry-run',
-];
-const REACTION_BUCKETS = [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
-const EVICTION_BUCKETS = [0.1, 0.5, 1, 5, 10, 30, 60, 120];
+export const EVENT_METRICS = [evictionMetrics, writeMetrics, healthMetrics, oomMetrics, mitigationMetrics];
 
+const EVICTION_OUTCOMES = ['gone', 'still-there', 'refused', 'unreachable', 'dry-run'];
+const FILES = ['memory.min', 'memory.low', 'memory.high'];
 /** Taints are one series, whatever their names: those are the operator's, and there may be many. */
 const TAINT = 'taint';
+/** Pod names are unbounded, so only the latest victims have a series. */
+const MAX_VICTIMS = 32;
 
-type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
-
-/** The metrics that are derived from events. */
-export class EventMetrics {
-  readonly #writes: Counter<'file' | 'outcome'>;
-  readonly #drifts: Counter<'file'>;
-  readonly #resets: Counter<'file'>;
-  readonly #leftAlone: Counter<'file'>;
-  readonly #evictions: Counter<'signal' | 'outcome'>;
-  readonly #withheld: Counter<'signal'>;
-  readonly #limited: Counter<'limit'>;
-  readonly #reaction: Histogram;
-  readonly #took: Histogram;
-  readonly #reloads: Counter<'outcome'>;
-  readonly #troubles: Counter<'part'>;
-  readonly #trouble: Gauge<'part'>;
-  readonly #expected = new Set<Signal>();
-
-  constructor({ Counter, Gauge, Histogram }: MetricKinds, registers: Registry[]) {
-    this.#evictions = new Counter({
-      name: 'nodeqos_evictions_total',
-      help: 'Evictions that ended, by the signal, storage limit or taint behind them and by outcome.',
-      labelNames: ['signal', 'outcome'],
-      registers,
-    });
-    this.#withheld = new Counter({
-      name: 'nodeqos_evictions_withheld_total',
-      help: 'Times that no pod was evicted although a threshold was past its grace period, or a pod stayed in spite of a taint; counted once per change of the reason.',
-      labelNames: ['signal'],
-      registers,
-    });
-    this.#limited = new Counter({
-      name: 'nodeqos_evictions_limited_total',
-      help: 'Times that a limit of eviction.limits or the stop file began to hold back an eviction.',
-      labelNames: ['limit'],
-      registers,
-    });
-    this.#reaction = new Histogram({
-      name: 'nodeqos_eviction_reaction_seconds',
-      help: 'From the sample that crossed the threshold to the call of the evictor, in seconds.',
-      buckets: REACTION_BUCKETS,
-      registers,
-    });
-    this.#took = new Histogram({
-      name: 'nodeqos_eviction_duration_seconds',
-      help: 'From the call of the evictor to its outcome, in seconds; without dry-run.',
-      buckets: EVICTION_BUCKETS,
-      registers,
-    });
-    this.#writes = new Counter({
-      name: 'nodeqos_memory_qos_writes_total',
-      help: 'Writes of cgroup files by outcome; wanted: skipped by dry-run.',
-      labelNames: ['file', 'outcome'],
-      registers,
-    });
-    this.#drifts = new Counter({
-      name: 'nodeqos_memory_qos_drifts_total',
-      help: 'Values that another writer changed after nodeqos had written them, other than resets of protection.',
-      labelNames: ['file'],
-      registers,
-    });
-    this.#resets = new Counter({
-      name: 'nodeqos_memory_qos_resets_total',
-      help: 'Times that a memory.min or memory.low of nodeqos was reset to 0, as happens every minute beside a kubelet.',
-      labelNames: ['file'],
-      registers,
-    });
-    this.#leftAlone = new Counter({
-      name: 'nodeqos_memory_qos_left_alone_total',
-      help: 'Times that a value was left alone for a while because another writer kept changing it.',
-      labelNames: ['file'],
-      registers,
-    });
-    this.#reloads = new Counter({
-      name: 'nodeqos_config_reloads_total',
-      help: 'Reloads of the configuration by outcome.',
-      labelNames: ['outcome'],
-      registers,
-    });
-    this.#troubles = new Counter({
-      name: 'nodeqos_troubles_total',
-      help: 'Times that a part of the agent could not do its work, by part.',
-      labelNames: ['part'],
-      registers,
-    });
-    this.#trouble = new Gauge({
-      name: 'nodeqos_trouble',
-      help: 'Whether a part of the agent cannot do its work at the moment; parts that never failed are left out.',
-      labelNames: ['part'],
-      registers,
-    });
-    this.#beginAtZero();
-  }
-
-  /** A rate needs a series that was there before the first event. */
-  #beginAtZero(): void {
-    for (const file of FILES) {
-      for (const outcome of WRITE_OUTCOMES) this.#writes.inc({ file, outcome }, 0);
-      this.#drifts.inc({ file }, 0);
-      this.#leftAlone.inc({ file }, 0);
-      if (isProtectionFile(file)) this.#resets.inc({ file }, 0);
+function evictionMetrics(metrics: MetricSet): void {
+  const evictions = metrics.counter(
+    'nodeqos_evictions_total',
+    'Evictions that ended, by the signal, storage limit or taint behind them and by outcome.',
+    { signal: [], outcome: [] },
+  );
+  const withheld = metrics.counter(
+    'nodeqos_evictions_withheld_total',
+    'Times that no pod was evicted although a threshold was past its grace period, or a pod stayed in spite of a taint; counted once per change of the reason.',
+    { signal: [] },
+  );
+  const limited = metrics.counter(
+    'nodeqos_evictions_limited_total',
+    'Times that a limit of eviction.limits or the stop file began to hold back an eviction.',
+    { limit: EVICTION_LIMITS },
+  );
+  const reaction = metrics.histogram(
+    'nodeqos_eviction_reaction_seconds',
+    'From the sample that crossed the threshold to the call of the evictor, in seconds.',
+    [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
+  );
+  const duration = metrics.histogram(
+    'nodeqos_eviction_duration_seconds',
+    'From the call of the evictor to its outcome, in seconds; without dry-run.',
+    [0.1, 0.5, 1, 5, 10, 30, 60, 120],
+  );
+  // A signal is counted from 0 once it has a threshold.
+  const known = new Set<string>();
+  metrics.onTick(({ decision }) => {
+    for (const { signal } of decision.thresholds.map(({ threshold }) => threshold)) {
+      if (known.has(signal)) continue;
+      known.add(signal);
+      for (const outcome of EVICTION_OUTCOMES) evictions.inc({ signal, outcome }, 0);
+      withheld.inc({ signal }, 0);
     }
-    for (const limit of EVICTION_LIMITS) this.#limited.inc({ limit }, 0);
-    for (const outcome of ['success', 'failure']) this.#reloads.inc({ outcome }, 0);
-  }
-
-  /** Signals that have thresholds: their evictions are counted from 0. */
-  expect(signals: readonly Signal[]): void {
-    for (const signal of signals) {
-      if (this.#expected.has(signal)) continue;
-      this.#expected.add(signal);
-      for (const outcome of EVICTION_OUTCOMES) this.#evictions.inc({ signal, outcome }, 0);
-      this.#withheld.inc({ signal }, 0);
-    }
-  }
-
-  count(event: AgentEvent): void {
-    switch (event.kind) {
-      case 'write':
-        this.#writes.inc({ file: event.file, outcome: event.outcome });
-        return;
-      case 'drift':
-        this.#countDrift(event);
-        return;
-      case 'eviction':
-        this.#countEviction(event);
-        return;
-      case 'no-eviction':
-        this.#withheld.inc({ signal: 'taint' in event ? TAINT : event.signal });
-        if (event.limit !== undefined) this.#limited.inc({ limit: event.limit });
-        return;
-      case 'reload':
-        this.#countReload(event.ok);
-        return;
-      case 'trouble':
-        this.#countTrouble(event);
-        return;
-      default:
-        // Covered by the tick's gauges, or by the events that follow.
-        return;
-    }
-  }
-
-  #countDrift({ file, leftAlone, reset }: EventOf<'drift'>): void {
-    (reset === undefined ? this.#drifts : this.#resets).inc({ file });
-    if (leftAlone !== undefined) this.#leftAlone.inc({ file });
-  }
-
-  #countReload(ok: boolean): void {
-    this.#reloads.inc({ outcome: ok ? 'success' : 'failure' });
-  }
-
-  #countTrouble({ part, over }: EventOf<'trouble'>): void {
-    this.#trouble.set({ part }, over ? 0 : 1);
-    if (!over) this.#troubles.inc({ part });
-  }
-
-  #countEviction({ order, outcome, reactionMs, tookMs }: EventOf<'eviction'>): void {
-    this.#evictions.inc({ signal: signalOf(order.cause), outcome: outcome.kind });
-    if (reactionMs !== undefined) this.#reaction.observe(reactionMs / 1000);
-    if (outcome.kind !== 'dry-run') this.#took.observe(tookMs / 1000);
-  }
+  });
+  metrics.on('eviction', ({ order, outcome, reactionMs, tookMs }) => {
+    evictions.inc({ signal: signalOf(order.cause), outcome: outcome.kind });
+    if (reactionMs !== undefined) reaction.observe(reactionMs / 1000);
+    if (outcome.kind !== 'dry-run') duration.observe(tookMs / 1000);
+  });
+  metrics.on('no-eviction', (event) => {
+    withheld.inc({ signal: 'taint' in event ? TAINT : event.signal });
+    if (event.limit !== undefined) limited.inc({ limit: event.limit });
+  });
 }
 
 function signalOf(cause: EvictionCause): string {
-  switch (cause.kind) {
-    case 'threshold':
-      return cause.threshold.signal;
-    case 'storage-limit':
-      return cause.limit;
-    case 'taint':
-      return TAINT;
-  }
+  if (cause.kind === 'taint') return TAINT;
+  return cause.kind === 'threshold' ? cause.threshold.signal : cause.limit;
+}
+
+function writeMetrics(metrics: MetricSet): void {
+  const writes = metrics.counter(
+    'nodeqos_memory_qos_writes_total',
+    'Writes of cgroup files by outcome; wanted: skipped by dry-run.',
+    { file: FILES, outcome: ['written', 'failed', 'vanished', 'wanted'] },
+  );
+  const drifts = metrics.counter(
+    'nodeqos_memory_qos_drifts_total',
+    'Values that another writer changed after nodeqos had written them, other than resets of protection.',
+    { file: FILES },
+  );
+  const resets = metrics.counter(
+    'nodeqos_memory_qos_resets_total',
+    'Times that a memory.min or memory.low of nodeqos was reset to 0, as happens every minute beside a kubelet.',
+    { file: ['memory.min', 'memory.low'] },
+  );
+  const backoffs = metrics.counter(
+    'nodeqos_memory_qos_left_alone_total',
+    'Times that a value was left alone for a while because another writer kept changing it.',
+    { file: FILES },
+  );
+  metrics.on('write', ({ file, outcome }) => {
+    writes.inc({ file, outcome });
+  });
+  metrics.on('drift', ({ file, reset, leftAlone }) => {
+    (reset === undefined ? drifts : resets).inc({ file });
+    if (leftAlone !== undefined) backoffs.inc({ file });
+  });
+}
+
+function healthMetrics(metrics: MetricSet): void {
+  const reloads = metrics.counter(
+    'nodeqos_config_reloads_total',
+    'Reloads of the configuration by outcome.',
+    {
+      outcome: ['success', 'failure'],
+    },
+  );
+  const failures = metrics.counter(
+    'nodeqos_troubles_total',
+    'Times that a part of the agent could not do its work, by part.',
+    { part: [] },
+  );
+  const failing = metrics.gauge(
+    'nodeqos_trouble',
+    'Whether a part of the agent cannot do its work at the moment; parts that never failed are left out.',
+    ['part'],
+  );
+  metrics.on('reload', ({ ok }) => {
+    reloads.inc({ outcome: ok ? 'success' : 'failure' });
+  });
+  metrics.on('trouble', ({ part, over }) => {
+    failing.set({ part }, over ? 0 : 1);
+    if (!over) failures.inc({ part });
+  });
+}
+
+function oomMetrics(metrics: MetricSet): void {
+  const kills = metrics.counter(
+    'nodeqos_oom_kills_total',
+    "Processes of pods that the kernel's OOM killer killed, by QoS class.",
+    { qos_class: ['Guaranteed', 'Burstable', 'BestEffort'] },
+  );
+  const lastKill = metrics.gauge(
+    'nodeqos_last_oom_kill_timestamp_seconds',
+    `When an OOM kill in a container was last seen, in seconds since the epoch; the latest ${MAX_VICTIMS} containers.`,
+    ['namespace', 'pod', 'container'],
+  );
+  /** The latest is last. */
+  const victims = new Map<string, Record<string, string>>();
+  metrics.on('oom-kill', ({ qosClass, processes, pod, container = '' }, wallMs) => {
+    kills.inc({ qos_class: qosClass }, processes);
+    if (pod === undefined) return;
+    const labels = containerLabels(pod, container);
+    const key = JSON.stringify(labels);
+    lastKill.set(labels, wallMs / 1000);
+    victims.delete(key);
+    victims.set(key, labels);
+    for (const [oldKey, oldLabels] of [...victims].slice(0, -MAX_VICTIMS)) {
+      victims.delete(oldKey);
+      lastKill.remove(oldLabels);
+    }
+  });
+}
+
+function mitigationMetrics(metrics: MetricSet): void {
+  const attempts = metrics.counter(
+    'nodeqos_reclaim_attempts_total',
+    'Shortages that the reclaim ladder handled, by outcome; cleared: an eviction was avoided.',
+    { outcome: LADDER_OUTCOMES },
+  );
+  const freed = metrics.counter(
+    'nodeqos_reclaim_freed_bytes_total',
+    'Memory that the reclaim ladder took from pods, by step, in bytes.',
+    { step: LADDER_STEPS },
+  );
+  const stuck = metrics.counter(
+    'nodeqos_stuck_containers_total',
+    'Times that a container was found stuck at memory.high, by action.',
+    { action: STUCK_ACTIONS },
+  );
+  metrics.on('ladder', ({ outcome }) => {
+    attempts.inc({ outcome });
+  });
+  metrics.on('reclaim', ({ step, freedBytes = 0n }) => {
+    freed.inc({ step }, Number(freedBytes));
+  });
+  metrics.on('stuck', ({ action }) => {
+    stuck.inc({ action });
+  });
 }

@@ -1,6 +1,5 @@
 import { readdirSync } from 'node:fs';
-import type { Counter, Gauge, Registry } from 'prom-client';
-import type { MetricKinds } from './metric-kinds.ts';
+import type { MetricSet } from './metric-set.ts';
 
 /** The agent's own resource usage. */
 export interface ProcessUsage {
@@ -31,42 +30,21 @@ function openDescriptors(): number | undefined {
   }
 }
 
-/** The process metrics that every exporter has, under their customary names. */
-export class ProcessMetrics {
-  readonly #cpu: Counter;
-  readonly #resident: Gauge;
-  readonly #started: Gauge;
-  readonly #descriptors: Gauge;
-
-  constructor({ Counter, Gauge }: MetricKinds, registers: Registry[]) {
-    this.#cpu = new Counter({
-      name: 'process_cpu_seconds_total',
-      help: 'User and system CPU time of the agent, in seconds.',
-      registers,
-    });
-    this.#resident = new Gauge({
-      name: 'process_resident_memory_bytes',
-      help: 'Resident memory of the agent, in bytes.',
-      registers,
-    });
-    this.#started = new Gauge({
-      name: 'process_start_time_seconds',
-      help: 'When the agent was started, in seconds since the epoch.',
-      registers,
-    });
-    this.#descriptors = new Gauge({
-      name: 'process_open_fds',
-      help: 'Open file descriptors of the agent.',
-      registers,
-    });
-  }
-
-  show({ cpuSeconds, residentBytes, startedAtSeconds, openDescriptors }: ProcessUsage): void {
-    this.#cpu.reset();
-    this.#cpu.inc(cpuSeconds);
-    this.#resident.set(residentBytes);
-    this.#started.set(startedAtSeconds);
-    if (openDescriptors === undefined) this.#descriptors.remove();
-    else this.#descriptors.set(openDescriptors);
-  }
+/** The process metrics that every exporter has, under their customary names. Returns the function that sets them. */
+export function processMetrics(metrics: MetricSet): (usage: ProcessUsage) => void {
+  let usage: ProcessUsage | undefined;
+  const show = (key: keyof ProcessUsage, name: string, help: string): void => {
+    metrics.scraped(name, help, [], () => [[{}, usage?.[key]]]);
+  };
+  show('cpuSeconds', 'process_cpu_seconds_total', 'User and system CPU time of the agent, in seconds.');
+  show('residentBytes', 'process_resident_memory_bytes', 'Resident memory of the agent, in bytes.');
+  show(
+    'startedAtSeconds',
+    'process_start_time_seconds',
+    'When the agent was started, in seconds since the epoch.',
+  );
+  show('openDescriptors', 'process_open_fds', 'Open file descriptors of the agent.');
+  return (now) => {
+    usage = now;
+  };
 }

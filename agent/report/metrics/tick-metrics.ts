@@ -1,77 +1,252 @@
-import type { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { Pressure } from '../../model/node.ts';
-import type { TickRecord } from '../../model/tick.ts';
-import type { MetricKinds } from './metric-kinds.ts';
-import { TICK_GAUGES, type TickGauge } from './tick-gauges.ts';
+// The state of the node and of the agent after the last tick.
+import { amountIn } from '../../../config/numbers/percent.ts';
+import { NODE_CONDITIONS } from '../../../config/signal.ts';
+import { isInBytes, valueText } from '../../decide/eviction/signals/usage.ts';
+import type { ThresholdStatus } from '../../model/eviction.ts';
+import type { TickRecord, TierStats } from '../../model/tick.ts';
+import { visible } from '../../text/visible.ts';
+import { wallClockMs } from '../http/wall-clock.ts';
+import type { MetricSet, Series, Value } from './metric-set.ts';
 
-const TICK_BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5];
-
-interface ShownGauge {
-  readonly shown: TickGauge;
-  readonly gauge: Gauge;
+/** How a metric is read from a tick. */
+interface Reader {
+  readonly labels: readonly string[];
+  readonly read: (record: TickRecord) => readonly Series[];
 }
 
-/** The state of the node and the agent after the last tick, and statistics about ticks. */
-export class TickMetrics {
-  readonly #gauges: readonly ShownGauge[];
-  readonly #stalls: Counter<'kind'>;
-  readonly #duration: Histogram;
-  readonly #blind: Counter;
+const PSI_KINDS = ['some', 'full'] as const;
 
-  constructor({ Counter, Gauge, Histogram }: MetricKinds, registers: Registry[]) {
-    this.#gauges = TICK_GAUGES.map((shown) => {
-      const { name, help, labelNames } = shown;
-      return { shown, gauge: new Gauge({ name, help, labelNames: [...labelNames], registers }) };
-    });
-    this.#stalls = new Counter({
-      name: 'nodeqos_memory_pressure_stall_seconds_total',
-      help: 'Time that some or all tasks of the node were stalled for memory, in seconds (PSI).',
-      labelNames: ['kind'],
-      registers,
-    });
-    this.#duration = new Histogram({
-      name: 'nodeqos_tick_duration_seconds',
-      help: 'How long a tick took, from its first reading to its report, in seconds.',
-      buckets: TICK_BUCKETS,
-      registers,
-    });
-    this.#blind = new Counter({
-      name: 'nodeqos_blind_ticks_total',
-      help: 'Ticks without memory.available or without a list of pods.',
-      registers,
-    });
-    // prom-client starts a gauge without labels at 0, which would look like a measurement.
-    for (const one of this.#gauges) clear(one);
-  }
+/** By name, in the order in which they are printed. */
+const OF_LAST_TICK: Readonly<Record<string, Reader & { readonly help: string }>> = {
+  nodeqos_agent_info: {
+    help: 'What the agent may do: its mode, and whether evictions are enabled; always 1.',
+    labels: ['mode', 'evictions'],
+    read: ({ agent: { mode, evictions } }) => [[{ mode, evictions }, 1]],
+  },
+  nodeqos_last_tick_timestamp_seconds: {
+    help: 'When the last tick finished, in seconds since the epoch.',
+    ...single(({ wallMs }) => seconds(wallMs)),
+  },
+  nodeqos_next_tick_delay_seconds: {
+    help: 'How long after the last tick the next one was due, in seconds.',
+    ...single(({ nextInMs }) => seconds(nextInMs)),
+  },
+  nodeqos_consecutive_blind_ticks: {
+    help: 'Ticks in a row without memory.available or without a list of pods.',
+    ...single(({ agent }) => agent.blindTicks),
+  },
+  nodeqos_psi_trigger_armed: {
+    help: 'Whether the kernel wakes the agent when memory stalls (PSI trigger).',
+    ...single(({ agent }) => Number(agent.psiTrigger)),
+  },
+  nodeqos_config_last_reload_successful: {
+    help: 'Whether the configuration as it is on disk is the one in force.',
+    ...single(({ agent }) => Number(agent.configurationValid)),
+  },
+  nodeqos_config_last_reload_success_timestamp_seconds: {
+    help: 'When the configuration in force was read, in seconds since the epoch.',
+    ...single(({ agent }) => seconds(agent.configurationLoadedAtMs)),
+  },
 
-  /** Once for each tick. */
-  count(record: TickRecord): void {
-    this.#duration.observe(record.tookMs / 1000);
-    if (record.agent.blindTicks > 0) this.#blind.inc();
-  }
+  nodeqos_signal_available_bytes: {
+    help: 'What is available of a signal, in bytes.',
+    ...perSignal('bytes', 'available'),
+  },
+  nodeqos_signal_honest_available_bytes: {
+    help: 'Free and reclaimable memory less protected page cache, in bytes.',
+    ...perSignal('bytes', 'honestBytes'),
+  },
+  nodeqos_signal_swappable_bytes: {
+    help: 'What pods could still swap out, in bytes; no series without swap.',
+    ...perSignal('bytes', 'swappableBytes'),
+  },
+  nodeqos_signal_capacity_bytes: {
+    help: 'The capacity of a signal, in bytes.',
+    ...perSignal('bytes', 'capacity'),
+  },
+  nodeqos_signal_available_items: {
+    help: 'What is available of a signal: inodes or process IDs.',
+    ...perSignal('items', 'available'),
+  },
+  nodeqos_signal_capacity_items: {
+    help: 'The capacity of a signal: inodes or process IDs.',
+    ...perSignal('items', 'capacity'),
+  },
 
-  /** Sets all gauges from the last tick. */
-  show(record: TickRecord): void {
-    for (const one of this.#gauges) {
-      clear(one);
-      for (const { labels, value } of one.shown.valuesOf(record)) one.gauge.set({ ...labels }, value);
-    }
-    this.#showStalls(record.psi ?? undefined);
-  }
+  nodeqos_threshold_bytes: {
+    help: 'Below this many bytes a threshold is met.',
+    ...perThreshold((status, record) => thresholdIn('bytes', status, record)),
+  },
+  nodeqos_threshold_items: {
+    help: 'Below this many inodes or process IDs a threshold is met.',
+    ...perThreshold((status, record) => thresholdIn('items', status, record)),
+  },
+  nodeqos_threshold_met: {
+    help: 'Whether a threshold is met; no series while its signal is not observed.',
+    ...perThreshold(({ met }) => (met === undefined ? undefined : Number(met))),
+  },
+  nodeqos_threshold_in_grace: {
+    help: 'Whether a threshold is met and still within its grace period.',
+    ...perThreshold(({ inGrace }) => Number(inGrace)),
+  },
+  nodeqos_threshold_met_since_timestamp_seconds: {
+    help: 'Since when a threshold has been met, in seconds since the epoch; no series while it is not.',
+    ...perThreshold(({ met, metSinceMs }, record) =>
+      met === true && metSinceMs !== undefined ? seconds(wallClockMs(record, metSinceMs)) : undefined,
+    ),
+  },
+  nodeqos_threshold_time_left_seconds: {
+    help: 'The time until a threshold is reached, in seconds; no series unless its signal falls steadily.',
+    ...perThreshold(({ threshold }, { forecasts }) =>
+      seconds(forecasts?.find((one) => one.threshold.id === threshold.id)?.timeLeftMs),
+    ),
+  },
+  nodeqos_pod_growth_ratio: {
+    help: "A pod's growth as a share of a signal's fall; for up to three pods while a threshold is approaching.",
+    labels: ['signal', 'namespace', 'pod'],
+    read: ({ forecasts = [] }) =>
+      forecasts.flatMap(({ threshold: { signal }, fallPerSecond, growing = [] }) =>
+        growing.map(({ namespace, name, growthPerSecond }) => [
+          { signal, namespace: visible(namespace), pod: visible(name) },
+          growthPerSecond / fallPerSecond,
+        ]),
+      ),
+  },
 
-  /** The kernel's totals are cumulative already. */
-  #showStalls(psi: Pressure | undefined): void {
-    this.#stalls.reset();
-    if (psi === undefined) return;
-    for (const kind of ['some', 'full'] as const) {
-      const averages = psi[kind];
-      if (averages !== undefined) this.#stalls.inc({ kind }, Number(averages.totalUs) / 1e6);
-    }
-  }
+  nodeqos_memory_pressure_ratio: {
+    help: 'Share of the time that some or all tasks of the node were stalled for memory, from 0 to 1 (PSI).',
+    labels: ['kind', 'window'],
+    read: ({ psi }) =>
+      PSI_KINDS.flatMap((kind) =>
+        ([10, 60, 300] as const).map((window) => [
+          { kind, window: `${window}s` },
+          psi?.[kind] && psi[kind][`avg${window}`] / 100,
+        ]),
+      ),
+  },
+  nodeqos_kernel_memory_available_bytes: {
+    help: 'Available memory as the kernel estimates it (MemAvailable of /proc/meminfo), in bytes.',
+    ...single(({ memAvailableBytes }) => memAvailableBytes),
+  },
+  nodeqos_node_condition: {
+    help: 'Whether a node condition holds, with its transition period.',
+    labels: ['condition'],
+    read: ({ decision }) =>
+      NODE_CONDITIONS.map((condition) => [{ condition }, Number(decision.conditions.includes(condition))]),
+  },
+
+  nodeqos_pods: { help: 'Pods of this node that count.', ...single(({ podCount }) => podCount) },
+  nodeqos_pods_age_seconds: {
+    help: 'How old the list of pods is, in seconds.',
+    ...single(({ podsAgeMs }) => seconds(podsAgeMs)),
+  },
+  nodeqos_tier_pods: { help: 'Pods of a QoS class.', ...perTier('pods') },
+  nodeqos_tier_memory_request_bytes: {
+    help: "Sum of the memory requests of a QoS class' pods, in bytes.",
+    ...perTier('requestBytes'),
+  },
+  nodeqos_tier_memory_usage_bytes: {
+    help: "What a QoS class' cgroups use (memory.current), in bytes.",
+    ...perTier('usageBytes'),
+  },
+  nodeqos_evictions_pending: {
+    help: 'Evicted pods that are not gone yet.',
+    ...single(({ pending }) => pending.length),
+  },
+  nodeqos_taint_evictions_waiting: {
+    help: 'Pods that a NoExecute taint of the node lets stay for a while or that are due; no series where taints do not evict.',
+    ...single(({ taints }) => taints?.waiting.length),
+  },
+  nodeqos_memory_qos_values: {
+    help: 'Planned values of cgroup files by state; no series while Memory QoS is off.',
+    labels: ['state'],
+    read: ({ memoryQos }) => [
+      [{ state: 'in_flight' }, memoryQos?.inFlight],
+      [{ state: 'kept' }, memoryQos?.keep],
+      [{ state: 'left_alone' }, memoryQos?.leftAlone],
+      [{ state: 'missing' }, memoryQos?.missing],
+      [{ state: 'to_write' }, memoryQos?.write],
+    ],
+  },
+  nodeqos_memory_qos_protection_not_in_force: {
+    help: 'Values of memory.min and memory.low that have been below the plan for a minute; 0 in dry-run, no series while Memory QoS is off.',
+    ...single(({ memoryQos }) => memoryQos?.notInForce),
+  },
+  nodeqos_memory_pressure_stall_seconds_total: {
+    help: 'Time that some or all tasks of the node were stalled for memory, in seconds (PSI).',
+    labels: ['kind'],
+    read: ({ psi }) => PSI_KINDS.map((kind) => [{ kind }, psi?.[kind] && Number(psi[kind].totalUs) / 1e6]),
+  },
+};
+
+export function tickMetrics(metrics: MetricSet): void {
+  for (const [name, { help, labels, read }] of Object.entries(OF_LAST_TICK))
+    metrics.scraped(name, help, labels, () => (metrics.lastTick === undefined ? [] : read(metrics.lastTick)));
+  const duration = metrics.histogram(
+    'nodeqos_tick_duration_seconds',
+    'How long a tick took, from its first reading to its report, in seconds.',
+    [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5],
+  );
+  const blind = metrics.counter(
+    'nodeqos_blind_ticks_total',
+    'Ticks without memory.available or without a list of pods.',
+    {},
+  );
+  metrics.onTick(({ tookMs, agent }) => {
+    duration.observe(tookMs / 1000);
+    if (agent.blindTicks > 0) blind.inc();
+  });
 }
 
-/** The library sets a gauge without labels to 0 when it is reset. */
-function clear({ shown, gauge }: ShownGauge): void {
-  if (shown.labelNames.length === 0) gauge.remove();
-  else gauge.reset();
+function single(value: (record: TickRecord) => Value): Reader {
+  return { labels: [], read: (record) => [[{}, value(record)]] };
+}
+
+function perSignal(
+  unit: 'bytes' | 'items',
+  amount: 'available' | 'capacity' | 'honestBytes' | 'swappableBytes',
+): Reader {
+  return {
+    labels: ['signal'],
+    read: ({ readings }) =>
+      [...readings]
+        .filter(([signal]) => isInBytes(signal) === (unit === 'bytes'))
+        .toSorted(([a], [b]) => (a < b ? -1 : 1))
+        .map(([signal, reading]) => [{ signal }, reading[amount]]),
+  };
+}
+
+function perThreshold(of: (status: ThresholdStatus, record: TickRecord) => Value): Reader {
+  return {
+    labels: ['signal', 'type', 'value'],
+    read: (record) =>
+      record.decision.thresholds.map((status) => {
+        const { signal, type, value } = status.threshold;
+        return [{ signal, type, value: valueText(signal, value) }, of(status, record)];
+      }),
+  };
+}
+
+function perTier(amount: Exclude<keyof TierStats, 'qosClass'>): Reader {
+  return {
+    labels: ['qos_class'],
+    read: ({ tiers }) => tiers.map((tier) => [{ qos_class: tier.qosClass }, tier[amount]]),
+  };
+}
+
+/** A percentage needs the observed capacity; a quantity does not. */
+function thresholdIn(
+  unit: 'bytes' | 'items',
+  { threshold }: ThresholdStatus,
+  { readings }: TickRecord,
+): Value {
+  const { signal, value } = threshold;
+  if (isInBytes(signal) !== (unit === 'bytes')) return undefined;
+  if ('quantity' in value) return value.quantity;
+  const reading = readings.get(signal);
+  return reading && amountIn(value, reading.capacity);
+}
+
+function seconds(ms: number | undefined): Value {
+  return ms === undefined ? undefined : ms / 1000;
 }

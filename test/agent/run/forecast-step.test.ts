@@ -5,7 +5,7 @@ import type { TickRecord } from '../../../agent/model/tick.ts';
 import { auditRecord } from '../../../agent/report/audit/audit-record.ts';
 import { stateDocument } from '../../../agent/report/http/state-document.ts';
 import { eventLine } from '../../../agent/report/log/event-line.ts';
-import { TICK_GAUGES } from '../../../agent/report/metrics/tick-gauges.ts';
+import { createMetrics } from '../../../agent/report/metrics/metrics.ts';
 import { traceLine } from '../../../agent/report/trace/trace-line.ts';
 import type { ActiveConfiguration } from '../../../agent/run/agent.ts';
 import { jsonText } from '../../../agent/text/json-text.ts';
@@ -55,24 +55,26 @@ function temporaryNode(): NodeFolder {
   return folder;
 }
 
+async function scrape(record: TickRecord): Promise<string> {
+  const metrics = await createMetrics('0');
+  metrics.tick?.(record);
+  return await metrics.text();
+}
+
 it('escapes control characters in the labels of a growing pod', async () => {
   const record = await new LeakingNode().leak();
   const growing = [{ namespace: 'a\u001b', name: 'b\u0007', uid: null, growthPerSecond: 1 }];
   const forecasts = (record.forecasts ?? []).map((one) => ({ ...one, growing }));
-  const gauge = TICK_GAUGES.find(({ name }) => name === 'nodeqos_pod_growth_ratio');
-  const printable: unknown = expect.stringMatching(/^[ -~]+$/);
-  expect(gauge?.valuesOf({ ...record, forecasts })).toMatchObject([
-    { labels: { namespace: printable, pod: printable } },
-  ]);
+  expect(await scrape({ ...record, forecasts })).toMatch(/^nodeqos_pod_growth_ratio\{[ -~]+\} /m);
 });
 
 it('shows a leak in metrics and status without announcing it', async () => {
   const node = new LeakingNode();
   const record = await node.leak();
   expect(node.events).toEqual([]);
-  const gauge = (name: string) => TICK_GAUGES.find((one) => one.name === name)?.valuesOf(record);
-  expect(gauge('nodeqos_threshold_time_left_seconds')).toMatchObject([{ value: 600 }]);
-  expect(gauge('nodeqos_pod_growth_ratio')).toMatchObject([{ labels: { pod: 'cart' }, value: 1 }]);
+  const metrics = await scrape(record);
+  expect(metrics).toMatch(/^nodeqos_threshold_time_left_seconds\{.*\} 600$/m);
+  expect(metrics).toMatch(/^nodeqos_pod_growth_ratio\{.*pod="cart"\} 1$/m);
 
   const { root, state } = temporaryNode();
   const server = createServer((_request, response) =>

@@ -1,0 +1,75 @@
+// The index of prom-client also loads its Pushgateway and default metrics, and with them TLS, zlib and OpenTelemetry.
+import Counter from 'prom-client/lib/counter.js';
+import Gauge from 'prom-client/lib/gauge.js';
+import Histogram from 'prom-client/lib/histogram.js';
+import Registry from 'prom-client/lib/registry.js';
+import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
+import type { TickRecord } from '../../model/tick.ts';
+
+/** An unknown value has no series. It is never reported as 0. */
+export type Value = number | bigint | undefined;
+export type Series = readonly [labels: Readonly<Record<string, string>>, value: Value];
+
+type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
+
+/** Declares metrics, and feeds them with the agent's events and ticks. They are printed in the order of declaration. */
+export class MetricSet {
+  readonly registry = new Registry();
+  readonly #registers = [this.registry];
+  readonly #onEvent: ((timed: TimedEvent) => void)[] = [];
+  readonly #onTick: ((record: TickRecord) => void)[] = [];
+  lastTick: TickRecord | undefined;
+
+  /** Every combination of the given label values starts at 0, since a rate needs a series before the first event. */
+  counter<L extends string>(name: string, help: string, labels: Record<L, readonly string[]>): Counter<L> {
+    const counter = new Counter({ name, help, labelNames: Object.keys(labels), registers: this.#registers });
+    let combinations: Record<string, string>[] = [{}];
+    for (const [label, values] of Object.entries<readonly string[]>(labels))
+      combinations = combinations.flatMap((others) => values.map((value) => ({ ...others, [label]: value })));
+    for (const combination of combinations) counter.inc(combination, 0);
+    return counter;
+  }
+
+  gauge<L extends string>(name: string, help: string, labelNames: readonly L[]): Gauge<L> {
+    return new Gauge({ name, help, labelNames, registers: this.#registers });
+  }
+
+  histogram(name: string, help: string, buckets: number[]): Histogram {
+    return new Histogram({ name, help, buckets, registers: this.#registers });
+  }
+
+  /** A metric that is read at each scrape, which keeps ticks cheap. By convention, a name in `_total` is a counter. */
+  scraped(name: string, help: string, labelNames: readonly string[], read: () => readonly Series[]): void {
+    const collect = (): void => {
+      metric.reset();
+      // prom-client resets a metric without labels to 0, which would look like a measurement.
+      if (labelNames.length === 0) metric.remove();
+      for (const [labels, value] of read()) {
+        if (value === undefined) continue;
+        if (metric instanceof Gauge) metric.set(labels, Number(value));
+        else metric.inc(labels, Number(value));
+      }
+    };
+    const config = { name, help, labelNames, collect, registers: this.#registers };
+    const metric = name.endsWith('_total') ? new Counter(config) : new Gauge(config);
+  }
+
+  on<K extends AgentEvent['kind']>(kind: K, update: (event: EventOf<K>, wallMs: number) => void): void {
+    this.#onEvent.push(({ event, wallMs }) => {
+      if (event.kind === kind) update(event as EventOf<K>, wallMs);
+    });
+  }
+
+  onTick(update: (record: TickRecord) => void): void {
+    this.#onTick.push(update);
+  }
+
+  readonly event = (timed: TimedEvent): void => {
+    for (const update of this.#onEvent) update(timed);
+  };
+
+  readonly tick = (record: TickRecord): void => {
+    this.lastTick = record;
+    for (const update of this.#onTick) update(record);
+  };
+}
