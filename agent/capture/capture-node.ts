@@ -10,7 +10,7 @@ import { isCordonTaint } from '../decide/taints/taint.ts';
 import type { HostFacts } from '../model/host.ts';
 import type { NodeFilesystems, NodeObject, Taint } from '../model/node.ts';
 import type { Pod, Resources } from '../model/pod.ts';
-import type { KubeletStartup } from '../observe/captured/kubelet-startup.ts';
+import type { KubeletStartup } from '../observe/captured/manifest.ts';
 import {
   CAPTURED_HISTORY,
   type CapturedInput,

@@ -4,7 +4,7 @@ import type { KubeletFlags } from '../../config/kubelet/flags.ts';
 import { unwrappedConfiguration } from '../../config/kubelet/wrappers.ts';
 import { parseJson } from '../../config/text/document.ts';
 import { asRecord, type PlainRecord } from '../../config/text/plain-value.ts';
-import type { KubeletStartup } from '../observe/captured/kubelet-startup.ts';
+import type { KubeletStartup } from '../observe/captured/manifest.ts';
 import { redactedConfiguration } from './redacted-configuration.ts';
 import { KUBELET_RULES } from './secret-fields.ts';
 

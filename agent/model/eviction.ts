@@ -4,7 +4,12 @@ import type { GrownPod } from './oom.ts';
 import type { Pod, PodUsage, UsageByUid } from './pod.ts';
 
 /** The local storage limits that a pod can exceed, by the names of the kubelet's metric label. */
-export type StorageLimit = 'emptydirfs.limit' | 'ephemeralpodfs.limit' | 'ephemeralcontainerfs.limit';
+export const STORAGE_LIMITS = [
+  'emptydirfs.limit',
+  'ephemeralpodfs.limit',
+  'ephemeralcontainerfs.limit',
+] as const;
+export type StorageLimit = (typeof STORAGE_LIMITS)[number];
 
 /** Node pressure, or the pod exceeding its own limit. */
 type PressureCause =
@@ -108,7 +113,7 @@ export interface PendingEviction {
 }
 
 /** Tracks a signal's recovery: `available` at the eviction, and in `back` the largest rise since. */
-export interface Recovery {
+interface Recovery {
   readonly signal: Signal;
   readonly available: bigint;
   readonly back: bigint;

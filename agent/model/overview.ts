@@ -1,186 +1,207 @@
-import type { NodeCondition, Signal } from '../../config/signal.ts';
-import type { AgentMode } from './agent-event.ts';
-import type { QosClass } from './pod.ts';
-import type { Assumption, VerdictEntry } from './verdict.ts';
+// A node at a glance, as `top` and the web page show it. It is for display and survives JSON: amounts are doubles, times are
+// milliseconds since the epoch, and null means unknown. Texts are raw, so whoever shows them has to escape them.
+// A field that is optional here is absent from an older agent.
+import * as z from 'zod';
+import { NODE_CONDITIONS, SIGNALS } from '../../config/signal.ts';
+import { listOf } from '../../config/text/json-schemas.ts';
+import { ASSUMPTIONS, type VerdictEntry } from './verdict.ts';
 
-/**
- * A node at a glance, as `top` and the web page show it. It is for display and survives JSON: amounts are doubles, times
- * are milliseconds since the epoch, and null means unknown. Texts are raw, so whoever shows them has to escape them.
- */
-export interface NodeOverview {
-  readonly atMs: number;
-  readonly nodeName: string | null;
-  /** null: this is not an agent's view. */
-  readonly agent: OverviewAgent | null;
-  /** The observed signals: memory.available first, then the most urgent. */
-  readonly signals: readonly OverviewSignal[];
-  /** memory.available as the kubelet counts it, and what is really free or reclaimable. */
-  readonly kubeletAvailableBytes: number | null;
-  readonly honestAvailableBytes: number | null;
-  /** The share of the last ten seconds in which some task waited for memory (PSI). */
-  readonly stallPercent: number | null;
-  readonly conditions: readonly NodeCondition[];
-  readonly next: NextEviction;
-  /** As every command gives it. `next` is for another signal only while this evicts no pod. Absent from an older agent. */
-  readonly verdict?: VerdictEntry;
-  /** Empty in an agent's view. */
-  readonly assumes: readonly Assumption[];
-  /** In eviction order for `next.signal`; pods that are not evicted come last. */
-  readonly pods: readonly OverviewPod[];
-  /** kubepods, then the three classes; empty without a cgroup tree. */
-  readonly tiers: readonly OverviewTier[];
-  /** null: there is no audit log that can be read. */
-  readonly recent: RecentActions | null;
-  /** What is wrong with the agent or with the inputs, one sentence each. */
-  readonly warnings: readonly string[];
-}
+const number = z.number();
+const text = z.string();
+const known = number.nullable();
+/** The range of a Date. */
+const time = number.min(0).max(8.64e15);
+const signal = z.enum(SIGNALS);
+const qosClass = z.enum(['Guaranteed', 'Burstable', 'BestEffort']);
 
-export interface OverviewAgent {
-  readonly pid: number;
-  readonly mode: AgentMode;
-  readonly evictions: 'on' | 'dry' | 'off';
+export type Severity = z.output<typeof severity>;
+const severity = z.enum(['ok', 'near', 'met']);
+
+export type OverviewLimit = z.output<typeof limit>;
+const limit = z.union([known, z.literal('max')]);
+
+export type OverviewAgent = z.output<typeof agent>;
+const agent = z.object({
+  pid: number,
+  mode: z.enum(['dry-run', 'enforce']),
+  evictions: z.enum(['on', 'dry', 'off']),
   /** null when they are on. */
-  readonly evictionsBecause: string | null;
-}
+  evictionsBecause: text.nullable(),
+});
 
-export type Severity = 'ok' | 'near' | 'met';
+export type OverviewThreshold = z.output<typeof threshold>;
+const threshold = z.object({
+  type: z.enum(['hard', 'soft']),
+  /** In the signal's unit, also if it is configured as a percentage. */
+  amount: number,
+  severity,
+  /** null: it is met, or the signal is not known to be falling. */
+  crossedInMs: known,
+  /** Until it evicts, grace period included; 0: it is due. null: there is no forecast. */
+  evictsInMs: known,
+});
 
 /** Amounts are bytes, or a count of inodes or process IDs. */
-export interface OverviewSignal {
-  readonly signal: Signal;
+export type OverviewSignal = z.output<typeof reading>;
+const reading = z.object({
+  signal,
   /** What thresholds are compared with. */
-  readonly available: number;
-  readonly capacity: number;
-  readonly changePerMinute: number | null;
+  available: number,
+  capacity: number,
+  changePerMinute: known,
   /** The worst of its thresholds. */
-  readonly severity: Severity;
+  severity,
   /** Highest first, the order in which a falling signal crosses them. */
-  readonly thresholds: readonly OverviewThreshold[];
-}
-
-export interface OverviewThreshold {
-  readonly type: 'hard' | 'soft';
-  /** In the signal's unit, also if it is configured as a percentage. */
-  readonly amount: number;
-  readonly severity: Severity;
-  /** null: it is met, or the signal is not known to be falling. */
-  readonly crossedInMs: number | null;
-  /** Until it evicts, grace period included; 0: it is due. null: there is no forecast. */
-  readonly evictsInMs: number | null;
-}
+  thresholds: listOf(threshold),
+});
 
 /** Who is evicted next, why and when. */
-interface NextEviction {
+const next = z.object({
   /** The most urgent signal, which the pods are ranked for. */
-  readonly signal: Signal;
-  readonly severity: Severity;
+  signal,
+  severity,
   /** `namespace/name`; null: no pod can be evicted. */
-  readonly pod: string | null;
+  pod: text.nullable(),
   /** Why this pod and not the one after it, or why none. */
-  readonly why: string;
+  why: text,
   /** Such as "in about 3 min, when memory.available falls below 500Mi". */
-  readonly when: string;
+  when: text,
   /** What keeps nodeqos from doing it, such as dry-run, and whether a kubelet would evict; null: neither. */
-  readonly caveat: string | null;
-}
+  caveat: text.nullable(),
+});
+
+const verdict: z.ZodType<VerdictEntry> = z.object({
+  signal,
+  threshold: z.enum(['hard', 'soft']).nullable(),
+  state: z.enum(['due', 'grace', 'ahead']),
+  deferred: z.literal(true).optional(),
+  pod: text.nullable(),
+  reason: text.nullable(),
+  why: text,
+});
 
 /** A cgroup's memory files as they are now, and the protection that counts in node-wide reclaim. */
-export interface OverviewCgroup {
-  readonly currentBytes: number | null;
-  readonly minBytes: OverviewLimit;
-  readonly lowBytes: OverviewLimit;
-  readonly highBytes: OverviewLimit;
-  readonly maxBytes: OverviewLimit;
-  readonly effectiveMinBytes: number | null;
-  readonly effectiveLowBytes: number | null;
-}
-
-export type OverviewLimit = number | 'max' | null;
-
-/** The amounts are of memory, whichever signal the pods are ranked for. */
-export interface OverviewPod {
-  readonly namespace: string;
-  readonly name: string;
-  readonly uid: string | null;
-  readonly qosClass: QosClass;
-  readonly priority: number;
-  /** 1 is evicted first; null: it is not evicted. */
-  readonly turn: number | null;
-  /** Why it is not evicted, in a few words such as `critical`; null if it has a turn. */
-  readonly exemption: string | null;
-  /** The same as its kind. Absent from an older agent, like `grounds`. */
-  readonly reason?: string | null;
-  /** One sentence, as `rank` gives it. */
-  readonly why: string;
-  /** That sentence without the turn. */
-  readonly grounds?: string;
-  /** In a few words, what puts it before the next pod, or what spares it. Absent from an older agent, like `containers`. */
-  readonly decidedBy?: string;
-  /** As the ranking counts it, under `eviction.availability` and `eviction.swap`. */
-  readonly workingSetBytes: number | null;
-  readonly requestBytes: number;
-  /** Negative within its request. */
-  readonly overRequestBytes: number | null;
-  readonly changeBytesPerMinute: number | null;
-  /** How often the pod and its containers were throttled at memory.high: in all, and lately. */
-  readonly highHits: number | null;
-  readonly highHitsPerMinute: number | null;
-  readonly cgroup: OverviewCgroup | null;
-  /** Those that run, as far as their cgroups can be read. */
-  readonly containers?: readonly OverviewContainer[];
-}
+export type OverviewCgroup = z.output<typeof cgroup>;
+const cgroup = z.object({
+  currentBytes: known,
+  minBytes: limit,
+  lowBytes: limit,
+  highBytes: limit,
+  maxBytes: limit,
+  effectiveMinBytes: known,
+  effectiveLowBytes: known,
+});
 
 /** The share and the rates are of about the last minute. */
-export interface OverviewContainer {
-  readonly name: string;
+export type OverviewContainer = z.output<typeof container>;
+const container = z.object({
+  name: text,
   /** memory.current, and the part that reclaim cannot take. */
-  readonly currentBytes: number;
-  readonly heldBytes: number;
+  currentBytes: number,
+  heldBytes: number,
   /** null: it has none of its own. */
-  readonly limitBytes: number | null;
+  limitBytes: known,
   /** The share of time in which some task waited for memory (PSI). */
-  readonly stallPercent: number | null;
+  stallPercent: known,
   /** Page cache that was read back after reclaim had taken it. */
-  readonly refaultedBytesPerMinute: number | null;
-  readonly highHits: number | null;
-  readonly highHitsPerMinute: number | null;
-}
+  refaultedBytesPerMinute: known,
+  highHits: known,
+  highHitsPerMinute: known,
+});
+
+/** The amounts are of memory, whichever signal the pods are ranked for. */
+export type OverviewPod = z.output<typeof pod>;
+const pod = z.object({
+  namespace: text,
+  name: text,
+  uid: text.nullable(),
+  qosClass,
+  priority: number,
+  /** 1 is evicted first; null: it is not evicted. */
+  turn: known,
+  /** Why it is not evicted, in a few words such as `critical`; null if it has a turn. */
+  exemption: text.nullable(),
+  /** The same as its kind. */
+  reason: text.nullish(),
+  /** One sentence, as `rank` gives it. */
+  why: text,
+  /** That sentence without the turn. */
+  grounds: text.optional(),
+  /** As the ranking counts it, under `eviction.availability` and `eviction.swap`. */
+  workingSetBytes: known,
+  requestBytes: number,
+  /** Negative within its request. */
+  overRequestBytes: known,
+  changeBytesPerMinute: known,
+  /** How often the pod and its containers were throttled at memory.high: in all, and lately. */
+  highHits: known,
+  highHitsPerMinute: known,
+  cgroup: cgroup.nullable(),
+  /** In a few words, what puts it before the next pod, or what spares it. */
+  decidedBy: text.optional(),
+  /** Those that run, as far as their cgroups can be read. */
+  containers: listOf(container).optional(),
+});
 
 /** Guaranteed pods have no cgroup in common: that tier has the sums of theirs, and neither `high` nor `max`. */
-export interface OverviewTier extends OverviewCgroup {
-  readonly tier: 'kubepods' | QosClass;
-  readonly pods: number;
-  /** The sum of its pods'. Absent from an older agent. */
-  readonly workingSetBytes?: number | null;
-  readonly requestBytes: number;
-}
+export type OverviewTier = z.output<typeof tier>;
+const tier = cgroup.extend({
+  tier: z.union([z.literal('kubepods'), qosClass]),
+  pods: number,
+  /** The sum of its pods'. */
+  workingSetBytes: known.optional(),
+  requestBytes: number,
+});
+
+export type OverviewEviction = z.output<typeof eviction>;
+const eviction = z.object({
+  atMs: time,
+  /** `namespace/name`. */
+  pod: text,
+  uid: text.nullable(),
+  /** A signal, a storage limit, or `taint KEY`. */
+  cause: text,
+  /** That of its audit record, or `evicting` while there is none. */
+  outcome: text,
+  /** The kernel's OOM killer was first. */
+  oomKilled: z.boolean().optional(),
+});
+
+/** `target` is `namespace/pod`, `namespace/pod/container`, or else the cgroup. `outcome` is that of its audit record. */
+export type OverviewWrite = z.output<typeof write>;
+const write = z.object({ atMs: time, target: text, file: text, from: limit, to: limit, outcome: text });
 
 /** From the end of the audit log, newest first. */
-export interface RecentActions {
-  readonly evictions: readonly OverviewEviction[];
-  readonly writes: readonly OverviewWrite[];
-}
+export type RecentActions = z.output<typeof recent>;
+const recent = z.object({ evictions: listOf(eviction), writes: listOf(write) });
 
-export interface OverviewEviction {
-  readonly atMs: number;
-  /** `namespace/name`. */
-  readonly pod: string;
-  readonly uid: string | null;
-  /** A signal, a storage limit, or `taint KEY`. */
-  readonly cause: string;
-  /** That of its audit record, or `evicting` while there is none. */
-  readonly outcome: string;
-  /** The kernel's OOM killer was first. */
-  readonly oomKilled?: boolean;
-}
+export type NodeOverview = z.output<typeof OVERVIEW>;
+const OVERVIEW = z.object({
+  atMs: time,
+  nodeName: text.nullable(),
+  /** null: this is not an agent's view. */
+  agent: agent.nullable(),
+  /** The observed signals: memory.available first, then the most urgent. */
+  signals: listOf(reading),
+  /** memory.available as the kubelet counts it, and what is really free or reclaimable. */
+  kubeletAvailableBytes: known,
+  honestAvailableBytes: known,
+  /** The share of the last ten seconds in which some task waited for memory (PSI). */
+  stallPercent: known,
+  conditions: listOf(z.enum(NODE_CONDITIONS)),
+  next,
+  /** As every command gives it. `next` is for another signal only while this evicts no pod. */
+  verdict: verdict.optional(),
+  /** Empty in an agent's view. */
+  assumes: listOf(z.enum(ASSUMPTIONS)).default([]),
+  /** In eviction order for `next.signal`; pods that are not evicted come last. */
+  pods: listOf(pod),
+  /** kubepods, then the three classes; empty without a cgroup tree. */
+  tiers: listOf(tier),
+  /** null: there is no audit log that can be read. */
+  recent: recent.nullable(),
+  /** What is wrong with the agent or with the inputs, one sentence each. */
+  warnings: listOf(text),
+});
 
-export interface OverviewWrite {
-  readonly atMs: number;
-  /** `namespace/pod`, `namespace/pod/container`, or else the cgroup. */
-  readonly target: string;
-  readonly file: string;
-  readonly from: OverviewLimit;
-  readonly to: OverviewLimit;
-  /** That of its audit record. */
-  readonly outcome: string;
-}
+export const AGENT_OVERVIEW = OVERVIEW.extend({ agent });

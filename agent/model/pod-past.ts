@@ -1,25 +1,6 @@
 // What has happened to a pod, as its status, its Events and the audit log tell it. Times are RFC 3339.
-import type { OomFigures } from './oom.ts';
 import type { ContainerPast, Disruption } from './pod-status.ts';
-import type { RecordedEviction } from './recorded-eviction.ts';
-
-/** An audit record of the kind `oom-kill`. */
-export interface RecordedOomKill extends OomFigures {
-  readonly time: string;
-  readonly namespace: string;
-  readonly name: string;
-  readonly uid: string | null;
-  readonly container: string | null;
-}
-
-/** An audit record of the kind `stuck`. */
-export interface RecordedStall {
-  readonly time: string;
-  readonly pod: string;
-  readonly container: string | null;
-  readonly highBytes: bigint;
-  readonly action: string;
-}
+import type { RecordedEviction, RecordedOomKill, RecordedStall } from './recorded-eviction.ts';
 
 /** A Kubernetes Event about a pod. */
 export interface PodEvent {

@@ -1,58 +1,127 @@
-import type { Threshold } from '../../config/signal.ts';
-import type { EvictionCandidate, EvictionOutcome, StorageLimit } from './eviction.ts';
-import type { Taint } from './node.ts';
-import type { GrownPod } from './oom.ts';
+// The audit records that are read back. Fields are named as in the log.
+import * as z from 'zod';
+import { SIGNALS } from '../../config/signal.ts';
+import { integer, listOf } from '../../config/text/json-schemas.ts';
+import { STORAGE_LIMITS } from './eviction.ts';
+import { OOM_LIMITS } from './oom.ts';
+
+const text = z.string();
+const identity = { namespace: text, name: text, uid: text.nullable() };
+/** The pods that grew in the minute before a memory shortage, fastest first. */
+const growing = listOf(z.object({ ...identity, grownBytes: integer, overMs: z.number() })).optional();
+
+const candidate = z.object({
+  ...identity,
+  priority: z.number(),
+  group: text.optional(),
+  firstBecause: text.optional(),
+  firstBy: z.enum(['annotation', 'rule', 'stuck']).optional(),
+  isPriorityUnknown: z.literal(true).optional(),
+  pageCacheBytes: integer.optional(),
+  usage: integer.nullable(),
+  request: integer.nullable(),
+  overRequest: integer.nullable(),
+  evictable: z.boolean(),
+  reason: text.nullish(),
+  why: text,
+});
 
 /** The threshold of an eviction record, with the readings of that moment. */
-export interface RecordedShortage {
-  readonly threshold: Pick<Threshold, 'signal' | 'type' | 'value'>;
-  readonly available: bigint;
-  readonly capacity: bigint;
-  readonly expectedGrowthBytes?: bigint;
-  readonly ownProtectedBytes?: bigint;
-  readonly honestBytes?: bigint;
-  readonly isHonest?: boolean;
-  readonly memAvailableBytes?: bigint;
-  readonly psi?: { readonly some: { readonly avg10: number } } | null;
-  readonly metSince?: string;
-}
+export type RecordedShortage = z.output<typeof shortage>;
+const shortage = z.object({
+  threshold: z.object({
+    signal: z.enum(SIGNALS),
+    type: z.enum(['hard', 'soft']),
+    value: z.union([z.object({ quantity: integer }), z.object({ percentage: z.number().min(0).max(1) })]),
+  }),
+  available: integer,
+  capacity: integer,
+  ownProtectedBytes: integer.optional(),
+  honestBytes: integer.optional(),
+  expectedGrowthBytes: integer.optional(),
+  isHonest: z.boolean().optional(),
+  memAvailableBytes: integer.optional(),
+  psi: z.object({ some: z.object({ avg10: z.number() }) }).nullish(),
+  metSince: text.optional(),
+});
 
-/** An announced forecast, as the audit log has it. */
-export interface RecordedForecast {
-  readonly time: string;
-  readonly signal: Threshold['signal'];
-  readonly growing: readonly (Pick<EvictionCandidate, 'namespace' | 'name' | 'uid'> & {
-    readonly growthPerSecond: number;
-  })[];
-  /** It was withdrawn. */
-  readonly over: boolean;
-}
+export const CAUSE = z.union([
+  shortage,
+  z.object({ signal: z.enum(STORAGE_LIMITS) }),
+  z.object({ taint: z.object({ key: text, value: text, effect: text }) }),
+]);
 
-/** An eviction as the audit log has it. Fields are named as there. */
-export interface RecordedEviction {
-  readonly time: string;
-  readonly namespace: string;
-  readonly name: string;
-  readonly uid: string | null;
+export const EVICTION = z.object({
+  time: text,
+  ...identity,
   /** The kind of its controller; null if it has none. */
-  readonly controller?: string | null;
+  controller: text.nullish(),
   /** Of the whole pod. Absent if a container has none, and in records of 0.1.0. */
-  readonly memoryLimitBytes?: bigint;
+  memoryLimitBytes: integer.optional(),
+  growing,
+  message: text,
+  rank: listOf(candidate),
+  evictor: text,
+  attempt: z.number().optional(),
+  gracePeriodSeconds: z.number(),
+  graceGrantedMs: z.number().optional(),
+  oomKilled: z.boolean().optional(),
+  /** Absent if only the start of the eviction was recorded. */
+  outcome: z.enum(['gone', 'still-there', 'refused', 'unreachable', 'dry-run']).optional(),
+  why: text.optional(),
+  because: text.optional(),
+  handedOver: z.boolean().optional(),
+});
+
+export interface RecordedEviction extends z.output<typeof EVICTION> {
+  readonly cause: z.output<typeof CAUSE>;
   /** The forecast that announced the shortage, from an earlier record. */
   readonly forecast?: RecordedForecast;
-  /** The pods that grew in the minute before a memory shortage, fastest first. */
-  readonly growing?: readonly GrownPod[];
-  readonly cause: RecordedShortage | { readonly signal: StorageLimit } | { readonly taint: Taint };
-  readonly message: string;
-  readonly rank: readonly EvictionCandidate[];
-  readonly evictor: string;
-  readonly attempt?: number;
-  readonly gracePeriodSeconds: number;
-  readonly graceGrantedMs?: number;
-  readonly oomKilled?: boolean;
-  /** Absent if only the start of the eviction was recorded. */
-  readonly outcome?: EvictionOutcome['kind'];
-  readonly why?: string;
-  readonly because?: string;
-  readonly handedOver?: boolean;
 }
+
+export type RecordedForecast = z.output<typeof FORECAST>;
+export const FORECAST = z.object({
+  time: text,
+  signal: z.enum(SIGNALS),
+  growing: listOf(z.object({ ...identity, growthPerSecond: z.number().min(0).max(Number.MAX_SAFE_INTEGER) })),
+  /** It was withdrawn. */
+  over: z.boolean(),
+});
+
+/** Only a kill that names a pod matches. `OomFigures` explains the figures. */
+export type RecordedOomKill = z.output<typeof OOM_KILL>;
+export const OOM_KILL = z.object({
+  time: text,
+  ...identity,
+  container: text.nullable(),
+  limit: z.object({ of: z.enum(OOM_LIMITS), bytes: integer.optional() }).optional(),
+  memory: z
+    .object({
+      ageMs: z.number(),
+      currentBytes: integer,
+      anonBytes: integer,
+      sharedBytes: integer,
+      kernelBytes: integer,
+      cacheBytes: integer,
+    })
+    .optional(),
+  before: z
+    .object({
+      overMs: z.number(),
+      grownBytes: integer,
+      stalledMs: z.number().optional(),
+      refaultedBytes: integer.optional(),
+      highEvents: integer.optional(),
+    })
+    .optional(),
+  growing,
+});
+
+export type RecordedStall = z.output<typeof STALL>;
+export const STALL = z.object({
+  time: text,
+  pod: text,
+  container: text.nullable(),
+  highBytes: integer,
+  action: text,
+});

@@ -1,26 +1,30 @@
 import { readFileSync, readlinkSync } from 'node:fs';
+import * as z from 'zod';
+import { lenient, parseAs } from '../../config/text/json-schemas.ts';
 import { readTextFile } from './bounded-read.ts';
 import { errorCode } from './system-error.ts';
 
 /** Identifies a process despite PID reuse. */
-export interface ProcessIdentity {
-  readonly pid: number;
+export type ProcessIdentity = z.output<typeof IDENTITY>;
+const IDENTITY = z.object({
+  pid: z.int().positive(),
   /** Field 22 of /proc/PID/stat: clock ticks from boot to its start. */
-  readonly startTime: string;
-  readonly bootId: string;
+  startTime: z.string(),
+  bootId: z.string(),
   /** The PID namespace, since a PID means nothing in another one. */
-  readonly pidNamespace: string;
-}
+  pidNamespace: z.string(),
+});
 
 /** The content of a lock file. `token` is unique to each acquisition. */
-export interface LockOwner extends ProcessIdentity {
-  readonly command: string;
+export type LockOwner = z.output<typeof OWNER>;
+const OWNER = IDENTITY.extend({
+  command: z.string(),
   /** RFC 3339, for messages. */
-  readonly since: string;
-  readonly token: string;
+  since: z.string(),
+  token: z.string(),
   /** The agent's listen address. */
-  readonly listen?: string;
-}
+  listen: lenient(z.string()),
+});
 
 /** The lock's file in a state directory. */
 export function lockPath(stateDirectory: string): string {
@@ -44,41 +48,17 @@ export function readLockStatus(stateDirectory: string): LockStatus {
   if (current === 'damaged') return { kind: 'unknown' };
   if (isRunning(current) === 'gone') return { kind: 'free' };
   const { pid, command, since, listen } = current;
-  return { kind: 'held', pid, command, since, ...(typeof listen === 'string' ? { listen } : {}) };
+  return { kind: 'held', pid, command, since, listen };
 }
 
 /** Reads a lock file. Throws system errors other than ENOENT. */
 export function readLockOwner(path: string): LockOwner | 'missing' | 'damaged' {
-  let text: string;
   try {
-    text = readTextFile(path);
+    return parseAs(OWNER, readTextFile(path)) ?? 'damaged';
   } catch (error) {
-    if (errorCode(error) === 'ENOENT') {
-      return 'missing';
-    }
+    if (errorCode(error) === 'ENOENT') return 'missing';
     throw error;
   }
-  try {
-    const value: unknown = JSON.parse(text);
-    return isLockOwner(value) ? value : 'damaged';
-  } catch {
-    return 'damaged';
-  }
-}
-
-function isLockOwner(value: unknown): value is LockOwner {
-  if (typeof value !== 'object' || value === null) {
-    return false;
-  }
-  const { pid, ...texts } = value as Record<string, unknown>;
-  return (
-    typeof pid === 'number' &&
-    Number.isSafeInteger(pid) &&
-    pid > 0 &&
-    ['startTime', 'bootId', 'pidNamespace', 'command', 'since', 'token'].every(
-      (key) => typeof texts[key] === 'string',
-    )
-  );
 }
 
 /** The identity of this process, on the host that it runs on (never on a captured one). */

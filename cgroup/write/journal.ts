@@ -1,6 +1,9 @@
+import * as z from 'zod';
 import type { TextFile } from '../../config/finding.ts';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
-import { isCgroupPath, isMemoryFile, type PinnedLimitTarget, targetKey } from '../tree/limit-port.ts';
+import { digits, lenient, parseAs } from '../../config/text/json-schemas.ts';
+import { isCgroupPath, type PinnedLimitTarget, targetKey } from '../tree/limit-port.ts';
+import { WRITABLE_FILES } from '../tree/memory-files.ts';
 
 /** The journal's format version. A newer file is never touched; there is no older version. */
 const JOURNAL_VERSION = 1;
@@ -28,11 +31,33 @@ export interface CgroupOwner {
   readonly container: string | null;
 }
 
-/** The `owner` field for a value that names a pod, such as a plan entry. It is only shown, so anything else is no error. */
-export function ownerField(value: unknown): Pick<JournalRecord, 'owner'> {
-  const { namespace, pod, container } = (value ?? {}) as Partial<Record<keyof CgroupOwner, unknown>>;
-  if (typeof namespace !== 'string' || typeof pod !== 'string') return {};
-  return { owner: { namespace, pod, container: typeof container === 'string' ? container : null } };
+const OWNER = z.object({
+  namespace: z.string(),
+  pod: z.string(),
+  container: z.string().nullable().catch(null),
+});
+
+/** A line of the file. The owner is only shown, so a damaged one is no error. */
+const RECORD = z.object({
+  cgroup: z.string().refine(isCgroupPath),
+  file: z.enum(WRITABLE_FILES),
+  inode: digits(/^[0-9]{1,20}$/),
+  before: z.string(),
+  written: z.string(),
+  previous: z.string().optional(),
+  writer: z.literal('systemd').optional(),
+  owner: lenient(OWNER),
+  restoreTo: lenient(z.string()),
+});
+
+/** The `owner` field for a value that names a pod, such as a plan entry. */
+export function ownerField(
+  value: Partial<Record<keyof CgroupOwner, string | null>> | undefined,
+): Pick<JournalRecord, 'owner'> {
+  const { namespace, pod, container = null } = value ?? {};
+  return typeof namespace === 'string' && typeof pod === 'string'
+    ? { owner: { namespace, pod, container } }
+    : {};
 }
 
 /**
@@ -76,18 +101,8 @@ export function recordWrites(journal: Journal, writes: readonly JournalRecord[])
 
 function writtenAgain(earlier: JournalRecord, write: JournalRecord): JournalRecord {
   const { before } = earlier;
-  const { cgroup, file, inode, written, previous = write.before, writer = earlier.writer } = write;
-  const optional = {
-    ...ownerField(write.owner ?? earlier.owner),
-    ...restoreField(write.restoreTo),
-    ...(previous === before ? {} : { previous }),
-    writer,
-  };
-  return { cgroup, file, inode, before, written, ...optional };
-}
-
-function restoreField(restoreTo: unknown): Pick<JournalRecord, 'restoreTo'> {
-  return typeof restoreTo === 'string' ? { restoreTo } : {};
+  const { previous = write.before, writer = earlier.writer, owner = earlier.owner } = write;
+  return { ...write, before, previous: previous === before ? undefined : previous, writer, owner };
 }
 
 /** The journal without the records of these targets. */
@@ -125,20 +140,10 @@ export function printJournal(journal: Journal): string {
 /** Serialises records for appending. The inode is a string, since it can exceed the precision of JSON numbers. */
 export function printRecords(records: readonly JournalRecord[]): string {
   return records
-    .map(({ cgroup, file, inode, before, written, previous, writer, owner, restoreTo }) =>
-      JSON.stringify({
-        cgroup,
-        file,
-        inode: inode.toString(),
-        before,
-        written,
-        previous,
-        writer,
-        owner,
-        restoreTo,
-      }),
-    )
-    .map((line) => `${line}\n`)
+    .map(({ cgroup, file, inode, before, written, previous, writer, owner, restoreTo }) => {
+      const line = { cgroup, file, inode: `${inode}`, before, written, previous, writer, owner, restoreTo };
+      return `${JSON.stringify(line)}\n`;
+    })
     .join('');
 }
 
@@ -151,23 +156,15 @@ export function parseJournal(input: TextFile): Parsed<JournalReading> {
   const lines = input.text.split('\n');
   const tail = lines.pop() ?? '';
   const [first, ...rest] = lines;
-  const bootId =
-    first === undefined ? refused(`its first line is incomplete; ${REMEDY}`) : parseHeader(first);
-  if (!bootId.ok) {
-    return refusedAt(input.file, 1, bootId.message);
-  }
-  const records: JournalRecord[] = [];
-  for (const [index, line] of rest.entries()) {
-    const record = parseRecord(line);
-    if (!record.ok) {
-      return refusedAt(input.file, index + 2, record.message);
-    }
-    records.push(record.value);
-  }
-  const last = parseRecord(tail);
-  if (last.ok) {
-    records.push(last.value);
-  }
+  const refusedAt = (line: number, why: string) =>
+    refused(`${input.file}:${line}: the journal of old values cannot be used: ${why}`);
+  if (first === undefined) return refusedAt(1, `its first line is incomplete; ${REMEDY}`);
+  const bootId = parseHeader(first);
+  if (!bootId.ok) return refusedAt(1, bootId.message);
+  const read = rest.map((line) => parseAs(RECORD, line));
+  if (read.includes(undefined))
+    return refusedAt(read.indexOf(undefined) + 2, `this line is damaged; ${REMEDY}`);
+  const records = [...read, parseAs(RECORD, tail)].filter((record) => record !== undefined);
   const journal = recordWrites(emptyJournal(bootId.value), records);
   return parsed({ journal, torn: tail !== '', repeats: records.length - journal.records.size });
 }
@@ -177,79 +174,18 @@ export function unusableJournal(file: string, why: string): string {
   return `${file}: the journal of old values cannot be used: ${why}; ${REMEDY}`;
 }
 
-function refusedAt(
-  file: string,
-  line: number,
-  message: string,
-): { readonly ok: false; readonly message: string } {
-  return refused(`${file}:${line}: the journal of old values cannot be used: ${message}`);
-}
-
 const REMEDY =
   'move it away to continue without it; `nodeqos reset --neutral` then gives the kubepods cgroups the kernel defaults';
 
 function parseHeader(line: string): Parsed<string | null> {
-  const header = parseObject(line);
-  if (header?.['kind'] !== HEADER_KIND) {
-    return refused(`this is not a nodeqos journal; ${REMEDY}`);
-  }
-  const version = header['version'];
+  const header = parseAs(z.looseObject({ kind: z.literal(HEADER_KIND) }), line);
+  if (header === undefined) return refused(`this is not a nodeqos journal; ${REMEDY}`);
+  const { version, bootId } = header;
   if (typeof version === 'number' && version > JOURNAL_VERSION) {
     return refused(
       `it has version ${version} and this nodeqos knows version ${JOURNAL_VERSION}; use the nodeqos that wrote it`,
     );
   }
-  const bootId = header['bootId'];
-  if (version !== JOURNAL_VERSION || (typeof bootId !== 'string' && bootId !== null)) {
-    return refused(`its first line is damaged; ${REMEDY}`);
-  }
-  return parsed(bootId);
-}
-
-function parseRecord(line: string): Parsed<JournalRecord> {
-  const record = parseObject(line);
-  const { cgroup, file, inode, before, written, owner, restoreTo } = record ?? {};
-  const optional = optionalFields(record);
-  if (
-    typeof cgroup !== 'string' ||
-    !isCgroupPath(cgroup) ||
-    !isMemoryFile(file) ||
-    typeof inode !== 'string' ||
-    !/^[0-9]{1,20}$/.test(inode) ||
-    typeof before !== 'string' ||
-    typeof written !== 'string' ||
-    optional === undefined
-  ) {
-    return refused(`this line is damaged; ${REMEDY}`);
-  }
-  return parsed({
-    cgroup,
-    file,
-    inode: BigInt(inode),
-    before,
-    written,
-    ...optional,
-    ...ownerField(owner),
-    ...restoreField(restoreTo),
-  });
-}
-
-/** The optional fields of a record; undefined if they are invalid. */
-function optionalFields(
-  record: Readonly<Record<string, unknown>> | undefined,
-): Pick<JournalRecord, 'previous' | 'writer'> | undefined {
-  const { previous, writer } = record ?? {};
-  const isValid =
-    (previous === undefined || typeof previous === 'string') &&
-    (writer === undefined || writer === 'systemd');
-  return isValid ? { previous, writer } : undefined;
-}
-
-function parseObject(line: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const value: unknown = JSON.parse(line);
-    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : undefined;
-  } catch {
-    return undefined;
-  }
+  const isValid = version === JOURNAL_VERSION && (typeof bootId === 'string' || bootId === null);
+  return isValid ? parsed(bootId) : refused(`its first line is damaged; ${REMEDY}`);
 }

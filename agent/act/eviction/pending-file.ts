@@ -1,6 +1,8 @@
+import * as z from 'zod';
 import { readTextFile } from '../../../cgroup/disk/bounded-read.ts';
 import { failureOf, makeStateDirectory, replaceDurably } from '../../../cgroup/disk/state-files.ts';
 import { errorCode, systemErrorMessage } from '../../../cgroup/disk/system-error.ts';
+import { lenient, parseAs } from '../../../config/text/json-schemas.ts';
 import type { PendingEviction, RecentEviction } from '../../model/eviction.ts';
 import { parsePending, parseRecent, printPending, printRecent } from './pending-record.ts';
 
@@ -13,6 +15,12 @@ export interface PendingRead {
 }
 
 const SCHEMA_VERSION = 1;
+const CONTENT = z.object({
+  schemaVersion: z.unknown().optional(),
+  bootId: z.unknown().optional(),
+  pending: z.array(z.unknown().transform(parsePending)),
+  recent: lenient(z.array(z.unknown()).transform((all) => all.flatMap((one) => parseRecent(one) ?? []))),
+});
 
 /** The file of pending evictions in a state directory. */
 export function pendingPath(stateDirectory: string): string {
@@ -45,12 +53,16 @@ export class PendingFile {
       const code = errorCode(error);
       return code === 'ENOENT' ? { pending: [] } : { pending: [], trouble: systemErrorMessage(path, code) };
     }
-    const content = parseContent(text);
-    if (typeof content === 'string') {
-      return { pending: [], trouble: `${path} ${content}; evictions that it held are not waited for` };
-    }
-    const { bootId, ...left } = content;
-    return bootId === this.#bootId ? left : { pending: [] };
+    const unusable = (why: string): PendingRead => ({
+      pending: [],
+      trouble: `${path} ${why}; evictions that it held are not waited for`,
+    });
+    const content = parseAs(CONTENT, text);
+    if (content === undefined) return unusable('is damaged');
+    const { schemaVersion, bootId, pending, recent } = content;
+    if (schemaVersion !== SCHEMA_VERSION) return unusable('is of another version of nodeqos');
+    if (!pending.every((one) => one !== undefined)) return unusable('is damaged');
+    return bootId === this.#bootId ? { pending, recent } : { pending: [] };
   }
 
   /** Replaces the file durably if its content has changed; calls are serialised. Returns an error message on failure. */
@@ -86,32 +98,4 @@ export class PendingFile {
     this.#saved = failure === undefined ? text : '';
     return failure?.message;
   }
-}
-
-interface Content extends PendingRead {
-  readonly bootId: unknown;
-}
-
-/** Returns the content, or what is wrong with the file as the end of a message. */
-function parseContent(text: string): Content | string {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return 'is damaged';
-  }
-  if (typeof value !== 'object' || value === null || !('pending' in value) || !Array.isArray(value.pending)) {
-    return 'is damaged';
-  }
-  const { schemaVersion, bootId } = value as { readonly schemaVersion?: unknown; readonly bootId?: unknown };
-  if (schemaVersion !== SCHEMA_VERSION) {
-    return 'is of another version of nodeqos';
-  }
-  const pending = value.pending.map(parsePending);
-  const whole = pending.filter((release) => release !== undefined);
-  const recent =
-    'recent' in value && Array.isArray(value.recent)
-      ? { recent: value.recent.flatMap((one) => parseRecent(one) ?? []) }
-      : {};
-  return whole.length === pending.length ? { bootId, pending: whole, ...recent } : 'is damaged';
 }

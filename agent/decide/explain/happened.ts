@@ -1,7 +1,7 @@
 import type { Container, Pod } from '../../model/pod.ts';
-import type { ContainerStrain, PodPast, RecordedOomKill, RecordedStall } from '../../model/pod-past.ts';
+import type { ContainerStrain, PodPast } from '../../model/pod-past.ts';
 import type { ContainerExit, Disruption } from '../../model/pod-status.ts';
-import type { RecordedEviction } from '../../model/recorded-eviction.ts';
+import type { RecordedEviction, RecordedOomKill, RecordedStall } from '../../model/recorded-eviction.ts';
 import { humanBytes, humanDuration } from '../../text/human.ts';
 import { listed } from '../../text/sentences.ts';
 import { withStatusLimits } from '../memory-qos/limits-in-force.ts';

@@ -2,10 +2,18 @@ import { createReadStream, existsSync } from 'node:fs';
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import type { RecordedOomKill, RecordedPast, RecordedStall } from '../../model/pod-past.ts';
-import type { RecordedEviction, RecordedForecast } from '../../model/recorded-eviction.ts';
+import type { RecordedPast } from '../../model/pod-past.ts';
+import {
+  FORECAST,
+  OOM_KILL,
+  type RecordedEviction,
+  type RecordedForecast,
+  type RecordedOomKill,
+  type RecordedStall,
+  STALL,
+} from '../../model/recorded-eviction.ts';
 import { failedRead, HOST_PATHS, STANDARD_INPUT } from '../files/input-file.ts';
-import { recordedEviction, recordedForecast, recordedOomKill, recordedStall } from './eviction-record.ts';
+import { recordedEviction } from './eviction-record.ts';
 
 /** What an audit log has about one pod name. Of its stalls only the last is kept. */
 export interface AuditPast extends RecordedPast {
@@ -38,12 +46,12 @@ export async function readAuditPast(log: string, pod: string): Promise<AuditPast
   const forecasts = new Map<string, RecordedForecast>();
   for (const file of files) {
     await forEachLine(file, (line, number) => {
-      const forecast = IS_FORECAST.test(line) ? recordedForecast(parsedOrUndefined(line)) : undefined;
+      const forecast = IS_FORECAST.test(line) ? FORECAST.safeParse(parsedOrUndefined(line)).data : undefined;
       if (forecast !== undefined) forecasts.set(forecast.signal, forecast);
-      const kill = IS_OOM_KILL.test(line) ? recordedOomKill(parsedOrUndefined(line)) : undefined;
+      const kill = IS_OOM_KILL.test(line) ? OOM_KILL.safeParse(parsedOrUndefined(line)).data : undefined;
       if (kill !== undefined && podName(kill) === pod && oomKills.push(kill) > MAX_OOM_KILLS)
         oomKills.shift();
-      const stall = IS_STALL.test(line) ? recordedStall(parsedOrUndefined(line)) : undefined;
+      const stall = IS_STALL.test(line) ? STALL.safeParse(parsedOrUndefined(line)).data : undefined;
       if (stall?.pod === pod) stalls = [stall];
       if (!IS_EVICTION.test(line)) return;
       const record = recordedEviction(parsedOrUndefined(line));

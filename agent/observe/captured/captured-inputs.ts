@@ -4,8 +4,7 @@ import type { TextFile } from '../../../config/finding.ts';
 import { defined } from '../../../config/text/defined.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { aboutToParse } from '../files/slow-input.ts';
-import type { KubeletStartup } from './kubelet-startup.ts';
-import type { CapturedInput, CaptureManifest } from './manifest.ts';
+import type { CapturedInput, CaptureManifest, KubeletStartup } from './manifest.ts';
 
 /** The part of a NodeRoot that is needed here. */
 interface CapturedRoot {
