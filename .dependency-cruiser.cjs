@@ -21,7 +21,7 @@ module.exports = {
       comment: 'Deciding code has no files, no clock, no logger: what it needs is an argument.',
       severity: 'error',
       from: {
-        path: '^(config/|cgroup/|agent/(model|text|decide|whatif)/)',
+        path: '^(config/|cgroup/|agent/(model|text|decide|whatif)/)|\\.rules\\.ts$',
         pathNot: '^(config/watch\\.ts|cgroup/disk/)',
       },
       to: { dependencyTypes: ['core'] },
@@ -30,7 +30,7 @@ module.exports = {
       name: 'pure-core-no-shell-libraries',
       severity: 'error',
       from: {
-        path: '^(config/|cgroup/|agent/(model|text|decide|whatif)/)',
+        path: '^(config/|cgroup/|agent/(model|text|decide|whatif)/)|\\.rules\\.ts$',
         pathNot: '^(config/watch\\.ts|cgroup/disk/)',
       },
       to: { path: 'node_modules/(winston|chokidar|systeminformation|yargs|tar-stream|cli-table3)/' },
@@ -44,7 +44,7 @@ module.exports = {
     {
       name: 'deciding-knows-nouns-only',
       severity: 'error',
-      from: { path: '^agent/(decide|whatif)/' },
+      from: { path: '^agent/(decide|whatif)/|\\.rules\\.ts$' },
       to: { path: '^agent/(run|observe|peers|act|native|report|capture|inputs|assembly|cli)/|^agent/ports' },
     },
     {

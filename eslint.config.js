@@ -8,6 +8,7 @@ const pureCore = [
   'agent/text/**/*.ts',
   'agent/decide/**/*.ts',
   'agent/whatif/**/*.ts',
+  'agent/**/*.rules.ts',
 ];
 /** The adapters inside those folders: the only files there that may touch the machine. */
 const adapters = ['config/watch.ts', 'cgroup/disk/**/*.ts'];

@@ -11,6 +11,7 @@ import type { RemoteClients } from '../../inputs/remote-clients.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { statsSource } from '../../inputs/stats-source.ts';
 import { type Io, interruptibly, reportWarnings } from '../../io.ts';
+import type { Mitigations } from '../../mitigation/mitigations.ts';
 import type { Observation } from '../../model/observation.ts';
 import { loadNative } from '../../native/load-native.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
@@ -30,7 +31,6 @@ import { EventReporter } from '../../run/event-reporter.ts';
 import { EvictionStep } from '../../run/eviction/step.ts';
 import { HistoryStep } from '../../run/history-step.ts';
 import { MemoryQosReconciler } from '../../run/memory-qos/reconciler.ts';
-import type { Mitigations } from '../../run/mitigation/mitigations.ts';
 import { Reload } from '../../run/reload.ts';
 import { Wakeup } from '../../run/wakeup.ts';
 import { VERSION } from '../../version.ts';
@@ -188,7 +188,7 @@ async function assembleFrom(
       watch,
       limits,
       reporter,
-      startsRelieved: (entry) => mitigations.startsRelieved(entry),
+      startsRelieved: (entry) => mitigations.relief.startsRelieved(entry),
       wouldStartRelieved: (entry) => mitigations.wouldStartRelieved(entry),
     },
     memoryQosRules(first, env),

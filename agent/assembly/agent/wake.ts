@@ -1,5 +1,6 @@
 import { configurationPaths } from '../../inputs/configuration.ts';
 import { podPaths } from '../../inputs/pod-files.ts';
+import type { Mitigations } from '../../mitigation/mitigations.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
 import { readConfinement } from '../../observe/doctor/confinement.ts';
 import { cgroupWake } from '../../observe/wake/cgroup-events.ts';
@@ -9,7 +10,6 @@ import { watchReplacedMounts } from '../../observe/wake/replaced-mounts.ts';
 import type { WakeSource } from '../../ports.ts';
 import type { Agent } from '../../run/agent.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
-import type { Mitigations } from '../../run/mitigation/mitigations.ts';
 import type { Reload } from '../../run/reload.ts';
 import type { Wakeup } from '../../run/wakeup.ts';
 import type { AgentEnvironment, AgentInputs } from './setup.ts';
@@ -44,7 +44,7 @@ export async function startWakeSources(
     wakeup.wakeSoon();
   };
   const onThrottled = (): void => {
-    mitigations.noteThrottling();
+    mitigations.relief.noteThrottling();
   };
   const requestReload = (): void => {
     reload.request();

@@ -123,7 +123,7 @@ export class NodeWriteAccess {
     );
   }
 
-  /** Relief keeps the journal that it has had (run/mitigation/overrides.ts), since a stalled container cannot wait for the lock. */
+  /** Relief keeps the journal that it has had (mitigation/temporary-limits.ts), since a stalled container cannot wait for the lock. */
   #withoutLock(): string {
     const exception = this.#nodeLimits === undefined ? '' : ', except to relieve or restore a memory.high';
     return `no limit is written without the lock${exception}`;

@@ -4,6 +4,7 @@ import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
 import { noticeText } from '../../decide/forecast/describe.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { taintText } from '../../decide/taints/taint.ts';
+import { ladderLine, reclaimLine, stuckLine } from '../../mitigation/log-lines.ts';
 import {
   type AgentComponent,
   type AgentEvent,
@@ -19,7 +20,6 @@ import { limitChangeText, limitValueText, otherValueText } from '../../text/limi
 import { withClauses, withoutFullStop } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
 import { oomText } from '../oom-text.ts';
-import { mitigationLine } from './mitigation-line.ts';
 
 /** Syslog's levels, as far as an agent's lines need them. */
 type LineLevel = 'crit' | 'error' | 'warning' | 'notice' | 'info' | 'debug';
@@ -58,9 +58,11 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'oom-kill':
       return { level: 'warning', text: oomText(event) };
     case 'reclaim':
+      return reclaimLine(event);
     case 'ladder':
+      return ladderLine(event);
     case 'stuck':
-      return mitigationLine(event);
+      return stuckLine(event);
     case 'drift':
       return driftLine(event);
     case 'evicting':

@@ -33,6 +33,7 @@ import { reactionMs } from '../../decide/eviction/thresholds/evaluate.ts';
 import { unanswered } from '../../decide/eviction/verdict/node-checks.ts';
 import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
 import { podName } from '../../decide/pods/pod.ts';
+import type { Mitigations } from '../../mitigation/mitigations.ts';
 import type {
   EvictionDecision,
   EvictionOrder,
@@ -45,7 +46,6 @@ import type { Observation } from '../../model/observation.ts';
 import type { UsageByUid } from '../../model/pod.ts';
 import type { NodeReader } from '../../ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
-import type { Mitigations } from '../mitigation/mitigations.ts';
 import { DeferredTrace } from './deferred-trace.ts';
 import { Enforcements, type EnforcementsDependencies } from './enforcements.ts';
 import { withEvidence } from './evidence.ts';
@@ -115,7 +115,7 @@ export class EvictionStep {
 
   /** Marks the pods that move up the ranking because they are stuck at memory.high. */
   markStuck(usage: UsageByUid): UsageByUid {
-    return this.#deps.mitigations?.markStuck(usage) ?? usage;
+    return this.#deps.mitigations?.relief.markStuck(usage) ?? usage;
   }
 
   /** Releases every frozen pod at once. Its eviction goes on. */

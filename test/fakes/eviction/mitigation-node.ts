@@ -2,18 +2,18 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { WriteQueue } from '../../../agent/act/mitigation/write-queue.ts';
 import { qosClassInForce } from '../../../agent/decide/pods/qos-class.ts';
+import { type MitigationRules, Mitigations } from '../../../agent/mitigation/mitigations.ts';
+import { MitigationReader } from '../../../agent/mitigation/reader.ts';
+import { WriteQueue } from '../../../agent/mitigation/write-queue.ts';
 import type { AgentEvent, TimedEvent } from '../../../agent/model/agent-event.ts';
 import type { SignalReading } from '../../../agent/model/node.ts';
 import type { Pod } from '../../../agent/model/pod.ts';
-import { MitigationReader } from '../../../agent/observe/mitigation/mitigation-reader.ts';
 import { readCgroupUsage } from '../../../agent/observe/node/cgroup-usage.ts';
 import type { Evictor, NodeReader } from '../../../agent/ports.ts';
 import { eventLine } from '../../../agent/report/log/event-line.ts';
 import { EventReporter } from '../../../agent/run/event-reporter.ts';
 import { EvictionStep } from '../../../agent/run/eviction/step.ts';
-import { type MitigationRules, Mitigations } from '../../../agent/run/mitigation/mitigations.ts';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
 import { openJournalFile } from '../../../cgroup/disk/journal-file.ts';
 import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
@@ -120,7 +120,7 @@ export class MitigationNode {
   /** memory.events wakes the agent between two ticks, this long after the last tick or event. */
   async throttlingEvent(afterMs: number): Promise<void> {
     this.#publish();
-    this.mitigations.noteThrottling();
+    this.mitigations.relief.noteThrottling();
     await this.clock.advance(afterMs);
     await this.#queue.idle();
   }

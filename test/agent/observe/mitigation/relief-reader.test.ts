@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { MitigationReader } from '../../../../agent/observe/mitigation/mitigation-reader.ts';
+import { MitigationReader } from '../../../../agent/mitigation/reader.ts';
 import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 import { LiteralTree } from '../../../fakes/files/literal-tree.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { restoreJournal } from '../../../../agent/act/memory-qos/restore.ts';
-import { decideLadder } from '../../../../agent/decide/reclaim/ladder.ts';
+import { decideLadder } from '../../../../agent/mitigation/ladder.rules.ts';
 import type { SignalReading } from '../../../../agent/model/node.ts';
 import { hard, readingsOf } from '../../../fakes/eviction/eviction.ts';
 import { MIB, MitigationNode, settingsOf } from '../../../fakes/eviction/mitigation-node.ts';

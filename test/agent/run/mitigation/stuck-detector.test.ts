@@ -21,7 +21,7 @@ function throttledNode(stuckContainers: object = {}) {
         tree: node.tree,
         limits: () => node.limits,
         reporter: node.reporter,
-        startsRelieved: (entry) => node.mitigations.startsRelieved(entry),
+        startsRelieved: (entry) => node.mitigations.relief.startsRelieved(entry),
       },
       {
         mode: 'enforce',

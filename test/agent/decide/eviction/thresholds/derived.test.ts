@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { roomBytes } from '../../../../../agent/decide/relief/room.ts';
+import { roomBytes } from '../../../../../agent/mitigation/margins.rules.ts';
 import type { SignalReading } from '../../../../../agent/model/node.ts';
 import { derivedThresholds, type NodeFacts } from '../../../../../config/eviction/derived.ts';
 import { amountIn } from '../../../../../config/numbers/percent.ts';

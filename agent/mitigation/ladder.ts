@@ -1,10 +1,14 @@
-import { LADDER_STEPS, type ReclaimSettings } from '../../../config/nodeqos/mitigation-settings.ts';
-import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
-import type { Signal } from '../../../config/signal.ts';
-import { availableInForce } from '../../decide/eviction/signals/own-pages.ts';
-import { podKey } from '../../decide/eviction/state/state.ts';
-import { podName } from '../../decide/pods/pod.ts';
-import { isForMemory, totalBytes } from '../../decide/reclaim/amounts.ts';
+import type { ReclaimResult } from '../../cgroup/disk/reclaim-file.ts';
+import { LADDER_STEPS, type ReclaimSettings } from '../../config/nodeqos/mitigation-settings.ts';
+import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
+import type { Signal } from '../../config/signal.ts';
+import { availableInForce } from '../decide/eviction/signals/own-pages.ts';
+import { podKey } from '../decide/eviction/state/state.ts';
+import { podName } from '../decide/pods/pod.ts';
+import type { EvictionDecision } from '../model/eviction.ts';
+import type { LadderOutcome, ReclaimEvent } from '../model/mitigation-events.ts';
+import type { Readings } from '../model/node.ts';
+import type { CgroupIdentity, NodeReader } from '../ports.ts';
 import {
   BUDGET_WINDOW_MS,
   decideLadder,
@@ -13,15 +17,18 @@ import {
   type LadderObservation,
   type LadderProgress,
   throttledHigh,
-} from '../../decide/reclaim/ladder.ts';
-import type { EvictionDecision } from '../../model/eviction.ts';
-import type { LadderOutcome, ReclaimEvent } from '../../model/mitigation-events.ts';
-import type { Readings } from '../../model/node.ts';
-import type { CgroupIdentity, NodeReader } from '../../ports.ts';
-import type { MitigationDependencies } from './dependencies.ts';
+  totalBytes,
+} from './ladder.rules.ts';
+import { isForMemory } from './margins.rules.ts';
+import type { ReliefPorts } from './relief.ts';
 
 /** One write to memory.reclaim. It cannot be interrupted, so this is all that goes on after the ladder has ended. */
 const CHUNK_BYTES = 16n * MIB;
+
+export interface LadderPorts extends ReliefPorts {
+  /** One write to memory.reclaim. */
+  reclaim(place: CgroupIdentity, bytes: bigint): Promise<ReclaimResult>;
+}
 
 /** The ladder's one attempt at a shortage. */
 interface Attempt {
@@ -40,14 +47,14 @@ type StepResult = Pick<ReclaimEvent, 'outcome' | 'requestedBytes' | 'error'>;
 
 /** Carries out the ladder's decisions in the background, and keeps track of its bounds. */
 export class Ladder {
-  readonly #deps: MitigationDependencies;
+  readonly #ports: LadderPorts;
   /** Kept until no memory threshold is met, so that further evictions in the same shortage do not wait. */
   #attempt: Attempt | undefined;
   #requests: { readonly atMs: number; readonly bytes: bigint }[] = [];
   #readings: Readings = new Map();
 
-  constructor(deps: MitigationDependencies) {
-    this.#deps = deps;
+  constructor(ports: LadderPorts) {
+    this.#ports = ports;
   }
 
   /** Whether it has given up on the present shortage. */
@@ -66,7 +73,7 @@ export class Ladder {
       return false;
     }
     for (const action of decision.actions)
-      this.#deps.queue.add(() => this.#take(attempt, action, reader.placeOf(action.pod)));
+      this.#ports.queue.add(() => this.#take(attempt, action, reader.placeOf(action.pod)));
     return true;
   }
 
@@ -83,7 +90,7 @@ export class Ladder {
     if (readings.has(attempt.signal) && !isBelow) {
       this.#end('cleared');
       this.#attempt = undefined;
-    } else if (this.#deps.clock.nowMs() - attempt.startedAtMs >= settings.maxDurationMs) {
+    } else if (this.#ports.clock.nowMs() - attempt.startedAtMs >= settings.maxDurationMs) {
       this.#end('max-duration');
     }
   }
@@ -99,9 +106,9 @@ export class Ladder {
     const attempt = this.#attempt;
     if (attempt === undefined || attempt.hasEnded) return;
     attempt.hasEnded = true;
-    const { clock, reporter, overrides } = this.#deps;
+    const { clock, reporter, temporary } = this.#ports;
     const { signal, victim: pod, requestedBytes, throttledCgroup } = attempt;
-    if (throttledCgroup !== undefined) overrides.release(throttledCgroup, 'the ladder has ended');
+    if (throttledCgroup !== undefined) temporary.release(throttledCgroup, 'the ladder has ended');
     const tookMs = Math.round(clock.nowMs() - attempt.startedAtMs);
     const gainedBytes = this.#gainedBytes(attempt);
     void reporter.event({ kind: 'ladder', outcome, signal, pod, requestedBytes, gainedBytes, tookMs });
@@ -109,7 +116,7 @@ export class Ladder {
 
   #begin(node: LadderObservation, signal: Signal, settings: ReclaimSettings): Attempt {
     const attempt: Attempt = {
-      startedAtMs: this.#deps.clock.nowMs(),
+      startedAtMs: this.#ports.clock.nowMs(),
       signal,
       victim: podName(node.victim),
       availableAtStart: this.#availableBytes(signal) ?? 0n,
@@ -127,14 +134,14 @@ export class Ladder {
   }
 
   #progress(attempt: Attempt, { maxBytes }: ReclaimSettings): LadderProgress {
-    const nowMs = this.#deps.clock.nowMs();
+    const nowMs = this.#ports.clock.nowMs();
     this.#requests = this.#requests.filter(({ atMs }) => nowMs - atMs < BUDGET_WINDOW_MS);
     return {
       ...attempt,
       elapsedMs: nowMs - attempt.startedAtMs,
       gainedBytes: this.#gainedBytes(attempt) ?? 0n,
       budgetBytes: maxBytes - totalBytes(this.#requests),
-      isWriting: this.#deps.queue.isBusy,
+      isWriting: this.#ports.queue.isBusy,
     };
   }
 
@@ -150,14 +157,13 @@ export class Ladder {
 
   async #take(attempt: Attempt, action: LadderAction, place: CgroupIdentity | undefined): Promise<void> {
     if (attempt.hasEnded) return;
-    const usage = (): bigint | undefined => place && this.#deps.reader.currentBytes(place.cgroup);
+    const usage = (): bigint | undefined => place && this.#ports.reader.currentBytes(place.cgroup);
     const before = usage();
     const isThrottle = action.step === 'throttle';
-    let result: StepResult = { outcome: 'vanished', requestedBytes: 0n };
-    if (place !== undefined)
-      result = await (isThrottle
-        ? this.#throttle(attempt, action, place)
-        : this.#reclaim(attempt, action, place));
+    const result: StepResult =
+      place === undefined
+        ? { outcome: 'vanished', requestedBytes: 0n }
+        : await (isThrottle ? this.#throttle(attempt, action, place) : this.#reclaim(attempt, action, place));
     if (isThrottle) attempt.throttle = result.requestedBytes > 0n ? 'applied' : 'failed';
     else if (result.outcome !== 'reclaimed') attempt.exhausted.add(podKey(action.pod));
     const after = usage();
@@ -171,7 +177,7 @@ export class Ladder {
       const chunkBytes = least(CHUNK_BYTES, bytes - requestedBytes);
       requestedBytes += chunkBytes;
       this.#charge(attempt, chunkBytes);
-      const result = await this.#deps.reclaim(place, chunkBytes);
+      const result = await this.#ports.reclaim(place, chunkBytes);
       if (result.kind === 'failed') return { outcome: 'failed', requestedBytes, error: result.error };
       if (result.kind !== 'reclaimed') return { outcome: result.kind, requestedBytes };
     }
@@ -183,7 +189,7 @@ export class Ladder {
     { pod, bytes }: LadderAction,
     place: CgroupIdentity,
   ): Promise<StepResult> {
-    const { reader, overrides, pageSizeBytes } = this.#deps;
+    const { reader, temporary, pageSizeBytes } = this.#ports;
     const currentBytes = reader.currentBytes(place.cgroup);
     const high = reader.limit(place.cgroup, 'memory.high');
     const failure = (error: string): StepResult => ({ outcome: 'failed', requestedBytes: 0n, error });
@@ -194,8 +200,8 @@ export class Ladder {
     this.#charge(attempt, bytes);
     const reason = `temporary: the last step before an eviction for ${attempt.signal}`;
     const owner = { namespace: pod.namespace, pod: pod.name, container: null };
-    const override = { ...place, owner, from: high, to: toBytes, reason };
-    if (!(await overrides.lower(override, () => !attempt.hasEnded)))
+    const limit = { ...place, owner, from: high, to: toBytes, reason };
+    if (!(await temporary.lower(limit, () => !attempt.hasEnded)))
       return failure('memory.high was not lowered');
     const isReached = (reader.currentBytes(place.cgroup) ?? currentBytes) <= toBytes;
     return { outcome: isReached ? 'reclaimed' : 'partial', requestedBytes: bytes };
@@ -203,10 +209,10 @@ export class Ladder {
 
   #charge(attempt: Attempt, bytes: bigint): void {
     attempt.requestedBytes += bytes;
-    this.#requests.push({ atMs: this.#deps.clock.nowMs(), bytes });
+    this.#requests.push({ atMs: this.#ports.clock.nowMs(), bytes });
   }
 
   #report({ step, pod }: LadderAction, result: StepResult & Pick<ReclaimEvent, 'freedBytes'>): void {
-    void this.#deps.reporter.event({ kind: 'reclaim', step, pod: podName(pod), ...result });
+    void this.#ports.reporter.event({ kind: 'reclaim', step, pod: podName(pod), ...result });
   }
 }

@@ -1,20 +1,22 @@
-import { floorToPage, type Limit } from '../../../cgroup/tree/memory-files.ts';
-import type {
-  LadderStep,
-  MitigationMode,
-  ReclaimSettings,
-} from '../../../config/nodeqos/mitigation-settings.ts';
-import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import type { LadderOutcome } from '../../model/mitigation-events.ts';
-import type { Readings } from '../../model/node.ts';
-import type { Pod, QosClass } from '../../model/pod.ts';
-import type { Candidate } from '../eviction/ranking/candidate.ts';
-import { withArc } from '../eviction/signals/honest.ts';
-import { usable } from '../eviction/signals/own-pages.ts';
-import { podKey } from '../eviction/state/state.ts';
-import { qosClassInForce } from '../pods/qos-class.ts';
-import { isForMemory, marginsBytes, totalBytes } from './amounts.ts';
+import { floorToPage, type Limit } from '../../cgroup/tree/memory-files.ts';
+import {
+  LADDER_STEPS,
+  type LadderStep,
+  type MitigationMode,
+  type ReclaimSettings,
+} from '../../config/nodeqos/mitigation-settings.ts';
+import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
+import type { Threshold } from '../../config/signal.ts';
+import type { Candidate } from '../decide/eviction/ranking/candidate.ts';
+import { withArc } from '../decide/eviction/signals/honest.ts';
+import { NOISE_BYTES, type Sample } from '../decide/eviction/signals/memory-trend.ts';
+import { usable } from '../decide/eviction/signals/own-pages.ts';
+import { podKey } from '../decide/eviction/state/state.ts';
+import { qosClassInForce } from '../decide/pods/qos-class.ts';
+import type { LadderOutcome } from '../model/mitigation-events.ts';
+import type { Readings } from '../model/node.ts';
+import type { Pod, QosClass } from '../model/pod.ts';
+import { isForMemory, marginsBytes } from './margins.rules.ts';
 
 /** The period of `reclaim.maxBytes`. */
 export const BUDGET_WINDOW_MS = 60_000;
@@ -30,6 +32,8 @@ const EVICTION_MARGIN_MS = 5000;
 const MIN_LEFT_BYTES = 64n * MIB;
 /** What has to be left while the growth is unknown, as on the first tick: one fast tick of a very fast leak. */
 const MIN_LEFT_BLIND_BYTES = 256n * MIB;
+/** Growth is spread over at least this long, or one small allocation between two fast ticks would look like a fast leak. */
+const MIN_SPAN_MS = 300;
 
 /** The node at a tick that would evict a pod for memory. */
 export interface LadderObservation {
@@ -128,13 +132,7 @@ function withModes(
   settings: ReclaimSettings,
   change: (mode: MitigationMode) => MitigationMode,
 ): ReclaimSettings {
-  const { bestEffort, burstable, throttle } = settings;
-  return {
-    ...settings,
-    bestEffort: change(bestEffort),
-    burstable: change(burstable),
-    throttle: change(throttle),
-  };
+  return { ...settings, ...Object.fromEntries(LADDER_STEPS.map((step) => [step, change(settings[step])])) };
 }
 
 /** Whether waiting for the rest of the ladder would risk the OOM killer, or hold up an eviction for process IDs. */
@@ -190,4 +188,21 @@ function takeInOrder(offers: readonly LadderAction[], wantedBytes: bigint): read
     missingBytes -= bytes;
     return [{ ...offer, bytes }];
   });
+}
+
+/**
+ * The fastest recent growth; undefined before the second sample. memory.available cannot tell this: it plunges when a file
+ * is merely read twice, and stands still while a leak displaces page cache.
+ */
+export function growthBytesPerMs(samples: readonly Sample[]): number | undefined {
+  const now = samples.at(-1);
+  if (now === undefined || samples.length < 2) return undefined;
+  const rates = samples
+    .filter(({ bytes }) => now.bytes - bytes > NOISE_BYTES)
+    .map(({ atMs, bytes }) => Number(now.bytes - bytes) / Math.max(now.atMs - atMs, MIN_SPAN_MS));
+  return Math.max(0, ...rates);
+}
+
+export function totalBytes(items: readonly { readonly bytes: bigint }[]): bigint {
+  return items.reduce((sum, { bytes }) => sum + bytes, 0n);
 }

@@ -1,13 +1,12 @@
 import type {
   LadderEvent,
   LadderOutcome,
-  MitigationEvent,
   ReclaimEvent,
   StallCause,
   StuckAction,
   StuckEvent,
-} from '../../model/mitigation-events.ts';
-import { humanBytes, humanDuration, preciseBytes } from '../../text/human.ts';
+} from '../model/mitigation-events.ts';
+import { humanBytes, humanDuration, preciseBytes } from '../text/human.ts';
 
 interface Line {
   readonly level: 'error' | 'warning' | 'notice' | 'info' | 'debug';
@@ -37,13 +36,7 @@ const CAUSES: Readonly<Record<StallCause, string>> = {
   'no-progress': 'makes no progress',
 };
 
-/** The log line for an event of the ladder or the stuck detector. */
-export function mitigationLine(event: MitigationEvent): Line {
-  if (event.kind === 'reclaim') return reclaimLine(event);
-  return event.kind === 'ladder' ? ladderLine(event) : stuckLine(event);
-}
-
-function reclaimLine({ step, pod, requestedBytes, freedBytes, outcome, error }: ReclaimEvent): Line {
+export function reclaimLine({ step, pod, requestedBytes, freedBytes, outcome, error }: ReclaimEvent): Line {
   const from = `from ${pod} (reclaim.${step})`;
   const requested = humanBytes(requestedBytes);
   if (outcome === 'wanted') return { level: 'info', text: `would reclaim ${requested} ${from}` };
@@ -54,7 +47,7 @@ function reclaimLine({ step, pod, requestedBytes, freedBytes, outcome, error }: 
   return { level: 'info', text: `reclaimed ${freed} ${from}, ${requested} requested` };
 }
 
-function ladderLine({ outcome, signal, pod, requestedBytes, gainedBytes, tookMs }: LadderEvent): Line {
+export function ladderLine({ outcome, signal, pod, requestedBytes, gainedBytes, tookMs }: LadderEvent): Line {
   if (outcome === 'dry-run')
     return {
       level: 'notice',
@@ -70,7 +63,15 @@ function ladderLine({ outcome, signal, pod, requestedBytes, gainedBytes, tookMs 
   return { level: 'notice', text: `${verdict}; ${signal} ${change} in ${humanDuration(tookMs)}` };
 }
 
-function stuckLine({ pod, container, highBytes, currentBytes, stalledMs, action, cause }: StuckEvent): Line {
+export function stuckLine({
+  pod,
+  container,
+  highBytes,
+  currentBytes,
+  stalledMs,
+  action,
+  cause,
+}: StuckEvent): Line {
   const name = container === null ? pod : `${pod}, container ${container},`;
   const usage = `with a memory.current of ${preciseBytes(currentBytes)} under a memory.high of ${preciseBytes(highBytes)}`;
   const lasted = stalledMs < 1000 ? '' : `, and has been stuck for ${humanDuration(stalledMs)}`;

@@ -1,9 +1,9 @@
-import { atRest } from '../../../config/eviction/derived.ts';
-import { least, MIB } from '../../../config/numbers/bytes.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import type { Readings, SignalReading } from '../../model/node.ts';
-import { usable, usableWithReserve } from '../eviction/signals/own-pages.ts';
-import { marginsBytes } from '../reclaim/amounts.ts';
+import { atRest } from '../../config/eviction/derived.ts';
+import { least, MIB } from '../../config/numbers/bytes.ts';
+import { amountIn } from '../../config/numbers/percent.ts';
+import { conditionOf, type Threshold } from '../../config/signal.ts';
+import { usable, usableWithReserve } from '../decide/eviction/signals/own-pages.ts';
+import type { Readings, SignalReading } from '../model/node.ts';
 
 /** Never handed out, whatever the thresholds are: the kubelet's default for memory.available. */
 const RESERVE_BYTES = 100n * MIB;
@@ -31,4 +31,22 @@ export function roomBytes(
     ...ofType('soft', usable),
     ...marginsBytes(thresholds.kubelet, readings, ({ available }) => available),
   );
+}
+
+export function isForMemory({ signal }: Threshold): boolean {
+  return conditionOf(signal) === 'MemoryPressure';
+}
+
+/** For each observed memory threshold, how far its signal is above it and its minimum reclaim; negative if below. */
+export function marginsBytes(
+  thresholds: readonly Threshold[],
+  readings: Readings,
+  amount: (reading: SignalReading) => bigint = usable,
+): readonly bigint[] {
+  return thresholds.filter(isForMemory).flatMap(({ signal, value, minReclaim }) => {
+    const reading = readings.get(signal);
+    if (reading === undefined) return [];
+    const reclaimBytes = minReclaim === null ? 0n : amountIn(minReclaim, reading.capacity);
+    return [amount(reading) - amountIn(value, reading.capacity) - reclaimBytes];
+  });
 }

@@ -1,29 +1,35 @@
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import { ownerField } from '../../../cgroup/write/journal.ts';
-import type { StuckSettings } from '../../../config/nodeqos/mitigation-settings.ts';
-import { ownerName, podName } from '../../decide/pods/pod.ts';
+import type { PlanEntry } from '../../cgroup/plan/diff.ts';
+import { parseLimit } from '../../cgroup/tree/memory-files.ts';
+import { ownerField } from '../../cgroup/write/journal.ts';
+import type { StuckSettings } from '../../config/nodeqos/mitigation-settings.ts';
+import { ownerName, podName } from '../decide/pods/pod.ts';
+import type { Pod, UsageByUid } from '../model/pod.ts';
+import { humanLimit } from '../text/human.ts';
+import type { MitigationReader, Throttleable } from './reader.ts';
 import {
   decideStuck,
   hasRoom,
   relievedStart,
   type StuckVerdict,
   type ThrottleHistory,
-} from '../../decide/relief/stuck.ts';
-import type { Pod, UsageByUid } from '../../model/pod.ts';
-import type { Throttleable } from '../../observe/mitigation/mitigation-reader.ts';
-import { humanLimit } from '../../text/human.ts';
-import type { MitigationDependencies } from './dependencies.ts';
-import type { Override } from './overrides.ts';
+} from './relief.rules.ts';
+import type { TemporaryLimit, TemporaryLimits, WritePorts } from './temporary-limits.ts';
 
 /** Between two samples while a container is throttled. Most stalls show in the first, thrashing in the second. */
 const SAMPLE_INTERVAL_MS = 200;
 /** The same for ticks, which come ten times a second when memory is short. */
 const TICK_INTERVAL_MS = 900;
 
+/** Nothing here is awaited in the loop. */
+export interface ReliefPorts extends WritePorts {
+  readonly reader: MitigationReader;
+  readonly pageSizeBytes: number;
+  readonly temporary: TemporaryLimits;
+}
+
 /** Samples throttled containers, between ticks too, and raises and restores their memory.high in the background. */
-export class StuckDetector {
-  readonly #deps: MitigationDependencies;
+export class Relief {
+  readonly #ports: ReliefPorts;
   #settings: StuckSettings;
   #histories: ReadonlyMap<string, ThrottleHistory> = new Map();
   #sampledAtMs = Number.NEGATIVE_INFINITY;
@@ -33,8 +39,8 @@ export class StuckDetector {
   /** The pods that `evict-first` has moved up the ranking, by cgroup. They stay there until the node has room. */
   readonly #marked = new Map<string, string>();
 
-  constructor(deps: MitigationDependencies, settings: StuckSettings) {
-    this.#deps = deps;
+  constructor(ports: ReliefPorts, settings: StuckSettings) {
+    this.#ports = ports;
     this.#settings = settings;
   }
 
@@ -60,7 +66,7 @@ export class StuckDetector {
   /** Call when memory.events has counted a breach of a memory.high. */
   noteThrottling(): void {
     if (this.#timer !== undefined) return;
-    const { clock } = this.#deps;
+    const { clock } = this.#ports;
     const timer = new AbortController();
     this.#timer = timer;
     const waitMs = Math.max(0, this.#sampledAtMs + SAMPLE_INTERVAL_MS - clock.nowMs());
@@ -72,25 +78,27 @@ export class StuckDetector {
 
   /** Takes over a planned write of memory.high that would do harm, and returns whether it has. */
   startsRelieved(entry: PlanEntry): boolean {
-    const { overrides } = this.#deps;
+    const { temporary } = this.#ports;
     const { cgroup } = entry;
     if (cgroup === null) return false;
-    if (overrides.isBusy(cgroup)) return true;
-    const override =
-      this.#settings.mode === 'enforce' || overrides.isRaised(cgroup) ? this.inPlaceOf(entry) : undefined;
-    if (override !== undefined) overrides.raise(override);
-    return override !== undefined;
+    if (temporary.raising.has(cgroup)) return true;
+    const limit =
+      this.#settings.mode === 'enforce' || temporary.raisedFromBytes(cgroup) !== undefined
+        ? this.inPlaceOf(entry)
+        : undefined;
+    if (limit !== undefined) temporary.raise(limit);
+    return limit !== undefined;
   }
 
   /** The value that has to stand in for a planned one; undefined if that is harmless. */
-  inPlaceOf(entry: PlanEntry): Override | undefined {
-    const { reader, overrides } = this.#deps;
+  inPlaceOf(entry: PlanEntry): TemporaryLimit | undefined {
+    const { reader, temporary } = this.#ports;
     const { cgroup, file } = entry;
     const { owner } = ownerField(entry);
     const planned = file === 'memory.high' ? parseLimit(entry.desired) : undefined;
     if (cgroup === null || owner === undefined || typeof planned !== 'bigint') return undefined;
     const sample = reader.sample({ owner, cgroup });
-    const to = sample && relievedStart(sample, planned, overrides.isRaised(cgroup));
+    const to = sample && relievedStart(sample, planned, temporary.raisedFromBytes(cgroup) !== undefined);
     if (sample === undefined || to === undefined) return undefined;
     const reason = `relieved: it would stall under the planned value of ${humanLimit(planned)}`;
     return { owner, cgroup, inode: sample.inode, from: sample.high, to, restoreTo: planned, reason };
@@ -109,27 +117,27 @@ export class StuckDetector {
   }
 
   #sample(): void {
-    const { clock, reader, overrides, pageSizeBytes } = this.#deps;
+    const { clock, reader, temporary, pageSizeBytes } = this.#ports;
     const [node, settings] = [this.#node, this.#settings];
     if (node === undefined || settings.mode === 'disabled') return;
     const atMs = clock.nowMs();
     this.#sampledAtMs = atMs;
-    const raised = overrides.raised(
+    const raised = temporary.raised(
       (cgroup) => reader.limit(cgroup, 'memory.high'),
       settings.mode === 'enforce',
     );
     const followed = [...this.#histories.values()].map(({ baseline }) => baseline);
     const samples = reader
       .throttled(() => this.#candidates(node.pods), distinct([...followed, ...raised]))
-      .filter(({ cgroup }) => !overrides.isLowered(cgroup))
-      .filter((sample) => settings.scope === 'all' || overrides.isOwn(sample));
+      .filter(({ cgroup }) => !temporary.lowered.has(cgroup))
+      .filter((sample) => settings.scope === 'all' || temporary.isOwn(sample));
     const relieved = new Map(raised.map(({ cgroup, originalBytes }) => [cgroup, originalBytes]));
     const observation = { atMs, samples, relieved, roomBytes: node.roomBytes, pageSizeBytes };
     const { histories, verdicts, restore, roomBytes } = decideStuck(this.#histories, observation, settings);
     this.#histories = histories;
     node.roomBytes = roomBytes;
     if (settings.mode === 'enforce')
-      for (const cgroup of restore) overrides.release(cgroup, 'the higher value is no longer needed');
+      for (const cgroup of restore) temporary.release(cgroup, 'the higher value is no longer needed');
     for (const verdict of verdicts) this.#act(verdict);
     for (const cgroup of this.#marked.keys())
       if (!histories.has(cgroup) || hasRoom(roomBytes)) this.#marked.delete(cgroup);
@@ -137,13 +145,13 @@ export class StuckDetector {
 
   /** nodeqos' own values come from the journal, so they are relieved even while no pod list is available. */
   #candidates(pods: readonly Pod[]): readonly Throttleable[] {
-    const { reader, overrides } = this.#deps;
-    const own = overrides.ownThrottles();
+    const { reader, temporary } = this.#ports;
+    const own = temporary.ownThrottles();
     return this.#settings.scope === 'own' ? own : distinct([...own, ...reader.cgroupsOf(pods)]);
   }
 
   #act({ sample, action, cause, stalledMs, raiseTo }: StuckVerdict): void {
-    const { reporter, overrides } = this.#deps;
+    const { reporter, temporary } = this.#ports;
     const { owner, cgroup, inode, high, currentBytes } = sample;
     if (high === 'max') return;
     const pod = ownerName(owner);
@@ -154,16 +162,10 @@ export class StuckDetector {
     });
     if (raiseTo === undefined) return;
     const why = action === 'release' ? 'held for long enough' : 'the node has room';
-    const override = {
-      owner,
-      cgroup,
-      inode,
-      from: high,
-      to: raiseTo,
-      reason: `relieved: stuck at memory.high, and ${why}`,
-    };
-    if (this.#settings.mode === 'enforce') overrides.raise(override, () => this.#histories.has(cgroup));
-    else overrides.reportDryRun(override);
+    const reason = `relieved: stuck at memory.high, and ${why}`;
+    const limit = { owner, cgroup, inode, from: high, to: raiseTo, reason };
+    if (this.#settings.mode === 'enforce') temporary.raise(limit, () => this.#histories.has(cgroup));
+    else temporary.reportDryRun(limit);
   }
 }
 

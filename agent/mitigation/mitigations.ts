@@ -1,32 +1,30 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import { formatLimit } from '../../../cgroup/tree/memory-files.ts';
+import type { PlanEntry } from '../../cgroup/plan/diff.ts';
+import { formatLimit } from '../../cgroup/tree/memory-files.ts';
 import {
   hasLadder,
   type MitigationSettings,
   type StuckSettings,
-} from '../../../config/nodeqos/mitigation-settings.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import { candidateOf } from '../../decide/eviction/ranking/candidate.ts';
-import { residentOnly } from '../../decide/eviction/signals/accounting.ts';
-import { withSample } from '../../decide/eviction/signals/memory-trend.ts';
-import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
-import type { EvictionState } from '../../decide/eviction/state/state.ts';
-import { type Hold, withheldFor } from '../../decide/eviction/verdict/reasons.ts';
-import { verdict } from '../../decide/eviction/verdict/verdict.ts';
-import { isForMemory } from '../../decide/reclaim/amounts.ts';
-import { type GrowthSample, growthBytesPerMs } from '../../decide/reclaim/growth.ts';
-import { roomBytes } from '../../decide/relief/room.ts';
-import type { AgentMode } from '../../model/agent-event.ts';
-import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../../model/eviction.ts';
-import type { MemoryTotals } from '../../model/node.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { Pod, UsageByUid } from '../../model/pod.ts';
-import type { NodeReader } from '../../ports.ts';
-import type { MitigationDependencies } from './dependencies.ts';
-import { Ladder } from './ladder.ts';
-import { type OverrideDependencies, Overrides } from './overrides.ts';
-import { StuckDetector } from './stuck-detector.ts';
+} from '../../config/nodeqos/mitigation-settings.ts';
+import type { Threshold } from '../../config/signal.ts';
+import { candidateOf } from '../decide/eviction/ranking/candidate.ts';
+import { residentOnly } from '../decide/eviction/signals/accounting.ts';
+import { type Sample, withSample } from '../decide/eviction/signals/memory-trend.ts';
+import type { EvictionPolicy } from '../decide/eviction/state/policy.ts';
+import type { EvictionState } from '../decide/eviction/state/state.ts';
+import { type Hold, withheldFor } from '../decide/eviction/verdict/reasons.ts';
+import { verdict } from '../decide/eviction/verdict/verdict.ts';
+import type { AgentMode } from '../model/agent-event.ts';
+import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../model/eviction.ts';
+import type { MemoryTotals } from '../model/node.ts';
+import type { Observation } from '../model/observation.ts';
+import type { Pod } from '../model/pod.ts';
+import type { NodeReader } from '../ports.ts';
+import { growthBytesPerMs } from './ladder.rules.ts';
+import { Ladder, type LadderPorts } from './ladder.ts';
+import { isForMemory, roomBytes } from './margins.rules.ts';
+import { Relief } from './relief.ts';
+import { TemporaryLimits } from './temporary-limits.ts';
 
 /** What is `enforce` in these settings is done, if the agent's mode is too. */
 export interface MitigationRules extends MitigationSettings {
@@ -50,20 +48,18 @@ type ReclaimingTick = EvictingTick & Pick<MemoryTotals, 'memAvailableBytes'>;
 
 /** What is tried short of an eviction: the reclaim ladder and the stuck detector, as the eviction step calls them. */
 export class Mitigations {
-  readonly #deps: MitigationDependencies;
+  readonly #ports: LadderPorts;
   readonly #ladder: Ladder;
-  readonly #stuck: StuckDetector;
+  readonly relief: Relief;
   #settings: MitigationRules;
-  #growth: readonly GrowthSample[] = [];
-  #isLifting = false;
+  #growth: readonly Sample[] = [];
+  /** Whether `stop` is still lifting throttles. */
+  isLifting = false;
 
-  constructor(
-    ports: Omit<MitigationDependencies, 'overrides'> & OverrideDependencies,
-    settings: MitigationRules,
-  ) {
-    this.#deps = { ...ports, overrides: new Overrides(ports) };
-    this.#ladder = new Ladder(this.#deps);
-    this.#stuck = new StuckDetector(this.#deps, stuckInForce(settings));
+  constructor(ports: Omit<LadderPorts, 'temporary'>, settings: MitigationRules) {
+    this.#ports = { ...ports, temporary: new TemporaryLimits(ports) };
+    this.#ladder = new Ladder(this.#ports);
+    this.relief = new Relief(this.#ports, stuckInForce(settings));
     this.#settings = settings;
   }
 
@@ -73,36 +69,22 @@ export class Mitigations {
     this.#settings = settings;
     if (isDeepStrictEqual(settings, before)) return;
     this.#ladder.cancel();
-    this.#stuck.use(stuckInForce(settings));
+    this.relief.use(stuckInForce(settings));
     if (before.liftsThrottles && settings.mode === 'dry-run')
-      this.#deps.overrides.liftAll('dry-run relieves no container');
+      this.#ports.temporary.liftAll('dry-run relieves no container');
   }
 
   /** Before a tick's decision: restores what is owed, and samples the node's growth. */
   beginTick(atMs: number, { unreclaimableBytes: bytes }: MemoryTotals): void {
-    this.#deps.overrides.tick(atMs);
+    this.#ports.temporary.tick(atMs);
     this.#growth = bytes === undefined ? [] : withSample(this.#growth, { atMs, bytes });
-  }
-
-  /** Call when memory.events has counted a breach of a memory.high. */
-  noteThrottling(): void {
-    this.#stuck.noteThrottling();
-  }
-
-  /** Takes over a planned write of memory.high that would do harm, and returns whether it has. */
-  startsRelieved(entry: PlanEntry): boolean {
-    return this.#stuck.startsRelieved(entry);
   }
 
   /** For dry-run: what enforce mode would write in place of this entry. */
   wouldStartRelieved(entry: PlanEntry): Pick<PlanEntry, 'desired' | 'reason'> | undefined {
-    const override =
-      this.#settings.stuckContainers.mode === 'enforce' ? this.#stuck.inPlaceOf(entry) : undefined;
-    return override && { desired: formatLimit(override.to), reason: override.reason };
-  }
-
-  markStuck(usage: UsageByUid): UsageByUid {
-    return this.#stuck.markStuck(usage);
+    const limit =
+      this.#settings.stuckContainers.mode === 'enforce' ? this.relief.inPlaceOf(entry) : undefined;
+    return limit && { desired: formatLimit(limit.to), reason: limit.reason };
   }
 
   /** In place of an eviction: why it has to wait for the ladder, or undefined if it goes ahead. */
@@ -150,24 +132,19 @@ export class Mitigations {
     const { reclaim, kubeletThresholds } = this.#settings;
     const { atMs, pods, readings } = observation;
     this.#ladder.review(decision, readings, reclaim);
-    this.#stuck.tick(atMs, pods, roomBytes(readings, { own: policy.thresholds, kubelet: kubeletThresholds }));
+    this.relief.tick(atMs, pods, roomBytes(readings, { own: policy.thresholds, kubelet: kubeletThresholds }));
   }
 
   /** Restores what the ladder has lowered, lifts the throttles if that is the rule, and resolves when all is written. */
   async stop(): Promise<void> {
     this.#ladder.cancel();
-    this.#stuck.halt();
-    const { overrides, queue } = this.#deps;
-    overrides.settle();
-    this.#isLifting = this.#settings.liftsThrottles;
-    if (this.#isLifting) overrides.liftAll('nodeqos is stopping, and nobody else relieves a container');
+    this.relief.halt();
+    const { temporary, queue } = this.#ports;
+    temporary.retryRestores();
+    this.isLifting = this.#settings.liftsThrottles;
+    if (this.isLifting) temporary.liftAll('nodeqos is stopping, and nobody else relieves a container');
     await queue.idle();
-    this.#isLifting = false;
-  }
-
-  /** Whether `stop` is still lifting throttles. */
-  get isLifting(): boolean {
-    return this.#isLifting;
+    this.isLifting = false;
   }
 }
 

@@ -1,0 +1,293 @@
+// Changes memory.high for a while. The journal is the only state: whoever finds a record with `restoreTo` can undo it.
+import type { JournalFile } from '../../cgroup/disk/journal-file.ts';
+import { type LimitFiles, targetKey } from '../../cgroup/tree/limit-port.ts';
+import { formatLimit, type Limit, limitText } from '../../cgroup/tree/memory-files.ts';
+import { prepareWrites, type WriteResult, writeInOrder, writePrepared } from '../../cgroup/write/apply.ts';
+import type { CgroupOwner, Journal, JournalRecord } from '../../cgroup/write/journal.ts';
+import { raisedFromBytes, temporaryRecords, throttleRecords } from '../../cgroup/write/temporary.ts';
+import type { RequestedWrite } from '../act/memory-qos/limit-writes.ts';
+import { finishesWithin } from '../deadline.ts';
+import { ownerName } from '../decide/pods/pod.ts';
+import type { CgroupIdentity, Clock } from '../ports.ts';
+import type { EventReporter } from '../run/event-reporter.ts';
+import { dryRunWriteEvent, writeEvent } from '../run/memory-qos/write-events.ts';
+import type { Throttleable } from './reader.ts';
+import type { WriteQueue } from './write-queue.ts';
+
+const RETRY_MS = 10_000;
+/** How long a stalled container waits for the disk. */
+const JOURNAL_WAIT_MS = 200;
+const NO_JOURNAL = 'the lock or the journal is unavailable, so the value could not be restored later';
+
+export interface JournalledLimits {
+  readonly files: LimitFiles;
+  readonly journal: Pick<JournalFile, 'journal' | 'record' | 'endTemporary'>;
+}
+
+export interface TemporaryLimit extends CgroupIdentity {
+  readonly owner: CgroupOwner;
+  readonly from: Limit;
+  readonly to: Limit;
+  /** The value that it stands in for, if that has not been written. Else that of an earlier temporary value, or `from`. */
+  readonly restoreTo?: bigint;
+  readonly reason: string;
+}
+
+export interface WritePorts {
+  /** undefined while the lock, the mount or the journal is unavailable. */
+  limits(): JournalledLimits | undefined;
+  readonly clock: Clock;
+  readonly reporter: EventReporter;
+  readonly queue: WriteQueue;
+}
+
+/** A lowered value is always restored, by the next run if need be. A raised one lasts until it is released, across runs. */
+export class TemporaryLimits {
+  readonly #ports: WritePorts;
+  /** The last that were available: a stalled container is relieved, and a value restored, even if the lock has been lost since. */
+  #limits: JournalledLimits | undefined;
+  /** What the ladder has lowered, with the raised value that it replaces, if any. Such a cgroup is stuck on purpose. */
+  readonly lowered = new Map<string, TemporaryLimit | undefined>();
+  /** The cgroups whose raise is about to be written. */
+  readonly raising = new Set<string>();
+  /** The cgroups whose value is still to be restored, with the reason. */
+  readonly #owed = new Map<string, string>();
+  #retryAtMs = 0;
+  #indexed: { readonly journal: Journal; readonly throttles: readonly JournalRecord[] } | undefined;
+
+  constructor(ports: WritePorts) {
+    this.#ports = ports;
+  }
+
+  /** Call on every tick: restores what an earlier run left lowered, and retries what failed. */
+  tick(atMs: number): void {
+    const limits = this.#ports.limits();
+    if (limits !== undefined && limits !== this.#limits) {
+      this.#limits = limits;
+      for (const record of temporaryRecords(limits.journal.journal))
+        if (raisedFromBytes(record) === undefined && !this.lowered.has(record.cgroup))
+          this.release(record.cgroup, 'an earlier run left a temporary value');
+    }
+    if (this.#ports.queue.isBusy || this.#owed.size === 0 || atMs < this.#retryAtMs) return;
+    this.#retryAtMs = atMs + RETRY_MS;
+    this.retryRestores();
+  }
+
+  /** Call from a task of the queue. Resolves with whether it was written; until `release`, it counts as lowered anyway. */
+  async lower(limit: TemporaryLimit, isWanted: () => boolean): Promise<boolean> {
+    const { cgroup, from, to } = limit;
+    const restoreTo = this.raisedFromBytes(cgroup);
+    const reason = 'restored: the ladder has ended, and it was relieved before';
+    this.lowered.set(
+      cgroup,
+      restoreTo === undefined ? undefined : { ...limit, from: to, to: from, restoreTo, reason },
+    );
+    return await this.#write(limit, this.#ports.limits(), isWanted, 'lower');
+  }
+
+  /** In the background, after the writes that are queued. */
+  raise(limit: TemporaryLimit, isWanted: () => boolean = () => true): void {
+    if (this.raising.has(limit.cgroup)) return;
+    this.raising.add(limit.cgroup);
+    this.#ports.queue.add(async () => {
+      await this.#write(limit, this.#limits, isWanted, 'raise');
+      this.raising.delete(limit.cgroup);
+    });
+  }
+
+  reportDryRun(limit: TemporaryLimit): void {
+    void this.#ports.reporter.event(dryRunWriteEvent(requestedWrite(limit)));
+  }
+
+  /** Restores a value in the background, after the writes that are queued. */
+  release(cgroup: string, reason: string): void {
+    const raisedBefore = this.lowered.get(cgroup);
+    this.lowered.delete(cgroup);
+    if (raisedBefore !== undefined) this.raise(raisedBefore);
+    else if (!this.#owed.has(cgroup)) {
+      this.#owed.set(cgroup, reason);
+      this.#restore(cgroup, reason);
+    }
+  }
+
+  retryRestores(): void {
+    for (const [cgroup, reason] of this.#owed) this.#restore(cgroup, reason);
+  }
+
+  /** Takes every memory.high of nodeqos off in the background, since nobody will relieve it. */
+  liftAll(why: string): void {
+    this.#ports.queue.add(async () => {
+      const results = this.#limits && (await liftThrottles(this.#limits, `lifted: ${why}`));
+      void this.#ports.reporter.events((results ?? []).map(writeEvent));
+    });
+  }
+
+  /** The original value; undefined unless the cgroup's is raised. */
+  raisedFromBytes(cgroup: string): bigint | undefined {
+    const record = highRecord(this.#limits, cgroup);
+    return record === undefined || this.#owed.has(cgroup) ? undefined : raisedFromBytes(record);
+  }
+
+  /** Whether nodeqos wrote this memory.high. */
+  isOwn({ cgroup, inode, high }: CgroupIdentity & { readonly high: Limit }): boolean {
+    const record = highRecord(this.#limits, cgroup);
+    return record?.inode === inode && isOurs(formatLimit(high), record);
+  }
+
+  /** The cgroups that nodeqos has throttled. */
+  ownThrottles(): readonly Throttleable[] {
+    return this.#throttles().map(throttleable);
+  }
+
+  /** The raised cgroups. With `mayWrite`, it releases those that are gone, or that another writer has changed. */
+  raised(
+    highOf: (cgroup: string) => Limit | undefined,
+    mayWrite: boolean,
+  ): readonly (Throttleable & { readonly originalBytes: bigint })[] {
+    return this.#throttles().flatMap((record) => {
+      const { cgroup } = record;
+      const originalBytes = raisedFromBytes(record);
+      if (originalBytes === undefined || this.#owed.has(cgroup) || this.lowered.has(cgroup)) return [];
+      const high = highOf(cgroup);
+      const isInForce = high !== undefined && high !== originalBytes && isOurs(formatLimit(high), record);
+      if (isInForce || this.raising.has(cgroup)) return [{ ...throttleable(record), originalBytes }];
+      if (mayWrite) this.release(cgroup, 'the temporary value is no longer in force');
+      return [];
+    });
+  }
+
+  #throttles(): readonly JournalRecord[] {
+    const journal = this.#limits?.journal.journal;
+    if (journal === undefined) return [];
+    if (this.#indexed?.journal !== journal) this.#indexed = { journal, throttles: throttleRecords(journal) };
+    return this.#indexed.throttles;
+  }
+
+  /** Journals and writes a value, unless it is no longer wanted once the journal is on disk. */
+  async #write(
+    limit: TemporaryLimit,
+    limits: JournalledLimits | undefined,
+    isWanted: () => boolean,
+    direction: 'lower' | 'raise',
+  ): Promise<boolean> {
+    const write = requestedWrite(limit);
+    this.#owed.delete(limit.cgroup);
+    if (limits === undefined) return this.#report({ write, outcome: 'failed', error: NO_JOURNAL });
+    const earlier = highRecord(limits, write.cgroup);
+    const isKnown = earlier?.inode === limit.inode;
+    const restoreTo =
+      write.restoreTo ??
+      (isKnown && isOurs(write.from, earlier) ? earlier.restoreTo : undefined) ??
+      write.from;
+    const record = async (records: readonly JournalRecord[]) => {
+      const recorded = limits.journal.record(records.map((one) => ({ ...one, restoreTo })));
+      if (direction === 'lower' || !isKnown) return await recorded;
+      // `reset` has the file's first value already, so a disk that is full or slow need not keep the container stalled.
+      await finishesWithin(recorded, JOURNAL_WAIT_MS, this.#ports.clock);
+      return undefined;
+    };
+    const preparation = await prepareWrites([write], { files: limits.files, journal: { record } });
+    if (preparation.kind === 'not-journalled')
+      return this.#report({ write, outcome: 'failed', error: preparation.message });
+    const [prepared] = preparation.writes;
+    return prepared !== undefined && isWanted() && this.#report(await writePrepared(prepared, limits.files));
+  }
+
+  #restore(cgroup: string, reason: string): void {
+    this.#ports.queue.add(async () => {
+      const limits = this.#limits;
+      const record = highRecord(limits, cgroup);
+      const result = limits && record && (await restoreTemporary(limits, record, `restored: ${reason}`));
+      if (result !== undefined) this.#report(result);
+      if (highRecord(limits, cgroup)?.restoreTo === undefined) this.#owed.delete(cgroup);
+    });
+  }
+
+  /** Returns whether it was written. */
+  #report(result: WriteResult<RequestedWrite>): boolean {
+    void this.#ports.reporter.event(writeEvent(result));
+    return result.outcome === 'written';
+  }
+}
+
+/**
+ * Undoes a temporary value, unless another writer has replaced it, and then closes its record. The record stays open if
+ * either fails. The file comes first, so that a full disk leaves no pod throttled.
+ */
+async function restoreTemporary(
+  { files, journal }: JournalledLimits,
+  { restoreTo, ...record }: JournalRecord,
+  reason: string,
+): Promise<WriteResult<RequestedWrite> | undefined> {
+  if (restoreTo === undefined) return undefined;
+  const { cgroup, file, inode, owner, writer } = record;
+  const read = await files.read(record);
+  const from = read.kind === 'read' ? limitText(read.text) : null;
+  // systemd may have stored the value even if the file does not show it.
+  const needsWrite =
+    read.kind === 'failed' || (from === restoreTo ? writer !== undefined : isOurs(from, record));
+  const write = { ...namesOf(owner), cgroup, file, from, desired: restoreTo, reason };
+  // By the way that it came: what systemd has stored, it writes again at its next reload.
+  const target = { cgroup, file, inode, writer: writer ?? 'cgroupfs' };
+  const result = needsWrite
+    ? await writePrepared({ kind: 'ready', write, target, text: `${restoreTo}\n` }, files)
+    : undefined;
+  if (result?.outcome !== 'failed') await journal.endTemporary(targetKey(record));
+  return result;
+}
+
+/**
+ * A relieved cgroup stays on record as such, so that the next run does not throttle it again. The journal has each file's
+ * first value already, so the values go even if it cannot be written.
+ */
+async function liftThrottles(
+  limits: JournalledLimits,
+  reason: string,
+): Promise<readonly WriteResult<RequestedWrite>[]> {
+  const { files, journal } = limits;
+  const writes: RequestedWrite[] = [];
+  for (const record of throttleRecords(journal.journal)) {
+    const { cgroup, file, inode, owner } = record;
+    const read = await files.read(record);
+    const from = read.kind === 'read' ? limitText(read.text) : null;
+    // At `max`, the value may still be on its way, or stored in systemd.
+    if (record.written !== 'max' && (from === 'max' || isOurs(from, record)))
+      writes.push({ ...namesOf(owner), cgroup, file, inode, from, desired: 'max', reason });
+  }
+  const record = async (records: readonly JournalRecord[]): Promise<undefined> => {
+    await journal.record(
+      records.map((one) => ({ ...one, restoreTo: highRecord(limits, one.cgroup)?.restoreTo })),
+    );
+  };
+  const preparation = await prepareWrites(writes, { files, journal: { record } });
+  const prepared = preparation.kind === 'prepared' ? preparation.writes : [];
+  return await writeInOrder(prepared, { files, interrupted: () => false });
+}
+
+function highRecord(limits: JournalledLimits | undefined, cgroup: string): JournalRecord | undefined {
+  return limits?.journal.journal.records.get(targetKey({ cgroup, file: 'memory.high' }));
+}
+
+/** Whether a file holds the last value of its record, or the one before it because the last was never written. */
+function isOurs(text: string | null, { written, previous }: JournalRecord): boolean {
+  return text === written || (previous !== undefined && text === limitText(previous));
+}
+
+/** A journal of the first release names no owners. */
+function throttleable({ cgroup, owner }: JournalRecord): Throttleable {
+  return { cgroup, owner: owner ?? { namespace: 'cgroup', pod: cgroup, container: null } };
+}
+
+function namesOf(owner: CgroupOwner | undefined): Pick<RequestedWrite, 'pod' | 'container'> {
+  return { pod: owner === undefined ? null : ownerName(owner), container: owner?.container ?? null };
+}
+
+function requestedWrite({ owner, cgroup, inode, from, to, restoreTo, reason }: TemporaryLimit) {
+  return {
+    ...{ cgroup, inode, owner, reason, ...namesOf(owner) },
+    file: 'memory.high',
+    from: formatLimit(from),
+    desired: formatLimit(to),
+    restoreTo: restoreTo === undefined ? undefined : formatLimit(restoreTo),
+  } as const;
+}
