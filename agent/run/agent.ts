@@ -41,7 +41,7 @@ export interface ActiveConfiguration {
 }
 
 /** The part of the agent's status that does not come from a tick. */
-export type ProcessStatus = Pick<
+type ProcessStatus = Pick<
   AgentStatus,
   | 'pid'
   | 'version'

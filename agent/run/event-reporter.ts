@@ -28,6 +28,10 @@ export class EventReporter {
     this.#mode = mode;
   }
 
+  add(...sinks: readonly EventSink[]): void {
+    this.#sinks = [...this.#sinks, ...sinks];
+  }
+
   /** Sets the mode that later events carry. */
   use(mode: AgentMode): void {
     this.#mode = mode;

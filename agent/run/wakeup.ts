@@ -15,11 +15,11 @@ export class Wakeup {
   }
 
   /** Ends the current sleep, or shortens the next one. */
-  wake(): void {
+  readonly wake = (): void => {
     this.#isRequested = true;
     this.#isUrgent = true;
     if (!this.#isFixed) this.#end?.();
-  }
+  };
 
   /** Ends the current sleep even in its first part: memory is running out. */
   wakeNow(): void {
@@ -28,10 +28,10 @@ export class Wakeup {
   }
 
   /** The same for routine changes, such as pods that come and go: they wait for the pause after a slow tick. */
-  wakeSoon(): void {
+  readonly wakeSoon = (): void => {
     this.#isRequested = true;
     if (!this.#isRecovering) this.#end?.();
-  }
+  };
 
   /**
    * Sleeps `ms`, or until it is woken or the signal aborts. Only `wakeNow` ends the first `minMs` of it, so that a storm of wake-ups

@@ -1,70 +1,54 @@
 import { API_VERSION } from '../../../config/api-version.ts';
-import type { Clock, EventSink } from '../../ports.ts';
 import { type HealthInput, health, readiness } from '../../report/http/health.ts';
-import { type RouteHandlers, type Server, startServer } from '../../report/http/server.ts';
+import { type HttpEndpoint, type RouteHandlers, type Server, startServer } from '../../report/http/server.ts';
 import type { Heartbeat, ServerThread } from '../../report/http/server-thread.ts';
 import { stateDocument } from '../../report/http/state-document.ts';
 import { createMetrics } from '../../report/metrics/metrics.ts';
-import type { Agent } from '../../run/agent.ts';
-import type { EventReporter } from '../../run/event-reporter.ts';
 import { jsonText } from '../../text/json-text.ts';
 import { visibleJson } from '../../text/visible.ts';
 import { VERSION } from '../../version.ts';
-import type { AgentParts, OverviewReader } from '../overview/agent-view.ts';
-
-/** What HTTP responses are built from. */
-export interface HttpDependencies {
-  /** As a path of this machine. */
-  readonly stateDir: string;
-  readonly clock: Clock;
-  readonly startedAtMs: number;
-  readonly agent: () => Agent;
-  readonly parts: () => AgentParts;
-  readonly overview: OverviewReader;
-}
-
-/** The agent's HTTP endpoint, and the sinks that feed it. */
-export interface HttpEndpoint {
-  readonly sinks: readonly EventSink[];
-  open(reporter: EventReporter): Promise<void>;
-  close(): Promise<void>;
-}
+import type { OverviewReader } from '../overview/agent-view.ts';
+import type { Daemon } from './daemon.ts';
 
 /** What health is judged by at this moment. */
-export function healthInput({ clock, startedAtMs, agent }: HttpDependencies): HealthInput {
-  const { last, config } = agent();
-  return { record: last, startedAtMs, nowMs: clock.nowMs(), intervalMs: config.intervals.intervalMs };
-}
-
-/** The overview's code is loaded for its first viewer. */
-export function lazyOverviews(parts: () => AgentParts): OverviewReader {
-  let read: OverviewReader | undefined;
-  return async () => {
-    const { agentOverviews } = await import('../overview/agent-view.ts');
-    read ??= agentOverviews(parts());
-    return await read();
+export function healthInput({ env, createdAtMs, agent: { last, config } }: Daemon): HealthInput {
+  return {
+    record: last,
+    startedAtMs: createdAtMs,
+    nowMs: env.clock.nowMs(),
+    intervalMs: config.intervals.intervalMs,
   };
 }
 
-/** Prepares the endpoint at `listen` without opening it. With `none`, metrics are not even collected. */
-export async function prepareHttp(
+/** The endpoints that are configured. Without `listen`, metrics are not even collected. */
+export async function attachEndpoints(daemon: Daemon): Promise<readonly HttpEndpoint[]> {
+  const { listen, page } = daemon.inputs.settings;
+  // The overview's code is loaded for its first viewer.
+  let read: OverviewReader | undefined;
+  const readOverview: OverviewReader = async () => {
+    const { agentOverviews } = await import('../overview/agent-view.ts');
+    read ??= agentOverviews(daemon);
+    return await read();
+  };
+  const endpoints = listen === 'none' ? [] : [await attachHttp(listen, daemon, readOverview)];
+  if (page.listen === 'none' || daemon.env.params.once) return endpoints;
+  const { attachPage } = await import('../page/endpoint.ts');
+  return [...endpoints, attachPage(page.listen, daemon, readOverview)];
+}
+
+async function attachHttp(
   listen: string,
-  deps: HttpDependencies,
-  isOnce: boolean,
+  daemon: Daemon,
+  readOverview: OverviewReader,
 ): Promise<HttpEndpoint> {
-  if (listen === 'none') {
-    return { sinks: [], open: () => Promise.resolve(), close: () => Promise.resolve() };
-  }
-  const metrics = await createMetrics(VERSION, { containers: () => deps.parts().containers.all });
+  const { agent, reporter, containers, stateDirectory: stateDir } = daemon;
+  const metrics = await createMetrics(VERSION, { containers: () => containers.all });
   const overviewTexts = new WeakMap<object, string>();
   const handlers: RouteHandlers = {
     metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }),
-    state: () => {
-      const { last } = deps.agent();
-      return Promise.resolve(last && jsonText(stateDocument(last, { stateDir: deps.stateDir }), 0));
-    },
+    state: () => Promise.resolve(agent.last && jsonText(stateDocument(agent.last, { stateDir }), 0)),
     overview: async () => {
-      const overview = await deps.overview();
+      const overview = await readOverview();
       if (overview === undefined) return undefined;
       // It has no bigint, so it does without the slow replacer of jsonText.
       const text =
@@ -73,19 +57,18 @@ export async function prepareHttp(
       overviewTexts.set(overview, text);
       return text;
     },
-    health: () => health(healthInput(deps)),
-    ready: () => readiness(healthInput(deps)),
+    health: () => health(healthInput(daemon)),
+    ready: () => readiness(healthInput(daemon)),
   };
   let server: Server | undefined;
   let thread: ServerThread | undefined;
-  const heartbeats: EventSink = {
+  reporter.add(metrics, {
     name: 'health',
     event: () => undefined,
-    tick: () => thread?.beat(heartbeat(deps)),
-  };
+    tick: () => thread?.beat(heartbeat(daemon)),
+  });
   return {
-    sinks: [metrics, heartbeats],
-    open: async (reporter) => {
+    open: async () => {
       const use = async (started: Server, drawback?: string): Promise<void> => {
         server = started;
         await reporter.trouble('listen', started.kind === 'failed' ? started.sentence : drawback);
@@ -96,12 +79,12 @@ export async function prepareHttp(
         await use(await startServer(listen, handlers), drawback);
       };
       // A single tick is not probed, so it needs no thread.
-      if (isOnce) {
+      if (daemon.env.params.once) {
         await use(await startServer(listen, handlers));
         return;
       }
       const { startServerThread } = await import('../../report/http/server-thread.ts');
-      const data = { listen, heartbeat: heartbeat(deps) };
+      const data = { listen, heartbeat: heartbeat(daemon) };
       thread = await startServerThread(data, handlers, (error) => void fallBack(error)).catch(fallBack);
       if (thread !== undefined) await use(thread.server);
     },
@@ -112,8 +95,8 @@ export async function prepareHttp(
 }
 
 /** Copied to another thread, so without the pods of the record. */
-function heartbeat(deps: HttpDependencies): Heartbeat {
-  const { record, startedAtMs, intervalMs } = healthInput(deps);
+function heartbeat(daemon: Daemon): Heartbeat {
+  const { record, startedAtMs, intervalMs } = healthInput(daemon);
   return {
     record: record && { atMs: record.atMs, tookMs: record.tookMs, agent: record.agent },
     startedAtMs,

@@ -27,6 +27,9 @@ import { readNodeFacts } from '../../inputs/thresholds.ts';
 import { type WatchedPods, watchedPods } from '../../inputs/watched-pods.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
 import type { Io } from '../../io.ts';
+import { ladderInForce } from '../../mitigation/ladder.rules.ts';
+import type { MitigationRules } from '../../mitigation/mitigations.ts';
+import type { Native, NativeUnavailable } from '../../native/native.ts';
 import { withHonestMemory } from '../../observe/node/honest-memory.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
 import type { KubeletSighting } from '../../observe/node/kubelet-sighting.ts';
@@ -41,9 +44,10 @@ import type { Clock, NodeReader } from '../../ports.ts';
 import type { ActiveConfiguration } from '../../run/agent.ts';
 import type { EvictionRules } from '../../run/eviction/rules.ts';
 import type { MemoryQosReconciler, MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
+import type { Wakeup } from '../../run/wakeup.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import { desiredLimits } from './desired-limits.ts';
-import { type EvictorDependencies, evictorNamed } from './evictors.ts';
+import { evictorNamed } from './evictors.ts';
 import {
   loadRunConfiguration,
   rejectPathsInCgroupfs,
@@ -65,8 +69,8 @@ export interface AgentEnvironment {
   readonly kubelet: KubeletSighting;
   /** undefined on a fake tree, whose PIDs are not processes of this machine. */
   readonly processes: Processes | undefined;
-  /** Ends the sleep of the loop: something has changed. */
-  wake(): void;
+  readonly native: Native | NativeUnavailable;
+  readonly wakeup: Wakeup;
 }
 
 /** Everything that is read at startup, and again on a reload. */
@@ -114,14 +118,7 @@ export function readAgentInputs(env: AgentEnvironment): AgentInputs {
   rejectPathsInCgroupfs(settings, params, writablePaths(root, settings.stateDir), node.files.nodeqos);
   const peers = createClients(node, io.env, clock);
   const { pods, summary } = withSourceErrors(params, () => ({
-    pods: watchedPods(
-      node,
-      peers,
-      () => {
-        env.wake();
-      },
-      io.warn.bind(io),
-    ),
+    pods: watchedPods(node, peers, env.wakeup.wakeSoon, io.warn.bind(io)),
     summary: watchedSummary(statistics, peers),
   }));
   const resolvedMode = currentEvictionMode({ node, settings, peers, pods }, env);
@@ -182,6 +179,26 @@ export function memoryQosRules(
         kubeletWrites: isMemoryQosOn(kubelet) && liveKubelet(root) !== undefined,
         driver: layout.driver,
       }),
+  };
+}
+
+/** The rules of the ladder and of relief for these inputs. */
+export function mitigationRules(
+  { settings, node, resolvedMode }: AgentInputs,
+  { params }: AgentEnvironment,
+): MitigationRules {
+  const { reclaim, stuckContainers, eviction } = settings;
+  // A single tick cannot wait for a result.
+  const canReclaim = node.stats.kind === 'cgroup' && !params.once;
+  const isBesideKubelet =
+    resolvedMode.kubelet !== undefined ||
+    (eviction.actsByProfile === true ? resolvedMode.node.hasKubelet : eviction.alongsideKubelet === 'act');
+  return {
+    reclaim: ladderInForce(reclaim, canReclaim ? resolvedMode.evictions : 'off'),
+    stuckContainers,
+    mode: settings.mode,
+    liftsThrottles: settings.profile === 'protect' && settings.mode === 'enforce',
+    kubeletThresholds: isBesideKubelet ? node.kubelet.evictionThresholds : [],
   };
 }
 
@@ -250,9 +267,11 @@ export function evictionRules(
   access: NodeWriteAccess,
   { evictions, because, evictor, fallbacks, taints: ofTaints, kubelet, node: facts }: AgentEvictionMode,
 ): EvictionRules {
-  const { node, settings, taints } = inputs;
+  const { node, settings, taints, peers } = inputs;
   const forTaints = { ...ofTaints, read: (nowMs: number) => taints.read(nowMs) };
-  const deps = evictorDependencies(inputs, env, access);
+  const { root, clock, processes, params } = env;
+  const { budgetRefused } = settings.eviction;
+  const deps = { root, clock, processes, peers, access, budgetRefused, isOnce: params.once };
   // Not for a fallback, which is used because the runtime is unreachable.
   const signalsThroughRuntime = settings.eviction.evictor === 'auto';
   return {
@@ -271,14 +290,4 @@ export function evictionRules(
       inputs.summary === undefined ? 0 : KUBELET_SAMPLE_AGE_MS,
     ),
   };
-}
-
-function evictorDependencies(
-  { peers, settings }: AgentInputs,
-  env: AgentEnvironment,
-  access: NodeWriteAccess,
-): EvictorDependencies {
-  const { root, clock, processes, params } = env;
-  const { budgetRefused } = settings.eviction;
-  return { root, clock, processes, peers, access, budgetRefused, isOnce: params.once };
 }

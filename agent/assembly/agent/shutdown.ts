@@ -3,7 +3,7 @@ import { restoreJournal } from '../../act/memory-qos/restore.ts';
 import { finishesWithin } from '../../deadline.ts';
 import type { Io } from '../../io.ts';
 import { writeEvent } from '../../run/memory-qos/write-events.ts';
-import type { Assembly } from './assembly.ts';
+import type { Daemon } from './daemon.ts';
 
 /** How long a shutdown waits for writes that block in the kernel. */
 const LAST_WRITES_MS = 5000;
@@ -13,29 +13,27 @@ const CLUSTER_AFTER_SIGNAL_MS = 750;
 const RESET_PROGRESS_MS = 1000;
 
 /** Whether limits are restored on shutdown, which then has no deadline. */
-export function resetsOnStop({ current }: Assembly): boolean {
-  const { mode, memoryQos } = current.inputs.settings;
+export function resetsOnStop({ inputs }: Daemon): boolean {
+  const { mode, memoryQos } = inputs.settings;
   return mode === 'enforce' && memoryQos.onStop === 'reset';
 }
 
 /** Waits a limited time for writes in flight, for temporary limits to be restored, and for the outcomes of interrupted evictions. */
-export async function drain(assembly: Assembly): Promise<void> {
-  const { io, clock } = assembly.env;
-  if (resetsOnStop(assembly))
+export async function drain(daemon: Daemon): Promise<void> {
+  const { io, clock } = daemon.env;
+  if (resetsOnStop(daemon))
     io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
   // A throttle that stays behind can hang its container, so lifting them may take longer than a signal allows.
   let isDraining = true;
-  io.signals?.waiveDeadlineWhile(
-    () => resetsOnStop(assembly) || (isDraining && assembly.mitigations.isLifting),
-  );
-  const finished = Promise.all([assembly.agent.idle(), assembly.mitigations.stop()]);
+  io.signals?.waiveDeadlineWhile(() => resetsOnStop(daemon) || (isDraining && daemon.mitigations.isLifting));
+  const finished = Promise.all([daemon.agent.idle(), daemon.mitigations.stop()]);
   const drained = Promise.race([finished, afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
   await finishesWithin(drained, LAST_WRITES_MS, clock);
   isDraining = false;
 }
 
 /** Restores the original limits from the journal, and reports progress meanwhile. */
-export async function restoreLimits({ access: { limits }, reporter, env }: Assembly): Promise<void> {
+export async function restoreLimits({ access: { limits }, reporter, env }: Daemon): Promise<void> {
   if (limits === undefined) return;
   let progress = `checking ${limits.journal.journal.records.size} limits`;
   const report = (): void => {
@@ -66,9 +64,13 @@ export function startClusterDeadline(io: Io): Promise<'overdue'> {
 }
 
 /** Sends the last Events and removes nodeqos' taints and conditions from the Node, or warns that time ran out. */
-export async function closeCluster({ cluster, env }: Assembly, deadline: Promise<'overdue'>): Promise<void> {
-  if ((await Promise.race([cluster.close(), deadline])) === 'overdue') {
-    env.io.warn(
+export async function closeCluster(
+  close: () => Promise<void>,
+  deadline: Promise<'overdue'>,
+  io: Io,
+): Promise<void> {
+  if ((await Promise.race([close(), deadline])) === 'overdue') {
+    io.warn(
       'the API server did not answer before shutdown: Events may be missing, and nodeqos.dev taints and conditions may stay on the Node until the next run in enforce',
     );
   }

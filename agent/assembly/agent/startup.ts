@@ -9,37 +9,100 @@ import {
 } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
 import { defined } from '../../../config/text/defined.ts';
+import { hostProcesses } from '../../act/eviction/processes.ts';
 import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
 import { alwaysMetWarnings } from '../../decide/eviction/thresholds/thresholds.ts';
 import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
+import { EXIT, Failure } from '../../exit.ts';
 import { type NodeSetup, profileWarnings } from '../../inputs/load-node.ts';
+import type { RunParams } from '../../inputs/params.ts';
 import { namedPodFile } from '../../inputs/pod-files.ts';
-import { reportWarnings } from '../../io.ts';
+import type { InputRoot } from '../../inputs/root.ts';
+import { type Io, reportWarnings } from '../../io.ts';
+import { loadNative } from '../../native/load-native.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
+import { KubeletSighting } from '../../observe/node/kubelet-sighting.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
+import { systemClock as clock } from '../../observe/node/system-clock.ts';
 import type { NodeReader } from '../../ports.ts';
+import { Wakeup } from '../../run/wakeup.ts';
 import { humanDuration } from '../../text/human.ts';
 import { VERSION } from '../../version.ts';
 import { chooseLimitWriter, type LimitWriterChoice } from '../limits/limit-writer.ts';
-import type { Assembly } from './assembly.ts';
+import { thawLeftovers } from '../limits/thaw.ts';
+import { writablePaths } from '../limits/write-session.ts';
+import { Daemon } from './daemon.ts';
 import { reportedEvictionMode } from './eviction-mode.ts';
-import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './setup.ts';
+import {
+  type AgentEnvironment,
+  type AgentEvictionMode,
+  type AgentInputs,
+  closeClients,
+  currentEvictionMode,
+  readAgentInputs,
+} from './setup.ts';
+import { SampleTimes } from './summary-reader.ts';
 
-/** Prints the startup warnings, then records the start and the eviction mode. */
-export async function reportStart({ env, first, reporter, modeReporter, agent }: Assembly): Promise<void> {
-  reportWarnings(env.io, startWarnings(first, env, agent.config.reader));
-  const host = await startFacts(first, env);
-  const mode = reportedEvictionMode(agent.config);
-  await reporter.event({ kind: 'start', pid: process.pid, version: VERSION, host, standing: mode });
-  await modeReporter.report(agent.config);
+/**
+ * Reads the configuration and the first pod list, whose source determines the evictor, and builds the agent. Pod files that
+ * cannot be read are an error. A remote source may become available later, so the agent starts without it, except with
+ * `--once`. Throws Failure.
+ */
+export async function createDaemon(params: RunParams, root: InputRoot, io: Io): Promise<Daemon> {
+  const native = await loadNative();
+  const env: AgentEnvironment = {
+    params,
+    root,
+    io,
+    clock,
+    native,
+    wakeup: new Wakeup(clock),
+    times: new SampleTimes(),
+    kubelet: new KubeletSighting(root, clock),
+    processes: root.kind === 'host' && !root.isFake ? hostProcesses(native) : undefined,
+  };
+  const read = readAgentInputs(env);
+  try {
+    // Before any peer is waited for: a frozen pod neither terminates nor serves.
+    const { mode, stateDir } = read.settings;
+    const { warnings } = await thawLeftovers(root, writablePaths(root, stateDir), mode !== 'enforce');
+    reportWarnings(io, warnings);
+    const [failure] = await Promise.all([read.pods.first(), read.summary?.first()]);
+    if (failure !== undefined && (params.once || !read.pods.isRemote)) throw failure;
+    const { pods, whyUnavailable } = read.pods.list.read(clock.nowMs());
+    if (params.once && pods === undefined && whyUnavailable !== undefined)
+      throw new Failure(EXIT.badData, whyUnavailable);
+    read.taints.first(clock.nowMs());
+    const resolvedMode = currentEvictionMode(read, env);
+    if (resolvedMode.refusal !== undefined) throw new Failure(EXIT.badConfiguration, resolvedMode.refusal);
+    return new Daemon(env, { ...read, resolvedMode });
+  } catch (error) {
+    // An open watch would keep the process from exiting, for example when another run holds the lock.
+    closeClients(read);
+    throw error;
+  }
+}
+
+/** Prints the startup warnings, records the start, and takes over the evictions that an earlier run left pending. */
+export async function reportStart(daemon: Daemon): Promise<void> {
+  const { env, inputs, reporter, agent } = daemon;
+  reportWarnings(env.io, startWarnings(inputs, env, agent.config.reader));
+  const host = await startFacts(inputs, env);
+  const standing = reportedEvictionMode(agent.config);
+  await reporter.event({ kind: 'start', pid: process.pid, version: VERSION, host, standing });
+  await daemon.modeReporter.report(agent.config);
+  const left = daemon.pending.read();
+  daemon.evictions.adopt(left.pending, left.recent);
+  await daemon.access.ensure(agent.config.mode);
+  await reporter.trouble('pending', left.trouble);
 }
 
 /** The warnings beyond those that loading the configuration has printed. */
 function startWarnings(
   { node, settings, pods, taints, resolvedMode }: AgentInputs,
-  { clock, params }: AgentEnvironment,
+  { params }: AgentEnvironment,
   reader: NodeReader,
 ): readonly Warning[] {
   const { kubelet, policy, machine, nodeObject, layout, machineWarnings, driverWarnings } = node;
@@ -162,18 +225,4 @@ async function writerFacts(
   const { mode, memoryQos } = settings;
   if (mode !== 'enforce' || !memoryQos.enabled) return {};
   return await chooseLimitWriter(root, node.layout.kubepods, memoryQos.writer);
-}
-
-/** Loads the evictions that an earlier run left pending, for run/eviction/resume.ts to continue. */
-export async function loadPendingEvictions({
-  pending,
-  evictions,
-  reporter,
-  access,
-  agent,
-}: Assembly): Promise<void> {
-  const left = pending.read();
-  evictions.adopt(left.pending, left.recent);
-  await access.ensure(agent.config.mode);
-  await reporter.trouble('pending', left.trouble);
 }

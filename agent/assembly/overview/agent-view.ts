@@ -1,25 +1,10 @@
 import type { OverviewInputs } from '../../decide/overview/overview.ts';
-import type { NodeSetup } from '../../inputs/load-node.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
-import type { ContainerWatch } from '../../observe/sizing/container-watch.ts';
-import type { Clock, NodeReader } from '../../ports.ts';
-import type { Agent } from '../../run/agent.ts';
-import type { EvictionStep } from '../../run/eviction/step.ts';
+import type { NodeReader } from '../../ports.ts';
+import type { Daemon } from '../agent/daemon.ts';
 import { OverviewSeries } from './series.ts';
 import { inSpareTime } from './spare-time.ts';
-
-/** The parts of a running agent that its overview is read from. */
-export interface AgentParts {
-  readonly agent: Agent;
-  readonly evictions: EvictionStep;
-  readonly containers: Pick<ContainerWatch, 'all'>;
-  readonly current: { readonly inputs: { readonly node: NodeSetup } };
-  readonly sinks: { readonly auditFile: string };
-  readonly clock: Clock;
-  /** Aborted on shutdown. */
-  readonly signal: AbortSignal;
-}
 
 /** undefined: before the first tick. */
 export type OverviewReader = () => Promise<NodeOverview | undefined>;
@@ -30,19 +15,19 @@ const EVICTION_START_MS = 250;
 const FORGET_AFTER_MS = 120_000;
 
 /** The agent's view of its node: the last tick, and the pods' usage, which a quiet tick does not read. */
-export function agentOverviews(parts: AgentParts): OverviewReader {
+export function agentOverviews(daemon: Daemon): OverviewReader {
   let read: OverviewReader | undefined;
   const forget = setTimeout(() => {
     read = undefined;
   }, FORGET_AFTER_MS).unref();
   return () => {
     forget.refresh();
-    if (parts.agent.last === undefined) return Promise.resolve(undefined);
+    if (daemon.agent.last === undefined) return Promise.resolve(undefined);
     if (read === undefined) {
       const series = new OverviewSeries();
-      read = inAgentSpareTime(parts, async (pause) => {
-        const inputs = await measuredInputs(parts, pause);
-        const files = { node: parts.current.inputs.node, auditFile: parts.sinks.auditFile };
+      read = inAgentSpareTime(daemon, async (pause) => {
+        const inputs = await measuredInputs(daemon, pause);
+        const files = { node: daemon.inputs.node, auditFile: daemon.sinks.auditFile };
         return inputs && (await series.next(inputs, files, pause));
       });
     }
@@ -52,26 +37,28 @@ export function agentOverviews(parts: AgentParts): OverviewReader {
 
 /** `inSpareTime`, standing back while an eviction starts. */
 export function inAgentSpareTime<T>(
-  parts: AgentParts,
+  daemon: Daemon,
   work: (pause: () => Promise<void>) => Promise<T>,
 ): () => Promise<T> {
-  const { evictions, clock, signal } = parts;
+  const { evictions, env, stopping } = daemon;
   const isBusy = (): boolean =>
-    evictions.pending.some(({ evictedAtMs }) => Math.abs(clock.nowMs() - evictedAtMs) < EVICTION_START_MS);
-  return inSpareTime(work, { clock, isBusy, signal });
+    evictions.pending.some(
+      ({ evictedAtMs }) => Math.abs(env.clock.nowMs() - evictedAtMs) < EVICTION_START_MS,
+    );
+  return inSpareTime(work, { clock: env.clock, isBusy, signal: stopping.signal });
 }
 
 /** The last tick with the present usage of all pods; undefined before the first tick. */
 export async function measuredInputs(
-  parts: AgentParts,
+  daemon: Daemon,
   pause: () => Promise<void>,
 ): Promise<OverviewInputs | undefined> {
-  const { last, config } = parts.agent;
-  const { state, observation } = parts.evictions;
+  const { last, config } = daemon.agent;
+  const { state, observation } = daemon.evictions;
   if (last === undefined || observation === undefined) return undefined;
   const { reader } = config;
   const { pods } = observation;
-  const { node } = parts.current.inputs;
+  const { node } = daemon.inputs;
   const usage = node.stats.kind === 'cgroup' ? await usageInSteps(reader, pods, pause) : reader.usage(pods);
   const { pid, mode, evictions, evictionsBecause = null, troubles, configurationError } = last.agent;
   const rejected =
@@ -81,7 +68,7 @@ export async function measuredInputs(
   return {
     observation: {
       ...observation,
-      usage: parts.evictions.markStuck(usage),
+      usage: daemon.evictions.markStuck(usage),
       unlistedPods: reader.unlistedPods?.(pods) ?? 0,
     },
     policy: config.eviction.policy,
@@ -90,7 +77,7 @@ export async function measuredInputs(
     withheld: last.decision.withheld,
     agent: { pid, mode, evictions, evictionsBecause },
     psi: last.psi,
-    containers: parts.containers.all,
+    containers: daemon.containers.all,
     forecasts: last.forecasts ?? [],
     warnings: [...troubles, ...rejected],
   };

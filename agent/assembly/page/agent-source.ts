@@ -10,22 +10,22 @@ import type { MemoryHistory } from '../../report/page/history.ts';
 import type { DecisionRecorder } from '../../report/page/recorder.ts';
 import { pageRoutes } from '../../report/page/routes.ts';
 import type { Agent } from '../../run/agent.ts';
-import type { HttpDependencies } from '../agent/http.ts';
-import { inAgentSpareTime, measuredInputs } from '../overview/agent-view.ts';
+import type { Daemon } from '../agent/daemon.ts';
+import { inAgentSpareTime, measuredInputs, type OverviewReader } from '../overview/agent-view.ts';
 import { shortageOutcome } from './what-if.ts';
 
 /** The routes of a running agent's page. */
 export function agentRoutes(
-  deps: HttpDependencies,
+  daemon: Daemon,
+  readOverview: OverviewReader,
   history: MemoryHistory,
   recorder: DecisionRecorder,
 ): RequestListener {
-  const parts = deps.parts();
-  const { agent, current } = parts;
-  const measure = inAgentSpareTime(parts, (pause) => measuredInputs(parts, pause));
+  const { agent } = daemon;
+  const measure = inAgentSpareTime(daemon, (pause) => measuredInputs(daemon, pause));
   return pageRoutes({
     snapshot: async () => {
-      const overview = await deps.overview();
+      const overview = await readOverview();
       if (overview === undefined || agent.last === undefined) return undefined;
       return {
         origin: { kind: 'agent' },
@@ -38,12 +38,13 @@ export function agentRoutes(
     whatIf: async (availableBytes) => {
       const inputs = await measure();
       return (
-        inputs && (await inAgentSpareTime(parts, (pause) => shortageOutcome(inputs, availableBytes, pause))())
+        inputs &&
+        (await inAgentSpareTime(daemon, (pause) => shortageOutcome(inputs, availableBytes, pause))())
       );
     },
     report: (key) => {
       const eviction = recordedEviction(recorder.evictions.get(key)?.record);
-      return eviction && evictionReport(eviction, current.inputs.node.nodeName);
+      return eviction && evictionReport(eviction, daemon.inputs.node.nodeName);
     },
   });
 }

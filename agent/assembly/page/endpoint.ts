@@ -1,15 +1,16 @@
 import type { RequestListener } from 'node:http';
 import { countedReadings } from '../../decide/eviction/signals/accounting.ts';
-import { type Server, startListener } from '../../report/http/server.ts';
+import { type HttpEndpoint, type Server, startListener } from '../../report/http/server.ts';
 import { CHART_SAMPLES, MemoryHistory, memorySample } from '../../report/page/history.ts';
 import { DecisionRecorder } from '../../report/page/recorder.ts';
-import type { HttpDependencies, HttpEndpoint } from '../agent/http.ts';
+import type { Daemon } from '../agent/daemon.ts';
+import type { OverviewReader } from '../overview/agent-view.ts';
 
 /** With CHART_SAMPLES, a little over six hours. */
 const MAX_STEP_MS = 16_000;
 
 /** The agent's page at `listen`. Until the first request it only records, and the rest of its code is not loaded. */
-export function preparePage(listen: string, deps: HttpDependencies): HttpEndpoint {
+export function attachPage(listen: string, daemon: Daemon, readOverview: OverviewReader): HttpEndpoint {
   const history = new MemoryHistory(CHART_SAMPLES, MAX_STEP_MS);
   const recorder = new DecisionRecorder();
   let routes: RequestListener | undefined;
@@ -17,28 +18,26 @@ export function preparePage(listen: string, deps: HttpDependencies): HttpEndpoin
   const onRequest: RequestListener = (request, response) => {
     import('./agent-source.ts')
       .then(({ agentRoutes }) => {
-        routes ??= agentRoutes(deps, history, recorder);
+        routes ??= agentRoutes(daemon, readOverview, history, recorder);
         routes(request, response);
       })
       // As when an upgrade has removed the chunk.
       .catch(() => response.destroy());
   };
+  daemon.reporter.add({
+    name: 'page',
+    event: (event) => {
+      recorder.add(event);
+    },
+    tick: ({ atMs, readings }) => {
+      const { accounting } = daemon.agent.config.eviction.policy;
+      history.add(memorySample(atMs, countedReadings(readings, accounting)));
+    },
+  });
   return {
-    sinks: [
-      {
-        name: 'page',
-        event: (event) => {
-          recorder.add(event);
-        },
-        tick: ({ atMs, readings }) => {
-          const { accounting } = deps.agent().config.eviction.policy;
-          history.add(memorySample(atMs, countedReadings(readings, accounting)));
-        },
-      },
-    ],
-    open: async (reporter) => {
+    open: async () => {
       server = await startListener(listen, 'page.listen or --page', onRequest);
-      await reporter.trouble('page', server.kind === 'failed' ? server.sentence : undefined);
+      await daemon.reporter.trouble('page', server.kind === 'failed' ? server.sentence : undefined);
     },
     close: async () => {
       if (server?.kind === 'listening') await server.close();

@@ -249,3 +249,9 @@ function isTrustedHost(host: string | undefined, localAddress: string | undefine
 function isLoopback(address: string): boolean {
   return address === '::1' || /^(?:::ffff:)?127\./.test(address);
 }
+
+/** An endpoint that is fed already, and does not listen yet. */
+export interface HttpEndpoint {
+  open(): Promise<void>;
+  close(): Promise<void>;
+}

@@ -1,0 +1,199 @@
+// What the agent catches up on before each tick: its machine, its configuration, and whether a kubelet runs.
+import { isDeepStrictEqual } from 'node:util';
+import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { pruneJournal } from '../../../cgroup/write/journal.ts';
+import { throttleRecords } from '../../../cgroup/write/temporary.ts';
+import { hasLadder } from '../../../config/nodeqos/mitigation-settings.ts';
+import { derivesThresholds } from '../../../config/policy.ts';
+import { MEMORY_SIGNALS } from '../../decide/eviction/signals/memory-trend.ts';
+import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { driverOf, machineOf, withKubeletsCapacity } from '../../inputs/machine.ts';
+import { interruptibly } from '../../io.ts';
+import type { MachineChange } from '../../model/agent-event.ts';
+import { type Machine, memoryCapacityOf, readMeminfo } from '../../observe/node/machine.ts';
+import type { Evictor } from '../../ports.ts';
+import { counted } from '../../text/human.ts';
+import { writablePaths } from '../limits/write-session.ts';
+import type { Daemon } from './daemon.ts';
+import {
+  type AgentEnvironment,
+  type AgentInputs,
+  currentEvictionMode,
+  evictionRules,
+  mitigationRules,
+  readerFor,
+} from './setup.ts';
+
+/** A balloon changes MemTotal all the time. The signals follow it at every tick; all else may wait this long. */
+const PAUSE_MS = 30_000;
+/** A kubelet that starts is noticed within this time, and before any eviction. One check costs a few milliseconds. */
+const CHECK_INTERVAL_MS = 30_000;
+const NEEDS_CGROUP_STATS =
+  'the ladder is disabled, since a summary is too old to show what reclaim gains; use stats.source: cgroup';
+
+/** Returns the step before each tick, which resolves with whether the configuration was reloaded. */
+export function betweenTicks(daemon: Daemon): () => Promise<boolean> {
+  const { agent, reload, evictions, modeReporter, access, stopping } = daemon;
+  const checkEvictionMode = evictionModeCheck(daemon);
+  const checkMachine = machineCheck(daemon);
+  const updateMitigations = mitigationUpdate(daemon);
+  let prepared: Evictor | undefined;
+  return async () => {
+    await checkMachine();
+    const isReloaded = await reload.applyIfRequested();
+    if (evictions.pending.length === 0) daemon.closeFormerClients();
+    await readChangedFiles(daemon);
+    checkEvictionMode();
+    const { evictor } = agent.config.eviction;
+    if (evictor !== prepared) void evictor.prepare?.(stopping.signal);
+    prepared = evictor;
+    await modeReporter.report(agent.config);
+    await access.ensure(agent.config.mode);
+    await updateMitigations();
+    return isReloaded;
+  };
+}
+
+/** Reads ahead of a tick what it would read itself, so that a large file or a pipe does not delay a signal. */
+export async function readChangedFiles({ env: { io, clock }, inputs, agent }: Daemon): Promise<void> {
+  const { node, pods, taints, settings } = inputs;
+  await interruptibly(io, () => {
+    if (!pods.isRemote) pods.list.read(clock.nowMs());
+    if (settings.taints.evict) taints.read(clock.nowMs());
+    if (node.stats.kind === 'summary') agent.config.reader.signals(clock.nowMs());
+  });
+}
+
+/**
+ * Returns the step before each tick that notices what has changed since the configuration was read: memory or swap that was added
+ * or taken, and a kubelet that came up with another cgroup driver. What depends on it is then computed anew.
+ */
+function machineCheck(daemon: Daemon): () => Promise<void> {
+  const { env, agent, reporter, reload } = daemon;
+  let pausedUntilMs = Number.NEGATIVE_INFINITY;
+  return async () => {
+    const nowMs = env.clock.nowMs();
+    if (nowMs < pausedUntilMs) return;
+    const { node } = daemon.inputs;
+    const ofMemory = memoryChanges(node.machine, env);
+    const ofDriver = driverChanges(node, env);
+    if (ofMemory.length + ofDriver.length === 0) return;
+    pausedUntilMs = nowMs + PAUSE_MS;
+    // The pod source depends on the driver too.
+    if (ofDriver.length > 0) reload.request();
+    if (ofMemory.length > 0) {
+      const observed = machineOf(env.params.machine, env.root, node.nodeObject, env.root.captured);
+      const machine = withKubeletsCapacity({ ...node.machine, ...observed }, node);
+      agent.use(daemon.use({ ...daemon.inputs, node: { ...node, machine } }));
+    }
+    await reporter.event({ kind: 'machine', changes: [...ofMemory, ...ofDriver] });
+  };
+}
+
+function memoryChanges(machine: Machine, { root }: AgentEnvironment): readonly MachineChange[] {
+  const meminfo = readMeminfo(root.files);
+  const now = {
+    memoryCapacityBytes: memoryCapacityOf(meminfo, machine),
+    swapTotalBytes: meminfo.get('SwapTotal'),
+  };
+  return (['memoryCapacityBytes', 'swapTotalBytes'] as const).flatMap((fact) => {
+    const [from = null, to] = [machine[fact], now[fact]];
+    return to === undefined || to === from ? [] : [{ fact, from, to }];
+  });
+}
+
+/** An agent that starts before the kubelet finds no kubepods to tell the driver by, or only that of the former one. */
+function driverChanges(
+  { layout, kubelet }: AgentInputs['node'],
+  { params, root }: AgentEnvironment,
+): readonly MachineChange[] {
+  const other = cgroupLayout(layout.driver === 'systemd' ? 'cgroupfs' : 'systemd', kubelet.cgroupRoot);
+  if (root.cgroups.inodeOf(other.kubepods) === undefined) return [];
+  const { driver, found } = driverOf(params.machine, root, kubelet);
+  return driver === layout.driver || driver !== found
+    ? []
+    : [{ fact: 'cgroupDriver', from: layout.driver, to: driver }];
+}
+
+/**
+ * Periodically checks whether a kubelet has started or stopped, and updates the eviction mode: an agent that started alone must
+ * not evict a second victim alongside a kubelet that started later. Derived thresholds follow the node here too.
+ */
+function evictionModeCheck(daemon: Daemon): () => void {
+  const { env, agent } = daemon;
+  let checkedAtMs = env.clock.nowMs();
+  let lastCapacities: string | undefined;
+  return () => {
+    const nowMs = env.clock.nowMs();
+    const { inputs } = daemon;
+    const { from } = inputs.pods.list.read(nowMs);
+    // The pod source determines the evictor, so a new source is handled at once.
+    const hasNewSource = from !== undefined && from !== inputs.resolvedMode.podSource;
+    const readings = MEMORY_SIGNALS.map((signal) => agent.last?.readings.get(signal));
+    const capacities = readings.flatMap((one) => [one?.capacity, one?.limitBytes]).join();
+    const followsSize = derivesThresholds(inputs.settings) || inputs.node.machine.nesting !== undefined;
+    const isResized = followsSize && capacities !== lastCapacities;
+    lastCapacities = capacities;
+    const hasNewKubelet = inputs.resolvedMode.kubelet === undefined && env.kubelet.isRemembered;
+    if (nowMs - checkedAtMs < CHECK_INTERVAL_MS && !hasNewSource && !isResized && !hasNewKubelet) return;
+    checkedAtMs = nowMs;
+    followEvictionMode(daemon);
+  };
+}
+
+/** Gives the agent the mode and the thresholds of this moment. */
+function followEvictionMode(daemon: Daemon): void {
+  const { env, inputs, agent, access } = daemon;
+  const resolvedMode = currentEvictionMode(inputs, env);
+  daemon.inputs = { ...inputs, resolvedMode };
+  const { config } = agent;
+  const isSame =
+    (resolvedMode.kubelet === undefined) === (inputs.resolvedMode.kubelet === undefined) &&
+    resolvedMode.evictor === inputs.resolvedMode.evictor &&
+    resolvedMode.fallbacks.join() === inputs.resolvedMode.fallbacks.join() &&
+    resolvedMode.evictions === config.eviction.evictions &&
+    resolvedMode.because === config.evictionsBecause &&
+    (config.eviction.taints === undefined || config.eviction.taints.because === resolvedMode.taints.because);
+  const policy = evictionPolicy(inputs.node.kubelet, inputs.settings, 'nodeqos', resolvedMode.node);
+  const hasSameThresholds = isDeepStrictEqual(policy.thresholds, config.eviction.policy.thresholds);
+  if (isSame && hasSameThresholds && !config.eviction.isTraced) return;
+  // Evictors that stay keep their connections.
+  const eviction = isSame
+    ? { ...config.eviction, policy, node: resolvedMode.node }
+    : evictionRules(inputs, env, access, resolvedMode);
+  const reader = hasSameThresholds ? config.reader : readerFor(inputs, env, eviction);
+  agent.use({ ...config, reader, eviction, evictionsBecause: resolvedMode.because });
+}
+
+/** Returns the step before each tick that gives `mitigations` the settings in force. */
+export function mitigationUpdate(daemon: Daemon): () => Promise<void> {
+  let seen: AgentInputs | undefined;
+  return async () => {
+    const { inputs, env, reporter, mitigations } = daemon;
+    if (inputs === seen) return;
+    // Under `protect`, a reload to dry-run lifts them.
+    const mayHaveThrottles =
+      seen === undefined || (seen.settings.mode === 'enforce' && seen.settings.profile !== 'protect');
+    if (inputs.settings.mode === 'dry-run' && mayHaveThrottles) warnOfThrottles(inputs, env);
+    seen = inputs;
+    const isLadderBlind = hasLadder(inputs.settings.reclaim) && inputs.node.stats.kind !== 'cgroup';
+    await reporter.trouble('reclaim', isLadderBlind ? NEEDS_CGROUP_STATS : undefined);
+    mitigations.use(mitigationRules(inputs, env));
+  };
+}
+
+/** An earlier run or `apply` may have left values of memory.high, which dry-run cannot raise. */
+function warnOfThrottles({ settings, node }: AgentInputs, { root, io }: AgentEnvironment): void {
+  const read = readJournalFile(writablePaths(root, settings.stateDir).stateDirectory);
+  if (read.kind !== 'read') return;
+  const live = pruneJournal(read.reading.journal, node.machine.bootId ?? null, (cgroup) =>
+    root.cgroups.inodeOf(cgroup),
+  );
+  const inForce = throttleRecords(live).filter(({ restoreTo }) => restoreTo === undefined);
+  if (inForce.length === 0) return;
+  const count = counted(BigInt(inForce.length), 'container has', 'containers have');
+  io.warn(
+    `${count} a memory.high that nodeqos wrote earlier, and dry-run relieves none that stalls under it; enforce again, or stop the agent and run nodeqos reset`,
+  );
+}

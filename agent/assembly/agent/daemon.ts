@@ -1,0 +1,301 @@
+import { setMaxListeners } from 'node:events';
+import { failed } from '../../../cgroup/disk/mount.ts';
+import { writeReclaim } from '../../../cgroup/disk/reclaim-file.ts';
+import { CgroupFreezer } from '../../act/eviction/freezer.ts';
+import { FrozenRecords } from '../../act/eviction/frozen-records.ts';
+import { PendingFile } from '../../act/eviction/pending-file.ts';
+import { grownPods } from '../../decide/node/last-minute.ts';
+import { runningPodsOnly } from '../../decide/pods/list-coverage.ts';
+import { Failure } from '../../exit.ts';
+import type { RemoteClients } from '../../inputs/remote-clients.ts';
+import { statsSource } from '../../inputs/stats-source.ts';
+import { interruptibly } from '../../io.ts';
+import { Mitigations } from '../../mitigation/mitigations.ts';
+import { MitigationReader } from '../../mitigation/reader.ts';
+import { WriteQueue } from '../../mitigation/write-queue.ts';
+import type { Observation } from '../../model/observation.ts';
+import { isNative } from '../../native/native.ts';
+import { findStopFile } from '../../observe/agent/stop-file.ts';
+import { InotifyLimitWatch } from '../../observe/node/limit-watch.ts';
+import { readBootId } from '../../observe/node/machine.ts';
+import { OomKills } from '../../observe/node/oom-kills.ts';
+import { ContainerWatch } from '../../observe/sizing/container-watch.ts';
+import type { ServiceManager } from '../../ports.ts';
+import { historyStore } from '../../report/history/history-store.ts';
+import { serviceManager } from '../../report/sd-notify.ts';
+import { TraceRing } from '../../report/trace/trace-ring.ts';
+import { type ActiveConfiguration, Agent } from '../../run/agent.ts';
+import { EventReporter } from '../../run/event-reporter.ts';
+import { EvictionStep } from '../../run/eviction/step.ts';
+import { HistoryStep } from '../../run/history-step.ts';
+import { MemoryQosReconciler } from '../../run/memory-qos/reconciler.ts';
+import { type LoadResult, Reload } from '../../run/reload.ts';
+import { settingsDiff } from '../../text/settings-diff.ts';
+import { VERSION } from '../../version.ts';
+import { writablePaths } from '../limits/write-session.ts';
+import { EvictionModeReporter } from './eviction-mode.ts';
+import {
+  type AgentEnvironment,
+  type AgentInputs,
+  activeConfiguration,
+  memoryQosRules,
+  mitigationRules,
+  readAgentInputs,
+} from './setup.ts';
+import { openSinks, type RunSinks } from './sinks.ts';
+import { NodeWriteAccess } from './write-access.ts';
+
+/** Everything that one run of the agent consists of. Endpoints and cluster sinks attach themselves to it. */
+export class Daemon {
+  readonly env: AgentEnvironment;
+  /** In force; replaced by a reload, or when the machine or the eviction mode changes. */
+  inputs: AgentInputs;
+  isPressureTriggerArmed = false;
+  /** Aborted on shutdown. */
+  readonly stopping = new AbortController();
+  readonly containers = new ContainerWatch();
+  /** Monotonic. */
+  readonly createdAtMs: number;
+  readonly stateDirectory: string;
+  readonly sinks: RunSinks;
+  readonly reporter: EventReporter;
+  readonly modeReporter: EvictionModeReporter;
+  readonly access: NodeWriteAccess;
+  readonly pending: PendingFile;
+  readonly mitigations: Mitigations;
+  readonly evictions: EvictionStep;
+  readonly memoryQos: MemoryQosReconciler;
+  readonly manager: ServiceManager;
+  readonly history: HistoryStep | undefined;
+  readonly agent: Agent;
+  readonly reload: Reload;
+  /** Clients of replaced configurations, kept open while an eviction may still need them. */
+  readonly #formerClients: RemoteClients[] = [];
+
+  /** Takes the lock. Throws Failure if the agent cannot start. */
+  constructor(env: AgentEnvironment, inputs: AgentInputs) {
+    const { root, io, clock, params, native } = env;
+    const { settings } = inputs;
+    const paths = writablePaths(root, settings.stateDir);
+    this.env = env;
+    this.inputs = inputs;
+    this.createdAtMs = clock.nowMs();
+    this.stateDirectory = paths.stateDirectory;
+    this.sinks = openSinks(settings, this.stateDirectory, io, ({ sentence, over }) => {
+      void reporter.trouble('audit', over ? undefined : sentence);
+    });
+    const reporter = new EventReporter(this.sinks.sinks, clock, settings.mode);
+    this.reporter = reporter;
+    this.modeReporter = new EvictionModeReporter(reporter);
+    const limitWriter = () => this.inputs.settings.memoryQos.writer;
+    this.access = new NodeWriteAccess({ root, paths, clock, reporter, limitWriter, listen: settings.listen });
+    this.access.acquire();
+
+    // Every eviction and wake source listens for shutdown, and Node.js warns of a leak above ten listeners.
+    setMaxListeners(0, this.stopping.signal);
+    const bootId = readBootId(root.files) ?? null;
+    this.pending = new PendingFile(this.stateDirectory, bootId);
+    this.mitigations = this.#mitigations();
+    this.evictions = this.#evictionStep(bootId);
+    this.memoryQos = this.#reconciler();
+    this.manager = serviceManager(io.env, native);
+    const store = historyStore(this.stateDirectory);
+    this.history = params.once
+      ? undefined
+      : new HistoryStep({ clock, reporter, store, containers: this.containers });
+    this.agent = this.#agent();
+    const load = () => {
+      // Loading may block, and a signal ends it without cleaning up.
+      this.evictions.thaw();
+      return interruptibly(io, () => this.#load());
+    };
+    this.reload = new Reload(
+      { agent: this.agent, reporter, manager: this.manager, clock, load },
+      comparable(inputs),
+    );
+  }
+
+  /** Switches Memory QoS to these inputs, and returns the loop's configuration for them. */
+  use(inputs: AgentInputs): ActiveConfiguration {
+    const config = activeConfiguration(inputs, this.env, this.access, this.memoryQos);
+    this.memoryQos.use(memoryQosRules(inputs, this.env));
+    this.inputs = inputs;
+    return config;
+  }
+
+  closeFormerClients(): void {
+    for (const clients of this.#formerClients.splice(0)) clients.close();
+  }
+
+  #mitigations(): Mitigations {
+    const { env, access, reporter } = this;
+    const { pageSizeBytes, memoryLocalEvents } = this.inputs.node.machine;
+    return new Mitigations(
+      {
+        clock: env.clock,
+        reporter,
+        reader: new MitigationReader(env.root.cgroups, () => this.inputs.node.layout, memoryLocalEvents),
+        pageSizeBytes,
+        queue: new WriteQueue(),
+        limits: () => access.limits,
+        reclaim: async (place, bytes) =>
+          access.mount === undefined
+            ? failed('ENODEV', 'the cgroup mount is unavailable')
+            : await writeReclaim(access.mount, place, bytes),
+      },
+      mitigationRules(this.inputs, env),
+    );
+  }
+
+  #evictionStep(bootId: string | null): EvictionStep {
+    const { clock, processes, wakeup } = this.env;
+    const freezer = new CgroupFreezer({
+      control: () => this.access.control,
+      records: new FrozenRecords(this.stateDirectory, bootId),
+      processes,
+      clock,
+      onThawFailure: (why) =>
+        void this.reporter.trouble('freezer', `a pod stays frozen (${why}); run nodeqos reset --thaw-only`),
+    });
+    return new EvictionStep({
+      mitigations: this.mitigations,
+      freezer,
+      clock,
+      reporter: this.reporter,
+      pending: this.pending,
+      trace: this.#tracer(),
+      wake: wakeup.wake,
+      stopFile: () => findStopFile(this.stateDirectory),
+      signal: this.stopping.signal,
+    });
+  }
+
+  /** The trace is sized by the settings at startup. The function returns an error message when a write fails. */
+  #tracer(): (observation: Observation) => string | undefined {
+    const { params, root, clock } = this.env;
+    const { maxBytes } = this.inputs.settings.trace;
+    const ring = new TraceRing({ file: `${this.stateDirectory}/trace.jsonl`, maxBytes });
+    let traced: Observation | undefined;
+    return (observation) => {
+      const isFromTree =
+        statsSource(params.stats, { root, nodeqos: this.inputs.node.nodeqos }).kind === 'cgroup';
+      // A pod that is missing from a summary has no statistics yet; one that is missing from the tree is not running.
+      traced = isFromTree ? runningPodsOnly(traced, observation) : observation;
+      // The write may have been put off.
+      return ring.write({ ...traced, wallMs: clock.wallMs() - (clock.nowMs() - observation.atMs) });
+    };
+  }
+
+  #reconciler(): MemoryQosReconciler {
+    const { root, params, native, wakeup } = this.env;
+    const onChange = (): void => {
+      if (this.memoryQos.checkForDrift()) wakeup.wakeSoon();
+    };
+    const mount = params.once ? undefined : root.cgroupMountPath;
+    const inotify = isNative(native) ? native : undefined;
+    return new MemoryQosReconciler(
+      {
+        tree: root.cgroups,
+        watch:
+          mount === undefined
+            ? undefined
+            : new InotifyLimitWatch(mount, this.stopping.signal, onChange, inotify),
+        limits: () => this.access.limits,
+        reporter: this.reporter,
+        startsRelieved: (entry) => this.mitigations.relief.startsRelieved(entry),
+        wouldStartRelieved: (entry) => this.mitigations.wouldStartRelieved(entry),
+      },
+      memoryQosRules(this.inputs, this.env),
+    );
+  }
+
+  #agent(): Agent {
+    const { env, reporter, evictions, history, containers } = this;
+    const { clock, root } = env;
+    const startedAtMs = clock.wallMs();
+    const kills = new OomKills(root.cgroups, containers);
+    return new Agent(
+      {
+        clock,
+        reporter,
+        evictions,
+        history,
+        processStatus: () => ({
+          pid: process.pid,
+          version: VERSION,
+          startedAtMs,
+          psiTrigger: this.isPressureTriggerArmed,
+          ...this.reload.status,
+        }),
+        watchContainers: (pods, atMs) => {
+          const { layout, machine } = this.inputs.node;
+          return containers.update(
+            { tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes },
+            pods,
+            atMs,
+          );
+        },
+        oomKills: (pods, atMs) => kills.take(pods, this.inputs.node.layout, atMs),
+        grownPods: () => grownPods(containers.all, clock.nowMs()),
+      },
+      activeConfiguration(this.inputs, env, this.access, this.memoryQos),
+    );
+  }
+
+  /**
+   * Reads everything again. Nothing changes if the configuration is rejected or its file has disappeared: an enforcing agent
+   * must not fall back to the defaults because a file was moved.
+   */
+  #load(): LoadResult {
+    try {
+      const [before, inputs] = [this.inputs, readAgentInputs(this.env)];
+      const gone = goneFile(before, inputs);
+      if (gone !== undefined) {
+        const sentence = `${gone} is gone; the settings in force stay until it is back, or until a restart takes the defaults`;
+        return { kind: 'refused', sentence };
+      }
+      const config = this.use(inputs);
+      const { lastGood } = before.pods.list;
+      if (lastGood !== undefined) inputs.pods.list.adopt(lastGood);
+      inputs.taints.adopt(before.taints);
+      before.pods.stop();
+      before.summary?.stop();
+      this.#formerClients.push(before.peers);
+      // Not awaited: until the new source responds, the previous source's list stays in use.
+      void inputs.pods.first();
+      void inputs.summary?.first(before.summary?.now());
+      const later = settingsDiff(readAtStartup(before), readAtStartup(inputs)).map((line) =>
+        line.replace(/:.*/s, ''),
+      );
+      return { kind: 'loaded', loaded: { config, settings: comparable(inputs), later } };
+    } catch (error) {
+      if (!(error instanceof Failure)) throw error;
+      return { kind: 'refused', sentence: error.message };
+    }
+  }
+}
+
+/** The effective settings of both configurations, as a reload compares them. */
+function comparable({ node, settings }: AgentInputs): object {
+  return { ...settings, kubelet: node.kubelet };
+}
+
+/** The settings whose change needs a restart. */
+function readAtStartup({ settings }: AgentInputs): object {
+  const { listen, page, stateDir, audit, log, trace, api } = settings;
+  const { events, conditions, taints } = api;
+  return {
+    listen,
+    page,
+    stateDir,
+    audit,
+    log,
+    api: { events, conditions, taints },
+    trace: { maxBytes: trace.maxBytes },
+  };
+}
+
+function goneFile({ node: before }: AgentInputs, { node: now }: AgentInputs): string | undefined {
+  if (before.files.nodeqos !== undefined && now.files.nodeqos === undefined) return before.files.nodeqos;
+  return now.files.kubelet === undefined ? before.files.kubelet : undefined;
+}
