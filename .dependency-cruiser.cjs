@@ -5,6 +5,14 @@ module.exports = {
   forbidden: [
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     {
+      name: 'the-daemon-imports-no-tool',
+      comment:
+        'All that runs with privileges on a node is outside agent/tools/. Only the list of commands knows both.',
+      severity: 'error',
+      from: { path: '^agent/', pathNot: '^agent/(tools/|program\\.ts)' },
+      to: { path: '^agent/tools/' },
+    },
+    {
       name: 'config-knows-nobody',
       severity: 'error',
       from: { path: '^config/' },
@@ -21,7 +29,7 @@ module.exports = {
       comment: 'Deciding code has no files, no clock, no logger: what it needs is an argument.',
       severity: 'error',
       from: {
-        path: '^(config/|cgroup/|agent/(model|text|decide|whatif)/)|\\.rules\\.ts$',
+        path: '^(config/|cgroup/|agent/(model|text|decide)/)|[/.]rules[/.]',
         pathNot: '^(config/watch\\.ts|cgroup/disk/)',
       },
       to: { dependencyTypes: ['core'] },
@@ -30,7 +38,7 @@ module.exports = {
       name: 'pure-core-no-shell-libraries',
       severity: 'error',
       from: {
-        path: '^(config/|cgroup/|agent/(model|text|decide|whatif)/)|\\.rules\\.ts$',
+        path: '^(config/|cgroup/|agent/(model|text|decide)/)|[/.]rules[/.]',
         pathNot: '^(config/watch\\.ts|cgroup/disk/)',
       },
       to: { path: 'node_modules/(winston|chokidar|systeminformation|yargs|tar-stream|cli-table3)/' },
@@ -39,13 +47,16 @@ module.exports = {
       name: 'model-holds-nouns-only',
       severity: 'error',
       from: { path: '^agent/(model|text)/' },
-      to: { path: '^agent/(decide|whatif|run|observe|peers|act|native|report|capture|inputs|assembly|cli)/' },
+      to: { path: '^agent/(decide|run|observe|peers|act|native|report|inputs|assembly|cli)/' },
     },
     {
       name: 'deciding-knows-nouns-only',
       severity: 'error',
-      from: { path: '^agent/(decide|whatif)/|\\.rules\\.ts$' },
-      to: { path: '^agent/(run|observe|peers|act|native|report|capture|inputs|assembly|cli)/|^agent/ports' },
+      from: { path: '^agent/decide/|^agent/.*[/.]rules[/.]' },
+      to: {
+        path: '^agent/(run|observe|peers|act|native|report|inputs|assembly|cli|tools)/|^agent/ports',
+        pathNot: '[/.]rules[/.]',
+      },
     },
     {
       name: 'the-loop-knows-ports',
@@ -53,7 +64,7 @@ module.exports = {
       severity: 'error',
       from: { path: '^agent/run/' },
       to: {
-        path: '^agent/(observe|peers|native|report|capture|fake|inputs|assembly|cli)/|^cgroup/disk/',
+        path: '^agent/(observe|peers|native|report|inputs|assembly|cli)/|^cgroup/disk/',
         dependencyTypesNot: ['type-only'],
       },
     },
@@ -61,7 +72,7 @@ module.exports = {
       name: 'adapters-do-not-decide-for-each-other',
       comment: 'Only inputs/ and assembly/ put adapters together.',
       severity: 'error',
-      from: { path: '^agent/(observe|peers|act|native|report|capture|fake)/' },
+      from: { path: '^agent/(observe|peers|act|native|report)/' },
       to: { path: '^agent/(run|inputs|assembly|cli)/' },
     },
     {
@@ -82,7 +93,7 @@ module.exports = {
       comment: 'They ask; what comes of it is done elsewhere.',
       severity: 'error',
       from: { path: '^agent/peers/' },
-      to: { path: '^agent/(act|report|capture|fake|native|whatif)/' },
+      to: { path: '^agent/(act|report|native)/' },
     },
     {
       name: 'observe-makes-no-requests',
@@ -102,16 +113,17 @@ module.exports = {
       name: 'the-browser-only-shows',
       comment: 'It gets plain data from the server, and shares the formatting of amounts.',
       severity: 'error',
-      from: { path: '^agent/browser/' },
+      from: { path: '^agent/tools/page/browser/' },
       to: {
-        pathNot: '^agent/(browser|model|text)/|^agent/decide/eviction/signals/usage|node_modules/uplot/',
+        pathNot:
+          '^agent/(tools/page/browser|model|text)/|^agent/decide/eviction/signals/usage|node_modules/uplot/',
       },
     },
     {
       name: 'browser-code-stays-in-the-browser',
       severity: 'error',
-      from: { pathNot: '^agent/browser/' },
-      to: { path: '^agent/browser/' },
+      from: { pathNot: '^agent/tools/page/browser/' },
+      to: { path: '^agent/tools/page/browser/' },
     },
     {
       name: 'no-tests-in-the-product',

@@ -84,7 +84,7 @@ if (values.meta !== undefined)
 /** The web page's files as the constants of agent/report/page/assets.ts, and what went into them. */
 async function bundlePage() {
   const built = await build({
-    entryPoints: ['agent/browser/page.ts', 'agent/browser/page.css'],
+    entryPoints: ['agent/tools/page/browser/page.ts', 'agent/tools/page/browser/page.css'],
     outdir: chunkFolder,
     format: 'esm',
     target: 'es2023',
@@ -97,7 +97,7 @@ async function bundlePage() {
   });
   const text = (name) => JSON.stringify(built.outputFiles.find(({ path }) => basename(path) === name).text);
   const constants = {
-    NODEQOS_PAGE_HTML: JSON.stringify(readFileSync('agent/browser/index.html', 'utf8')),
+    NODEQOS_PAGE_HTML: JSON.stringify(readFileSync('agent/tools/page/browser/index.html', 'utf8')),
     NODEQOS_PAGE_JS: text('page.js'),
     NODEQOS_PAGE_CSS: text('page.css'),
   };

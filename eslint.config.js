@@ -7,7 +7,7 @@ const pureCore = [
   'agent/model/**/*.ts',
   'agent/text/**/*.ts',
   'agent/decide/**/*.ts',
-  'agent/whatif/**/*.ts',
+  'agent/tools/**/rules/**/*.ts',
   'agent/**/*.rules.ts',
 ];
 /** The adapters inside those folders: the only files there that may touch the machine. */

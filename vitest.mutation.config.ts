@@ -9,7 +9,8 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
   cgroup: ['test/cgroup/**/*.test.ts', 'test/properties/**/*.test.ts'],
   decide: [
     'test/agent/decide/**/*.test.ts',
-    'test/agent/whatif/**/*.test.ts',
+    'test/agent/tools/**/rules/**/*.test.ts',
+    'test/agent/mitigation/*.test.ts',
     'test/agent/*.test.ts',
     'test/properties/**/*.test.ts',
     'test/scenarios/**/*.test.ts',

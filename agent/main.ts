@@ -1,7 +1,7 @@
 import './working-directory.ts';
 import { processIo } from './cli/console/process-io.ts';
-import { runProgram } from './cli/program.ts';
 import { EXIT } from './exit.ts';
+import { runProgram } from './program.ts';
 
 /** Runs the command line of this process. Sets exitCode instead of calling exit(), so that stdout is flushed first. */
 export async function main(): Promise<void> {

@@ -14,7 +14,7 @@ import { defined } from '../../config/text/defined.ts';
 import { type Misplaced, misplacedWarnings } from '../decide/node/misplaced-pods.ts';
 import type { NodeObject } from '../model/node.ts';
 import { type CapturedTexts } from '../observe/captured/captured-inputs.ts';
-import { readNodeFile, readNodeText } from '../observe/cluster/node-object.ts';
+import { readNodeFile, readNodeText } from '../observe/manifests/node-object.ts';
 import {
   DEFAULT_PAGE_SIZE_BYTES,
   hugepagesBytesOf,

@@ -1,6 +1,11 @@
+import { formatFinding, type TextFile } from '../../config/finding.ts';
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
+import { readDocuments } from '../../config/text/document.ts';
+import type { PlainValue } from '../../config/text/plain-value.ts';
+import { type ExpectedNode, foreignStatistics } from '../decide/node/node-name.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeRoot } from '../observe/node/root.ts';
+import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
 import { type CachedSummary, type SummaryCache, summaryCache } from '../peers/kubelet/kubelet-summary.ts';
 import type { RemoteClients } from './remote-clients.ts';
 import { hostPath } from './root.ts';
@@ -69,4 +74,19 @@ export function watchedSummary(source: StatsSource, clients: RemoteClients): Wat
       stopped.abort();
     },
   };
+}
+
+/** Parses a /stats/summary. Throws Failure 65, naming the file, if it is malformed or from another node. */
+export function readSummaryText(input: TextFile, of: ExpectedNode): SummaryStatistics {
+  const summary = readSummary(documentIn(input), of.pods);
+  const fault = summary.ok ? foreignStatistics(summary.value.nodeName, of) : summary.message;
+  if (summary.ok && fault === undefined) return summary.value;
+  throw new Failure(EXIT.badData, `${input.file}: ${fault}`);
+}
+
+/** The first document of a file. Throws Failure 65. */
+export function documentIn(input: TextFile): PlainValue {
+  const reading = readDocuments(input);
+  if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
+  return reading.documents[0]?.value ?? null;
 }

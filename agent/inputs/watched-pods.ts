@@ -5,7 +5,7 @@ import type { Pod, PodSnapshot } from '../model/pod.ts';
 import { NodeCheckedPodCache } from '../observe/pods/list-guards.ts';
 import { PodFileCache, WatchedPodCache } from '../observe/pods/pod-cache.ts';
 import type { PodCache, PodSource } from '../ports.ts';
-import { type NodeSetup } from './load-node.ts';
+import { type NodeSetup } from './node-setup.ts';
 import { podPaths, podsInFiles } from './pod-files.ts';
 import { remotePodSource } from './pod-source.ts';
 import { countedPods, type LoadedPods } from './pods.ts';

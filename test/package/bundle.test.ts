@@ -70,7 +70,7 @@ describe('the bundle', () => {
   });
 
   it.each([
-    ['agent/cli/memory-qos/plan.ts', /^node_modules\/winston\/|^agent\/(?:run|whatif)\//],
+    ['agent/tools/limits/plan-command.ts', /^node_modules\/winston\/|^agent\/(?:run|whatif)\//],
     ['agent/cli/run.ts', /^node_modules\/cli-table3\/|^agent\/whatif\//],
     ['agent/cli/run.ts', /\/page\//],
     ['agent/assembly/page/endpoint.ts', /\/page\/(?:assets|routes)|\/overview\//],

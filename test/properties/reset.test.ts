@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../../agent/cli/program.ts';
+import { runProgram } from '../../agent/program.ts';
 import { diskTree } from '../../cgroup/disk/disk-tree.ts';
 import { journalFile, readJournalFile } from '../../cgroup/disk/journal-file.ts';
 import { limitFiles } from '../../cgroup/disk/limit-files.ts';

@@ -1,6 +1,6 @@
 import { renameSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../../agent/cli/program.ts';
+import { runProgram } from '../../agent/program.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import { container, sidecar } from '../fakes/cluster/pods.ts';
 import { BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { PreemptionUnit } from '../../agent/whatif/preempt/units.ts';
-import { BY_IMPORTANCE } from '../../agent/whatif/preempt/units.ts';
+import type { PreemptionUnit } from '../../agent/tools/whatif/rules/preempt/units.ts';
+import { BY_IMPORTANCE } from '../../agent/tools/whatif/rules/preempt/units.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import {
   budgetFor,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { planPodPreemption } from '../../agent/whatif/preempt/plan-pod.ts';
+import { planPodPreemption } from '../../agent/tools/whatif/rules/preempt/plan-pod.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import {
   budgetFor,

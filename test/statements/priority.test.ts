@@ -8,7 +8,7 @@ import {
   SYSTEM_CLASSES,
 } from '../../agent/decide/pods/priority-class.ts';
 import type { PriorityClass } from '../../agent/model/cluster.ts';
-import { readSnapshotTexts } from '../../agent/observe/cluster/read-snapshot.ts';
+import { readSnapshotTexts } from '../../agent/tools/whatif/read/read-snapshot.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import { nodeNamed, planFor, podNamed, snapshotOf } from '../fakes/cluster/cluster.ts';
 import { podOf } from '../fakes/cluster/pods.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { memoryQosPlan } from '../../agent/decide/memory-qos/node-plan.ts';
-import { podEntry } from '../../agent/decide/pods/pod-entry.ts';
 import { computeQosClass } from '../../agent/decide/pods/qos-class.ts';
 import { podMemoryRequestBytes } from '../../agent/decide/pods/resources.ts';
+import { podEntry } from '../../agent/tools/limits/pod-entry.rules.ts';
 import { memoryHighBytes } from '../../cgroup/memory-qos/throttling.ts';
 import { readKubeletConfiguration } from '../../config/kubelet/read.ts';
 import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import {
-  withAutomaticTolerations,
-  withDefaultSeconds,
-} from '../../agent/decide/taints/automatic-tolerations.ts';
-import { deviceReport } from '../../agent/decide/taints/device-report.ts';
-import { expectedTaints } from '../../agent/decide/taints/expected-taints.ts';
 import { editTaints, taintText } from '../../agent/decide/taints/taint.ts';
 import { podTaintEntry, tolerates } from '../../agent/decide/taints/tolerations.ts';
 import type { Taint } from '../../agent/model/node.ts';
 import type { Pod, Toleration } from '../../agent/model/pod.ts';
-import { readNodeObject } from '../../agent/observe/cluster/node-object.ts';
-import { kubeletAdmission } from '../../agent/whatif/kubelet/admission.ts';
+import { readNodeObject } from '../../agent/observe/manifests/node-object.ts';
+import { kubeletAdmission } from '../../agent/tools/whatif/rules/kubelet/admission.ts';
+import {
+  withAutomaticTolerations,
+  withDefaultSeconds,
+} from '../../agent/tools/whatif/rules/taints/automatic-tolerations.ts';
+import { deviceReport } from '../../agent/tools/whatif/rules/taints/device-report.ts';
+import { expectedTaints } from '../../agent/tools/whatif/rules/taints/expected-taints.ts';
 import { parseTaintAddition, parseTaintRemoval } from '../../config/taints/taint-spec.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import { nodeNamed, planFor, podNamed, snapshotOf } from '../fakes/cluster/cluster.ts';

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 const ROOMS = {
   config: ['config/**/*.ts', '!config/watch.ts'],
   cgroup: ['cgroup/**/*.ts'],
-  decide: ['agent/decide/**/*.ts', 'agent/whatif/**/*.ts'],
+  decide: ['agent/decide/**/*.ts', 'agent/**/rules/**/*.ts', 'agent/**/*.rules.ts'],
 };
 const AIM_PERCENT = 85;
 

@@ -17,7 +17,7 @@ import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { isMemoryQosOn, likelyWriter } from '../../decide/memory-qos/likely-writer.ts';
 import { type TaintEvictionMode, taintEvictionMode } from '../../decide/taints/mode.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { loadSetup, type NodeSetup } from '../../inputs/load-node.ts';
+import { loadSetup, type NodeSetup } from '../../inputs/node-setup.ts';
 import { type RunParams } from '../../inputs/params.ts';
 import { createClients } from '../../inputs/pods.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';

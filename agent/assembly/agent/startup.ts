@@ -16,7 +16,7 @@ import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { type NodeSetup, profileWarnings } from '../../inputs/load-node.ts';
+import { type NodeSetup, profileWarnings } from '../../inputs/node-setup.ts';
 import type { RunParams } from '../../inputs/params.ts';
 import { namedPodFile } from '../../inputs/pod-files.ts';
 import type { InputRoot } from '../../inputs/root.ts';

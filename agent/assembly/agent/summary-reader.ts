@@ -9,7 +9,7 @@ import {
 import { withoutHugepages } from '../../decide/eviction/signals/signals.ts';
 import type { ExpectedNode } from '../../decide/node/node-name.ts';
 import { Failure } from '../../exit.ts';
-import { readSummaryText } from '../../inputs/usage.ts';
+import { readSummaryText } from '../../inputs/stats-source.ts';
 import type { Readings } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
 import { readInputFile } from '../../observe/files/input-file.ts';

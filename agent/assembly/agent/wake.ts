@@ -1,7 +1,7 @@
 import { configurationPaths } from '../../inputs/configuration.ts';
 import { podPaths } from '../../inputs/pod-files.ts';
 import { isNative } from '../../native/native.ts';
-import { readConfinement } from '../../observe/doctor/confinement.ts';
+import { readConfinement } from '../../observe/agent/confinement.ts';
 import { cgroupWake } from '../../observe/wake/cgroup-events.ts';
 import { pressureWake } from '../../observe/wake/psi.ts';
 import { filesWake, hangupWake } from '../../observe/wake/reload.ts';

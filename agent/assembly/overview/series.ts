@@ -2,7 +2,7 @@ import { Forecaster } from '../../decide/forecast/forecaster.ts';
 import { nodeOverview, type OverviewInputs, overviewSample } from '../../decide/overview/overview.ts';
 import { countedObservation } from '../../decide/overview/queue.ts';
 import { type Sample, withOverviewSample } from '../../decide/overview/rates.ts';
-import type { NodeSetup } from '../../inputs/load-node.ts';
+import type { NodeSetup } from '../../inputs/node-setup.ts';
 import type { Forecast } from '../../model/forecast.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { AuditTail } from '../../observe/overview/audit-tail.ts';

@@ -39,6 +39,9 @@ export interface RootOptions {
 /** The file that makes a directory a fake node. */
 export const FAKE_MARKER = '.nodeqos-fake';
 
+/** The pods' file of a fake node. */
+export const PODS_FILE = 'pods.json';
+
 /**
  * Opens a root: `/` is this machine, a directory holds a node's files, a file is an archive of `nodeqos capture`. Throws
  * Failure: 65 for an invalid archive or manifest, 66 if missing, 77 if not permitted.

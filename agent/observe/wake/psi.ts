@@ -1,4 +1,4 @@
-import { type Confinement, triggerDenial } from '../../decide/doctor/confinement.ts';
+import { type Confinement, triggerDenial } from '../../decide/node/confinement.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
 import type { WakeSource } from '../../ports.ts';
 

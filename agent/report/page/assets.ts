@@ -1,4 +1,4 @@
-// build.js bundles agent/browser/ into these constants.
+// build.js bundles agent/tools/page/browser/ into these constants.
 declare const NODEQOS_PAGE_HTML: string;
 declare const NODEQOS_PAGE_JS: string;
 declare const NODEQOS_PAGE_CSS: string;

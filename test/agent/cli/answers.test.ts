@@ -2,8 +2,8 @@
 import { afterAll, describe, expect, it } from 'vitest';
 import { commandName } from '../../../agent/cli/console/command.ts';
 import { parseArguments } from '../../../agent/cli/parser.ts';
-import { allCommands, runProgram } from '../../../agent/cli/program.ts';
-import { memoryGapNote } from '../../../agent/decide/node/memory-gap.ts';
+import { allCommands, runProgram } from '../../../agent/program.ts';
+import { memoryGapNote } from '../../../agent/tools/inspect/status/memory-gap.rules.ts';
 import { CommandInputs } from '../../fakes/program/command-inputs.ts';
 import { run } from '../../fakes/program/fake-nodes.ts';
 import { RecordingIo } from '../../fakes/program/recording-io.ts';

@@ -12,8 +12,8 @@ import {
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CAPTURED_CGROUP_FILES } from '../../../agent/capture/captured-files.ts';
 import { openRoot } from '../../../agent/observe/node/root.ts';
+import { CAPTURED_CGROUP_FILES } from '../../../agent/tools/capture/captured-files.ts';
 import { run, SECRETIVE_KUBELET, SECRETIVE_PODS, Workplace } from '../../fakes/program/fake-nodes.ts';
 
 const work = new Workplace();

@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
-import { type ConfigReport, configReport } from '../../../agent/assembly/commands/check.ts';
-import { checkCommand, configReportText } from '../../../agent/cli/check.ts';
-import { runProgram } from '../../../agent/cli/program.ts';
 import type { ExitStatus } from '../../../agent/exit.ts';
 import { Failure } from '../../../agent/exit.ts';
 import type { Io } from '../../../agent/io.ts';
+import { runProgram } from '../../../agent/program.ts';
+import { type ConfigReport, configReport } from '../../../agent/tools/check/check.ts';
+import { checkCommand, configReportText } from '../../../agent/tools/check/command.ts';
 import { readKubeletConfiguration } from '../../../config/kubelet/read.ts';
 import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
 

@@ -2,9 +2,9 @@ import { readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { fold } from '../../../agent/cli/console/wrap.ts';
-import { demoCommand } from '../../../agent/cli/demo.ts';
-import { runProgram } from '../../../agent/cli/program.ts';
 import type { Io } from '../../../agent/io.ts';
+import { runProgram } from '../../../agent/program.ts';
+import { demoCommand } from '../../../agent/tools/demo/command.ts';
 import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
 import { RecordingIo } from '../../fakes/program/recording-io.ts';
 

@@ -1,6 +1,6 @@
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../agent/cli/program.ts';
+import { runProgram } from '../../../agent/program.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import { BuiltNode, GI, runningPod } from '../../fakes/node/built-node.ts';
 import { run, Workplace } from '../../fakes/program/fake-nodes.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { nodeParams } from '../../../agent/cli/parse-params.ts';
 import { parseArguments } from '../../../agent/cli/parser.ts';
-import { allCommands, runProgram } from '../../../agent/cli/program.ts';
+import { allCommands, runProgram } from '../../../agent/program.ts';
 import { RecordingIo } from '../../fakes/program/recording-io.ts';
 
 describe('nodeQuestion', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { ConfigReport } from '../../../agent/assembly/commands/check.ts';
+import type { ConfigReport } from '../../../agent/tools/check/check.ts';
 import { BuiltNode, MI, runningPod } from '../../fakes/node/built-node.ts';
 
 const PROTECT = ['--profile', 'protect'];

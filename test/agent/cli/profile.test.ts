@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import type { ConfigReport } from '../../../agent/assembly/commands/check.ts';
-import { allCommands } from '../../../agent/cli/program.ts';
+import { allCommands } from '../../../agent/program.ts';
+import type { ConfigReport } from '../../../agent/tools/check/check.ts';
 import { container } from '../../fakes/cluster/pods.ts';
 import { BuiltNode, MI, runningPod } from '../../fakes/node/built-node.ts';
 import { run } from '../../fakes/program/fake-nodes.ts';

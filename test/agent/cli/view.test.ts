@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { runProgram } from '../../../agent/cli/program.ts';
 import type { PageSnapshot } from '../../../agent/model/page.ts';
+import { runProgram } from '../../../agent/program.ts';
 import { answerOf } from '../../e2e/support/http-answer.ts';
 import { BuiltNode, GI, MI, runningPod } from '../../fakes/node/built-node.ts';
 import { run } from '../../fakes/program/fake-nodes.ts';

@@ -2,10 +2,10 @@ import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { ConfigReport } from '../../../agent/assembly/commands/check.ts';
 import { onNodeParams } from '../../../agent/cli/parse-params.ts';
 import { configurationPaths, loadConfiguration } from '../../../agent/inputs/configuration.ts';
 import { loadRoot } from '../../../agent/inputs/root.ts';
+import type { ConfigReport } from '../../../agent/tools/check/check.ts';
 import { CommandInputs } from '../../fakes/program/command-inputs.ts';
 import { RecordingIo } from '../../fakes/program/recording-io.ts';
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../agent/cli/program.ts';
+import { runProgram } from '../../../agent/program.ts';
 import { container, podDocument } from '../../fakes/cluster/pods.ts';
 import type { NodeFolder } from '../../fakes/node/node-folder.ts';
 import { nodeUnderPressure } from '../../fakes/node/node-under-pressure.ts';

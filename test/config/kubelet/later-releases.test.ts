@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { redactedConfiguration } from '../../../agent/capture/redacted-configuration.ts';
-import { KUBELET_RULES } from '../../../agent/capture/secret-fields.ts';
+import { redactedConfiguration } from '../../../agent/tools/capture/redacted-configuration.ts';
+import { KUBELET_RULES } from '../../../agent/tools/capture/secret-fields.ts';
 import {
   type KubeletReading,
   type KubeletReadOptions,

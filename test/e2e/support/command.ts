@@ -1,4 +1,4 @@
-import { runProgram } from '../../../agent/cli/program.ts';
+import { runProgram } from '../../../agent/program.ts';
 import { RecordingIo } from '../../fakes/program/recording-io.ts';
 import { IS_FULL } from '../../tools/sizes.ts';
 import { type BinaryRun, nodeqos } from './binary.ts';

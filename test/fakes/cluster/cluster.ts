@@ -1,11 +1,11 @@
 import type { ClusterSnapshot } from '../../../agent/model/cluster.ts';
-import { readSnapshotTexts } from '../../../agent/observe/cluster/read-snapshot.ts';
-import { planPodPreemption } from '../../../agent/whatif/preempt/plan-pod.ts';
+import { readSnapshotTexts } from '../../../agent/tools/whatif/read/read-snapshot.ts';
+import { planPodPreemption } from '../../../agent/tools/whatif/rules/preempt/plan-pod.ts';
 import type {
   PreemptionCandidate,
   PreemptionPlan,
   SchedulerRelease,
-} from '../../../agent/whatif/preempt/preemption-plan.ts';
+} from '../../../agent/tools/whatif/rules/preempt/preemption-plan.ts';
 import type { PlainRecord, PlainValue } from '../../../config/text/plain-value.ts';
 
 /** What the tables of preemption call their priorities and sizes of cpu; a node has XL. */

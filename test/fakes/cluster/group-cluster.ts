@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '../../../agent/model/cluster.ts';
-import type { GroupPreemptionPlan } from '../../../agent/whatif/group/group-plan.ts';
-import { type GroupParams, planGroupPreemption } from '../../../agent/whatif/group/plan-group.ts';
+import type { GroupPreemptionPlan } from '../../../agent/tools/whatif/rules/group/group-plan.ts';
+import { type GroupParams, planGroupPreemption } from '../../../agent/tools/whatif/rules/group/plan-group.ts';
 import type { PlainRecord } from '../../../config/text/plain-value.ts';
 import {
   type ClusterPodParts,

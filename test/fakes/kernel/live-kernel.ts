@@ -8,8 +8,8 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { memoryStatText } from '../../../agent/fake/cgroup-files.ts';
-import { addUsage, type MemoryUsage, NO_USAGE } from '../../../agent/fake/memory-usage.ts';
+import { memoryStatText } from '../../../agent/tools/demo/cgroup-files.ts';
+import { addUsage, type MemoryUsage, NO_USAGE } from '../../../agent/tools/demo/memory-usage.ts';
 import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
 import { greatest } from '../../../config/numbers/bytes.ts';
 

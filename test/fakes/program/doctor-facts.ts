@@ -1,5 +1,5 @@
-import type { DoctorFacts } from '../../../agent/decide/doctor/facts.ts';
-import { doctorReport } from '../../../agent/decide/doctor/report.ts';
+import type { DoctorFacts } from '../../../agent/tools/doctor/rules/facts.ts';
+import { doctorReport } from '../../../agent/tools/doctor/rules/report.ts';
 import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
 
 /** What differs from a node where all is well; a field that is undefined is taken away. */

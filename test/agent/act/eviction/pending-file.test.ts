@@ -189,7 +189,14 @@ describe('a pending eviction as JSON', () => {
       fc.property(
         fc.record({ usage: fc.option(usage, { nil: undefined }) }),
         fc.record(
-          { uid: name, cgroupUid: name, unfinished, shortage, goneAtMs: fc.nat() },
+          {
+            uid: name,
+            cgroupUid: name,
+            unfinished,
+            shortage,
+            goneAtMs: fc.nat(),
+            awaitsUnmount: fc.constant(true as const),
+          },
           { requiredKeys: [] },
         ),
         fc.record({ namespace: name, name, evictedAtMs: fc.nat(), gracePeriodSeconds: fc.integer() }),

@@ -1,14 +1,14 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { StatusParams } from '../../../../agent/assembly/commands/status.ts';
-import { loadForOverview } from '../../../../agent/assembly/overview/own-view.ts';
 import { OverviewSeries } from '../../../../agent/assembly/overview/series.ts';
-import { OverviewWatch } from '../../../../agent/assembly/overview/watch.ts';
 import { nodeOverview } from '../../../../agent/decide/overview/overview.ts';
 import { parseStatsSource } from '../../../../agent/inputs/stats-source.ts';
 import { type Server, startServer } from '../../../../agent/report/http/server.ts';
 import { stateDocument } from '../../../../agent/report/http/state-document.ts';
 import { jsonText } from '../../../../agent/text/json-text.ts';
+import type { StatusParams } from '../../../../agent/tools/inspect/status/status.ts';
+import { loadForOverview } from '../../../../agent/tools/top/own-view.ts';
+import { OverviewWatch } from '../../../../agent/tools/top/watch.ts';
 import { answerOf } from '../../../e2e/support/http-answer.ts';
 import { ENFORCING, overviewInputs } from '../../../fakes/eviction/overview.ts';
 import { memoryPod } from '../../../fakes/eviction/ranking.ts';

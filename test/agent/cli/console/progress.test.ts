@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Progress } from '../../../../agent/cli/console/progress.ts';
+import { Progress } from '../../../../agent/tools/shared/progress.ts';
 import { RecordingIo } from '../../../fakes/program/recording-io.ts';
 
 class TerminalIo extends RecordingIo {

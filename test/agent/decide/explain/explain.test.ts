@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
+import { podTaintEntry } from '../../../../agent/decide/taints/tolerations.ts';
 import {
   cgroupsOfPod,
   type ExplainedCgroup,
   explanationSections,
   type PodFacts,
   type Standing,
-} from '../../../../agent/decide/explain/explain.ts';
-import type { PodEntry } from '../../../../agent/decide/pods/pod-entry.ts';
-import { podTaintEntry } from '../../../../agent/decide/taints/tolerations.ts';
+} from '../../../../agent/tools/inspect/explain/rules/explain.ts';
+import type { PodEntry } from '../../../../agent/tools/limits/pod-entry.rules.ts';
 import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { podEntry } from '../../../../agent/decide/pods/pod-entry.ts';
+import { podEntry } from '../../../../agent/tools/limits/pod-entry.rules.ts';
 import type { PlainRecord, PlainValue } from '../../../../config/text/plain-value.ts';
 import { container, podOf, sidecar } from '../../../fakes/cluster/pods.ts';
 

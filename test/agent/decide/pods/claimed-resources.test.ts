@@ -10,7 +10,7 @@ import {
 } from '../../../../agent/decide/pods/resources.ts';
 import type { Pod } from '../../../../agent/model/pod.ts';
 import { podDocument } from '../../../../agent/report/trace/pod-document.ts';
-import { reservedAtKubelet, reservedRequest } from '../../../../agent/whatif/fit/load.ts';
+import { reservedAtKubelet, reservedRequest } from '../../../../agent/tools/whatif/rules/fit/load.ts';
 import { quantityToInteger } from '../../../../config/numbers/quantity.ts';
 import type { PlainRecord } from '../../../../config/text/plain-value.ts';
 import { podOf } from '../../../fakes/memory-qos/planning.ts';

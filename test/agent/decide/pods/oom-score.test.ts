@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { oomScoreAdj } from '../../../../agent/decide/pods/oom-score.ts';
+import { oomScoreAdj } from '../../../../agent/tools/limits/oom-score.rules.ts';
 import { container, type PodParts, podOf, sidecar } from '../../../fakes/cluster/pods.ts';
 
 const MI = 1024n * 1024n;

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { acrossNodes, adviceReport } from '../../../../agent/decide/sizing/advice.ts';
-import { containerAdvice } from '../../../../agent/decide/sizing/container-advice.ts';
-import { pasteOf } from '../../../../agent/decide/sizing/paste.ts';
 import { workloadContainer } from '../../../../agent/decide/sizing/workload.ts';
 import type { ContainerHistory } from '../../../../agent/model/sizing.ts';
+import { acrossNodes, adviceReport } from '../../../../agent/tools/advise/rules/advice.ts';
+import { containerAdvice } from '../../../../agent/tools/advise/rules/container-advice.ts';
+import { pasteOf } from '../../../../agent/tools/advise/rules/paste.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 import { HOSTILE_NAMES } from '../../../fakes/program/hostile-names.ts';
 

@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { deviceReport } from '../../../../agent/decide/taints/device-report.ts';
 import type {
   AllocatedDevice,
   Device,
@@ -9,6 +8,7 @@ import type {
   ResourceClaim,
 } from '../../../../agent/model/device.ts';
 import type { Pod, Toleration } from '../../../../agent/model/pod.ts';
+import { deviceReport } from '../../../../agent/tools/whatif/rules/taints/device-report.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 
 const name = (device: string) => ({ driver: 'gpu', pool: 'p', device });

@@ -2,9 +2,9 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { readSnapshot } from '../../../../agent/observe/cluster/read-snapshot.ts';
 import { readListFile } from '../../../../agent/observe/files/list-file.ts';
 import { readPods } from '../../../../agent/observe/pods/pod-files.ts';
+import { readSnapshot } from '../../../../agent/tools/whatif/read/read-snapshot.ts';
 import { JsonListScanner } from '../../../../config/text/json-list-scanner.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'nodeqos-list-'));

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
-import { readAuditPast } from '../../../../agent/observe/audit/audit-evictions.ts';
 import { AuditTail } from '../../../../agent/observe/overview/audit-tail.ts';
 import { auditRecord } from '../../../../agent/report/audit/audit-record.ts';
 import { jsonText } from '../../../../agent/text/json-text.ts';
+import { readAuditPast } from '../../../../agent/tools/inspect/explain/audit-evictions.ts';
 import { evictionOrder } from '../../../fakes/program/tick-records.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'nodeqos-tail-'));

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Failure } from '../../../../agent/exit.ts';
-import { readSnapshotTexts } from '../../../../agent/observe/cluster/read-snapshot.ts';
+import { readSnapshotTexts } from '../../../../agent/tools/whatif/read/read-snapshot.ts';
 import type { PlainValue } from '../../../../config/text/plain-value.ts';
 
 /** What a snapshot of one group is refused with: status and sentence; undefined where it is taken. */

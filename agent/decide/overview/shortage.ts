@@ -1,0 +1,110 @@
+import type { EvictionDecision, PressureOrder } from '../../model/eviction.ts';
+import type { SignalReading } from '../../model/node.ts';
+import type { Observation } from '../../model/observation.ts';
+import type { PredictedEviction, ShortageOutcome } from '../../model/page.ts';
+import { humanBytes } from '../../text/human.ts';
+import { decideEviction } from '../eviction/decide.ts';
+import { evictionCounted } from '../eviction/pending/limits.ts';
+import { countedMemoryBytes, countedReadings, residentOnly } from '../eviction/signals/accounting.ts';
+import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../eviction/state/state.ts';
+import { podName } from '../pods/pod.ts';
+import type { DecisionInputs } from './queue.ts';
+
+type Ending = Omit<ShortageOutcome, 'evictions'>;
+
+const SIGNAL = 'memory.available';
+/** Each one costs a ranking of all pods. */
+const MAX_EVICTIONS = 20;
+
+/**
+ * Runs the agent's decision on a node whose memory.available has fallen to `availableBytes` while its pods use what they use
+ * now. Each eviction succeeds and frees the pod's memory; those under way have ended before. Yields one eviction at a
+ * time, so that the caller can pause, and returns why there are no more.
+ */
+export function* simulateShortage(
+  { state: current = INITIAL_EVICTION_STATE, observation, policy }: DecisionInputs,
+  availableBytes: bigint,
+): Generator<PredictedEviction, Ending> {
+  const now = countedReadings(observation.readings, policy.accounting).get(SIGNAL);
+  if (now === undefined) return ending(`${SIGNAL} is not observed, so no pod is evicted for it.`);
+  const gone = new Set(current.pending.map(podKey));
+  let state: EvictionState = { ...current, pending: [], outage: undefined };
+  let available = availableBytes;
+  let cacheBytes = reclaimableBytes(now);
+  let { atMs } = observation;
+  for (let count = 0; ; ) {
+    const simulated: Observation = {
+      ...observation,
+      atMs,
+      readings: new Map([[SIGNAL, readingAt(available, cacheBytes, now)]]),
+      pods: observation.pods.filter((pod) => !gone.has(podKey(pod))),
+    };
+    const { decision, state: next } = decideEviction(state, simulated, policy);
+    const [order] = decision.evictions;
+    state = next;
+    if (order === undefined) {
+      atMs = nextGraceEndMs(decision);
+      if (atMs === Infinity) return endingOf(decision, available, count);
+      continue;
+    }
+    if (count === MAX_EVICTIONS) return ending(`More pods would follow these ${count}.`);
+    const { pod, cause, usage } = order;
+    const freed = usage && countedMemoryBytes(usage, residentOnly(policy.accounting));
+    yield {
+      pod: podName(pod),
+      cause: cause.kind === 'threshold' ? `${cause.threshold.type} threshold` : cause.limit,
+      afterMs: atMs - observation.atMs,
+      freedBytes: freed === undefined ? null : Number(freed),
+    };
+    state = evictionCounted(state, pod, simulated, policy);
+    gone.add(podKey(pod));
+    available += freed ?? 0n;
+    cacheBytes -= cacheOf(order);
+    count += 1;
+  }
+}
+
+/** The page cache that the kubelet's number counts as used. The honest number has none in it. */
+function reclaimableBytes({ activeCacheBytes = 0n, isHonest }: SignalReading): bigint {
+  return isHonest === true ? 0n : activeCacheBytes;
+}
+
+function readingAt(available: bigint, cacheBytes: bigint, { capacity }: SignalReading): SignalReading {
+  return {
+    available,
+    capacity,
+    source: 'a what-if',
+    ...(cacheBytes > 0n && { activeCacheBytes: cacheBytes }),
+  };
+}
+
+function cacheOf({ usage }: PressureOrder): bigint {
+  return usage?.activeFileBytes ?? 0n;
+}
+
+/** Infinity if no threshold is in its grace period. One millisecond late, so that rounding cannot leave it unexpired. */
+function nextGraceEndMs({ thresholds }: EvictionDecision): number {
+  return Math.min(
+    ...thresholds.flatMap(({ inGrace, metSinceMs, threshold }) =>
+      inGrace && metSinceMs !== undefined ? [metSinceMs + threshold.gracePeriodMs + 1] : [],
+    ),
+  );
+}
+
+function endingOf({ withheld, thresholds }: EvictionDecision, available: bigint, evicted: number): Ending {
+  const left = humanBytes(available);
+  const blocker = withheld.find(({ signal }) => signal === SIGNAL);
+  if (blocker !== undefined)
+    return { conclusion: `Memory stays short at ${left}: ${blocker.why}.`, reason: blocker.reason };
+  if (thresholds.some(({ isDeferred }) => isDeferred === true))
+    return ending(`At ${left}, a pod is evicted only once the node stalls or memory is running out.`);
+  return ending(
+    evicted === 0
+      ? 'No threshold is met, so no pod is evicted.'
+      : `Then ${left} is available, and no threshold is met.`,
+  );
+}
+
+function ending(conclusion: string): Ending {
+  return { conclusion, reason: null };
+}

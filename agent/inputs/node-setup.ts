@@ -1,0 +1,82 @@
+import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
+import { cgroupLayout } from '../../cgroup/tree/layout.ts';
+import { type Warning, warning } from '../../cgroup/warning.ts';
+import type { MemoryQosPolicy, WhatIf } from '../../config/policy.ts';
+import { memoryQosPolicy } from '../../config/policy.ts';
+import type { NodeObject } from '../model/node.ts';
+import type { Machine } from '../observe/node/machine.ts';
+import { type Configuration } from './configuration.ts';
+import {
+  driverOf,
+  machineOf,
+  nodeObjectOf,
+  smallCapacityWarnings,
+  systemWarnings,
+  withKubeletsCapacity,
+} from './machine.ts';
+import { type NodeParams } from './params.ts';
+import { type PodSetup, podOrigin } from './pod-files.ts';
+import { type InputRoot } from './root.ts';
+import { type StatsSource, statsSource } from './stats-source.ts';
+
+/** A node's configuration and machine, and where its pods and statistics come from. */
+export interface NodeSetup extends PodSetup {
+  readonly policy: MemoryQosPolicy;
+  readonly nodeObject: NodeObject | undefined;
+  /** With the command line's overrides applied. */
+  readonly machine: Machine;
+  readonly layout: CgroupLayout;
+  readonly stats: StatsSource;
+  readonly machineWarnings: readonly Warning[];
+  readonly driverWarnings: readonly Warning[];
+}
+
+/** The answer to OnNodeParams always has a root. */
+export type WithRoot<T> = T & { readonly root: InputRoot };
+
+/** The part of `loadNode` that `run` and `record` share, which watch pods instead of listing them. Throws Failure. */
+export function loadSetup(
+  params: NodeParams,
+  root: InputRoot | undefined,
+  configurationFor: (node: NodeObject | undefined) => Configuration,
+): NodeSetup {
+  const nodeObject = nodeObjectOf(params.machine, root?.captured);
+  const configuration = configurationFor(nodeObject);
+  const { kubelet, nodeqos } = configuration;
+  const { driver, warnings: driverWarnings } = driverOf(params.machine, root, kubelet);
+  const layout = cgroupLayout(driver, kubelet.cgroupRoot);
+  const observed = machineOf(params.machine, root, nodeObject, root?.captured);
+  const machine = withKubeletsCapacity(observed, { root, layout, kubelet });
+  return {
+    ...configuration,
+    ...podOrigin(params.pods, root, nodeObject),
+    policy: memoryQosPolicy(kubelet, nodeqos, params.policy),
+    nodeObject,
+    machine:
+      kubelet.hugepageGateStatedFalse === true ? { ...machine, hugepagesCountAsAvailable: true } : machine,
+    layout,
+    stats: statsSource(params.stats, { root, nodeqos }),
+    machineWarnings: [
+      ...machine.warnings,
+      ...systemWarnings(nodeObject),
+      ...smallCapacityWarnings(params.machine.memoryCapacityBytes),
+    ],
+    driverWarnings,
+  };
+}
+
+/** What the command or its options leave out of `protect`. What nodeqos.yaml leaves out is a finding with a line. */
+export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf: WhatIf): readonly Warning[] {
+  if (nodeqos.profile !== 'protect') return [];
+  const isUnthrottled =
+    policy.memoryThrottlingFactor === null &&
+    memoryQosPolicy(kubelet, nodeqos).memoryThrottlingFactor !== null;
+  const throttling =
+    'profile protect leaves memory.high to nodeqos run: without the agent, a throttled container could hang';
+  const protection =
+    "--protection kubelet: profile protect turns on no protection with the kubelet's layout, which can get a pod OOM-killed; leave the option out";
+  return [
+    ...(isUnthrottled ? [warning('throttling-needs-agent', throttling)] : []),
+    ...(whatIf.protection === 'kubelet' ? [warning('half-profile', protection)] : []),
+  ];
+}

@@ -1,0 +1,63 @@
+import { absoluteAllocatableBytes } from '../../../cgroup/memory-qos/allocatable.ts';
+import { textOf } from '../../../cgroup/tree/file-tree.ts';
+import { anonAndSharedBytes } from '../../../cgroup/tree/parse.ts';
+import { derivedThresholds } from '../../../config/eviction/derived.ts';
+import { PROTECT } from '../../../config/nodeqos/profile.ts';
+import { amountIn } from '../../../config/numbers/percent.ts';
+import { quantityToInteger, ZERO } from '../../../config/numbers/quantity.ts';
+import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
+import { memoryHeadroom } from '../../decide/eviction/thresholds/memory-headroom.ts';
+import { podMemoryRequestBytes } from '../../decide/pods/resources.ts';
+import type { LoadContext } from '../../inputs/params.ts';
+import { readNodeFacts, thresholdsOf } from '../../inputs/thresholds.ts';
+import { readHiddenMemory } from '../../observe/node/own-memory.ts';
+import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
+import type { LoadedNode } from '../shared/load-node.ts';
+import { loadOutsideBytes, loadReadings, warnIfStale } from '../shared/usage.ts';
+import type { NodeSizes } from './rules/node-advice.ts';
+
+/** What advice about the node itself rests on. Throws Failure. */
+export function loadNodeSizes(node: LoadedNode, context: LoadContext): Omit<NodeSizes, 'peaksBytes'> {
+  const { root, kubelet, nodeqos, machine, pods } = node;
+  const { readings } = loadReadings(node);
+  warnIfStale(node, readings, context);
+  const capacityBytes = machine.memoryCapacityBytes ?? readings.get('memory.available')?.capacity;
+  const facts = { ...readNodeFacts(node), capacityBytes };
+  const hidden = root && readHiddenMemory(root);
+  const [derived] = derivedThresholds(
+    kubelet.evictionThresholds,
+    facts,
+    PROTECT.eviction.availability,
+  ).filter(({ signal }) => signal === 'memory.available');
+  const requests = pods.map(podMemoryRequestBytes).filter((bytes) => bytes > 0n);
+  return {
+    allocatableBytes: capacityBytes && absoluteAllocatableBytes(capacityBytes, kubelet),
+    outsideBytes: outsideBytesOf(node),
+    kubeReservedBytes: quantityToInteger(kubelet.kubeReserved.get('memory') ?? ZERO),
+    systemReservedBytes: quantityToInteger(kubelet.systemReserved.get('memory') ?? ZERO),
+    headroom:
+      capacityBytes === undefined
+        ? undefined
+        : memoryHeadroom(thresholdsOf(node, readings), { ...hidden, capacityBytes }, nodeqos.eviction),
+    uselessThresholds: thresholdsBehindKubelet(kubelet, nodeqos, facts),
+    profile:
+      nodeqos.profile === 'protect' || derived === undefined
+        ? undefined
+        : {
+            protectedPods: requests.length,
+            protectedBytes: requests.reduce((sum, bytes) => sum + bytes, 0n),
+            thresholdBytes: amountIn(derived.value, capacityBytes ?? 0n),
+          },
+  };
+}
+
+/** The root's statistics less those of kubepods. Where pods have processes outside it, those would count as the system's. */
+function outsideBytesOf(node: LoadedNode): bigint | undefined {
+  const { root, layout } = node;
+  if (root === undefined) return loadOutsideBytes(node);
+  const heldIn = (path: string): bigint | undefined => anonAndSharedBytes(textOf(root.cgroups, path));
+  const [all, ofPods] = [heldIn('memory.stat'), heldIn(`${layout.kubepods}/memory.stat`)];
+  return all === undefined || ofPods === undefined || findStrayProcesses(root.cgroups) !== undefined
+    ? undefined
+    : all - ofPods;
+}

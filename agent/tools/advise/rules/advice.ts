@@ -1,0 +1,79 @@
+import { greatest } from '../../../../config/numbers/bytes.ts';
+import { byContainer, joined } from '../../../decide/sizing/history.ts';
+import { type Advice, type ContainerHistory, SEVERITIES } from '../../../model/sizing.ts';
+import { byNumber, byText, orderedBy, reversed } from '../../../text/ordered-by.ts';
+import { containerAdvice, mayRequestTooMuch } from './container-advice.ts';
+
+/** Most programs have a busy hour each day. */
+export const MIN_WATCHED_MS = 86_400_000;
+
+/** What is advised, and how much that rests on. */
+export interface AdviceReport {
+  /** Worst first. */
+  readonly advice: readonly Advice[];
+  readonly basis: {
+    readonly containers: number;
+    /** Those of them that an agent has watched, and the longest time. */
+    readonly watched: number;
+    readonly watchedMs: number;
+    /** Those that need far less than they request so far, and were not watched for `minWatchedMs`. */
+    readonly tooEarly: number;
+    readonly minWatchedMs: number;
+  };
+}
+
+export function adviceReport(
+  histories: readonly ContainerHistory[],
+  ofNode: readonly Advice[],
+  minWatchedMs: number,
+): AdviceReport {
+  return {
+    advice: [...ofNode, ...histories.flatMap((one) => containerAdvice(one, minWatchedMs) ?? [])].sort(
+      worstFirst,
+    ),
+    basis: {
+      containers: histories.length,
+      watched: histories.filter(({ watchedMs }) => watchedMs > 0).length,
+      watchedMs: histories.reduce((longest, { watchedMs }) => Math.max(longest, watchedMs), 0),
+      tooEarly: histories.filter((one) => mayRequestTooMuch(one, minWatchedMs)).length,
+      minWatchedMs,
+    },
+  };
+}
+
+/** The histories of several nodes by workload. The nodes were watched side by side, so their times do not add up. */
+export function acrossNodes(histories: readonly ContainerHistory[]): readonly ContainerHistory[] {
+  const oldestFirst = histories.toSorted(
+    orderedBy(
+      byNumber(({ lastSeenMs }) => lastSeenMs),
+      byText(({ pod }) => pod),
+    ),
+  );
+  const join = (a: ContainerHistory, b: ContainerHistory): ContainerHistory => ({
+    ...joined(a, b),
+    watchedMs: Math.max(a.watchedMs, b.watchedMs),
+    isGone: a.isGone && b.isGone,
+  });
+  return [...byContainer(oldestFirst, join).values()];
+}
+
+/** By how much a request or limit has to rise; negative if it falls. */
+function changeBytes({ evidence, suggested }: Advice): bigint {
+  const changes = (['requestBytes', 'limitBytes'] as const).flatMap((key) => {
+    const [from, to] = [
+      evidence[key],
+      suggested === null && key === 'requestBytes' ? evidence['neededBytes'] : suggested?.[key],
+    ];
+    return typeof from === 'bigint' && typeof to === 'bigint' ? [to - from] : [];
+  });
+  return greatest(changes[0] ?? 0n, ...changes);
+}
+
+const worstFirst = orderedBy<Advice>(
+  byNumber(({ severity }) => SEVERITIES.indexOf(severity)),
+  reversed(byNumber(({ code }) => Number(code === 'oom-killed'))),
+  reversed(byNumber((one) => greatest(changeBytes(one), -changeBytes(one)))),
+  byText(({ namespace, workload, container, code }) =>
+    [namespace, workload?.name, workload?.kind, container, code].join('\0'),
+  ),
+);

@@ -1,0 +1,117 @@
+// Whether a node's reservations, thresholds and profile fit what runs on it.
+import { MIB } from '../../../../config/numbers/bytes.ts';
+import type { UselessThreshold } from '../../../decide/eviction/thresholds/behind-kubelet.ts';
+import {
+  headroomRemedy,
+  headroomText,
+  type MemoryHeadroom,
+} from '../../../decide/eviction/thresholds/memory-headroom.ts';
+import type { Advice } from '../../../model/sizing.ts';
+import { preciseBytes as size } from '../../../text/human.ts';
+import { percentOf, quantityText, roundedUp } from './amounts.ts';
+
+const RESERVATION_MARGIN_PERCENT = 125n;
+const WORTH_RESERVING_BYTES = 64n * MIB;
+
+/** An absent amount is not known. */
+export interface NodeSizes {
+  readonly allocatableBytes?: bigint;
+  /** The sum of the peaks that the running containers have held. */
+  readonly peaksBytes: bigint;
+  /** The anonymous and shared memory of all that is no pod. */
+  readonly outsideBytes?: bigint;
+  readonly kubeReservedBytes: bigint;
+  readonly systemReservedBytes: bigint;
+  /** null: there is no hard memory threshold. */
+  readonly headroom?: MemoryHeadroom | null;
+  readonly uselessThresholds: readonly UselessThreshold[];
+  /** What `profile: protect` would bring; absent if it is on. */
+  readonly profile?: {
+    readonly protectedPods: number;
+    readonly protectedBytes: bigint;
+    readonly thresholdBytes: bigint;
+  };
+}
+
+export function nodeAdvice(node: NodeSizes): readonly Advice[] {
+  const useless = node.uselessThresholds.map(
+    ({ path, message }): Advice => ({
+      code: 'threshold-useless',
+      severity: 'medium',
+      sentence: `In ${path}, ${message}.`,
+      evidence: { setting: path },
+      suggested: null,
+    }),
+  );
+  return [overcommitted(node), reservation(node), threshold(node), ...useless, profile(node)].filter(
+    (one) => one !== undefined,
+  );
+}
+
+function overcommitted({ peaksBytes, allocatableBytes }: NodeSizes): Advice | undefined {
+  if (allocatableBytes === undefined || peaksBytes <= allocatableBytes) return undefined;
+  return {
+    code: 'overcommitted',
+    severity: 'high',
+    sentence: `The peaks of its containers add up to ${size(peaksBytes)}, and ${size(allocatableBytes)} is allocatable: a pod is evicted if they come together. With the advised requests the scheduler spreads them out.`,
+    evidence: { peaksBytes, allocatableBytes },
+    suggested: null,
+  };
+}
+
+function reservation({
+  outsideBytes,
+  kubeReservedBytes,
+  systemReservedBytes,
+}: NodeSizes): Advice | undefined {
+  const bothBytes = kubeReservedBytes + systemReservedBytes;
+  if (outsideBytes === undefined || outsideBytes - bothBytes < WORTH_RESERVING_BYTES) return undefined;
+  const reservedBytes = roundedUp(percentOf(outsideBytes, RESERVATION_MARGIN_PERCENT) - kubeReservedBytes);
+  const reserves = bothBytes === 0n ? 'nothing' : size(bothBytes);
+  return {
+    code: 'reservation-too-low',
+    severity: 'medium',
+    sentence: `Programs outside pods hold at least ${size(outsideBytes)}, and the kubelet reserves ${reserves} for them, so pods are promised memory that is not there (one reading). In the KubeletConfiguration:`,
+    evidence: { outsideBytes, kubeReservedBytes, systemReservedBytes, watchedMs: 0 },
+    suggested: { reservedBytes, paste: `systemReserved: {memory: ${quantityText(reservedBytes)}}` },
+  };
+}
+
+function threshold({ headroom, profile: protect }: NodeSizes): Advice | undefined {
+  const remedy =
+    headroom === null ? 'set memory.available in evictionHard' : headroom && headroomRemedy(headroom);
+  if (headroom === undefined || remedy === undefined) return undefined;
+  const fault =
+    headroom === null
+      ? "there is no hard memory threshold, so the kernel's OOM killer ends every shortage"
+      : headroomText(headroom);
+  return {
+    code: 'threshold-too-low',
+    severity: 'medium',
+    sentence: `On this node ${fault}. To evict in time, ${protect === undefined ? remedy : 'turn on the profile'}.`,
+    evidence: {
+      thresholdBytes: headroom?.thresholdBytes,
+      kernelBytes: headroom?.kernelBytes,
+      roomBytes: headroom?.roomBytes,
+    },
+    suggested: protect === undefined ? null : PROFILE,
+  };
+}
+
+const PROFILE = { paste: 'profile: protect' } as const;
+
+function profile({ profile: protect }: NodeSizes): Advice | undefined {
+  if (protect === undefined) return undefined;
+  const { protectedPods, protectedBytes, thresholdBytes } = protect;
+  const protection =
+    protectedPods === 0
+      ? ''
+      : `keep up to ${size(protectedBytes)} of ${protectedPods === 1 ? 'one pod' : `${protectedPods} pods`} from being reclaimed, and `;
+  return {
+    code: 'profile-off',
+    severity: 'low',
+    sentence: `The profile protect would ${protection}evict a leaking pod once less than ${size(thresholdBytes)} is available. nodeqos plan --profile protect shows each value. In nodeqos.yaml or the chart's values:`,
+    evidence: protect,
+    suggested: PROFILE,
+  };
+}

@@ -1,0 +1,50 @@
+import { wrapText } from '../../cli/console/wrap.ts';
+import type { Screen } from '../../io.ts';
+import type { Advice } from '../../model/sizing.ts';
+import { counted, humanDuration } from '../../text/human.ts';
+import { visible } from '../../text/visible.ts';
+import type { AdviceReport } from './rules/advice.ts';
+
+/** Each entry with what to paste, which is never folded. `rest` says where those after the first `most` are. */
+export function adviceText(
+  { advice }: AdviceReport,
+  { most, rest }: { readonly most: number; readonly rest: string },
+  screen: Screen,
+): string {
+  const entries = advice.slice(0, most).map((one) => {
+    const paste = one.suggested === null ? '' : `    ${one.suggested.paste}\n`;
+    return `${one.severity.toUpperCase().padEnd('MEDIUM'.length)}  ${visible(subjectOf(one))}\n${paragraph(`  ${one.sentence}`, screen)}${paste}`;
+  });
+  const more = advice.length > most ? `and ${advice.length - most} more: ${rest}\n` : '';
+  return `${entries.join('')}${more}`;
+}
+
+function subjectOf({ namespace = '', workload, container = '' }: Advice): string {
+  return workload === undefined
+    ? 'the node'
+    : `${workload.kind} ${namespace}/${workload.name}, container ${container}`;
+}
+
+/** How many containers need no change, and how much is known. `withHistory` says how to get more. */
+export function basisText({ advice, basis }: AdviceReport, withHistory: string, screen: Screen): string {
+  const { containers, watched, watchedMs, tooEarly, minWatchedMs } = basis;
+  const count = (howMany: number): string => counted(BigInt(howMany), 'container', 'containers');
+  if (containers === 0) return 'No container was measured, so nothing is known of their sizes.\n';
+  const advised = advice.filter(({ container }) => container !== undefined).length;
+  const sentences = [
+    `${advised === 0 ? 'None' : advised} of ${count(containers)} should be resized.`,
+    watched === 0
+      ? `That rests on one reading, which misses peaks and cannot show that a request is too high. ${withHistory}`
+      : `The agent has watched ${watched === containers ? 'them' : `${watched} of them`} for up to ${humanDuration(watchedMs)}.`,
+    ...(watched === 0 || tooEarly === 0
+      ? []
+      : [
+          `${count(tooEarly)} may request too much, but must first be watched for ${humanDuration(minWatchedMs)}; advise --min-watched lowers that.`,
+        ]),
+  ];
+  return paragraph(sentences.join(' '), screen, 0);
+}
+
+function paragraph(text: string, { columns }: Screen, indent = 2): string {
+  return `${wrapText(visible(text), columns, indent)}\n`;
+}

@@ -1,0 +1,129 @@
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { CAPTURED_CGROUPS, type CapturedFailure } from '../../observe/captured/manifest.ts';
+import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
+
+/** The contents of an archive: files by path, directories, and read failures. */
+export class CapturedFiles {
+  private readonly textByPath = new Map<string, string>();
+  private readonly directoryPaths = new Set<string>();
+  private readonly failureByPath = new Map<string, string>();
+
+  get files(): ReadonlyMap<string, string> {
+    return this.textByPath;
+  }
+
+  get directories(): ReadonlySet<string> {
+    return this.directoryPaths;
+  }
+
+  get failures(): readonly CapturedFailure[] {
+    return [...this.failureByPath].map(([path, code]) => ({ path, code }));
+  }
+
+  add(path: string, text: string): void {
+    this.textByPath.set(path, text);
+  }
+
+  /**
+   * Copies one file through `edit`. An unreadable file is stored empty, so that listings match the node's, and recorded as
+   * a failure; a missing one stays missing.
+   */
+  copyFile(tree: FileTree, from: string, to: string, edit = (text: string): string => text): void {
+    const read = tree.readFile(from);
+    if (read.kind === 'read') {
+      this.add(to, edit(read.text));
+    } else if (read.kind === 'failed') {
+      this.add(to, '');
+      this.failureByPath.set(to, read.code);
+    }
+  }
+
+  /** Adds a directory without its contents. Returns its subdirectories, or none if it cannot be listed. */
+  copyDirectory(tree: FileTree, from: string, to: string): readonly string[] {
+    const read = tree.readDirectory(from);
+    if (read.kind === 'missing') {
+      return [];
+    }
+    this.directoryPaths.add(to);
+    if (read.kind === 'failed') {
+      this.failureByPath.set(to, read.code);
+      return [];
+    }
+    return read.directories;
+  }
+}
+
+/** Every cgroup file that nodeqos reads. Write-only files are not included. */
+export const CAPTURED_CGROUP_FILES = [
+  'cgroup.controllers',
+  'cgroup.events',
+  'cgroup.procs',
+  'memory.current',
+  'memory.events',
+  'memory.events.local',
+  'memory.high',
+  'memory.low',
+  'memory.max',
+  'memory.min',
+  'memory.oom.group',
+  'memory.pressure',
+  'memory.stat',
+  'memory.swap.current',
+  'memory.swap.events',
+  'memory.swap.high',
+  'memory.swap.max',
+  'pids.current',
+] as const;
+
+/** Enough for a container with a nested cgroup. A bound is needed, since a workload can nest without limit. */
+const MAX_DEPTH = 12;
+
+/**
+ * Copies the cgroups that nodeqos reads: the root, the ancestors of kubepods with their children (which share their
+ * parent's protection), the kubepods subtree under either driver, the reserved cgroups, and one that shows stray processes.
+ */
+export function captureCgroups(
+  captured: CapturedFiles,
+  cgroups: FileTree,
+  layouts: readonly CgroupLayout[],
+  reserved: readonly string[],
+): void {
+  const walk: Walk = { captured, cgroups, seen: new Map() };
+  copyCgroup(walk, '', 1);
+  for (const { ancestors, kubepods } of layouts) {
+    for (const ancestor of ancestors) {
+      copyCgroup(walk, ancestor, 1);
+    }
+    copyCgroup(walk, kubepods, MAX_DEPTH);
+  }
+  const stray = findStrayProcesses(cgroups)?.cgroup;
+  for (const cgroup of stray === undefined ? reserved : [...reserved, stray]) {
+    copyCgroup(walk, cgroup, 0);
+  }
+}
+
+interface Walk {
+  readonly captured: CapturedFiles;
+  readonly cgroups: FileTree;
+  /** The depth to which each cgroup has been copied. */
+  readonly seen: Map<string, number>;
+}
+
+function copyCgroup(walk: Walk, cgroup: string, depth: number): void {
+  const { captured, cgroups, seen } = walk;
+  if ((seen.get(cgroup) ?? -1) >= depth) {
+    return;
+  }
+  seen.set(cgroup, depth);
+  const directory = cgroup === '' ? CAPTURED_CGROUPS : `${CAPTURED_CGROUPS}/${cgroup}`;
+  const children = captured.copyDirectory(cgroups, cgroup, directory);
+  for (const file of CAPTURED_CGROUP_FILES) {
+    captured.copyFile(cgroups, cgroup === '' ? file : `${cgroup}/${file}`, `${directory}/${file}`);
+  }
+  if (depth > 0) {
+    for (const child of children) {
+      copyCgroup(walk, cgroup === '' ? child : `${cgroup}/${child}`, depth - 1);
+    }
+  }
+}

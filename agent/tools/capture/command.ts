@@ -1,0 +1,175 @@
+import { stringify } from 'yaml';
+import { codeOf } from '../../../cgroup/disk/system-error.ts';
+import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { formatFinding, type TextFile } from '../../../config/finding.ts';
+import { defined } from '../../../config/text/defined.ts';
+import { readDocuments } from '../../../config/text/document.ts';
+import { defineCommand } from '../../cli/console/command.ts';
+import { ON_NODE_OPTIONS, STATS_OPTIONS } from '../../cli/options.ts';
+import { onNodeParams } from '../../cli/parse-params.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { type WithRoot } from '../../inputs/node-setup.ts';
+import type { OnNodeParams } from '../../inputs/params.ts';
+import type { Io } from '../../io.ts';
+import { ARCHIVE_LIMITS } from '../../observe/captured/archive-tree.ts';
+import type { CapturedTexts } from '../../observe/captured/captured-inputs.ts';
+import { filesystemsOf } from '../../observe/node/disk.ts';
+import { hostFactsOf } from '../../observe/node/host.ts';
+import { knownFieldsOf } from '../../observe/summary/summary-shape.ts';
+import { stopFileOf } from '../shared/first-tick.ts';
+import { historyDirectoryOf } from '../shared/history.ts';
+import { type LoadedNode, loadNode } from '../shared/load-node.ts';
+import { archiveBytes, writeAtomically } from './archive-file.ts';
+import { type CaptureSource, captureNode } from './capture-node.ts';
+import { withoutSecretMetadata, withoutUrlSecrets } from './secret-fields.ts';
+import { outputFailure } from './write-failure.ts';
+
+const STANDARD_OUTPUT = '-';
+
+export const captureCommand = defineCommand({
+  signature: 'capture <archive>',
+  summary: 'Capture this node, without secrets, into a .tar.gz for --root',
+  positionals: {
+    archive: {
+      type: 'string',
+      demandOption: true,
+      describe: 'The archive to write, such as node.tar.gz; - is standard output',
+    },
+  },
+  options: {
+    ...ON_NODE_OPTIONS,
+    ...STATS_OPTIONS,
+    force: { type: 'boolean', default: false, describe: 'Overwrite an existing archive' },
+  },
+  run: async (args, io) => {
+    const { archive, force } = args;
+    if (archive === STANDARD_OUTPUT && (io.isTerminal || io.outBytes === undefined))
+      throw new Failure(
+        EXIT.usage,
+        'an archive cannot go to a terminal; redirect it, and with kubectl exec leave out -t',
+      );
+    await writeCapture({ ...onNodeParams(args), archive, force }, io);
+    if (archive !== STANDARD_OUTPUT) io.out(`${archive}\n`);
+    return EXIT.ok;
+  },
+});
+
+interface CaptureParams extends OnNodeParams {
+  readonly archive: string;
+  /** Replace an existing file. */
+  readonly force: boolean;
+}
+
+/** `nodeqos capture`: writes the archive, and warns about what is missing from it. Throws Failure. */
+async function writeCapture(params: CaptureParams, io: Io): Promise<void> {
+  const node = await loadNode(params, { pods: 'if-known', cgroups: 'required', statistics: 'optional' }, io);
+  const captured = captureNode(await sourceOf(params, node, io));
+  if (!captured.ok) {
+    throw new Failure(EXIT.badData, captured.message);
+  }
+  const { packed, unpackedBytes, contentBytes } = await archiveBytes(captured.value);
+  // Dying now would leave the temporary file behind.
+  io.signals?.catch();
+  if (params.archive === STANDARD_OUTPUT) io.outBytes?.(packed);
+  else if (!writeArchive(params, packed)) {
+    throw new Failure(EXIT.usage, `${params.archive} already exists; --force replaces it`);
+  }
+  if (unpackedBytes > ARCHIVE_LIMITS.unpackedBytes || contentBytes > ARCHIVE_LIMITS.contentBytes) {
+    io.warn(
+      `${params.archive} is too large to be read as it is; unpack it and give the directory with --root`,
+    );
+  }
+  const { failures } = captured.value;
+  if (failures.length > 0) {
+    const first = failures[0]?.path ?? '';
+    io.warn(`${failures.length} files could not be read and are captured as such, the first is ${first}`);
+  }
+  if (node.pods.length === 0) {
+    io.warn('no pods are in this capture; give --pods FILE (kubectl get pods -o yaml) to include them');
+  }
+}
+
+async function sourceOf(params: CaptureParams, node: WithRoot<LoadedNode>, io: Io): Promise<CaptureSource> {
+  const { root, kubelet } = node;
+  const layouts = [cgroupLayout('systemd', kubelet.cgroupRoot), cgroupLayout('cgroupfs', kubelet.cgroupRoot)];
+  const earlier = root.captured;
+  return {
+    root,
+    layouts,
+    reserved: layouts.flatMap((layout) => reservedCgroups(kubelet, layout)).map(({ cgroup }) => cgroup),
+    pageSizeBytes: node.machine.pageSizeBytes,
+    filesystems: filesystemsOf(root),
+    host: await hostFactsOf(root),
+    history: historyDirectoryOf(node),
+    ...node.texts,
+    ...podsAndNode(params, node, earlier),
+    ...defined({ statsSummary: summaryOf(params, node, io) }),
+    ...overridesOf(params, earlier),
+    ...defined({ stopFile: stopFileOf(node) }),
+  };
+}
+
+/** The pods and the Node under their original names, also when the root is itself a capture. */
+function podsAndNode(
+  params: CaptureParams,
+  node: LoadedNode,
+  earlier: CapturedTexts | undefined,
+): Pick<CaptureSource, 'pods' | 'node'> {
+  const { nodeObject, podSnapshot } = node;
+  const podsName = params.pods.source ?? earlier?.pods?.file ?? node.nodeqos.pods.source;
+  const nodeName = params.machine.nodeFile ?? earlier?.node?.file ?? 'node';
+  return {
+    ...defined({
+      pods: podSnapshot && {
+        name: withoutUrlSecrets(podsName),
+        ...podSnapshot,
+        pods: podSnapshot.pods.map((pod) => withoutSecretMetadata(pod, node.nodeqos)),
+      },
+      node: nodeObject && { name: nodeName, node: nodeObject },
+    }),
+  };
+}
+
+/** A summary that only the configuration names may be malformed: most of a capture does not need it. */
+function summaryOf(params: CaptureParams, { summary, stats }: LoadedNode, io: Io): TextFile | undefined {
+  try {
+    return reduced(summary);
+  } catch (error) {
+    const isConfigured = params.stats === undefined && stats.kind !== 'cgroup';
+    if (!isConfigured || !(error instanceof Failure)) throw error;
+    io.warn(`${error.message}; its statistics are left out`);
+    return undefined;
+  }
+}
+
+/** Reduces a summary to the fields that nodeqos reads. Throws Failure 65 if it cannot be parsed. */
+function reduced(summary: TextFile | undefined): TextFile | undefined {
+  if (summary === undefined) return undefined;
+  const reading = readDocuments(summary);
+  if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
+  const known = knownFieldsOf(reading.documents[0]?.value ?? null);
+  return { file: summary.file, text: `${stringify(known, undefined, 2)}\n` };
+}
+
+function overridesOf(
+  { pods, machine }: CaptureParams,
+  earlier: CapturedTexts | undefined,
+): Pick<CaptureSource, 'nodeName' | 'memoryCapacityBytes' | 'cgroupDriver'> {
+  return {
+    ...defined({
+      nodeName: pods.nodeName ?? earlier?.nodeName,
+      memoryCapacityBytes: machine.memoryCapacityBytes ?? earlier?.memoryCapacityBytes,
+      cgroupDriver: machine.cgroupDriver ?? earlier?.cgroupDriver,
+    }),
+  };
+}
+
+function writeArchive({ archive, force }: CaptureParams, bytes: Uint8Array): boolean {
+  try {
+    return writeAtomically(archive, bytes, force);
+  } catch (error) {
+    const code = codeOf(error) ?? 'EIO';
+    throw outputFailure(archive, code, 'node.tar.gz');
+  }
+}

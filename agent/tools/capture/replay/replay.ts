@@ -1,0 +1,147 @@
+import { hasLadder } from '../../../../config/nodeqos/mitigation-settings.ts';
+import { derivesThresholds } from '../../../../config/policy.ts';
+import {
+  memoryCapacityIn,
+  plausiblePodUsage,
+  plausibleReadings,
+} from '../../../decide/eviction/signals/plausibility.ts';
+import { type EvictionPolicy, evictionPolicy } from '../../../decide/eviction/state/policy.ts';
+import { withCapacities } from '../../../decide/eviction/thresholds/thresholds.ts';
+import { incompleteList } from '../../../decide/pods/list-coverage.ts';
+import { type Compatibility } from '../../../decide/pods/resources.ts';
+import { EXIT, Failure } from '../../../exit.ts';
+import { loadConfiguration } from '../../../inputs/configuration.ts';
+import { type ConfigurationFiles } from '../../../inputs/params.ts';
+import { type Io } from '../../../io.ts';
+import type { Observation } from '../../../model/observation.ts';
+import { isDiskThresholdMet } from './compare.rules.ts';
+import { LazyMap } from './lazy-map.ts';
+import { Replay, type ReplayedTick } from './replay.rules.ts';
+import { type TraceLines, traceLines } from './trace-file.ts';
+import { TraceReader } from './trace-reader.ts';
+
+interface ReplayParams {
+  readonly trace: string;
+  readonly files: ConfigurationFiles;
+  /** A second KubeletConfiguration file. */
+  readonly compare: string | undefined;
+  readonly compat: Compatibility;
+  readonly nodeName: string | undefined;
+}
+
+/** Receives the results while the trace is read, since a trace may not fit in memory. */
+export interface ReplayOutput {
+  /** The result of one observation; `compared` is the result under the second configuration, if there is one. */
+  add(tick: ReplayedTick, compared: ReplayedTick | undefined): void;
+  /** Called before `add`, with what the first configuration decided from. */
+  readonly onDecided?: Parameters<Replay['tick']>[1];
+  /** Called after each chunk of the trace, with the share that has been read if its size is known. */
+  flush(done: number | undefined): void;
+}
+
+const NO_MITIGATIONS =
+  'reclaim and stuckContainers are not replayed: the agent may avoid an eviction that is shown here, or choose a stuck pod';
+const NO_GARBAGE_COLLECTION =
+  'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod';
+
+const TOO_COARSE =
+  'the observations are too far apart for eviction.lookahead, so the agent may evict earlier or more than is shown; record with an --interval of at most a quarter of it';
+
+const NO_HONEST_NUMBERS =
+  "the trace lacks the numbers for eviction.availability and eviction.swap, so thresholds use the kubelet's; record a new one on the node";
+
+/** `nodeqos replay`. Stops early when stdout is closed. A truncated last line is skipped. Throws Failure. */
+export async function replayTrace(params: ReplayParams, output: ReplayOutput, io: Io): Promise<void> {
+  const { trace, files, compare, compat, nodeName } = params;
+  const first = replayer(files, params, io);
+  const second =
+    compare === undefined
+      ? undefined
+      : replayer({ ...files, kubelet: compare, kubeletDropIns: undefined }, params, io);
+  const reader = new TraceReader(trace, {
+    nodeName,
+    warn: (message) => {
+      io.warn(message);
+    },
+  });
+  let observations = 0;
+  for await (const chunk of traceLines(trace)) {
+    for (const recorded of observationsIn(chunk, reader, io)) {
+      const observation = compat === 'kubelet' ? recorded : withoutImpossibleReadings(recorded, io);
+      const tick = first(observation, output.onDecided);
+      const compared = second?.(observation);
+      if (tick.thresholdsMet.length + (compared?.thresholdsMet.length ?? 0) > 0) reader.warnIfWithoutPods();
+      output.add(tick, compared);
+      observations += 1;
+    }
+    output.flush(chunk.bytesInAll === undefined ? undefined : chunk.bytesRead / chunk.bytesInAll);
+    if (io.readerGone?.aborted === true) return;
+  }
+  if (observations === 0)
+    throw new Failure(EXIT.badData, `${trace}: holds no observation; nodeqos record writes a trace`);
+}
+
+/** Decides on one observation after another under the configuration in `files`. */
+function replayer(files: ConfigurationFiles, { compare, compat }: ReplayParams, io: Io): Replay['tick'] {
+  const { kubelet, nodeqos } = loadConfiguration(files, undefined, io);
+  if (compare !== undefined && nodeqos.eviction.thresholds !== undefined) {
+    io.warn(
+      `${files.nodeqos ?? 'nodeqos.yaml'}: its eviction.thresholds override those of both KubeletConfigurations`,
+    );
+  }
+  const policyAt = ({
+    readings,
+    node = { hasKubelet: false },
+  }: Pick<Observation, 'readings' | 'node'>): EvictionPolicy =>
+    evictionPolicy(kubelet, nodeqos, compat, withCapacities(node, readings));
+  const policy = policyAt({ readings: new Map() });
+  const hasMitigations = hasLadder(nodeqos.reclaim) || nodeqos.stuckContainers.withoutRoom === 'evict-first';
+  if (hasMitigations && compat === 'nodeqos') io.warn(NO_MITIGATIONS);
+  const replay = new Replay(policy, nodeqos.forecast);
+  return (observation, onDecided) => {
+    const hasLimit = observation.readings.get('memory.available')?.limitBytes !== undefined;
+    if (derivesThresholds(nodeqos) || hasLimit) replay.use(policyAt(observation));
+    const tick = replay.tick(observation, onDecided);
+    const memory = policy.accounting && observation.readings.get('memory.available');
+    if (memory !== undefined && memory.honestBytes === undefined) io.warn(NO_HONEST_NUMBERS);
+    if (replay.isTooCoarse) io.warn(TOO_COARSE);
+    if (isDiskThresholdMet(tick)) io.warn(NO_GARBAGE_COLLECTION);
+    return tick;
+  };
+}
+
+/** Throws Failure 65 for a line that is not an observation. */
+function* observationsIn(
+  { lines, firstNumber, isTorn }: TraceLines,
+  reader: TraceReader,
+  io: Io,
+): Generator<Observation> {
+  for (const [index, line] of lines.entries()) {
+    if (line.trim() === '') continue;
+    const reading = reader.read(line, firstNumber + index);
+    if (reading.ok) {
+      const { unlistedPods = 0 } = reading.value;
+      if (unlistedPods > 0) io.warn(`when it was recorded: ${incompleteList(unlistedPods)}`);
+      yield reading.value;
+    } else if (reading.isNoJson && isTorn) {
+      io.warn(`${reading.place}: the last line is truncated and was skipped`);
+    } else {
+      throw new Failure(EXIT.badData, reading.message);
+    }
+  }
+}
+
+/** The agent drops impossible readings; the kubelet has no such guard. */
+function withoutImpossibleReadings(observation: Observation, io: Io): Observation {
+  const { readings, usage, pods } = observation;
+  const ofNode = plausibleReadings(readings);
+  for (const message of ofNode.unavailableReasons) io.warn(message);
+  const plausibleUsage =
+    usage &&
+    new LazyMap(() => {
+      const ofPods = plausiblePodUsage(usage, pods, memoryCapacityIn(readings));
+      for (const message of ofPods.unavailableReasons) io.warn(message);
+      return ofPods.usage;
+    });
+  return { ...observation, readings: ofNode.readings, usage: plausibleUsage };
+}

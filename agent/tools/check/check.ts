@@ -1,0 +1,291 @@
+import { detectDriver } from '../../../cgroup/tree/driver.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { API_VERSION } from '../../../config/api-version.ts';
+import type { NodeFacts } from '../../../config/eviction/derived.ts';
+import { type Finding } from '../../../config/finding.ts';
+import { isGateOn } from '../../../config/kubelet/gates.ts';
+import { type KubeletReading } from '../../../config/kubelet/read.ts';
+import { type CgroupDriver, type KubeletSettings } from '../../../config/kubelet/settings.ts';
+import { type KubeletVersion, rulesMinor } from '../../../config/kubelet/version.ts';
+import { type NodeQosReading, readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
+import { type NodeQosSettings, type TaintSettings } from '../../../config/nodeqos/settings.ts';
+import { formatQuantity, type Quantity } from '../../../config/numbers/quantity.ts';
+import {
+  evictionThresholds,
+  maxPodGracePeriodSeconds,
+  memoryQosPolicy,
+  pressureTransitionPeriodMs,
+} from '../../../config/policy.ts';
+import { type ProfileReport, profileReport } from '../../../config/profile-report.ts';
+import { type Threshold } from '../../../config/signal.ts';
+import { defined } from '../../../config/text/defined.ts';
+import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
+import {
+  type HiddenMemory,
+  type MemoryHeadroom,
+  memoryHeadroom,
+} from '../../decide/eviction/thresholds/memory-headroom.ts';
+import { Failure } from '../../exit.ts';
+import { configurationPaths, warnWithoutKubelet, withPodsFromApi } from '../../inputs/configuration.ts';
+import { kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
+import { machineOf, nodeObjectOf } from '../../inputs/machine.ts';
+import { type LoadContext, type NodeParams } from '../../inputs/params.ts';
+import { type InputRoot, loadRoot } from '../../inputs/root.ts';
+import { readNodeFacts } from '../../inputs/thresholds.ts';
+import { WatchedTaints } from '../../inputs/watched-taints.ts';
+import { type ConfigurationTexts } from '../../observe/files/configuration-files.ts';
+import { OversizedInput } from '../../observe/files/input-file.ts';
+import { readHiddenMemory } from '../../observe/node/own-memory.ts';
+import { type NodeRoot } from '../../observe/node/root.ts';
+import { checkInputs } from './inputs.ts';
+
+export interface ConfigReport {
+  readonly apiVersion: typeof API_VERSION;
+  readonly kind: 'ConfigReport';
+  readonly valid: boolean;
+  readonly errors: readonly Finding[];
+  readonly warnings: readonly Finding[];
+  /** What was taken from a wrapper or from the running kubelet; absent if nothing was. */
+  readonly notes?: readonly string[];
+  /** Absent if the version is unknown, in which case the default rules apply. */
+  readonly kubeletVersion?: VersionReport;
+  readonly effective?: EffectiveConfiguration;
+  /** Present with `effective`. */
+  readonly profile?: ProfileReport;
+  /** null: there is no hard memory threshold. Absent: not checked on a node. */
+  readonly memoryRoom?: MemoryHeadroom | null;
+}
+
+export interface EffectiveConfiguration {
+  readonly evictionThresholds: readonly Omit<Threshold, 'id'>[];
+  readonly evictionPressureTransitionPeriodMs: number;
+  readonly evictionMaxPodGracePeriodSeconds: number;
+  readonly memoryThrottlingFactor: number | null;
+  readonly memoryReservationPolicy: string;
+  readonly memoryQosGate: boolean;
+  readonly cgroupDriver: string;
+  readonly cgroupRoot: string;
+  readonly kubeReserved: Readonly<Record<string, string>>;
+  readonly systemReserved: Readonly<Record<string, string>>;
+  readonly enforceNodeAllocatable: readonly string[];
+  readonly staticPodPath: string | null;
+}
+
+interface VersionReport {
+  readonly rules: string;
+  readonly source: KubeletVersion['source'];
+  /** With this release's default; that of `effective` is true unless stated false. */
+  readonly memoryQosGate?: boolean;
+}
+
+interface CheckParams extends NodeParams {
+  /** The argument of `check FILE`. */
+  readonly path: string | undefined;
+}
+
+interface CheckResult {
+  readonly report: ConfigReport;
+  /** The files to watch for a change. */
+  readonly paths: readonly string[];
+}
+
+/** `nodeqos check`. Throws Failure 66 and 77 for unreadable files, and 69 for a cluster that does not answer. */
+export async function checkConfiguration(params: CheckParams, context: LoadContext): Promise<CheckResult> {
+  const { location, cluster, path } = params;
+  const root = location && (await loadRoot(location));
+  try {
+    const { files, nodeqos } = checkInputs(path, params.files, root);
+    const named = { ...params, files };
+    if (cluster === undefined) return checkFiles(named, nodeqos, root, context);
+    const { withNodeAndConfigz } = await import('../shared/from-cluster.ts');
+    return checkFiles(await withNodeAndConfigz(named, cluster, context), nodeqos, root, context);
+  } catch (error) {
+    if (!(error instanceof OversizedInput)) throw error;
+    const report = configReport({ errors: [error.finding], warnings: [] }, { errors: [], warnings: [] });
+    return {
+      report,
+      paths: [error.finding.file, ...configurationPaths(params, defaultSettings().kubeletConfiguration)],
+    };
+  }
+}
+
+function checkFiles(
+  params: NodeParams,
+  own: ConfigurationTexts,
+  root: InputRoot | undefined,
+  context: LoadContext,
+): CheckResult {
+  const nodeqosReading = readNodeQosConfiguration(own.main, own.dropIns);
+  const nodeqos = nodeqosReading.settings ?? defaultSettings();
+  const nodeObject = nodeObjectOf(params.machine, root?.captured);
+  const inputs = kubeletInputs(params.files, root, nodeqos, nodeObject);
+  warnWithoutKubelet(inputs, context);
+  const kubelet = readKubeletInputs(inputs, 'strict');
+  const driver = root && detectDriver(root.cgroups, kubelet.settings?.cgroupRoot ?? '/');
+  // The memory of a workstation on which a file is checked says nothing about the node that it is for.
+  const node = root?.kind === 'host' && driver === undefined ? undefined : root;
+  const missing =
+    node === undefined || driver === undefined || kubelet.settings === undefined
+      ? []
+      : missingCgroups(kubelet.settings, driver, node);
+  const facts = readNodeFacts({
+    root: node,
+    layout: cgroupLayout(driver ?? 'systemd', kubelet.settings?.cgroupRoot ?? '/'),
+    machine: machineOf(params.machine, node, nodeObject, root?.captured),
+    nodeqos: withPodsFromApi(nodeqos, root, context.env),
+    nodeObject,
+  });
+  const useless =
+    kubelet.settings === undefined ? [] : thresholdsBehindKubelet(kubelet.settings, nodeqos, facts);
+  const report = configReport(
+    { ...kubelet, warnings: [...kubelet.warnings, ...missing] },
+    {
+      ...nodeqosReading,
+      warnings: [
+        ...nodeqosReading.warnings,
+        ...(root === undefined ? [] : taintWarnings(nodeqos.taints, root, own)),
+        ...useless.map((one) => ({ ...one, file: own.main?.file ?? own.dropIns[0]?.file ?? 'nodeqos.yaml' })),
+      ],
+    },
+    node && readHiddenMemory(node),
+    facts,
+  );
+  return {
+    report: {
+      ...report,
+      kubeletVersion: inputs.version && versionReport(inputs.version, kubelet.settings),
+    },
+    paths: configurationPaths(params, inputs.paths),
+  };
+}
+
+function versionReport(version: KubeletVersion, settings: KubeletSettings | undefined): VersionReport {
+  const minor = rulesMinor(version);
+  const gate =
+    settings &&
+    (settings.memoryQosGateStatedTrue ?? (settings.memoryQosGate && isGateOn({}, 'MemoryQoS', minor)));
+  return { rules: `1.${minor}`, source: version.source, memoryQosGate: gate };
+}
+
+/** The kubelet creates no reserved cgroup, and does not start if one that it must enforce is missing. */
+function missingCgroups(
+  kubelet: KubeletSettings,
+  driver: CgroupDriver,
+  { cgroups }: NodeRoot,
+): readonly Finding[] {
+  const layout = cgroupLayout(driver, kubelet.cgroupRoot);
+  return (['kube', 'system'] as const).flatMap((owner) => {
+    const path = `${owner}ReservedCgroup` as const;
+    const cgroup = layout.reservedCgroup(kubelet[path] ?? '');
+    const isEnforced = kubelet.enforceNodeAllocatable.some((key) => key.startsWith(owner));
+    if (!isEnforced || cgroup === undefined || cgroups.readDirectory(cgroup).kind !== 'missing') return [];
+    return [
+      {
+        file: cgroups.nameOf(cgroup),
+        path,
+        message:
+          'this cgroup does not exist, and the kubelet does not start without it; create it or name another',
+      },
+    ];
+  });
+}
+
+/** A configuration can be valid before its Node file exists, but `run` does not start without it: hence a warning. */
+function taintWarnings(settings: TaintSettings, root: NodeRoot, own: ConfigurationTexts): readonly Finding[] {
+  const file = own.main?.file ?? own.dropIns.at(-1)?.file;
+  if (file === undefined) return [];
+  const taints = new WatchedTaints(settings, { root, nodeName: undefined });
+  try {
+    taints.first(0);
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    const message = `run will not start with it: ${error.message}`;
+    return [{ file, path: 'taints.node', message }];
+  }
+  return taints.warnings().map(({ message }) => ({ file, path: 'taints.extra', message }));
+}
+
+/** If nodeqos.yaml is invalid, the kubelet's files are read from their default paths. */
+function defaultSettings(): NodeQosSettings {
+  const { settings } = readNodeQosConfiguration(undefined, []);
+  if (settings === undefined) {
+    throw new Error('the configuration without any file has errors');
+  }
+  return settings;
+}
+
+/** The document of `check`: the findings of both configurations and, if they are valid, the effective settings. */
+export function configReport(
+  kubelet: KubeletReading,
+  nodeqos: NodeQosReading,
+  hidden?: HiddenMemory,
+  node: NodeFacts = { hasKubelet: true },
+): ConfigReport {
+  const errors = [...nodeqos.errors, ...kubelet.errors].map(ordered);
+  const warnings = [...nodeqos.warnings, ...kubelet.warnings].map(ordered);
+  const notes = defined({ notes: kubelet.notes?.length === 0 ? undefined : kubelet.notes });
+  const head = { apiVersion: API_VERSION, kind: 'ConfigReport' } as const;
+  if (kubelet.settings === undefined || nodeqos.settings === undefined) {
+    return { ...head, valid: false, errors, warnings, ...notes };
+  }
+  const thresholds = evictionThresholds(kubelet.settings, nodeqos.settings, node);
+  const room =
+    hidden === undefined ? {} : { memoryRoom: memoryHeadroom(thresholds, hidden, nodeqos.settings.eviction) };
+  return {
+    ...head,
+    valid: true,
+    errors,
+    warnings,
+    ...notes,
+    effective: effective(kubelet.settings, nodeqos.settings, thresholds),
+    profile: profileReport(kubelet.settings, nodeqos.settings, nodeqos.statedAt),
+    ...room,
+  };
+}
+
+/** Fixes the order of the fields in the output. */
+function ordered({ file, line, column, path, message }: Finding): Finding {
+  return {
+    file,
+    line,
+    column,
+    path,
+    message,
+  };
+}
+
+function effective(
+  kubelet: KubeletSettings,
+  nodeqos: NodeQosSettings,
+  thresholds: readonly Threshold[],
+): EffectiveConfiguration {
+  const policy = memoryQosPolicy(kubelet, nodeqos);
+  return {
+    evictionThresholds: thresholds.map(
+      ({ signal, type, value, gracePeriodMs, minReclaim, derived, basis }) => ({
+        signal,
+        type,
+        value,
+        gracePeriodMs,
+        minReclaim,
+        derived,
+        basis,
+      }),
+    ),
+    evictionPressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),
+    evictionMaxPodGracePeriodSeconds: maxPodGracePeriodSeconds(kubelet, nodeqos),
+    memoryThrottlingFactor: policy.memoryThrottlingFactor,
+    memoryReservationPolicy: policy.memoryReservationPolicy,
+    memoryQosGate: kubelet.memoryQosGate,
+    cgroupDriver: kubelet.cgroupDriver,
+    cgroupRoot: kubelet.cgroupRoot,
+    kubeReserved: quantities(kubelet.kubeReserved),
+    systemReserved: quantities(kubelet.systemReserved),
+    enforceNodeAllocatable: kubelet.enforceNodeAllocatable,
+    staticPodPath: kubelet.staticPodPath,
+  };
+}
+
+function quantities(amounts: ReadonlyMap<string, Quantity>): Readonly<Record<string, string>> {
+  return Object.fromEntries([...amounts].map(([name, amount]) => [name, formatQuantity(amount)]));
+}

@@ -1,0 +1,211 @@
+import { formatFinding } from '../../../config/finding.ts';
+import { rulesMinor } from '../../../config/kubelet/version.ts';
+import { formatDuration } from '../../../config/numbers/duration.ts';
+import { type ProfileSetting } from '../../../config/profile-report.ts';
+import { watchFiles } from '../../../config/watch.ts';
+import { defineCommand } from '../../cli/console/command.ts';
+import {
+  CLUSTER_OPTIONS,
+  CONFIGURATION_OPTIONS,
+  MACHINE_OPTIONS,
+  OUTPUT_OPTIONS,
+  POD_OPTIONS,
+  ROOT_OPTIONS,
+} from '../../cli/options.ts';
+import { type NodeArguments, nodeParams } from '../../cli/parse-params.ts';
+import { headroomRemedy, headroomText } from '../../decide/eviction/thresholds/memory-headroom.ts';
+import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import { type Io, interruptibly } from '../../io.ts';
+import { visible } from '../../text/visible.ts';
+import { basisSentences } from '../shared/basis-text.rules.ts';
+import { drawTable, type OutputFormat, printDocument, thresholdAmountText } from '../shared/print.ts';
+import { type ConfigReport, checkConfiguration, type EffectiveConfiguration } from './check.ts';
+
+interface CheckArguments extends NodeArguments {
+  readonly file: string | undefined;
+  readonly output: OutputFormat;
+  readonly watch: boolean;
+}
+
+export const checkCommand = defineCommand({
+  signature: 'check [file]',
+  summary: 'Validate the configurations and show the effective settings',
+  positionals: {
+    file: {
+      type: 'string',
+      describe:
+        "A kubelet configuration, a directory of its drop-ins, or a nodeqos.yaml [default: this node's]",
+    },
+  },
+  options: {
+    ...CLUSTER_OPTIONS,
+    'from-cluster': {
+      ...CLUSTER_OPTIONS['from-cluster'],
+      describe: 'Name of a node whose Node and kubelet configuration are fetched with kubectl; only reads',
+    },
+    ...ROOT_OPTIONS,
+    ...CONFIGURATION_OPTIONS,
+    node: { ...MACHINE_OPTIONS.node, describe: 'A v1 Node, for its kubelet version' },
+    'node-name': POD_OPTIONS['node-name'],
+    ...OUTPUT_OPTIONS,
+    watch: {
+      type: 'boolean',
+      default: false,
+      describe: 'Check again whenever a file changes, until interrupted',
+    },
+  },
+  run: check,
+});
+
+/** Returns 0 if both configurations are valid, else 1. Throws Failure 66 and 77 for unreadable files. */
+async function check(args: CheckArguments, io: Io): Promise<ExitStatus> {
+  if (args.watch && args.fromCluster !== undefined)
+    throw new Failure(EXIT.usage, '--watch follows files, and cannot be combined with --from-cluster');
+  const first = await checkOnce(args, io);
+  if (!args.watch) {
+    return first.status;
+  }
+  let { status } = first;
+  let running = Promise.resolve();
+  io.signals?.catch();
+  await watchFiles(
+    first.paths,
+    () => {
+      running = running.then(async () => {
+        status = await checkAgain(args, io);
+      });
+    },
+    io.readerGone === undefined ? io.signal : AbortSignal.any([io.signal, io.readerGone]),
+    (why) => {
+      io.warn(`changes are noticed only by polling, once a second: ${why}`);
+    },
+  );
+  await running;
+  return status;
+}
+
+async function checkOnce(
+  args: CheckArguments,
+  io: Io,
+): Promise<{ readonly status: ExitStatus; readonly paths: readonly string[] }> {
+  const { report, paths } = await checkConfiguration({ ...nodeParams(args), path: args.file }, io);
+  printDocument(io, args.output, report, () => configReportText(report));
+  return { status: report.valid ? EXIT.ok : EXIT.no, paths };
+}
+
+/** A deleted file does not end the watch: it may come back. */
+async function checkAgain(args: CheckArguments, io: Io): Promise<ExitStatus> {
+  try {
+    return (await interruptibly(io, () => checkOnce(args, io))).status;
+  } catch (error) {
+    if (error instanceof Failure) {
+      io.err(`nodeqos: ${error.message}\n`);
+      return error.status;
+    }
+    throw error;
+  }
+}
+
+/** The findings, then the effective settings. */
+export function configReportText(report: ConfigReport): string {
+  const findings = [
+    ...[...(report.notes ?? []), ...versionNotes(report)].map((note) => `note: ${visible(note)}\n`),
+    ...report.errors.map((finding) => `error: ${visible(formatFinding(finding))}\n`),
+    ...report.warnings.map((finding) => `warning: ${visible(formatFinding(finding))}\n`),
+  ];
+  const verdict = report.valid ? 'The configuration is valid.\n' : 'The configuration is not valid.\n';
+  const { effective, kubeletVersion } = report;
+  const shown = effective && {
+    ...effective,
+    memoryQosGate: kubeletVersion?.memoryQosGate ?? effective.memoryQosGate,
+  };
+  const meaning =
+    shown === undefined
+      ? ''
+      : `\n${effectiveText(shown)}${kubeletVersion === undefined ? ASSUMED_VERSION : ''}`;
+  return `${findings.join('')}${findings.length === 0 ? '' : '\n'}${verdict}${meaning}${profileLines(report)}${headroomLines(report)}`;
+}
+
+const ASSUMED_VERSION = `\nDefaults are those of kubelet 1.${rulesMinor(undefined)}; for another, give --kubelet-version or --node.\n`;
+const VERSION_SOURCES = { option: '--kubelet-version', node: 'the Node', process: 'the running kubelet' };
+
+function versionNotes({ kubeletVersion: version }: ConfigReport): readonly string[] {
+  return version === undefined
+    ? []
+    : [`checked as kubelet ${version.rules} (from ${VERSION_SOURCES[version.source]})`];
+}
+
+function profileLines({ profile }: ConfigReport): string {
+  if (profile === undefined) return '';
+  if (profile.name === 'kubelet')
+    return "\nProfile kubelet: the kubelet's own values and rules. For the recommended ones, add --profile protect.\n";
+  const rows = profile.settings.map((setting) => [
+    setting.key,
+    String(setting.value ?? 'none'),
+    origin(setting),
+  ]);
+  return `\nProfile ${profile.name}:\n${drawTable(['KEY', 'VALUE', 'FROM'], rows)}\nMost nodes need no other setting than this profile. nodeqos advise tells whether the reservations fit.\n`;
+}
+
+function origin({ key, source, value, profileValue, file, line, needs }: ProfileSetting): string {
+  if (source === 'profile' && key === 'loop.pollMemory') return 'either profile';
+  // Only a stated mode covers the values of other writers too.
+  if (source === 'profile')
+    return key === 'stuckContainers.mode' ? "the profile, for nodeqos' own values" : 'the profile';
+  if (source === 'withheld') return `${String(profileValue)} needs ${needs ?? ''}`;
+  const place = source === 'kubelet' ? 'the kubelet' : [file, line].join(':');
+  return value === profileValue ? place : `${place}, overrides ${String(profileValue)}`;
+}
+
+function headroomLines({ memoryRoom: headroom }: ConfigReport): string {
+  if (headroom === undefined || headroom === null) return '';
+  const remedy = headroomRemedy(headroom);
+  return `\nOn this node ${headroomText(headroom).replaceAll('; ', ';\n')}.\n${remedy === undefined ? '' : `That is too little: ${remedy}.\n`}`;
+}
+
+function effectiveText(configuration: EffectiveConfiguration): string {
+  const rows = configuration.evictionThresholds.map((threshold) => [
+    threshold.signal,
+    threshold.type,
+    thresholdAmountText(threshold.value, threshold.signal),
+    threshold.type === 'soft' ? formatDuration(threshold.gracePeriodMs) : '-',
+    threshold.minReclaim === null ? '-' : thresholdAmountText(threshold.minReclaim, threshold.signal),
+    threshold.derived ? 'copy of memory.available' : threshold.basis === undefined ? '' : 'from the profile',
+  ]);
+  const thresholds =
+    rows.length === 0
+      ? 'No eviction thresholds: nothing is evicted under pressure.\n'
+      : drawTable(['SIGNAL', 'TYPE', 'BELOW', 'GRACE', 'MIN RECLAIM', ''], rows, { right: [2] });
+  const reasons = basisSentences(configuration.evictionThresholds).map(
+    (text) => `\n${text.replaceAll('. ', '.\n')}\n`,
+  );
+  return `${thresholds}${reasons.join('')}\n${drawTable(['SETTING', 'VALUE'], settingRows(configuration))}`;
+}
+
+function settingRows(configuration: EffectiveConfiguration): readonly (readonly string[])[] {
+  const { memoryThrottlingFactor, staticPodPath } = configuration;
+  return [
+    ['pressure transition period', formatDuration(configuration.evictionPressureTransitionPeriodMs)],
+    ['longest grace of a soft eviction', `${configuration.evictionMaxPodGracePeriodSeconds}s`],
+    [
+      'memory throttling factor',
+      memoryThrottlingFactor === null ? 'none, so no memory.high' : String(memoryThrottlingFactor),
+    ],
+    ['memory reservation policy', configuration.memoryReservationPolicy],
+    ['MemoryQoS gate', configuration.memoryQosGate ? 'on' : 'off'],
+    ['configured cgroup driver', configuration.cgroupDriver],
+    ['cgroup root', configuration.cgroupRoot],
+    ['kube-reserved', recordText(configuration.kubeReserved)],
+    ['system-reserved', recordText(configuration.systemReserved)],
+    ['enforced allocatable', configuration.enforceNodeAllocatable.join(', ') || 'none'],
+    ['static pods', staticPodPath ?? 'none'],
+  ];
+}
+
+function recordText(record: Readonly<Record<string, string>>): string {
+  return (
+    Object.entries(record)
+      .map(([name, amount]) => `${name} ${amount}`)
+      .join(', ') || 'none'
+  );
+}

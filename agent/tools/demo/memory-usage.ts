@@ -1,0 +1,146 @@
+import { MIB } from '../../../config/numbers/bytes.ts';
+import { parseQuantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
+import { type Parsed, parsed, refused } from '../../../config/result.ts';
+import {
+  asRecord,
+  asString,
+  type PlainRecord,
+  type PlainValue,
+  typeName,
+  valueAt,
+} from '../../../config/text/plain-value.ts';
+
+/** What a cgroup uses, all in bytes; `current` also holds what is neither anonymous nor file: kernel memory. */
+export interface MemoryUsage {
+  readonly currentBytes: bigint;
+  readonly anonBytes: bigint;
+  readonly fileBytes: bigint;
+  readonly inactiveFileBytes: bigint;
+}
+
+export const NO_USAGE: MemoryUsage = {
+  currentBytes: 0n,
+  anonBytes: 0n,
+  fileBytes: 0n,
+  inactiveFileBytes: 0n,
+};
+
+const PAGE_BYTES = 4096n;
+
+/** The sum, as a parent's counters include its children's. */
+export function addUsage(a: MemoryUsage, b: MemoryUsage): MemoryUsage {
+  return {
+    currentBytes: a.currentBytes + b.currentBytes,
+    anonBytes: a.anonBytes + b.anonBytes,
+    fileBytes: a.fileBytes + b.fileBytes,
+    inactiveFileBytes: a.inactiveFileBytes + b.inactiveFileBytes,
+  };
+}
+
+/** A usage whose parts are whole pages, as the kernel counts them. */
+export function usageOf(anonBytes: bigint, fileBytes: bigint, kernelBytes: bigint): MemoryUsage {
+  const anon = wholePages(anonBytes);
+  const file = wholePages(fileBytes);
+  return {
+    currentBytes: anon + file + wholePages(kernelBytes),
+    anonBytes: anon,
+    fileBytes: file,
+    inactiveFileBytes: wholePages((file * 6n) / 10n),
+  };
+}
+
+/** A share of the request, chosen by `percentile` (0 to 99), at most 90% of the limit; a few dozen MiB without a request. */
+export function plausibleUsage(
+  requestBytes: bigint,
+  limitBytes: bigint | null,
+  percentile: bigint,
+): MemoryUsage {
+  const wanted =
+    requestBytes > 0n ? (requestBytes * (40n + (percentile * 7n) / 10n)) / 100n : (24n + percentile) * MIB;
+  const cap = limitBytes === null ? wanted : (limitBytes * 9n) / 10n;
+  const total = wanted < cap ? wanted : cap;
+  return usageOf((total * 68n) / 100n, (total * 28n) / 100n, (total * 4n) / 100n);
+}
+
+/** Rounds down to whole pages. */
+export function wholePages(bytes: bigint): bigint {
+  return bytes - (bytes % PAGE_BYTES);
+}
+
+const FIELDS = ['current', 'anon', 'file', 'inactiveFile'] as const;
+
+/** Usage by `namespace/pod/container`. */
+export type UsageByContainer = ReadonlyMap<string, MemoryUsage>;
+
+/**
+ * Parses a map of `namespace/pod/container` to `{current, anon, file, inactiveFile}` quantities. Defaults: current is anon
+ * + file, anon is current - file, inactiveFile is half of file. Rejects, naming the key, an unknown field, an invalid
+ * quantity, and parts that exceed their total.
+ */
+export function readUsage(value: PlainValue): Parsed<UsageByContainer> {
+  const record = asRecord(value);
+  if (record === undefined) {
+    return refused(`expected a map of namespace/pod/container to usage, found ${typeName(value)}`);
+  }
+  const usage = new Map<string, MemoryUsage>();
+  for (const [key, entry] of Object.entries(record)) {
+    if (key.split('/').length !== 3) {
+      return refused(`${key}: expected namespace/pod/container`);
+    }
+    const one = readEntry(entry);
+    if (!one.ok) {
+      return refused(`${key}: ${one.message}`);
+    }
+    usage.set(key, one.value);
+  }
+  return parsed(usage);
+}
+
+function readEntry(value: PlainValue): Parsed<MemoryUsage> {
+  const record = asRecord(value);
+  const unknown = Object.keys(record ?? {}).find((key) => !(FIELDS as readonly string[]).includes(key));
+  if (record === undefined || unknown !== undefined) {
+    const found = unknown === undefined ? typeName(value) : `the field ${unknown}`;
+    return refused(`expected a map with ${FIELDS.join(', ')}, found ${found}`);
+  }
+  const amounts = new Map<string, bigint>();
+  for (const field of FIELDS) {
+    const bytes = readBytes(record, field);
+    if (!bytes.ok) {
+      return bytes;
+    }
+    if (bytes.value !== undefined) {
+      amounts.set(field, bytes.value);
+    }
+  }
+  return complete(amounts);
+}
+
+function complete(amounts: ReadonlyMap<string, bigint>): Parsed<MemoryUsage> {
+  const current = amounts.get('current');
+  const fileBytes = amounts.get('file') ?? 0n;
+  const anonBytes = amounts.get('anon') ?? (current ?? fileBytes) - fileBytes;
+  const currentBytes = current ?? anonBytes + fileBytes;
+  const inactiveFileBytes = amounts.get('inactiveFile') ?? wholePages(fileBytes / 2n);
+  if (anonBytes < 0n || anonBytes + fileBytes > currentBytes) {
+    return refused('anon and file together are more than current');
+  }
+  if (inactiveFileBytes > fileBytes) {
+    return refused('inactiveFile is more than file');
+  }
+  return parsed({ currentBytes, anonBytes, fileBytes, inactiveFileBytes });
+}
+
+function readBytes(record: PlainRecord, field: string): Parsed<bigint | undefined> {
+  const value = valueAt(record, field);
+  if (value === undefined) {
+    return parsed(undefined);
+  }
+  const text = typeof value === 'number' || typeof value === 'bigint' ? String(value) : asString(value);
+  const quantity = text === undefined ? undefined : parseQuantity(text);
+  if (quantity?.ok !== true) {
+    return refused(`${field}: ${quantity?.message ?? `expected a quantity, found ${typeName(value)}`}`);
+  }
+  const bytes = quantityToInteger(quantity.value);
+  return bytes < 0n ? refused(`${field}: a usage is not below 0`) : parsed(wholePages(bytes));
+}

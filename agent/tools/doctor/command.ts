@@ -1,0 +1,141 @@
+import { API_VERSION } from '../../../config/api-version.ts';
+import { defineCommand } from '../../cli/console/command.ts';
+import { wrapText } from '../../cli/console/wrap.ts';
+import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from '../../cli/options.ts';
+import { onNodeParams } from '../../cli/parse-params.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { visible } from '../../text/visible.ts';
+import { printDocument } from '../shared/print.ts';
+import { gatherFacts } from './gather.ts';
+import {
+  CHECK_GROUPS,
+  type CheckGroup,
+  type CheckState,
+  type DoctorCheck,
+  type DoctorFeature,
+} from './rules/check.ts';
+import { type DoctorReport, doctorReport, firstBlocker } from './rules/report.ts';
+
+export const doctorCommand = defineCommand({
+  signature: 'doctor',
+  summary: 'Diagnose a node and report which features of nodeqos will work',
+  positionals: {},
+  options: {
+    ...ROOT_OPTIONS,
+    ...CONFIGURATION_OPTIONS,
+    ...MACHINE_OPTIONS,
+    'node-name': { type: 'string', requiresArg: true, describe: 'The name of this node in its cluster' },
+    ...OUTPUT_OPTIONS,
+  },
+  run: async (args, io) => {
+    const report = doctorReport(await gatherFacts(onNodeParams(args), io.env));
+    printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'DoctorReport', ...report }, () =>
+      doctorTable(report, {
+        columns: io.columns,
+        inColour: io.isTerminal && (io.env['NO_COLOR'] ?? '') === '',
+      }),
+    );
+    const blocker = firstBlocker(report.checks);
+    if (blocker === undefined) return EXIT.ok;
+    throw new Failure(
+      EXIT.unavailable,
+      `nodeqos cannot do its work here: ${blocker.title}: ${blocker.found}; ${blocker.remedy ?? 'nothing helps'}`,
+    );
+  },
+});
+
+/** How a report is shown. */
+export interface DoctorView {
+  readonly columns: number;
+  readonly inColour: boolean;
+}
+
+const MAX_COLUMNS = 100;
+const HEADINGS: Readonly<Record<CheckGroup, string>> = {
+  kernel: 'Kernel and machine',
+  cgroup: 'Cgroups',
+  pressure: 'Memory pressure',
+  systemd: 'Driver and systemd',
+  kubelet: 'Kubelet',
+  runtime: 'Container runtime',
+  writers: 'Who else writes limits or ends processes',
+  nodeqos: 'nodeqos itself',
+};
+
+type Colour = 'green' | 'yellow' | 'red' | 'grey' | 'bold';
+
+const CODES: Readonly<Record<Colour, string>> = {
+  green: '32',
+  yellow: '33',
+  red: '31',
+  grey: '90',
+  bold: '1',
+};
+const COLOUR_OF: Readonly<Record<CheckState | DoctorFeature['works'], Colour>> = {
+  ok: 'green',
+  yes: 'green',
+  warning: 'yellow',
+  partly: 'yellow',
+  missing: 'red',
+  no: 'red',
+  'not-known': 'grey',
+};
+
+/** `not-known` plus one space; the longest title plus two. */
+const STATE_WIDTH = 10;
+const TITLE_WIDTH = 30;
+const MIN_TEXT_COLUMNS = 24;
+
+/** The features that will work, then the checks by group, with consequence and remedy under each that is not ok. */
+export function doctorTable({ checks, works, summary }: DoctorReport, view: DoctorView): string {
+  const { ok, warning, missing, notKnown } = summary;
+  const groups = CHECK_GROUPS.map((group) => [
+    heading(HEADINGS[group], view),
+    ...checks.filter((check) => check.group === group).flatMap((check) => checkLines(check, view)),
+  ]);
+  const verdict = [
+    heading('What will work', view),
+    ...works.flatMap(({ works: how, title, because }) => row(how, title, because, view)),
+  ];
+  const counts = `${checks.length} checks: ${ok} ok, ${warning} with a warning, ${missing} missing, ${notKnown} not known`;
+  return `${[verdict, ...groups, [counts]].map((lines) => lines.join('\n')).join('\n\n')}\n`;
+}
+
+function checkLines(check: DoctorCheck, view: DoctorView): readonly string[] {
+  const { state, title, found, consequence, remedy } = check;
+  const margin = ' '.repeat(STATE_WIDTH + 2);
+  return [
+    ...row(state, title, found, view),
+    ...(consequence === null ? [] : hanging(`${margin}why: `, consequence, view)),
+    ...(remedy === null ? [] : hanging(`${margin}do:  `, remedy, view)),
+  ];
+}
+
+function row(
+  state: CheckState | DoctorFeature['works'],
+  title: string,
+  text: string,
+  view: DoctorView,
+): readonly string[] {
+  const [first = '', ...rest] = hanging(
+    `  ${state.padEnd(STATE_WIDTH)}${title.padEnd(TITLE_WIDTH)}`,
+    text,
+    view,
+  );
+  return [first.replace(state, coloured(state, COLOUR_OF[state], view)), ...rest];
+}
+
+/** Wraps a text after `head` with a hanging indent. */
+function hanging(head: string, text: string, { columns }: DoctorView): readonly string[] {
+  const width = Math.max(Math.min(columns, MAX_COLUMNS) - head.length, MIN_TEXT_COLUMNS);
+  const lines = wrapText(visible(text), width).split('\n');
+  return lines.map((line, index) => `${index === 0 ? head : ' '.repeat(head.length)}${line}`);
+}
+
+function heading(text: string, view: DoctorView): string {
+  return coloured(text.toUpperCase(), 'bold', view);
+}
+
+function coloured(text: string, colour: Colour, { inColour }: DoctorView): string {
+  return inColour ? `\u001b[${CODES[colour]}m${text}\u001b[0m` : text;
+}

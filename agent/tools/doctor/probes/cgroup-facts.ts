@@ -1,0 +1,108 @@
+import type { FileTree } from '../../../../cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '../../../../cgroup/tree/layout.ts';
+import { parseLimit } from '../../../../cgroup/tree/memory-files.ts';
+import {
+  cgroup2Fault,
+  cgroup2MountAt,
+  isNestedRoot,
+  type Mount,
+  memoryIsOnV1,
+  parseMounts,
+} from '../../../observe/node/cgroup2.ts';
+import { cgroupMountPoint } from '../../../observe/node/machine.ts';
+import type { NodeRoot } from '../../../observe/node/root.ts';
+import { findStrayProcesses } from '../../../observe/pods/stray-processes.ts';
+import type { AncestorProtection, CgroupFacts, CgroupFile, CgroupLevel, Hierarchy } from '../rules/facts.ts';
+import { writeAccessError } from './access.ts';
+import { countPlacements } from './placements.ts';
+
+/** The cgroup v2 facts of a root. `overrides`: this user has CAP_DAC_OVERRIDE. Throws nothing. */
+export function cgroupFacts(root: NodeRoot, layout: CgroupLayout, overrides: boolean): CgroupFacts {
+  const { cgroups } = root;
+  const { kubepods } = layout;
+  const read = root.files.readFile('proc/mounts');
+  const mounts = read.kind === 'read' ? parseMounts(read.text) : undefined;
+  const mount = mounts && cgroup2MountAt(mounts, cgroupMountPoint(root));
+  const rootRead = cgroups.readFile('cgroup.controllers');
+  return {
+    mountPoint: cgroups.nameOf(''),
+    hierarchy: mounts && hierarchyOf(mounts, mount),
+    options: mount?.options,
+    fault: cgroup2Fault(root)?.message,
+    rootRead: rootRead.kind === 'failed' ? { code: rootRead.code } : rootRead.kind,
+    isNested: isNestedRoot(cgroups),
+    levels: levelsOf(cgroups, layout),
+    kubepods,
+    files: rootRead.kind === 'read' ? filesOf(root, kubepods) : {},
+    limitWrite: limitWrite(root, kubepods, overrides),
+    ancestors: layout.ancestors.map((cgroup) => protectionOf(cgroups, cgroup)),
+    stray: findStrayProcesses(cgroups),
+    placements: countPlacements(cgroups, layout),
+  };
+}
+
+function hierarchyOf(mounts: readonly Mount[], mount: Mount | undefined): Hierarchy {
+  if (memoryIsOnV1(mounts)) return mounts.some(({ type }) => type === 'cgroup2') ? 'hybrid' : 'v1';
+  return mount === undefined ? 'none' : 'unified';
+}
+
+function levelsOf(
+  tree: FileTree,
+  { ancestors, kubepods, burstable, besteffort }: CgroupLayout,
+): readonly CgroupLevel[] {
+  return [
+    levelOf(tree, '', 'root'),
+    ...ancestors.map((cgroup) => levelOf(tree, cgroup, 'above')),
+    levelOf(tree, kubepods, 'kubepods'),
+    ...[burstable, besteffort].map((cgroup) => levelOf(tree, cgroup, 'tier')),
+  ];
+}
+
+function levelOf(tree: FileTree, cgroup: string, role: CgroupLevel['role']): CgroupLevel {
+  const prefix = cgroup === '' ? '' : `${cgroup}/`;
+  return {
+    cgroup,
+    role,
+    isThere: tree.readDirectory(cgroup).kind !== 'missing',
+    controllers: wordsOf(tree, `${prefix}cgroup.controllers`),
+    subtreeControl: wordsOf(tree, `${prefix}cgroup.subtree_control`),
+  };
+}
+
+function wordsOf(tree: FileTree, path: string): readonly string[] | undefined {
+  const read = tree.readFile(path);
+  return read.kind === 'read' ? read.text.split(/\s+/).filter((word) => word !== '') : undefined;
+}
+
+const FILES: readonly CgroupFile[] = ['cgroup.kill', 'cgroup.freeze', 'memory.reclaim', 'memory.peak'];
+
+/** Checked in kubepods, or any other non-root cgroup. Unknown for a capture, which omits some cgroup files. */
+function filesOf({ cgroups, capture }: NodeRoot, kubepods: string): CgroupFacts['files'] {
+  if (capture !== undefined) return {};
+  const here = cgroups.readDirectory(kubepods);
+  const top = here.kind === 'read' ? undefined : cgroups.readDirectory('');
+  const [first] = top?.kind === 'read' ? top.directories : [];
+  const listed = here.kind === 'read' || first === undefined ? here : cgroups.readDirectory(first);
+  if (listed.kind !== 'read' || listed.files.length === 0) return {};
+  return Object.fromEntries(FILES.map((file) => [file, listed.files.includes(file)]));
+}
+
+/** Undefined if there is no pods' cgroup, or none that anything could be written to. */
+function limitWrite(
+  { cgroupMountPath, capture }: NodeRoot,
+  kubepods: string,
+  overrides: boolean,
+): CgroupFacts['limitWrite'] {
+  if (cgroupMountPath === undefined || capture !== undefined) return undefined;
+  const code = writeAccessError(`${cgroupMountPath}/${kubepods}/memory.low`, overrides);
+  if (code === undefined) return 'allowed';
+  return code === 'ENOENT' || code === 'ENOTDIR' ? undefined : { code };
+}
+
+function protectionOf(tree: FileTree, cgroup: string): AncestorProtection {
+  const limit = (file: string): bigint | 'max' | undefined => {
+    const read = tree.readFile(`${cgroup}/${file}`);
+    return read.kind === 'read' ? parseLimit(read.text) : undefined;
+  };
+  return { cgroup, min: limit('memory.min'), low: limit('memory.low') };
+}

@@ -1,0 +1,103 @@
+import { closeSync } from 'node:fs';
+import type { FileTree } from '../../../../cgroup/tree/file-tree.ts';
+import { parsePressure } from '../../../../cgroup/tree/parse.ts';
+import { isNative, type Native, type NativeUnavailable } from '../../../native/native.ts';
+import type { MachineObservation } from '../../../observe/node/machine.ts';
+import type { NodeRoot } from '../../../observe/node/root.ts';
+import { PRESSURE_TRIGGERS } from '../../../observe/wake/psi.ts';
+import type { KernelFacts, PressureFacts } from '../rules/facts.ts';
+
+export interface KernelFactsInputs {
+  readonly machine: MachineObservation;
+  /** `--page-size` was given. */
+  readonly isPageSizeGiven: boolean;
+  readonly native: Native | NativeUnavailable;
+}
+
+/** The kernel facts of a root. pidfds are probed only on the host, against this process. Throws nothing. */
+export function kernelFacts(
+  root: NodeRoot,
+  { machine, isPageSizeGiven, native }: KernelFactsInputs,
+): KernelFacts {
+  const isSeen = root.kind === 'host' || root.capture !== undefined;
+  const isKnown =
+    isPageSizeGiven || (isSeen && machine.warnings.every(({ code }) => code !== 'page-size-unknown'));
+  return {
+    release: machine.kernelRelease,
+    memoryCapacityBytes: machine.memoryCapacityBytes,
+    nesting: machine.nesting,
+    pageSizeBytes: isKnown ? machine.pageSizeBytes : undefined,
+    swapTotalBytes: readSwapTotal(root.files),
+    pidfd: root.kind === 'host' && isNative(native) ? tryPidfd(native) : undefined,
+  };
+}
+
+function readSwapTotal(files: FileTree): bigint | undefined {
+  const read = files.readFile('proc/meminfo');
+  const [, kibibytes] = (read.kind === 'read' ? /^SwapTotal:\s+(\d+) kB\s*$/m.exec(read.text) : null) ?? [];
+  return kibibytes === undefined ? undefined : BigInt(kibibytes) * 1024n;
+}
+
+function tryPidfd(native: Native): Exclude<KernelFacts['pidfd'], undefined> {
+  const opened = native.pidfdOpen(process.pid);
+  if (!opened.ok) return { code: opened.code };
+  closeSync(opened.value);
+  return 'works';
+}
+
+const FILE = 'proc/pressure/memory';
+
+/**
+ * The PSI facts of a root. On the host a harmless trigger is armed on /proc/pressure/memory and disarmed at once; nothing
+ * is written to a cgroup. Throws nothing.
+ */
+export function pressureFacts(
+  { kind, files }: NodeRoot,
+  release: string | undefined,
+  native: Native | NativeUnavailable,
+): PressureFacts {
+  const memory = memoryPressure(files);
+  const canTry = kind === 'host' && memory === 'read' && isNative(native);
+  return {
+    memory,
+    file: files.nameOf(FILE),
+    bootOption: bootOption(files),
+    built: release === undefined ? undefined : builtWith(files, release),
+    trigger: canTry ? tryTriggers(native, files.nameOf(FILE)) : undefined,
+  };
+}
+
+/** An unparsable file counts as unreadable. */
+function memoryPressure(files: NodeRoot['files']): PressureFacts['memory'] {
+  const read = files.readFile(FILE);
+  if (read.kind === 'missing') return 'missing';
+  if (read.kind === 'failed') return { code: read.code };
+  return parsePressure(read.text) === undefined ? { code: 'EINVAL' } : 'read';
+}
+
+function bootOption(files: NodeRoot['files']): string | undefined {
+  const read = files.readFile('proc/cmdline');
+  return read.kind === 'read' ? /(?:^|\s)psi=(\S+)/.exec(read.text)?.[1] : undefined;
+}
+
+/** Distributions put the configuration of a kernel beside it. */
+function builtWith(files: NodeRoot['files'], release: string): PressureFacts['built'] {
+  const read = files.readFile(`boot/config-${release}`);
+  if (read.kind !== 'read') return undefined;
+  if (!/^CONFIG_PSI=y$/m.test(read.text)) return 'no';
+  return /^CONFIG_PSI_DEFAULT_DISABLED=y$/m.test(read.text) ? 'off-by-default' : 'on';
+}
+
+function tryTriggers(native: Native, path: string): Exclude<PressureFacts['trigger'], undefined> {
+  let code = '';
+  for (const { trigger, windowSeconds } of PRESSURE_TRIGGERS) {
+    const armed = native.armPressureTrigger(path, trigger, () => undefined);
+    if (armed.ok) {
+      armed.value.disarm();
+      return { windowSeconds };
+    }
+    ({ code } = armed);
+    if (code !== 'EINVAL') break;
+  }
+  return { code };
+}

@@ -1,0 +1,91 @@
+import { ownPidNamespace } from '../../../../cgroup/disk/lock-owner.ts';
+import type { FileTree } from '../../../../cgroup/tree/file-tree.ts';
+import { parseProcs } from '../../../../cgroup/tree/parse.ts';
+import type { NodeRoot } from '../../../observe/node/root.ts';
+import { byText } from '../../../text/ordered-by.ts';
+import type { OtherAgent } from '../rules/facts.ts';
+
+/** One process of this machine. */
+export interface ProcessInfo {
+  readonly pid: number;
+  /** At most 15 characters (proc_pid_comm(5)). */
+  readonly comm: string;
+  /** Empty if it is a kernel thread's, or may not be read. */
+  readonly argv: readonly string[];
+}
+
+/** The visible processes, and whether the list is complete. */
+export interface ProcessList {
+  readonly processes: readonly ProcessInfo[];
+  readonly isWhole: boolean;
+}
+
+/** The inode of the PID namespace that a machine starts with (linux/proc_ns.h: PROC_PID_INIT_INO). */
+const FIRST_NAMESPACE = 'pid:[4026531836]';
+
+/** The processes in /proc, by ascending PID. The list is incomplete in a PID namespace or with hidepid. Throws nothing. */
+export function listProcesses(files: NodeRoot['files'], namespace = ownPidNamespace()): ProcessList {
+  const listed = files.readDirectory('proc');
+  const pids = listed.kind === 'read' ? parseProcs(listed.directories.join('\n')) : [];
+  const processes = pids.flatMap((pid) => {
+    const comm = files.readFile(`proc/${pid}/comm`);
+    if (comm.kind !== 'read') return [];
+    const line = files.readFile(`proc/${pid}/cmdline`);
+    const argv = line.kind === 'read' ? line.text.split('\0').filter((word) => word !== '') : [];
+    return [{ pid, comm: comm.text.trim(), argv }];
+  });
+  return { processes, isWhole: namespace === FIRST_NAMESPACE && pids.includes(1) };
+}
+
+/** The PIDs of `nodeqos run`, ascending, recognised by the program name among the first arguments. */
+export function runningNodeqos(processes: readonly ProcessInfo[]): readonly number[] {
+  return processes
+    .filter(({ argv }) => {
+      const program = argv.slice(0, 3).findIndex((word) => /(?:^|\/)nodeqos(?:\.mjs)?$/.test(word));
+      return program >= 0 && argv[program + 1] === 'run';
+    })
+    .map(({ pid }) => pid);
+}
+
+type Known = Omit<OtherAgent, 'where'> & { readonly comm: string };
+
+/** Userspace OOM killers and agents that write pod memory limits; `comm` is cut to 15 characters. */
+const KNOWN: readonly Known[] = [
+  { name: 'earlyoom', comm: 'earlyoom', does: 'kills' },
+  { name: 'nohang', comm: 'nohang', does: 'kills' },
+  { name: 'oomd', comm: 'oomd', does: 'kills' },
+  { name: 'bustd', comm: 'bustd', does: 'kills' },
+  { name: 'low-memory-monitor', comm: 'low-memory-moni', does: 'kills' },
+  { name: 'koordlet', comm: 'koordlet', does: 'limits' },
+  { name: 'katalyst-agent', comm: 'katalyst-agent', does: 'limits' },
+  { name: 'crane-agent', comm: 'crane-agent', does: 'limits' },
+  { name: 'vc-agent', comm: 'vc-agent', does: 'limits' },
+  { name: 'senpai', comm: 'senpai', does: 'limits' },
+];
+
+/** Finds other agents by process, else by service cgroup; undefined if none is found in an incomplete process list. */
+export function otherAgents(
+  { processes, isWhole }: ProcessList,
+  cgroups: FileTree,
+): readonly OtherAgent[] | undefined {
+  const found = KNOWN.flatMap(({ name, comm, does }) => {
+    const process = processes.find((one) => one.comm === comm);
+    if (process !== undefined) return [{ name, does, where: `process ${process.pid}` }];
+    const service = serviceCgroup(cgroups, name);
+    return service === undefined ? [] : [{ name, does, where: service }];
+  });
+  return found.length === 0 && !isWhole ? undefined : found.toSorted(byText(({ name }) => name));
+}
+
+/** The evidence that systemd-oomd runs; null if it does not, undefined if unknown. */
+export function findOomd({ processes, isWhole }: ProcessList, cgroups: FileTree): string | null | undefined {
+  const process = processes.find(({ comm }) => comm === 'systemd-oomd');
+  if (process !== undefined) return `process ${process.pid}`;
+  return serviceCgroup(cgroups, 'systemd-oomd') ?? (isWhole ? null : undefined);
+}
+
+/** A service has a cgroup as long as it runs. */
+function serviceCgroup(cgroups: FileTree, name: string): string | undefined {
+  const cgroup = `system.slice/${name}.service`;
+  return cgroups.readDirectory(cgroup).kind === 'read' ? cgroup : undefined;
+}

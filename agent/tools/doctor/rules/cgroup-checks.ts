@@ -1,0 +1,253 @@
+import { controllerRemedy } from '../../../decide/node/controller-remedy.ts';
+import { baseName } from '../../../text/paths.ts';
+import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import type { CgroupFacts, CgroupFile, CgroupLevel, DoctorFacts, Hierarchy } from './facts.ts';
+import { isAtLeast, type KernelVersion, kernelVersion } from './kernel-checks.ts';
+
+const group = 'cgroup' as const;
+const MOUNT: Subject = { id: 'cgroup-mount', group, title: 'cgroup v2' };
+const CONTROLLER: Subject = { id: 'memory-controller', group, title: 'Memory controller' };
+const SUBTREE_CONTROL: Subject = { id: 'memory-handed-down', group, title: 'Enabled for pods' };
+const RECURSIVE: Subject = { id: 'memory-recursiveprot', group, title: 'memory_recursiveprot' };
+const DELEGATION: Subject = { id: 'nsdelegate', group, title: 'nsdelegate' };
+
+const UNIFIED_REMEDY = 'boot with systemd.unified_cgroup_hierarchy=1';
+
+/** Checks the node's cgroup v2 mount, controllers and interface files. */
+export function cgroupChecks({ cgroup, kernel, own }: DoctorFacts): readonly DoctorCheck[] {
+  return [
+    mountCheck(cgroup, own.settings.mode === 'dry-run'),
+    controllerCheck(cgroup),
+    subtreeControlCheck(cgroup),
+    recursiveCheck(cgroup),
+    delegationCheck(cgroup),
+    ...FILES.map((file) => fileCheck(file, cgroup, kernelVersion(kernel.release))),
+  ];
+}
+
+const ON_V1: Readonly<Record<'hybrid' | 'v1', string>> = {
+  hybrid: 'a hybrid host: the memory controller is on the v1 hierarchy, beside a cgroup2 mount without it',
+  v1: 'a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
+};
+
+function mountCheck(cgroup: CgroupFacts, isDryRun: boolean): DoctorCheck {
+  const { hierarchy, fault, mountPoint, options, rootRead } = cgroup;
+  const consequence =
+    'memory.high, memory.min and memory.low are files of cgroup v2: nothing can be planned or written';
+  if (isOnV1(hierarchy))
+    return problem(MOUNT, 'missing', ON_V1[hierarchy], { consequence, remedy: UNIFIED_REMEDY });
+  if (fault !== undefined && typeof rootRead !== 'string') {
+    return problem(MOUNT, 'not-known', fault, {
+      consequence,
+      remedy: 'run the doctor as a user who may read it',
+    });
+  }
+  if (fault !== undefined && !isWithoutController(cgroup)) {
+    return problem(MOUNT, 'missing', fault, {
+      consequence,
+      remedy: `mount cgroup2 at /sys/fs/cgroup (${UNIFIED_REMEDY}), or name the mount with --cgroup-root`,
+    });
+  }
+  const isReadOnly = options?.includes('ro') === true;
+  // A pod in dry-run is given the node's mount this way on purpose.
+  if (isReadOnly && isDryRun && mountPoint !== '/sys/fs/cgroup')
+    return ok(MOUNT, `${mountPoint} is a read-only cgroup2 mount, which is enough for dry-run`);
+  return isReadOnly
+    ? problem(MOUNT, 'warning', `${mountPoint} is mounted read-only`, {
+        consequence: 'no limit can be written and no pod can be evicted through it from here',
+        remedy:
+          'in a container, mount /sys/fs/cgroup of the host writable; on a host, mount -o remount,rw /sys/fs/cgroup',
+      })
+    : ok(MOUNT, `${mountPoint} is a cgroup2 mount`);
+}
+
+/** cgroup v2 is mounted, and only the memory controller is missing. */
+function isWithoutController({ hierarchy, levels }: CgroupFacts): boolean {
+  const root = levels.find(({ role }) => role === 'root');
+  return hierarchy === 'unified' && root?.controllers?.includes('memory') === false;
+}
+
+function isOnV1(hierarchy: Hierarchy | undefined): hierarchy is 'hybrid' | 'v1' {
+  return hierarchy === 'hybrid' || hierarchy === 'v1';
+}
+
+function controllerCheck({ hierarchy, levels, isNested }: CgroupFacts): DoctorCheck {
+  const consequence = 'without it no cgroup has a memory file';
+  if (isOnV1(hierarchy)) {
+    return problem(CONTROLLER, 'missing', 'on the v1 hierarchy', { consequence, remedy: UNIFIED_REMEDY });
+  }
+  const root = levels.find(({ role }) => role === 'root');
+  if (root?.controllers === undefined) {
+    const state = hierarchy === 'unified' ? 'not-known' : 'missing';
+    return problem(CONTROLLER, state, 'there is no cgroup.controllers that can be read', {
+      consequence,
+      remedy: 'provide a cgroup2 mount that this user may read',
+    });
+  }
+  const all = root.controllers.join(' ');
+  return root.controllers.includes('memory')
+    ? ok(CONTROLLER, `available; the root has ${all}`)
+    : problem(CONTROLLER, 'missing', `not among those of the root: ${all === '' ? 'it has none' : all}`, {
+        consequence,
+        remedy: controllerRemedy(isNested === true),
+      });
+}
+
+function subtreeControlCheck({ levels, kubepods, hierarchy }: CgroupFacts): DoctorCheck {
+  if (isOnV1(hierarchy)) {
+    return problem(SUBTREE_CONTROL, 'missing', 'on the v1 hierarchy', {
+      consequence: 'the cgroups of pods have no memory file of cgroup v2',
+      remedy: UNIFIED_REMEDY,
+    });
+  }
+  const cut = levels.find((level) => isMemoryDisabled(level, parentOf(level, levels)));
+  if (cut !== undefined) {
+    const above = parentPath(cut.cgroup);
+    return problem(SUBTREE_CONTROL, 'missing', `${cut.cgroup} has no memory controller`, {
+      consequence: 'the cgroups of pods below it have no memory file: nothing can be written there',
+      remedy: `write +memory to cgroup.subtree_control of ${above === '' ? 'the root cgroup' : above}, which the kubelet and systemd do by themselves`,
+    });
+  }
+  const pods = levels.find(({ role }) => role === 'kubepods');
+  if (pods?.isThere !== true) {
+    return problem(SUBTREE_CONTROL, 'warning', `there is no cgroup ${kubepods}`, {
+      consequence:
+        'no pod runs under the cgroup driver and cgroupRoot in use, so there is nothing to write yet',
+      remedy: 'start the kubelet, or give --cgroup-driver and the KubeletConfiguration that it runs with',
+    });
+  }
+  const existing = levels.filter(({ role, isThere }) => isThere && (role === 'kubepods' || role === 'tier'));
+  return existing.every(isKnownToHaveMemory)
+    ? ok(SUBTREE_CONTROL, existing.map(({ cgroup }) => baseName(cgroup)).join(', '))
+    : problem(SUBTREE_CONTROL, 'not-known', `cgroup.controllers below ${kubepods} cannot be read`, {
+        consequence: 'where memory is not enabled, cgroups of pods have no memory file',
+        remedy: 'run the doctor as a user who may read the cgroup tree',
+      });
+}
+
+/** A cgroup has the controllers its parent enables. Either file shows them, and a copied tree may contain only one. */
+function isMemoryDisabled(
+  { isThere, role, controllers }: CgroupLevel,
+  parent: CgroupLevel | undefined,
+): boolean {
+  const known = controllers ?? parent?.subtreeControl;
+  return isThere && role !== 'root' && known?.includes('memory') === false;
+}
+
+function parentOf({ cgroup }: CgroupLevel, levels: readonly CgroupLevel[]): CgroupLevel | undefined {
+  const above = parentPath(cgroup);
+  return levels.find((level) => level.cgroup === above);
+}
+
+function parentPath(cgroup: string): string {
+  return cgroup.includes('/') ? cgroup.slice(0, cgroup.lastIndexOf('/')) : '';
+}
+
+function isKnownToHaveMemory({ controllers }: CgroupLevel): boolean {
+  return controllers?.includes('memory') === true;
+}
+
+function recursiveCheck(cgroup: CgroupFacts): DoctorCheck {
+  return optionCheck(RECURSIVE, 'memory_recursiveprot', cgroup, {
+    on: 'unclaimed protection is shared among child cgroups',
+    consequence:
+      'without it memory.min and memory.low protect the cgroup that has them and nothing inside it that has none of its own',
+    since: 'kernel 5.7 or newer; systemd does it at boot',
+  });
+}
+
+function delegationCheck(cgroup: CgroupFacts): DoctorCheck {
+  return optionCheck(DELEGATION, 'nsdelegate', cgroup, {
+    on: 'a cgroup namespace cannot change the limits of its own root',
+    consequence: 'without it a container with a writable cgroup mount can change its own limits',
+    since: 'systemd does it at boot',
+  });
+}
+
+interface OptionMessages {
+  /** The effect of the option when it is on. */
+  readonly on: string;
+  readonly consequence: string;
+  readonly since: string;
+}
+
+function optionCheck(
+  subject: Subject,
+  option: string,
+  { options, hierarchy }: CgroupFacts,
+  { on, consequence, since }: OptionMessages,
+): DoctorCheck {
+  if (options === undefined) {
+    return isOnV1(hierarchy)
+      ? problem(subject, 'missing', 'no cgroup2 mount is in use', { consequence, remedy: UNIFIED_REMEDY })
+      : problem(subject, 'not-known', 'the options of the mount are not known', {
+          consequence,
+          remedy: 'look at the line of cgroup2 in /proc/mounts on the node',
+        });
+  }
+  return options.includes(option)
+    ? ok(subject, `on: ${on}`)
+    : problem(subject, 'warning', 'off', {
+        consequence,
+        remedy: `mount -o remount,${option} /sys/fs/cgroup (${since})`,
+      });
+}
+
+interface FileSubject {
+  readonly file: CgroupFile;
+  /** The kernel version that introduced it. */
+  readonly since: KernelVersion;
+  readonly consequence: string;
+}
+
+const FILES: readonly FileSubject[] = [
+  {
+    file: 'cgroup.kill',
+    since: [5, 14],
+    consequence: 'without it a pod is killed by signalling each of its processes, which a fork can escape',
+  },
+  {
+    file: 'cgroup.freeze',
+    since: [5, 2],
+    consequence: 'without it no pod is frozen, and processes are signalled while they run and fork',
+  },
+  {
+    file: 'memory.reclaim',
+    since: [5, 19],
+    consequence: 'without it page cache can be reclaimed from a pod only by lowering its limits',
+  },
+  {
+    file: 'memory.peak',
+    since: [5, 19],
+    consequence: 'without it the peak usage of a pod is not known',
+  },
+];
+
+/** Captures omit write-only files, so the kernel version is the fallback. */
+function fileCheck(
+  { file, since, consequence }: FileSubject,
+  { files }: CgroupFacts,
+  version: KernelVersion | undefined,
+): DoctorCheck {
+  const subject: Subject = { id: file.replace('.', '-'), group, title: file };
+  const sinceText = since.join('.');
+  if (files[file] === true) return ok(subject, 'there');
+  if (files[file] === false) {
+    return problem(subject, 'missing', 'not there', {
+      consequence,
+      remedy: `use kernel ${sinceText} or newer`,
+    });
+  }
+  if (version === undefined) {
+    return problem(subject, 'not-known', 'no cgroup to inspect', {
+      consequence,
+      remedy: `look at ${file} of any cgroup on the node; kernel ${sinceText} or newer has it`,
+    });
+  }
+  return isAtLeast(version, since)
+    ? ok(subject, `this kernel has it (from ${sinceText})`)
+    : problem(subject, 'missing', `this kernel does not have it (from ${sinceText})`, {
+        consequence,
+        remedy: `use kernel ${sinceText} or newer`,
+      });
+}

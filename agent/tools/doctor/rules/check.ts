@@ -1,0 +1,136 @@
+import { counted } from '../../../text/human.ts';
+import type { ConfigurationFacts } from './facts.ts';
+
+/** `missing`: something required or useful is absent. `not-known`: it could not be inspected. */
+export type CheckState = 'ok' | 'warning' | 'missing' | 'not-known';
+
+/** The check groups, in report order. */
+export const CHECK_GROUPS = [
+  'kernel',
+  'cgroup',
+  'pressure',
+  'systemd',
+  'kubelet',
+  'runtime',
+  'writers',
+  'nodeqos',
+] as const;
+
+export type CheckGroup = (typeof CHECK_GROUPS)[number];
+
+/** The result of one check. `ok` needs no action. */
+export interface DoctorCheck {
+  readonly id: string;
+  readonly group: CheckGroup;
+  readonly title: string;
+  readonly state: CheckState;
+  /** The finding, as a sentence fragment. */
+  readonly found: string;
+  /** Why it matters; null if it has no consequence. */
+  readonly consequence: string | null;
+  /** The fix; null if none is needed. */
+  readonly remedy: string | null;
+}
+
+/** What a check is about. */
+export type Subject = Pick<DoctorCheck, 'id' | 'group' | 'title'>;
+
+/** The consequence of a finding, and its fix. */
+export interface Advice {
+  readonly consequence: string;
+  readonly remedy: string;
+}
+
+/** A check that passed. */
+export function ok(subject: Subject, found: string): DoctorCheck {
+  return { ...subject, state: 'ok', found, consequence: null, remedy: null };
+}
+
+/** A check that failed or was inconclusive. */
+export function problem(
+  subject: Subject,
+  state: Exclude<CheckState, 'ok'>,
+  found: string,
+  { consequence, remedy }: Advice,
+): DoctorCheck {
+  return { ...subject, state, found, consequence, remedy };
+}
+
+/** Finding and remedy for a check that needs a live node with all of its processes visible. */
+export function notObservable(isHost: boolean): Pick<DoctorCheck, 'found'> & { readonly remedy: string } {
+  return isHost
+    ? {
+        found: 'the processes of the node are not visible from here',
+        remedy: 'run the doctor as root, in a container with the PIDs of the host (hostPID)',
+      }
+    : { found: 'can only be checked on the node', remedy: 'run the doctor on the node' };
+}
+
+/** A feature of nodeqos, and whether it will work on the node. */
+export interface DoctorFeature {
+  readonly id: string;
+  readonly title: string;
+  readonly works: 'yes' | 'partly' | 'no';
+  /** The reason, as a sentence fragment. */
+  readonly because: string;
+}
+
+/** Identifies a feature. */
+export type Feature = Pick<DoctorFeature, 'id' | 'title'>;
+
+export function yes(feature: Feature, because: string): DoctorFeature {
+  return { ...feature, works: 'yes', because };
+}
+
+export function partly(feature: Feature, because: string): DoctorFeature {
+  return { ...feature, works: 'partly', because };
+}
+
+export function no(feature: Feature, because: string): DoctorFeature {
+  return { ...feature, works: 'no', because };
+}
+
+/** The messages that differ between configuration files. */
+export interface ConfigurationMessages {
+  /** Advice for a missing file; omitted if the file is optional. */
+  readonly absent?: Advice;
+  /** The consequence of a rejected file. */
+  readonly refused: string;
+}
+
+/** Reports how a configuration file loaded. An invalid one is a finding like any other. */
+export function configurationCheck(
+  subject: Subject,
+  facts: ConfigurationFacts,
+  messages: ConfigurationMessages,
+): DoctorCheck {
+  switch (facts.kind) {
+    case 'valid':
+      return facts.warnings === 0
+        ? ok(subject, `${facts.file} is valid`)
+        : problem(subject, 'warning', `${facts.file} is accepted, with ${warnings(facts.warnings)}`, {
+            consequence: 'a setting probably does not do what was intended',
+            remedy: 'nodeqos check says what, with line and column',
+          });
+    case 'absent':
+      return messages.absent === undefined
+        ? ok(subject, `${facts.place} does not exist: the defaults apply`)
+        : problem(subject, 'warning', `${facts.place} is not there`, messages.absent);
+    case 'refused': {
+      const more = facts.more === 0 ? '' : ` (and ${facts.more} more)`;
+      return problem(subject, 'missing', `${facts.message}${more}`, {
+        consequence: messages.refused,
+        remedy: 'fix the file; nodeqos check lists all errors',
+      });
+    }
+    case 'unreadable':
+      return problem(subject, 'missing', facts.message, {
+        consequence: messages.refused,
+        remedy: 'fix the path or its permissions',
+      });
+  }
+}
+
+function warnings(count: number): string {
+  return counted(BigInt(count), 'warning', 'warnings');
+}

@@ -1,0 +1,261 @@
+import type { Shortfall } from '../../../../cgroup/memory-qos/ancestors.ts';
+import type { CgroupDriver } from '../../../../config/kubelet/settings.ts';
+import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
+import type { Signal } from '../../../../config/signal.ts';
+import type { MemoryHeadroom } from '../../../decide/eviction/thresholds/memory-headroom.ts';
+import type { Confinement } from '../../../decide/node/confinement.ts';
+import type { Misplaced } from '../../../decide/node/misplaced-pods.ts';
+import type { StrayProcesses } from '../../../decide/pods/stray-processes.ts';
+import type { Nesting } from '../../../model/node.ts';
+
+/** Everything the doctor observed. An absent field could not be inspected; it never means "none". */
+export interface DoctorFacts {
+  readonly root: RootFacts;
+  readonly kernel: KernelFacts;
+  readonly cgroup: CgroupFacts;
+  readonly pressure: PressureFacts;
+  readonly systemd: SystemdFacts;
+  readonly kubelet: KubeletFacts;
+  readonly runtime: RuntimeFacts;
+  readonly writers: WriterFacts;
+  readonly own: NodeqosFacts;
+}
+
+/** What was inspected: this host, a directory laid out like a node, or a capture. */
+interface RootFacts {
+  readonly kind: 'host' | 'folder' | 'capture';
+  readonly name: string;
+}
+
+export interface KernelFacts {
+  readonly release?: string;
+  readonly memoryCapacityBytes?: bigint;
+  /** Absent unless the node is itself a container. */
+  readonly nesting?: Nesting;
+  readonly pageSizeBytes?: number;
+  /** SwapTotal of /proc/meminfo. */
+  readonly swapTotalBytes?: bigint;
+  /** Whether pidfd_open(2) succeeded on the doctor's own process, else the error code. */
+  readonly pidfd?: 'works' | { readonly code: string };
+}
+
+/** Where the memory controller is: on cgroup v2, or on v1 with (hybrid) or without a cgroup2 mount. */
+export type Hierarchy = 'unified' | 'hybrid' | 'v1' | 'none';
+
+export interface CgroupFacts {
+  /** The path of the cgroup2 mount, for messages. */
+  readonly mountPoint: string;
+  readonly hierarchy?: Hierarchy;
+  /** Mount options of the cgroup2 mount in use. */
+  readonly options?: readonly string[];
+  /** Why the root is not usable as cgroup v2 with its memory controller, as a sentence. */
+  readonly fault?: string;
+  /** The result of reading the root's cgroup.controllers. */
+  readonly rootRead: 'read' | 'missing' | { readonly code: string };
+  /** The root is the cgroup of a container. */
+  readonly isNested?: boolean;
+  /** The root cgroup, the ancestors of kubepods, kubepods and its QoS tiers, in tree order. */
+  readonly levels: readonly CgroupLevel[];
+  /** The pods' cgroup, relative to the mount. */
+  readonly kubepods: string;
+  /** Whether cgroups have these files; absent if no cgroup could be inspected. */
+  readonly files: Readonly<Partial<Record<CgroupFile, boolean>>>;
+  /** Whether this user may write limits of kubepods, else the error code. */
+  readonly limitWrite?: 'allowed' | { readonly code: string };
+  /** memory.min and memory.low of the ancestors of kubepods, outermost first, in bytes; absent if not read. */
+  readonly ancestors: readonly AncestorProtection[];
+  /** Ancestors with less protection than kubepods has, or than the reserved cgroups are to have. */
+  readonly shortfalls?: readonly Shortfall[];
+  /** Set if a runtime keeps processes of pods outside kubepods. */
+  readonly stray?: StrayProcesses;
+  readonly placements?: Placements;
+}
+
+/** The pods whose processes are not in the cgroups that bear their containers' names. */
+export interface Placements {
+  readonly podsWithSubgroups: number;
+  readonly sandboxedPods: number;
+}
+
+/** Interface files that older kernels do not have. */
+export type CgroupFile = 'cgroup.kill' | 'cgroup.freeze' | 'memory.reclaim' | 'memory.peak';
+
+export interface CgroupLevel {
+  /** Relative to the mount; '' is the root. */
+  readonly cgroup: string;
+  readonly role: 'root' | 'above' | 'kubepods' | 'tier';
+  readonly isThere: boolean;
+  /** cgroup.controllers: the controllers its parent enables for it. */
+  readonly controllers?: readonly string[];
+  /** cgroup.subtree_control: the controllers it enables for its children. */
+  readonly subtreeControl?: readonly string[];
+}
+
+export interface AncestorProtection {
+  readonly cgroup: string;
+  readonly min?: bigint | 'max';
+  readonly low?: bigint | 'max';
+}
+
+export interface PressureFacts {
+  /** The result of reading /proc/pressure/memory. */
+  readonly memory: 'read' | 'missing' | { readonly code: string };
+  readonly file: string;
+  /** `psi=` of the kernel's command line. */
+  readonly bootOption?: string;
+  /** CONFIG_PSI and CONFIG_PSI_DEFAULT_DISABLED of the kernel's configuration. */
+  readonly built?: 'no' | 'off-by-default' | 'on';
+  /** The shortest trigger window that could be armed, else the error code. Absent: not tried. */
+  readonly trigger?: { readonly windowSeconds: number } | { readonly code: string };
+}
+
+export interface SystemdFacts {
+  readonly driver: {
+    /** The driver detected from the layout of the cgroup tree. */
+    readonly found?: CgroupDriver;
+    /** By KubeletConfiguration, or the kubelet's default. */
+    readonly configured: CgroupDriver;
+    readonly isStated: boolean;
+    /** The driver nodeqos uses. */
+    readonly used: CgroupDriver;
+    readonly misplaced?: Misplaced;
+  };
+  /** Whether systemd answers on the system bus. Absent: not asked. */
+  readonly bus?: { readonly version: string } | { readonly error: string };
+  /** Absent: not asked, since the packaged service is not installed or runs as root. */
+  readonly polkit?: 'rules' | 'pkla-only' | 'unavailable';
+}
+
+/** The result of loading a configuration file. `message` includes file and line. */
+export type ConfigurationFacts =
+  | { readonly kind: 'valid'; readonly file: string; readonly warnings: number }
+  | { readonly kind: 'absent'; readonly place: string }
+  | { readonly kind: 'refused'; readonly message: string; readonly more: number }
+  | { readonly kind: 'unreadable'; readonly message: string };
+
+export interface KubeletFacts {
+  /** How a running kubelet was detected; null: none is running. */
+  readonly alive?: string | null;
+  readonly configuration: ConfigurationFacts;
+  /** status.nodeInfo.kubeletVersion of a Node object, such as v1.36.1. */
+  readonly version?: string;
+  /** featureGates.MemoryQoS; absent: not stated. */
+  readonly gate?: boolean;
+  /** Whether its own memoryReservationPolicy is other than None; absent: its configuration could not be read. */
+  readonly reservesMemory?: boolean;
+  /** Absent: off. */
+  readonly readOnlyPort?: number;
+  /** Credentials for the kubelet's authenticated port and for the API server, each with whether it can be read. */
+  readonly credentials: readonly CredentialFacts[];
+}
+
+export interface CredentialFacts {
+  readonly of: 'kubelet' | 'api';
+  readonly path: string;
+  readonly state: 'readable' | 'missing' | { readonly code: string };
+}
+
+interface RuntimeFacts {
+  /** Absent: not inspected, since only a live host has sockets. */
+  readonly sockets?: readonly SocketFacts[];
+}
+
+export interface SocketFacts {
+  readonly path: string;
+  /** The runtime's display name: containerd, CRI-O. */
+  readonly runtime: string;
+  /** Where the path comes from: the runtime's default, or a configuration file. */
+  readonly from: 'usual-place' | 'KubeletConfiguration' | 'nodeqos.yaml';
+  readonly state: 'open' | 'denied' | 'missing' | 'no-socket';
+}
+
+export interface WriterFacts {
+  /** Drop-ins of systemd that set memory limits of the pods' units. */
+  readonly units?: readonly UnitSetting[];
+  /** Drop-in directories this user cannot read. */
+  readonly hiddenUnits: readonly string[];
+  /** How systemd-oomd was detected; null: it is not running. */
+  readonly oomd?: string | null;
+  /** Other agents by the names of their processes or cgroups, sorted. */
+  readonly agents?: readonly OtherAgent[];
+  /** PIDs of other nodeqos processes that do not hold the lock, ascending. */
+  readonly otherNodeqos?: readonly number[];
+  readonly values: ForeignValues;
+}
+
+export interface UnitSetting {
+  readonly file: string;
+  /** Sorted: MemoryHigh, MemoryMin. */
+  readonly keys: readonly string[];
+}
+
+export interface OtherAgent {
+  readonly name: string;
+  /** Whether the agent kills processes or writes memory limits. */
+  readonly does: 'kills' | 'limits';
+  /** `process 812` or a cgroup. */
+  readonly where: string;
+}
+
+/** Non-default values below kubepods that are not in nodeqos' journal. */
+export interface ForeignValues {
+  /** `cgroup/file`, in tree order. Absent: the tree was not read. */
+  readonly found?: readonly string[];
+  /** The number of values recorded in the journal. */
+  readonly own: number;
+  /** Why the journal could not be read; absent if it was read or does not exist. */
+  readonly journalError?: string;
+}
+
+export interface NodeqosFacts {
+  readonly configuration: ConfigurationFacts;
+  readonly settings: Pick<NodeQosSettings, 'mode' | 'eviction' | 'memoryQos' | 'listen'>;
+  /** The value of pods.source, or what `auto` would resolve to. */
+  readonly podsSource: string;
+  readonly podsProbe: SourceFacts;
+  readonly statsProbe: SourceFacts;
+  /** Why no runtime is usable when the root is a directory; absent: the sockets decide. */
+  readonly runtimeError?: string;
+  /** The error with which `run` would reject api.kubeconfig. */
+  readonly kubeconfigError?: string;
+  /** Whether the active policy sets any memory.high, and any memory.min or memory.low. */
+  readonly policy: { readonly throttles: boolean; readonly protects: boolean };
+  /** Signals that have a threshold, and signals that could be observed; both sorted. */
+  readonly signals: { readonly wanted: readonly Signal[]; readonly observed: readonly Signal[] };
+  /** null: there is no hard memory threshold. Absent: the node's memory is not known. */
+  readonly memoryRoom?: MemoryHeadroom | null;
+  /** Absent in a capture, which does not include it. */
+  readonly stateDirectory?: StateDirectoryFacts;
+  readonly lock?:
+    | { readonly kind: 'free' | 'unknown' }
+    | { readonly kind: 'held'; readonly pid: number; readonly command: string; readonly since: string };
+  /** Of the doctor's own process; absent on a node that is not this machine. */
+  readonly user?: { readonly uid: number; readonly capabilities: readonly string[] };
+  readonly confinement?: Confinement;
+  /** Why the native module is unavailable; absent if it loads. */
+  readonly nativeError?: string;
+  readonly node: { readonly version: string; readonly isSupported: boolean };
+  /** Absent: not inspected. */
+  readonly listen?: ListenFacts;
+}
+
+/** Whether a source in nodeqos.yaml appears usable, without connecting to it; `none`: only --pods helps. */
+export type SourceFacts =
+  | { readonly kind: 'there'; readonly found: string; readonly takes?: string }
+  | { readonly kind: 'lacking'; readonly found: string; readonly remedy: string }
+  | { readonly kind: 'none'; readonly found: string };
+
+export interface StateDirectoryFacts {
+  readonly path: string;
+  /** `to-be-made`: it does not exist, and its nearest existing ancestor is writable. */
+  readonly state: 'writable' | 'to-be-made' | 'no-folder' | { readonly code: string };
+  /** How another user could have tampered with it. */
+  readonly risk?: 'writable-by-others' | 'foreign-links';
+}
+
+export interface ListenFacts {
+  /** Whether any process is already listening there. */
+  readonly isTaken: boolean;
+  /** Whether it is reachable from other hosts. */
+  readonly isOpen: boolean;
+}

@@ -1,0 +1,157 @@
+import { EXPOSED, isExposed } from '../../../decide/node/exposed-node.ts';
+import { humanBytes } from '../../../text/human.ts';
+import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import type { DoctorFacts, KernelFacts, NodeqosFacts } from './facts.ts';
+
+/** Major and minor number of a kernel. */
+export type KernelVersion = readonly [major: number, minor: number];
+
+const group = 'kernel' as const;
+const RELEASE: Subject = { id: 'kernel-release', group, title: 'Kernel' };
+const MEMORY: Subject = { id: 'memory-capacity', group, title: 'Memory' };
+const CONTAINER: Subject = { id: 'node-container', group, title: 'Node in a container' };
+const PAGE_SIZE: Subject = { id: 'page-size', group, title: 'Page size' };
+const SWAP: Subject = { id: 'swap', group, title: 'Swap' };
+const PIDFD: Subject = { id: 'pidfd', group, title: 'pidfd' };
+
+/** From this version memory.high no longer stalls a process indefinitely (kernel b3ff92916af3; required by KEP-2570). */
+export const WITHOUT_LIVELOCK: KernelVersion = [5, 9];
+/** The first version with what nodeqos needs of cgroup v2: oom_kill in memory.events, and the freezer. */
+const OLDEST: KernelVersion = [5, 2];
+/** The kernels every nodeqos version is tested on. */
+const TESTED: readonly KernelVersion[] = [
+  [6, 1],
+  [6, 12],
+];
+
+/** Checks the kernel's version and its features other than cgroups. */
+export function kernelChecks({ kernel, own, root }: DoctorFacts): readonly DoctorCheck[] {
+  return [
+    releaseCheck(kernel),
+    memoryCheck(kernel),
+    ...containerChecks(kernel, own),
+    pageSizeCheck(kernel),
+    swapCheck(kernel),
+    pidfdCheck(kernel, own.nativeError !== undefined, root.kind === 'host'),
+  ];
+}
+
+function releaseCheck({ release }: KernelFacts): DoctorCheck {
+  const version = kernelVersion(release);
+  if (release === undefined || version === undefined) {
+    const found =
+      release === undefined ? 'its release cannot be read' : `the release ${release} is not a version`;
+    return problem(RELEASE, 'not-known', found, {
+      consequence: 'what memory.high, memory.min and memory.low do depends on it',
+      remedy: 'make /proc/sys/kernel/osrelease readable',
+    });
+  }
+  if (!isAtLeast(version, OLDEST)) {
+    return problem(RELEASE, 'missing', `${release} is too old`, {
+      consequence: 'cgroup v2 has no freezer and its memory controller is too old for nodeqos',
+      remedy: 'use kernel 5.9 or newer; 6.1 or newer is better',
+    });
+  }
+  if (!isAtLeast(version, WITHOUT_LIVELOCK)) {
+    return problem(RELEASE, 'warning', `${release} is older than 5.9`, {
+      consequence: 'a process over memory.high can be throttled forever without being killed',
+      remedy: 'use kernel 5.9 or newer, or leave memoryThrottlingFactor unset',
+    });
+  }
+  const isTested = TESTED.some(([major, minor]) => major === version[0] && minor === version[1]);
+  const known = isTested
+    ? 'memory.high, min and low were tested on this version'
+    : 'memory.high, min and low were tested on 6.1 and 6.12';
+  return ok(RELEASE, `${release}; ${known}`);
+}
+
+function memoryCheck({ memoryCapacityBytes }: KernelFacts): DoctorCheck {
+  return memoryCapacityBytes === undefined
+    ? problem(MEMORY, 'missing', 'the capacity is not known: proc/meminfo has no MemTotal that can be read', {
+        consequence:
+          'memory.high of containers without a limit, and every threshold in percent, are derived from it',
+        remedy: 'give --memory-capacity Q or --node FILE, or make /proc/meminfo readable',
+      })
+    : ok(MEMORY, humanBytes(memoryCapacityBytes));
+}
+
+/** Most nodes are no containers, and have nothing to check. */
+function containerChecks(
+  { nesting, memoryCapacityBytes = 0n }: KernelFacts,
+  own: NodeqosFacts,
+): readonly DoctorCheck[] {
+  if (nesting === undefined) return [];
+  if (own.policy.protects && isExposed(nesting))
+    return [problem(CONTAINER, 'warning', EXPOSED.found, EXPOSED)];
+  const { limitBytes } = nesting;
+  if (limitBytes === undefined) return [ok(CONTAINER, 'it shows no memory limit')];
+  const found = `it has a memory limit of ${humanBytes(limitBytes)}`;
+  // The tolerance is that of a kubelet which reads the limit as its MemTotal.
+  if (own.settings.eviction.availability === 'honest' || limitBytes * 103n >= memoryCapacityBytes * 100n)
+    return [ok(CONTAINER, found)];
+  return [
+    problem(
+      CONTAINER,
+      'warning',
+      `${found}, and the kubelet counts with ${humanBytes(memoryCapacityBytes)}`,
+      {
+        consequence: "the kernel's OOM killer can come before a threshold of memory.available",
+        remedy: 'set profile: protect, or eviction.availability: honest, which count under the limit',
+      },
+    ),
+  ];
+}
+
+function pageSizeCheck({ pageSizeBytes }: KernelFacts): DoctorCheck {
+  return pageSizeBytes === undefined
+    ? problem(PAGE_SIZE, 'not-known', '4096 bytes are assumed', {
+        consequence:
+          'the kernel keeps limits in whole pages, so a wrong size plans the same writes again and again',
+        remedy: 'give --page-size N if the node has others (getconf PAGESIZE)',
+      })
+    : ok(PAGE_SIZE, `${pageSizeBytes} bytes`);
+}
+
+function swapCheck({ swapTotalBytes }: KernelFacts): DoctorCheck {
+  if (swapTotalBytes === undefined) {
+    return problem(SWAP, 'not-known', 'proc/meminfo has no SwapTotal', {
+      consequence:
+        'without swap, memory.high can reclaim only page cache from a process, and throttles it instead',
+      remedy: 'look at SwapTotal in /proc/meminfo on the node',
+    });
+  }
+  return swapTotalBytes === 0n
+    ? ok(SWAP, 'none: memory.high reclaims page cache, and throttles a process that has none')
+    : ok(SWAP, `${humanBytes(swapTotalBytes)}: memory.high moves anonymous memory there`);
+}
+
+function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolean): DoctorCheck {
+  if (pidfd === 'works') return ok(PIDFD, 'pidfd_open works');
+  const consequence = 'without pidfds, processes are signalled by PID, as listed in their frozen cgroup';
+  if (pidfd !== undefined) {
+    return problem(PIDFD, 'missing', `pidfd_open is refused (${pidfd.code})`, {
+      consequence,
+      remedy: 'use kernel 5.3 or newer; in a container, let its seccomp profile pass pidfd_open',
+    });
+  }
+  return hasNoNative && isHost
+    ? problem(PIDFD, 'missing', 'unavailable without the native module', {
+        consequence,
+        remedy: 'install the package of nodeqos, or the library koffi beside it',
+      })
+    : problem(PIDFD, 'not-known', 'can only be checked on the node', {
+        consequence,
+        remedy: 'run the doctor on the node',
+      });
+}
+
+/** Parses a release such as `6.1.0-25-cloud-amd64`; undefined if it is malformed. */
+export function kernelVersion(release: string | undefined): KernelVersion | undefined {
+  const [, major, minor] = /^(\d{1,4})\.(\d{1,4})(?:\D|$)/.exec(release ?? '') ?? [];
+  return major === undefined || minor === undefined ? undefined : [Number(major), Number(minor)];
+}
+
+/** Whether a kernel has at least the given version. */
+export function isAtLeast([major, minor]: KernelVersion, [wantedMajor, wantedMinor]: KernelVersion): boolean {
+  return major > wantedMajor || (major === wantedMajor && minor >= wantedMinor);
+}

@@ -1,0 +1,143 @@
+import { unitNameOf } from '../../../../cgroup/write/systemd-unit.ts';
+import { writeDenial } from '../../../decide/node/confinement.ts';
+import { EXPOSED, isExposed } from '../../../decide/node/exposed-node.ts';
+import { unprotectedAncestors } from './ancestor-checks.ts';
+import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
+import type { DoctorFacts } from './facts.ts';
+import { isAtLeast, kernelVersion, WITHOUT_LIVELOCK } from './kernel-checks.ts';
+import { kubeletMayWrite, kubeletRewrites } from './writer-checks.ts';
+
+const PLAN: Feature = { id: 'memory-qos-plan', title: 'Memory QoS: plan' };
+const WRITES: Feature = { id: 'memory-qos-writes', title: 'Memory QoS: writes' };
+const THROTTLING: Feature = { id: 'throttling', title: 'Throttling (memory.high)' };
+const PROTECTION: Feature = { id: 'protection', title: 'Protection (memory.min, low)' };
+const DRIFT: Feature = { id: 'drift-repair', title: 'Drift repair' };
+
+/** Which Memory QoS features will work. `blocker` is the failed prerequisite, if any. */
+export function memoryQosFeatures(facts: DoctorFacts, blocker: string | undefined): readonly DoctorFeature[] {
+  const writes = writesFeature(facts, blocker);
+  return [
+    blocker === undefined
+      ? yes(PLAN, 'cgroup tree, capacity and configuration are available')
+      : no(PLAN, blocker),
+    writes,
+    throttlingFeature(facts, writes),
+    protectionFeature(facts, writes),
+    driftFeature(facts, writes),
+  ];
+}
+
+function writesFeature(facts: DoctorFacts, blocker: string | undefined): DoctorFeature {
+  const { own, cgroup, root } = facts;
+  if (blocker !== undefined) return no(WRITES, blocker);
+  if (!own.settings.memoryQos.enabled) return no(WRITES, 'memoryQos.enabled is false');
+  if (root.kind === 'capture')
+    return partly(WRITES, 'a capture is read-only and does not record permissions');
+  if (cgroup.options?.includes('ro') === true) return no(WRITES, `${cgroup.mountPoint} is mounted read-only`);
+  const { limitWrite } = cgroup;
+  if (typeof limitWrite === 'object') {
+    const remedy = writeDenial(own.confinement) ?? 'another one may, such as root';
+    return no(WRITES, `this user may not write limits (${limitWrite.code}); ${remedy}`);
+  }
+  const { stateDirectory } = own;
+  if (typeof stateDirectory?.state === 'object') {
+    return no(
+      WRITES,
+      `${stateDirectory.path} may not be written (${stateDirectory.state.code}), and nothing is written without its journal`,
+    );
+  }
+  if (stateDirectory?.state === 'no-folder') {
+    return no(
+      WRITES,
+      `${stateDirectory.path} is not a directory, and nothing is written without its journal`,
+    );
+  }
+  return limitWrite === undefined
+    ? partly(WRITES, `there is no cgroup ${cgroup.kubepods} to write to yet`)
+    : writerFeature(facts);
+}
+
+/** Limits are set through systemd if the cgroups are its units and it responds, else written to cgroupfs. */
+function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeature {
+  const { writer } = own.settings.memoryQos;
+  const { bus } = systemd;
+  if (writer === 'cgroupfs' && unitNameOf(cgroup.kubepods) !== undefined && root.kind === 'host') {
+    return partly(WRITES, 'to files (memoryQos.writer: cgroupfs); systemd resets them at each daemon-reload');
+  }
+  if (writer === 'cgroupfs' || unitNameOf(cgroup.kubepods) === undefined || root.kind !== 'host') {
+    return yes(WRITES, 'to files');
+  }
+  if (bus !== undefined && 'version' in bus)
+    return yes(WRITES, `through systemd ${bus.version}, as properties of its units`);
+  if (bus === undefined && writer === 'auto')
+    return yes(WRITES, 'to files; the agent restores what a daemon-reload of systemd resets');
+  const why = bus?.error ?? 'systemd was not asked';
+  return writer === 'systemd'
+    ? no(WRITES, `${why}, and memoryQos.writer is systemd`)
+    : partly(WRITES, `to files, which systemd resets at each daemon-reload: ${why}`);
+}
+
+function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature): DoctorFeature {
+  if (!own.policy.throttles)
+    return no(
+      THROTTLING,
+      'memoryThrottlingFactor is not set, so no memory.high is planned; profile: protect sets one',
+    );
+  if (writes.works === 'no') return no(THROTTLING, writes.because);
+  const version = kernelVersion(kernel.release);
+  if (version !== undefined && !isAtLeast(version, WITHOUT_LIVELOCK)) {
+    return partly(THROTTLING, 'before kernel 5.9 a process over memory.high can be throttled forever');
+  }
+  return kernel.swapTotalBytes === 0n
+    ? yes(THROTTLING, 'without swap it reclaims page cache, and throttles a process that has none')
+    : yes(THROTTLING, 'memory.high reclaims memory before memory.max is reached');
+}
+
+function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
+  const { own, cgroup } = facts;
+  if (!own.policy.protects)
+    return no(
+      PROTECTION,
+      'memoryReservationPolicy is None, so none is planned; profile: protect turns it on',
+    );
+  if (writes.works === 'no') return no(PROTECTION, writes.because);
+  const [open] = unprotectedAncestors(facts);
+  if (open !== undefined) {
+    return no(
+      PROTECTION,
+      `${open} above the pods has memory.min and memory.low 0, which disables protection below it`,
+    );
+  }
+  if (isExposed(facts.kernel.nesting)) return no(PROTECTION, `${EXPOSED.found}, so ${EXPOSED.consequence}`);
+  const [short] = cgroup.shortfalls ?? [];
+  if (short !== undefined)
+    return partly(
+      PROTECTION,
+      `${short.cgroup} has less ${short.file} than ${short.claimants.join(' and ')} below it`,
+    );
+  if (cgroup.options === undefined)
+    return partly(PROTECTION, 'whether the mount has memory_recursiveprot is not known');
+  return cgroup.options.includes('memory_recursiveprot')
+    ? yes(
+        PROTECTION,
+        'all parents are given what their pods need; what a pod leaves unused goes to others (nodeqos plan shows it)',
+      )
+    : partly(PROTECTION, 'without memory_recursiveprot it does not reach cgroups inside a container');
+}
+
+function driftFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
+  if (writes.works === 'no') return no(DRIFT, writes.because);
+  const others = [
+    ...(kubeletMayWrite(facts) && kubeletRewrites(facts.kubelet) && facts.kubelet.alive !== undefined
+      ? ['the kubelet']
+      : []),
+    ...((facts.writers.units ?? []).length > 0 ? ['systemd'] : []),
+    ...(facts.writers.agents ?? []).filter(({ does }) => does === 'limits').map(({ name }) => name),
+  ];
+  return others.length === 0
+    ? yes(DRIFT, 'nodeqos run reads each value again, and repairs any that changed')
+    : partly(
+        DRIFT,
+        `${others.join(' and ')} may write the same values; repair of a contested value backs off`,
+      );
+}

@@ -1,0 +1,163 @@
+import { writeDenial } from '../../../decide/node/confinement.ts';
+import { configurationCheck, type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import type { DoctorFacts, NodeqosFacts } from './facts.ts';
+import { sourceChecks } from './source-checks.ts';
+
+const group = 'nodeqos' as const;
+const CONFIGURATION: Subject = { id: 'configuration', group, title: 'nodeqos.yaml' };
+const MODE: Subject = { id: 'mode', group, title: 'Mode' };
+const STATE: Subject = { id: 'state-folder', group, title: 'State directory' };
+const LOCK: Subject = { id: 'lock', group, title: 'Lock' };
+const USER: Subject = { id: 'user', group, title: 'User' };
+const NATIVE: Subject = { id: 'native', group, title: 'Native module' };
+const NODE: Subject = { id: 'node-js', group, title: 'Node.js' };
+const LISTEN: Subject = { id: 'listen', group, title: 'Listen address' };
+
+/** The capabilities a non-root agent needs for other users' processes and cgroups. */
+const NEEDED = ['CAP_DAC_OVERRIDE', 'CAP_KILL'] as const;
+
+const MODES = {
+  'dry-run': 'dry-run: nodeqos run logs what it would do, and does nothing',
+  enforce: 'enforce: nodeqos run writes and evicts',
+} as const;
+
+/** Checks nodeqos itself: its configuration, state and user. */
+export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
+  const { own, root } = facts;
+  return [
+    configurationCheck(CONFIGURATION, own.configuration, {
+      refused: 'nodeqos commands reject it, and its service does not start',
+    }),
+    ok(MODE, MODES[own.settings.mode]),
+    ...sourceChecks(facts),
+    stateCheck(own),
+    lockCheck(own),
+    userCheck(own),
+    nativeCheck(own),
+    nodeCheck(own),
+    listenCheck(own, root.kind === 'host'),
+  ];
+}
+
+function stateCheck({ stateDirectory, confinement }: NodeqosFacts): DoctorCheck {
+  const consequence = 'without its journal no limit is written, since nothing could put it back';
+  if (stateDirectory === undefined) {
+    return problem(STATE, 'not-known', 'not part of a capture', {
+      consequence,
+      remedy: 'run the doctor on the node',
+    });
+  }
+  const { path, state, risk } = stateDirectory;
+  if (state === 'writable' && risk !== undefined) {
+    const found =
+      risk === 'foreign-links' ? 'belongs to another user and holds links' : 'is writable by other users';
+    return problem(STATE, 'warning', `${path} ${found}`, {
+      consequence: 'they can change the journal and the audit log; links in it are not written through',
+      remedy: 'remove the links, and give the directory mode 0700 and the user of the agent',
+    });
+  }
+  if (state === 'writable') return ok(STATE, `${path} may be written`);
+  if (state === 'to-be-made') return ok(STATE, `${path} does not exist and can be created`);
+  if (state === 'no-folder') {
+    return problem(STATE, 'missing', `${path} is not a directory`, {
+      consequence,
+      remedy: 'move the file away, or set stateDir in nodeqos.yaml',
+    });
+  }
+  return problem(STATE, 'warning', `${path} may not be written (${state.code})`, {
+    consequence,
+    remedy:
+      state.code === 'EROFS'
+        ? 'mount its filesystem writable, or set stateDir in nodeqos.yaml to a place that is'
+        : (writeDenial(confinement) ?? 'run nodeqos as root or as the user of its service'),
+  });
+}
+
+function lockCheck({ lock }: NodeqosFacts): DoctorCheck {
+  switch (lock?.kind) {
+    case undefined:
+      return problem(LOCK, 'not-known', 'not part of a capture', {
+        consequence: 'whether an agent runs there is not known',
+        remedy: 'run the doctor on the node',
+      });
+    case 'free':
+      return ok(LOCK, 'free: no writer is running');
+    case 'held':
+      return ok(LOCK, `nodeqos ${lock.command} (PID ${lock.pid}) holds it since ${lock.since}`);
+    case 'unknown':
+      return problem(LOCK, 'not-known', 'it cannot be read', {
+        consequence: 'whether an agent runs is not known',
+        remedy: 'run the doctor as root',
+      });
+  }
+}
+
+/** CAP_SYS_RESOURCE is optional: it only halves the PSI trigger window. */
+function userCheck({ user }: NodeqosFacts): DoctorCheck {
+  if (user === undefined) {
+    return problem(USER, 'not-known', 'can only be checked on the node', {
+      consequence: 'only root, or a user with CAP_DAC_OVERRIDE, may write limits',
+      remedy: 'run the doctor on the node, as the user that nodeqos will have',
+    });
+  }
+  const missing = NEEDED.filter((capability) => !user.capabilities.includes(capability));
+  const who = user.uid === 0 ? 'root' : `user ${user.uid}`;
+  if (missing.length === 0) return ok(USER, `${who}, with ${[...user.capabilities].toSorted().join(', ')}`);
+  if (user.uid === 0 || !missing.includes('CAP_DAC_OVERRIDE')) {
+    return ok(
+      USER,
+      `${who}, without ${missing.join(' and ')}: enough to write limits and to evict through the API server`,
+    );
+  }
+  return problem(USER, 'warning', `${who}, without ${missing.join(' and ')}`, {
+    consequence: 'this user can read and plan, but neither write limits nor evict pods',
+    remedy:
+      'run as root, or as nodeqos.service does, which has these capabilities; the doctor then sees more as well',
+  });
+}
+
+function nativeCheck({ nativeError }: NodeqosFacts): DoctorCheck {
+  return nativeError === undefined
+    ? ok(NATIVE, 'loads')
+    : problem(NATIVE, 'missing', nativeError, {
+        consequence: 'no pidfds, no PSI triggers, no sd_notify',
+        remedy: 'install the package of nodeqos, or the library koffi beside it; all else works without it',
+      });
+}
+
+function nodeCheck({ node }: NodeqosFacts): DoctorCheck {
+  return node.isSupported
+    ? ok(NODE, node.version)
+    : problem(NODE, 'warning', `${node.version} is older than 20.19`, {
+        consequence: 'nodeqos is not tested with it',
+        remedy: 'use Node.js 20.19 or newer; the package brings its own',
+      });
+}
+
+function listenCheck({ settings, listen, lock }: NodeqosFacts, isHost: boolean): DoctorCheck {
+  const address = settings.listen;
+  if (address === 'none') return ok(LISTEN, 'none, as configured');
+  if (listen === undefined) {
+    return problem(
+      LISTEN,
+      'not-known',
+      `${address}: ${isHost ? 'sockets cannot be seen' : 'can only be checked on the node'}`,
+      {
+        consequence: 'without it there are no metrics and no health checks',
+        remedy: 'run the doctor on the node',
+      },
+    );
+  }
+  const isAgent = lock?.kind === 'held' && lock.command === 'run';
+  if (listen.isTaken && !isAgent) {
+    return problem(LISTEN, 'warning', `another process listens at ${address} already`, {
+      consequence: 'the agent runs, but serves no metrics or health checks',
+      remedy: 'set listen in nodeqos.yaml to another port, or to unix:PATH',
+    });
+  }
+  const reach = listen.isOpen ? ', open to other hosts' : '';
+  return ok(
+    LISTEN,
+    listen.isTaken ? `the agent answers at ${address}${reach}` : `${address} is free${reach}`,
+  );
+}

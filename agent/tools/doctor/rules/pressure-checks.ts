@@ -1,0 +1,128 @@
+import {
+  headroomRemedy,
+  headroomText,
+  type MemoryHeadroom,
+} from '../../../decide/eviction/thresholds/memory-headroom.ts';
+import { triggerDenial } from '../../../decide/node/confinement.ts';
+import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import type { DoctorFacts, NodeqosFacts, PressureFacts } from './facts.ts';
+
+const group = 'pressure' as const;
+const PSI: Subject = { id: 'psi', group, title: 'Pressure (PSI)' };
+const HEADROOM: Subject = { id: 'memory-room', group, title: 'Eviction headroom' };
+const TRIGGER: Subject = { id: 'psi-trigger', group, title: 'Pressure triggers' };
+
+const NO_WAKEUP =
+  'without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart';
+
+/** Checks PSI, PSI triggers, and the headroom between the hard threshold and the OOM killer. */
+export function pressureChecks({ pressure, own, root }: DoctorFacts): readonly DoctorCheck[] {
+  return [
+    psiCheck(pressure),
+    triggerCheck(pressure, own, root.kind === 'host'),
+    headroomCheck(own.memoryRoom),
+  ];
+}
+
+function psiCheck({ memory, file, bootOption, built }: PressureFacts): DoctorCheck {
+  const consequence = 'without PSI, pressure is not shown beside decisions, and does not wake the agent';
+  if (memory === 'read') return ok(PSI, `${file} is read`);
+  if (typeof memory !== 'string' && memory.code !== 'EOPNOTSUPP') {
+    return problem(PSI, 'not-known', `${file} cannot be read (${memory.code})`, {
+      consequence,
+      remedy: 'run the doctor as a user who may read it',
+    });
+  }
+  if (built === 'no') {
+    return problem(PSI, 'missing', 'this kernel is built without CONFIG_PSI', {
+      consequence,
+      remedy: 'use a kernel that is built with CONFIG_PSI',
+    });
+  }
+  return problem(PSI, 'missing', whyOff(memory, bootOption, built), {
+    consequence,
+    remedy: 'boot with psi=1',
+  });
+}
+
+/** With PSI disabled, the file is either missing or fails on read. */
+function whyOff(
+  memory: Exclude<PressureFacts['memory'], 'read'>,
+  bootOption: string | undefined,
+  built: PressureFacts['built'],
+): string {
+  if (bootOption !== undefined && /^(?:0|n|f|of)/i.test(bootOption)) {
+    return `switched off at boot (psi=${bootOption})`;
+  }
+  if (built === 'off-by-default') return 'off, due to CONFIG_PSI_DEFAULT_DISABLED';
+  return memory === 'missing' ? 'there is no proc/pressure/memory' : 'off';
+}
+
+function triggerCheck(
+  { trigger, memory }: PressureFacts,
+  { nativeError, confinement }: NodeqosFacts,
+  isHost: boolean,
+): DoctorCheck {
+  if (trigger !== undefined && 'windowSeconds' in trigger) {
+    const { windowSeconds } = trigger;
+    return windowSeconds === 1
+      ? ok(TRIGGER, '150 ms of stall within 1 s wake the agent')
+      : ok(TRIGGER, `150 ms of stall within ${windowSeconds} s wake the agent (1 s with CAP_SYS_RESOURCE)`);
+  }
+  if (memory === 'missing' || (typeof memory !== 'string' && memory.code === 'EOPNOTSUPP')) {
+    return problem(TRIGGER, 'missing', 'there is no PSI to set one on', {
+      consequence: NO_WAKEUP,
+      remedy: 'boot with psi=1',
+    });
+  }
+  if (trigger !== undefined) {
+    return problem(TRIGGER, 'missing', `the kernel refused one on /proc/pressure/memory (${trigger.code})`, {
+      consequence: NO_WAKEUP,
+      remedy: remedyFor(trigger.code, triggerDenial(confinement)),
+    });
+  }
+  return isHost && nativeError !== undefined
+    ? problem(TRIGGER, 'missing', 'unavailable without the native module', {
+        consequence: NO_WAKEUP,
+        remedy: 'install the package of nodeqos, or the library koffi beside it',
+      })
+    : problem(TRIGGER, 'not-known', 'can only be checked on the node', {
+        consequence: NO_WAKEUP,
+        remedy: 'run the doctor on the node',
+      });
+}
+
+function remedyFor(code: string, denial: string | undefined): string {
+  if (code === 'EACCES' && denial !== undefined) return denial;
+  switch (code) {
+    case 'EINVAL':
+      return 'run nodeqos with CAP_SYS_RESOURCE, or use kernel 6.5 or newer';
+    case 'EROFS':
+    case 'EACCES':
+    case 'EPERM':
+      return 'run nodeqos with CAP_SYS_RESOURCE; in a container, mount /proc of the host writable';
+    default:
+      return 'check the kernel log; nodeqos works without it';
+  }
+}
+
+/** Whether the hard memory threshold is met early enough to evict before the kernel kills. */
+export function headroomCheck(headroom: MemoryHeadroom | null | undefined): DoctorCheck {
+  const consequence = "the kernel's OOM killer may act before nodeqos does";
+  if (headroom === undefined) {
+    return problem(HEADROOM, 'not-known', 'proc/meminfo has no MemTotal', {
+      consequence,
+      remedy: 'run the doctor on the node',
+    });
+  }
+  if (headroom === null) {
+    return problem(HEADROOM, 'warning', 'memory.available has no hard threshold', {
+      consequence,
+      remedy: 'set one in evictionHard, or in eviction.thresholds.hard of nodeqos.yaml',
+    });
+  }
+  const remedy = headroomRemedy(headroom);
+  return remedy === undefined
+    ? ok(HEADROOM, headroomText(headroom))
+    : problem(HEADROOM, 'warning', headroomText(headroom), { consequence, remedy });
+}

@@ -1,0 +1,92 @@
+import { unitNameOf } from '../../../../cgroup/write/systemd-unit.ts';
+import { misplacedText } from '../../../decide/node/misplaced-pods.ts';
+import { strayText } from '../../../decide/pods/stray-processes.ts';
+import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import type { DoctorFacts } from './facts.ts';
+
+const group = 'systemd' as const;
+const DRIVER: Subject = { id: 'cgroup-driver', group, title: 'Cgroup driver' };
+const BUS: Subject = { id: 'systemd-bus', group, title: 'systemd D-Bus' };
+const POLKIT: Subject = { id: 'polkit', group, title: 'polkit' };
+
+/** Checks the cgroup driver, and whether systemd is reachable for setting limits on its units. */
+export function systemdChecks(facts: DoctorFacts): readonly DoctorCheck[] {
+  return [driverCheck(facts), busCheck(facts), ...polkitChecks(facts)];
+}
+
+/** Only where the service's own user has to set properties of units. */
+function polkitChecks({ systemd: { polkit }, own, cgroup }: DoctorFacts): readonly DoctorCheck[] {
+  const { writer } = own.settings.memoryQos;
+  if (polkit === undefined || writer === 'cgroupfs' || unitNameOf(cgroup.kubepods) === undefined) return [];
+  if (polkit === 'rules') return [ok(POLKIT, 'runs JavaScript rules, such as that of nodeqos')];
+  const asRoot = 'run the service as root with the drop-in root.conf';
+  const [found, remedy] =
+    polkit === 'pkla-only'
+      ? ['0.105 or older, which ignores the JavaScript rule of nodeqos', asRoot]
+      : ['does not answer', `install polkitd, or ${asRoot}`];
+  return [problem(POLKIT, 'warning', found, { consequence: withoutSystemd(writer), remedy })];
+}
+
+function withoutSystemd(writer: string): string {
+  return writer === 'systemd'
+    ? 'memoryQos.writer is systemd, so no limit of a unit can be written'
+    : 'limits are written to files, and systemd resets them at each daemon-reload';
+}
+
+function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
+  if (cgroup.stray !== undefined) {
+    const { found: where, ...advice } = strayText(cgroup.stray);
+    return problem(DRIVER, 'warning', where, advice);
+  }
+  const { found, configured, isStated, used, misplaced } = systemd.driver;
+  if (misplaced !== undefined) {
+    const text = misplacedText(misplaced);
+    return problem(DRIVER, 'warning', text.found, text);
+  }
+  if (found !== undefined && isStated && found !== configured) {
+    return problem(
+      DRIVER,
+      'warning',
+      `the tree is laid out by ${found}, KubeletConfiguration says ${configured}`,
+      {
+        consequence: `nodeqos uses ${used}; pods of the other one are not seen`,
+        remedy: 'set cgroupDriver of the kubelet and of the runtime to the same, or give --cgroup-driver',
+      },
+    );
+  }
+  if (found === undefined) {
+    return problem(
+      DRIVER,
+      'not-known',
+      `${used} by ${isStated ? 'KubeletConfiguration' : 'default'}; the tree has no pods to confirm it`,
+      {
+        consequence: 'under another driver the cgroups of pods have other names, and none would be found',
+        remedy: 'start the kubelet, or give --cgroup-driver',
+      },
+    );
+  }
+  return ok(DRIVER, isStated ? `${found}, by the tree and KubeletConfiguration` : `${found}, by the tree`);
+}
+
+function busCheck({ systemd, own, cgroup, root }: DoctorFacts): DoctorCheck {
+  const { bus } = systemd;
+  const { writer } = own.settings.memoryQos;
+  if (bus !== undefined && 'version' in bus) return ok(BUS, `systemd ${bus.version} answers`);
+  if (bus === undefined && root.kind !== 'host') {
+    return problem(BUS, 'not-known', 'can only be checked on the node', {
+      consequence: 'whether limits can be set through systemd is not known',
+      remedy: 'run the doctor on the node',
+    });
+  }
+  if (unitNameOf(cgroup.kubepods) === undefined) {
+    return ok(BUS, `not needed: ${cgroup.kubepods} is not a systemd unit`);
+  }
+  if (writer === 'cgroupfs') return ok(BUS, 'not needed: memoryQos.writer is cgroupfs');
+  // systemd is asked only about the machine's own mount, which a pod does not have.
+  if (bus === undefined && writer === 'auto')
+    return ok(BUS, `not needed: limits are written to the files in ${cgroup.mountPoint}`);
+  return problem(BUS, writer === 'systemd' ? 'missing' : 'warning', bus?.error ?? 'it was not asked', {
+    consequence: withoutSystemd(writer),
+    remedy: 'let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
+  });
+}

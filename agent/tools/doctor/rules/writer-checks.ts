@@ -1,0 +1,193 @@
+import { likelyWriter } from '../../../decide/memory-qos/likely-writer.ts';
+import { type DoctorCheck, notObservable, ok, problem, type Subject } from './check.ts';
+import type { DoctorFacts, KubeletFacts, OtherAgent, WriterFacts } from './facts.ts';
+
+const group = 'writers' as const;
+const KUBELET: Subject = { id: 'kubelet-memory-qos', group, title: 'Kubelet (MemoryQoS)' };
+const UNITS: Subject = { id: 'unit-drop-ins', group, title: "Drop-ins of pods' units" };
+const OOMD: Subject = { id: 'systemd-oomd', group, title: 'systemd-oomd' };
+const AGENTS: Subject = { id: 'other-agents', group, title: 'Other agents' };
+const NODEQOS: Subject = { id: 'other-nodeqos', group, title: 'Another nodeqos' };
+const VALUES: Subject = { id: 'values-of-others', group, title: 'Limits set by others' };
+
+/** Longer lists are truncated: a few examples are enough. */
+const SHOWN = 3;
+
+/** Checks for other programs that write memory limits or kill processes under memory pressure. */
+export function writerChecks(facts: DoctorFacts): readonly DoctorCheck[] {
+  const { writers, root } = facts;
+  const isHost = root.kind === 'host';
+  return [
+    kubeletCheck(facts),
+    unitsCheck(writers),
+    oomdCheck(writers, isHost),
+    agentsCheck(writers, isHost),
+    otherNodeqosCheck(writers, isHost),
+    valuesCheck(facts),
+  ];
+}
+
+/** Whether a kubelet may write the same files: true unless it is known to be absent or to have its gate off. */
+export function kubeletMayWrite({ kubelet }: Pick<DoctorFacts, 'kubelet'>): boolean {
+  return kubelet.alive !== null && kubelet.gate !== false && !isOffByVersion(kubelet);
+}
+
+/** The minor version from which the gate defaults to on (KEP-2570). */
+const ON_FROM_MINOR = 37;
+
+function minorOf(version: string | undefined): number | undefined {
+  const [, minor] = /^v?1\.(\d{1,4})(?:\D|$)/.exec(version ?? '') ?? [];
+  return minor === undefined ? undefined : Number(minor);
+}
+
+function isOffByVersion({ gate, version }: KubeletFacts): boolean {
+  return gate === undefined && (minorOf(version) ?? ON_FROM_MINOR) < ON_FROM_MINOR;
+}
+
+/**
+ * Whether a kubelet with the gate on rewrites the sums every minute: from 1.37, only under TieredReservation. A kubelet
+ * of unknown version can be older only if the gate is set explicitly.
+ */
+export function kubeletRewrites({ gate, version, reservesMemory }: KubeletFacts): boolean {
+  const mayBeOlder = gate === true && (minorOf(version) ?? 0) < ON_FROM_MINOR;
+  return reservesMemory !== false || mayBeOlder;
+}
+
+function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
+  const { alive, gate, version } = kubelet;
+  if (gate === false) return ok(KUBELET, 'its gate is false: it leaves memory.min, low and high alone');
+  if (alive === null) return ok(KUBELET, 'no kubelet is running');
+  if (isOffByVersion(kubelet)) return ok(KUBELET, `its gate is off, as ${version ?? ''} has it by default`);
+  if (!kubeletRewrites(kubelet)) {
+    return ok(
+      KUBELET,
+      'its memoryReservationPolicy is None: it writes limits only when it starts, and when it creates or resizes a container',
+    );
+  }
+  const found =
+    gate === true
+      ? 'its gate is on, by KubeletConfiguration'
+      : 'its gate is not set to false, and from 1.37 on it is on';
+  return problem(KUBELET, alive === undefined ? 'not-known' : 'warning', found, {
+    consequence: 'it may write the same files each minute, and values are then changed back and forth',
+    remedy:
+      'set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
+  });
+}
+
+function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
+  const remedy = 'remove them (systemctl revert UNIT), or leave those limits to systemd';
+  const consequence = 'a limit in a drop-in overwrites that of nodeqos at each daemon-reload';
+  if (units === undefined) {
+    return problem(UNITS, 'not-known', 'can only be checked on the node', {
+      consequence,
+      remedy: 'run the doctor on the node',
+    });
+  }
+  if (units.length > 0) {
+    const list = shortList(units.map(({ file, keys }) => `${file} (${keys.join(', ')})`));
+    return problem(UNITS, 'warning', list, { consequence, remedy });
+  }
+  return hiddenUnits.length === 0
+    ? ok(UNITS, 'none sets a memory limit')
+    : problem(UNITS, 'not-known', `${hiddenUnits.join(', ')} cannot be read`, {
+        consequence,
+        remedy: 'run the doctor as root',
+      });
+}
+
+function oomdCheck({ oomd }: WriterFacts, isHost: boolean): DoctorCheck {
+  const consequence = 'where it runs, it may kill a whole cgroup before nodeqos evicts a pod';
+  if (oomd === undefined) {
+    const { found, remedy } = notObservable(isHost);
+    return problem(OOMD, 'not-known', found, { consequence, remedy });
+  }
+  return oomd === null
+    ? ok(OOMD, 'does not run')
+    : problem(OOMD, 'warning', `runs (${oomd})`, {
+        consequence,
+        remedy:
+          'keep ManagedOOMSwap and ManagedOOMMemoryPressure off for kubepods.slice, or stop systemd-oomd',
+      });
+}
+
+function agentsCheck({ agents }: WriterFacts, isHost: boolean): DoctorCheck {
+  if (agents === undefined) {
+    const { found, remedy } = notObservable(isHost);
+    return problem(AGENTS, 'not-known', found, {
+      consequence: 'another agent would evict a second pod for one shortage, or overwrite limits',
+      remedy,
+    });
+  }
+  if (agents.length === 0) return ok(AGENTS, 'none that is known by name');
+  return problem(AGENTS, 'warning', agents.map(({ name, where }) => `${name} (${where})`).join(', '), {
+    consequence: whatAgentsDo(agents),
+    remedy: 'let one of them do it: stop the other, or keep nodeqos in dry-run for its part',
+  });
+}
+
+function whatAgentsDo(agents: readonly OtherAgent[]): string {
+  const kills = agents.some(({ does }) => does === 'kills');
+  const limits = agents.some(({ does }) => does === 'limits');
+  const first = kills
+    ? ['it kills processes under memory pressure, so one shortage can cost two victims']
+    : [];
+  const second = limits ? ['it writes limits of pods, so values are changed back and forth'] : [];
+  return [...first, ...second].join('; ');
+}
+
+function otherNodeqosCheck({ otherNodeqos }: WriterFacts, isHost: boolean): DoctorCheck {
+  if (otherNodeqos === undefined) {
+    const { found, remedy } = notObservable(isHost);
+    return problem(NODEQOS, 'not-known', found, {
+      consequence: 'a second agent would evict a second pod for one shortage',
+      remedy,
+    });
+  }
+  return otherNodeqos.length === 0
+    ? ok(NODEQOS, 'none besides the one that holds the lock')
+    : problem(
+        NODEQOS,
+        'warning',
+        `runs without the lock of this state directory (PID ${otherNodeqos.join(', ')})`,
+        {
+          consequence: 'with its own state directory it writes and evicts independently',
+          remedy: 'stop it, or give both the same stateDir',
+        },
+      );
+}
+
+function valuesCheck(facts: DoctorFacts): DoctorCheck {
+  const { found, own, journalError } = facts.writers.values;
+  const consequence =
+    'another writer set them: nodeqos takes them over with apply and run, and reset puts them back';
+  if (found === undefined) {
+    return problem(VALUES, 'not-known', 'the cgroups of pods were not read', {
+      consequence,
+      remedy: 'enable cgroup v2 first',
+    });
+  }
+  if (found.length === 0)
+    return ok(VALUES, own === 0 ? 'every limit is the default' : `none; ${own} are nodeqos' own`);
+  const list = shortList(found);
+  if (journalError !== undefined) {
+    return problem(VALUES, 'not-known', `${list}; ${journalError}`, {
+      consequence: 'whether nodeqos or another writer set them is not known',
+      remedy: 'run the doctor as root on the node',
+    });
+  }
+  const { driver } = facts.systemd;
+  const writer = likelyWriter(facts.cgroup.kubepods, {
+    kubeletWrites: kubeletMayWrite(facts),
+    driver: driver.used,
+  });
+  return problem(VALUES, 'warning', list, {
+    consequence,
+    remedy: `find the writer: most likely ${writer}`,
+  });
+}
+
+function shortList(all: readonly string[]): string {
+  const rest = all.length - SHOWN;
+  return `${all.slice(0, SHOWN).join(', ')}${rest > 0 ? `, and ${rest} more` : ''}`;
+}

@@ -1,0 +1,69 @@
+import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
+import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
+import { pruneJournal } from '../../../cgroup/write/journal.ts';
+import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
+import { readBootId } from '../../observe/node/machine.ts';
+import type { DoctorContext } from './context.ts';
+import { stateDirectoryOf } from './own-facts.ts';
+import { foreignValues, type JournalContents, unitDropIns } from './probes/foreign-values.ts';
+import { findOomd, otherAgents, type ProcessList, runningNodeqos } from './probes/processes.ts';
+import type { NodeqosFacts, WriterFacts } from './rules/facts.ts';
+
+/** Other software that writes limits or kills processes. Never throws. */
+export function writerFacts(context: DoctorContext, own: Pick<NodeqosFacts, 'lock'>): WriterFacts {
+  const { root, layout, processes } = context;
+  const journal = journalOf(context);
+  const isSeen = root.cgroups.readFile('cgroup.controllers').kind === 'read';
+  const values = isSeen ? foreignValues(root.cgroups, layout, journal) : { own: 0 };
+  if (processes === undefined) return { hiddenUnits: [], values };
+  const { units, hidden } = unitDropIns(root.files, setBySystemd(journal));
+  return {
+    units,
+    hiddenUnits: hidden,
+    oomd: findOomd(processes, root.cgroups),
+    agents: otherAgents(processes, root.cgroups),
+    otherNodeqos: othersOf(processes, own),
+    values,
+  };
+}
+
+function othersOf(list: ProcessList, { lock }: Pick<NodeqosFacts, 'lock'>): readonly number[] | undefined {
+  const owner = lock?.kind === 'held' ? lock.pid : undefined;
+  const others = runningNodeqos(list.processes).filter((pid) => pid !== process.pid && pid !== owner);
+  return others.length === 0 && !list.isWhole ? undefined : others;
+}
+
+function journalOf(context: DoctorContext): JournalContents {
+  const directory = stateDirectoryOf(context);
+  if (directory === undefined) return { whyUnavailable: 'a capture has no journal' };
+  const read = readJournalFile(directory);
+  switch (read.kind) {
+    case 'missing':
+      return { records: new Map() };
+    case 'damaged':
+    case 'failed':
+      return { whyUnavailable: `the journal cannot be read (${read.message})` };
+    case 'read': {
+      const { files, cgroups } = context.root;
+      const bootId = readBootId(files) ?? null;
+      return pruneJournal(read.reading.journal, bootId, (cgroup) => cgroups.inodeOf(cgroup));
+    }
+  }
+}
+
+const PROPERTIES: Readonly<Partial<Record<MemoryFile, string>>> = {
+  'memory.high': 'MemoryHigh',
+  'memory.low': 'MemoryLow',
+  'memory.min': 'MemoryMin',
+};
+
+/** Whether nodeqos set a property of a unit through systemd, which has kept it in a drop-in. */
+function setBySystemd(journal: JournalContents): (unit: string, key: string) => boolean {
+  const records = 'whyUnavailable' in journal ? [] : [...journal.records.values()];
+  const own = new Set(
+    records
+      .filter(({ writer }) => writer === 'systemd')
+      .map(({ cgroup, file }) => `${unitNameOf(cgroup) ?? ''} ${PROPERTIES[file] ?? ''}`),
+  );
+  return (unit, key) => own.has(`${unit} ${key}`);
+}

@@ -1,0 +1,120 @@
+import { createReadStream, existsSync } from 'node:fs';
+import { errorCode } from '../../../../cgroup/disk/system-error.ts';
+import { podName } from '../../../decide/pods/pod.ts';
+import { EXIT, Failure } from '../../../exit.ts';
+import {
+  FORECAST,
+  OOM_KILL,
+  type RecordedEviction,
+  type RecordedForecast,
+  type RecordedOomKill,
+  type RecordedStall,
+  STALL,
+} from '../../../model/recorded-eviction.ts';
+import { recordedEviction } from '../../../observe/audit/eviction-record.ts';
+import { failedRead, HOST_PATHS, STANDARD_INPUT } from '../../../observe/files/input-file.ts';
+import type { RecordedPast } from './rules/pod-past.ts';
+
+/** What an audit log has about one pod name. Of its stalls only the last is kept. */
+export interface AuditPast extends RecordedPast {
+  /** The other pods with an eviction, latest first. */
+  readonly otherPods: readonly string[];
+  /** `FILE:LINE` of each eviction record that cannot be read, such as one that a crash cut off. */
+  readonly unreadable: readonly string[];
+}
+
+/** A hundred times the largest eviction record. */
+const MAX_LINE_LENGTH = 1 << 20;
+const IS_EVICTION = /"kind":\s*"evict(?:ing|ion)"/;
+const IS_FORECAST = /"kind":\s*"forecast"/;
+const IS_OOM_KILL = /"kind":\s*"oom-kill"/;
+const IS_STALL = /"kind":\s*"stuck"/;
+/** A pod in a crash loop adds one every few minutes. */
+const MAX_OOM_KILLS = 1000;
+/** An older forecast is likely to be about another shortage. */
+const MAX_FORECAST_AGE_MS = 3_600_000;
+
+/** Reads a log and its rotated files as streams, since this may run within the agent's memory limit. Throws Failure. */
+export async function readAuditPast(log: string, pod: string): Promise<AuditPast> {
+  const files = [log];
+  while (existsSync(`${log}.${files.length}`)) files.unshift(`${log}.${files.length}`);
+  const evictions: RecordedEviction[] = [];
+  const oomKills: RecordedOomKill[] = [];
+  let stalls: readonly RecordedStall[] = [];
+  const otherPods = new Set<string>();
+  const unreadable: string[] = [];
+  const forecasts = new Map<string, RecordedForecast>();
+  for (const file of files) {
+    await forEachLine(file, (line, number) => {
+      const forecast = IS_FORECAST.test(line) ? FORECAST.safeParse(parsedOrUndefined(line)).data : undefined;
+      if (forecast !== undefined) forecasts.set(forecast.signal, forecast);
+      const kill = IS_OOM_KILL.test(line) ? OOM_KILL.safeParse(parsedOrUndefined(line)).data : undefined;
+      if (kill !== undefined && podName(kill) === pod && oomKills.push(kill) > MAX_OOM_KILLS)
+        oomKills.shift();
+      const stall = IS_STALL.test(line) ? STALL.safeParse(parsedOrUndefined(line)).data : undefined;
+      if (stall?.pod === pod) stalls = [stall];
+      if (!IS_EVICTION.test(line)) return;
+      const record = recordedEviction(parsedOrUndefined(line));
+      if (record === undefined) unreadable.push(`${HOST_PATHS.nameOf(file)}:${number}`);
+      else if (podName(record) === pod) addRecord(evictions, withForecast(record, forecasts));
+      else {
+        otherPods.delete(podName(record));
+        otherPods.add(podName(record));
+      }
+    });
+  }
+  return { evictions, oomKills, stalls, otherPods: [...otherPods].reverse(), unreadable };
+}
+
+function withForecast(
+  record: RecordedEviction,
+  bySignal: ReadonlyMap<string, RecordedForecast>,
+): RecordedEviction {
+  const forecast = 'threshold' in record.cause ? bySignal.get(record.cause.threshold.signal) : undefined;
+  return forecast?.over === false &&
+    Date.parse(record.time) - Date.parse(forecast.time) <= MAX_FORECAST_AGE_MS
+    ? { ...record, forecast }
+    : record;
+}
+
+/** An outcome completes the record of its start, which alone has the ranking if the agent was restarted in between. */
+function addRecord(evictions: RecordedEviction[], record: RecordedEviction): void {
+  const last = evictions.at(-1);
+  const isOpen = last?.uid === record.uid && (last.outcome === undefined || last.handedOver === true);
+  const { outcome, why, handedOver, graceGrantedMs, oomKilled } = record;
+  if (!isOpen || outcome === undefined || outcome === 'dry-run') evictions.push(record);
+  else evictions[evictions.length - 1] = { ...last, outcome, why, handedOver, graceGrantedMs, oomKilled };
+}
+
+function parsedOrUndefined(line: string): unknown {
+  try {
+    return JSON.parse(line);
+  } catch {
+    return undefined;
+  }
+}
+
+async function forEachLine(file: string, take: (line: string, number: number) => void): Promise<void> {
+  const name = HOST_PATHS.nameOf(file);
+  const stream = file === STANDARD_INPUT ? process.stdin : createReadStream(file);
+  const remedy = "give the agent's audit.jsonl as --audit-log FILE";
+  let rest = '';
+  let count = 0;
+  try {
+    for await (const chunk of stream.setEncoding('utf8') as AsyncIterable<string>) {
+      const lines = (rest + chunk).split('\n');
+      rest = lines.pop() ?? '';
+      for (const [index, line] of lines.entries()) take(line, count + index + 1);
+      count += lines.length;
+      if (rest.length > MAX_LINE_LENGTH) break;
+    }
+  } catch (error) {
+    const code = errorCode(error);
+    throw code === 'ENOENT'
+      ? new Failure(EXIT.noInput, `${name}: there is no such file; ${remedy}`)
+      : failedRead(name, code, remedy);
+  }
+  if (rest.length > MAX_LINE_LENGTH)
+    throw new Failure(EXIT.badData, `${name}:${count + 1}: the line is too long for a record; ${remedy}`);
+  take(rest, count + 1);
+}

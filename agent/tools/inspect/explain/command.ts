@@ -1,0 +1,92 @@
+import { API_VERSION } from '../../../../config/api-version.ts';
+import { defineCommand } from '../../../cli/console/command.ts';
+import { wrapText } from '../../../cli/console/wrap.ts';
+import {
+  CLUSTER_OPTIONS,
+  NODE_OPTIONS,
+  OUTPUT_OPTIONS,
+  STATS_OPTIONS,
+  WHAT_IF_OPTIONS,
+} from '../../../cli/options.ts';
+import { nodeParams } from '../../../cli/parse-params.ts';
+import { EXIT, Failure } from '../../../exit.ts';
+import { reportWarnings } from '../../../io.ts';
+import { visible } from '../../../text/visible.ts';
+import { printDocument } from '../../shared/print.ts';
+import { explainPod } from './explain.ts';
+import type { Section } from './rules/explain.ts';
+
+export const explainCommand = defineCommand({
+  signature: 'explain <pod>',
+  summary: 'Explain what happened to a pod, and its class, limits and rank',
+  positionals: {
+    pod: { type: 'string', demandOption: true, describe: 'NAMESPACE/NAME, or NAME with -n' },
+  },
+  options: {
+    namespace: {
+      type: 'string',
+      alias: 'n',
+      requiresArg: true,
+      describe: "The pod's namespace [default: default]",
+    },
+    evicted: {
+      type: 'boolean',
+      default: false,
+      describe: "Report the pod's last eviction for its owner; implied by --audit-log, --at and -o html",
+    },
+    'audit-log': {
+      type: 'string',
+      requiresArg: true,
+      describe: "Audit log with that eviction; - is stdin [default: the agent's own]",
+    },
+    at: {
+      type: 'string',
+      requiresArg: true,
+      describe: 'Report the last eviction up to this time (RFC 3339)',
+    },
+    ...NODE_OPTIONS,
+    ...CLUSTER_OPTIONS,
+    ...WHAT_IF_OPTIONS,
+    ...STATS_OPTIONS,
+    output: { ...OUTPUT_OPTIONS.output, choices: [...OUTPUT_OPTIONS.output.choices, 'html'] },
+  },
+  run: async (args, io) => {
+    const pod = fullName(args.pod, args.namespace);
+    if (args.evicted || (args.auditLog ?? args.at) !== undefined || args.output === 'html') {
+      const { printEvictionReport } = await import('./explain-eviction.ts');
+      await printEvictionReport(pod, args, io);
+      return EXIT.ok;
+    }
+    const explanation = await explainPod(nodeParams(args), pod, io);
+    if ('phase' in explanation) {
+      const { printHistory } = await import('./explain-eviction.ts');
+      printHistory(explanation, args.output, io);
+      return EXIT.ok;
+    }
+    const { sections, warnings, ...facts } = explanation;
+    reportWarnings(io, warnings);
+    const sentences = sections.flatMap((section) => section.sentences);
+    const document = { apiVersion: API_VERSION, kind: 'PodExplanation', ...facts, sentences, warnings };
+    printDocument(io, args.output, document, () =>
+      sections.map((one) => sectionText(one, io.columns)).join('\n'),
+    );
+    return EXIT.ok;
+  },
+});
+
+/** `namespace/name`. With a namespace, `pod/NAME` is what `kubectl get pods -o name` prints. Throws Failure 64. */
+function fullName(pod: string, namespace: string | undefined): string {
+  if (namespace === undefined) return pod.includes('/') ? pod : `default/${pod}`;
+  const name = pod.startsWith(`${namespace}/`)
+    ? pod.slice(namespace.length + 1)
+    : pod.replace(/^pods?\//, '');
+  if (!name.includes('/')) return `${namespace}/${name}`;
+  throw new Failure(
+    EXIT.usage,
+    `${pod} is not in the namespace ${namespace}; leave out -n, or give only the name`,
+  );
+}
+
+function sectionText({ heading, sentences }: Section, columns: number): string {
+  return `${[heading, ...sentences.map((sentence) => wrapText(`  ${visible(sentence)}`, columns, 4))].join('\n')}\n`;
+}

@@ -1,0 +1,183 @@
+import { effectiveProtection } from '../../../../cgroup/memory-qos/effective.ts';
+import { type Warning } from '../../../../cgroup/warning.ts';
+import { type Signal } from '../../../../config/signal.ts';
+import { consumption, groundsOf, type RankedPod } from '../../../decide/eviction/ranking/entries.ts';
+import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
+import { skipText } from '../../../decide/eviction/verdict/reasons.ts';
+import {
+  type EvictionQueue,
+  evictionQueue,
+  queueEntries,
+  type Situation,
+  situationOf,
+  verdictEntry,
+} from '../../../decide/overview/queue.ts';
+import { isFinished, podName } from '../../../decide/pods/pod.ts';
+import { priorityOf, shutdownGraceSeconds } from '../../../decide/pods/priority.ts';
+import { withTolerationWarnings } from '../../../decide/taints/toleration-warnings.ts';
+import { podTaintEntry } from '../../../decide/taints/tolerations.ts';
+import { EXIT, Failure } from '../../../exit.ts';
+import { type LoadContext, type NodeParams } from '../../../inputs/params.ts';
+import { type Pod } from '../../../model/pod.ts';
+import type { VerdictEntry } from '../../../model/verdict.ts';
+import { nearNames } from '../../../text/near-names.ts';
+import { visible } from '../../../text/visible.ts';
+import { planOfNode } from '../../limits/load-plan.ts';
+import { podEntry } from '../../limits/pod-entry.rules.ts';
+import { firstTickOf } from '../../shared/first-tick.ts';
+import { type LoadedNode, loadNode } from '../../shared/load-node.ts';
+import { type PodHistory, podHistory, readPodPast } from './pod-past.ts';
+import {
+  belongsTo,
+  cgroupsOfPod,
+  concerns,
+  explanationSections,
+  type PodFacts,
+  type Section,
+  type Standing,
+} from './rules/explain.ts';
+import { happenedSentences } from './rules/happened.ts';
+import type { PodPast } from './rules/pod-past.ts';
+
+/** The rankings that a pod is shown in; writable layers are ranked like images or the node's own disk. */
+const EXPLAINED_SIGNALS = [
+  'memory.available',
+  'allocatableMemory.available',
+  'pid.available',
+  'nodefs.available',
+  'nodefs.inodesFree',
+  'imagefs.available',
+  'imagefs.inodesFree',
+] as const satisfies readonly Signal[];
+
+const SEE_ADVICE = 'nodeqos advise tells whether its request and limit fit.';
+const NOTHING_HAPPENED = 'No OOM kill, restart, throttling or eviction is on record.';
+
+interface PodExplanation extends PodFacts {
+  readonly happened: PodPast;
+  readonly sections: readonly Section[];
+  readonly warnings: readonly Warning[];
+}
+
+/** `nodeqos explain`: what happened to a pod and, while it is active, its resources, limits, rankings and taints.
+ * Throws Failure; 65 for an unknown pod. */
+export async function explainPod(
+  params: NodeParams,
+  name: string,
+  context: LoadContext,
+): Promise<PodExplanation | PodHistory> {
+  // Many users may not read a cluster's statistics, and what happened to a pod needs none.
+  const statistics = params.cluster === undefined ? 'required' : 'optional';
+  const node = await loadNode(params, { pods: 'required', cgroups: 'required', statistics }, context);
+  const pod = node.pods.find((one) => podName(one) === name);
+  if (pod === undefined)
+    return (await podHistory(name, { node, params }, context)) ?? unknownPod(name, node, params);
+  const happened = await readPodPast(name, pod, { node, params }, context);
+  const told = happenedSentences(pod, happened);
+  if (told.length === 0 && node.summaryFailure !== undefined) throw node.summaryFailure;
+  const { facts, standings, warnings } = presentOf(pod, node, context);
+  const past = {
+    heading: 'What happened',
+    sentences: told.length > 0 ? [...told, SEE_ADVICE] : [NOTHING_HAPPENED],
+  };
+  return { ...facts, happened, sections: [past, ...explanationSections(facts, standings)], warnings };
+}
+
+function presentOf(
+  pod: Pod,
+  node: LoadedNode,
+  context: LoadContext,
+): {
+  readonly facts: PodFacts;
+  readonly standings: readonly Standing[];
+  readonly warnings: readonly Warning[];
+} {
+  const tick = firstTickOf(node, context);
+  const { plan, snapshot } = planOfNode(node);
+  const { memoryRecursiveProt: recursive, pageSizeBytes } = node.machine;
+  const effectiveNow =
+    snapshot && effectiveProtection(snapshot, { recursive, pageSizeBytes, planned: () => undefined });
+  const warnings = withTolerationWarnings(
+    [...plan.warnings, ...withoutDuplicates(tick.warnings.ofUsage, plan.warnings)],
+    [pod],
+  );
+  const graceSeconds = shutdownGraceSeconds(priorityOf(pod), node.kubelet.shutdownGraceByPriority ?? []);
+  const { standings, ...rankings } = rankingsOf(pod, situationOf(tick));
+  const facts: PodFacts = {
+    pod: podEntry(pod, node.machine.memoryCapacityBytes),
+    cgroups: cgroupsOfPod(pod, plan.entries, plan.effective, effectiveNow),
+    throttling: { ...plan.throttling, cgroups: plan.throttling.cgroups.filter((one) => belongsTo(pod, one)) },
+    ...rankings,
+    assumes: tick.assumes,
+    taints: node.nodeObject === undefined ? null : podTaintEntry(pod, node.nodeObject.taints),
+    shutdownGraceSeconds: graceSeconds,
+  };
+  return { facts, standings, warnings: warnings.filter((one) => concerns(one, facts)) };
+}
+
+/** Drops warnings about files and cgroups that `others` already cover: plan and usage read the same tree. */
+function withoutDuplicates(warnings: readonly Warning[], others: readonly Warning[]): readonly Warning[] {
+  const paths = new Set(others.flatMap(({ path }) => path ?? []));
+  const withoutCgroup = new Set(others.filter(({ code }) => code === 'pod-not-found').map(({ pod }) => pod));
+  return warnings.filter(
+    ({ code, path, pod, message }) =>
+      !others.some((other) => other.message === message) &&
+      !(path !== undefined && paths.has(path)) &&
+      !(code === 'no-cgroup' && withoutCgroup.has(pod)),
+  );
+}
+
+/** Throws Failure 65, suggesting similar names. */
+function unknownPod(wanted: string, { pods, podSnapshot }: LoadedNode, { cluster }: NodeParams): never {
+  const listed = [...pods, ...(podSnapshot?.pods.filter(isFinished) ?? [])];
+  const near = nearNames(wanted, listed.map(podName));
+  const hint =
+    near.length === 0
+      ? `there are ${listed.length} pods here, none with a name like it`
+      : `perhaps ${near.join(' or ')} is meant`;
+  const pending = cluster === undefined ? '' : '. For a pending pod, ask nodeqos preempt --cluster';
+  throw new Failure(
+    EXIT.badData,
+    `no pod ${visible(wanted)} is on this node or on record; ${visible(hint)}${pending}`,
+  );
+}
+
+function rankingsOf(
+  pod: Pod,
+  situation: Situation,
+): Pick<PodFacts, 'rankings' | 'verdicts' | 'next'> & { readonly standings: readonly Standing[] } {
+  const standings: Standing[] = [];
+  const rankings: Partial<Record<Signal, RankedPod>> = {};
+  const verdicts: Partial<Record<Signal, VerdictEntry>> = {};
+  for (const signal of EXPLAINED_SIGNALS) {
+    const queue = evictionQueue(situation, signal);
+    const own = queueEntries(queue).find((entry) => isSamePod(entry, pod));
+    if (own !== undefined) rankings[signal] = own;
+    verdicts[signal] = verdictEntry(queue);
+    standings.push(...standingIn(queue, pod));
+  }
+  return { rankings, verdicts, next: verdictEntry(evictionQueue(situation)), standings };
+}
+
+/** None for a signal other than memory that has no threshold, or for which the pod is not measured. */
+function standingIn(judged: EvictionQueue, pod: Pod): readonly Standing[] {
+  const { queue, rules, outlook } = judged;
+  const place = queue.find(({ candidate }) => candidate.pod === pod);
+  if (place === undefined) return [];
+  const isRelevant =
+    outlook !== undefined &&
+    (starvedResource(rules.signal) === 'memory' || place.candidate.usage !== undefined);
+  if (!isRelevant && rules.signal !== 'memory.available') return [];
+  const verdict = verdictEntry(judged);
+  if (place.hold?.kind === 'within-request') {
+    const grounds = `it ${consumption(place.candidate, rules)}, and such pods are spared (eviction.withinRequests: never)`;
+    return [{ verdict, turn: undefined, grounds }];
+  }
+  if (place.hold !== undefined) return [{ verdict, turn: undefined, grounds: skipText(place.hold) }];
+  const turn = queue.filter(({ hold }) => hold === undefined).indexOf(place) + 1;
+  return [{ verdict, turn, grounds: groundsOf(place, rules) }];
+}
+
+function isSamePod(entry: RankedPod, pod: Pod): boolean {
+  return entry.namespace === pod.namespace && entry.name === pod.name && entry.uid === (pod.uid ?? null);
+}

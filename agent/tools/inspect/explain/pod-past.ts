@@ -1,0 +1,170 @@
+import { statSync } from 'node:fs';
+import { textOf } from '../../../../cgroup/tree/file-tree.ts';
+import { parseCounter } from '../../../../cgroup/tree/parse.ts';
+import { parseJson } from '../../../../config/text/document.ts';
+import { asRecord, asString, isList, valueAt } from '../../../../config/text/plain-value.ts';
+import { type EvictionReport, evictionReport } from '../../../decide/explain/eviction-report.ts';
+import { isFinished, podName, wasOomKilled } from '../../../decide/pods/pod.ts';
+import { Failure } from '../../../exit.ts';
+import type { ClusterAccess, LoadContext, NodeParams } from '../../../inputs/params.ts';
+import type { Pod } from '../../../model/pod.ts';
+import { readContainers } from '../../../observe/sizing/read-sample.ts';
+import { byNumber } from '../../../text/ordered-by.ts';
+import { stateDirectoryOf } from '../../shared/first-tick.ts';
+import { fetchPodEvents } from '../../shared/from-cluster.ts';
+import type { LoadedNode } from '../../shared/load-node.ts';
+import { readAuditPast } from './audit-evictions.ts';
+import { happenedSentences, statusPast } from './rules/happened.ts';
+import { kubeletEvictionReport } from './rules/kubelet-eviction.ts';
+import type { ContainerStrain, PodEvent, PodPast, RecordedPast } from './rules/pod-past.ts';
+
+/** Reclaim keeps a throttled container just below its memory.high. */
+const AT_HIGH_PERCENT = 98n;
+const NOTHING_RECORDED: RecordedPast = { evictions: [], oomKills: [], stalls: [] };
+
+/** A pod that has finished or is gone; PodHistory without its envelope. */
+export interface PodHistory {
+  /** `namespace/name`. */
+  readonly pod: string;
+  /** null: it is no longer listed. */
+  readonly phase: string | null;
+  readonly happened: PodPast;
+  readonly sentences: readonly string[];
+  /** For its owner, if it was evicted. It tells all of `sentences`. */
+  readonly report: EvictionReport | null;
+}
+
+/** What the status, the agent's audit log and the cluster's Events say of a pod name. A source that fails is a warning. */
+export async function readPodPast(
+  name: string,
+  pod: Pod | undefined,
+  {
+    node,
+    params,
+    recorded,
+  }: {
+    readonly node: LoadedNode | undefined;
+    readonly params: NodeParams;
+    readonly recorded?: RecordedPast;
+  },
+  context: LoadContext,
+): Promise<PodPast> {
+  const { evictions, oomKills, stalls } = recorded ?? (await recordedPast(name, node, context));
+  const events = await eventsOf(name, pod, params, context);
+  return { ...statusPast(pod), evictions, oomKills, stalls, strain: strainOf(pod, node), events };
+}
+
+function strainOf(pod: Pod | undefined, node: LoadedNode | undefined): readonly ContainerStrain[] {
+  if (pod === undefined || node?.root === undefined) return [];
+  const sampled = { tree: node.root.cgroups, layout: node.layout, pageSizeBytes: node.machine.pageSizeBytes };
+  return readContainers(sampled, [pod], 0).map(({ container, cgroup, latest }) => {
+    const { currentBytes, highEvents, stalledUs, refaultedBytes } = latest;
+    const highBytes = parseCounter(textOf(sampled.tree, `${cgroup}/memory.high`));
+    return {
+      container: container.name,
+      highEvents,
+      atHighBytes:
+        highBytes !== undefined && currentBytes * 100n >= highBytes * AT_HIGH_PERCENT ? highBytes : undefined,
+      stalledMs: stalledUs === undefined ? undefined : Number(stalledUs / 1000n),
+      refaultedBytes,
+    };
+  });
+}
+
+async function recordedPast(
+  name: string,
+  node: LoadedNode | undefined,
+  context: LoadContext,
+): Promise<RecordedPast> {
+  const stateDirectory = node && stateDirectoryOf(node);
+  if (stateDirectory === undefined) return NOTHING_RECORDED;
+  const log = node?.nodeqos.audit.file ?? `${stateDirectory}/audit.jsonl`;
+  try {
+    return isWorthReading(log) ? await readAuditPast(log, name) : NOTHING_RECORDED;
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    context.warn(`the audit log is left out: ${error.message}`);
+    return NOTHING_RECORDED;
+  }
+}
+
+/** Reading a pipe would take records away from its reader. Any other obstacle is for the read to name. */
+function isWorthReading(log: string): boolean {
+  try {
+    return statSync(log, { throwIfNoEntry: false })?.isFile() === true;
+  } catch {
+    return true;
+  }
+}
+
+/** Events stand in for the audit log, which a laptop cannot read. They are fetched only where they can add to the status. */
+async function eventsOf(
+  name: string,
+  pod: Pod | undefined,
+  { cluster }: NodeParams,
+  context: LoadContext,
+): Promise<readonly PodEvent[]> {
+  const isWanted =
+    pod === undefined ||
+    pod.disruption?.reason === 'EvictionByEvictionAPI' ||
+    pod.containers.some(wasOomKilled);
+  if (cluster === undefined || !isWanted) return [];
+  return await podEvents(name, cluster, context);
+}
+
+/** The story of a pod that is not active; undefined if nothing is known of that name. */
+export async function podHistory(
+  name: string,
+  sources: Parameters<typeof readPodPast>[2],
+  context: LoadContext,
+): Promise<PodHistory | undefined> {
+  const { node, params } = sources;
+  const pod = node?.podSnapshot?.pods.findLast((one) => podName(one) === name && isFinished(one));
+  const happened = await readPodPast(name, pod, sources, context);
+  const sentences = happenedSentences(pod, happened);
+  if (pod === undefined && sentences.length === 0) return undefined;
+  const ofKubelet = pod && kubeletEvictionReport(pod, sentences);
+  const eviction = happened.evictions.findLast(({ uid }) => pod === undefined || uid === pod.uid);
+  const own = eviction && evictionReport(eviction, params.pods.nodeName);
+  const others = happenedSentences(pod, { ...happened, evictions: [] });
+  const report = ofKubelet ?? (own && { ...own, happened: [...own.happened, ...others] });
+  const told = report === undefined ? [...sentences, ...whereToLook(pod, params)] : sentences;
+  return { pod: name, phase: pod?.phase ?? null, happened, sentences: told, report: report ?? null };
+}
+
+function whereToLook(pod: Pod | undefined, { cluster }: NodeParams): readonly string[] {
+  if (pod !== undefined)
+    return pod.containers.some(wasOomKilled) ? ['nodeqos advise tells which limit to set.'] : [];
+  return cluster === undefined
+    ? []
+    : ["If nodeqos evicted it, explain in the pod of this node's agent has the whole report."];
+}
+
+/** Those of the kubelet, the scheduler, the taint controller and nodeqos that tell how a pod or container ended. */
+const REASONS = ['Evicted', 'EvictionFailed', 'OOMKilled', 'Preempted', 'Preempting', 'TaintManagerEviction'];
+
+/** The last Event of each such reason about `namespace/name`, oldest first. Events outlast their pod, by default for an hour. */
+async function podEvents(
+  pod: string,
+  access: ClusterAccess,
+  context: LoadContext,
+): Promise<readonly PodEvent[]> {
+  const answer = await fetchPodEvents(pod, access, context);
+  if (answer instanceof Failure) {
+    context.warn(answer.message);
+    return [];
+  }
+  const items = valueAt(asRecord(parseJson(answer.text)), 'items') ?? [];
+  const events = (isList(items) ? items : []).flatMap((item) => {
+    const [reason = '', message, last, first] = ['reason', 'message', 'lastTimestamp', 'eventTime'].map(
+      (key) => asString(valueAt(asRecord(item), key)),
+    );
+    const time = last ?? first;
+    return REASONS.includes(reason) && message !== undefined && time !== undefined
+      ? { time, reason, message }
+      : [];
+  });
+  return events
+    .toSorted(byNumber(({ time }) => Date.parse(time)))
+    .filter((event, _, all) => event === all.findLast(({ reason }) => reason === event.reason));
+}

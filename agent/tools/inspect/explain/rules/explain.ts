@@ -1,0 +1,266 @@
+import type { EffectiveProtection } from '../../../../../cgroup/memory-qos/effective.ts';
+import { containerLabel, type PlanEntry } from '../../../../../cgroup/plan/diff.ts';
+import type { Warning } from '../../../../../cgroup/warning.ts';
+import type { Signal } from '../../../../../config/signal.ts';
+import type { RankedPod } from '../../../../decide/eviction/ranking/entries.ts';
+import { starvedResource } from '../../../../decide/eviction/signals/usage.ts';
+import type { ThrottlingOutlook } from '../../../../decide/memory-qos/outlook.ts';
+import type { PodTaintEntry } from '../../../../decide/taints/tolerations.ts';
+import type { Pod, QosClass } from '../../../../model/pod.ts';
+import type { Assumption, VerdictEntry } from '../../../../model/verdict.ts';
+import { groupedBy } from '../../../../text/grouped-by.ts';
+import { humanBytes, ordinal, preciseBytes } from '../../../../text/human.ts';
+import { listed } from '../../../../text/sentences.ts';
+import { assumptionLines, verdictSentence } from '../../../../text/verdict.ts';
+import { verdictSentences } from '../../../limits/outlook-text.rules.ts';
+import type { PodEntry } from '../../../limits/pod-entry.rules.ts';
+import { taintSentences } from '../../../whatif/rules/taints/taint-report.ts';
+
+type Protection = Pick<EffectiveProtection, 'min' | 'low'>;
+
+/** A plan entry with its cgroup's effective protection, if the tree was read. */
+export interface ExplainedCgroup extends PlanEntry {
+  /** Once the plan is applied. */
+  readonly effective?: Protection;
+  /** With the values that the cgroups have now. */
+  readonly effectiveNow?: Protection;
+}
+
+/** Everything known about one pod; PodExplanation without its envelope. */
+export interface PodFacts {
+  readonly pod: PodEntry;
+  readonly cgroups: readonly ExplainedCgroup[];
+  /** Of this pod's cgroups only. */
+  readonly throttling: ThrottlingOutlook;
+  readonly rankings: Readonly<Partial<Record<Signal, RankedPod>>>;
+  /** Who is evicted for each of those signals, and for the node's most urgent one. */
+  readonly verdicts: Readonly<Partial<Record<Signal, VerdictEntry>>>;
+  readonly next: VerdictEntry;
+  readonly assumes: readonly Assumption[];
+  /** null: no node is known. */
+  readonly taints: PodTaintEntry | null;
+  /** For a graceful node shutdown; absent unless the kubelet configures it by priority. */
+  readonly shutdownGraceSeconds?: number;
+}
+
+type PodIdentity = Pick<Pod, 'namespace' | 'name' | 'uid'>;
+
+export function belongsTo(pod: PodIdentity, entry: Pick<PlanEntry, 'namespace' | 'pod' | 'uid'>): boolean {
+  return entry.namespace === pod.namespace && entry.pod === pod.name && entry.uid === (pod.uid ?? null);
+}
+
+/** A pod's plan entries, each with its effective protection against node-wide reclaim. */
+export function cgroupsOfPod(
+  pod: PodIdentity,
+  entries: readonly PlanEntry[],
+  effective: readonly EffectiveProtection[] | undefined,
+  effectiveNow?: readonly EffectiveProtection[],
+): readonly ExplainedCgroup[] {
+  return entries
+    .filter((entry) => belongsTo(pod, entry))
+    .map((entry) => {
+      const [planned, now] = [effective, effectiveNow].map((all) =>
+        all?.find(({ cgroup }) => cgroup === entry.cgroup),
+      );
+      return {
+        ...entry,
+        effective: planned && { min: planned.min, low: planned.low },
+        effectiveNow: now && { min: now.min, low: now.low },
+      };
+    });
+}
+
+/** Advice on the node's settings, which is for `plan` to give. */
+const OF_SETTINGS = ['memory-qos-gate', 'protection-safe', 'protection-leak'];
+
+/** Whether a warning is about this pod, a cgroup above or below it, or the inputs as a whole. */
+export function concerns({ code, pod: name, cgroup }: Warning, { pod, cgroups }: PodFacts): boolean {
+  if (name !== null) return name === `${pod.namespace}/${pod.name}`;
+  if (code === 'min-equals-limit') return pod.memoryRequestBytes === pod.memoryLimitBytes;
+  if (OF_SETTINGS.includes(code)) return false;
+  const own = cgroups.find(({ level }) => level === 'pod')?.cgroup ?? null;
+  if (own === null || cgroup === null || cgroup === '') return true;
+  return `${own}/`.startsWith(`${cgroup}/`) || cgroup.startsWith(`${own}/`);
+}
+
+/** A part of an explanation. */
+export interface Section {
+  readonly heading: string;
+  readonly sentences: readonly string[];
+}
+
+/** A pod's place in the eviction order for one signal. */
+export interface Standing {
+  readonly verdict: VerdictEntry;
+  /** 1 is evicted first; undefined: it is spared. */
+  readonly turn: number | undefined;
+  /** Why it has that turn, or why it is spared. */
+  readonly grounds: string;
+}
+
+/** Explains a pod as it is now. */
+export function explanationSections(facts: PodFacts, standings: readonly Standing[]): readonly Section[] {
+  const { pod, cgroups, throttling, next, assumes, taints } = facts;
+  return [
+    {
+      heading: 'Class and resources',
+      sentences: [
+        classSentence(pod),
+        resourceSentence(pod),
+        ...podLimitSentence(pod),
+        ...oomScoreSentence(pod),
+      ],
+    },
+    {
+      heading: 'Memory QoS',
+      sentences: [
+        ...limitSentences(cgroups),
+        ...protectionSentence(cgroups),
+        ...verdictSentences(throttling),
+      ],
+    },
+    {
+      heading: 'Eviction',
+      sentences: [
+        ...standingSentences(standings),
+        verdictSentence(next),
+        ...assumptionLines(assumes),
+        ...(taints === null ? [] : taintSentences(taints)),
+        ...shutdownSentence(facts),
+      ],
+    },
+  ].filter(({ sentences }) => sentences.length > 0);
+}
+
+function classSentence(pod: PodEntry): string {
+  const sentence = `${pod.namespace}/${pod.name} is ${pod.qosClass}: ${classReason(pod.qosClass)}`;
+  return pod.reportedQosClass === null || pod.reportedQosClass === pod.qosClass
+    ? `${sentence}.`
+    : `${sentence}; its status says ${pod.reportedQosClass}, and plan and ranking use that: the class is fixed when a pod is created, and the API rejects a resize that would change it.`;
+}
+
+function classReason(qosClass: QosClass): string {
+  switch (qosClass) {
+    case 'Guaranteed':
+      return 'its cpu and memory limits are all set and equal the requests';
+    case 'Burstable':
+      return 'it requests or limits something, but not every limit is set and equal to its request';
+    case 'BestEffort':
+      return 'it neither requests nor limits cpu or memory';
+  }
+}
+
+function resourceSentence({ memoryRequestBytes, memoryLimitBytes, cpuRequestMilli }: PodEntry): string {
+  const memory = memoryRequestBytes === 0n ? 'no memory' : `${humanBytes(memoryRequestBytes)} of memory`;
+  const cpu = cpuRequestMilli === 0n ? 'no cpu' : `${cpuRequestMilli}m of cpu`;
+  const limit =
+    memoryLimitBytes === null
+      ? 'has no memory limit as a whole'
+      : `may use ${humanBytes(memoryLimitBytes)} at most`;
+  return `It requests ${memory} and ${cpu}, and ${limit}.`;
+}
+
+function podLimitSentence({ containers }: PodEntry): readonly string[] {
+  const sharing = containers.filter((one) => one.memoryLimitFromPodBytes !== undefined);
+  const bytes = sharing[0]?.memoryLimitFromPodBytes;
+  if (bytes === undefined) return [];
+  const names = listed(sharing.map(({ name }) => name));
+  return [`The pod-level limit of ${humanBytes(bytes)} applies to ${names}, for lack of a container limit.`];
+}
+
+/** A sentence for each value that is or will be set, and one for each reason to set none. */
+function limitSentences(entries: readonly ExplainedCgroup[]): readonly string[] {
+  const isUnset = ({ file, desired, current }: ExplainedCgroup): boolean =>
+    desired === UNSET.get(file) && (current ?? desired) === desired;
+  const set = entries.filter((entry) => !isUnset(entry));
+  const hasProtection = set.some(({ file }) => file === 'memory.min' || file === 'memory.low');
+  // Only one of the two protections is ever used, and a pod rarely has a memory.high of its own.
+  const unset = entries.filter(
+    (entry) => isUnset(entry) && (entry.file === 'memory.high' ? entry.container !== null : !hasProtection),
+  );
+  const missing = [...new Set(entries.filter(({ action }) => action === 'missing').map(ownerText))];
+  return [
+    ...set.map(valueSentence),
+    ...[...groupedBy(unset, ({ reason }) => reason)].map(([reason, all]) => {
+      const files = [...new Set(all.map(({ file }) => file))];
+      const owners = [...new Set(all.map(ownerText))];
+      const isGeneral = entries.every((one) => one.container === null || owners.includes(ownerText(one)));
+      return `No ${files.join(' or ')} is set${isGeneral ? '' : ` for ${listed(owners)}`}: ${reason}.`;
+    }),
+    ...(missing.length === 0 ? [] : [`There is no cgroup for ${listed(missing)}.`]),
+  ];
+}
+
+const UNSET: ReadonlyMap<string, string> = new Map([
+  ['memory.min', '0'],
+  ['memory.low', '0'],
+  ['memory.high', 'max'],
+]);
+
+function ownerText(entry: ExplainedCgroup): string {
+  return entry.container === null ? 'the pod' : `container ${containerLabel(entry) ?? ''}`;
+}
+
+function valueSentence(entry: ExplainedCgroup): string {
+  const { file, desired, current, action, reason } = entry;
+  const text = (value: string): string => (/^[0-9]{4,}$/.test(value) ? preciseBytes(BigInt(value)) : value);
+  const now = current === null ? '' : ` (now ${text(current)})`;
+  const value = action === 'keep' ? `is ${text(desired)}` : `is planned as ${text(desired)}${now}`;
+  return `${file} of ${ownerText(entry)} ${value}: ${reason}.`;
+}
+
+/** Of the pod as a whole, which is what holds against other pods. */
+function protectionSentence(entries: readonly ExplainedCgroup[]): readonly string[] {
+  const { effective, effectiveNow } = entries.find(({ container }) => container === null) ?? {};
+  if (effective === undefined) return [];
+  const [now, planned] = [keptText(effectiveNow ?? effective), keptText(effective)];
+  const change = now === planned ? '' : `; with the planned values it would keep ${planned}`;
+  return [`When the node reclaims memory, the pod keeps ${now}${change}.`];
+}
+
+/** memory.min is unconditional, so memory.low is mentioned only if it is higher. */
+function keptText({ min, low }: Protection): string {
+  const parts = [
+    ...(low > min ? [`${humanBytes(low)} while others have memory to give`] : []),
+    ...(min > 0n ? [`${humanBytes(min)} in any case`] : []),
+  ];
+  return parts.length === 0 ? 'nothing for certain' : parts.join(', and ');
+}
+
+/** Signals with the same answer share a sentence. */
+function standingSentences(standings: readonly Standing[]): readonly string[] {
+  const answer = ({ verdict: { pod, why }, turn, grounds }: Standing): string =>
+    turn === undefined
+      ? `it is not evicted: ${grounds}`
+      : `it is ${ordinal(turn)} in line: it ${grounds}${pod === null ? `; but ${why}` : ''}`;
+  return [...groupedBy(standings, answer)].map(([text, all]) => {
+    const names = all.map(({ verdict: { signal } }) =>
+      starvedResource(signal) === 'memory' ? 'memory' : signal,
+    );
+    return `When ${[...new Set(names)].join(' or ')} runs low, ${text}.`;
+  });
+}
+
+function shutdownSentence({ shutdownGraceSeconds: seconds, pod }: PodFacts): readonly string[] {
+  if (seconds === undefined) return [];
+  const time = seconds === 0 ? 'no time at all' : `${seconds} s`;
+  return [
+    `When the node shuts down gracefully it has ${time} to terminate, by its priority ${pod.priority}.`,
+  ];
+}
+
+function oomScoreSentence({ containers }: PodEntry): readonly string[] {
+  const scores = [
+    ...groupedBy(
+      containers.filter(({ oomScoreAdj }) => oomScoreAdj !== null),
+      ({ oomScoreAdj }) => String(oomScoreAdj),
+    ),
+  ];
+  if (scores.length === 0) return [];
+  const values = scores.map(([score, all]) =>
+    scores.length === 1 ? score : `${score} for ${listed(all.map(({ name }) => name))}`,
+  );
+  return [
+    `Its oom_score_adj is ${values.join(', ')}: the higher, up to 1000, the sooner the kernel kills it when the node runs out of memory.`,
+  ];
+}

@@ -1,0 +1,196 @@
+import { evictionReport, evictionVerdict } from '../../../../decide/explain/eviction-report.ts';
+import {
+  oomFigureSentences,
+  quotedMessage,
+  strainClauses,
+  timesText,
+} from '../../../../decide/explain/oom-figures.ts';
+import { withStatusLimits } from '../../../../decide/memory-qos/limits-in-force.ts';
+import { memoryLimitBytes, podMemoryLimitBytes } from '../../../../decide/pods/resources.ts';
+import type { Container, Pod } from '../../../../model/pod.ts';
+import type { ContainerExit, Disruption } from '../../../../model/pod-status.ts';
+import type {
+  RecordedEviction,
+  RecordedOomKill,
+  RecordedStall,
+} from '../../../../model/recorded-eviction.ts';
+import { humanBytes, humanDuration } from '../../../../text/human.ts';
+import { listed } from '../../../../text/sentences.ts';
+import type { ContainerStrain, PodPast } from './pod-past.ts';
+
+/** The agent sees a kill within a tick of the runtime; the rest allows for a node that is stalling. */
+const SAME_KILL_MS = 30_000;
+/** The processes of one container that are killed together can be counted by two ticks. */
+const SAME_GROUP_MS = 1500;
+
+/** What a pod's status says of its past. */
+export function statusPast(pod: Pod | undefined): Pick<PodPast, 'disruption' | 'containers'> {
+  return {
+    disruption: pod?.disruption ?? null,
+    containers: (pod?.containers ?? []).flatMap(({ name, past }) =>
+      past === undefined ? [] : { name, ...past },
+    ),
+  };
+}
+
+/** What has happened to a pod, a paragraph for each thing; none if nothing has. Without `pod`, it is gone. */
+export function happenedSentences(pod: Pod | undefined, past: PodPast): readonly string[] {
+  const { disruption, evictions, oomKills, stalls, strain, events } = past;
+  const eviction = evictions.at(-1);
+  const containers = pod?.containers.map(({ name }) => name) ?? [];
+  const killed = new Set([...containers, ...oomKills.map(({ container }) => container)]);
+  return [
+    ...(disruption === null ? [] : [disruptionSentence(disruption)]),
+    ...(eviction === undefined ? [] : evictionSentences(eviction, pod)),
+    ...[...killed].flatMap((name) => oomParagraph(name, pod, past)),
+    ...past.containers.flatMap(restartSentence),
+    ...strain.flatMap(strainSentence),
+    ...stallSentence(stalls),
+    ...events.map(
+      ({ time, reason, message }) => `Event ${reason} at ${clockText(time)}: ${quotedMessage(message)}.`,
+    ),
+  ];
+}
+
+/** 2026-03-01 03:10:00 UTC. */
+function clockText(time: string): string {
+  const date = new Date(time);
+  return Number.isNaN(date.getTime()) ? time : date.toISOString().replace('T', ' ').replace(/\..*/, ' UTC');
+}
+
+function atText(time: string | undefined): string {
+  return time === undefined ? '' : ` at ${clockText(time)}`;
+}
+
+/** By `status.reason`, or the reason of the condition DisruptionTarget. */
+const DISRUPTIONS: ReadonlyMap<string, string> = new Map([
+  ['Evicted', 'The kubelet evicted it'],
+  ['TerminationByKubelet', 'The kubelet ended it'],
+  ['Preempting', 'The kubelet ended it to admit a critical pod'],
+  ['PreemptionByScheduler', 'The scheduler preempted it'],
+  ['DeletionByTaintManager', 'It was deleted for a NoExecute taint'],
+  ['EvictionByEvictionAPI', 'It was evicted through the Eviction API'],
+]);
+
+function disruptionSentence({ reason, message, time }: Disruption): string {
+  const what = DISRUPTIONS.get(reason) ?? `It was ended with the reason ${reason}`;
+  return `${what}${atText(time)}${message === undefined ? '' : `: ${quotedMessage(message)}`}.`;
+}
+
+/** A StatefulSet gives a replacement the same name. */
+function isOfEarlierPod({ uid }: { readonly uid: string | null }, pod: Pod | undefined): boolean {
+  return uid !== null && pod?.uid !== undefined && uid !== pod.uid;
+}
+
+function evictionSentences(eviction: RecordedEviction, pod: Pod | undefined): readonly string[] {
+  const subject = isOfEarlierPod(eviction, pod) ? 'An earlier pod of this name' : 'It';
+  const { happened, advice } = evictionReport(eviction);
+  const change = advice
+    .slice(0, 1)
+    .map(({ title }) => `What to change: ${title}; --evicted gives the whole report.`);
+  return [`${subject} ${evictionVerdict(eviction)}${atText(eviction.time)}.`, ...happened, ...change];
+}
+
+/** A container's last kill: from the audit log, unless the status has a later one. */
+function oomParagraph(name: string | null, pod: Pod | undefined, past: PodPast): readonly string[] {
+  const records = distinctKills(past.oomKills.filter(({ container }) => container === name));
+  const record = records.at(-1);
+  const container = pod?.containers.find((one) => one.name === name);
+  const exit = [container?.past?.exit, container?.past?.exitBefore].find(
+    (one) => one?.reason === 'OOMKilled',
+  );
+  const gapMs = Date.parse(exit?.finishedAt ?? '') - Date.parse(record?.time ?? '');
+  const subject = name === null ? 'A process of the pod' : `Container ${name}`;
+  if (record === undefined || gapMs > SAME_KILL_MS) {
+    if (exit === undefined || container === undefined || pod === undefined) return [];
+    const opening = `${subject} was OOM-killed${exitText(exit)}.`;
+    return [[opening, limitGuess(container.name, pod), ...earlierKills(records)].join(' ')];
+  }
+  const whose = isOfEarlierPod(record, pod) ? ' in an earlier pod of this name' : '';
+  const ran = exit !== undefined && Math.abs(gapMs) <= SAME_KILL_MS ? ranText(exit) : '';
+  const opening = `${subject} was OOM-killed${whose}${atText(record.time)}${ran}.`;
+  return [[opening, ...oomFigureSentences(record), ...earlierKills(records.slice(0, -1))].join(' ')];
+}
+
+function distinctKills(records: readonly RecordedOomKill[]): readonly RecordedOomKill[] {
+  return records.filter(
+    ({ time }, index) => !(Date.parse(time) - Date.parse(records[index - 1]?.time ?? '') < SAME_GROUP_MS),
+  );
+}
+
+function earlierKills(records: readonly RecordedOomKill[]): readonly string[] {
+  const last = records.at(-1);
+  return last === undefined
+    ? []
+    : [`It had been OOM-killed ${timesText(records.length)} before, last${atText(last.time)}.`];
+}
+
+/** The status says OOMKilled whoever's limit it was. */
+function limitGuess(name: Container['name'], listedPod: Pod): string {
+  const { pod } = withStatusLimits(listedPod);
+  const container = pod.containers.find((one) => one.name === name);
+  const [own, ofPod] = [container && memoryLimitBytes(container), podMemoryLimitBytes(pod)];
+  const bytes = own ?? ofPod;
+  if (bytes === null)
+    return "It has no memory limit, so the node, or the node's share for pods, ran out of memory.";
+  return `${own === null ? "Its pod's" : 'Its'} limit is ${humanBytes(bytes)}; the status does not say whether that was reached or the node ran out of memory.`;
+}
+
+function exitText(exit: ContainerExit): string {
+  return `${atText(exit.finishedAt)}${ranText(exit)}`;
+}
+
+function ranText({ startedAt = '', finishedAt = '' }: ContainerExit): string {
+  const ranMs = Date.parse(finishedAt) - Date.parse(startedAt);
+  return ranMs > 0 ? `, after running for ${humanDuration(ranMs)}` : '';
+}
+
+function restartSentence({
+  name,
+  restarts,
+  exit,
+  exitBefore,
+  isBackingOff,
+}: PodPast['containers'][number]): readonly string[] {
+  const last = exit ?? exitBefore;
+  // The kubelet gives this reason to containers that it has lost track of, as it does after an eviction.
+  const isTold =
+    last === undefined || last.reason === 'OOMKilled' || last.reason === 'ContainerStatusUnknown';
+  const clauses = [
+    ...(restarts > 0 ? [`has restarted ${timesText(restarts)}`] : []),
+    ...(isBackingOff === true ? ['is waiting in CrashLoopBackOff'] : []),
+    ...(isTold ? [] : [`last ended with exit code ${last.exitCode}${reasonText(last)}${exitText(last)}`]),
+  ];
+  return clauses.length === 0 ? [] : [`Container ${name} ${listed(clauses)}.`];
+}
+
+function reasonText({ exitCode, reason }: ContainerExit): string {
+  if (exitCode === 137) return ' (SIGKILL, not reported as an OOM kill)';
+  return reason === undefined || reason === 'Error' ? '' : ` (${reason})`;
+}
+
+function strainSentence(strain: ContainerStrain): readonly string[] {
+  const { container, atHighBytes, stalledMs = 0, highEvents = 0n } = strain;
+  // Every container waits a little and reads a little back.
+  if (highEvents === 0n && stalledMs < 1000) return [];
+  const now = atHighBytes === undefined ? '' : ` It is at its memory.high of ${humanBytes(atHighBytes)} now.`;
+  return [`Since it started, container ${container} ${listed(strainClauses(strain))}.${now}`];
+}
+
+function stallSentence(stalls: readonly RecordedStall[]): readonly string[] {
+  const last = stalls.at(-1);
+  if (last === undefined) return [];
+  const subject = last.container === null ? 'the pod' : `container ${last.container}`;
+  const what = STALL_ACTIONS.get(last.action);
+  return [
+    `nodeqos last found ${subject} stuck under a memory.high of ${humanBytes(last.highBytes)}${atText(last.time)}${what === undefined ? '' : `, ${what}`}.`,
+  ];
+}
+
+const STALL_ACTIONS: ReadonlyMap<string, string> = new Map([
+  ['relax', 'and decided to raise it'],
+  ['no-room', 'when the node had no room to raise it'],
+  ['evict-first', 'and moved the pod up the eviction order'],
+  ['at-limit', 'when it could be raised no further'],
+  ['release', 'and decided to release it'],
+]);

@@ -1,0 +1,38 @@
+import type { EvictionAdvice } from '../../../../decide/explain/eviction-advice.ts';
+import type { EvictionReport } from '../../../../decide/explain/eviction-report.ts';
+import { podName } from '../../../../decide/pods/pod.ts';
+import { podMemoryLimitBytes, podMemoryRequestBytes } from '../../../../decide/pods/resources.ts';
+import type { Pod } from '../../../../model/pod.ts';
+import { humanBytes } from '../../../../text/human.ts';
+
+/** The owner's report of a pod that the kubelet evicted, from its status alone; undefined for any other pod. */
+export function kubeletEvictionReport(pod: Pod, happened: readonly string[]): EvictionReport | undefined {
+  if (pod.disruption?.reason !== 'Evicted') return undefined;
+  const [requestBytes, limitBytes] = [podMemoryRequestBytes(pod), podMemoryLimitBytes(pod)];
+  const numbers = {
+    Time: pod.disruption.time,
+    Node: pod.nodeName,
+    'Pod UID': pod.uid,
+    'Memory request': requestBytes === 0n ? 'none' : humanBytes(requestBytes),
+    'Memory limit': limitBytes === null ? 'none' : humanBytes(limitBytes),
+    Priority: String(pod.priority ?? 0),
+  };
+  return {
+    title: `${podName(pod)} was evicted by the kubelet`,
+    happened,
+    advice: [ADVICE],
+    numbers: Object.entries(numbers).flatMap(([label, value]) =>
+      value === undefined ? [] : { label, value },
+    ),
+    rankingRule:
+      'The kubelet does not record its ranking. It takes pods over their requests first; among them the lowest priority, then the largest excess.',
+    considered: [],
+  };
+}
+
+const ADVICE: EvictionAdvice = {
+  change: 'usage',
+  title: 'Compare what the message says it used with what it should need',
+  detail:
+    "If that much is normal, request it, or raise the limit that the message names. If not, find out why it grew: a leak outgrows every request. If the pod was within its request, tell the node's operator.",
+};

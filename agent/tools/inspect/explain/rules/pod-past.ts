@@ -1,0 +1,42 @@
+// What has happened to a pod, as its status, its Events and the audit log tell it. Times are RFC 3339.
+import type { ContainerPast, Disruption } from '../../../../model/pod-status.ts';
+import type {
+  RecordedEviction,
+  RecordedOomKill,
+  RecordedStall,
+} from '../../../../model/recorded-eviction.ts';
+
+/** A Kubernetes Event about a pod. */
+export interface PodEvent {
+  readonly time: string;
+  readonly reason: string;
+  readonly message: string;
+}
+
+/** A container's counters since it started. */
+export interface ContainerStrain {
+  readonly container: string;
+  /** How often it was throttled at memory.high. */
+  readonly highEvents?: bigint;
+  /** Set while its memory is at that limit. */
+  readonly atHighBytes?: bigint;
+  readonly stalledMs?: number;
+  readonly refaultedBytes?: bigint;
+}
+
+/** What the audit log has under one pod name, oldest first. */
+export interface RecordedPast {
+  readonly evictions: readonly RecordedEviction[];
+  readonly oomKills: readonly RecordedOomKill[];
+  readonly stalls: readonly RecordedStall[];
+}
+
+/** All of it. */
+export interface PodPast extends RecordedPast {
+  readonly disruption: Disruption | null;
+  /** Those that have restarted or failed. */
+  readonly containers: readonly (ContainerPast & { readonly name: string })[];
+  readonly strain: readonly ContainerStrain[];
+  /** Oldest first; fetched only with --from-cluster. */
+  readonly events: readonly PodEvent[];
+}

@@ -1,0 +1,135 @@
+import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
+import { formatLimit, kernelDefault } from '../../../../cgroup/tree/memory-files.ts';
+import type { Warning } from '../../../../cgroup/warning.ts';
+import { amountIn } from '../../../../config/numbers/percent.ts';
+import type { NodeCondition, Signal, Threshold } from '../../../../config/signal.ts';
+import type { RankedPod } from '../../../decide/eviction/ranking/entries.ts';
+import { usable } from '../../../decide/eviction/signals/own-pages.ts';
+import type { MemoryQosPlan } from '../../../decide/memory-qos/node-plan.ts';
+import type { Readings } from '../../../model/node.ts';
+import type { Assumption, VerdictEntry } from '../../../model/verdict.ts';
+import { byNumber, byText, orderedBy, whereFirst } from '../../../text/ordered-by.ts';
+
+/** How far a signal is from a threshold. */
+export interface Margin {
+  readonly signal: Signal;
+  readonly type: Threshold['type'];
+  /** What the threshold is compared with, by `eviction.availability`. */
+  readonly available: bigint;
+  readonly threshold: bigint;
+  /** `available` less `threshold`, as a share of the capacity; negative if the threshold is met. */
+  readonly headroom: number;
+}
+
+/** What Memory QoS would do to a node. */
+interface MemoryQosEffect {
+  readonly policy: MemoryQosPlan['policy'];
+  /** The sums over its pods. */
+  readonly minBytes: bigint;
+  readonly lowBytes: bigint;
+  /** Containers and pods with a memory.high. */
+  readonly throttled: number;
+  readonly writes: readonly PlanEntry[];
+  readonly throttling: MemoryQosPlan['throttling'];
+}
+
+interface NodeIdentity {
+  readonly name: string;
+  /** null for a node of a cluster. */
+  readonly capture: string | null;
+}
+
+export interface ReadNode extends NodeIdentity {
+  readonly conditions: readonly NodeCondition[];
+  /** Whether a threshold is near or met, as `top` has it. */
+  readonly isNear: boolean;
+  /** A threshold that only the kubelet's number meets, under honest availability. A running kubelet acts on it. */
+  readonly metForKubelet: Margin | null;
+  /** null: no threshold has a reading. */
+  readonly closest: Margin | null;
+  readonly pods: number;
+  /** The pod of `verdict`; null if no pod may be evicted. */
+  readonly evictedFirst: RankedPod | null;
+  /** For the met threshold that the agent serves first, else for the signal of `closest`. */
+  readonly verdict: VerdictEntry;
+  readonly assumes: readonly Assumption[];
+  readonly memoryQos: MemoryQosEffect;
+  readonly warnings: readonly Warning[];
+}
+
+/** An entry of `nodes` in FleetReport. */
+export type FleetNode = ReadNode | (NodeIdentity & { readonly error: string });
+
+/** A hard threshold that is met, else the one with the least headroom. */
+export function closestThreshold(
+  thresholds: readonly Threshold[],
+  readings: Readings,
+  availableOf: typeof usable = usable,
+): Margin | null {
+  const margins = thresholds.flatMap(({ signal, type, value }): readonly Margin[] => {
+    const reading = readings.get(signal);
+    if (reading === undefined || reading.capacity <= 0n) return [];
+    const { capacity } = reading;
+    const available = availableOf(reading);
+    const threshold = amountIn(value, capacity);
+    return [
+      { signal, type, available, threshold, headroom: Number(available - threshold) / Number(capacity) },
+    ];
+  });
+  return (
+    margins.toSorted(
+      orderedBy<Margin>(
+        whereFirst(isHardMet),
+        byNumber(({ headroom }) => headroom),
+      ),
+    )[0] ?? null
+  );
+}
+
+/** The worst threshold that the kubelet's number meets and the honest one, being in force, does not. */
+export function metOnlyForKubelet(thresholds: readonly Threshold[], readings: Readings): Margin | null {
+  const disputed = thresholds.filter(({ signal, value }) => {
+    const reading = readings.get(signal);
+    if (reading === undefined) return false;
+    const threshold = amountIn(value, reading.capacity);
+    return reading.available < threshold && usable(reading) >= threshold;
+  });
+  return closestThreshold(disputed, readings, ({ available }) => available);
+}
+
+function isHardMet(margin: Margin | null): boolean {
+  return margin?.type === 'hard' && margin.headroom < 0;
+}
+
+function marginOf(node: FleetNode): Margin | null {
+  if ('error' in node) return null;
+  return isHardMet(node.closest) ? node.closest : (node.metForKubelet ?? node.closest);
+}
+
+/** Met hard thresholds, met soft ones, nodes whose state is not known, then the least headroom. */
+export const worstFirst = orderedBy<FleetNode>(
+  whereFirst((node) => isHardMet(marginOf(node))),
+  byNumber((node) => marginOf(node)?.headroom ?? 0),
+  byText(({ name }) => name),
+  byText(({ capture }) => capture ?? ''),
+);
+
+/** A file whose content is not known is taken to hold the kernel's default, as it does while Memory QoS is off. */
+export function memoryQosEffect({ policy, entries, throttling }: MemoryQosPlan): MemoryQosEffect {
+  const isDefault = ({ file, desired }: PlanEntry): boolean => desired === formatLimit(kernelDefault(file));
+  const limits = entries.filter((entry) => entry.action !== 'missing' && !isDefault(entry));
+  const ofPods = (name: PlanEntry['file']): bigint =>
+    limits
+      .filter(({ level, file, desired }) => level === 'pod' && file === name && desired !== 'max')
+      .reduce((sum, { desired }) => sum + BigInt(desired), 0n);
+  return {
+    policy,
+    minBytes: ofPods('memory.min'),
+    lowBytes: ofPods('memory.low'),
+    throttled: limits.filter(({ file }) => file === 'memory.high').length,
+    writes: entries.filter(
+      (entry) => entry.action === 'write' && (entry.current !== null || !isDefault(entry)),
+    ),
+    throttling,
+  };
+}

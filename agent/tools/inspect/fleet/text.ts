@@ -1,0 +1,201 @@
+import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
+import { wrapText } from '../../../cli/console/wrap.ts';
+import { amountText } from '../../../decide/eviction/signals/usage.ts';
+import {
+  isStalling,
+  isThrottledAtOnce,
+  judgementFinder,
+  type ThrottlingOutlook,
+  worstOutcomeFirst,
+} from '../../../decide/memory-qos/outlook.ts';
+import type { Screen } from '../../../io.ts';
+import { groupedBy } from '../../../text/grouped-by.ts';
+import { humanBytes } from '../../../text/human.ts';
+import { limitValueText } from '../../../text/limit-change.ts';
+import { truncatedList } from '../../../text/sentences.ts';
+import { assumptionLines, verdictSentence } from '../../../text/verdict.ts';
+import { visible } from '../../../text/visible.ts';
+import { usageCell, verdictLines } from '../../limits/outlook-text.rules.ts';
+import { drawTable } from '../../shared/print.ts';
+import type { FleetNode, ReadNode } from './fleet.rules.ts';
+
+const HEAD = [
+  'NODE',
+  'STATE',
+  'CLOSEST SIGNAL',
+  'HEADROOM',
+  'PODS',
+  'WRITES',
+  'POD MIN',
+  'POD LOW',
+  'HIGH',
+  'AT ONCE',
+  'EVICTED FIRST',
+];
+const WRITES_HEAD = ['NODE', 'OF', 'FILE', 'NOW', 'WANTED', 'MEMORY.CURRENT'];
+/** How many containers of a kind the verdict gives a line. */
+const VERDICT_LINES = 10;
+
+/** The table of all nodes, why some could not be read, on request every write, and whom memory.high would throttle. */
+export function fleetText(all: readonly FleetNode[], showsWrites: boolean, screen: Screen): string {
+  const nodes = distinctlyNamed(all);
+  const read = nodes.flatMap((node) => ('error' in node ? [] : [node]));
+  const rows = nodes.map((node) =>
+    'error' in node ? [node.name, 'not read', ...HEAD.slice(2).map(() => '-')] : row(node),
+  );
+  const writes = showsWrites ? read.flatMap(writeRows) : [];
+  const failures = nodes.flatMap((node) =>
+    'error' in node ? [`${node.name}${node.capture === null ? '' : ' was not read'}: ${node.error}`] : [],
+  );
+  return [
+    drawTable(HEAD, rows, { right: [3, 4, 5, 6, 7, 8, 9], fit: { column: 3, screen } }),
+    evictionNotes(read)
+      .map((line) => `${wrapText(visible(line), screen.columns, 2)}\n`)
+      .join(''),
+    read.map(kubeletNote).join(''),
+    read.length === 0 ? '' : legend(read),
+    writes.length === 0
+      ? ''
+      : drawTable(WRITES_HEAD, writes, { right: [3, 4, 5], fit: { column: 1, screen } }),
+    ...[failures, throttlingVerdict(read)].map((lines) => lines.map((line) => `${visible(line)}\n`).join('')),
+  ]
+    .filter((part) => part !== '')
+    .join('\n');
+}
+
+/** The verdicts that a cell cannot tell, once for all nodes that have the same, and what they assume. */
+function evictionNotes(nodes: readonly ReadNode[]): readonly string[] {
+  const untold = nodes.filter(
+    ({ verdict, closest }) =>
+      verdict.pod === null || verdict.deferred === true || verdict.signal !== closest?.signal,
+  );
+  return [
+    ...[...groupedBy(untold, ({ verdict }) => verdictSentence(verdict))].map(
+      ([sentence, alike]) => `${truncatedList(alike.map(({ name }) => name))}: ${sentence}`,
+    ),
+    ...assumptionLines([...new Set(nodes.flatMap(({ assumes }) => assumes))]),
+  ];
+}
+
+function throttlingVerdict(nodes: readonly ReadNode[]): readonly string[] {
+  const cgroups = nodes
+    .flatMap(({ name, memoryQos }) => memoryQos.throttling.cgroups.map((one) => ({ ...one, node: name })))
+    .sort(worstOutcomeFirst);
+  // Relief is promised only if every node that needs it has it.
+  const relief = nodes.every(
+    ({ memoryQos: { throttling } }) => throttling.relief || !throttling.cgroups.some(isStalling),
+  );
+  return verdictLines({ cgroups, relief }, VERDICT_LINES);
+}
+
+/** Several captures of one node are told apart by their paths. */
+function distinctlyNamed(nodes: readonly FleetNode[]): readonly FleetNode[] {
+  const byName = groupedBy(nodes, ({ name }) => name);
+  return nodes.map((node) =>
+    byName.get(node.name)?.length === 1 ? node : { ...node, name: node.capture ?? node.name },
+  );
+}
+
+function kubeletNote({ name, metForKubelet }: ReadNode): string {
+  if (metForKubelet === null) return '';
+  const { signal, type, available, threshold } = metForKubelet;
+  return `${visible(name)}: ${signal} is ${amountText(signal, available)} as the kubelet counts, below the ${type} threshold of ${amountText(signal, threshold)}.
+  nodeqos decides by honest availability, but a kubelet with that threshold would evict.
+`;
+}
+
+function row({
+  name,
+  conditions,
+  isNear,
+  closest,
+  metForKubelet,
+  pods,
+  memoryQos,
+  verdict: { pod, reason },
+}: ReadNode): readonly string[] {
+  const calm = isNear ? 'NEAR' : 'ok';
+  const withoutConditions = metForKubelet === null ? calm : `low for kubelet (${metForKubelet.type})`;
+  const pressure =
+    closest === null
+      ? ['unknown', '-', '-']
+      : [
+          conditions.length === 0 ? withoutConditions : `${conditions.join(',')} (${closest.type})`,
+          closest.signal,
+          `${amountText(closest.signal, closest.available - closest.threshold)} (${(closest.headroom * 100).toFixed(1)}%)`,
+        ];
+  return [
+    name,
+    ...pressure,
+    String(pods),
+    String(memoryQos.writes.length),
+    bytesText(memoryQos.minBytes),
+    bytesText(memoryQos.lowBytes),
+    String(memoryQos.throttled),
+    atOnceCell(memoryQos.throttling),
+    pod ?? `none (${reason ?? '-'})`,
+  ];
+}
+
+function atOnceCell({ cgroups }: ThrottlingOutlook): string {
+  const count = cgroups.filter(isThrottledAtOnce).length;
+  return cgroups.some(({ outcome }) => outcome === 'unknown') ? `${count}?` : String(count);
+}
+
+function bytesText(bytes: bigint): string {
+  return bytes === 0n ? '0' : humanBytes(bytes);
+}
+
+function legend(nodes: readonly ReadNode[]): string {
+  const policies = nodes.map(
+    ({ memoryQos: { policy } }) =>
+      `${policy.memoryReservationPolicy}, throttling factor ${String(policy.memoryThrottlingFactor)}`,
+  );
+  return `With Memory QoS on (${[...new Set(policies)].join('; ')}):
+  WRITES   cgroup files that would change; --writes lists them
+  POD MIN  sum of the pods' own memory.min; kubepods can get one even where this is 0
+  POD LOW  sum of the pods' own memory.low
+  HIGH     containers and pods that would have a memory.high
+  AT ONCE  those that it would throttle at their present usage; ? if some usage is not known
+`;
+}
+
+function writeRows({ name, memoryQos }: ReadNode): readonly (readonly string[])[] {
+  const judgementOf = judgementFinder(memoryQos.throttling);
+  return memoryQos.writes.map((entry) => {
+    const judged = judgementOf(entry);
+    return [name, ...writeCells(entry), judged === undefined ? '' : usageCell(judged)];
+  });
+}
+
+function writeCells({
+  namespace,
+  pod,
+  container,
+  cgroup,
+  file,
+  current,
+  desired,
+}: PlanEntry): readonly string[] {
+  const owner = pod === null ? cgroup : [namespace, pod, container].filter((part) => part !== null).join('/');
+  return [
+    owner ?? '-',
+    file,
+    current === null ? '-' : limitValueText(file, current),
+    limitValueText(file, desired),
+  ];
+}
+
+/** One line for each kind of warning, however many nodes and pods have it. */
+export function fleetWarnings(nodes: readonly FleetNode[]): readonly string[] {
+  const all = distinctlyNamed(nodes).flatMap((node) =>
+    'error' in node ? [] : node.warnings.map((one) => ({ ...one, node: node.name })),
+  );
+  return [...groupedBy(all, ({ code }) => code).values()].map((alike) => {
+    const message = alike[0]?.message ?? '';
+    const same = alike.filter((one) => one.message === message).map(({ node }) => node);
+    const more =
+      alike.length === same.length ? '' : ` (and ${alike.length - same.length} more; -o json has them all)`;
+    return `${truncatedList(same)}: ${message}${more}`;
+  });
+}

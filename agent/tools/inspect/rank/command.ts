@@ -1,0 +1,182 @@
+import { API_VERSION } from '../../../../config/api-version.ts';
+import { SIGNALS, type Signal } from '../../../../config/signal.ts';
+import { defineCommand } from '../../../cli/console/command.ts';
+import { wrapText } from '../../../cli/console/wrap.ts';
+import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../../../cli/options.ts';
+import { nodeParams } from '../../../cli/parse-params.ts';
+import { type RankedPod } from '../../../decide/eviction/ranking/entries.ts';
+import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
+import { EXIT, Failure } from '../../../exit.ts';
+import { reportWarnings, type Screen } from '../../../io.ts';
+import { humanBytes } from '../../../text/human.ts';
+import { assumptionLines, occasionText, verdictSentence } from '../../../text/verdict.ts';
+import { visible } from '../../../text/visible.ts';
+import { drawTable, printDocument } from '../../shared/print.ts';
+import { type Ranking, rankNodePods } from './rank.ts';
+
+export const rankCommand = defineCommand({
+  signature: 'rank',
+  summary: 'Rank pods in eviction order for a signal, with reasons',
+  positionals: {},
+  options: {
+    ...NODE_OPTIONS,
+    ...CLUSTER_OPTIONS,
+    ...STATS_OPTIONS,
+    ...OUTPUT_OPTIONS,
+    signal: {
+      choices: SIGNALS,
+      default: 'memory.available',
+      requiresArg: true,
+      describe: 'Eviction signal to rank for',
+    },
+    compat: {
+      choices: ['nodeqos', 'kubelet'],
+      default: 'nodeqos',
+      requiresArg: true,
+      describe: 'Rank as nodeqos does, or as the kubelet does with its known bugs',
+    },
+    groups: {
+      choices: ['ignore', 'count'],
+      requiresArg: true,
+      describe: 'Whether members of a pod group are ranked by its priority [default: eviction.groups]',
+    },
+  },
+  run: async (args, io) => {
+    if (args.groups === 'count' && args.compat === 'kubelet') {
+      throw new Failure(
+        EXIT.usage,
+        '--groups count cannot be combined with --compat kubelet, which knows no groups',
+      );
+    }
+    const { signal, compat, groups } = args;
+    const ranking = await rankNodePods({ ...nodeParams(args), signal, compat, groups }, io);
+    const { order, verdicts, warnings } = ranking;
+    reportWarnings(io, warnings);
+    const document = {
+      apiVersion: API_VERSION,
+      kind: 'EvictionRanking',
+      signal,
+      order,
+      ...verdicts,
+      warnings,
+    };
+    printDocument(
+      io,
+      args.output,
+      document,
+      () => `${rankingTable(signal, ranking, io)}${footnotes(ranking, io)}`,
+    );
+    return EXIT.ok;
+  },
+});
+
+const HEAD = ['EVICT', 'POD', 'CLASS', 'PRIORITY'];
+const RIGHT = [0, 3, 4, 5, 6];
+/** PIDs cannot be requested, so the request columns would be empty. */
+const RIGHT_WITHOUT_REQUESTS = [0, 3, 4];
+const POD_COLUMN = 1;
+const NON_CACHE =
+  'NON-CACHE is the working set less what the kernel can reclaim (eviction.availability: honest).\n';
+/** The kubelet knows all its pods. */
+const INCOMPLETE = 'The pod list is incomplete: a running pod that it lacks may be evicted first.\n';
+
+/** The numbers of each pod, then the first victim and the pods skipped before it, with reasons. */
+function rankingTable(signal: Signal, ranking: Ranking, screen: Screen): string {
+  const { order, verdicts, warnings } = ranking;
+  const isIncomplete = warnings.some(({ code }) => code === 'pods-not-listed');
+  const caveat = isIncomplete && verdicts === undefined ? INCOMPLETE : '';
+  if (order.length === 0)
+    return verdicts === undefined ? 'There is no pod to evict.\n' : outcome(signal, ranking, screen);
+  const resource = starvedResource(signal);
+  const hasRequests = resource !== 'pids';
+  const amount = resource === 'memory' || resource === 'disk' ? humanBytes : String;
+  const shown = (value: bigint | null): string => (value === null ? '-' : value === 0n ? '0' : amount(value));
+  const isUnknown = order.every(({ usage }) => usage === null);
+  const hasSkipped = !isUnknown && order.some(({ evictable }) => !evictable);
+  let position = 0;
+  const rows = order.map((pod, index) => {
+    if (pod.evictable) position += 1;
+    const turn = `${isPromoted(pod) ? '*' : ''}${position}.`;
+    return [
+      isUnknown && !pod.critical ? '?' : pod.evictable ? turn : 'no',
+      `${pod.namespace}/${pod.name}`,
+      pod.qosClass,
+      String(pod.priority),
+      shown(pod.usage),
+      ...(hasRequests ? [shown(pod.request), shown(pod.overRequest)] : []),
+      ...(hasSkipped
+        ? [pod.reason === 'within-request' ? 'within its request' : (ranking.skipLabels[index] ?? '')]
+        : []),
+    ];
+  });
+  const head = hasRequests
+    ? [...HEAD, ranking.isWithoutCache ? 'NON-CACHE' : 'USAGE', 'REQUEST', 'OVER']
+    : [...HEAD, 'PIDS'];
+  const table = drawTable(hasSkipped ? [...head, 'WHY NOT'] : head, rows, {
+    right: hasRequests ? RIGHT : RIGHT_WITHOUT_REQUESTS,
+    fit: { column: POD_COLUMN, screen },
+  });
+  if (isUnknown) {
+    const answer = verdicts === undefined ? '' : paragraph(verdictSentence(verdicts.verdict), screen);
+    return `${table}\n${notMeasured(signal)}${answer}`;
+  }
+  return `${table}\n${caveat}${ranking.isWithoutCache ? NON_CACHE : ''}${legend(order, hasRequests)}\n${outcome(signal, ranking, screen)}`;
+}
+
+function isPromoted({ evictable, firstBecause }: RankedPod): boolean {
+  return evictable && firstBecause !== undefined;
+}
+
+function legend(order: readonly RankedPod[], hasRequests: boolean): string {
+  if (!hasRequests) return 'Order: low PRIORITY first, then many PIDS. CLASS does not count.';
+  return order.some(isPromoted)
+    ? 'Order: pods over their request first (those with * ahead), then low PRIORITY, then high OVER.\nCLASS does not count. * marks a pod that has evict: first, from an annotation or a rule.'
+    : 'Order: pods over their request first, then low PRIORITY, then high OVER. CLASS does not count.';
+}
+
+function notMeasured(signal: Signal): string {
+  return [
+    `No pod's usage was measured for ${signal}, so the eviction order is not known.`,
+    "The kubelet's statistics come with --from-cluster NODE, or --stats summary:FILE from:",
+    '  kubectl get --raw /api/v1/nodes/NODE/proxy/stats/summary\n',
+  ].join('\n');
+}
+
+function outcome(signal: Signal, { order, verdicts }: Ranking, screen: Screen): string {
+  const verdict = verdicts?.verdict;
+  const occasion = verdict === undefined ? `When ${signal} falls below its threshold` : occasionText(verdict);
+  const at = order.findIndex((pod) => pod.evictable);
+  const skipped = (at < 0 ? order : order.slice(0, at)).map((pod) => `${sentence(pod, screen)}\n`).join('');
+  const first = order[at];
+  if (verdict?.pod === null)
+    return `${paragraph(verdictSentence(verdict), screen)}${first === undefined ? skipped : ''}`;
+  if (first === undefined) return `${occasion}, no pod can be evicted:\n${skipped}`;
+  const before = skipped === '' ? '' : `Skipped before it:\n${skipped}`;
+  if (verdict === undefined) return `${occasion}:\n${sentence(first, screen)}\n${before}`;
+  return `${paragraph(verdictSentence(verdict), screen)}${cacheNote(first, screen)}${before}`;
+}
+
+/** Such a pod only looks like a memory hog. */
+function cacheNote({ pageCacheBytes }: RankedPod, screen: Screen): string {
+  if (pageCacheBytes === undefined) return '';
+  const note =
+    'of its usage is active page cache, which the kernel can reclaim unless memory.min protects it.';
+  return paragraph(`${humanBytes(pageCacheBytes)} ${note}`, screen);
+}
+
+/** A shortage of another signal that comes first, and what the answer assumes. */
+function footnotes({ verdicts }: Ranking, screen: Screen): string {
+  if (verdicts === undefined) return '';
+  const { verdict, next, assumes } = verdicts;
+  const isSame = next.state === verdict.state && next.pod === verdict.pod && next.reason === verdict.reason;
+  const other = next.state === 'ahead' || isSame ? [] : [verdictSentence(next)];
+  return [...other, ...assumptionLines(assumes)].map((text) => paragraph(text, screen)).join('');
+}
+
+function paragraph(text: string, screen: Screen): string {
+  return `${wrapText(visible(text), screen.columns, 2)}\n`;
+}
+
+function sentence(pod: RankedPod, screen: Screen): string {
+  return wrapText(visible(`  ${pod.namespace}/${pod.name}: ${pod.why}`), screen.columns, 4);
+}

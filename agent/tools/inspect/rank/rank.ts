@@ -1,0 +1,77 @@
+import { type Warning } from '../../../../cgroup/warning.ts';
+import { type Signal } from '../../../../config/signal.ts';
+import type { RankingRules } from '../../../decide/eviction/ranking/candidate.ts';
+import type { RankedPod } from '../../../decide/eviction/ranking/entries.ts';
+import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
+import { holdLabel } from '../../../decide/eviction/verdict/reasons.ts';
+import { evictionQueue, queueEntries, situationOf, verdictEntry } from '../../../decide/overview/queue.ts';
+import { podGroupWarnings } from '../../../decide/pods/group-priority.ts';
+import { type Compatibility } from '../../../decide/pods/resources.ts';
+import { type LoadContext, type NodeParams } from '../../../inputs/params.ts';
+import type { Assumption, VerdictEntry } from '../../../model/verdict.ts';
+import { type FirstTick, firstTickOf } from '../../shared/first-tick.ts';
+import { type LoadedNode, loadNode } from '../../shared/load-node.ts';
+import { storageWarning } from '../../shared/usage.ts';
+
+interface RankParams {
+  readonly signal: Signal;
+  readonly compat: Compatibility;
+  /** Overrides `eviction.groups`. */
+  readonly groups: 'ignore' | 'count' | undefined;
+}
+
+export interface Ranking {
+  readonly order: readonly RankedPod[];
+  /** For each entry of `order`, why it is skipped in a few words; empty if it is not. */
+  readonly skipLabels: readonly string[];
+  /** Whether usage leaves out active page cache, and so is not the working set. */
+  readonly isWithoutCache: boolean;
+  /** `verdict` is for the signal, `next` for the node's most urgent one. Absent for the kubelet, which takes the first pod. */
+  readonly verdicts?: {
+    readonly verdict: VerdictEntry;
+    readonly next: VerdictEntry;
+    readonly assumes: readonly Assumption[];
+  };
+  readonly warnings: readonly Warning[];
+}
+
+/** `nodeqos rank`: the node's pods in eviction order for one signal. Throws Failure. */
+export async function rankNodePods(params: NodeParams & RankParams, context: LoadContext): Promise<Ranking> {
+  const node = await loadNode(
+    params,
+    { pods: 'required', cgroups: 'unless-summary', statistics: 'required' },
+    context,
+  );
+  const { signal, compat } = params;
+  const tick = firstTickOf(node, context, compat);
+  const situation = situationOf({
+    ...tick,
+    policy: { ...tick.policy, groups: params.groups ?? tick.policy.groups },
+  });
+  const queue = evictionQueue(situation, signal);
+  const ranking = {
+    order: queueEntries(queue),
+    skipLabels: queue.queue.map(({ hold }) => (hold === undefined ? '' : holdLabel(hold))),
+    isWithoutCache: starvedResource(signal) === 'memory' && queue.rules.accounting?.availability === 'honest',
+    warnings: rankingWarnings(node, tick, queue.rules),
+  };
+  if (compat === 'kubelet') return ranking;
+  const next = verdictEntry(evictionQueue(situation));
+  return { ...ranking, verdicts: { verdict: verdictEntry(queue), next, assumes: tick.assumes } };
+}
+
+/** What makes a ranking doubtful. */
+export function rankingWarnings(
+  node: LoadedNode,
+  { warnings }: FirstTick,
+  rules: RankingRules,
+): readonly Warning[] {
+  const resource = starvedResource(rules.signal);
+  return [
+    ...node.warnings,
+    ...warnings.ofList,
+    ...warnings.ofUsage,
+    ...(resource === 'disk' || resource === 'inodes' ? storageWarning(node) : []),
+    ...podGroupWarnings(node.pods, rules),
+  ];
+}

@@ -1,0 +1,254 @@
+import { API_VERSION } from '../../../../config/api-version.ts';
+import { defineCommand } from '../../../cli/console/command.ts';
+import { wrapText } from '../../../cli/console/wrap.ts';
+import {
+  ASK_OPTIONS,
+  CLUSTER_OPTIONS,
+  NODE_OPTIONS,
+  OUTPUT_OPTIONS,
+  STATS_OPTIONS,
+} from '../../../cli/options.ts';
+import { nodeParams } from '../../../cli/parse-params.ts';
+import { availableInForce } from '../../../decide/eviction/signals/own-pages.ts';
+import { amountText, valueText } from '../../../decide/eviction/signals/usage.ts';
+import { thresholdDistance } from '../../../decide/eviction/thresholds/thresholds.ts';
+import { forecastText } from '../../../decide/forecast/describe.ts';
+import type { NodeStatus, SignalEntry, ThresholdEntry } from '../../../decide/node/node-status.ts';
+import { isNearby } from '../../../decide/overview/signals.ts';
+import { EXIT } from '../../../exit.ts';
+import { reportWarnings } from '../../../io.ts';
+import type { AgentView } from '../../../model/agent-view.ts';
+import type { HostFacts } from '../../../model/host.ts';
+import { counted, humanBytes, humanDuration } from '../../../text/human.ts';
+import { assumptionLines, verdictSentence } from '../../../text/verdict.ts';
+import { visible } from '../../../text/visible.ts';
+import { basisSentences } from '../../shared/basis-text.rules.ts';
+import { drawTable, printDocument } from '../../shared/print.ts';
+import { type GapEvidence, memoryGapNote } from './memory-gap.rules.ts';
+import { readStatusWithHost } from './status.ts';
+
+export const statusCommand = defineCommand({
+  signature: 'status',
+  summary: 'Show the current signals, thresholds and conditions of a node',
+  positionals: {},
+  options: {
+    ...NODE_OPTIONS,
+    ...CLUSTER_OPTIONS,
+    ...STATS_OPTIONS,
+    ...ASK_OPTIONS,
+    ...OUTPUT_OPTIONS,
+  },
+  run: async (args, io) => {
+    const params = { ...nodeParams(args), listen: args.listen };
+    const { status, warnings, host, hugepagesBytes, gapEvidence } = await readStatusWithHost(params, io);
+    reportWarnings(io, warnings);
+    const document = {
+      apiVersion: API_VERSION,
+      kind: 'NodeStatus',
+      ...status,
+      host,
+      warnings,
+    };
+    printDocument(io, args.output, document, () =>
+      statusTable({
+        columns: io.columns,
+        isTerminal: io.isTerminal,
+        status,
+        host,
+        hugepagesBytes,
+        gapEvidence,
+        nowMs: Date.now(),
+      }),
+    );
+    return EXIT.ok;
+  },
+});
+
+export interface StatusView {
+  readonly columns: number;
+  readonly isTerminal?: boolean;
+  readonly status: NodeStatus;
+  readonly host: HostFacts | undefined;
+  readonly hugepagesBytes: bigint | undefined;
+  readonly gapEvidence?: GapEvidence;
+  /** Wall clock, milliseconds. */
+  readonly nowMs: number;
+}
+
+/** Signals with their thresholds and the distance to each, then conditions, pressure, agent and host. */
+export function statusTable(view: StatusView): string {
+  const { status } = view;
+  const parts = [
+    signalTable(view),
+    ...basisSentences(status.thresholds).map((text) => line(view, text)),
+    ...unobserved(status).map((text) => line(view, text)),
+    `Conditions: ${status.conditions.length === 0 ? 'none' : status.conditions.join(', ')}\n`,
+    ...status.taints.map(
+      (taint) => `Taint, once the kubelet reports that too: ${taint.key}:${taint.effect}\n`,
+    ),
+    ...verdictLines(status).map((text) => line(view, text)),
+    ...(status.forecasts ?? []).map((forecast) => line(view, visible(`Forecast: ${forecastText(forecast)}`))),
+    ...memoryNotes(view).map((text) => line(view, text)),
+    ...pressureLine(status).map((text) => line(view, text)),
+    ...agentLines(status.agent, view.nowMs).map((text) => line(view, text)),
+    ...hostLine(view.host).map((text) => line(view, text)),
+  ];
+  return parts.join('');
+}
+
+/** One or more lines of text. */
+function line(view: StatusView, text: string): string {
+  return `${wrapText(text, view.columns, 2)}\n`;
+}
+
+function signalTable({ status, nowMs, columns, isTerminal = false }: StatusView): string {
+  const rows = status.signals.flatMap((entry) => {
+    const own = status.thresholds.filter((threshold) => threshold.signal === entry.signal);
+    return own.length === 0
+      ? [signalRow(entry, undefined, nowMs)]
+      : own.map((threshold) => signalRow(entry, threshold, nowMs));
+  });
+  const fit = { column: 0, screen: { columns, isTerminal } };
+  if (rows.length === 0) return 'No signal was observed.\n';
+  return `${drawTable(['SIGNAL', 'AVAILABLE', 'CAPACITY', 'THRESHOLD', 'DISTANCE', 'STATE'], rows, { right: [1, 2, 4], fit })}\n`;
+}
+
+function signalRow(
+  entry: SignalEntry,
+  threshold: ThresholdEntry | undefined,
+  nowMs: number,
+): readonly string[] {
+  const numbers = [
+    entry.signal,
+    amountText(entry.signal, availableInForce(entry)),
+    amountText(entry.signal, entry.capacity),
+  ];
+  if (threshold === undefined) return [...numbers, 'none', '', ''];
+  const distance = thresholdDistance(threshold.value, entry);
+  return [
+    ...numbers,
+    `${threshold.type} ${valueText(entry.signal, threshold.value)}`,
+    amountText(entry.signal, distance),
+    stateText(threshold, isNearby(Number(distance), entry.capacity), nowMs),
+  ];
+}
+
+function stateText(
+  { met, metSinceMs, inGrace, deferred }: ThresholdEntry,
+  isNear: boolean,
+  nowMs: number,
+): string {
+  if (deferred === true) return 'low, not yet confirmed';
+  if (!met) return isNear ? 'NEAR' : 'ok';
+  const since =
+    typeof metSinceMs === 'number' ? ` for ${humanDuration(Math.max(0, nowMs - metSinceMs))}` : '';
+  return inGrace ? `met${since}, in its grace period` : `MET${since}`;
+}
+
+function verdictLines({ verdict, assumes = [] }: NodeStatus): readonly string[] {
+  return verdict === undefined ? [] : [visible(verdictSentence(verdict)), ...assumptionLines(assumes)];
+}
+
+/** Thresholds whose signal was not observed. */
+function unobserved(status: NodeStatus): readonly string[] {
+  const seen = new Set(status.signals.map(({ signal }) => signal));
+  const missing = new Set(
+    status.thresholds.map(({ signal }) => signal).filter((signal) => !seen.has(signal)),
+  );
+  if (missing.size === 0) return [];
+  return [`Not measured, so their thresholds cannot be checked: ${[...missing].toSorted().join(', ')}`];
+}
+
+/** Compares the kubelet's available memory with the kernel's, with a note on a large gap and on huge pages. */
+function memoryNotes(view: StatusView): readonly string[] {
+  const memory = view.status.signals.find(({ signal }) => signal === 'memory.available');
+  const kernels = view.status.memAvailableBytes;
+  const notes: string[] = [];
+  if (memory !== undefined && kernels !== undefined) {
+    notes.push(
+      `Memory available: ${humanBytes(memory.available)} as the kubelet counts, ${humanBytes(kernels)} as the kernel does (MemAvailable)`,
+    );
+    const gap = memoryGapNote(memory, kernels, view.gapEvidence);
+    if (gap !== undefined && memory.isHonest !== true) notes.push(gap);
+  }
+  // A third amount is worth a line only if it counts, or differs.
+  if (
+    memory !== undefined &&
+    (memory.isHonest === true || memory.honestBytes !== kernels || memory.swappableBytes !== undefined)
+  )
+    notes.push(...honestNotes(memory, view.gapEvidence?.isNested === true));
+  const hugepages = view.hugepagesBytes ?? 0n;
+  if (hugepages > 0n) {
+    notes.push(
+      `${humanBytes(hugepages)} are set aside as huge pages; memory.available excludes them unless the feature gate HugepageAwareEviction is false.`,
+    );
+  }
+  return notes;
+}
+
+function honestNotes(memory: SignalEntry, isNested: boolean): readonly string[] {
+  const { honestBytes, limitBytes, arcBytes, swappableBytes, isHonest } = memory;
+  if (honestBytes === undefined) return [];
+  const use = isHonest === true ? '; thresholds use this' : '; thresholds do not use this';
+  const arc = arcBytes === undefined ? '' : ` plus ${humanBytes(arcBytes)} of ZFS cache,`;
+  const room = limitBytes === undefined ? 'capacity' : `limit of ${humanBytes(limitBytes)}`;
+  const what = isNested
+    ? `the node is a container: what is left of its ${room}, or on its host if that is less`
+    : `MemAvailable${arc} less protected page cache`;
+  return [
+    `Honest availability: ${humanBytes(honestBytes)} (${what})${use}`,
+    ...(swappableBytes === undefined ? [] : [`Swap: pods could swap out ${humanBytes(swappableBytes)} more`]),
+  ];
+}
+
+function pressureLine(status: NodeStatus): readonly string[] {
+  if (status.psi === undefined) return [];
+  if (status.psi === null) return ['Memory pressure (PSI): none offered by this kernel'];
+  const { some, full } = status.psi;
+  const fullText = full === undefined ? '' : `; all tasks ${full.avg10}%, ${full.avg60}%, ${full.avg300}%`;
+  return [
+    `Memory pressure (PSI) over 10 s, 60 s and 300 s: some tasks ${some.avg10}%, ${some.avg60}%, ${some.avg300}%${fullText}`,
+  ];
+}
+
+/** The status of the running agent, if there is one. */
+function agentLines(agent: AgentView | null | undefined, nowMs: number): readonly string[] {
+  if (agent === null || agent === undefined) return [];
+  const { pid, mode, lastTickAt, evictions, evictionsBecause, configurationValid, configurationError } =
+    agent;
+  if (mode === undefined) return [`Agent: PID ${pid}, which does not answer`];
+  const last =
+    lastTickAt === undefined
+      ? ''
+      : `, last tick ${humanDuration(Math.max(0, nowMs - Date.parse(lastTickAt)))} ago`;
+  const held =
+    evictions === 'on' || evictions === undefined
+      ? ''
+      : `; evictions are ${evictions}${evictionsBecause === undefined ? '' : `: ${evictionsBecause}`}`;
+  return [
+    visible(`Agent: ${mode}, PID ${pid}${last}${held}`),
+    ...(configurationValid === false
+      ? [
+          visible(
+            `Agent: configuration rejected, the previous one stays in force: ${configurationError ?? ''}`,
+          ),
+        ]
+      : []),
+    ...(agent.troubles ?? []).map((trouble) => visible(`Agent: trouble with ${trouble}`)),
+    ...(agent.withheld ?? []).map(({ signal, why }) => visible(`Agent: no eviction for ${signal}: ${why}`)),
+  ];
+}
+
+function hostLine(host: HostFacts | undefined): readonly string[] {
+  if (host === undefined) return [];
+  const facts = [
+    host.operatingSystem,
+    host.kernel === undefined ? undefined : `kernel ${host.kernel}`,
+    host.architecture,
+    host.cpuCount === undefined ? undefined : counted(BigInt(host.cpuCount), 'CPU', 'CPUs'),
+    host.virtualisation === undefined || host.virtualisation === 'none'
+      ? undefined
+      : `on ${host.virtualisation === 'unknown' ? 'a virtual machine' : host.virtualisation}`,
+  ].filter((fact) => fact !== undefined && fact !== '');
+  return facts.length === 0 ? [] : [`Host: ${visible(facts.join(', '))}`];
+}

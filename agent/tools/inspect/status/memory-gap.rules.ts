@@ -1,0 +1,66 @@
+import type { SignalAmounts } from '../../../model/node.ts';
+import { humanBytes } from '../../../text/human.ts';
+
+/** What can account for a gap between memory.available and MemAvailable. */
+export interface GapEvidence {
+  /** The numbers of /proc/meminfo, in bytes. */
+  readonly meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>;
+  readonly isFromSummary: boolean;
+  /** The node is a container. */
+  readonly isNested?: boolean;
+}
+
+const KERNEL_MEMORY = ['SUnreclaim', 'KernelStack', 'PageTables', 'Percpu'];
+
+/**
+ * A sentence on a gap of more than a twentieth of the capacity; undefined for a smaller one. It names a cause only if
+ * that was measured and covers at least half of the gap.
+ */
+export function memoryGapNote(
+  {
+    available,
+    capacity,
+    arcBytes = 0n,
+    honestBytes,
+  }: Pick<SignalAmounts, 'available' | 'capacity' | 'arcBytes' | 'honestBytes'>,
+  memAvailableBytes: bigint,
+  evidence: GapEvidence | undefined,
+): string | undefined {
+  const gapBytes = available - memAvailableBytes;
+  if (magnitude(gapBytes) * 20n <= capacity) return undefined;
+  const cause =
+    gapBytes > 0n && arcBytes * 2n >= gapBytes
+      ? `MemAvailable misses ${humanBytes(arcBytes)} that the cache of ZFS can give back`
+      : evidence &&
+        causeOf(gapBytes, capacity, evidence, honestBytes !== undefined && honestBytes <= available);
+  return `The two are ${humanBytes(magnitude(gapBytes))} apart: ${cause ?? 'the cause is not known'}.`;
+}
+
+function causeOf(
+  gapBytes: bigint,
+  capacityBytes: bigint,
+  { meminfo, isFromSummary, isNested }: GapEvidence,
+  isCacheProtected: boolean,
+): string | undefined {
+  const covers = (bytes: bigint): boolean => bytes * 2n >= magnitude(gapBytes);
+  if (isNested === true) return "the first counts only the node's container, the second its whole host";
+  if (isFromSummary)
+    return "the first is from the kubelet's summary, the second from /proc/meminfo at another time";
+  const totalBytes = meminfo.get('MemTotal') ?? capacityBytes;
+  if (covers(gapBytes > 0n ? capacityBytes - totalBytes : totalBytes - capacityBytes)) {
+    return `the first is of a capacity of ${humanBytes(capacityBytes)}, while MemTotal is ${humanBytes(totalBytes)}`;
+  }
+  const keys = gapBytes > 0n ? KERNEL_MEMORY : ['Active(file)'];
+  const bytes = keys.reduce((sum, key) => sum + (meminfo.get(key) ?? 0n), 0n);
+  if (!covers(bytes)) return undefined;
+  const effect = isCacheProtected
+    ? 'but so much page cache is protected that reclaim would gain nothing'
+    : 'so pods may be evicted while memory could be reclaimed';
+  return gapBytes > 0n
+    ? `${humanBytes(bytes)} of slab and other kernel memory are not in the kubelet's number, so memory can run out unseen`
+    : `the kubelet counts ${humanBytes(bytes)} of active page cache as used, ${effect}`;
+}
+
+function magnitude(bytes: bigint): bigint {
+  return bytes < 0n ? -bytes : bytes;
+}

@@ -1,0 +1,170 @@
+import { isDeepStrictEqual } from 'node:util';
+import { type Warning, warning } from '../../../../cgroup/warning.ts';
+import { defined } from '../../../../config/text/defined.ts';
+import {
+  type NodeMemoryPressure,
+  type NodeStatus,
+  nodeStatus,
+  withAgentState,
+} from '../../../decide/node/node-status.ts';
+import { evictionQueue, situationOf, verdictEntry } from '../../../decide/overview/queue.ts';
+import { type LoadContext, type NodeParams } from '../../../inputs/params.ts';
+import { parseStatsSource } from '../../../inputs/stats-source.ts';
+import type { HostFacts } from '../../../model/host.ts';
+import { hostFactsOf } from '../../../observe/node/host.ts';
+import { readMeminfo } from '../../../observe/node/machine.ts';
+import { readMemoryPressure } from '../../../observe/node/node-counters.ts';
+import type { NodeRoot } from '../../../observe/node/root.ts';
+import { type FirstTick, firstTickOf, stateDirectoryOf } from '../../shared/first-tick.ts';
+import { type LoadedNode, loadNode } from '../../shared/load-node.ts';
+import { addressInLock, findRunningAgent } from '../../shared/running-agent.ts';
+import { fetchOverview } from './agent-overview.ts';
+import type { GapEvidence } from './memory-gap.rules.ts';
+
+export interface StatusParams extends NodeParams {
+  /** Overrides the agent's address in its lock file and in nodeqos.yaml. */
+  readonly listen?: string;
+}
+
+/** The status of a node at one moment. */
+export interface NodeStatusReport {
+  readonly status: NodeStatus;
+  readonly warnings: readonly Warning[];
+  readonly root: NodeRoot | undefined;
+  readonly hugepagesBytes: bigint | undefined;
+  readonly gapEvidence: GapEvidence | undefined;
+}
+
+/** Samples the node once and queries its running agent. Throws Failure. */
+export async function readNodeStatus(params: StatusParams, context: LoadContext): Promise<NodeStatusReport> {
+  const node = await loadNode(
+    params,
+    { pods: 'optional', cgroups: 'unless-summary', statistics: 'required' },
+    context,
+  );
+  const tick = firstTickOf(node, context);
+  const { ofList, ofSignals } = tick.warnings;
+  const observed = nodeStatus(tick.observation.readings, tick.policy.thresholds, nodeMemoryPressure(node));
+  const known = await withAgent(observed, node, params.listen);
+  // An outage of the pod source is when the agent's state is needed most.
+  const { podsFailure } = node;
+  if (podsFailure !== undefined && known.status.agent?.pid === undefined) throw podsFailure;
+  const ofSource = podsFailure === undefined ? [] : [warning('pods-unavailable', podsFailure.message)];
+  return {
+    status: {
+      ...known.status,
+      ...((await verdictOfAgent(known, params, context)) ?? ownVerdict(node, tick)),
+    },
+    warnings: [...node.warnings, ...ofSource, ...ofList, ...ofSignals, ...known.warnings],
+    root: node.root,
+    hugepagesBytes: node.machine.hugepagesBytes,
+    gapEvidence: node.root && {
+      meminfo: readMeminfo(node.root.files),
+      isNested: node.machine.nesting?.hasOwnMeminfo === false,
+      isFromSummary: node.summary !== undefined,
+    },
+  };
+}
+
+/** `nodeqos status` adds facts about the host, which `top` does not read on every refresh. */
+export async function readStatusWithHost(
+  params: StatusParams,
+  context: LoadContext,
+): Promise<NodeStatusReport & { readonly host: HostFacts | undefined }> {
+  const report = await readNodeStatus(params, context);
+  return { ...report, host: report.root && (await hostFactsOf(report.root)) };
+}
+
+function nodeMemoryPressure(node: LoadedNode): NodeMemoryPressure {
+  const { root, machine } = node;
+  return {
+    ...defined({
+      psi: root && (readMemoryPressure(root, machine) ?? null),
+      memAvailableBytes: machine.memAvailableBytes,
+    }),
+  };
+}
+
+interface KnownStatus {
+  readonly status: NodeStatus;
+  readonly warnings: readonly Warning[];
+  /** Where an agent has answered. */
+  readonly address?: string;
+}
+
+type StatusVerdict = Pick<NodeStatus, 'verdict' | 'assumes'>;
+
+async function verdictOfAgent(
+  { address }: KnownStatus,
+  params: NodeParams,
+  { signal, env }: LoadContext,
+): Promise<StatusVerdict | undefined> {
+  if (address === undefined || replacesInputs(params, env)) return undefined;
+  const overview = await fetchOverview(address, signal);
+  if (typeof overview === 'string' || overview.verdict === undefined) return undefined;
+  return { verdict: overview.verdict, assumes: overview.assumes };
+}
+
+/** `status` needs no pods, and without them has no verdict. */
+function ownVerdict({ podSnapshot }: LoadedNode, tick: FirstTick): StatusVerdict {
+  if (podSnapshot === undefined) return {};
+  return { verdict: verdictEntry(evictionQueue(situationOf(tick))), assumes: tick.assumes };
+}
+
+async function withAgent(
+  status: NodeStatus,
+  node: LoadedNode,
+  listen: string | undefined,
+): Promise<KnownStatus> {
+  const stateDirectory = stateDirectoryOf(node);
+  if (stateDirectory === undefined) return { status, warnings: [] };
+  const address = listen ?? addressInLock(stateDirectory) ?? node.nodeqos.listen;
+  const found = await findRunningAgent(stateDirectory, address);
+  switch (found.kind) {
+    case 'none':
+      return { status, warnings: [] };
+    case 'answers':
+      return {
+        status: withAgentState(status, found.memory),
+        address,
+        warnings: found.doubt === undefined ? [] : [warning('agent-without-lock', found.doubt)],
+      };
+    case 'silent':
+      return {
+        status: { ...status, agent: found.view },
+        warnings: [warning('agent-silent', found.why)],
+      };
+    case 'unknown': {
+      return { status: withoutAgent(status), warnings: [warning('agent-unknown', found.why)] };
+    }
+  }
+}
+
+/** An absent `agent` means that it is unknown whether one is running. */
+function withoutAgent(status: NodeStatus): NodeStatus {
+  const { agent, ...rest } = status;
+  return agent === null ? rest : status;
+}
+
+/**
+ * Whether an option asks for other inputs than the agent's. `--config` does not count: it is how the agent is found. Nor does what
+ * the variables of the agent's pod name.
+ */
+export function replacesInputs(
+  { files, machine, pods, stats }: NodeParams,
+  env: LoadContext['env'],
+): boolean {
+  const { NODEQOS_KUBELET_CONFIG: podsKubelet, NODEQOS_STATS: podsStats = '' } = env;
+  const isPodsStats = podsStats !== '' && isDeepStrictEqual(stats, parseStatsSource(podsStats, '--stats'));
+  const given = [
+    files.kubelet === podsKubelet ? undefined : files.kubelet,
+    files.kubeletDropIns,
+    files.kubeletMinor,
+    machine.nodeFile,
+    machine.memoryCapacityBytes,
+    machine.cgroupDriver,
+    pods.source,
+    isPodsStats ? undefined : stats,
+  ];
+  return given.some((value) => value !== undefined);
+}

@@ -1,0 +1,74 @@
+import { type PlanEntry } from '../../../cgroup/plan/diff.ts';
+import { applyWrites, type LimitWrite } from '../../../cgroup/write/apply.ts';
+import { ownerField } from '../../../cgroup/write/journal.ts';
+import { type ApplyReport, applyResult, statusOfResults } from '../../assembly/limits/apply-result.ts';
+import {
+  statusOf,
+  type WriteSession,
+  withWriteSession,
+  writablePaths,
+} from '../../assembly/limits/write-session.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { type OnNodeParams } from '../../inputs/params.ts';
+import { type Io, reportWarnings } from '../../io.ts';
+import { type NodeRoot } from '../../observe/node/root.ts';
+import { coverageOf, loadNode } from '../shared/load-node.ts';
+import { planOfNode } from './load-plan.ts';
+import { stallWarnings } from './outlook-text.rules.ts';
+
+/**
+ * Writes the plan of a node once. The lock is held from before the tree is read until the last write, so that no other
+ * nodeqos writes in between. Throws Failure; 65 for a list of pods that is not this node's.
+ */
+export async function applyPlan(params: OnNodeParams, io: Io): Promise<ApplyReport> {
+  const node = await loadNode(params, { pods: 'required', cgroups: 'required' }, io);
+  const { root } = node;
+  const paths = writablePaths(root, node.nodeqos.stateDir);
+  const { foreign } = coverageOf(node);
+  if (foreign !== undefined) {
+    reportWarnings(io, node.warnings);
+    throw new Failure(EXIT.badData, `nothing was written: ${foreign}`);
+  }
+  const { plan, stalls, results } = await withWriteSession(
+    root,
+    paths,
+    { command: 'apply', io, limitWriter: node.nodeqos.memoryQos.writer },
+    async (session) => {
+      const { plan } = planOfNode(node);
+      const stalls = stallWarnings(plan);
+      // Such a write blocks while the kernel reclaims, so the warning cannot wait for the result.
+      reportWarnings(io, stalls);
+      if (stalls.length > 0) io.flushWarnings?.();
+      return { plan, stalls, results: await writePlan(plan.entries, root, session) };
+    },
+  );
+  const { keep, missing } = plan.summary;
+  const result = applyResult(results, { keep, missing }, [...plan.warnings, ...stalls]);
+  return { result, status: statusOfResults(results) };
+}
+
+interface PlannedWrite extends LimitWrite {
+  readonly entry: PlanEntry;
+}
+
+async function writePlan(entries: readonly PlanEntry[], root: NodeRoot, session: WriteSession) {
+  const writes = entries.flatMap((entry) => plannedWrite(entry, root));
+  const applied = await applyWrites(writes, session);
+  if (applied.kind === 'not-journalled') {
+    throw new Failure(
+      statusOf(applied.code),
+      `nothing was written, since the old values cannot be journalled: ${applied.message}`,
+    );
+  }
+  return applied.results.map((result) => ({ ...result, write: result.write.entry }));
+}
+
+/** Records the inode right after planning, so that a cgroup that is recreated later is not written to. */
+function plannedWrite(entry: PlanEntry, root: NodeRoot): readonly PlannedWrite[] {
+  const { cgroup, file, desired, action } = entry;
+  if (action !== 'write' || cgroup === null) {
+    return [];
+  }
+  const inode = root.cgroups.inodeOf(cgroup);
+  return [{ entry, ...ownerField(entry), cgroup, file, desired, inode }];
+}

@@ -1,0 +1,201 @@
+import { resolve } from 'node:path';
+import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
+import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
+import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
+import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
+import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
+import { type Journal, pruneJournal } from '../../../cgroup/write/journal.ts';
+import { raisedFromBytes, temporaryRecords } from '../../../cgroup/write/temporary.ts';
+import type { Profile } from '../../../config/nodeqos/settings.ts';
+import { memoryQosPolicy, statedThresholds } from '../../../config/policy.ts';
+import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
+import { foreignListWarnings } from '../../decide/pods/list-coverage.ts';
+import { ownerName } from '../../decide/pods/pod.ts';
+import { strayWarnings } from '../../decide/pods/stray-processes.ts';
+import { Failure } from '../../exit.ts';
+import { profileWarnings } from '../../inputs/node-setup.ts';
+import type { ClusterTarget, LoadContext, NodeParams } from '../../inputs/params.ts';
+import { readSummaryText } from '../../inputs/stats-source.ts';
+import { stateDirectoryIn } from '../../observe/agent/state-directory.ts';
+import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
+import { humanBytes } from '../../text/human.ts';
+import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../shared/load-node.ts';
+import { loadReportedMemory, warnIfStale } from '../shared/usage.ts';
+
+/** A plan, and what it was made from; the snapshot is undefined offline. */
+export interface PlanOfNode {
+  readonly plan: MemoryQosPlan;
+  readonly snapshot: CgroupSnapshot | undefined;
+}
+
+/** What decides the advice below a plan. */
+export interface PlanSetting {
+  readonly isOffInKubelet: boolean;
+  readonly profile: Profile;
+  /** Whether `apply` and a script would write the plan's memory.high too, which under `protect` only the agent does. */
+  readonly throttlesWithoutAgent: boolean;
+}
+
+/** The first kubelet whose MemoryQoS gate is on by default. */
+const GATE_ON_SINCE_MINOR = 37;
+const DEFAULT_MOUNT = '/sys/fs/cgroup';
+
+/** `nodeqos plan`. `mount` is the cgroup2 mount on the node itself, so a capture keeps its original path. Throws Failure. */
+export async function loadPlan(
+  params: NodeParams,
+  context: LoadContext,
+  acceptsApplied = false,
+): Promise<PlanSetting & { readonly plan: MemoryQosPlan; readonly mount: string }> {
+  const { cluster, stats } = params;
+  const statistics = stats === undefined ? {} : ({ statistics: 'required' } as const);
+  const loaded = await loadNode(params, { pods: 'required', cgroups: 'required', ...statistics }, context);
+  const node = { ...loaded, hasAgent: await hasEnforcingAgent(loaded) };
+  checkSummary(node, context);
+  let { plan } = planOfNode(node);
+  // Only a memory.high is worth a request for usage.
+  if (cluster !== undefined && stats === undefined && plan.throttling.cgroups.length > 0) {
+    ({ plan } = planOfNode(await withFetchedSummary(node, cluster, context)));
+  }
+  if (acceptsApplied && plan.summary.write > 0) plan = fulfilledPlanOfApply(node, params) ?? plan;
+  const mount = node.root?.capture?.cgroupRoot ?? resolve(node.root?.cgroupMountPath ?? DEFAULT_MOUNT);
+  // Such a kubelet's /configz still shows its default throttling factor, which looks like a setting in force.
+  const { version, memoryQosGateStatedTrue } = node.kubelet;
+  const isOffInKubelet =
+    version !== undefined && version.minor < GATE_ON_SINCE_MINOR && memoryQosGateStatedTrue !== true;
+  const throttlesWithoutAgent = policyOfApply(node, params).memoryThrottlingFactor !== null;
+  return { plan, mount, isOffInKubelet, profile: node.nodeqos.profile, throttlesWithoutAgent };
+}
+
+/** Only under `protection: safe` does a plan depend on that. */
+async function hasEnforcingAgent({ root, nodeqos, policy }: LoadedNode): Promise<boolean> {
+  const directory = root && stateDirectoryIn(root, nodeqos.stateDir);
+  if (directory === undefined || policy.protection !== 'safe') return false;
+  const lock = readLockStatus(directory);
+  if (lock.kind !== 'held') return false;
+  const { findRunningAgent } = await import('../shared/running-agent.ts');
+  const found = await findRunningAgent(directory, lock.listen ?? nodeqos.listen);
+  return found.kind === 'answers' && found.memory.view.mode === 'enforce';
+}
+
+function policyOfApply({ kubelet, nodeqos }: LoadedNode, { policy }: NodeParams): LoadedNode['policy'] {
+  return memoryQosPolicy(kubelet, nodeqos, { ...policy, withoutAgent: true });
+}
+
+/** Under `protect`, `apply` leaves memory.high to the agent. A node on which it has nothing left to write is as it should be, too. */
+function fulfilledPlanOfApply(node: LoadedNode, params: NodeParams): MemoryQosPlan | undefined {
+  const policy = policyOfApply(node, params);
+  if (policy.memoryThrottlingFactor === node.policy.memoryThrottlingFactor) return undefined;
+  const warnings = [...profileWarnings({ ...node, policy }, {}), ...node.warnings];
+  const { plan } = planOfNode({ ...node, policy, warnings });
+  return plan.summary.write === 0 ? plan : undefined;
+}
+
+/** Throws Failure 65 for a summary that is malformed or of another node. */
+function checkSummary(node: LoadedNode, context: LoadContext): void {
+  if (node.summary !== undefined) warnIfStale(node, readSummaryText(node.summary, node).readings, context);
+}
+
+/** The values do not depend on usage, so statistics that cannot be had are only a warning. */
+async function withFetchedSummary(
+  node: LoadedNode,
+  cluster: ClusterTarget,
+  context: LoadContext,
+): Promise<LoadedNode> {
+  const without = ({ message }: Failure): LoadedNode => ({
+    ...node,
+    warnings: [...node.warnings, warning('summary-unavailable', `usage is not known: ${message}`)],
+  });
+  const { fetchSummary } = await import('../shared/from-cluster.ts');
+  const summary = await fetchSummary(cluster, context);
+  if (summary instanceof Failure) return without(summary);
+  try {
+    checkSummary({ ...node, summary }, context);
+    return { ...node, summary };
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return without(error);
+  }
+}
+
+/**
+ * Reads the cgroup tree, unless offline, and plans. Writes nothing. Throws Failure 64 or 69 if a value depends on an
+ * unknown memory capacity.
+ */
+export function planOfNode(node: LoadedNode & { readonly hasAgent?: boolean }): PlanOfNode {
+  const { root, kubelet, nodeqos, policy, layout, machine } = node;
+  const snapshot =
+    root === undefined
+      ? undefined
+      : readCgroupSnapshot(root.cgroups, {
+          layout,
+          reserved: reservedCgroups(kubelet, layout).map(({ cgroup }) => cgroup),
+          workingSets: policy.protection === 'safe',
+        });
+  const coverage = coverageOf(node);
+  const { journal, warnings = [] } = journalForPlan(node);
+  const plan = memoryQosPlan({
+    pods: node.pods,
+    kubelet,
+    policy,
+    thresholds: statedThresholds(kubelet, nodeqos),
+    machine,
+    nodeObject: node.nodeObject,
+    layout,
+    snapshot,
+    tree: root?.cgroups,
+    journal,
+    hasAgent: node.hasAgent,
+    reportedMemory: loadReportedMemory(node),
+    hasRelief: nodeqos.stuckContainers.mode === 'enforce',
+    isListIncomplete: coverage.unlisted.length > 0,
+    warnings: [
+      ...node.warnings,
+      ...foreignListWarnings(coverage),
+      ...strayWarnings(root && findStrayProcesses(root.cgroups)),
+      ...warnings,
+    ],
+  });
+  // Without a capacity memory.high would be `max`, which would pass for a real plan.
+  if (plan.entries.some(({ needsCapacity }) => needsCapacity === true)) {
+    requireCapacity(node);
+  }
+  return { plan, snapshot };
+}
+
+/** The journal of this boot, from which a plan takes the original values of removed overrides. A plan also works without it. */
+function journalForPlan({ root, nodeqos, machine, policy }: LoadedNode): {
+  readonly journal?: Journal;
+  readonly warnings?: readonly Warning[];
+} {
+  const directory = root && stateDirectoryIn(root, nodeqos.stateDir);
+  if (root === undefined || directory === undefined) return {};
+  const read = readJournalFile(directory);
+  if (read.kind === 'read') {
+    const journal = pruneJournal(read.reading.journal, machine.bootId ?? null, (cgroup) =>
+      root.cgroups.inodeOf(cgroup),
+    );
+    return { journal, warnings: reliefWarnings(journal) };
+  }
+  if (read.kind === 'missing' || policy.overrides === undefined) return {};
+  return {
+    warnings: [
+      warning(
+        'journal-not-read',
+        `the plan does not show what removed overrides would restore: ${read.message}`,
+      ),
+    ],
+  };
+}
+
+/** A plan has the formula's value also where the agent has raised it. */
+function reliefWarnings(journal: Journal): readonly Warning[] {
+  return temporaryRecords(journal).flatMap((record) => {
+    const { owner } = record;
+    const plannedBytes = raisedFromBytes(record);
+    if (plannedBytes === undefined || owner === undefined) return [];
+    const pod = ownerName(owner);
+    const name = owner.container === null ? pod : `${pod} (${owner.container})`;
+    const message = `${name} is relieved: it stalled under a memory.high of ${humanBytes(plannedBytes)}, so nodeqos run keeps a higher one than this plan until it fits again`;
+    return [podWarning('high-relieved', pod, message)];
+  });
+}

@@ -1,0 +1,129 @@
+import type { Warning } from '../../../cgroup/warning.ts';
+import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
+import {
+  isStalling,
+  isThrottledAtOnce,
+  judgementFinder,
+  NEAR_PERCENT,
+  type ThrottledCgroup,
+  type ThrottlingOutlook,
+} from '../../decide/memory-qos/outlook.ts';
+import { ownerName } from '../../decide/pods/pod.ts';
+import { counted, preciseBytes } from '../../text/human.ts';
+import { truncatedList } from '../../text/sentences.ts';
+
+/** A judged cgroup, with its node where several are shown. */
+type Located = ThrottledCgroup & { readonly node?: string };
+
+const REMEDY =
+  'raise its limit, or state no throttling factor and leave memory.high to nodeqos run with profile: protect';
+
+/** The verdict on a plan's memory.high; no line if it has none. At most `maxLines` containers of a kind get a line. */
+export function verdictLines(
+  { cgroups, relief }: { readonly cgroups: readonly Located[]; readonly relief: boolean },
+  maxLines = Number.POSITIVE_INFINITY,
+): readonly string[] {
+  const atOnce = cgroups.filter(isThrottledAtOnce);
+  const [near = [], clear = [], unknown = []] = (['near', 'clear', 'unknown'] as const).map((wanted) =>
+    cgroups.filter(({ outcome }) => outcome === wanted),
+  );
+  const detailed = (some: readonly Located[]): readonly string[] => [
+    ...some.slice(0, maxLines).map((one) => `  ${nameOf(one)} ${prospectOf(one)}`),
+    ...(some.length > maxLines ? [`  and ${some.length - maxLines} more; -o json has them all`] : []),
+  ];
+  const names = (some: readonly Located[]): string => truncatedList(some.map(nameOf));
+  const ofKnown = unknown.length === 0 ? '' : ' whose usage is known';
+  const none =
+    unknown.length === cgroups.length ? [] : [`No container${ofKnown} would be throttled at once.`];
+  return [
+    ...(atOnce.length === 0 ? none : [`${containers(atOnce)} would be throttled at once:`]),
+    ...detailed(atOnce),
+    ...(near.length === 0
+      ? []
+      : [`${containers(near)} would be near memory.high, at ${NEAR_PERCENT}% or more:`]),
+    ...detailed(near),
+    ...(clear.length === 0 ? [] : [`${containers(clear)} would have room: ${names(clear)}.`]),
+    ...(unknown.length === 0
+      ? []
+      : [
+          `The usage of ${containers(unknown)} is not known, so throttling cannot be ruled out: ${names(unknown)}.`,
+        ]),
+    ...(atOnce.some(isStalling) ? [whatFollows(relief)] : []),
+  ];
+}
+
+/** The verdict as sentences, for the cgroups of one pod. */
+export function verdictSentences({ cgroups, relief }: ThrottlingOutlook): readonly string[] {
+  return [
+    ...cgroups.map(
+      (one) => `${one.container === null ? 'The pod' : `Container ${one.container}`} ${prospectOf(one)}.`,
+    ),
+    ...(cgroups.some(isStalling) ? [whatFollows(relief)] : []),
+  ];
+}
+
+/** For a writer that does not stay: each memory.high that it is about to write, and that would or may stall. */
+export function stallWarnings({
+  entries,
+  throttling,
+}: Pick<MemoryQosPlan, 'entries' | 'throttling'>): readonly Warning[] {
+  const written = new Set(
+    entries.filter(({ action }) => action === 'write').map(judgementFinder(throttling)),
+  );
+  return throttling.cgroups
+    .filter((one) => isStalling(one) && written.has(one))
+    .map((one) => ({
+      code: 'high-would-stall',
+      message: `${nameOf(one)} ${prospectOf(one)}; after nodeqos apply or a plan's script nobody will relieve it: ${REMEDY}`,
+      cgroup: one.cgroup,
+      pod: ownerName(one),
+    }));
+}
+
+/** memory.current for a table, with its share of memory.high. */
+export function usageCell({ usedBytes, highBytes }: ThrottledCgroup): string {
+  if (usedBytes === undefined) return 'not known';
+  return highBytes === 0n
+    ? preciseBytes(usedBytes)
+    : `${preciseBytes(usedBytes)} (${(usedBytes * 100n) / highBytes}%)`;
+}
+
+function whatFollows(relief: boolean): string {
+  return relief
+    ? 'Under nodeqos run none of them stalls: it gives such a container a higher memory.high from the start.'
+    : "Nothing would relieve a container that stalls: delete stuckContainers.mode, as profile: protect expects, or raise the container's limit.";
+}
+
+/** The predicate of a sentence about a container. */
+function prospectOf(one: ThrottledCgroup): string {
+  const { outcome, usedBytes, neededBytes, neededAtMostBytes, highBytes } = one;
+  const high = `a memory.high of ${preciseBytes(highBytes)}`;
+  if (usedBytes === undefined) return `would have ${high}; its usage is not known`;
+  const atLeast = neededAtMostBytes === undefined ? '' : 'at least ';
+  const needs = neededBytes === undefined ? '' : ` and it needs ${atLeast}${preciseBytes(neededBytes)}`;
+  const uses = `its memory.current is ${preciseBytes(usedBytes)}${needs}`;
+  switch (outcome) {
+    case 'stalls':
+      return (neededBytes ?? 0n) > highBytes
+        ? `would stall: ${uses}, so it cannot reclaim its way below ${high}`
+        : `would stall: ${uses}, which leaves it no room to work under ${high}`;
+    case 'may-stall':
+      return `may stall: ${uses} under ${high}, and how much of it is idle page cache is not known`;
+    case 'loses-cache':
+      return `would only lose idle page cache: ${uses} under ${high}`;
+    case 'near':
+      return `is close to being throttled: ${uses} under ${high}`;
+    case 'clear':
+    case 'unknown':
+      return `would not be throttled: ${uses} under ${high}`;
+  }
+}
+
+function nameOf(one: Located): string {
+  const name = `${ownerName(one)} (${one.container ?? 'the whole pod'})`;
+  return one.node === undefined ? name : `${name} on ${one.node}`;
+}
+
+function containers({ length }: readonly unknown[]): string {
+  return counted(BigInt(length), 'container', 'containers');
+}

@@ -1,0 +1,78 @@
+import { defineCommand } from '../../cli/console/command.ts';
+import { CLUSTER_OPTIONS, NODE_OPTIONS, STATS_OPTIONS, WHAT_IF_OPTIONS } from '../../cli/options.ts';
+import { type NodeArguments, nodeParams } from '../../cli/parse-params.ts';
+import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
+import { EXIT, type ExitStatus } from '../../exit.ts';
+import { type Io, reportWarnings } from '../../io.ts';
+import { type OutputFormat, printDocument, printText } from '../shared/print.ts';
+import { loadPlan } from './load-plan.ts';
+import { stallWarnings } from './outlook-text.rules.ts';
+import { planDiff, planScript } from './plan-changes.ts';
+import { planNotes, planVerdict } from './plan-notes.ts';
+import { MAX_PODS, nothingToWrite, planTable } from './plan-table.ts';
+
+/** `nodeqos plan`: every intended cgroup write with its formula. Nothing is written. */
+export const planCommand = defineCommand({
+  signature: 'plan',
+  summary: 'Show every intended cgroup write without writing',
+  positionals: {},
+  options: {
+    ...NODE_OPTIONS,
+    ...CLUSTER_OPTIONS,
+    ...WHAT_IF_OPTIONS,
+    stats: {
+      ...STATS_OPTIONS.stats,
+      describe:
+        'Usage that no cgroup tree gives: PATH or summary:PATH (a saved kubelet /stats/summary) or kubelet:URL',
+    },
+    output: {
+      alias: 'o',
+      choices: ['table', 'json', 'yaml', 'diff', 'sh'],
+      default: 'table',
+      requiresArg: true,
+      describe: 'Output format; diff lists what would change, sh is a script that writes it',
+    },
+    all: { type: 'boolean', default: false, describe: `Show more than ${MAX_PODS} pods in the table` },
+    check: { type: 'boolean', default: false, describe: 'Exit 1 if anything would be written' },
+  },
+  run: runPlan,
+});
+
+interface PlanArguments extends NodeArguments {
+  readonly output: OutputFormat | 'diff' | 'sh';
+  readonly check: boolean;
+  readonly all: boolean;
+}
+
+/** Also the dry run of `apply`. */
+export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> {
+  const params = nodeParams({ withoutAgent: args.output === 'sh', ...args });
+  const { plan, mount, ...setting } = await loadPlan(params, io, args.check);
+  reportWarnings(io, plan.warnings);
+  const hasWrites = plan.summary.write > 0;
+  const isBrief = args.check && args.output === 'table' && !hasWrites;
+  if (isBrief) io.out(nothingToWrite(plan));
+  else printPlan(io, args, plan, mount);
+  if (args.output === 'table') {
+    const paragraphs = [planNotes(plan, setting), isBrief ? [] : planVerdict(plan, params)];
+    for (const lines of paragraphs) if (lines.length > 0) printText(io, `\n${lines.join('\n')}\n`);
+  } else if (setting.throttlesWithoutAgent) {
+    reportWarnings(io, stallWarnings(plan));
+  }
+  return args.check && hasWrites ? EXIT.no : EXIT.ok;
+}
+
+function printPlan(io: Io, { output: format, all }: PlanArguments, plan: MemoryQosPlan, mount: string): void {
+  switch (format) {
+    case 'diff':
+      io.out(planDiff(plan.entries));
+      return;
+    case 'sh':
+      io.out(planScript(plan.entries, mount, stallWarnings(plan)));
+      return;
+    case 'json':
+    case 'yaml':
+    case 'table':
+      printDocument(io, format, plan, () => planTable(plan, all));
+  }
+}

@@ -1,0 +1,63 @@
+import { protectsRequests } from '../../../config/policy.ts';
+import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
+import type { NodeParams } from '../../inputs/params.ts';
+import { visible } from '../../text/visible.ts';
+import type { PlanSetting } from './load-plan.ts';
+import { verdictLines } from './outlook-text.rules.ts';
+
+/** The last lines of a plan: whom its memory.high would throttle. */
+export function planVerdict(
+  { throttling }: MemoryQosPlan,
+  { location, cluster, stats }: NodeParams,
+): readonly string[] {
+  const lines = verdictLines(throttling).map(visible);
+  const hasNoSource = (location ?? cluster) === undefined && (stats?.kind ?? 'cgroup') === 'cgroup';
+  return hasNoSource && lines.length > 0
+    ? [...lines, 'To compare usage with memory.high, add --stats summary:FILE.']
+    : lines;
+}
+
+/** The lines below a plan's table that say what to try next. */
+export function planNotes(plan: MemoryQosPlan, setting: PlanSetting): readonly string[] {
+  return [...featureNotes(plan, setting), ...wrongMachineNotes(plan)];
+}
+
+/** Which part of Memory QoS is off, and the options that show what it would do. */
+function featureNotes(
+  { policy, warnings }: MemoryQosPlan,
+  { isOffInKubelet, profile }: PlanSetting,
+): readonly string[] {
+  const isLeftToAgent = warnings.some(({ code }) => code === 'throttling-needs-agent');
+  const off = [
+    ...(policy.memoryThrottlingFactor === null && !isLeftToAgent
+      ? [{ part: 'Throttling (memory.high)', option: '--throttling-factor 0.9' }]
+      : []),
+    ...(protectsRequests(policy) || policy.leftToKubelet?.includes('protection') === true
+      ? []
+      : [{ part: 'Protection (memory.min, memory.low)', option: '--reservation-policy TieredReservation' }]),
+  ];
+  const [first, second] = off;
+  const gate =
+    isOffInKubelet && second === undefined
+      ? [
+          'Memory QoS is off in the kubelet (feature gate MemoryQoS); these are the values that nodeqos would write.',
+        ]
+      : [];
+  if (first === undefined) return gate;
+  const isOff = `${second === undefined ? first.part : 'Memory QoS'} is off in this configuration.`;
+  // The profile leaves a part off only for a reason, which a warning or a stated key gives.
+  if (profile === 'protect') return [...gate, `${isOff} nodeqos check shows what profile protect supplies.`];
+  return [
+    ...gate,
+    `${isOff} To see what it would do, add:`,
+    '  --profile protect',
+    "or, for the kubelet's own values, which can stall or OOM-kill a healthy container:",
+    `  ${off.map(({ option }) => option).join(' ')}`,
+  ];
+}
+
+function wrongMachineNotes({ warnings }: MemoryQosPlan): readonly string[] {
+  const note =
+    'No pod has a cgroup here. To plan for another node, add --offline or use --from-cluster NODE.';
+  return warnings.some(({ code }) => code === 'kubepods-not-found') ? [note] : [];
+}

@@ -1,0 +1,212 @@
+import { compareBytewise } from '../../../cgroup/byte-order.ts';
+import { containerLabel, type PlanEntry } from '../../../cgroup/plan/diff.ts';
+import { isOptionalFile, WRITABLE_FILES } from '../../../cgroup/tree/memory-files.ts';
+import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
+import { isThrottledAtOnce, judgementFinder } from '../../decide/memory-qos/outlook.ts';
+import { counted, humanBytes } from '../../text/human.ts';
+import { limitChangeText, limitValueText, otherValueText } from '../../text/limit-change.ts';
+import { orderedBy, whereFirst } from '../../text/ordered-by.ts';
+import { visible } from '../../text/visible.ts';
+import { usageCell } from './outlook-text.rules.ts';
+
+/** About a screenful. */
+export const MAX_PODS = 15;
+/** The longest name that a column is widened for; a longer one shifts its own row. */
+const NAME_COLUMNS = 20;
+const HEAD: Row = { name: '', file: 'FILE', change: 'NOW -> WANTED', used: 'MEMORY.CURRENT', formula: 'WHY' };
+
+interface Row {
+  readonly name: string;
+  readonly file: string;
+  readonly change: string;
+  /** Beside a memory.high only. */
+  readonly used: string;
+  readonly formula: string;
+}
+
+interface Group {
+  readonly title: string;
+  readonly entries: readonly PlanEntry[];
+  readonly rows: readonly Row[];
+}
+
+/** The node first, then each pod, every value with its formula. Defaults are only counted, unless they replace another value. */
+export function planTable(plan: MemoryQosPlan, showsAll = false): string {
+  const shown = plan.entries.filter(
+    (entry) => isOptionalFile(entry.file) || !(isUnchangedDefault(entry) || isOfflineDefault(entry, plan)),
+  );
+  const judgementOf = judgementFinder(plan.throttling);
+  const every = groupEntries(shown, (entry) => {
+    const judged = judgementOf(entry);
+    return rowOf(entry, judged === undefined ? '' : usageCell(judged));
+  });
+  const groups = showsAll ? every : mostTelling(every, judgementOf);
+  const hasUsage = plan.throttling.cgroups.some(({ usedBytes }) => usedBytes !== undefined);
+  const rows = [HEAD, ...groups.flatMap(({ rows: own }) => own)];
+  const widths = {
+    name: Math.min(NAME_COLUMNS, widest(rows.map(({ name }) => name))),
+    file: widest(rows.map(({ file }) => file)),
+    change: widest(rows.map(({ change }) => change)),
+    used: widest(rows.map(({ used }) => used)),
+  };
+  const usedColumn = (used: string): string => (hasUsage ? `${used.padEnd(widths.used)}  ` : '');
+  const line = ({ name, file, change, used, formula }: Row): string =>
+    `  ${name.padEnd(widths.name)}  ${file.padEnd(widths.file)}  ${change.padEnd(widths.change)}  ${usedColumn(used)}${formula}`.trimEnd();
+  const lines = groups.length === 0 ? headLines(plan).slice(0, -1) : [...headLines(plan), line(HEAD)];
+  for (const group of groups) {
+    lines.push(group.title, ...group.rows.map(line));
+  }
+  const left = every.length - groups.length;
+  if (left > 0) lines.push(`... and ${counted(BigInt(left), 'more pod', 'more pods')}; --all shows them`);
+  return `${[...lines, '', summaryLine(plan, plan.entries.length - shown.length)].join('\n')}\n`;
+}
+
+/** The node and at most MAX_PODS pods, in the order given. Throttled pods are chosen first, then those that change, and replicas last. */
+function mostTelling(
+  groups: readonly Group[],
+  judgementOf: ReturnType<typeof judgementFinder>,
+): readonly Group[] {
+  const isThrottled = (entry: PlanEntry): boolean => {
+    const judged = judgementOf(entry);
+    return judged !== undefined && isThrottledAtOnce(judged);
+  };
+  const pods = groups.filter(({ entries }) => entries.some(({ pod }) => pod !== null));
+  const values = ({ rows }: Group): string =>
+    JSON.stringify(rows.map((row) => [row.name, row.file, row.change]));
+  const firstOfKind = new Set(new Map(pods.toReversed().map((group) => [values(group), group])).values());
+  const byInterest = orderedBy<Group>(
+    whereFirst(({ entries }) => entries.some(isThrottled)),
+    whereFirst(({ entries }) => entries.some(({ action }) => action === 'write')),
+    whereFirst((group) => firstOfKind.has(group)),
+  );
+  const left = new Set(pods.toSorted(byInterest).slice(MAX_PODS));
+  return groups.filter((group) => !left.has(group));
+}
+
+/** The output of `--check` when the node matches the plan. */
+export function nothingToWrite({ summary: { keep, missing } }: MemoryQosPlan): string {
+  const kept = counted(BigInt(keep), 'value is', 'values are');
+  const rest = counted(BigInt(missing), 'belongs', 'belong');
+  const absent = missing === 0 ? '' : `; ${rest} to cgroups that do not exist`;
+  return `Nothing to write: ${kept} as planned${absent}.\n`;
+}
+
+function headLines({ node, policy }: MemoryQosPlan): readonly string[] {
+  const factor = policy.memoryThrottlingFactor ?? 'none';
+  const size = (bytes: bigint | undefined): string => (bytes === undefined ? 'not known' : humanBytes(bytes));
+  const capacity = size(node.memoryCapacityBytes);
+  const allocatable = size(node.memoryAllocatableBytes);
+  return [
+    `memory capacity ${capacity}, allocatable ${allocatable}, page size ${size(BigInt(node.pageSizeBytes))}, cgroup driver ${node.cgroupDriver}`,
+    `throttling factor ${factor}, reservation policy ${policy.memoryReservationPolicy}, protection ${policy.protection}`,
+    ...releaseLines(policy),
+    '',
+  ];
+}
+
+function releaseLines({ kubeletVersion, protectsByDefault }: MemoryQosPlan['policy']): readonly string[] {
+  const note =
+    protectsByDefault === true ? ', which protects every request without a reservation policy' : '';
+  return kubeletVersion === undefined ? [] : [`rules of kubelet ${kubeletVersion}${note}`];
+}
+
+function summaryLine({ summary, effective }: MemoryQosPlan, hidden: number): string {
+  const { write, keep, missing } = summary;
+  const defaults =
+    hidden === 0 ? '' : ` (${counted(BigInt(hidden), 'kernel default is', 'kernel defaults are')} not shown)`;
+  const toWrite = `${counted(BigInt(write), 'value', 'values')} to write`;
+  if (effective === undefined && keep + missing === 0)
+    return `${toWrite}${defaults}; the current values are not known`;
+  return `${toWrite}, ${keep} to keep${defaults}${missing === 0 ? '' : `, ${missing} missing: no such cgroup or file`}`;
+}
+
+/** Unchanged defaults (0 and max) make up most of a plan and are noise. */
+function isUnchangedDefault({ action, file, current, desired }: PlanEntry): boolean {
+  return action === 'keep' && current === desired && desired === (file === 'memory.high' ? 'max' : '0');
+}
+
+/** Only a plan that has read a cgroup tree has `effective`. */
+function isOfflineDefault(
+  { action, file, current, desired }: PlanEntry,
+  { effective }: MemoryQosPlan,
+): boolean {
+  return (
+    effective === undefined &&
+    action === 'write' &&
+    current === null &&
+    desired === (file === 'memory.high' ? 'max' : '0')
+  );
+}
+
+/** Node and tiers first, then pods by namespace and name; within a pod, the pod and then its containers as they come. */
+function groupEntries(entries: readonly PlanEntry[], toRow: (entry: PlanEntry) => Row): readonly Group[] {
+  const groups = new Map<string, PlanEntry[]>();
+  for (const entry of entries) {
+    const key = groupKey(entry);
+    const group = groups.get(key);
+    if (group === undefined) {
+      groups.set(key, [entry]);
+    } else {
+      group.push(entry);
+    }
+  }
+  return [...groups]
+    .sort(([a], [b]) => compareBytewise(a, b))
+    .map(([, own]) => ({
+      title: groupTitle(own[0]),
+      entries: own,
+      rows: own.sort(compareWithin).map(toRow),
+    }));
+}
+
+function groupKey({ namespace, pod, uid, cgroup }: PlanEntry): string {
+  return pod === null ? `0\0${cgroup ?? ''}` : `1\0${namespace ?? ''}\0${pod}\0${uid ?? ''}`;
+}
+
+function groupTitle(entry: PlanEntry | undefined): string {
+  if (entry === undefined) {
+    return '';
+  }
+  const { namespace, pod, qosClass, cgroup } = entry;
+  return pod === null
+    ? visible(cgroup ?? 'cgroup not known')
+    : `${visible(`${namespace ?? ''}/${pod}`)}  ${qosClass ?? ''}`;
+}
+
+function compareWithin(a: PlanEntry, b: PlanEntry): number {
+  return (
+    compareBytewise(containerLabel(a) ?? '', containerLabel(b) ?? '') ||
+    WRITABLE_FILES.indexOf(a.file) - WRITABLE_FILES.indexOf(b.file)
+  );
+}
+
+function rowOf(entry: PlanEntry, used: string): Row {
+  const { pod, file, reason } = entry;
+  const own = pod === null ? '' : '(pod)';
+  return {
+    name: visible(containerLabel(entry) ?? own),
+    file: file.slice('memory.'.length),
+    change: changeText(entry),
+    used,
+    formula: reason,
+  };
+}
+
+function changeText({ action, file, current, desired }: PlanEntry): string {
+  const wanted = limitValueText(file, desired);
+  switch (action) {
+    case 'keep':
+      if (current === null) return `unknown (not ${wanted})`;
+      return current === desired
+        ? wanted
+        : `${limitValueText(file, current)} (not ${otherValueText(file, current, desired)})`;
+    case 'missing':
+      return `(missing) ${wanted}`;
+    case 'write':
+      return limitChangeText(file, current, desired);
+  }
+}
+
+function widest(texts: readonly string[]): number {
+  return texts.reduce((width, text) => Math.max(width, text.length), 0);
+}

@@ -1,0 +1,37 @@
+import { defineCommand } from '../../cli/console/command.ts';
+import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from '../../cli/options.ts';
+import { onNodeParams } from '../../cli/parse-params.ts';
+import { reportWarnings } from '../../io.ts';
+import { printApplyResult } from './apply-command.ts';
+import { resetLimits } from './reset.ts';
+
+export const resetCommand = defineCommand({
+  signature: 'reset',
+  summary: 'Restore the original values from the journal',
+  positionals: {},
+  options: {
+    ...ROOT_OPTIONS,
+    ...CONFIGURATION_OPTIONS,
+    'cgroup-driver': MACHINE_OPTIONS['cgroup-driver'],
+    ...OUTPUT_OPTIONS,
+    neutral: {
+      type: 'boolean',
+      default: false,
+      describe: 'Set min and low to 0 and high to max on every kubepods cgroup, even where no journal exists',
+    },
+    'thaw-only': {
+      type: 'boolean',
+      default: false,
+      describe: 'Only thaw the pods that a killed agent left frozen',
+    },
+    'dry-run': { type: 'boolean', default: false, describe: 'Print what would be written, write nothing' },
+  },
+  run: async (args, io) => {
+    const { neutral, dryRun, thawOnly } = args;
+    const { result, status } = await resetLimits({ ...onNodeParams(args), neutral, dryRun, thawOnly }, io);
+    // The service runs it at every stop, and its table would always be empty.
+    if (thawOnly && args.output === 'table') reportWarnings(io, result.warnings);
+    else printApplyResult(io, args.output, result, 'reset');
+    return status;
+  },
+});

@@ -1,0 +1,55 @@
+import type { OverviewPod, Severity } from '../../../model/overview.ts';
+import { containersOf, type NamedContainer, percentText, strainOf } from '../../../text/highlights.ts';
+import { byId, h, show } from './dom.ts';
+import { bytes } from './format.ts';
+
+const SHOWN = 6;
+
+/** What a lack of memory costs the containers that suffer most. */
+export function showContainers(pods: readonly OverviewPod[]): void {
+  const all = containersOf(pods);
+  byId('strain', HTMLElement).hidden = all.length === 0;
+  const heads = ['Container', 'Stalled', 'Refaults', 'Throttled', 'Unreclaimable'];
+  show(
+    'containers',
+    h(
+      'table',
+      h('thead', h('tr', ...heads.map((head) => h('th', head)))),
+      h('tbody', ...all.slice(0, SHOWN).map(row)),
+    ),
+    h(
+      'p.note',
+      'Over the last minute: the share of time spent waiting for memory, page cache read back after reclaim, and hits of memory.high.',
+      all.length > SHOWN && ` The other ${all.length - SHOWN} suffer no more than these.`,
+    ),
+  );
+}
+
+function row(one: NamedContainer): HTMLElement {
+  const {
+    stallPercent,
+    refaultedBytesPerMinute: refaults,
+    highHitsPerMinute: hits,
+    heldBytes,
+    limitBytes,
+  } = one;
+  const { stall, refaults: ofRefaults, throttling } = strainOf(one);
+  const cell = (label: string, text: string | null, severity: Severity): HTMLElement =>
+    h(
+      'td',
+      h('span.label', `${label} `),
+      h(severity === 'ok' ? 'span.muted' : `strong.toned.${severity}`, text ?? 'unknown'),
+    );
+  return h(
+    'tr',
+    h('td', h('strong', one.name), h('p.note', one.pod)),
+    cell('Stalled', stallPercent === null ? null : percentText(stallPercent), stall),
+    cell('Refaults', refaults === null ? null : `${bytes(refaults)}/min`, ofRefaults),
+    cell('Throttled', hits === null ? null : `${hits}/min`, throttling),
+    cell(
+      'Unreclaimable',
+      `${bytes(heldBytes)}, ${limitBytes === null ? 'no limit' : `limit ${bytes(limitBytes)}`}`,
+      'ok',
+    ),
+  );
+}

@@ -1,0 +1,26 @@
+import type { OverviewLimit } from '../../../model/overview.ts';
+import type { PageOrigin } from '../../../model/page.ts';
+import { humanBytes } from '../../../text/human.ts';
+
+export function bytes(amount: OverviewLimit): string {
+  if (amount === null) return 'unknown';
+  return amount === 'max' || amount === 0 ? String(amount) : humanBytes(BigInt(Math.round(amount)));
+}
+
+function isRelative(origin: PageOrigin): boolean {
+  return origin.kind === 'trace' && !origin.hasClock;
+}
+
+/** In UTC, like `top` and the log, with the date unless it is today; in a trace without a clock, the time since its start. */
+export function axisTime(atMs: number, origin: PageOrigin): string {
+  const date = new Date(atMs);
+  const clock = date.toISOString().slice(-13, -5);
+  if (isRelative(origin)) return `${Math.floor(atMs / 3_600_000)}${clock.slice(2)}`;
+  const day = date.toUTCString().slice(5, 16);
+  return new Date().toUTCString().includes(day) ? clock : `${day.slice(0, 6)} ${clock}`;
+}
+
+/** The same with its zone. */
+export function time(atMs: number, origin: PageOrigin): string {
+  return `${axisTime(atMs, origin)}${isRelative(origin) ? '' : ' UTC'}`;
+}

@@ -1,0 +1,34 @@
+import type { PageSnapshot } from '../../../model/page.ts';
+import { showDecisions, showPlan } from './actions.ts';
+import { chartPanel } from './chart.ts';
+import { firstSnapshot, followAgent, followTrace, showStatus } from './connection.ts';
+import { showContainers } from './containers.ts';
+import { byId } from './dom.ts';
+import { rankingPanel } from './ranking.ts';
+import { showSummary } from './summary.ts';
+import { showTiers } from './tiers.ts';
+import { whatIfPanel } from './what-if.ts';
+
+const first = await firstSnapshot();
+const { origin } = first;
+byId('main', HTMLElement).hidden = false;
+byId('history', HTMLElement).hidden = origin.kind === 'capture';
+const showChart = origin.kind === 'capture' ? undefined : chartPanel(first);
+const showRanking = rankingPanel();
+const showWhatIf = whatIfPanel();
+
+function render(snapshot: PageSnapshot): void {
+  showSummary(snapshot);
+  showChart?.(snapshot);
+  showWhatIf(snapshot);
+  showRanking(snapshot.overview);
+  showContainers(snapshot.overview.pods);
+  showTiers(snapshot.overview.tiers);
+  showDecisions(snapshot);
+  showPlan(snapshot);
+}
+
+render(first);
+if (origin.kind === 'agent') followAgent(first, render);
+else if (origin.kind === 'trace') followTrace(origin, render);
+else showStatus('muted', `Capture ${origin.file}`);

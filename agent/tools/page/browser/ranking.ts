@@ -1,0 +1,82 @@
+import type { NodeOverview, OverviewPod } from '../../../model/overview.ts';
+import { isGrowing } from '../../../text/highlights.ts';
+import { byId, h, key, layer, show, withAttributes } from './dom.ts';
+import { bytes } from './format.ts';
+
+const FIRST_PODS = 6;
+
+/** The pods in eviction order. Returns the function that updates them. */
+export function rankingPanel(): (overview: NodeOverview) => void {
+  const filter = byId('filter', HTMLInputElement);
+  const toggle = byId('all-pods', HTMLButtonElement);
+  let pods: readonly OverviewPod[] = [];
+  let hasVictim = false;
+  let isExpanded = false;
+  const render = (): void => {
+    const wanted = filter.value.trim().toLowerCase();
+    const matching = pods.filter(({ namespace, name }) =>
+      `${namespace}/${name}`.toLowerCase().includes(wanted),
+    );
+    const scale = Math.max(...pods.map((pod) => Math.max(pod.workingSetBytes ?? 0, pod.requestBytes)));
+    const rows = (isExpanded ? matching : matching.slice(0, FIRST_PODS)).map((pod) =>
+      row(pod, scale, hasVictim),
+    );
+    const usage = h('span.legend', 'Usage', key('usage', 'within request'), key('over', 'over'));
+    const head = h('thead', h('tr', h('th', 'Turn'), h('th', 'Pod'), h('th', usage), h('th', 'Why')));
+    const none = pods.length === 0 ? 'No pod is known on this node.' : 'No pod matches.';
+    show('ranking', rows.length === 0 ? h('p.note', none) : h('table', head, h('tbody', ...rows)));
+    toggle.hidden = matching.length <= FIRST_PODS;
+    toggle.ariaExpanded = String(isExpanded);
+    show('all-pods', isExpanded ? `Show the first ${FIRST_PODS}` : `Show all ${matching.length} pods`);
+  };
+  filter.addEventListener('input', render);
+  toggle.addEventListener('click', () => {
+    isExpanded = !isExpanded;
+    render();
+  });
+  return (overview) => {
+    ({ pods } = overview);
+    hasVictim = overview.next.pod !== null;
+    show('ranking-title', `Eviction order for ${overview.next.signal}`);
+    render();
+  };
+}
+
+function row(pod: OverviewPod, scale: number, hasVictim: boolean): HTMLElement {
+  const { turn, workingSetBytes, requestBytes, highHits } = pod;
+  const used = workingSetBytes ?? 0;
+  const change = Math.round(pod.changeBytesPerMinute ?? 0);
+  const facts = [pod.qosClass, `priority ${pod.priority}`];
+  const isThrottled = (pod.highHitsPerMinute ?? 0) > 0;
+  const throttling =
+    (highHits ?? 0) > 0 &&
+    h(
+      isThrottled ? 'p.note.toned.near' : 'p.note',
+      isThrottled ? `throttled now, ${pod.highHitsPerMinute}× a minute` : `throttled ${highHits}× so far`,
+    );
+  return h(
+    'tr',
+    h('td', h(turn === 1 && hasVictim ? 'span.turn.first' : 'span.turn', String(turn ?? 'no'))),
+    h('td', h('strong', `${pod.namespace}/${pod.name}`), h('p.note', facts.join(' · ')), throttling),
+    h(
+      'td',
+      h(
+        'p.heading',
+        h(
+          'span',
+          h('strong', bytes(workingSetBytes)),
+          change !== 0 &&
+            h(isGrowing(pod) ? 'span.toned.near' : 'span', ` ${change > 0 ? '+' : ''}${bytes(change)}/min`),
+        ),
+        h('span.note', requestBytes === 0 ? 'no request' : `requests ${bytes(requestBytes)}`),
+      ),
+      h(
+        'div.bar',
+        layer('over', used, scale),
+        layer('usage', Math.min(used, requestBytes), scale),
+        layer('mark', requestBytes, scale),
+      ),
+    ),
+    withAttributes(h('td.muted', pod.decidedBy ?? pod.why), { title: pod.why }),
+  );
+}

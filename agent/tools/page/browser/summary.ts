@@ -1,0 +1,115 @@
+import { amountText } from '../../../decide/eviction/signals/usage.ts';
+import type { NodeOverview, OverviewSignal, OverviewThreshold } from '../../../model/overview.ts';
+import type { PageSnapshot } from '../../../model/page.ts';
+import { growingPods, slowedContainers } from '../../../text/highlights.ts';
+import { humanDuration } from '../../../text/human.ts';
+import { assumptionsText } from '../../../text/verdict.ts';
+import { visible } from '../../../text/visible.ts';
+import { byId, type Child, h, layer, show } from './dom.ts';
+import { bytes } from './format.ts';
+
+const URGENCY = { ok: 'No pressure', near: 'Close to a threshold', met: 'Under pressure' } as const;
+const EVICTIONS = { on: 'evictions on', dry: 'evictions dry-run', off: 'evictions off' } as const;
+
+/** The top of the page: which node this is, who is evicted next, and the signals. */
+export function showSummary({ origin, overview }: PageSnapshot): void {
+  const { agent, conditions, next, warnings } = overview;
+  const name = overview.nodeName ?? (origin.kind === 'agent' ? '' : origin.file);
+  const urgency = overview.signals.length === 0 ? 'No signal is observed' : URGENCY[next.severity];
+  document.title = visible(`${urgency} · nodeqos ${name}`);
+  show('node', name);
+  const modes =
+    agent === null ? [] : [agent.mode, ...(agent.mode === 'enforce' ? [EVICTIONS[agent.evictions]] : [])];
+  show(
+    'badges',
+    ...modes.map((mode) => h('span.badge', mode)),
+    ...conditions.map((one) => h('span.badge.met', one)),
+  );
+  show('announcement', `${urgency}. Next to be evicted: ${next.pod ?? 'no pod'}.`);
+  byId('next', HTMLElement).className = `card wide ${overview.signals.length === 0 ? 'near' : next.severity}`;
+  show(
+    'next',
+    h('div.heading', h('h2', 'Next to be evicted'), h('span.badge', urgency)),
+    ...nextEviction(overview),
+  );
+  show('signals', ...signals(overview));
+  show('warnings', ...warnings.map((warning) => h('li', warning)));
+}
+
+function nextEviction(overview: NodeOverview): readonly Child[] {
+  const { next, assumes, pods } = overview;
+  const { pod, why, when, caveat } = next;
+  const list = (term: string, items: readonly HTMLElement[]): readonly Child[] =>
+    items.length === 0 ? [] : [h('dt', term), h('dd', ...items)];
+  const growing = growingPods(overview).map(({ namespace, name, changeBytesPerMinute }) =>
+    h(
+      'p',
+      h('strong', `${namespace}/${name}`),
+      h('strong.toned.near', ` +${bytes(changeBytesPerMinute)}/min`),
+    ),
+  );
+  const slowed = slowedContainers(pods).map(({ name, what, severity }) =>
+    h('p', name, h(`strong.toned.${severity}`, ` ${what}`)),
+  );
+  const fact = (term: string, text: string | null): readonly Child[] =>
+    text === null ? [] : [h('dt', term), h('dd', text)];
+  return [
+    h('p.victim', pod ?? 'No pod can be evicted'),
+    h(
+      'dl',
+      ...fact('Why', why),
+      ...fact('When', pod === null ? null : when),
+      ...fact('But', caveat),
+      ...list('Growing', growing),
+      ...list('Slowed', slowed),
+      ...fact('Assumed', assumes.length === 0 ? null : assumptionsText(assumes)),
+    ),
+  ];
+}
+
+function signals({
+  signals: all,
+  kubeletAvailableBytes: kubelet,
+  honestAvailableBytes: honest,
+  stallPercent,
+}: NodeOverview): readonly Child[] {
+  const notes = [
+    ...(honest === null ? [] : [`${bytes(honest)} free or reclaimable (kubelet: ${bytes(kubelet)})`]),
+    ...(stallPercent === null ? [] : [`${stallPercent.toFixed(1)}% of the time stalled on memory`]),
+  ];
+  return [
+    ...all.map((signal, index) => signalRow(signal, index === 0 || signal.severity !== 'ok')),
+    h('p.note', all.length === 0 ? 'None is observed.' : notes.join(' · ')),
+  ];
+}
+
+function signalRow(one: OverviewSignal, isDetailed: boolean): HTMLElement {
+  const { signal, available, capacity, changePerMinute, severity, thresholds } = one;
+  const text = (amount: number): string => amountText(signal, BigInt(Math.round(amount)));
+  const heading = h(
+    'p.heading',
+    h('span', signal),
+    h('span', h('strong', text(available)), h('span.muted', ` left of ${text(capacity)}`)),
+  );
+  if (!isDetailed) return h('div.signal.quiet', heading);
+  const change = Math.round(changePerMinute ?? 0);
+  const facts = [
+    ...(change === 0 ? [] : [`${change < 0 ? 'falling' : 'rising'} ${text(Math.abs(change))}/min`]),
+    ...thresholds.map((threshold) => `${threshold.type} ${text(threshold.amount)}${crossing(threshold)}`),
+  ];
+  return h(
+    `div.signal.${severity}`,
+    heading,
+    h(
+      'div.bar',
+      layer('level', capacity - available, capacity),
+      ...thresholds.map(({ amount }) => layer('mark', capacity - amount, capacity)),
+    ),
+    h('p.note', facts.join(' · ')),
+  );
+}
+
+function crossing({ severity, crossedInMs }: OverviewThreshold): string {
+  if (severity === 'met') return ' crossed';
+  return crossedInMs === null ? '' : ` in ${humanDuration(crossedInMs)}`;
+}

@@ -1,0 +1,44 @@
+import { basename } from 'node:path';
+import { OverviewSeries } from '../../assembly/overview/series.ts';
+import { shortageOutcome } from '../../assembly/page/what-if.ts';
+import { Failure } from '../../exit.ts';
+import type { LoadContext, NodeParams } from '../../inputs/params.ts';
+import type { PageSnapshot } from '../../model/page.ts';
+import { evictionDecision, pagePlan } from '../../report/page/content.ts';
+import type { PageSource } from '../../report/page/routes.ts';
+import { planOfNode } from '../limits/load-plan.ts';
+import type { LoadedNode } from '../shared/load-node.ts';
+import { loadForOverview, ownInputs, ownOverview } from '../top/own-view.ts';
+
+/** Reads a capture or a fake node once. Throws Failure. */
+export async function captureSource(
+  file: string,
+  params: NodeParams,
+  context: LoadContext,
+): Promise<PageSource> {
+  const node = await loadForOverview({ ...params, location: { root: file } }, context);
+  const inputs = ownInputs(node, context);
+  const overview = await ownOverview(node, new OverviewSeries(), context);
+  const snapshot: PageSnapshot = {
+    origin: { kind: 'capture', file: basename(file) },
+    overview,
+    memory: [],
+    decisions: (overview.recent?.evictions ?? []).map((eviction) => evictionDecision(eviction)),
+    plan: plan(node),
+  };
+  return {
+    snapshot: () => Promise.resolve(snapshot),
+    whatIf: (availableBytes) => shortageOutcome(inputs, availableBytes),
+  };
+}
+
+function plan(node: LoadedNode): PageSnapshot['plan'] {
+  if (node.podSnapshot === undefined) return { unavailable: 'There is no list of pods to plan for.' };
+  try {
+    const { entries, summary } = planOfNode(node).plan;
+    return pagePlan(entries, summary);
+  } catch (error) {
+    if (error instanceof Failure) return { unavailable: error.message };
+    throw error;
+  }
+}

@@ -1,0 +1,94 @@
+import { once } from 'node:events';
+import { open, stat } from 'node:fs/promises';
+import { checkPageAddress } from '../../../config/nodeqos/listen-address.ts';
+import { defineCommand } from '../../cli/console/command.ts';
+import { CONFIGURATION_OPTIONS, POD_OPTIONS, WHAT_IF_OPTIONS } from '../../cli/options.ts';
+import { nodeParams, optionValue } from '../../cli/parse-params.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import type { NodeParams } from '../../inputs/params.ts';
+import type { Io } from '../../io.ts';
+import { type Server, startListener } from '../../report/http/server.ts';
+import { pageRoutes } from '../../report/page/routes.ts';
+import type { ReplayOutput } from '../capture/replay/replay.ts';
+import { Progress } from '../shared/progress.ts';
+import { captureSource } from './capture-source.ts';
+import { traceSource } from './trace-source.ts';
+
+export const viewCommand = defineCommand({
+  signature: 'view <file>',
+  summary: 'Serve the web page of a capture or a trace',
+  positionals: {
+    file: { type: 'string', demandOption: true, describe: "A capture, a fake node's directory, or a trace" },
+  },
+  options: {
+    listen: {
+      type: 'string',
+      requiresArg: true,
+      describe: 'Loopback ADDR:PORT or unix:PATH [default: a free port of 127.0.0.1]',
+    },
+    ...CONFIGURATION_OPTIONS,
+    'kubelet-config': {
+      ...CONFIGURATION_OPTIONS['kubelet-config'],
+      describe: "KubeletConfiguration file [default: the capture's, else the kubelet's defaults]",
+    },
+    config: {
+      ...CONFIGURATION_OPTIONS.config,
+      describe: "nodeqos configuration file [default: the capture's]",
+    },
+    'node-name': POD_OPTIONS['node-name'],
+    ...WHAT_IF_OPTIONS,
+  },
+  run: async (args, io) => {
+    const listen = optionValue('listen', checkPageAddress(args.listen ?? '127.0.0.1:0'));
+    const params = { ...nodeParams(args), file: args.file, listen };
+    const progress = new Progress(io, 'Replaying', () => performance.now());
+    const server = await openView(params, io, (done) => {
+      if (done !== undefined) progress.show(done);
+    }).finally(() => {
+      progress.clear();
+    });
+    io.signals?.catch();
+    io.out(`${server.address.startsWith('unix:') ? server.address : `http://${server.address}/`}\n`);
+    io.err('The page is served there until you press Ctrl-C.\n');
+    if (!io.signal.aborted) await once(io.signal, 'abort');
+    await server.close();
+    return EXIT.ok;
+  },
+});
+
+interface ViewParams extends NodeParams {
+  /** A capture, a fake node or a trace. */
+  readonly file: string;
+  readonly listen: string;
+}
+
+const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
+
+/** `nodeqos view`: reads the file and starts to serve its page. Throws Failure. */
+async function openView(
+  { file, listen, ...params }: ViewParams,
+  io: Io,
+  onProgress: ReplayOutput['flush'],
+): Promise<Extract<Server, { kind: 'listening' }>> {
+  // The trace reader explains why a file cannot be read.
+  const source = (await isCapture(file).catch(() => false))
+    ? await captureSource(file, params, io)
+    : await traceSource(file, params, io, onProgress);
+  const server = await startListener(listen, '--listen', pageRoutes(source));
+  if (server.kind === 'failed') throw new Failure(EXIT.unavailable, server.sentence);
+  if (server.kind === 'none')
+    throw new Failure(EXIT.usage, '--listen none would serve nothing; write 127.0.0.1:PORT or unix:PATH');
+  return server;
+}
+
+/** A pipe can be read only once, so it is taken for a trace. */
+async function isCapture(path: string): Promise<boolean> {
+  const stats = await stat(path);
+  if (!stats.isFile()) return stats.isDirectory();
+  const handle = await open(path);
+  try {
+    return (await handle.read(Buffer.alloc(2), 0, 2, 0)).buffer.equals(GZIP_MAGIC);
+  } finally {
+    await handle.close();
+  }
+}

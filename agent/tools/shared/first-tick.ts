@@ -1,0 +1,85 @@
+import type { Warning } from '../../../cgroup/warning.ts';
+import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
+import { coverageWarnings, type ListCoverage } from '../../decide/pods/list-coverage.ts';
+import type { Compatibility } from '../../decide/pods/resources.ts';
+import type { LoadContext } from '../../inputs/params.ts';
+import { policyOf } from '../../inputs/thresholds.ts';
+import type { Observation } from '../../model/observation.ts';
+import type { Assumption } from '../../model/verdict.ts';
+import { stateDirectoryIn } from '../../observe/agent/state-directory.ts';
+import { canSeeStopFile, findStopFile } from '../../observe/agent/stop-file.ts';
+import { systemClock } from '../../observe/node/system-clock.ts';
+import { foreignListHere, podCgroups, unlistedPodCount } from '../../observe/pods/pods-in-tree.ts';
+import { coverageOf, type LoadedNode } from './load-node.ts';
+import { loadReadings, loadUsage, warnIfStale } from './usage.ts';
+
+/** A node as an agent that has just started would see it. */
+export interface FirstTick {
+  readonly observation: Observation;
+  readonly policy: EvictionPolicy;
+  readonly assumes: readonly Assumption[];
+  readonly warnings: Readonly<Record<'ofList' | 'ofSignals' | 'ofUsage', readonly Warning[]>>;
+}
+
+const WITHOUT_HISTORY: readonly Assumption[] = [
+  'no-eviction-under-way',
+  'no-eviction-refused',
+  'no-limit-reached',
+];
+
+/** Samples the signals and the pods' usage, for every command that asks for a verdict. Throws Failure. */
+export function firstTickOf(
+  node: LoadedNode,
+  context: LoadContext,
+  compat: Compatibility = 'nodeqos',
+): FirstTick {
+  const { readings, warnings: ofSignals } = loadReadings(node);
+  const { usage, layout, warnings: ofUsage } = loadUsage(node, compat);
+  warnIfStale(node, readings, context);
+  const coverage = coverageOf(node, usage);
+  const stopFile = stopFileOf(node);
+  return {
+    observation: {
+      atMs: systemClock.nowMs(),
+      readings,
+      pods: node.pods,
+      usage,
+      layout,
+      ...(compat === 'nodeqos' && listFaults(node, coverage)),
+      stopFile: stopFile ?? undefined,
+    },
+    policy: policyOf(node, readings, compat),
+    assumes: stopFile === undefined ? [...WITHOUT_HISTORY, 'no-stop-file'] : WITHOUT_HISTORY,
+    warnings: {
+      ofList: node.podSnapshot === undefined ? [] : coverageWarnings(coverage),
+      ofSignals,
+      ofUsage,
+    },
+  };
+}
+
+/** The agent holds the list against the cgroup tree, and rejects one of another node. Without a tree, the statistics stand in. */
+function listFaults(
+  { root, layout, podSnapshot, pods }: LoadedNode,
+  coverage: ListCoverage,
+): Pick<Observation, 'unlistedPods' | 'podsAgeMs' | 'podsError'> {
+  if (podSnapshot === undefined) return { podsAgeMs: Infinity };
+  const where = root && { tree: root.cgroups, layout };
+  const [unlistedPods, foreign] =
+    where !== undefined && podCgroups(where).length > 0
+      ? [unlistedPodCount(pods, where), foreignListHere(pods, where)]
+      : [coverage.unlisted.length, pods.length === 0 ? undefined : coverage.foreign];
+  return foreign === undefined ? { unlistedPods } : { unlistedPods, podsAgeMs: Infinity, podsError: foreign };
+}
+
+/** The path of the operator's stop file; null: there is none; undefined: not known. */
+export function stopFileOf(node: LoadedNode): string | null | undefined {
+  const stateDirectory = stateDirectoryOf(node);
+  if (stateDirectory === undefined) return node.root?.capture?.inputs.stopFile;
+  return canSeeStopFile(stateDirectory) ? (findStopFile(stateDirectory) ?? null) : undefined;
+}
+
+/** undefined on a captured node and offline, where no agent runs. */
+export function stateDirectoryOf({ root, nodeqos }: LoadedNode): string | undefined {
+  return root && stateDirectoryIn(root, nodeqos.stateDir);
+}

@@ -1,0 +1,249 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import type { TextFile } from '../../../config/finding.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import type { ClusterAccess, ClusterTarget, LoadContext, NodeParams } from '../../inputs/params.ts';
+import { type KubectlError, type KubectlOptions, kubectlGet, subjectOf } from './kubectl.ts';
+
+/** Parameters, completed with what was fetched for them. */
+export interface FetchedInputs {
+  readonly params: NodeParams;
+  /** A Failure only where the statistics are optional. */
+  readonly summary: TextFile | Failure | undefined;
+  readonly warnings: readonly Warning[];
+}
+
+/** Long enough for a login in a browser. */
+const TIMEOUT_MS = 120_000;
+const EMPTY_LIST = '{"kind": "List", "items": []}';
+const CHECK_CLUSTER =
+  'check that kubectl get nodes works, or choose a cluster with --context or --kubeconfig';
+
+interface Request {
+  readonly what: string;
+  /** What follows `kubectl get`. */
+  readonly words: readonly string[];
+  /** As `kubectl auth can-i` takes it. */
+  readonly permission: string;
+  /** The option that replaces the request. */
+  readonly option: string;
+  /** What to check if it fails for another reason than credentials. */
+  readonly check: string;
+  readonly ifNotFound?: string;
+  /** A cluster may not serve the kind, and then has no such objects. kubectl says the same if it cannot discover any kind. */
+  readonly isOptional?: boolean;
+}
+
+type NodeInput = 'node' | 'pods' | 'configz' | 'summary';
+
+function requestsFor(name: string): Readonly<Record<NodeInput, Request>> {
+  const node = `/api/v1/nodes/${name}`;
+  const permission = 'get nodes --subresource=proxy';
+  return {
+    node: {
+      what: `the Node ${name}`,
+      words: ['--raw', node],
+      permission: 'get nodes',
+      option: '--node FILE',
+      check: CHECK_CLUSTER,
+      ifNotFound: `the cluster has no node ${name}; kubectl get nodes lists them`,
+    },
+    pods: {
+      what: `the pods of ${name}`,
+      words: ['--raw', `/api/v1/pods?fieldSelector=spec.nodeName=${name}`],
+      permission: 'list pods -A',
+      option: '--pods FILE',
+      check: CHECK_CLUSTER,
+    },
+    configz: {
+      what: `the kubelet configuration of ${name}`,
+      words: ['--raw', `${node}/proxy/configz`],
+      permission,
+      option: '--kubelet-config FILE',
+      check:
+        'check that the node is Ready and its kubelet has enableDebuggingHandlers on, or give --kubelet-config FILE',
+    },
+    summary: {
+      what: `the statistics of ${name}`,
+      words: ['--raw', `${node}/proxy/stats/summary`],
+      permission,
+      option: '--stats summary:FILE',
+      check: 'check that the node is Ready and the API server can reach its kubelet',
+    },
+  };
+}
+
+/**
+ * Fetches each input that the command line does not name, one after another, so that a credential plugin asks for one login.
+ * Many users may not use the node proxy, so a failure of /configz is only a warning. Throws Failure 65, 66, 69 and 77.
+ */
+export async function fetchInputs(
+  params: NodeParams,
+  target: ClusterTarget,
+  statistics: 'required' | 'optional' | undefined,
+  context: LoadContext,
+): Promise<FetchedInputs> {
+  const { files, stats } = params;
+  const fetched = await withNodeAndPods(params, target, context);
+  const summaryAnswer = (): Promise<TextFile | Failure> =>
+    statistics === 'required' ? required('summary', params, target, context) : fetchSummary(target, context);
+  const summary = statistics !== undefined && stats === undefined ? await summaryAnswer() : undefined;
+  const configz =
+    files.kubelet === undefined
+      ? await send(requestsFor(target.nodeName).configz, kubectlOptions(target, context))
+      : undefined;
+  const isFailed = configz instanceof Failure;
+  return {
+    params: { ...fetched, files: { ...files, kubeletText: isFailed ? undefined : configz } },
+    summary,
+    warnings: isFailed ? [warning('configz-unavailable', configz.message)] : [],
+  };
+}
+
+/** The params with the Node and its pods, unless they name them. Needs no node proxy. Throws Failure 65, 66, 69 and 77. */
+export async function withNodeAndPods(
+  params: NodeParams,
+  target: ClusterTarget,
+  context: LoadContext,
+): Promise<NodeParams> {
+  const { pods } = params;
+  const fetched = await withNode(params, target, context);
+  const text = pods.source === undefined ? await required('pods', params, target, context) : undefined;
+  return { ...fetched, pods: { ...pods, text } };
+}
+
+/** The params with the Node and its kubelet's configuration, unless they name them. Throws Failure 65, 66, 69 and 77. */
+export async function withNodeAndConfigz(
+  params: NodeParams,
+  target: ClusterTarget,
+  context: LoadContext,
+): Promise<NodeParams> {
+  const { files } = params;
+  const fetched = await withNode(params, target, context);
+  if ((files.kubelet ?? files.kubeletText) !== undefined) return fetched;
+  return { ...fetched, files: { ...files, kubeletText: await required('configz', params, target, context) } };
+}
+
+async function withNode(
+  params: NodeParams,
+  target: ClusterTarget,
+  context: LoadContext,
+): Promise<NodeParams> {
+  const { machine } = params;
+  if ((machine.nodeFile ?? machine.nodeText) !== undefined) return params;
+  return { ...params, machine: { ...machine, nodeText: await required('node', params, target, context) } };
+}
+
+async function required(
+  input: NodeInput,
+  { machine }: NodeParams,
+  target: ClusterTarget,
+  context: LoadContext,
+): Promise<TextFile> {
+  const request = requestsFor(target.nodeName)[input];
+  // Only `fleet` has fetched the Node already, and it takes no files for a single node.
+  const option = machine.nodeText === undefined ? request.option : 'captures';
+  const answer = await send({ ...request, option }, kubectlOptions(target, context));
+  if (answer instanceof Failure) throw answer;
+  return answer;
+}
+
+/** A node's statistics, for a command that can do without them. */
+export async function fetchSummary(target: ClusterTarget, context: LoadContext): Promise<TextFile | Failure> {
+  return await send(requestsFor(target.nodeName).summary, kubectlOptions(target, context));
+}
+
+/** The Events about the pod `namespace/name`. */
+export async function fetchPodEvents(
+  pod: string,
+  access: ClusterAccess,
+  context: LoadContext,
+): Promise<TextFile | Failure> {
+  const [namespace = '', name = ''] = pod.split('/').map(encodeURIComponent);
+  const request = {
+    what: `the Events of ${pod}`,
+    words: [
+      '--raw',
+      `/api/v1/namespaces/${namespace}/events?fieldSelector=involvedObject.kind=Pod,involvedObject.name=${name}`,
+    ],
+    permission: `list events -n ${namespace}`,
+    option: "a copy of the node's audit.jsonl as --audit-log FILE",
+    check: CHECK_CLUSTER,
+  };
+  return await send(request, kubectlOptions(access, context));
+}
+
+/** One page of the cluster's Nodes. Throws Failure 65, 69 and 77. */
+export async function fetchNodeList(
+  query: URLSearchParams,
+  access: ClusterAccess,
+  context: LoadContext,
+): Promise<TextFile> {
+  const check = query.has('labelSelector')
+    ? 'check that kubectl get nodes works with this selector'
+    : CHECK_CLUSTER;
+  const request = {
+    what: 'the list of nodes',
+    words: ['--raw', `/api/v1/nodes?${query.toString()}`],
+    permission: 'list nodes',
+    option: 'captures',
+    check,
+  };
+  const answer = await send(request, kubectlOptions(access, context));
+  if (answer instanceof Failure) throw answer;
+  return answer;
+}
+
+/** All objects of some kinds, such as `nodes,pods`, in one namespace or in all. kubectl finds their versions and joins the pages. */
+export async function fetchKinds(
+  {
+    kinds,
+    namespace,
+    isOptional,
+  }: { readonly kinds: string; readonly namespace?: string; readonly isOptional?: boolean },
+  access: ClusterAccess,
+  context: LoadContext,
+): Promise<TextFile | Failure> {
+  const where = namespace === undefined ? '-A' : `--namespace=${namespace}`;
+  const request = {
+    what: `the ${kinds.replaceAll(',', ', ')}`,
+    words: [kinds, where, '-o', 'json'],
+    permission: `list ${kinds.includes(',') ? 'KIND' : kinds} ${where}`,
+    option: 'saved objects as --snapshot FILE',
+    isOptional,
+    check: CHECK_CLUSTER,
+  };
+  return await send(request, kubectlOptions(access, context));
+}
+
+function kubectlOptions(
+  { kubeconfig, context, timeoutMs = TIMEOUT_MS }: ClusterAccess,
+  io: LoadContext,
+): KubectlOptions {
+  const flags = Object.entries({ kubeconfig, context }).flatMap(([name, value]) =>
+    value === undefined ? [] : [`--${name}=${value}`],
+  );
+  return { flags, env: io.env, timeoutMs, log: (text) => io.err?.(text) };
+}
+
+async function send(request: Request, options: KubectlOptions): Promise<TextFile | Failure> {
+  const result = await kubectlGet(request.words, options);
+  const file = subjectOf(request.words);
+  if ('body' in result) return { file, text: result.body };
+  return result.error === 'not-served' && request.isOptional === true
+    ? { file, text: EMPTY_LIST }
+    : failureOf(request, result.error);
+}
+
+function failureOf({ what, permission, option, check, ifNotFound }: Request, error: KubectlError): Failure {
+  const failed = `kubectl could not read ${what}`;
+  if (error === 'not-found' && ifNotFound !== undefined) return new Failure(EXIT.noInput, ifNotFound);
+  if (error === 'forbidden') {
+    return new Failure(
+      EXIT.notPermitted,
+      `${failed}: permission denied (kubectl auth can-i ${permission}); ask for it, or give ${option}`,
+    );
+  }
+  return error === 'unauthorized'
+    ? new Failure(EXIT.notPermitted, `${failed}: no valid credentials; log in to the cluster again`)
+    : new Failure(EXIT.unavailable, `${failed}; ${check}`);
+}

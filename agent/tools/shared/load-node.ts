@@ -1,0 +1,188 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import type { TextFile } from '../../../config/finding.ts';
+import { annotationWarnings } from '../../decide/overrides/warnings.ts';
+import { type ListCoverage, listCoverage } from '../../decide/pods/list-coverage.ts';
+import { isFinished } from '../../decide/pods/pod.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { loadConfiguration } from '../../inputs/configuration.ts';
+import { loadSetup, type NodeSetup, profileWarnings, type WithRoot } from '../../inputs/node-setup.ts';
+import { type LoadContext, type NodeParams, type OnNodeParams } from '../../inputs/params.ts';
+import { podsInText, podsNotKnown } from '../../inputs/pod-files.ts';
+import { countedPods, listPodsOnce, withClients } from '../../inputs/pods.ts';
+import { type InputRoot, loadRoot } from '../../inputs/root.ts';
+import type { Pod, PodSnapshot, UsageByUid } from '../../model/pod.ts';
+import { readInputFile } from '../../observe/files/input-file.ts';
+import { requireCgroup2 } from '../../observe/node/root.ts';
+import { podsInTree } from '../../observe/pods/pods-in-tree.ts';
+import { kubeletSummaryText } from '../../peers/kubelet/kubelet-summary.ts';
+
+/** What a command needs besides the configuration. */
+export interface NodeNeeds {
+  /** `if-known`: the node may have no pod source. `optional`: one that only the configuration names may also fail. */
+  readonly pods: 'required' | 'if-known' | 'optional';
+  /** Ranking from a summary needs no cgroup tree. */
+  readonly cgroups: 'required' | 'unless-summary';
+  /** Absent: no summary is read. `optional`: a source that only the configuration names may be unavailable. */
+  readonly statistics?: 'required' | 'optional';
+}
+
+/** The answer to NodeParams: everything that a one-shot command starts from. */
+export interface LoadedNode extends NodeSetup {
+  /** All pods of the source, before filtering by node; undefined if there is no source. */
+  readonly podSnapshot: PodSnapshot | undefined;
+  /** Why an optional pod source returned no list. */
+  readonly podsFailure?: Failure;
+  /** Why a cluster gave no optional statistics. */
+  readonly summaryFailure?: Failure;
+  /** The active pods of this node. */
+  readonly pods: readonly Pod[];
+  /** A /stats/summary from a file, a kubelet or the capture; undefined if usage comes from the cgroup tree. */
+  readonly summary: TextFile | undefined;
+  readonly warnings: readonly Warning[];
+}
+
+/**
+ * Reads each input once, in the order in which one says where the next is. The limits in the cgroup tree are not read here:
+ * `apply` must read them under its lock. Throws Failure.
+ */
+export function loadNode(
+  params: OnNodeParams,
+  needs: NodeNeeds,
+  context: LoadContext,
+): Promise<WithRoot<LoadedNode>>;
+export function loadNode(params: NodeParams, needs: NodeNeeds, context: LoadContext): Promise<LoadedNode>;
+export async function loadNode(
+  params: NodeParams,
+  needs: NodeNeeds,
+  context: LoadContext,
+): Promise<LoadedNode> {
+  if (params.cluster === undefined) return await readNode(params, needs, context);
+  const { fetchInputs } = await import('./from-cluster.ts');
+  const fetched = await fetchInputs(params, params.cluster, needs.statistics, context);
+  const [summary, summaryFailure] =
+    fetched.summary instanceof Failure ? [undefined, fetched.summary] : [fetched.summary];
+  const node = await readNode(fetched.params, needs, context, summary);
+  const missing =
+    summaryFailure === undefined
+      ? []
+      : [warning('summary-unavailable', `usage is not known: ${summaryFailure.message}`)];
+  return { ...node, summaryFailure, warnings: [...missing, ...fetched.warnings, ...node.warnings] };
+}
+
+/** For a command that needs only a Node and its pods: the params with them, if those name a node of a cluster. Throws Failure. */
+export async function withClusterObjects(params: NodeParams, context: LoadContext): Promise<NodeParams> {
+  if (params.cluster === undefined) return params;
+  const { withNodeAndPods } = await import('./from-cluster.ts');
+  return await withNodeAndPods(params, params.cluster, context);
+}
+
+async function readNode(
+  params: NodeParams,
+  needs: NodeNeeds,
+  context: LoadContext,
+  fetchedSummary?: TextFile,
+): Promise<LoadedNode> {
+  const root = params.location && (await loadRoot(params.location));
+  if (root !== undefined && needs.cgroups === 'required') requireCgroups(root, params);
+  const setup = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
+  if (root !== undefined && needs.cgroups === 'unless-summary' && setup.stats.kind === 'cgroup')
+    requireCgroups(root, params);
+
+  const listed = await listPods(params.pods, setup, needs, context);
+  const podSnapshot = listed instanceof Failure ? undefined : listed;
+  if (podSnapshot === undefined && needs.pods === 'required') throw podsNotKnown();
+  const { pods = [], warnings = [] } = podSnapshot === undefined ? {} : countedPods(setup, podSnapshot);
+
+  const isOptional = needs.statistics === 'optional' && params.stats === undefined;
+  const summary = fetchedSummary ?? (needs.statistics && (await loadSummary(setup, isOptional, context)));
+  return {
+    ...setup,
+    podSnapshot,
+    ...(listed instanceof Failure ? { podsFailure: listed } : {}),
+    pods,
+    summary,
+    warnings: [
+      ...profileWarnings(setup, params.policy),
+      ...setup.machineWarnings,
+      ...warnings,
+      ...annotationWarnings(pods, setup.policy),
+      ...setup.driverWarnings,
+    ],
+  };
+}
+
+/** Where no option names a location, this machine may be a laptop that was never meant. */
+function requireCgroups(root: InputRoot, { location }: NodeParams): void {
+  try {
+    requireCgroup2(root);
+  } catch (error) {
+    if (!(error instanceof Failure) || root.kind !== 'host' || location?.cgroupRoot !== undefined)
+      throw error;
+    const hint =
+      'for another node, plan, rank, status and explain take --from-cluster NODE, or its files with --offline';
+    throw new Failure(error.status, `${error.message}; ${hint}`);
+  }
+}
+
+/** Returns the Failure of a source that may fail, and throws any other. */
+async function listPods(
+  { source, text }: NodeParams['pods'],
+  setup: NodeSetup,
+  needs: NodeNeeds,
+  context: LoadContext,
+): Promise<PodSnapshot | Failure | undefined> {
+  if (text !== undefined) return podsInText(text);
+  return await listPodsOnce(setup, context).catch((error: unknown) => {
+    if (error instanceof Failure && needs.pods === 'optional' && source === undefined) return error;
+    throw error;
+  });
+}
+
+async function loadSummary(
+  setup: NodeSetup,
+  isOptional: boolean,
+  context: LoadContext,
+): Promise<TextFile | undefined> {
+  const { stats, root } = setup;
+  if (stats.kind === 'cgroup') return root?.captured?.statsSummary;
+  try {
+    if (stats.kind === 'summary') return readInputFile(stats.path);
+    return await withClients(setup, context, (clients) =>
+      kubeletSummaryText(clients.kubelet(stats.url), context.signal),
+    );
+  } catch (error) {
+    if (!isOptional || !(error instanceof Failure)) throw error;
+    context.warn(`${error.message}; its statistics are left out`);
+    return undefined;
+  }
+}
+
+/** The memory capacity, for results that depend on it. Throws Failure 64 offline, else 69. */
+export function requireCapacity(node: LoadedNode): bigint {
+  const capacity = node.machine.memoryCapacityBytes;
+  if (capacity !== undefined) return capacity;
+  if (node.root === undefined) {
+    throw new Failure(
+      EXIT.usage,
+      '--offline needs the memory capacity: give --memory-capacity Q or --node FILE',
+    );
+  }
+  throw new Failure(
+    EXIT.unavailable,
+    `${node.root.files.nameOf('proc/meminfo')} has no MemTotal that can be read; give --memory-capacity Q or --node FILE`,
+  );
+}
+
+/**
+ * Compares the pod list with the cgroup tree. Without a tree, or with no pods in it, the pods in `usage` are used instead.
+ */
+export function coverageOf(
+  { root, layout, pods, podSnapshot }: LoadedNode,
+  usage: UsageByUid = new Map(),
+): ListCoverage {
+  const inTree = root === undefined ? undefined : podsInTree({ tree: root.cgroups, layout }, pods);
+  const measured = new Set(usage.keys());
+  const observed =
+    inTree !== undefined && inTree.here.size > 0 ? inTree : { here: measured, running: measured };
+  return listCoverage(pods, observed, podSnapshot?.pods.filter(isFinished));
+}

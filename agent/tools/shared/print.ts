@@ -1,0 +1,119 @@
+import Table from 'cli-table3';
+import { formatQuantity, quantityOf } from '../../../config/numbers/quantity.ts';
+import { type Amount, type Signal } from '../../../config/signal.ts';
+import { fold } from '../../cli/console/wrap.ts';
+import type { Io, Screen } from '../../io.ts';
+import { jsonText } from '../../text/json-text.ts';
+import { visible } from '../../text/visible.ts';
+import { yamlText } from './yaml-text.ts';
+
+export type OutputFormat = 'table' | 'json' | 'yaml';
+
+/** Prints JSON indented by two spaces, with bigints as exact integers and without undefined keys. */
+function printJson(io: Io, document: object): void {
+  io.out(`${jsonText(document, 2)}\n`);
+}
+
+/** Prints a document in the given format; `table` is called only for that format. */
+export function printDocument(io: Io, format: OutputFormat, document: object, table: () => string): void {
+  switch (format) {
+    case 'json':
+      printJson(io, document);
+      return;
+    case 'yaml':
+      io.out(yamlText(document));
+      return;
+    case 'table':
+      printText(io, table());
+  }
+}
+
+/** Prints text for people, folded on a terminal. */
+export function printText(io: Io, text: string): void {
+  io.out(io.isTerminal ? fold(text, io.columns) : text);
+}
+
+/** How a table is laid out. */
+export interface TableLayout {
+  /** The columns that are aligned to the right. */
+  readonly right?: readonly number[];
+  /** The column of names. If the table is wider than a terminal, each row is broken after it. Nothing is ever cut. */
+  readonly fit?: { readonly column: number; readonly screen: Screen };
+}
+
+/**
+ * Draws a borderless table, left-aligned by default. Control characters in cells are escaped, so that a pod name cannot
+ * move the cursor.
+ */
+export function drawTable(
+  head: readonly string[],
+  rows: readonly (readonly string[])[],
+  { right = [], fit }: TableLayout = {},
+): string {
+  const cells = [head, ...rows].map((row) => row.map(visible));
+  const lines = alignedLines(cells, right);
+  const isTooWide =
+    fit?.screen.isTerminal === true && lines.some(({ length }) => length > fit.screen.columns);
+  return `${(isTooWide ? brokenLines(cells, right, fit.column) : lines).join('\n')}\n`;
+}
+
+type Cells = readonly (readonly string[])[];
+
+/** Two lines a row, each part aligned on its own. A last column goes to the second line itself. */
+function brokenLines(cells: Cells, right: readonly number[], column: number): readonly string[] {
+  const at = Math.max(1, Math.min(column + 1, (cells[0]?.length ?? 0) - 1));
+  const first = alignedLines(
+    cells.map((row) => row.slice(0, at)),
+    right,
+  );
+  const second = alignedLines(
+    cells.map((row) => row.slice(at)),
+    right.map((one) => one - at),
+  );
+  const indent = ' '.repeat(column === 1 ? (first[0] ?? '').lastIndexOf('  ') + 4 : 2);
+  return first
+    .flatMap((line, row) => [line, `${indent}${second[row] ?? ''}`])
+    .filter((line) => line.trim() !== '');
+}
+
+function alignedLines(cells: Cells, right: readonly number[]): readonly string[] {
+  const [head = []] = cells;
+  const table = new Table({
+    head: [...head],
+    chars: EMPTY_FRAME,
+    style: { 'padding-left': 0, 'padding-right': 2, head: [], border: [] },
+    colAligns: head.map((_, column) => (right.includes(column) ? 'right' : 'left')),
+  });
+  table.push(...cells.slice(1).map((row) => [...row]));
+  return table
+    .toString()
+    .split('\n')
+    .map((line) => line.trimEnd());
+}
+
+const EMPTY_FRAME = {
+  top: '',
+  'top-mid': '',
+  'top-left': '',
+  'top-right': '',
+  bottom: '',
+  'bottom-mid': '',
+  'bottom-left': '',
+  'bottom-right': '',
+  left: '',
+  'left-mid': '',
+  mid: '',
+  'mid-mid': '',
+  right: '',
+  'right-mid': '',
+  middle: '',
+};
+
+/** Bytes in binary units if that is exact, counts unchanged, a percentage without float32 noise: 10.5%. */
+export function thresholdAmountText(amount: Amount, signal: Signal): string {
+  if ('percentage' in amount) {
+    return `${Number((amount.percentage * 100).toPrecision(6))}%`;
+  }
+  const isBytes = signal !== 'pid.available' && !signal.endsWith('inodesFree');
+  return isBytes ? formatQuantity(quantityOf(amount.quantity, 'BinarySI')) : `${amount.quantity}`;
+}

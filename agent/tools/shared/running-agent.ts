@@ -1,0 +1,199 @@
+import { type RequestOptions, request } from 'node:http';
+import * as z from 'zod';
+import { type LockStatus, lockPath, readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
+import { parseListen } from '../../../config/nodeqos/listen-address.ts';
+import { isSignal, NODE_CONDITIONS, type Signal } from '../../../config/signal.ts';
+import { withDeadline } from '../../deadline.ts';
+import type { AgentView, ReportedAgentState } from '../../model/agent-view.ts';
+import { systemClock } from '../../observe/node/system-clock.ts';
+
+/** Whether an agent runs on a node, and the state that it reports. */
+export type RunningAgent =
+  | { readonly kind: 'none' }
+  /** `doubt` is a warning that it holds no lock, so its claim to be this node's agent is unverified. */
+  | { readonly kind: 'answers'; readonly memory: ReportedAgentState; readonly doubt?: string }
+  /** It holds the lock but does not respond; `why` is a message. */
+  | { readonly kind: 'silent'; readonly view: AgentView; readonly why: string }
+  | { readonly kind: 'unknown'; readonly why: string };
+
+/** The command name of the agent in the lock; `apply` and `reset` also hold the lock briefly. */
+const AGENT_COMMAND = 'run';
+/** A busy agent answers between two ticks; one that needs longer is not waited for. */
+const DEADLINE_MS = 1000;
+const LARGEST_ANSWER_BYTES = 4 << 20;
+const NO_ADDRESS = 'listen is set to none';
+
+/**
+ * Queries the agent at `listen` and checks the state directory's lock. An agent on a full disk runs without a lock, so a
+ * response counts without one, but with a warning: any process could be listening there. If an agent holds the lock, only
+ * its own response counts.
+ */
+export async function findRunningAgent(stateDirectory: string, listen: string): Promise<RunningAgent> {
+  const answer = await fetchState(listen);
+  const lock = readLockStatus(stateDirectory);
+  if (lock.kind === 'held' && lock.command === AGENT_COMMAND) {
+    return responseOfOwner(answer, lock, { stateDirectory, listen });
+  }
+  if (typeof answer !== 'string' && answer.stateDir === stateDirectory) {
+    const doubt = `the agent that answers at ${listen} (PID ${answer.pid}) does not hold ${lockPath(stateDirectory)}; it writes no limit until it does`;
+    return { kind: 'answers', memory: answer.memory, doubt };
+  }
+  if (lock.kind !== 'unknown') return { kind: 'none' };
+  return {
+    kind: 'unknown',
+    why: `whether an agent runs is not known: ${lockPath(stateDirectory)} cannot be read`,
+  };
+}
+
+/** The address that the running agent was started with, as its lock says; undefined if none does. */
+export function addressInLock(stateDirectory: string): string | undefined {
+  const lock = readLockStatus(stateDirectory);
+  return lock.kind === 'held' ? lock.listen : undefined;
+}
+
+function responseOfOwner(
+  answer: AgentStateResponse | string,
+  { pid, since }: Extract<LockStatus, { kind: 'held' }>,
+  { stateDirectory, listen }: { readonly stateDirectory: string; readonly listen: string },
+): RunningAgent {
+  if (typeof answer !== 'string' && answer.pid === pid && answer.stateDir === stateDirectory) {
+    return { kind: 'answers', memory: answer.memory };
+  }
+  const what = typeof answer === 'string' ? answer : 'another agent answers there';
+  return {
+    kind: 'silent',
+    view: { pid, startedAt: since },
+    why: `the agent (PID ${pid}) ${answer === NO_ADDRESS ? 'is not asked' : `does not answer at ${listen}`}: ${what}`,
+  };
+}
+
+/** The agent's answer, or why there is none. */
+async function fetchState(listen: string): Promise<AgentStateResponse | string> {
+  const answer = await askAgent(listen, '/state', DEADLINE_MS);
+  if (typeof answer === 'string') return answer;
+  return parseAgentState(answer.text) ?? 'the response is not from an agent, or it has had no tick yet';
+}
+
+interface HttpAnswer {
+  readonly status: number | undefined;
+  readonly text: string;
+}
+
+/** The response to a GET of `path`, or why there is none. */
+export async function askAgent(
+  listen: string,
+  path: string,
+  timeoutMs: number,
+  stop = new AbortController().signal,
+): Promise<HttpAnswer | string> {
+  const address = parseListen(listen);
+  if (!address.ok) return address.message;
+  const where = address.value;
+  if (where.kind === 'none') return NO_ADDRESS;
+  const target =
+    where.kind === 'unix'
+      ? { socketPath: where.path }
+      : { host: where.host ?? '127.0.0.1', port: where.port };
+  return await withDeadline({ clock: systemClock, ms: timeoutMs, parent: stop }, (signal) =>
+    get({ ...target, path, signal }).catch((error: unknown) => {
+      if (signal.aborted) return `nothing came within ${timeoutMs} ms`;
+      return error instanceof Error ? error.message : String(error);
+    }),
+  );
+}
+
+function get(options: RequestOptions): Promise<HttpAnswer> {
+  return new Promise((resolve, reject) => {
+    const asking = request({ ...options, headers: { Host: 'localhost' }, agent: false }, (response) => {
+      const parts: Buffer[] = [];
+      let size = 0;
+      response.on('data', (part: Buffer) => {
+        size += part.length;
+        parts.push(part);
+        if (size > LARGEST_ANSWER_BYTES) asking.destroy(new Error('the answer is too long'));
+      });
+      response.on('end', () => {
+        resolve({ status: response.statusCode, text: Buffer.concat(parts).toString('utf8') });
+      });
+      response.on('error', reject);
+    });
+    asking.on('error', reject);
+    asking.end();
+  });
+}
+
+const signalSchema = z.custom<Signal>((value) => typeof value === 'string' && isSignal(value));
+const value = z.union([z.object({ quantity: z.number() }), z.object({ percentage: z.number() })]);
+
+const forecastSchema = z.object({
+  signal: signalSchema,
+  type: z.enum(['hard', 'soft']),
+  value: value.transform((amount) =>
+    'quantity' in amount ? { quantity: BigInt(Math.round(amount.quantity)) } : amount,
+  ),
+  timeLeftMs: z.number(),
+  fallPerSecond: z.number(),
+  growing: z
+    .array(
+      z.object({
+        namespace: z.string(),
+        name: z.string(),
+        uid: z.string().nullable(),
+        growthPerSecond: z.number(),
+      }),
+    )
+    .optional(),
+});
+
+const agentStateSchema = z.object({
+  kind: z.literal('AgentState'),
+  conditions: z.array(z.enum(NODE_CONDITIONS)),
+  thresholds: z.array(
+    z.object({
+      signal: signalSchema,
+      type: z.enum(['hard', 'soft']),
+      value,
+      metSinceMs: z.number().nullable(),
+      inGrace: z.boolean(),
+    }),
+  ),
+  agent: z.object({
+    pid: z.number(),
+    stateDir: z.string(),
+    version: z.string(),
+    mode: z.enum(['dry-run', 'enforce']),
+    evictions: z.enum(['on', 'dry', 'off']),
+    evictionsBecause: z.string().optional(),
+    startedAt: z.string(),
+    lastTickAt: z.string(),
+    configurationValid: z.boolean(),
+    configurationError: z.string().optional(),
+    psiTrigger: z.boolean(),
+  }),
+  forecasts: z.array(forecastSchema).optional(),
+  troubles: z.array(z.string()),
+  withheld: z.array(z.object({ signal: z.string(), why: z.string() })).default([]),
+});
+
+/** The identity and state of the agent that responded. */
+interface AgentStateResponse {
+  readonly pid: number;
+  readonly stateDir: string;
+  readonly memory: ReportedAgentState;
+}
+
+/** Parses the response to /state; undefined if it is not an agent's. */
+function parseAgentState(text: string): AgentStateResponse | undefined {
+  let document: unknown;
+  try {
+    document = JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  const read = agentStateSchema.safeParse(document);
+  if (!read.success) return undefined;
+  const { agent, conditions, thresholds, forecasts, troubles, withheld } = read.data;
+  const { stateDir, ...known } = agent;
+  const view = { ...known, troubles, ...(withheld.length === 0 ? {} : { withheld }) };
+  return { pid: agent.pid, stateDir, memory: { view, conditions, thresholds, forecasts } };
+}

@@ -1,0 +1,181 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { accountingRules, countedReadings } from '../../decide/eviction/signals/accounting.ts';
+import { withMemoryDetails } from '../../decide/eviction/signals/honest.ts';
+import {
+  memoryCapacityIn,
+  plausiblePodUsage,
+  plausibleReadings,
+} from '../../decide/eviction/signals/plausibility.ts';
+import { filesystemLayout, signalReadings, withoutHugepages } from '../../decide/eviction/signals/signals.ts';
+import type { Compatibility } from '../../decide/pods/resources.ts';
+import { strayWarnings } from '../../decide/pods/stray-processes.ts';
+import type { LoadContext } from '../../inputs/params.ts';
+import { documentIn, readSummaryText } from '../../inputs/stats-source.ts';
+import type { ReportedMemory } from '../../model/memory-use.ts';
+import type { FilesystemLayout, Readings } from '../../model/node.ts';
+import type { UsageByUid } from '../../model/pod.ts';
+import { readCgroupUsage } from '../../observe/node/cgroup-usage.ts';
+import { scanMemory } from '../../observe/node/honest-memory.ts';
+import { hugepageReservation, readMeminfo } from '../../observe/node/machine.ts';
+import { readNodeCounters, swapUseIn } from '../../observe/node/node-counters.ts';
+import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
+import { type SummaryStatistics } from '../../observe/summary/summary.ts';
+import { humanDuration } from '../../text/human.ts';
+import type { LoadedNode } from './load-node.ts';
+import { anonymousOutsidePods, summaryMemory } from './summary-memory.ts';
+
+/** Resource usage per pod. */
+export interface UsageStatistics {
+  readonly usage: UsageByUid;
+  readonly layout: FilesystemLayout;
+  /** The node's numbers from the same source. */
+  readonly readings: Readings;
+  readonly warnings: readonly Warning[];
+}
+
+/**
+ * Reads usage from the node's summary if it has one, else from the cgroup tree. Like the agent, drops impossible readings
+ * with a warning; the kubelet has no such guard. Throws Failure.
+ */
+export function loadUsage(node: LoadedNode, compat: Compatibility = 'nodeqos'): UsageStatistics {
+  const { capacityBytes, ...read } = readUsage(node, compat);
+  if (compat === 'kubelet') return read;
+  const { usage, unavailableReasons } = plausiblePodUsage(read.usage, node.pods, capacityBytes);
+  const { readings, unavailableReasons: rejected } = plausibleReadings(read.readings);
+  const ofNode = rejected.map((whyUnavailable) => `${whyUnavailable}; the agent evicts no pod for it`);
+  const stray = strayWarnings(node.root && findStrayProcesses(node.root.cgroups));
+  return {
+    ...read,
+    usage,
+    readings,
+    warnings: [...read.warnings, ...stray, ...[...ofNode, ...unavailableReasons].map(impossible)],
+  };
+}
+
+function impossible(message: string): Warning {
+  return warning('impossible-reading', message);
+}
+
+/** Usage as it was read, with the capacity from the same source. */
+interface UncheckedUsage extends UsageStatistics {
+  readonly capacityBytes?: bigint;
+}
+
+function readUsage(node: LoadedNode, compat: Compatibility): UncheckedUsage {
+  const summary = node.summary && readSummaryText(node.summary, node);
+  if (summary !== undefined) {
+    const { usage, layout, readings } = summary;
+    return {
+      usage,
+      layout,
+      readings,
+      capacityBytes: memoryCapacityIn(readings),
+      warnings: doubtful(summary),
+    };
+  }
+  const { root, layout, pods, machine } = node;
+  if (root === undefined) {
+    const message = 'usage is unknown offline, so no pod is measured; give --stats summary:PATH';
+    return {
+      usage: new Map(),
+      layout: 'single',
+      readings: new Map(),
+      warnings: [warning('no-usage', message)],
+    };
+  }
+  const { counters } = readNodeCounters(root, layout, machine);
+  const read = readCgroupUsage(root.cgroups, layout, pods, {
+    swap: swapUseIn(readMeminfo(root.files)),
+    compat,
+  });
+  return {
+    ...read,
+    layout: filesystemLayout(counters.filesystems),
+    readings: signalReadings(counters),
+    capacityBytes: machine.memoryCapacityBytes,
+  };
+}
+
+/** For rankings by disk or inodes, which the cgroup tree does not account. */
+export function storageWarning(node: LoadedNode): readonly Warning[] {
+  if (node.root === undefined || node.summary !== undefined) return [];
+  const message =
+    'the cgroup tree has no disk or inode usage, so no pod is measured; give --stats summary:PATH';
+  return [warning('storage-not-measured', message)];
+}
+
+/** One sample of the eviction signals. */
+export interface SignalStatistics {
+  readonly readings: Readings;
+  /** Pod usage, if the source is a summary. */
+  readonly usage?: UsageByUid;
+  readonly warnings: readonly Warning[];
+}
+
+/** Reads the signals, from a summary or from /proc, the tree and the disks; impossible ones are left out. Throws Failure. */
+export function loadReadings(node: LoadedNode): SignalStatistics {
+  const read = readSignals(node);
+  const { readings, unavailableReasons } = plausibleReadings(read.readings);
+  return {
+    ...read,
+    readings: withHonest(readings, node),
+    warnings: [...read.warnings, ...unavailableReasons.map(impossible)],
+  };
+}
+
+function withHonest(readings: Readings, { root, layout, machine, nodeqos }: LoadedNode): Readings {
+  if (root === undefined) return readings;
+  const { counters } = readNodeCounters(root, layout, machine);
+  const totals = { ...counters, psi: counters.memoryPressure };
+  const detailed = withMemoryDetails(readings, totals, scanMemory({ root, layout, machine }, totals));
+  return countedReadings(detailed, accountingRules(nodeqos.eviction, 'nodeqos').accounting);
+}
+
+function readSignals(node: LoadedNode): SignalStatistics {
+  const summary = node.summary && readSummaryText(node.summary, node);
+  const { root, layout, machine } = node;
+  if (summary !== undefined) {
+    const readings = withoutHugepages(
+      summary.readings,
+      hugepageReservation(readMeminfo(root?.files), machine),
+    );
+    return { readings, usage: summary.usage, warnings: doubtful(summary) };
+  }
+  if (root === undefined) {
+    const message = 'offline no signal is observed; give --stats summary:PATH';
+    return { readings: new Map(), warnings: [warning('no-signals', message)] };
+  }
+  const { counters, warnings } = readNodeCounters(root, layout, machine);
+  return { readings: signalReadings(counters), warnings };
+}
+
+/** A kubelet samples every 10 to 20 s; the rest allows for clocks that differ. */
+const STALE_AFTER_MS = 120_000;
+const DAY_MS = 86_400_000;
+
+/** Warns of an old summary. The age is logged only, so that the same input keeps giving the same document. */
+export function warnIfStale({ summary }: LoadedNode, readings: Readings, context: LoadContext): void {
+  const timesMs = [...readings.values()].flatMap(({ atMs }) => atMs ?? []);
+  if (summary === undefined || timesMs.length === 0) return;
+  const atMs = readings.get('memory.available')?.atMs ?? Math.max(...timesMs);
+  const ageMs = Date.now() - atMs;
+  if (ageMs <= STALE_AFTER_MS) return;
+  const age = ageMs < 2 * DAY_MS ? humanDuration(ageMs) : `${Math.floor(ageMs / DAY_MS)} days`;
+  context.warn(
+    `${summary.file}: the statistics are ${age} old (${new Date(atMs).toISOString()}), so this is the node as it was then; fetch them again for its present state`,
+  );
+}
+
+function doubtful({ doubts }: SummaryStatistics): readonly Warning[] {
+  return doubts.map((message) => warning('summary-doubtful', message));
+}
+
+/** The memory of pods and containers in the node's summary, if it has one. Throws Failure 65. */
+export function loadReportedMemory({ summary }: LoadedNode): ReportedMemory | undefined {
+  return summary && summaryMemory(documentIn(summary));
+}
+
+/** The same for the anonymous memory of all that is no pod. */
+export function loadOutsideBytes({ summary }: LoadedNode): bigint | undefined {
+  return summary && anonymousOutsidePods(documentIn(summary));
+}

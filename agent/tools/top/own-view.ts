@@ -1,0 +1,40 @@
+import type { OverviewSeries } from '../../assembly/overview/series.ts';
+import type { OverviewInputs } from '../../decide/overview/overview.ts';
+import type { LoadContext, NodeParams } from '../../inputs/params.ts';
+import { podsNotKnown } from '../../inputs/pod-files.ts';
+import type { NodeOverview } from '../../model/overview.ts';
+import { readMemoryPressure } from '../../observe/node/node-counters.ts';
+import { systemClock } from '../../observe/node/system-clock.ts';
+import { firstTickOf, stateDirectoryOf } from '../shared/first-tick.ts';
+import { type LoadedNode, loadNode } from '../shared/load-node.ts';
+
+/** Throws Failure. */
+export function loadForOverview(params: NodeParams, context: LoadContext): Promise<LoadedNode> {
+  return loadNode(params, { pods: 'optional', cgroups: 'unless-summary', statistics: 'required' }, context);
+}
+
+/** The next overview of a node from its own files, without asking an agent. Throws Failure. */
+export async function ownOverview(
+  node: LoadedNode,
+  series: OverviewSeries,
+  context: LoadContext,
+): Promise<NodeOverview> {
+  const stateDirectory = stateDirectoryOf(node);
+  const auditFile = stateDirectory && (node.nodeqos.audit.file ?? `${stateDirectory}/audit.jsonl`);
+  return await series.next(ownInputs(node, context), { node, auditFile });
+}
+
+/** Samples the signals and the pods' usage. Throws Failure. */
+export function ownInputs(node: LoadedNode, context: LoadContext): OverviewInputs {
+  const { warnings, ...tick } = firstTickOf(node, context);
+  const { ofList, ofSignals, ofUsage } = warnings;
+  const ofSource = node.podSnapshot === undefined ? [node.podsFailure ?? podsNotKnown()] : [];
+  return {
+    ...tick,
+    wallMs: systemClock.wallMs(),
+    psi: node.root && readMemoryPressure(node.root, node.machine),
+    warnings: [...ofSource, ...ofList, ...ofSignals, ...ofUsage, ...node.warnings].map(
+      ({ message }) => message,
+    ),
+  };
+}

@@ -1,0 +1,60 @@
+import { OverviewSeries } from '../../assembly/overview/series.ts';
+import { joinedCaveats } from '../../decide/overview/next-eviction.ts';
+import type { LoadContext } from '../../inputs/params.ts';
+import type { NodeOverview } from '../../model/overview.ts';
+import { fetchOverview } from '../inspect/status/agent-overview.ts';
+import { replacesInputs, type StatusParams } from '../inspect/status/status.ts';
+import { stateDirectoryOf } from '../shared/first-tick.ts';
+import { addressInLock, findRunningAgent } from '../shared/running-agent.ts';
+import { loadForOverview, ownOverview } from './own-view.ts';
+
+const NO_AGENT = 'no agent runs here, so nodeqos evicts no pod';
+
+/** The overviews of `top`: the agent's while one answers, else its own, with the reason as their caveat. */
+export class OverviewWatch {
+  readonly #params: StatusParams;
+  readonly #series = new OverviewSeries();
+  /** Known once the node has been loaded. It is not loaded again while the agent answers. */
+  #agentPlace: { readonly stateDirectory: string; readonly listen: string } | undefined;
+
+  constructor(params: StatusParams) {
+    this.#params = params;
+  }
+
+  /** Throws Failure. */
+  async next(context: Omit<LoadContext, 'warn'>): Promise<NodeOverview> {
+    let answer = await this.#askAgent(context);
+    if (typeof answer === 'object') return answer;
+    const messages: string[] = [];
+    const collecting = { ...context, warn: (message: string) => void messages.push(message) };
+    const node = await loadForOverview(this.#params, collecting);
+    const stateDirectory = stateDirectoryOf(node);
+    this.#agentPlace =
+      stateDirectory === undefined ? undefined : { stateDirectory, listen: node.nodeqos.listen };
+    answer ??= await this.#askAgent(context);
+    if (typeof answer === 'object') return answer;
+    const own = await ownOverview(node, this.#series, collecting);
+    return {
+      ...own,
+      next: { ...own.next, caveat: joinedCaveats(own.next.caveat, answer ?? null) },
+      warnings: [...new Set([...own.warnings, ...messages])],
+    };
+  }
+
+  /** The agent's overview, or why there is none; undefined if there is no place to ask. */
+  async #askAgent({ signal, env }: Omit<LoadContext, 'warn'>): Promise<NodeOverview | string | undefined> {
+    if (this.#agentPlace === undefined) return undefined;
+    const { stateDirectory } = this.#agentPlace;
+    const listen = this.#params.listen ?? addressInLock(stateDirectory) ?? this.#agentPlace.listen;
+    const found = await findRunningAgent(stateDirectory, listen);
+    if (found.kind === 'none') return NO_AGENT;
+    if (found.kind !== 'answers') return found.why;
+    const agent = `the agent (PID ${found.memory.view.pid})`;
+    if (replacesInputs(this.#params, env)) return `this follows your options; ${agent} may decide otherwise`;
+    const overview = await fetchOverview(listen, signal);
+    if (typeof overview === 'string') return `${agent} gives no overview: ${overview}`;
+    return found.doubt === undefined
+      ? overview
+      : { ...overview, warnings: [...overview.warnings, found.doubt] };
+  }
+}

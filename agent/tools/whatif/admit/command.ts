@@ -1,0 +1,211 @@
+import type { Warning } from '../../../../cgroup/warning.ts';
+import { API_VERSION } from '../../../../config/api-version.ts';
+import { defineCommand } from '../../../cli/console/command.ts';
+import { singleValue } from '../../../cli/console/usage.ts';
+import { wrapText } from '../../../cli/console/wrap.ts';
+import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, POD_OPTIONS } from '../../../cli/options.ts';
+import { configurationFiles } from '../../../cli/parse-params.ts';
+import { isFinished, podName } from '../../../decide/pods/pod.ts';
+import { creationRefusal } from '../../../decide/pods/priority.ts';
+import { taintText } from '../../../decide/taints/taint.ts';
+import { tolerationWarnings } from '../../../decide/taints/toleration-warnings.ts';
+import { type TaintMatch, taintMatch } from '../../../decide/taints/tolerations.ts';
+import { EXIT, Failure } from '../../../exit.ts';
+import type { ConfigurationFiles, LoadContext } from '../../../inputs/params.ts';
+import { podsOnNode } from '../../../inputs/pods.ts';
+import { reportWarnings, type Screen } from '../../../io.ts';
+import type { SchedulingPod } from '../../../model/cluster.ts';
+import type { Taint } from '../../../model/node.ts';
+import { readNodeFile } from '../../../observe/manifests/node-object.ts';
+import { visible } from '../../../text/visible.ts';
+import { drawTable, printDocument } from '../../shared/print.ts';
+import { readSnapshot } from '../read/read-snapshot.ts';
+import { nodeWarnings } from '../rules/fit/node-fit.ts';
+import { affinityWarnings } from '../rules/fit/selectors.ts';
+import { type AdmissionAnswer, allocatableOf, kubeletAdmission } from '../rules/kubelet/admission.ts';
+import { ONE_REPLICA } from '../rules/preempt/replicas.ts';
+import { matchText } from '../rules/taints/taint-report.ts';
+
+export const admitCommand = defineCommand({
+  signature: 'admit',
+  summary: 'Show whether a kubelet would admit a pod, and which pods it would preempt',
+  positionals: {},
+  options: {
+    pod: {
+      type: 'string',
+      demandOption: true,
+      requiresArg: true,
+      coerce: singleValue<string>('pod'),
+      describe: 'A file with the pod; PriorityClass objects beside it give its priority',
+    },
+    node: {
+      type: 'string',
+      demandOption: true,
+      requiresArg: true,
+      coerce: singleValue<string>('node'),
+      describe: 'A v1 Node: allocatable resources, conditions, taints',
+    },
+    pods: {
+      type: 'string',
+      demandOption: true,
+      requiresArg: true,
+      coerce: singleValue<string>('pods'),
+      describe:
+        'The pods that are on the node: PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, pods-api:SOCKET, cri:SOCKET',
+    },
+    static: {
+      type: 'boolean',
+      default: false,
+      describe: 'Treat the pod as a static pod',
+    },
+    'node-name': POD_OPTIONS['node-name'],
+    ...CLIENT_CONFIGURATION_OPTIONS,
+    ...OUTPUT_OPTIONS,
+  },
+  run: async (args, io) => {
+    const params = {
+      podFile: args.pod,
+      isStatic: args.static,
+      nodeFile: args.node,
+      nodeName: args.nodeName,
+      podSource: args.pods,
+      files: configurationFiles(args),
+    };
+    const report = await simulateAdmission(params, io);
+    reportWarnings(io, report.warnings);
+    const document = { apiVersion: API_VERSION, kind: 'Admission', ...report };
+    printDocument(io, args.output, document, () => admissionText(report, io));
+    return report.admit ? EXIT.ok : EXIT.no;
+  },
+});
+
+const HEAD = ['POD', 'CLASS', 'PRIORITY'];
+
+/** The decision and its reason, the pods that would be preempted, and what is not modelled. */
+function admissionText(answer: AdmissionReport, screen: Screen): string {
+  const pod = `Pod ${answer.namespace}/${answer.name}`;
+  const verdict = answer.admit
+    ? `${pod} would be admitted on node ${answer.node}.`
+    : `${pod} would be rejected on node ${answer.node}: ${answer.reason ?? ''}. ${answer.message ?? ''}`;
+  const unseen =
+    answer.notModelled.length === 0
+      ? []
+      : [`Not modelled, though the pod uses it: ${answer.notModelled.join(', ')}`];
+  const taints = answer.untolerated.map(
+    (match) => `Not tolerated: ${taintText(match.taint)} (${matchText(match)})`,
+  );
+  return [verdict, ...taints, ...unseen]
+    .map((text) => `${wrapText(visible(text), screen.columns, 2)}\n`)
+    .concat(preempted(answer, screen))
+    .join('');
+}
+
+function preempted({ preempts }: AdmissionReport, screen: Screen): readonly string[] {
+  if (preempts.length === 0) return [];
+  const rows = preempts.map(({ namespace, name, qosClass, priority }) => [
+    `${namespace}/${name}`,
+    qosClass,
+    String(priority),
+  ]);
+  return [
+    `\nIt would preempt, ${preempts.length === 1 ? '' : 'each '}within its own grace period:\n`,
+    drawTable(HEAD, rows, { right: [2], fit: { column: 0, screen } }),
+  ];
+}
+
+interface AdmitParams {
+  readonly podFile: string;
+  readonly isStatic: boolean;
+  readonly nodeFile: string;
+  /** Selects one of several Nodes in the file. */
+  readonly nodeName?: string;
+  /** The source of the pods that are on the node already. */
+  readonly podSource: string;
+  readonly files: ConfigurationFiles;
+}
+
+/** The kubelet's decision, with the pod and the node that it concerns. */
+interface AdmissionReport extends AdmissionAnswer {
+  readonly namespace: string;
+  readonly name: string;
+  readonly node: string;
+  /** The taints that the pod is rejected for; the kubelet's message names none. */
+  readonly untolerated: readonly TaintMatch[];
+  readonly notModelled: readonly string[];
+  readonly warnings: readonly Warning[];
+}
+
+/** `nodeqos admit`: whether the node's kubelet would admit the pod. Throws Failure 64, 65, 66, 69 and 77. */
+async function simulateAdmission(params: AdmitParams, context: LoadContext): Promise<AdmissionReport> {
+  const node = readNodeFile(params.nodeFile, params.nodeName);
+  const incoming = incomingPod(params);
+  const read = await podsOnNode(params.podSource, params.files, node, context);
+  const { pod } = incoming;
+  const answer = kubeletAdmission(pod, node, read.pods);
+  const allocatable = allocatableOf(node);
+  const warnings = [
+    ...incoming.warnings,
+    ...read.warnings.filter((one) => one.code !== 'pods-without-node' || one.pod !== podName(pod)),
+    ...tolerationWarnings(pod),
+    ...affinityWarnings(pod),
+    ...nodeWarnings([{ name: node.name, allocatable }]),
+  ];
+  return {
+    namespace: pod.namespace,
+    name: pod.name,
+    node: node.name,
+    ...answer,
+    untolerated: answer.reason === 'TaintToleration' ? untolerated(pod, node.taints) : [],
+    notModelled: notModelled(pod),
+    warnings,
+  };
+}
+
+function untolerated({ tolerations }: SchedulingPod, taints: readonly Taint[]): readonly TaintMatch[] {
+  return taints
+    .filter(({ effect }) => effect === 'NoExecute')
+    .map((taint) => taintMatch(tolerations, taint))
+    .filter(({ tolerated }) => !tolerated);
+}
+
+const POD_HINT = 'a pod is what this prints: kubectl get pod NAME -o json';
+
+function incomingPod(params: AdmitParams): {
+  readonly pod: SchedulingPod;
+  readonly warnings: readonly Warning[];
+} {
+  const { snapshot, templates, warnings } = readSnapshot([params.podFile], POD_HINT);
+  const pods = snapshot.pods.length > 0 ? snapshot.pods : templates;
+  const [pod] = pods;
+  if (pod === undefined || pods.length > 1) {
+    throw new Failure(
+      EXIT.badData,
+      `${params.podFile}: the file holds ${pods.length} pods, and one is wanted; give the one that is meant`,
+    );
+  }
+  if (isFinished(pod)) {
+    throw new Failure(
+      EXIT.badData,
+      `${params.podFile}: pod ${podName(pod)} has ended; give one that is still to be admitted`,
+    );
+  }
+  if (pod.refusal !== undefined) throw new Failure(EXIT.badData, pod.refusal);
+  const refusal = params.isStatic ? undefined : creationRefusal(pod);
+  if (refusal !== undefined) throw new Failure(EXIT.badData, `${params.podFile}: ${refusal}`);
+  const isAboutTheNode = ({ code }: Warning): boolean => code === 'node-not-in-snapshot';
+  return {
+    pod: params.isStatic ? { ...pod, isStatic: true } : pod,
+    warnings: [
+      ...(pods === templates ? [ONE_REPLICA] : []),
+      ...warnings.filter((one) => !isAboutTheNode(one)),
+    ],
+  };
+}
+
+/** Features of the pod that the kubelet would check too. */
+function notModelled(pod: SchedulingPod): readonly string[] {
+  return [
+    ...((pod.volumeClaims ?? pod.inlineStorage) === undefined ? [] : ['volumes']),
+    ...(pod.resourceClaims === undefined ? [] : ['resource claims']),
+  ];
+}

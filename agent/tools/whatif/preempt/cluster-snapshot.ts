@@ -1,0 +1,68 @@
+// What the scheduler would look at, from a live cluster.
+import { warning } from '../../../../cgroup/warning.ts';
+import { Failure } from '../../../exit.ts';
+import type { ClusterAccess, LoadContext } from '../../../inputs/params.ts';
+import type { SchedulingPod } from '../../../model/cluster.ts';
+import type { ListFile } from '../../../observe/files/list-file.ts';
+import { fetchKinds } from '../../shared/from-cluster.ts';
+import { readMergedSnapshot, type SnapshotRead } from '../read/read-snapshot.ts';
+import type { PodReference } from '../rules/preempt/pending-pod.ts';
+
+/** They spread the pods of the namespace, and a workload among them can be asked about. */
+const WORKLOADS = 'services,deployments,replicasets,statefulsets';
+
+/** Kinds that are fetched only if a pod needs them. Those that a cluster may not serve have a request of their own. */
+const FOR_PODS: readonly {
+  readonly lists: readonly string[];
+  readonly isNeeded: (pod: SchedulingPod) => boolean;
+}[] = [
+  {
+    lists: ['pvc,pv,storageclasses,csinodes,volumeattachments,csidrivers,csistoragecapacities'],
+    isNeeded: (pod) =>
+      pod.nodeName === undefined &&
+      ((pod.volumeClaims ?? pod.inlineStorage) !== undefined || pod.hasClaimTemplates === true),
+  },
+  {
+    lists: ['resourceclaims,resourceclaimtemplates,resourceslices,deviceclasses', 'devicetaintrules'],
+    isNeeded: (pod) => pod.nodeName === undefined && pod.resourceClaims !== undefined,
+  },
+  { lists: ['podgroups', 'compositepodgroups'], isNeeded: (pod) => pod.podGroupName !== undefined },
+];
+
+/**
+ * The cluster with the objects of `files` added. A pod or workload in a file takes the place of the cluster's. Of any other
+ * object the cluster's counts, since it has a status. Throws Failure 65, 69 and 77.
+ */
+export async function clusterSnapshot(
+  files: readonly ListFile[],
+  preemptor: PodReference,
+  access: ClusterAccess,
+  context: LoadContext,
+): Promise<SnapshotRead> {
+  const failures: Failure[] = [];
+  const required = async (kinds: string): Promise<ListFile> => {
+    const answer = await fetchKinds({ kinds }, access, context);
+    if (answer instanceof Failure) throw answer;
+    return answer;
+  };
+  const optional = async (kinds: string, namespace?: string): Promise<readonly ListFile[]> => {
+    const answer = await fetchKinds({ kinds, namespace, isOptional: true }, access, context);
+    if (!(answer instanceof Failure)) return [answer];
+    failures.push(answer);
+    return [];
+  };
+  const inputs = [
+    await required('nodes,pdb,priorityclasses,namespaces'),
+    ...files,
+    await required('pods'),
+    ...(await optional(WORKLOADS, preemptor.namespace)),
+  ];
+  const first = readMergedSnapshot(inputs);
+  const pods = [...first.snapshot.pods, ...first.templates.filter(({ name }) => name === preemptor.name)];
+  const more: ListFile[] = [];
+  for (const kinds of FOR_PODS.filter(({ isNeeded }) => pods.some(isNeeded)).flatMap(({ lists }) => lists))
+    more.push(...(await optional(kinds)));
+  const read = more.length === 0 ? first : readMergedSnapshot([...more, ...inputs]);
+  const unread = failures.map(({ message }) => warning('kinds-unavailable', message));
+  return { ...read, warnings: [...unread, ...read.warnings] };
+}

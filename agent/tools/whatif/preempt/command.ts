@@ -1,0 +1,172 @@
+import { existsSync } from 'node:fs';
+import { API_VERSION } from '../../../../config/api-version.ts';
+import { defineCommand } from '../../../cli/console/command.ts';
+import { singleValue } from '../../../cli/console/usage.ts';
+import { OUTPUT_OPTIONS, WHOLE_CLUSTER_OPTIONS } from '../../../cli/options.ts';
+import { optionValue } from '../../../cli/parse-params.ts';
+import { EXIT, type ExitStatus, Failure } from '../../../exit.ts';
+import type { ClusterAccess } from '../../../inputs/params.ts';
+import { type Io, reportWarnings } from '../../../io.ts';
+import { type ListFile, readListFile } from '../../../observe/files/list-file.ts';
+import { type OutputFormat, printDocument } from '../../shared/print.ts';
+import { withProgress } from '../../shared/progress.ts';
+import { readSnapshotTexts, type SnapshotRead, snapshotFiles } from '../read/read-snapshot.ts';
+import { parsePlacement } from '../rules/group/given-placement.ts';
+import type { PodReference } from '../rules/preempt/pending-pod.ts';
+import { type PreemptionParams, preemptorIn, simulatePreemption } from './preempt.ts';
+import { preemptionText } from './text.ts';
+
+interface PreemptArguments extends ClusterAccess {
+  readonly cluster: boolean;
+  readonly snapshot?: readonly string[];
+  readonly pod?: string;
+  readonly group?: string;
+  readonly kubelet?: string;
+  readonly compat?: string;
+  readonly placement?: string;
+  readonly 'scheduler-name'?: string;
+  readonly output: OutputFormat;
+}
+
+export const preemptCommand = defineCommand({
+  signature: 'preempt',
+  summary: 'Show which pods would be preempted for a pod or a pod group, and why',
+  positionals: {},
+  options: {
+    ...WHOLE_CLUSTER_OPTIONS,
+    snapshot: {
+      type: 'string',
+      array: true,
+      requiresArg: true,
+      describe:
+        'Files with the output of kubectl get nodes,pods,pdb,priorityclasses,podgroups -A -o yaml (or json); may be repeated',
+    },
+    pod: {
+      type: 'string',
+      requiresArg: true,
+      coerce: singleValue<string | undefined>('pod'),
+      describe: 'NAMESPACE/NAME of a pending pod or a workload, or a .yaml or .json file with its manifest',
+    },
+    group: {
+      type: 'string',
+      requiresArg: true,
+      coerce: singleValue<string | undefined>('group'),
+      describe: 'NAMESPACE/NAME of a PodGroup or CompositePodGroup with pending pods',
+    },
+    kubelet: {
+      type: 'string',
+      requiresArg: true,
+      coerce: singleValue<string | undefined>('kubelet'),
+      describe: 'Simulate preemption for --pod by the kubelet of this node instead of the scheduler',
+    },
+    compat: {
+      choices: ['1.38', '1.37', '1.36'],
+      requiresArg: true,
+      describe:
+        'Scheduler version; 1.36 (or older) does not honour groups when single pods preempt, 1.38 honours a budget with an empty selector [default: 1.38 if a node has it, else 1.37]',
+    },
+    'scheduler-name': {
+      type: 'string',
+      requiresArg: true,
+      coerce: singleValue<string | undefined>('scheduler-name'),
+      describe:
+        'The scheduler of the pods, if it has another name but the default rules [default: default-scheduler]',
+    },
+    placement: {
+      type: 'string',
+      requiresArg: true,
+      coerce: singleValue<string | undefined>('placement'),
+      describe:
+        'Nodes for the pods of --group: POD=NODE,POD=NODE [default: first fit in name order of nodes]',
+    },
+    ...OUTPUT_OPTIONS,
+  },
+  run: runPreempt,
+});
+
+/** Prints a PreemptionPlan; status 1 where there is none. Throws Failure 64, 65, 66, 69 and 77. */
+async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
+  rejectConflicts(args);
+  const manifest = args.pod !== undefined && isManifest(args.pod) ? readListFile(args.pod) : undefined;
+  const params = preemptionParams(args, manifest);
+  const read = await snapshotOf(args, params, manifest === undefined ? [] : [manifest], io);
+  const source = isCluster(args) ? 'the cluster' : (args.snapshot ?? []).join(', ');
+  const plan = simulatePreemption(params, read, source, args.compat);
+  reportWarnings(io, plan.warnings);
+  const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan };
+  printDocument(io, args.output, document, () => preemptionText(params, plan, io));
+  return plan.outcome === 'planned' || plan.outcome === 'not-needed' ? EXIT.ok : EXIT.no;
+}
+
+/** A pod's name may end like a file's, but then it has a namespace before it. */
+function isManifest(text: string): boolean {
+  return /\.(?:ya?ml|json)$/.test(text) && (text.split('/').length !== 2 || existsSync(text));
+}
+
+function isCluster({ cluster, context, kubeconfig }: PreemptArguments): boolean {
+  return cluster || (context ?? kubeconfig) !== undefined;
+}
+
+async function snapshotOf(
+  args: PreemptArguments,
+  params: PreemptionParams,
+  manifests: readonly ListFile[],
+  io: Io,
+): Promise<SnapshotRead> {
+  const { snapshot: paths = [], context, kubeconfig } = args;
+  if (!isCluster(args))
+    return withProgress(io, 'Reading the snapshot', (show) =>
+      readSnapshotTexts([...manifests, ...snapshotFiles(paths, show)]),
+    );
+  const { clusterSnapshot } = await import('./cluster-snapshot.ts');
+  const preemptor = params.kind === 'group' ? params.group : params.pod;
+  return await clusterSnapshot(
+    [...manifests, ...snapshotFiles(paths)],
+    preemptor,
+    { context, kubeconfig },
+    io,
+  );
+}
+
+/** Throws Failure 64 for malformed names, and 65 for a manifest without exactly one pod. */
+function preemptionParams(args: PreemptArguments, manifest: ListFile | undefined): PreemptionParams {
+  const release = args.compat === '1.36' ? '1.36' : '1.37';
+  if (args.group !== undefined) {
+    const group = referenceOf('group', args.group);
+    const params = { kind: 'group', group, release, schedulerName: args['scheduler-name'] } as const;
+    if (args.placement === undefined) return params;
+    return { ...params, placement: optionValue('placement', parsePlacement(args.placement)) };
+  }
+  const pod = manifest === undefined ? referenceOf('pod', args.pod ?? '') : preemptorIn(manifest);
+  return args.kubelet === undefined
+    ? { kind: 'pod', pod, isManifest: manifest !== undefined, release, schedulerName: args['scheduler-name'] }
+    : { kind: 'kubelet', pod, node: args.kubelet };
+}
+
+function rejectConflicts(args: PreemptArguments): void {
+  const { snapshot, pod, group, kubelet, compat, placement } = args;
+  if (snapshot === undefined && !isCluster(args)) {
+    throw new Failure(EXIT.usage, 'give --cluster to read the cluster through kubectl, or --snapshot FILE');
+  }
+  if ((pod === undefined) === (group === undefined)) {
+    throw new Failure(EXIT.usage, 'give either --pod or --group: the preemptor');
+  }
+  if (kubelet !== undefined && pod === undefined) {
+    throw new Failure(EXIT.usage, '--kubelet requires --pod: a kubelet admits pods one by one');
+  }
+  if (kubelet !== undefined && compat !== undefined) {
+    throw new Failure(EXIT.usage, '--compat is about the scheduler and cannot be combined with --kubelet');
+  }
+  if (kubelet !== undefined && args['scheduler-name'] !== undefined) {
+    throw new Failure(EXIT.usage, '--scheduler-name cannot be combined with --kubelet');
+  }
+  if (placement !== undefined && group === undefined) {
+    throw new Failure(EXIT.usage, '--placement requires --group: a single pod is tried on every node');
+  }
+}
+
+function referenceOf(option: string, text: string): PodReference {
+  const [namespace = '', name = '', ...more] = text.split('/');
+  if (namespace !== '' && name !== '' && more.length === 0) return { namespace, name };
+  throw new Failure(EXIT.usage, `--${option}: ${JSON.stringify(text)} is not NAMESPACE/NAME`);
+}

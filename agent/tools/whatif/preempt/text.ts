@@ -1,0 +1,281 @@
+import { wrapText } from '../../../cli/console/wrap.ts';
+import { podName } from '../../../decide/pods/pod.ts';
+import type { Screen } from '../../../io.ts';
+import { groupedBy } from '../../../text/grouped-by.ts';
+import { truncatedList } from '../../../text/sentences.ts';
+import { visible } from '../../../text/visible.ts';
+import { drawTable } from '../../shared/print.ts';
+import type { CheaperPlacement, GroupPreemptionPlan, Shortfall } from '../rules/group/group-plan.ts';
+import { CHEAPEST_FIRST } from '../rules/preempt/candidate.ts';
+import type {
+  ListedPod,
+  PreemptionCandidate,
+  PreemptionOutcome,
+  PreemptionPlan,
+  QueuedPod,
+} from '../rules/preempt/preemption-plan.ts';
+import type { PreemptionParams } from './preempt.ts';
+
+/**
+ * The outcome and its reason, the victims, the reprieved pods, the placement of a group, and each node with its cost or
+ * why it is infeasible.
+ */
+export function preemptionText(
+  params: PreemptionParams,
+  plan: PreemptionPlan | GroupPreemptionPlan,
+  screen: Screen,
+): string {
+  const line = (text: string): string => `${wrapText(visible(text), screen.columns, 2)}\n`;
+  const list = (title: string, items: readonly string[]): string =>
+    items.length === 0
+      ? ''
+      : `\n${title}\n${items.map((item) => `${wrapText(visible(`  ${item}`), screen.columns, 4)}\n`).join('')}`;
+  const { victims, advice = [], queue = [], featureGates = [], assumptions = [] } = plan;
+  const spared = sparedOf(params, plan);
+  return [
+    line(`${preemptorText(params, plan)} ${VERDICTS[plan.outcome]}: ${plan.reason}.`),
+    ...summaryLines(plan).map(line),
+    list(
+      'Other changes that would help:',
+      advice.slice(1).map(({ change, result }) => `${change}: ${result}`),
+    ),
+    list('Ahead in the queue:', firstOf(queue.map(queuedText))),
+    podSection(`Victims, ${orderOf(params)} first:`, victims, BUDGET, screen),
+    list(
+      'Why these:',
+      folded(victims.flatMap((pod) => (pod.why === undefined ? [] : [[podName(pod), pod.why]]))),
+    ),
+    podSection('Reprieved pods, in the order tried:', spared, WHY_SPARED, screen),
+    section('Placement of the members:', PLACES, placesOf(plan), screen),
+    ...('placement' in plan ? groupLists(plan).map(([title, items]) => list(title, firstOf(items))) : []),
+    list('Scores, best first:', firstOf(scoreLines(plan))),
+    ...nodeSections(params, plan, screen),
+    list(
+      placesOf(plan).length > 0 ? 'Nodes that get no member:' : 'Nodes that do not help:',
+      folded(plan.candidates.filter(({ feasible }) => !feasible).map(({ node, reason }) => [node, reason])),
+    ),
+    list(
+      'Nodes that do not take it now:',
+      folded((plan.rejectedNodes ?? []).map(({ node, reason }) => [node, reason])),
+    ),
+    list('This assumes that:', [
+      ...featureGates.map(({ name, why }) => `the feature gate ${name} is on (it is off by default): ${why}`),
+      ...assumptions,
+    ]),
+  ].join('');
+}
+
+function summaryLines({
+  outcome,
+  roomFreeAfterSeconds = 0,
+  advice,
+  notModelled,
+}: PreemptionPlan): readonly string[] {
+  const lines: string[] = [];
+  if (roomFreeAfterSeconds > 0)
+    lines.push(
+      `The room is free after at most ${roomFreeAfterSeconds} s, the longest grace period of the pods in its way.`,
+    );
+  const best = advice?.[0];
+  if (best !== undefined) lines.push(`What would help most: ${best.change}; ${best.result}.`);
+  else if (advice !== undefined && outcome === 'no-candidate') {
+    lines.push(
+      'No single change to its requests, tolerations, priority or constraints would help: it takes several, or a change to the cluster.',
+    );
+  }
+  if (notModelled.length > 0) lines.push(`Not modelled, though it may matter: ${notModelled.join(', ')}`);
+  return lines;
+}
+
+const MAX_LINES = 20;
+
+function firstOf(lines: readonly string[]): readonly string[] {
+  return lines.length <= MAX_LINES ? lines : [...lines.slice(0, MAX_LINES), moreText(lines.length)];
+}
+
+function moreText(count: number): string {
+  return `and ${count - MAX_LINES} more; -o json lists all`;
+}
+
+/** One line for each name; in a long list, names with the same text share a line. */
+function folded(items: readonly (readonly [name: string, text: string])[]): readonly string[] {
+  if (items.length <= MAX_LINES) return items.map(([name, text]) => `${name}: ${text}`);
+  return [...groupedBy(items, ([, text]) => text)].map(
+    ([text, same]) => `${truncatedList(same.map(([name]) => name))}: ${text}`,
+  );
+}
+
+function queuedText(pod: QueuedPod): string {
+  const { outcome, node, victims, priority } = pod;
+  const who = `${podName(pod)} (priority ${priority})`;
+  if (node === null) return `${who} finds no node`;
+  if (outcome === 'not-eligible') return `${who} waits for its nominated node ${node}`;
+  const preempting = victims.length === 0 ? '' : `, preempting ${truncatedList(victims)}`;
+  return `${who} ${outcome === 'not-known' ? 'may take' : 'takes'} ${node}${preempting}`;
+}
+
+/** Shows only the plugins that tell the nodes apart. */
+function scoreLines({ scores = [] }: PreemptionPlan): readonly string[] {
+  const [best] = scores;
+  if (best === undefined || scores.length === 1) return [];
+  const names = Object.keys(best.plugins).filter((name) =>
+    scores.some(({ plugins }) => plugins[name] !== best.plugins[name]),
+  );
+  return scores.map(({ node, total, plugins }) => {
+    const parts = names.map((name) => `${name} ${plugins[name] ?? 0}`).join(', ');
+    return `${node}: ${total}${parts === '' ? '' : ` (${parts})`}`;
+  });
+}
+
+/** Of a long list of a single pod's candidates, only the cheapest are shown. */
+function nodeSections(
+  { kind }: PreemptionParams,
+  { candidates }: PreemptionPlan,
+  screen: Screen,
+): readonly string[] {
+  const nodes = candidates.filter(({ feasible }) => feasible);
+  if (kind === 'group') return [section('Nodes that take members:', NODES, nodes.map(nodeRow), screen)];
+  if (nodes.length <= MAX_LINES) return [section('Candidate nodes:', NODES, nodes.map(nodeRow), screen)];
+  const cheapest = nodes.sort(CHEAPEST_FIRST).slice(0, MAX_LINES);
+  return [
+    section('Candidate nodes, best first:', NODES, cheapest.map(nodeRow), screen),
+    `${moreText(nodes.length)}\n`,
+  ];
+}
+
+const VERDICTS: Readonly<Record<PreemptionOutcome, string>> = {
+  'not-needed': 'needs no preemption',
+  planned: 'preempts',
+  'no-candidate': 'finds no node by preemption',
+  'not-eligible': 'may not preempt',
+  'not-known': 'has an outcome that is not known',
+};
+
+interface Columns {
+  readonly head: readonly string[];
+  /** The numeric columns, which are right-aligned. */
+  readonly right: readonly number[];
+}
+
+const PLACES: Columns = { head: ['POD', 'NODE'], right: [] };
+const NODES: Columns = {
+  head: ['NODE', 'VICTIMS', 'AGAINST BUDGETS', 'HIGHEST PRIORITY', 'SUM', 'RUN SINCE'],
+  right: [1, 2, 3, 4],
+};
+
+function section(
+  title: string,
+  { head, right }: Columns,
+  rows: readonly (readonly string[])[],
+  screen: Screen,
+): string {
+  return rows.length === 0
+    ? ''
+    : `\n${title}\n${drawTable(head, rows, { right, fit: { column: 0, screen } })}`;
+}
+
+function preemptorText(params: PreemptionParams, { replica }: PreemptionPlan): string {
+  switch (params.kind) {
+    case 'pod':
+      return replica === undefined || replica.of === 1
+        ? `Pod ${podName(params.pod)}`
+        : `New replica ${replica.number} of ${replica.of} of ${podName(params.pod)}`;
+    case 'group':
+      return `Group ${podName(params.group)}`;
+    case 'kubelet':
+      return `Pod ${podName(params.pod)} on node ${params.node}`;
+  }
+}
+
+/** The kubelet orders by priority alone; groups and start times matter only to the scheduler. */
+function orderOf({ kind }: PreemptionParams): string {
+  return kind === 'kubelet' ? 'highest priority' : 'most important';
+}
+
+/** The reprieved pods on the nominated node, or on all nodes of a group's plan. */
+function sparedOf(
+  params: PreemptionParams,
+  { candidates, nominatedNode }: PreemptionPlan,
+): readonly ListedPod[] {
+  return candidates
+    .filter(({ node }) => params.kind === 'group' || node === nominatedNode)
+    .flatMap(({ spared }) => spared);
+}
+
+type PodColumn = readonly [head: string, cell: (pod: ListedPod) => string];
+
+const BUDGET: PodColumn = ['BUDGET', ({ violatesPdb }) => (violatesPdb ? 'broken' : '-')];
+const WHY_SPARED: PodColumn = [
+  'WHY',
+  ({ why, violatesPdb }) => why ?? `there is room beside it${violatesPdb ? '; its budget put it first' : ''}`,
+];
+/** Shown only where some pod has a value. */
+const RANKING: readonly PodColumn[] = [
+  [
+    'GROUP',
+    ({ group, disruptedAsWhole, size = 1 }) =>
+      `${group ?? '-'}${disruptedAsWhole === true ? ` (all ${size})` : ''}`,
+  ],
+  ['STARTED', ({ startTime }) => startTime ?? '-'],
+];
+
+function podSection(title: string, pods: readonly ListedPod[], last: PodColumn, screen: Screen): string {
+  const columns = [...RANKING.filter(([, cell]) => pods.some((pod) => cell(pod) !== '-')), last];
+  const head = ['POD', 'NODE', 'PRIORITY', ...columns.map(([name]) => name)];
+  const rows = pods.map((pod) => [
+    podName(pod),
+    pod.node,
+    String(pod.priority),
+    ...columns.map(([, cell]) => cell(pod)),
+  ]);
+  return section(title, { head, right: [2] }, rows, screen);
+}
+
+function placesOf(plan: PreemptionPlan | GroupPreemptionPlan): readonly (readonly string[])[] {
+  return 'placement' in plan ? plan.placement.map((place) => [podName(place), place.node]) : [];
+}
+
+function nodeRow(candidate: PreemptionCandidate): readonly string[] {
+  return [
+    candidate.node,
+    String(candidate.victimCount),
+    String(candidate.pdbViolations),
+    String(candidate.highestVictimPriority ?? '-'),
+    String(candidate.prioritySum),
+    candidate.latestStartTime ?? '-',
+  ];
+}
+
+/** A longer option is of no use on a terminal. */
+const MAX_MEMBERS_TO_PRINT = 20;
+
+/** The titled lists that only the plan of a group has. */
+function groupLists({
+  cheaperPlacement,
+  shortfalls = [],
+}: GroupPreemptionPlan): readonly (readonly [title: string, items: readonly string[]])[] {
+  return [
+    [
+      'A cheaper placement exists, but the scheduler does not search for one:',
+      cheaperPlacement === undefined ? [] : cheaperLines(cheaperPlacement),
+    ],
+    ['Groups that miss their minimum:', shortfalls.map(shortfallText)],
+  ];
+}
+
+function cheaperLines({ placement, victims }: CheaperPlacement): readonly string[] {
+  const names = victims.map((pod) => `${podName(pod)} (priority ${pod.priority})`);
+  return [
+    placement.length > MAX_MEMBERS_TO_PRINT
+      ? '-o json lists it as cheaperPlacement'
+      : `--placement ${placement.map(({ name, node }) => `${name}=${node}`).join(',')}`,
+    `it preempts ${names.length === 0 ? 'no pod' : truncatedList(names)}`,
+  ];
+}
+
+function shortfallText(group: Shortfall): string {
+  const { kind, scheduled, minimum, topologyKey } = group;
+  const members = kind === 'PodGroup' ? 'pods' : 'child groups';
+  const where = topologyKey === null ? '' : ` within one ${topologyKey}`;
+  return `${kind} ${podName(group)}: ${scheduled} of the ${minimum} required ${members} would run${where}`;
+}

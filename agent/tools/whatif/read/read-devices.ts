@@ -1,0 +1,107 @@
+import { type Warning, warning } from '../../../../cgroup/warning.ts';
+import { formatFinding, type TextFile } from '../../../../config/finding.ts';
+import { readObjectDocuments, type StructuredDocument } from '../../../../config/text/document.ts';
+import { EXIT, Failure } from '../../../exit.ts';
+import type { DeviceSnapshot, DeviceTaintRule, ResourceClaim } from '../../../model/device.ts';
+import { FieldFault, Fields } from '../../../observe/files/fields.ts';
+import { readInputFile } from '../../../observe/files/input-file.ts';
+import { findingOf } from '../../../observe/files/manifest-objects.ts';
+import {
+  readDeviceTaintRule,
+  readResourceClaim,
+  readResourceSlice,
+  type SliceDevices,
+} from './device-objects.ts';
+import { type SnapshotObject, snapshotObjects } from './snapshot-documents.ts';
+
+/** Devices and claims, with the warnings from reading them. */
+export interface DevicesRead {
+  readonly snapshot: DeviceSnapshot;
+  readonly warnings: readonly Warning[];
+}
+
+/** The objects collected so far. */
+interface Collected {
+  readonly slices: SliceDevices[];
+  readonly rules: DeviceTaintRule[];
+  readonly claims: ResourceClaim[];
+  readonly warnings: Warning[];
+}
+
+/**
+ * Reads the ResourceSlices, DeviceTaintRules and ResourceClaims of files; what else they hold is skipped. Throws Failure:
+ * 66 and 77 for files that cannot be read, 65 for malformed objects.
+ */
+export function readDevices(paths: readonly string[]): DevicesRead {
+  return readDeviceTexts(paths.map((path) => readInputFile(path)));
+}
+
+/** The same for texts that are already in memory. */
+export function readDeviceTexts(inputs: readonly TextFile[]): DevicesRead {
+  const collected: Collected = { slices: [], rules: [], claims: [], warnings: [] };
+  for (const input of inputs) {
+    const reading = readObjectDocuments(input);
+    if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
+    for (const document of reading.documents) collectDocument(input.file, document, collected);
+  }
+  const { slices, rules, claims, warnings } = collected;
+  const isNothing = slices.length + rules.length + claims.length === 0;
+  return {
+    snapshot: { devices: latest(slices).flatMap(({ devices }) => devices), rules, claims },
+    warnings: [...warnings, ...(isNothing ? [nothingFound(inputs)] : [])],
+  };
+}
+
+function collectDocument(file: string, document: StructuredDocument, collected: Collected): void {
+  try {
+    for (const object of snapshotObjects(document.value)) collectObject(object, collected);
+  } catch (error) {
+    if (!(error instanceof FieldFault)) throw error;
+    throw new Failure(EXIT.badData, formatFinding(findingOf(file, document, error)));
+  }
+}
+
+function collectObject({ kind, apiVersion, value, path }: SnapshotObject, collected: Collected): void {
+  if (apiVersion !== undefined && !apiVersion.startsWith('resource.k8s.io/')) return;
+  const fields = new Fields(value, path);
+  switch (kind) {
+    case 'ResourceSlice':
+      collected.slices.push(readResourceSlice(fields));
+      break;
+    case 'ResourceClaim':
+      collected.claims.push(readResourceClaim(fields));
+      break;
+    case 'DeviceTaintRule': {
+      const { rule, hasUnknownSelector } = readDeviceTaintRule(fields);
+      if (hasUnknownSelector) collected.warnings.push(unknownSelector(rule));
+      else collected.rules.push(rule);
+      break;
+    }
+    default:
+  }
+}
+
+/** The slices of each pool's newest generation; older ones are obsolete. */
+function latest(slices: readonly SliceDevices[]): readonly SliceDevices[] {
+  const newest = new Map<string, bigint>();
+  for (const slice of slices) {
+    const before = newest.get(poolOf(slice));
+    if (before === undefined || slice.generation > before) newest.set(poolOf(slice), slice.generation);
+  }
+  return slices.filter((slice) => slice.generation === newest.get(poolOf(slice)));
+}
+
+function poolOf({ driver, pool }: SliceDevices): string {
+  return `${driver}\n${pool}`;
+}
+
+function unknownSelector({ name }: DeviceTaintRule): Warning {
+  const message = `DeviceTaintRule ${name} selects by more than driver, pool and device, so it is left out`;
+  return warning('device-rule-left-out', message);
+}
+
+function nothingFound(inputs: readonly TextFile[]): Warning {
+  const files = inputs.map(({ file }) => file).join(', ');
+  const message = `${files}: no ResourceSlice, ResourceClaim or DeviceTaintRule found; they are printed by: kubectl get resourceslices,resourceclaims,devicetaintrules -A -o yaml`;
+  return warning('no-devices', message);
+}

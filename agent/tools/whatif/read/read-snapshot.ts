@@ -1,0 +1,253 @@
+import { type Warning, warning } from '../../../../cgroup/warning.ts';
+import { formatFinding } from '../../../../config/finding.ts';
+import { scaledUp } from '../../../../config/numbers/quantity.ts';
+import type { StructuredDocument } from '../../../../config/text/document.ts';
+import { asRecord, asString, valueAt } from '../../../../config/text/plain-value.ts';
+import { resolvedGroup } from '../../../decide/pods/group-priority.ts';
+import { podName } from '../../../decide/pods/pod.ts';
+import { defaultClassWarnings, knownClasses, resolvedPod } from '../../../decide/pods/priority.ts';
+import { EXIT, Failure } from '../../../exit.ts';
+import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../../model/cluster.ts';
+import type { Pod, Resources } from '../../../model/pod.ts';
+import { FieldFault } from '../../../observe/files/fields.ts';
+import { type ListFile, readListFile } from '../../../observe/files/list-file.ts';
+import { findingOf } from '../../../observe/files/manifest-objects.ts';
+import { truncatedList } from '../../../text/sentences.ts';
+import { SnapshotCollector } from './collector.ts';
+import { progressOfFiles } from './progress.ts';
+import { RefusedPods } from './refused-pods.ts';
+import {
+  InvalidListItem,
+  SNAPSHOT_HINT,
+  type SnapshotObject,
+  snapshotDocuments,
+  snapshotObjects,
+} from './snapshot-documents.ts';
+
+/** A snapshot with the warnings from reading it. */
+export interface SnapshotRead {
+  readonly snapshot: ClusterSnapshot;
+  /** A new pod of each workload, named after it. They are not in the snapshot: none exists unless it is asked about. */
+  readonly templates: readonly SchedulingPod[];
+  readonly warnings: readonly Warning[];
+}
+
+/**
+ * Reads the files of a snapshot: objects, Lists or multiple documents, in JSON or YAML. Unused kinds are skipped with a
+ * warning. Throws Failure: 66 and 77 for unreadable files, 65 for malformed objects and duplicate names or UIDs.
+ * A pod that the API would reject gets a `refusal` and a warning.
+ */
+export function readSnapshot(paths: readonly string[], wanted = SNAPSHOT_HINT): SnapshotRead {
+  return readSnapshotTexts(snapshotFiles(paths), wanted);
+}
+
+/** The files, to be parsed. Throws Failure 65, 66 and 77. */
+export function snapshotFiles(
+  paths: readonly string[],
+  onProgress?: (done: number) => void,
+): readonly ListFile[] {
+  const progress = onProgress && progressOfFiles(paths, onProgress);
+  return paths.map((path, index) => readListFile(path, undefined, progress?.[index]));
+}
+
+/** The same for texts that are already in memory. */
+export function readSnapshotTexts(inputs: readonly ListFile[], wanted = SNAPSHOT_HINT): SnapshotRead {
+  return readByPiecesOrWhole(inputs, { wanted, isMerged: false });
+}
+
+/** The same for inputs that may overlap: the first object of a kind and name counts. */
+export function readMergedSnapshot(inputs: readonly ListFile[]): SnapshotRead {
+  return readByPiecesOrWhole(inputs, { wanted: SNAPSHOT_HINT, isMerged: true });
+}
+
+function readByPiecesOrWhole(inputs: readonly ListFile[], reading: Omit<Reading, 'how'>): SnapshotRead {
+  try {
+    return readAll(inputs, { ...reading, how: 'by-pieces' });
+  } catch (error) {
+    if (error instanceof InvalidListItem) return readAll(inputs, { ...reading, how: 'whole' });
+    throw error;
+  }
+}
+
+/** The parsing mode, and the hint for error messages. */
+interface Reading {
+  readonly how: 'by-pieces' | 'whole';
+  readonly wanted: string;
+  readonly isMerged: boolean;
+}
+
+function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
+  const collected = new SnapshotCollector();
+  const refused = new RefusedPods();
+  const isNew = reading.isMerged ? firstOfItsName() : (): boolean => true;
+  const warnings = inputs.flatMap((input) => collectFile(input, { ...reading, isNew }, collected, refused));
+  const classes = knownClasses(collected.priorityClasses);
+  const pods = collected.pods.map((pod) => resolvedPod(refused.marked(pod, classes), classes));
+  const podGroups = collected.podGroups.map((group) => resolvedGroup(group, classes));
+  const compositePodGroups = collected.compositePodGroups.map((group) => resolvedGroup(group, classes));
+  return {
+    snapshot: {
+      nodes: collected.nodes,
+      pods: pods.map(({ value }) => value),
+      budgets: collected.budgets,
+      priorityClasses: collected.priorityClasses,
+      podGroups: podGroups.map(({ value }) => value),
+      compositePodGroups: compositePodGroups.map(({ value }) => value),
+      namespaces: collected.namespaces,
+      podSelectors: collected.podSelectors,
+      images: collected.images,
+      storage: collected.storage,
+      devices: collected.devices.collected(),
+    },
+    templates: collected.templates.map((pod) => resolvedPod(refused.marked(pod, classes), classes).value),
+    warnings: [
+      ...refused.manifests.warnings,
+      ...warnings,
+      ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
+      ...defaultClassWarnings(classes),
+      ...budgetWarnings(collected),
+      ...unknownNodes(collected),
+      ...saturatedAmounts(collected.nodes, collected.pods),
+    ],
+  };
+}
+
+function firstOfItsName(): (object: SnapshotObject) => boolean {
+  const seen = new Set<string>();
+  return (object) => {
+    const key = `${object.kind} ${displayName(object)?.replace(/^default\//, '')}`;
+    const isNew = !seen.has(key);
+    seen.add(key);
+    return isNew;
+  };
+}
+
+function collectFile(
+  input: ListFile,
+  { how, wanted, isNew }: Reading & { readonly isNew: (object: SnapshotObject) => boolean },
+  collected: SnapshotCollector,
+  refused: RefusedPods,
+): readonly Warning[] {
+  const skipped: string[] = [];
+  const documents = snapshotDocuments(input, how);
+  if (documents.every(({ document }) => document.value === null)) {
+    throw new Failure(EXIT.badData, `${input.file}: the file is empty; ${wanted}`);
+  }
+  for (const { document, items } of documents) {
+    placed({ input, document, wanted }, () => {
+      for (const stated of snapshotObjects(document.value, items, wanted)) {
+        const object = refused.manifests.named(stated);
+        if (!isNew(object)) continue;
+        const pods = object.kind === 'Pod' ? collected.pods : collected.templates;
+        const next = pods.length;
+        if (!addNamed(collected, object)) skipped.push(object.kind);
+        refused.check({ file: input.file, document, object }, pods[next]);
+      }
+    });
+  }
+  if (skipped.length === 0) return [];
+  const kinds = [...new Set(skipped)].sort().join(', ');
+  const objects = skipped.length === 1 ? '1 object was' : `${skipped.length} objects were`;
+  const message = `${input.file}: ${objects} left out, since plans do not use these kinds (${kinds})`;
+  return [warning('objects-left-out', message)];
+}
+
+/** Runs `work`, turning a FieldFault into a Failure with its position in the document. */
+function placed(
+  { input, document, wanted }: { input: ListFile; document: StructuredDocument; wanted: string },
+  work: () => void,
+): void {
+  try {
+    work();
+  } catch (error) {
+    if (!(error instanceof FieldFault)) throw error;
+    const remedy = error.path.length === 0 ? `; ${wanted}` : '';
+    const fault = new FieldFault(error.path, `${error.message}${remedy}`);
+    throw new Failure(EXIT.badData, formatFinding(findingOf(input.file, document, fault)));
+  }
+}
+
+/** Prefixes errors with the object's name, if it has one. */
+function addNamed(collected: SnapshotCollector, object: SnapshotObject): boolean {
+  try {
+    return collected.add(object);
+  } catch (error) {
+    const called = displayName(object);
+    if (!(error instanceof FieldFault) || called === undefined) throw error;
+    throw new FieldFault(error.path, `${object.kind} ${called}: ${error.message}`);
+  }
+}
+
+function displayName({ value }: SnapshotObject): string | undefined {
+  const metadata = asRecord(valueAt(asRecord(value), 'metadata'));
+  const namespace = asString(valueAt(metadata, 'namespace'));
+  const name = asString(valueAt(metadata, 'name'));
+  return namespace === undefined || name === undefined ? name : `${namespace}/${name}`;
+}
+
+/** The scheduler reads only a budget's status, which a manifest does not have. */
+function budgetWarnings({ budgetsWithoutStatus: names }: SnapshotCollector): readonly Warning[] {
+  if (names.length === 0) return [];
+  const message = `a PodDisruptionBudget without a status allows no disruption, whatever its spec says (${truncatedList(names)}); take it from the cluster, or add status.disruptionsAllowed`;
+  return [warning('budget-without-status', message)];
+}
+
+/** Pods on nodes that the snapshot does not hold: they count in groups and budgets, and hold nothing of any node. */
+function unknownNodes({ nodes, pods }: SnapshotCollector): readonly Warning[] {
+  const known = new Set(nodes.map(({ name }) => name));
+  const elsewhere = pods.filter(({ nodeName }) => nodeName !== undefined && !known.has(nodeName));
+  if (elsewhere.length === 0) return [];
+  const shown = truncatedList([...new Set(elsewhere.map(({ nodeName }) => nodeName ?? ''))].sort());
+  const count = elsewhere.length === 1 ? '1 pod is' : `${elsewhere.length} pods are`;
+  const message = `${count} on nodes that the snapshot does not hold (${shown}): they count in groups and budgets only`;
+  return [warning('node-not-in-snapshot', message)];
+}
+
+/** Warns of amounts beyond int64, which are capped as the API does (Quantity: cap at max size). */
+function saturatedAmounts(nodes: readonly ClusterNode[], pods: readonly Pod[]): readonly Warning[] {
+  // Replicas share their maps of amounts, so each is checked once.
+  const checked = new Set<Resources>();
+  const isSaturated = (resources: Resources): boolean => {
+    if (!checked.has(resources) && beyondInt64([resources]).length === 0) checked.add(resources);
+    return !checked.has(resources);
+  };
+  const mayBeSaturated = ({ podLevel, overhead, containers }: Pod): boolean =>
+    podLevel !== undefined ||
+    isSaturated(overhead) ||
+    containers.some(({ requests, limits }) => isSaturated(requests) || isSaturated(limits));
+  const found = [
+    ...nodes.flatMap(({ name, allocatable = NOTHING }) =>
+      beyondInt64([allocatable]).map((resource) => `${resource} of node ${name}`),
+    ),
+    ...pods
+      .filter(mayBeSaturated)
+      .flatMap((pod) => beyondInt64(amountsOf(pod)).map((resource) => `${resource} of pod ${podName(pod)}`)),
+  ];
+  if (found.length === 0) return [];
+  const message = `amounts beyond 64 bits are capped: ${truncatedList(found)}`;
+  return [warning('amount-saturated', message)];
+}
+
+const NOTHING: Resources = new Map();
+
+function amountsOf({ containers, overhead, podLevel }: Pod): readonly Resources[] {
+  const own = podLevel === undefined ? [] : [podLevel.requests, podLevel.limits];
+  return [...containers.flatMap(({ requests, limits }) => [requests, limits]), overhead, ...own];
+}
+
+/** The distinct resources whose amount overflows int64; cpu is counted in millicores, as in the scheduler. */
+function beyondInt64(amounts: readonly Resources[]): readonly string[] {
+  const names = new Set<string>();
+  for (const resources of amounts) {
+    for (const [resource, { unscaled, exponent }] of resources) {
+      const scale = resource === 'cpu' ? exponent + 3 : exponent;
+      const isSurelySmall = unscaled <= SURELY_SMALL && scale <= 3;
+      if (!isSurelySmall && scaledUp(unscaled, scale) > INT64_MAX) names.add(resource);
+    }
+  }
+  return [...names];
+}
+
+const INT64_MAX = (1n << 63n) - 1n;
+/** A thousand times this is still far from the end of int64. */
+const SURELY_SMALL = 1n << 52n;

@@ -1,0 +1,53 @@
+import { admitPriority } from '../../../decide/pods/priority.ts';
+import { EXIT, Failure } from '../../../exit.ts';
+import type { PriorityClass, SchedulingPod } from '../../../model/cluster.ts';
+import {
+  isFromCluster,
+  ManifestCheck,
+  mistakeText,
+  type PlacedObject,
+} from '../../../observe/manifests/manifest-check.ts';
+import { templatePod } from '../../../observe/pods/workloads.ts';
+
+/**
+ * Remembers which pods of a snapshot the API would reject. That ends a command only if it asks about such a pod, whereas
+ * every answer may rest on a class, a budget or a claim.
+ */
+export class RefusedPods {
+  readonly manifests = new ManifestCheck();
+  readonly #refusals = new Map<SchedulingPod, string>();
+  /** Manifests whose priority or preemption policy has to agree with a class, which may come later. */
+  readonly #withPriority = new Map<SchedulingPod, PlacedObject>();
+
+  /** `pod` is the one that the object is or makes. Throws Failure 65 for an invalid object without one. */
+  check(placed: PlacedObject, pod: SchedulingPod | undefined): void {
+    const refusal = this.manifests.check(placed);
+    if (refusal !== undefined) {
+      if (pod === undefined) throw new Failure(EXIT.badData, refusal);
+      this.#refusals.set(pod, refusal);
+    } else if (pod !== undefined && statesPriority(pod) && !isFromCluster(placed.object)) {
+      this.#withPriority.set(pod, placed);
+    }
+  }
+
+  /** The pod with its `refusal`, if it has one. Without `classes`, a stated priority stands in for them. */
+  marked(pod: SchedulingPod, classes: readonly PriorityClass[]): SchedulingPod {
+    const refusal = this.#refusals.get(pod) ?? this.#priorityRefusal(pod, classes);
+    return refusal === undefined ? pod : { ...pod, refusal };
+  }
+
+  #priorityRefusal(pod: SchedulingPod, classes: readonly PriorityClass[]): string | undefined {
+    const placed = this.#withPriority.get(pod);
+    if (placed === undefined || classes.length === 0) return undefined;
+    const admitted = admitPriority(pod, classes);
+    if (admitted.ok) return undefined;
+    const { path } = templatePod(placed.object) ?? placed.object;
+    const field = pod.priority === undefined ? 'preemptionPolicy' : 'priority';
+    const message = `${admitted.message}; state only a priorityClassName, and add that class`;
+    return mistakeText(placed, { path: [...path, 'spec', field], message });
+  }
+}
+
+function statesPriority({ uid, nodeName, priority, preemptionPolicy }: SchedulingPod): boolean {
+  return uid === undefined && nodeName === undefined && (priority ?? preemptionPolicy) !== undefined;
+}

@@ -1,0 +1,122 @@
+import { formatFinding, type TextFile } from '../../../../config/finding.ts';
+import { defined } from '../../../../config/text/defined.ts';
+import {
+  type KeyPath,
+  parseJson,
+  readObjectDocuments,
+  type StructuredDocument,
+} from '../../../../config/text/document.ts';
+import { splitJsonList } from '../../../../config/text/json-list.ts';
+import type { PlainValue } from '../../../../config/text/plain-value.ts';
+import { withoutPositions } from '../../../../config/text/position.ts';
+import { EXIT, Failure } from '../../../exit.ts';
+import { FieldFault, Fields } from '../../../observe/files/fields.ts';
+import type { ListFile } from '../../../observe/files/list-file.ts';
+
+/** A document, and its items where they are read one by one. */
+export interface SnapshotDocument {
+  readonly document: StructuredDocument;
+  readonly items?: Iterable<PlainValue>;
+}
+
+/** An item of a split list is not JSON, so the file has to be parsed as a whole. */
+export class InvalidListItem extends Error {}
+
+/** From this size on, a JSON List is parsed item by item. */
+const LARGE_TEXT = 1024 * 1024;
+
+/**
+ * The documents of a file; large JSON Lists are parsed item by item. Positions are computed only for errors, since that
+ * takes as long as parsing. Throws Failure 65 for text that is neither JSON nor YAML; iterating over items throws
+ * InvalidListItem.
+ */
+export function snapshotDocuments(input: ListFile, how: 'by-pieces' | 'whole'): readonly SnapshotDocument[] {
+  if (input.items !== undefined) {
+    return [{ document: withoutPositions(parseJson(input.text) ?? null), items: input.items }];
+  }
+  let placed: StructuredDocument | undefined;
+  const positionOf: StructuredDocument['positionOf'] = (path) => {
+    placed ??= documentsOf(input)[0];
+    return placed?.positionOf(path);
+  };
+  const list = how === 'whole' || input.text.length < LARGE_TEXT ? undefined : splitJsonList(input.text);
+  if (list !== undefined) {
+    return [
+      { document: { value: list.frame, duplicates: [], positionOf }, items: parsedItems(list.items, input) },
+    ];
+  }
+  const value = /^\s*[[{]/.test(input.text) ? parseJson(input.text) : undefined;
+  return value === undefined
+    ? documentsOf(input).map((document) => ({ document }))
+    : [{ document: { value, duplicates: [], positionOf } }];
+}
+
+function* parsedItems(texts: Iterable<string>, whole: TextFile): Generator<PlainValue> {
+  let parsed = 0;
+  for (const text of texts) {
+    const value = parseJson(text);
+    if (value === undefined) throw new InvalidListItem();
+    yield value;
+    parsed += text.length;
+    whole.onProgress?.(parsed / whole.text.length);
+  }
+}
+
+function documentsOf(input: TextFile): readonly StructuredDocument[] {
+  const reading = readObjectDocuments(input);
+  if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
+  return reading.documents;
+}
+
+/** One Kubernetes object of a snapshot. */
+export interface SnapshotObject {
+  readonly kind: string;
+  /** Items of a typed list may omit it. */
+  readonly apiVersion?: string;
+  readonly value: PlainValue;
+  /** Below the document: empty for a document that is the object. */
+  readonly path: KeyPath;
+}
+
+/** How to get a snapshot: the hint in every error here. */
+export const SNAPSHOT_HINT =
+  'a snapshot is what this prints: kubectl get nodes,pods,pdb,priorityclasses -A -o json';
+
+/**
+ * The objects of one document: itself, or the items of a List or typed list (PodList), where `kind` is optional. An empty
+ * document has none. `wanted` is the hint for errors; `items` are the list's items if they are streamed. Throws FieldFault,
+ * also during iteration, for anything that is not a Kubernetes object.
+ */
+export function* snapshotObjects(
+  value: PlainValue,
+  items?: Iterable<PlainValue>,
+  wanted = SNAPSHOT_HINT,
+): Generator<SnapshotObject> {
+  if (value === null) return;
+  const root = new Fields(value);
+  const kind = kindOf(root, undefined, wanted);
+  const [, itemKind] = /^(.*)List$/.exec(kind) ?? [];
+  if (itemKind === undefined || !root.has('items')) {
+    yield objectOf(value, [], kind);
+    return;
+  }
+  let at = 0;
+  for (const item of items ?? root.items('items')) {
+    const path = ['items', at];
+    yield objectOf(item, path, kindOf(new Fields(item, path), itemKind, wanted));
+    at += 1;
+  }
+}
+
+function objectOf(value: PlainValue, path: KeyPath, kind: string): SnapshotObject {
+  const apiVersion = new Fields(value, path).text('apiVersion');
+  return { kind, ...defined({ apiVersion }), value, path };
+}
+
+function kindOf(object: Fields, fallback: string | undefined, wanted: string): string {
+  const kind = object.text('kind') ?? (fallback === '' ? undefined : fallback);
+  if (kind === undefined) {
+    throw new FieldFault([...object.path, 'kind'], `the object has no kind; ${wanted}`);
+  }
+  return kind;
+}

@@ -1,0 +1,100 @@
+import { priorityOf } from '../../../../decide/pods/priority.ts';
+import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+import { Loads, resourcesOf, scoredRequest } from './load.ts';
+import { type OccupiedNode, occupiedNodes } from './node-fit.ts';
+import { NodeResources } from './node-resources.ts';
+
+/** The scheduler's view of a cluster. It is immutable: binding a pod gives a new one that shares the unchanged nodes. */
+export interface Cluster {
+  readonly snapshot: ClusterSnapshot;
+  /** By name, and in the order of names. */
+  readonly nodes: ReadonlyMap<string, OccupiedNode>;
+  /** The pods that are pending in the snapshot and have been bound since, in that order. */
+  readonly assumed: readonly SchedulingPod[];
+  /** Covers cpu, memory and whatever else a pending pod requests. */
+  readonly usage: NodeUsage;
+  /** Cpu and memory with the defaults that scoring assumes for containers without a request. */
+  readonly scoredUsage: NodeUsage;
+}
+
+/** The cluster as the scheduler of this name sees it; by default, default-scheduler. */
+export function clusterOf(snapshot: ClusterSnapshot, schedulerName?: string): Cluster {
+  const requested = resourcesOf(snapshot.pods.filter(({ nodeName }) => nodeName === undefined));
+  return {
+    snapshot,
+    nodes: new Map(occupiedNodes(snapshot, schedulerName).map((one) => [one.node.name, one])),
+    assumed: [],
+    usage: new NodeUsage(new Loads([...new Set(['cpu', 'memory', ...requested])].sort())),
+    scoredUsage: new NodeUsage(new Loads(['cpu', 'memory'], scoredRequest)),
+  };
+}
+
+/** The cluster after a pending pod is bound to a node. */
+export function withPodBound(cluster: Cluster, pod: SchedulingPod, nodeName: string): Cluster {
+  const bound = { ...pod, nodeName };
+  const changed = withNodes(withNomination(cluster, pod, undefined), [nodeName], ({ pods }) => ({
+    pods: [...pods, bound],
+  }));
+  return { ...changed, assumed: [...cluster.assumed, bound] };
+}
+
+/** The cluster with a pod's nomination moved to a node, or cleared. */
+export function withNomination(cluster: Cluster, pod: SchedulingPod, nodeName: string | undefined): Cluster {
+  const cleared = withNodes(cluster, [pod.nominatedNodeName], ({ nominated }) => ({
+    nominated: nominated.filter((one) => one !== pod),
+  }));
+  return withNodes(cleared, [nodeName], ({ nominated }) => ({ nominated: [...nominated, pod] }));
+}
+
+/** The cluster right after a pod has preempted: its victims terminate, and pods of lower priority lose their nomination there. */
+export function withPreemption(
+  cluster: Cluster,
+  pod: SchedulingPod,
+  nodeName: string,
+  victims: readonly SchedulingPod[],
+): Cluster {
+  const marked = withNodes(
+    cluster,
+    victims.map((victim) => victim.nodeName),
+    ({ pods }) => ({
+      pods: pods.map((one) =>
+        victims.includes(one) ? { ...one, terminating: true, isPreemptedByScheduler: true } : one,
+      ),
+    }),
+  );
+  return withNodes(withNomination(marked, pod, nodeName), [nodeName], ({ nominated }) => ({
+    nominated: nominated.filter((one) => priorityOf(one) >= priorityOf(pod)),
+  }));
+}
+
+function withNodes(
+  cluster: Cluster,
+  names: readonly (string | undefined)[],
+  change: (occupied: OccupiedNode) => Partial<OccupiedNode>,
+): Cluster {
+  const affected = [...new Set(names)].flatMap((name) => cluster.nodes.get(name ?? '') ?? []);
+  if (affected.length === 0) return cluster;
+  const nodes = new Map(cluster.nodes);
+  for (const occupied of affected) nodes.set(occupied.node.name, { ...occupied, ...change(occupied) });
+  return { ...cluster, nodes };
+}
+
+/** Sums up the pods of each node once. */
+export class NodeUsage {
+  readonly loads: Loads;
+  readonly #known = new WeakMap<OccupiedNode, NodeResources>();
+
+  constructor(loads: Loads) {
+    this.loads = loads;
+  }
+
+  /** Without nominated pods. The result is shared: clone it before changing it. */
+  of(occupied: OccupiedNode): NodeResources {
+    const known = this.#known.get(occupied);
+    if (known !== undefined) return known;
+    const resources = new NodeResources(occupied.node.allocatable ?? new Map(), this.loads.names);
+    for (const pod of occupied.pods) resources.add(this.loads.of(pod));
+    this.#known.set(occupied, resources);
+    return resources;
+  }
+}

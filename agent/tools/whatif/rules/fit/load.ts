@@ -1,0 +1,256 @@
+import { type Warning, warning } from '../../../../../cgroup/warning.ts';
+import {
+  addQuantities,
+  isPositive,
+  maxQuantity,
+  type Quantity,
+  quantityToInteger,
+  quantityToMilli,
+  subtractQuantities,
+  ZERO,
+} from '../../../../../config/numbers/quantity.ts';
+import { isFinished } from '../../../../decide/pods/pod.ts';
+import { aggregateResource, podRequest, withClaimed } from '../../../../decide/pods/resources.ts';
+import type { SchedulingPod } from '../../../../model/cluster.ts';
+import type { Container, ContainerType, HostPort, Pod, Resources } from '../../../../model/pod.ts';
+import { podList } from './filter.ts';
+
+/** The resources that the incoming pods request; no others affect the result. Amounts are indexed in this order. */
+export type ResourceNames = readonly string[];
+
+/**
+ * What a pod occupies on a node besides one pod slot: resources (millicores for cpu, otherwise whole units) and host
+ * ports.
+ */
+export interface Load {
+  readonly amounts: readonly bigint[];
+  readonly hostPorts: readonly HostPort[];
+}
+
+/** The resources with a positive request in any of the pods, sorted by name. */
+export function resourcesOf(pods: readonly Pod[]): ResourceNames {
+  const names = new Set<string>();
+  for (const pod of pods) {
+    for (const name of namedBy(pod)) {
+      if (isPositive(podRequest(pod, name))) names.add(name);
+    }
+  }
+  return [...names].sort();
+}
+
+/** The loads of pods whose containers begin with the same requests. The reader gives equal requests one identity. */
+interface LoadTrie {
+  load?: Load;
+  readonly next: Map<Resources | ContainerType, LoadTrie>;
+}
+
+/** Computes loads, and caches them: once for all replicas, or once per pod where more than its containers' specs counts. */
+export class Loads {
+  readonly names: ResourceNames;
+  readonly #requestOf: typeof reservedRequest;
+  readonly #known = new Map<SchedulingPod, Load>();
+  readonly #shared: LoadTrie = { next: new Map() };
+
+  constructor(names: ResourceNames, requestOf = reservedRequest) {
+    this.names = names;
+    this.#requestOf = requestOf;
+  }
+
+  of(pod: SchedulingPod): Load {
+    const known = this.#known.get(pod);
+    if (known !== undefined) return known;
+    const isPlain =
+      pod.hostPorts === undefined &&
+      pod.podLevel === undefined &&
+      pod.claimed === undefined &&
+      pod.overhead.size === 0 &&
+      isAsSpecified(pod);
+    const load = isPlain ? this.#sharedLoad(pod) : this.#compute(pod);
+    this.#known.set(pod, load);
+    return load;
+  }
+
+  #sharedLoad(pod: SchedulingPod): Load {
+    let trie = this.#shared;
+    for (const { type, requests } of pod.containers) trie = branch(branch(trie, type), requests);
+    trie.load ??= this.#compute(pod);
+    return trie.load;
+  }
+
+  /** Rounded up once for the whole pod (scheduler: PodRequests, Resource.Add). */
+  #compute(pod: SchedulingPod): Load {
+    return {
+      amounts: this.names.map((name) => toAmount(name, this.#requestOf(pod, name))),
+      hostPorts: pod.hostPorts ?? NO_PORTS,
+    };
+  }
+}
+
+function branch({ next }: LoadTrie, key: Resources | ContainerType): LoadTrie {
+  const known = next.get(key);
+  if (known !== undefined) return known;
+  const added: LoadTrie = { next: new Map() };
+  next.set(key, added);
+  return added;
+}
+
+const NO_PORTS: readonly HostPort[] = [];
+
+/** A node's allocatable amounts; a resource that it does not list counts as 0. */
+export function amountsOf(resources: Resources, names: ResourceNames): readonly bigint[] {
+  return names.map((name) => toAmount(name, resources.get(name) ?? ZERO));
+}
+
+/** Millicores for cpu, otherwise whole units, rounded up. */
+export function toAmount(name: string, quantity: Quantity): bigint {
+  return name === 'cpu' ? quantityToMilli(quantity) : quantityToInteger(quantity);
+}
+
+function namedBy(pod: Pod): readonly string[] {
+  const containers = pod.containers.filter(({ type }) => type !== 'ephemeral');
+  const stated = [...containers, ...[pod.podLevel, pod.claimed].filter((part) => part !== undefined)];
+  return [...stated.flatMap(({ requests }) => [...requests.keys()]), ...pod.overhead.keys()];
+}
+
+/** The two status views of in-place resize (KEP-1287): requests allocated by the kubelet, or actuated in the runtime. */
+type StatusView = 'allocatedRequests' | 'actualRequests';
+
+type ResizablePod = Pod & Pick<SchedulingPod, 'containersWithEmptyStatus'>;
+
+/**
+ * A pod's request as the scheduler counts it: for each container the maximum of spec, allocated and actuated requests,
+ * then their sum (upstream: PodRequests with UseStatusResources). `ifUnset` stands in for a container without a request.
+ */
+export function reservedRequest(pod: ResizablePod, resource: string, ifUnset?: Quantity): Quantity {
+  const usesStatus = pod.nodeName !== undefined && !isAsSpecified(pod);
+  if (!usesStatus && ifUnset === undefined) return podRequest(pod, resource);
+  if (usesStatus && isSizedAsWhole(pod, resource)) return largestTotal(pod, resource);
+  const containers = pod.containers.map((container): Container => {
+    const views = usesStatus ? viewsOf(container, pod) : [container.requests];
+    const amounts = views.flatMap((view) => view?.get(resource) ?? []);
+    const held = amounts.length === 0 ? (ifUnset ?? ZERO) : amounts.reduce(maxQuantity);
+    return { ...container, requests: new Map([[resource, held]]) };
+  });
+  return podRequest({ ...pod, containers }, resource);
+}
+
+/** A status without `resources` does not count, and beside one with them the spec of an infeasible resize does not. */
+function viewsOf(
+  { name, type, requests, allocatedRequests, actualRequests }: Container,
+  pod: ResizablePod,
+): readonly (Resources | undefined)[] {
+  const hasStatus = actualRequests !== undefined || pod.containersWithEmptyStatus?.includes(name) === true;
+  if (type === 'init' || !hasStatus) return [requests];
+  return [pod.isResizeInfeasible === true ? undefined : requests, allocatedRequests, actualRequests];
+}
+
+/** Whether the request is a pod-level one, or only the pod's own status reports it. */
+function isSizedAsWhole({ podLevel, actualRequests, containers }: Pod, resource: string): boolean {
+  return (
+    podLevel?.requests.has(resource) === true ||
+    (actualRequests?.has(resource) === true && containers.every((one) => one.actualRequests === undefined))
+  );
+}
+
+/** What scoring assumes of a container without a request, so that such pods do not pile up on one node. */
+const SCORING_DEFAULTS: Resources = new Map([
+  ['cpu', { unscaled: 100n, exponent: -3, format: 'DecimalSI' }],
+  ['memory', { unscaled: 200n << 20n, exponent: 0, format: 'BinarySI' }],
+]);
+
+/** A pod's request as scoring counts it (scheduler: NonZeroRequested). */
+export function scoredRequest(pod: ResizablePod, resource: string): Quantity {
+  return reservedRequest(pod, resource, SCORING_DEFAULTS.get(resource));
+}
+
+/** Warns of the pods that the scheduler of 1.37 counts differently, since it compares totals instead of containers. */
+export function resizeWarnings(pods: readonly SchedulingPod[]): readonly Warning[] {
+  const differs = (pod: SchedulingPod): boolean =>
+    ['cpu', 'memory'].some(
+      (name) => toAmount(name, reservedRequest(pod, name)) !== toAmount(name, largestTotal(pod, name)),
+    );
+  const affected = pods.filter(
+    (pod) => pod.nodeName !== undefined && !isFinished(pod) && !containersAsSpecified(pod) && differs(pod),
+  );
+  if (affected.length === 0) return [];
+  const message = `the resize of ${podList(affected)} is counted container by container; a scheduler of 1.37 compares a pod's totals, and arrives at another amount`;
+  return [warning('resize-counted-per-container', message)];
+}
+
+/** The maximum of a pod's specified, allocated and actuated totals, ignoring the spec of an infeasible resize. */
+function largestTotal(pod: Pod, resource: string): Quantity {
+  const actual = requestIn('actualRequests', pod, resource, notInfeasible);
+  const allocated = requestIn('allocatedRequests', pod, resource, notInfeasible);
+  const inStatus = maxQuantity(actual, allocated);
+  return pod.isResizeInfeasible === true ? inStatus : maxQuantity(podRequest(pod, resource), inStatus);
+}
+
+/**
+ * A pod's request as its kubelet counts it: the maximum of allocated and actuated requests. The kubelet replaces the spec
+ * with the allocation first (kubelet: UpdatePodFromAllocation).
+ */
+export function reservedAtKubelet(pod: Pod, resource: string): Quantity {
+  if (isAsSpecified(pod)) return podRequest(pod, resource);
+  return maxQuantity(
+    allocatedRequest(pod, resource),
+    requestIn('actualRequests', pod, resource, asSpecified),
+  );
+}
+
+/** The request that a pod is admitted with: the kubelet's allocation, otherwise the spec. */
+export function allocatedRequest(pod: Pod, resource: string): Quantity {
+  return isAsSpecified(pod)
+    ? podRequest(pod, resource)
+    : requestIn('allocatedRequests', pod, resource, asSpecified);
+}
+
+/** The requests to use for a container whose status reports none. */
+type Fallback = (pod: Pod, specified: Resources) => Resources;
+
+const asSpecified: Fallback = (_, specified) => specified;
+const notInfeasible: Fallback = (pod, specified) => (pod.isResizeInfeasible === true ? NOTHING : specified);
+
+/** Includes overhead, which pod-level status requests already contain. Only that status overrides pod-level requests. */
+function requestIn(view: StatusView, pod: Pod, resource: string, fallback: Fallback): Quantity {
+  const overhead = pod.overhead.get(resource) ?? ZERO;
+  const own = pod[view]?.get(resource);
+  if (own !== undefined) {
+    const rest = subtractQuantities(own, overhead);
+    return addQuantities(isPositive(rest) ? rest : ZERO, overhead);
+  }
+  const stated = pod.podLevel?.requests.get(resource);
+  const request = stated ?? aggregateOf(view, pod, resource, fallback);
+  return addQuantities(request, overhead);
+}
+
+function aggregateOf(view: StatusView, pod: Pod, resource: string, fallback: Fallback): Quantity {
+  const containers = pod.containers.map(
+    (container): Container => ({
+      ...container,
+      requests: inView(view, container) ?? fallback(pod, container.requests),
+    }),
+  );
+  return withClaimed(aggregateResource(containers, 'requests', resource), pod, 'requests', resource);
+}
+
+/** Falls back to the allocation until the requests are actuated. */
+function inView(view: StatusView, container: Container): Resources | undefined {
+  return container[view] ?? container.allocatedRequests;
+}
+
+const NOTHING: Resources = new Map();
+
+/** Fast path for nearly all pods: the status agrees with the spec. */
+function isAsSpecified(pod: Pod): boolean {
+  return (
+    pod.allocatedRequests === undefined && pod.actualRequests === undefined && containersAsSpecified(pod)
+  );
+}
+
+function containersAsSpecified(pod: Pod): boolean {
+  if (pod.isResizeInfeasible === true) return false;
+  return pod.containers.every(
+    ({ requests, allocatedRequests = requests, actualRequests = requests }) =>
+      allocatedRequests === requests && actualRequests === requests,
+  );
+}

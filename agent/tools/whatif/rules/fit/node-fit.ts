@@ -1,0 +1,107 @@
+import { type Warning, warning } from '../../../../../cgroup/warning.ts';
+import { isFinished } from '../../../../decide/pods/pod.ts';
+import { taintText } from '../../../../decide/taints/taint.ts';
+import { taintMatch, tolerates } from '../../../../decide/taints/tolerations.ts';
+import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+import type { Taint } from '../../../../model/node.ts';
+import { groupedBy } from '../../../../text/grouped-by.ts';
+import { byText } from '../../../../text/ordered-by.ts';
+import { truncatedList } from '../../../../text/sentences.ts';
+import { type FilterFailure, unresolvable } from './filter.ts';
+import { hasLabels, matchesNodeTerms } from './selectors.ts';
+
+/** The filter failures that do not depend on the other pods on the node. */
+export function nodeFailures(pod: SchedulingPod, node: ClusterNode): readonly FilterFailure[] {
+  const failures = untoleratedTaints(pod, node).map((taint) =>
+    unresolvable('taint', () => `its taint ${taintText(taint)} is not tolerated${nearMissText(pod, taint)}`),
+  );
+  if (!hasLabels(node.labels, pod.nodeSelector)) {
+    failures.push(unresolvable('node-selector', () => 'its labels do not match the node selector'));
+  }
+  if (!matchesRequiredTerms(pod, node)) {
+    failures.push(unresolvable('node-affinity', () => 'it does not match the required node affinity'));
+  }
+  return failures;
+}
+
+function nearMissText({ tolerations }: SchedulingPod, taint: Taint): string {
+  const { toleration, differs } = taintMatch(tolerations, taint);
+  return toleration === null ? '' : ` (the closest toleration differs in ${differs.join(' and ')})`;
+}
+
+/** Whether a node matches both the pod's node selector and its required node affinity. */
+export function matchesNodeAffinity(pod: SchedulingPod, node: ClusterNode): boolean {
+  return hasLabels(node.labels, pod.nodeSelector) && matchesRequiredTerms(pod, node);
+}
+
+function matchesRequiredTerms({ requiredNodeTerms }: SchedulingPod, node: ClusterNode): boolean {
+  return requiredNodeTerms === undefined || matchesNodeTerms(requiredNodeTerms, node);
+}
+
+/** The taints that keep a pod from being scheduled, in the node's order (scheduler: TaintToleration). */
+export function untoleratedTaints(pod: SchedulingPod, { taints }: ClusterNode): readonly Taint[] {
+  return taints.filter(
+    (taint) =>
+      (taint.effect === 'NoSchedule' || taint.effect === 'NoExecute') &&
+      !pod.tolerations.some((toleration) => tolerates(toleration, taint)),
+  );
+}
+
+/** Whether a pod waits in the queue of a scheduler; undefined names the default one. */
+export function isQueued(pod: SchedulingPod, schedulerName: string | undefined): boolean {
+  return (
+    pod.nodeName === undefined &&
+    !isFinished(pod) &&
+    pod.schedulerName === schedulerName &&
+    pod.schedulingGates === undefined
+  );
+}
+
+/** A node and its pods. */
+export interface OccupiedNode {
+  readonly node: ClusterNode;
+  /** Scheduled pods that have not finished. Terminating pods still hold their resources. */
+  readonly pods: readonly SchedulingPod[];
+  /** Pods in this scheduler's queue that are nominated to this node. */
+  readonly nominated: readonly SchedulingPod[];
+}
+
+/** The nodes of a snapshot, sorted by name, with their pods. Pods on unknown nodes are dropped. */
+export function occupiedNodes(
+  { nodes, pods }: ClusterSnapshot,
+  schedulerName?: string,
+): readonly OccupiedNode[] {
+  const active = pods.filter((pod) => !isFinished(pod));
+  const placed = groupedBy(active, ({ nodeName }) => nodeName);
+  const nominated = groupedBy(active, (pod) =>
+    isQueued(pod, schedulerName) ? pod.nominatedNodeName : undefined,
+  );
+  return nodes.toSorted(byText(({ name }) => name)).map((node) => ({
+    node,
+    pods: placed.get(node.name) ?? [],
+    nominated: nominated.get(node.name) ?? [],
+  }));
+}
+
+/** `allocatable` is absent if the node does not report it. */
+type NodeAllocatable = Pick<ClusterNode, 'name' | 'allocatable'>;
+
+/** Warns about missing node status and names the assumption made instead. */
+export function nodeWarnings(nodes: readonly NodeAllocatable[]): readonly Warning[] {
+  const unspecified = nodes.filter(({ allocatable }) => allocatable === undefined);
+  const uncounted = nodes.filter(({ allocatable }) => allocatable?.has('pods') === false);
+  return [
+    ...about(
+      unspecified,
+      'allocatable-unknown',
+      'neither status.allocatable nor status.capacity is set, so no pod is assumed to fit',
+    ),
+    ...about(uncounted, 'pods-not-limited', 'no pod limit is set, so any number of pods is assumed to fit'),
+  ];
+}
+
+function about(nodes: readonly NodeAllocatable[], code: string, what: string): readonly Warning[] {
+  if (nodes.length === 0) return [];
+  const names = nodes.map(({ name }) => name).sort();
+  return [warning(code, `${names.length === 1 ? 'node' : 'nodes'} ${truncatedList(names)}: ${what}`)];
+}

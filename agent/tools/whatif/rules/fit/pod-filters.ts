@@ -1,0 +1,111 @@
+import { priorityOf } from '../../../../decide/pods/priority.ts';
+import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
+import type { Cluster } from './cluster.ts';
+import { deviceFilters } from './devices.ts';
+import { Caveats, type Filter, type FilterFailure, type Obstacle } from './filter.ts';
+import { nodeFailures } from './node-fit.ts';
+import { PodAffinityFilter } from './pod-affinity.ts';
+import { ResourceFilter } from './resource-filter.ts';
+import { spreadFilters } from './spread.ts';
+import { volumeFilters } from './volumes.ts';
+
+/**
+ * All of the scheduler's filters for one incoming pod. Pods can be added to and removed from any node without
+ * recomputing anything; the cluster itself does not change.
+ */
+export class PodFilters {
+  readonly caveats = new Caveats();
+  /** In the scheduler's order, since the first failure decides whether preemption is tried. */
+  readonly #filters: readonly Filter[];
+  readonly #resources: ResourceFilter;
+  readonly #nominated = new Map<ClusterNode, readonly SchedulingPod[]>();
+
+  /** `holdsRoom` selects the nominated pods that count: by default all others of the same or a higher priority. */
+  constructor(pod: SchedulingPod, cluster: Cluster, holdsRoom = outranks(pod)) {
+    this.#resources = new ResourceFilter(pod, cluster);
+    this.#filters = [
+      { check: (node) => nodeFailures(pod, node) },
+      this.#resources,
+      ...volumeFilters(pod, cluster, this.caveats),
+      ...spreadFilters(pod, cluster, this.caveats),
+      new PodAffinityFilter(pod, cluster, this.caveats),
+      ...deviceFilters(pod, cluster, this.caveats),
+    ];
+    for (const feature of pod.nodeFeatures ?? []) {
+      this.caveats.unknown(
+        'declared node features',
+        `it needs a node that declares support for ${feature}, which is not modelled`,
+      );
+    }
+    for (const { node, nominated } of cluster.nodes.values()) {
+      if (nominated.some(holdsRoom)) this.#nominated.set(node, nominated.filter(holdsRoom));
+    }
+  }
+
+  add(pod: SchedulingPod, node: ClusterNode): void {
+    for (const filter of this.#filters) filter.update?.(pod, node, 1);
+  }
+
+  remove(pod: SchedulingPod, node: ClusterNode): void {
+    for (const filter of this.#filters) filter.update?.(pod, node, -1);
+  }
+
+  /** The nominated pods that hold room on a node. */
+  nominatedOn(node: ClusterNode): readonly SchedulingPod[] {
+    return this.#nominated.get(node) ?? [];
+  }
+
+  fits(node: ClusterNode): boolean {
+    return this.status(node) === 'fits';
+  }
+
+  /**
+   * A node has to pass both with its nominated pods and without them, since they may never arrive (scheduler:
+   * RunFilterPluginsWithNominatedPods). Preemption is tried only on `unschedulable` nodes.
+   */
+  status(node: ClusterNode): 'fits' | 'unschedulable' | 'unresolvable' {
+    const withNominated = this.#nominated.has(node)
+      ? this.#withNominated(node, () => this.#firstFailure(node))
+      : undefined;
+    const failure = withNominated ?? this.#firstFailure(node);
+    if (failure === undefined) return 'fits';
+    return failure.resolvable ? 'unschedulable' : 'unresolvable';
+  }
+
+  /** Everything that keeps the pod off a node, whereas the scheduler stops at the first. */
+  obstacles(node: ClusterNode): readonly Obstacle[] {
+    const all = (): readonly Obstacle[] =>
+      this.#filters
+        .flatMap((filter) => filter.check(node))
+        .map(({ kind, resolvable, describe }) => ({ kind, resolvable, message: describe() }));
+    const withNominated = this.#withNominated(node, all);
+    return withNominated.length > 0 ? withNominated : all();
+  }
+
+  /** The free amount of each resource that a node has too little of. */
+  shortResources(node: ClusterNode): ReadonlyMap<string, bigint> {
+    return this.#withNominated(node, () => this.#resources.shortResources(node));
+  }
+
+  #firstFailure(node: ClusterNode): FilterFailure | undefined {
+    for (const filter of this.#filters) {
+      const failures = filter.check(node);
+      if (failures.length > 0) return failures[0];
+    }
+    return undefined;
+  }
+
+  #withNominated<T>(node: ClusterNode, work: () => T): T {
+    const nominated = this.nominatedOn(node);
+    const active = this.#filters.filter(({ isSkipped }) => isSkipped !== true);
+    for (const pod of nominated) for (const filter of active) filter.update?.(pod, node, 1);
+    const result = work();
+    for (const pod of nominated) for (const filter of active) filter.update?.(pod, node, -1);
+    return result;
+  }
+}
+
+function outranks(pod: SchedulingPod): (nominated: SchedulingPod) => boolean {
+  return (other) =>
+    priorityOf(other) >= priorityOf(pod) && (other.name !== pod.name || other.namespace !== pod.namespace);
+}

@@ -1,0 +1,189 @@
+import { podWarning, type Warning, warning } from '../../../../../cgroup/warning.ts';
+import { podName } from '../../../../decide/pods/pod.ts';
+import type { ClusterNode, PodDisruptionBudget, SchedulingPod } from '../../../../model/cluster.ts';
+import type {
+  LabelSelector,
+  Labels,
+  NodeSelectorTerm,
+  SelectorRequirement,
+} from '../../../../model/selector.ts';
+
+/**
+ * Whether labels match a selector (apimachinery: LabelSelectorAsSelector). An invalid selector (unknown operator, missing
+ * values) matches nothing.
+ */
+export function matchesLabelSelector(selector: LabelSelector, labels: Labels): boolean {
+  return (
+    hasLabels(labels, selector.matchLabels) &&
+    selector.matchExpressions.every(
+      (requirement) =>
+        labelRequirementFault(requirement) === undefined && matches(requirement, labels.get(requirement.key)),
+    )
+  );
+}
+
+/** Whether all wanted labels are present, as for a pod's nodeSelector. */
+export function hasLabels(labels: Labels, wanted: Labels): boolean {
+  for (const [key, value] of wanted) {
+    if (labels.get(key) !== value) return false;
+  }
+  return true;
+}
+
+/**
+ * Whether a node matches any term of a required node affinity. Empty and invalid terms match no node (component-helpers:
+ * NodeSelector).
+ */
+export function matchesNodeTerms(terms: readonly NodeSelectorTerm[], node: ClusterNode): boolean {
+  return terms.some(
+    ({ matchExpressions, matchFields }) =>
+      matchExpressions.length + matchFields.length > 0 &&
+      matchExpressions.every(
+        (requirement) =>
+          nodeRequirementFault(requirement) === undefined &&
+          matches(requirement, node.labels.get(requirement.key)),
+      ) &&
+      matchFields.every(
+        (requirement) => fieldRequirementFault(requirement) === undefined && matches(requirement, node.name),
+      ),
+  );
+}
+
+/** A selector as kubectl writes it. */
+export function selectorText(selector: LabelSelector | undefined): string {
+  if (selector === undefined) return 'nothing';
+  const parts = [
+    ...[...selector.matchLabels].map(([key, value]) => `${key}=${value}`),
+    ...selector.matchExpressions.map(requirementText),
+  ];
+  return parts.length === 0 ? 'anything' : parts.join(',');
+}
+
+export function nodeTermsText(terms: readonly NodeSelectorTerm[]): string {
+  return terms
+    .map((term) => [...term.matchExpressions, ...term.matchFields].map(requirementText).join(','))
+    .join(' or ');
+}
+
+function requirementText({ key, operator, values }: SelectorRequirement): string {
+  if (operator === 'Exists') return key;
+  return operator === 'DoesNotExist' ? `!${key}` : `${key} ${operator.toLowerCase()} (${values.join(',')})`;
+}
+
+/** `value` is undefined if the label is absent, which matches NotIn and DoesNotExist. */
+function matches({ operator, values }: SelectorRequirement, value: string | undefined): boolean {
+  switch (operator) {
+    case 'In':
+      return value !== undefined && values.includes(value);
+    case 'NotIn':
+      return value === undefined || !values.includes(value);
+    case 'Exists':
+      return value !== undefined;
+    case 'DoesNotExist':
+      return value === undefined;
+    case 'Gt':
+      return compares(value, values, (label, bound) => label > bound);
+    case 'Lt':
+      return compares(value, values, (label, bound) => label < bound);
+    default:
+      return false;
+  }
+}
+
+function compares(
+  value: string | undefined,
+  values: readonly string[],
+  holds: (label: bigint, bound: bigint) => boolean,
+): boolean {
+  const label = integerOf(value);
+  const bound = values.length === 1 ? integerOf(values[0]) : undefined;
+  return label !== undefined && bound !== undefined && holds(label, bound);
+}
+
+/** Why the API would reject a label selector (ValidateLabelSelector), as the end of a sentence; undefined if it is valid. */
+export function labelSelectorFault(selector: LabelSelector | undefined): string | undefined {
+  return firstFault(selector?.matchExpressions ?? [], labelRequirementFault);
+}
+
+/** Why the API would reject the terms of a required node affinity (ValidateNodeSelector); undefined if they are valid. */
+function nodeTermsFault(terms: readonly NodeSelectorTerm[]): string | undefined {
+  if (terms.length === 0) return 'has no terms';
+  return firstFault(
+    terms,
+    ({ matchExpressions, matchFields }) =>
+      firstFault(matchExpressions, nodeRequirementFault) ?? firstFault(matchFields, fieldRequirementFault),
+  );
+}
+
+/** Validates a label selector requirement, which allows no numeric operators. */
+function labelRequirementFault(requirement: SelectorRequirement): string | undefined {
+  return setFault(requirement, 'In, NotIn, Exists and DoesNotExist');
+}
+
+/** Validates a requirement on node labels. */
+function nodeRequirementFault(requirement: SelectorRequirement): string | undefined {
+  const { operator, values } = requirement;
+  if (operator !== 'Gt' && operator !== 'Lt') {
+    return setFault(requirement, 'In, NotIn, Exists, DoesNotExist, Gt and Lt');
+  }
+  return values.length === 1 && integerOf(values[0]) !== undefined
+    ? undefined
+    : `has the operator ${operator} without one whole number`;
+}
+
+/** Validates a requirement on node fields: only metadata.name is supported, with exactly one value. */
+function fieldRequirementFault({ key, operator, values }: SelectorRequirement): string | undefined {
+  if (key !== 'metadata.name')
+    return `asks for the field ${JSON.stringify(key)}; only metadata.name is supported`;
+  return (operator === 'In' || operator === 'NotIn') && values.length === 1
+    ? undefined
+    : 'asks for metadata.name by more than In or NotIn with one value';
+}
+
+/** An int64 as Go reads it in base 10. */
+function integerOf(text: string | undefined): bigint | undefined {
+  if (text === undefined || !/^[+-]?[0-9]{1,40}$/.test(text)) return undefined;
+  const integer = text.startsWith('-') ? -BigInt(text.slice(1)) : BigInt(text.replace('+', ''));
+  return BigInt.asIntN(64, integer) === integer ? integer : undefined;
+}
+
+function setFault({ operator, values }: SelectorRequirement, known: string): string | undefined {
+  switch (operator) {
+    case 'In':
+    case 'NotIn':
+      return values.length > 0 ? undefined : `has the operator ${operator} without values`;
+    case 'Exists':
+    case 'DoesNotExist':
+      return values.length === 0 ? undefined : `has the operator ${operator} with values`;
+    default:
+      return `has the operator ${JSON.stringify(operator)}; there are ${known}`;
+  }
+}
+
+function firstFault<T>(items: readonly T[], faultOf: (item: T) => string | undefined): string | undefined {
+  for (const item of items) {
+    const fault = faultOf(item);
+    if (fault !== undefined) return fault;
+  }
+  return undefined;
+}
+
+/** Warns about an invalid required node affinity, which can occur in a manifest that never went through the API. */
+export function affinityWarnings(pod: SchedulingPod): readonly Warning[] {
+  const { requiredNodeTerms: terms } = pod;
+  const fault = terms && nodeTermsFault(terms);
+  if (fault === undefined) return [];
+  const label = podName(pod);
+  const message = `pod ${label}: its required node affinity ${fault}; the API rejects that, and no node matches ${terms?.length === 0 ? 'it' : 'such a term'} here`;
+  return [podWarning('node-affinity-refused', label, message)];
+}
+
+/** Warns about budgets with an invalid selector: they protect no pod. */
+export function budgetWarnings(budgets: readonly PodDisruptionBudget[]): readonly Warning[] {
+  return budgets.flatMap(({ namespace, name, selector }) => {
+    const fault = labelSelectorFault(selector);
+    if (fault === undefined) return [];
+    const message = `PodDisruptionBudget ${namespace}/${name}: its selector ${fault}; the API rejects that, and it matches no pod here`;
+    return [warning('budget-selector-refused', message)];
+  });
+}

@@ -1,0 +1,199 @@
+import { podName } from '../../../../decide/pods/pod.ts';
+import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
+import type {
+  ClusterStorage,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  StorageClass,
+} from '../../../../model/storage.ts';
+import { memoized } from '../../../../text/grouped-by.ts';
+import { byNumber, byText, orderedBy } from '../../../../text/ordered-by.ts';
+import type { Cluster } from './cluster.ts';
+import type { Caveats } from './filter.ts';
+import { matchesLabelSelector, matchesNodeTerms, nodeTermsText } from './selectors.ts';
+
+export const STORAGE_KINDS_HINT = 'pvc,pv,storageclasses,csinodes';
+
+const SMALLEST_FIRST = orderedBy<PersistentVolume | PersistentVolumeClaim>(
+  byNumber(({ sizeBytes }) => sizeBytes),
+  byText(({ name }) => name),
+);
+
+/** Those of a pod's claims that the snapshot holds, in the order in which volumes are matched to them. */
+export function claimsOf(
+  { namespace, volumeClaims = [] }: SchedulingPod,
+  storage: ClusterStorage,
+): readonly PersistentVolumeClaim[] {
+  return volumeClaims
+    .flatMap((name) => storage.claims.get(`${namespace}/${name}`) ?? [])
+    .sort(SMALLEST_FIRST);
+}
+
+/** Decides whether a node can reach a pod's bound volumes, and find or provision one for each of its other claims. */
+export class VolumeBinder {
+  readonly #storage: ClusterStorage;
+  readonly #claims: readonly PersistentVolumeClaim[];
+  readonly #caveats: Caveats;
+  /** What pods ahead in the queue have bound. */
+  readonly #assumedVolumes = new Map<PersistentVolumeClaim, PersistentVolume>();
+  readonly #assumedNodes = new Map<PersistentVolumeClaim, string>();
+  readonly #candidatesFor = memoized((claim: PersistentVolumeClaim) =>
+    candidateVolumes(claim, this.#storage),
+  );
+
+  constructor(cluster: Cluster, claims: readonly PersistentVolumeClaim[], caveats: Caveats) {
+    this.#storage = cluster.snapshot.storage;
+    this.#claims = claims;
+    this.#caveats = caveats;
+    if (claims.every(({ volumeName }) => volumeName !== undefined)) return;
+    for (const pod of cluster.assumed) {
+      const node = cluster.nodes.get(pod.nodeName ?? '')?.node;
+      if (node !== undefined) for (const claim of claimsOf(pod, this.#storage)) this.#assume(claim, node);
+    }
+  }
+
+  /** One sentence for each claim that cannot be used on the node. */
+  conflicts(node: ClusterNode): readonly string[] {
+    const taken = new Set(this.#assumedVolumes.values());
+    return this.#claims.flatMap((claim) => {
+      const conflict = this.#conflict(claim, node, taken);
+      return conflict === undefined ? [] : `the volume claim ${podName(claim)} ${conflict}`;
+    });
+  }
+
+  #assume(claim: PersistentVolumeClaim, node: ClusterNode): void {
+    if (claim.volumeName !== undefined || this.#assumedVolumes.has(claim)) return;
+    const volume = this.#freeVolume(claim, node, new Set(this.#assumedVolumes.values()));
+    if (volume === undefined) this.#assumedNodes.set(claim, node.name);
+    else this.#assumedVolumes.set(claim, volume);
+  }
+
+  #conflict(
+    claim: PersistentVolumeClaim,
+    node: ClusterNode,
+    taken: Set<PersistentVolume>,
+  ): string | undefined {
+    if (claim.terminating) return 'is being deleted';
+    if (claim.phase === 'Lost') return 'has lost its volume';
+    if (claim.volumeName !== undefined && claim.phase === 'Pending')
+      return `is not bound to ${claim.volumeName} yet`;
+    const volumeName = claim.volumeName ?? this.#assumedVolumes.get(claim)?.name;
+    if (volumeName === undefined) return this.#unboundConflict(claim, node, taken);
+    const volume = this.#storage.volumes.get(volumeName);
+    if (volume !== undefined) return boundConflict(volume, node);
+    this.#caveats.missing('volumes', `PersistentVolume ${volumeName}`, STORAGE_KINDS_HINT);
+    return undefined;
+  }
+
+  #unboundConflict(
+    claim: PersistentVolumeClaim,
+    node: ClusterNode,
+    taken: Set<PersistentVolume>,
+  ): string | undefined {
+    if (claim.storageClassName === undefined) return 'is not bound yet, and names no StorageClass';
+    const storageClass = this.#storage.classes.get(claim.storageClassName);
+    if (storageClass === undefined) {
+      this.#caveats.missing('volumes', `StorageClass ${claim.storageClassName}`, STORAGE_KINDS_HINT);
+      return undefined;
+    }
+    if (!storageClass.waitsForConsumer)
+      return 'is not bound yet, and its StorageClass binds before scheduling';
+    const selectedNode = claim.selectedNode ?? this.#assumedNodes.get(claim);
+    if (selectedNode !== undefined && selectedNode !== node.name)
+      return `is being provisioned for ${selectedNode}`;
+    const volume = selectedNode === undefined ? this.#freeVolume(claim, node, taken) : undefined;
+    if (volume === undefined) return this.#provisioningConflict(claim, storageClass, node);
+    taken.add(volume);
+    this.#caveats.assumptions.add(NOT_SCORED);
+    return undefined;
+  }
+
+  #freeVolume(
+    claim: PersistentVolumeClaim,
+    node: ClusterNode,
+    taken: ReadonlySet<PersistentVolume>,
+  ): PersistentVolume | undefined {
+    return this.#candidatesFor(claim).find((volume) => !taken.has(volume) && isReachable(volume, node));
+  }
+
+  #provisioningConflict(
+    claim: PersistentVolumeClaim,
+    { name, provisioner, nodeTerms }: StorageClass,
+    node: ClusterNode,
+  ): string | undefined {
+    if (provisioner === undefined)
+      return `finds no available volume here, and StorageClass ${name} provisions none`;
+    if (nodeTerms !== undefined && !matchesNodeTerms(nodeTerms, node))
+      return `can only be provisioned in ${nodeTermsText(nodeTerms)}`;
+    const { csiDrivers, capacities } = this.#storage;
+    if (csiDrivers.size === 0)
+      this.#caveats.assumptions.add(
+        'there is storage capacity everywhere, since the snapshot holds no CSIDriver',
+      );
+    if (csiDrivers.get(provisioner)?.reportsCapacity !== true) return undefined;
+    if (capacities.length === 0) {
+      this.#caveats.missing('volumes', 'CSIStorageCapacity', 'csistoragecapacities');
+      return undefined;
+    }
+    this.#caveats.assumptions.add(NOT_SCORED);
+    const hasCapacity = capacities.some(
+      ({ storageClassName, maxVolumeBytes, nodeSelector }) =>
+        storageClassName === name &&
+        maxVolumeBytes !== undefined &&
+        maxVolumeBytes >= claim.sizeBytes &&
+        nodeSelector !== undefined &&
+        matchesLabelSelector(nodeSelector, node.labels),
+    );
+    return hasCapacity ? undefined : `needs more than StorageClass ${name} has free here`;
+  }
+}
+
+const NOT_SCORED =
+  'free storage does not affect the score of a node (from 1.37 it does: StorageCapacityScoring)';
+
+/** The volumes that a claim could bind, smallest first. One that is reserved for it excludes all others. */
+function candidateVolumes(
+  claim: PersistentVolumeClaim,
+  { volumes }: ClusterStorage,
+): readonly PersistentVolume[] {
+  const suitable = [...volumes.values()].filter(
+    (volume) =>
+      !volume.terminating &&
+      volume.storageClassName === claim.storageClassName &&
+      volume.attributesClassName === claim.attributesClassName &&
+      volume.volumeMode === claim.volumeMode &&
+      volume.sizeBytes >= claim.sizeBytes,
+  );
+  const reserved = suitable.filter((volume) => volume.claim === podName(claim));
+  if (reserved.length > 0) return reserved;
+  return suitable
+    .filter(
+      (volume) =>
+        volume.claim === undefined &&
+        (volume.phase ?? 'Available') === 'Available' &&
+        (claim.selector === undefined || matchesLabelSelector(claim.selector, volume.labels)) &&
+        claim.accessModes.every((mode) => volume.accessModes.includes(mode)),
+    )
+    .sort(SMALLEST_FIRST);
+}
+
+function isReachable({ nodeTerms }: PersistentVolume, node: ClusterNode): boolean {
+  return nodeTerms === undefined || matchesNodeTerms(nodeTerms, node);
+}
+
+const BETA_PREFIX = 'failure-domain.beta.kubernetes.io/';
+const STABLE_PREFIX = 'topology.kubernetes.io/';
+const ZONE_LABELS = [BETA_PREFIX, STABLE_PREFIX].flatMap((prefix) => [`${prefix}zone`, `${prefix}region`]);
+
+/** Older volumes name their zones in labels, separated by `__`. A node without any zone label is not held to them. */
+function boundConflict(volume: PersistentVolume, node: ClusterNode): string | undefined {
+  const needs = (where: string): string => `is bound to ${volume.name}, which needs ${where}`;
+  if (!isReachable(volume, node)) return needs(nodeTermsText(volume.nodeTerms ?? []));
+  if (!ZONE_LABELS.some((key) => node.labels.has(key))) return undefined;
+  for (const key of ZONE_LABELS) {
+    const zones = volume.labels.get(key)?.split('__');
+    const zone = node.labels.get(key) ?? node.labels.get(key.replace(BETA_PREFIX, STABLE_PREFIX));
+    if (zones?.includes(zone ?? '') === false) return needs(`${key} in (${zones.join(',')})`);
+  }
+  return undefined;
+}

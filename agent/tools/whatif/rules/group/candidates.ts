@@ -1,0 +1,110 @@
+import { podName } from '../../../../decide/pods/pod.ts';
+import type { SchedulingPod } from '../../../../model/cluster.ts';
+import { groupedBy } from '../../../../text/grouped-by.ts';
+import { truncatedList } from '../../../../text/sentences.ts';
+import { type Obstacle, obstaclesText, podList } from '../fit/filter.ts';
+import { feasible, infeasible } from '../preempt/candidate.ts';
+import type { ExplainedPod, PreemptionCandidate } from '../preempt/preemption-plan.ts';
+import type { PreemptionUnit } from '../preempt/units.ts';
+import { explainSpared } from '../preempt/victim-reasons.ts';
+import { tryGroup } from './attempt.ts';
+import type { ClusterVictims } from './cluster-victims.ts';
+import type { GivenPlacement } from './given-placement.ts';
+import type { GroupBranch } from './hierarchy.ts';
+import type { CandidateNode, ClusterPlacer } from './placement.ts';
+
+/** Each node's part in a placement: its members, victims and reprieved pods. The first member explains the unused nodes. */
+export function placedCandidates(
+  placer: ClusterPlacer,
+  found: ClusterVictims,
+  explained: readonly ExplainedPod[],
+): readonly PreemptionCandidate[] {
+  const members = groupedBy(found.placed, ({ host }) => host.occupied.node.name);
+  const units = unitsByNode(found.victims);
+  const victims = groupedBy(explained, ({ node }) => node);
+  const spared = groupedBy(explainSpared(found), ({ node }) => node);
+  const [first] = found.placed;
+  const obstacles = first === undefined ? [] : placer.obstacles(first.pod);
+  return placer.nodes.map(({ index, occupied }) => {
+    const { name } = occupied.node;
+    const cost = feasible(name, { ...found, victims: units.get(name) ?? [], spared: [] });
+    const candidate = { ...cost, victims: victims.get(name) ?? [] };
+    const here = members.get(name)?.map(({ pod }) => pod.name);
+    return here === undefined
+      ? { ...candidate, feasible: false, reason: unusedNodeReason(candidate.victims, obstacles[index] ?? []) }
+      : {
+          ...candidate,
+          spared: spared.get(name) ?? [],
+          reason: `it takes ${truncatedList(here)}; ${cost.reason}`,
+        };
+  });
+}
+
+function unusedNodeReason(victims: readonly ExplainedPod[], obstacles: readonly Obstacle[]): string {
+  if (victims.some(({ decidedBy }) => decidedBy !== 'whole-group')) {
+    return 'no member is placed there; its victims are in the way of members on other nodes';
+  }
+  if (victims.length > 0)
+    return 'no member is placed there; its victims belong to groups that are preempted as a whole';
+  const permanent = obstacles.filter(({ resolvable }) => !resolvable);
+  return permanent.length > 0
+    ? `no member is placed there: ${obstaclesText(permanent)}`
+    : 'no member is placed there, and its pods may stay';
+}
+
+/**
+ * What keeps the first member that finds no node off each one, with the members before it placed. `despite` ends the
+ * sentence about obstacles that preemption could remove.
+ */
+export function infeasibleCandidates(
+  root: GroupBranch,
+  placer: ClusterPlacer,
+  given: GivenPlacement | undefined,
+  despite: string,
+): readonly PreemptionCandidate[] {
+  let candidates: readonly PreemptionCandidate[] | undefined;
+  placer.onUnplaced = (pod) => {
+    if (candidates !== undefined) return;
+    const all = placer.obstacles(pod);
+    candidates = placer.nodes.map((host) => {
+      const { name } = host.occupied.node;
+      const obstacles = all[host.index] ?? [];
+      const reason =
+        given === undefined || given.get(podName(pod)) === name
+          ? failureReason(pod, host, obstacles, despite)
+          : `the placement does not put ${pod.name} there`;
+      return { ...infeasible(name, reason), obstacles };
+    });
+  };
+  tryGroup(root, placer);
+  placer.onUnplaced = undefined;
+  return candidates ?? [];
+}
+
+function failureReason(
+  pod: SchedulingPod,
+  { occupied: { nominated } }: CandidateNode,
+  obstacles: readonly Obstacle[],
+  despite: string,
+): string {
+  if (obstacles.length === 0)
+    return `it would have room for ${pod.name}, but no topology domain with it takes enough members`;
+  const permanent = obstacles.filter(({ resolvable }) => !resolvable);
+  // Affinity can fail just because the pod that it needs is among those removed.
+  if (permanent.some(({ kind }) => kind !== 'pod-affinity'))
+    return `${obstaclesText(permanent)}: preemption would not help`;
+  const held = nominated.length === 0 ? '' : `; room is reserved for the nominated ${podList(nominated)}`;
+  return `for ${pod.name}, ${obstaclesText(obstacles)}${despite}${held}`;
+}
+
+/** Splits units by node, keeping their order. */
+function unitsByNode(units: readonly PreemptionUnit[]): ReadonlyMap<string, readonly PreemptionUnit[]> {
+  const parts = units.flatMap((unit) =>
+    [...groupedBy(unit.pods, ({ nodeName }) => nodeName)].map(([node, pods]) => ({
+      node,
+      part: { ...unit, pods },
+    })),
+  );
+  const byNode = [...groupedBy(parts, ({ node }) => node)];
+  return new Map(byNode.map(([node, ofNode]) => [node, ofNode.map(({ part }) => part)]));
+}

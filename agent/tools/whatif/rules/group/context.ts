@@ -1,0 +1,104 @@
+import { effectivePriority, GroupTree } from '../../../../decide/pods/group-tree.ts';
+import { podName } from '../../../../decide/pods/pod.ts';
+import { priorityOf } from '../../../../decide/pods/priority.ts';
+import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+import type { Cluster } from '../fit/cluster.ts';
+import type { Caveats } from '../fit/filter.ts';
+import { unitsBelow } from '../preempt/cycle.ts';
+import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
+import { BY_IMPORTANCE, type PreemptionUnit } from '../preempt/units.ts';
+import { branchesOf, type GroupBranch, pendingOf, runningOf } from './hierarchy.ts';
+
+/** A root group with pending pods, and the cluster state before preemption. */
+export interface GroupContext {
+  readonly root: GroupBranch;
+  readonly priority: number;
+  readonly pending: readonly SchedulingPod[];
+  /** The number of pods with scheduling gates. */
+  readonly gated: number;
+  /** Its nominated pods are only those that hold room against the group. */
+  readonly cluster: Cluster;
+  readonly snapshot: ClusterSnapshot;
+  /** The potential victims, most important first. */
+  readonly lower: readonly PreemptionUnit[];
+  readonly release: SchedulerRelease;
+  readonly caveats: Caveats;
+}
+
+/** Builds the context for a root group. A missing priority counts as 0. */
+export function groupContext(
+  root: GroupBranch,
+  cluster: Cluster,
+  release: SchedulerRelease,
+  caveats: Caveats,
+): GroupContext {
+  const pending = pendingOf(root);
+  const priority = root.group.priority ?? 0;
+  const members = new Set(pending);
+  const holdsRoom = (pod: SchedulingPod): boolean => priorityOf(pod) >= priority && !members.has(pod);
+  const nodes = new Map(
+    [...cluster.nodes].map(([name, one]) => [name, { ...one, nominated: one.nominated.filter(holdsRoom) }]),
+  );
+  const constrained = branchesOf(root).filter(({ group }) => group.topologyKey !== undefined);
+  for (const { nodeName = '' } of constrained.flatMap(runningOf)) {
+    if (!nodes.has(nodeName)) caveats.missing('topology constraints of groups', `Node ${nodeName}`, 'nodes');
+  }
+  return {
+    root,
+    priority,
+    pending,
+    gated: branchesOf(root).flatMap((branch) => branch.gated).length,
+    cluster: { ...cluster, nodes },
+    snapshot: cluster.snapshot,
+    lower: potentialVictims(priority, cluster, release).toSorted(BY_IMPORTANCE),
+    release,
+    caveats,
+  };
+}
+
+/** Against a group, 1.36 forms the same units as 1.37, but only those disrupted as a whole have their group's priority. */
+function potentialVictims(
+  priority: number,
+  cluster: Cluster,
+  release: SchedulerRelease,
+): readonly PreemptionUnit[] {
+  if (release === '1.37') return unitsBelow(priority, cluster, release);
+  return unitsBelow(Number.POSITIVE_INFINITY, cluster, '1.37')
+    .map((unit) => (unit.isWhole === true ? unit : { ...unit, priority: priorityOf(unit.pods[0] ?? unit) }))
+    .filter((unit) => unit.priority < priority);
+}
+
+/**
+ * Why a group may not preempt; undefined if it may. In 1.36 the policy of any pending member applies. From 1.37 it is the
+ * group's, and the group waits while a preempted pod is still terminating on a member's nominated node.
+ */
+export function groupNotEligible(context: GroupContext): string | undefined {
+  const { root, pending, release } = context;
+  if (release === '1.37') {
+    return root.group.preemptionPolicy === 'Never'
+      ? 'its preemption policy is Never'
+      : stillTerminating(context);
+  }
+  if (root.group.topologyKey !== undefined)
+    return 'in 1.36 a group with a topology constraint does not preempt';
+  const never = pending.find(({ preemptionPolicy }) => preemptionPolicy === 'Never');
+  return never && `the preemption policy of its pod ${podName(never)} is Never`;
+}
+
+function stillTerminating({ pending, cluster, snapshot, priority }: GroupContext): string | undefined {
+  const tree = new GroupTree(snapshot);
+  for (const { name, nominatedNodeName = '' } of pending) {
+    const victim = cluster.nodes
+      .get(nominatedNodeName)
+      ?.pods.find(
+        (pod) =>
+          pod.terminating &&
+          pod.isPreemptedByScheduler &&
+          effectivePriority(pod, tree.groupsOf(pod)) < priority,
+      );
+    if (victim !== undefined) {
+      return `${nominatedNodeName} is already nominated for its pod ${name}: pod ${podName(victim)} was preempted and is still terminating`;
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,152 @@
+import { defined } from '../../../../../config/text/defined.ts';
+import type { Obstacle } from '../fit/filter.ts';
+import type { ExplainedPod } from '../preempt/preemption-plan.ts';
+import type { PreemptionUnit } from '../preempt/units.ts';
+import { explainVictims, roomFreeAfterSeconds } from '../preempt/victim-reasons.ts';
+import { FixedAssignment, movingAssignment, recomputedAssignment } from './assignment.ts';
+import { type Attempt, tryGroup } from './attempt.ts';
+import { infeasibleCandidates, placedCandidates } from './candidates.ts';
+import { cheaperPlacement } from './cheaper-placement.ts';
+import { type ClusterVictims, victimsInCluster } from './cluster-victims.ts';
+import { type GroupContext, groupNotEligible } from './context.ts';
+import type { GivenPlacement } from './given-placement.ts';
+import { emptyGroupPlan, type GroupPlanCore, placementOf } from './group-plan.ts';
+import { groupLabel, minimumOf } from './hierarchy.ts';
+import { ClusterPlacer } from './placement.ts';
+
+/** Bounds the time for a large group of 1.36 that has to be placed anew for thousands of pods. */
+const MAX_STEPS = 3_000_000;
+
+interface GroupCycle {
+  readonly context: GroupContext;
+  readonly placer: ClusterPlacer;
+  readonly given: GivenPlacement | undefined;
+}
+
+/** One scheduling cycle for a root group. It binds members or preempts, never both: it preempts only if it places none. */
+export function runGroupCycle(context: GroupContext, given: GivenPlacement | undefined): GroupPlanCore {
+  const cycle = { context, given, placer: new ClusterPlacer(context, given) };
+  const attempt = tryGroup(context.root, cycle.placer);
+  if (attempt.placed.length > 0) return fittingPlan(cycle, attempt);
+  const { shortfalls } = attempt;
+  if (attempt.verdict === 'unresolvable') {
+    const reason = `it has too few members for its minimum, whatever room is made${gatedText(context)}`;
+    return { ...emptyGroupPlan('not-eligible', reason), shortfalls };
+  }
+  const why = groupNotEligible(context);
+  if (why === undefined && context.lower.length > 0) return preempt(cycle);
+  const plan =
+    why === undefined
+      ? emptyGroupPlan('no-candidate', `no pod of the cluster is of lower priority; ${assumedText(cycle)}`)
+      : emptyGroupPlan('not-eligible', why);
+  const rejectedNodes = infeasibleCandidates(context.root, cycle.placer, given, '').map(
+    ({ node, reason, obstacles = [] }) => ({ node, reason, obstacles }),
+  );
+  return { ...plan, shortfalls, rejectedNodes };
+}
+
+/** 1.37 keeps the first placement. 1.36 places the group again for each reprieve, and asks only for its minimum. */
+function preempt(cycle: GroupCycle): GroupPlanCore {
+  const { context, placer, given } = cycle;
+  const { root, release } = context;
+  const required = Math.max(1, minimumOf(root.group) - root.running.length);
+  const found = victimsInCluster(context, placer, (placed) => {
+    if (release === '1.37') return new FixedAssignment(placer, placed);
+    return given === undefined
+      ? movingAssignment(placer, placed, { root, required, maxSteps: MAX_STEPS })
+      : recomputedAssignment(placer, placed, { root, required, maxSteps: Number.POSITIVE_INFINITY });
+  });
+  if (found === undefined) return noCandidate(cycle);
+  if (release === '1.36' && given === undefined && placer.steps > MAX_STEPS) {
+    context.caveats.unknown(
+      'placement of a large group',
+      'placing it anew for each reprieved pod takes too long (give --placement)',
+    );
+  }
+  if (found.victims.length === 0) {
+    const reason = `${members(found.placed.length)} would fit without preemption, though not by first fit as things are; ${assumedText(cycle)}`;
+    return { ...emptyGroupPlan('not-needed', reason), placement: placementOf(found.placed) };
+  }
+  const cheaper = release === '1.37' && given === undefined ? cheaperPlacement(context, found) : undefined;
+  return { ...preemptingPlan(cycle, found), ...defined({ cheaperPlacement: cheaper }) };
+}
+
+function fittingPlan(cycle: GroupCycle, { placed, shortfalls }: Attempt): GroupPlanCore {
+  const waiting = cycle.context.pending.length;
+  const who = `${placed.length} of ${members(waiting)} that ${waiting === 1 ? 'waits' : 'wait'}`;
+  const rest = placed.length < waiting ? ' for now: the others are tried again, and may then preempt' : '';
+  const reason = `${who} ${placed.length === 1 ? 'fits' : 'fit'} without preemption, and that is enough${rest}; ${assumedText(cycle)}`;
+  return {
+    ...emptyGroupPlan('not-needed', reason),
+    placement: placementOf(placed),
+    shortfalls,
+    roomFreeAfterSeconds: 0,
+  };
+}
+
+/** Called with all lower-priority pods removed: the group either still misses its minimum or gains no member. */
+function noCandidate(cycle: GroupCycle): GroupPlanCore {
+  const { context, placer, given } = cycle;
+  const { verdict, shortfalls } = tryGroup(context.root, placer);
+  const who = verdict === 'success' ? 'no more of its members' : 'too few of its members for its minimum';
+  const despite = 'even without all pods of lower priority';
+  return {
+    ...emptyGroupPlan('no-candidate', `${who} would fit ${despite}; ${assumedText(cycle)}`),
+    candidates: infeasibleCandidates(context.root, placer, given, `, ${despite}`),
+    shortfalls,
+  };
+}
+
+function preemptingPlan(cycle: GroupCycle, found: ClusterVictims): GroupPlanCore {
+  const victims = explainedVictims(cycle, found);
+  const victimsText = victims.length === 1 ? '1 pod is preempted' : `${victims.length} pods are preempted`;
+  const room = `room is made for ${members(found.placed.length)} of ${groupLabel(cycle.context.root.group)}`;
+  const awaited = found.victims
+    .flatMap(({ pods }) => pods)
+    .filter(
+      (pod, index) =>
+        victims[index]?.decidedBy !== 'whole-group' || cycle.placer.filters.affectsTopology(pod),
+    );
+  return {
+    ...emptyGroupPlan('planned', `${room}, and ${victimsText}; ${assumedText(cycle)}`),
+    victims,
+    candidates: placedCandidates(cycle.placer, found, victims),
+    placement: placementOf(found.placed),
+    shortfalls: found.shortfalls,
+    roomFreeAfterSeconds: roomFreeAfterSeconds(awaited),
+  };
+}
+
+/** Puts each victim back alone, to see which member it would displace. */
+function explainedVictims({ context, placer }: GroupCycle, found: ClusterVictims): readonly ExplainedPod[] {
+  const assignment = new FixedAssignment(placer, found.placed);
+  const conflicts = new Map<PreemptionUnit, readonly Obstacle[]>();
+  for (const unit of found.victims) {
+    placer.reprieve(unit);
+    const conflict = assignment.conflictWith(unit);
+    placer.removeUnit(unit);
+    if (conflict === undefined) continue;
+    const member = `${conflict.pod.name} on ${conflict.host.occupied.node.name}`;
+    conflicts.set(
+      unit,
+      conflict.obstacles.map((one) => ({ ...one, message: `${one.message} (for ${member})` })),
+    );
+  }
+  const nodes = new Set(found.placed.map(({ host }) => host.occupied.node.name));
+  return explainVictims(found, { priority: context.priority, nodes, conflicts });
+}
+
+function assumedText({ context, given }: GroupCycle): string {
+  if (given !== undefined) return 'placement assumed: as it was given';
+  const isNominated = context.pending.some(({ nominatedNodeName }) => nominatedNodeName !== undefined);
+  return `placement assumed: ${isNominated ? 'nominated nodes, then ' : ''}first fit in name order of nodes`;
+}
+
+function gatedText({ gated }: GroupContext): string {
+  if (gated === 0) return '';
+  return gated === 1 ? '; a scheduling gate holds one back' : `; scheduling gates hold ${gated} of them back`;
+}
+
+function members(count: number): string {
+  return count === 1 ? '1 member' : `${count} members`;
+}

@@ -1,0 +1,169 @@
+import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
+import { GroupTree } from '../../../../decide/pods/group-tree.ts';
+import { podName } from '../../../../decide/pods/pod.ts';
+import { creationRefusal } from '../../../../decide/pods/priority.ts';
+import { tolerationWarnings } from '../../../../decide/taints/toleration-warnings.ts';
+import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '../../../../model/cluster.ts';
+import { clusterOf } from '../fit/cluster.ts';
+import { Caveats, podList } from '../fit/filter.ts';
+import { nodeWarnings } from '../fit/node-fit.ts';
+import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
+import type { PodReference } from '../preempt/pending-pod.ts';
+import { BACKOFF_ASSUMPTION, schedulerDoubts } from '../preempt/plan-pod.ts';
+import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
+import { queueOf, runQueue } from '../preempt/queue.ts';
+import { groupContext } from './context.ts';
+import { featureGatesOf } from './feature-gates.ts';
+import { checkPlacement, type GivenPlacement } from './given-placement.ts';
+import { runGroupCycle } from './group-cycle.ts';
+import { emptyGroupPlan, type GroupPlanCore, type GroupPreemptionPlan } from './group-plan.ts';
+import {
+  branchesOf,
+  findPreemptorGroup,
+  type GroupBranch,
+  groupLabel,
+  hierarchyOf,
+  pendingOf,
+  tooDeepText,
+} from './hierarchy.ts';
+import { groupWarnings } from './warnings.ts';
+
+/** The group to plan for, and how. */
+export interface GroupParams {
+  readonly group: PodReference;
+  readonly release: SchedulerRelease;
+  /** Node names by member name; absent means first fit. Members not listed are not placed. */
+  readonly placement?: ReadonlyMap<string, string>;
+  /** The scheduler that follows the default rules. */
+  readonly schedulerName?: string;
+}
+
+type Answer = Omit<GroupPreemptionPlan, 'warnings'>;
+
+/**
+ * Plans workload-aware preemption for a group with pending pods: no victims if enough members fit or the group may not
+ * preempt, otherwise the victims across the cluster. Only the root of a hierarchy preempts. The placement is first fit by
+ * node name unless given. Rejects an unknown group, one without pending pods, a placement of other pods, and a snapshot
+ * without nodes.
+ */
+export function planGroupPreemption(
+  whole: ClusterSnapshot,
+  params: GroupParams,
+): Parsed<GroupPreemptionPlan> {
+  const { release } = params;
+  // 1.36 has no composite groups, so parent references are ignored.
+  const snapshot = release === '1.36' ? { ...whole, compositePodGroups: [] } : whole;
+  const tree = new GroupTree(snapshot);
+  const wanted = findPreemptorGroup(whole, params.group, tree, release);
+  if (!wanted.ok) return wanted;
+  const top = tree.withAncestors(wanted.value).at(-1) ?? wanted.value;
+  const root = hierarchyOf(top, snapshot);
+  const pending = pendingOf(root);
+  const rejection = tooDeepText(root) ?? pending.flatMap((pod) => creationRefusal(pod) ?? [])[0];
+  if (rejection !== undefined) return refused(rejection);
+  const answer =
+    top === wanted.value
+      ? planForRoot(root, snapshot, params)
+      : notTried(
+          `it belongs to the ${groupLabel(top)}, which preempts as a whole; ask with --group ${podName(top)}`,
+        );
+  if (!answer.ok) return answer;
+  const { assumptions = [], notModelled, ...plan } = answer.value;
+  return parsed({
+    ...plan,
+    featureGates: featureGatesOf(root, snapshot, release),
+    assumptions,
+    notModelled,
+    warnings: [
+      ...pending.flatMap(tolerationWarnings),
+      ...pending.flatMap(affinityWarnings),
+      ...nodeWarnings(snapshot.nodes),
+      ...budgetWarnings(snapshot.budgets),
+      ...groupWarnings(root, release),
+    ],
+  });
+}
+
+function notTried(reason: string): Parsed<Answer> {
+  return parsed({ ...emptyGroupPlan('not-eligible', reason), notModelled: [] });
+}
+
+function planForRoot(root: GroupBranch, snapshot: ClusterSnapshot, params: GroupParams): Parsed<Answer> {
+  const pending = pendingOf(root);
+  const [first] = pending;
+  if (first === undefined) {
+    return branchesOf(root).some(({ gated }) => gated.length > 0)
+      ? notTried('the scheduling gates of its pods hold them back')
+      : refused(`no pod of ${groupLabel(root.group)} is pending; name a group that waits for nodes`);
+  }
+  const given = params.placement && checkPlacement(params.placement, root.group.namespace, pending, snapshot);
+  if (given?.ok === false) return given;
+  const odd = pending.find(({ schedulerName }) => schedulerName !== first.schedulerName);
+  if (odd !== undefined) return notTried(`its pods ${first.name} and ${odd.name} name different schedulers`);
+  return parsed(planAfterQueue({ root, first, given: given?.value }, snapshot, params));
+}
+
+interface Preemptor {
+  readonly root: GroupBranch;
+  /** The member that gives the group its place in the queue. */
+  readonly first: SchedulingPod;
+  readonly given: GivenPlacement | undefined;
+}
+
+const QUEUE = 'pods ahead in the queue';
+
+function planAfterQueue(
+  { root, first, given }: Preemptor,
+  snapshot: ClusterSnapshot,
+  { release, schedulerName = DEFAULT_SCHEDULER }: GroupParams,
+): Answer {
+  const caveats = new Caveats();
+  const start = clusterOf(snapshot, first.schedulerName);
+  const members = new Set(pendingOf(root));
+  const queued = release === '1.37' ? { ...first, priority: root.group.priority ?? 0 } : first;
+  const ahead = queueOf(queued, start).ahead.filter((pod) => !members.has(pod));
+  const { cluster, entries, uncertain, untried } = runQueue(ahead, start, release);
+  const plan = runGroupCycle(groupContext(root, cluster, release, caveats), given);
+  if (uncertain.length > 0) {
+    const certain = ahead.filter((pod) => pod.podGroupName === undefined && !uncertain.includes(pod));
+    const without = groupContext(root, runQueue(certain, start, release).cluster, release, caveats);
+    if (summaryOf(runGroupCycle(without, given)) !== summaryOf(plan)) {
+      caveats.unknown(
+        QUEUE,
+        `it depends on what becomes of ${podList(uncertain)}, ahead in the queue (ask about those first)`,
+        'either',
+      );
+    }
+  }
+  if (untried > 0)
+    caveats.unknown(QUEUE, `the queue is too long to simulate, and ${untried} more pods are ahead of it`);
+  if (entries.length > 0) caveats.assumptions.add(BACKOFF_ASSUMPTION);
+  for (const { subject, detail } of schedulerDoubts(first, schedulerName))
+    caveats.unknown(subject, detail, 'either');
+  return { ...withCaveats(plan, caveats), queue: entries };
+}
+
+function summaryOf({ outcome, victims }: GroupPlanCore): string {
+  return [outcome, ...victims.map(podName)].join();
+}
+
+/** The first few unknowns stand for the rest, of which each member may have its own. */
+const MAX_DETAILS = 3;
+
+/** Withholds the placement and the victims if something unknown could change them. */
+function withCaveats(plan: GroupPlanCore, { unknowns, assumptions }: Caveats): Answer {
+  const isPlaced = plan.placement.length > 0;
+  const matters = { either: true, restricts: isPlaced, helps: plan.outcome !== 'not-needed' };
+  const details = unknowns.filter(({ effect }) => matters[effect]).map(({ detail }) => detail);
+  const more = details.length > MAX_DETAILS ? [`and ${details.length - MAX_DETAILS} more`] : [];
+  const ifPlaced =
+    plan.outcome === 'planned' ? 'it would have to preempt' : 'nothing is known to be in its way';
+  const otherwise = `apart from that, ${isPlaced ? ifPlaced : 'it would not be placed'}`;
+  return {
+    ...(details.length === 0
+      ? plan
+      : emptyGroupPlan('not-known', [...details.slice(0, MAX_DETAILS), ...more, otherwise].join('; '))),
+    assumptions: [...assumptions],
+    notModelled: [...new Set(unknowns.map(({ subject }) => subject))],
+  };
+}

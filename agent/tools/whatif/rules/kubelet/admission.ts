@@ -1,0 +1,211 @@
+import { ZERO } from '../../../../../config/numbers/quantity.ts';
+import { NODE_CONDITIONS } from '../../../../../config/signal.ts';
+import { isCritical, isFinished, isStaticOrMirror } from '../../../../decide/pods/pod.ts';
+import { qosClassInForce } from '../../../../decide/pods/qos-class.ts';
+import { tolerates } from '../../../../decide/taints/tolerations.ts';
+import type { SchedulingPod } from '../../../../model/cluster.ts';
+import type { NodeObject, Taint } from '../../../../model/node.ts';
+import type { Pod, QosClass, Resources } from '../../../../model/pod.ts';
+import { byText } from '../../../../text/ordered-by.ts';
+import { isPortTaken } from '../fit/node-resources.ts';
+import { hasLabels, matchesNodeTerms } from '../fit/selectors.ts';
+import {
+  isSamePod,
+  type KubeletPreemption,
+  kubeletPreemption,
+  type Requirement,
+} from './critical-preemption.ts';
+import type { InsufficientResource } from './insufficient-resources.ts';
+
+/** The reason and message that the kubelet writes to a rejected pod's status. */
+interface Rejection {
+  readonly reason: string;
+  readonly message: string;
+}
+
+/** A pod that the kubelet would preempt. */
+interface PreemptedPod {
+  readonly namespace: string;
+  readonly name: string;
+  readonly uid: string | null;
+  readonly qosClass: QosClass;
+  readonly priority: number;
+}
+
+/** The admission result, with the kubelet's own reason and message. */
+export interface AdmissionAnswer {
+  readonly admit: boolean;
+  /** Null if the pod is admitted. */
+  readonly reason: string | null;
+  readonly message: string | null;
+  /** The victims, in the kubelet's order. */
+  readonly preempts: readonly PreemptedPod[];
+}
+
+const ADMITTED: AdmissionAnswer = { admit: true, reason: null, message: null, preempts: [] };
+const MEMORY_PRESSURE: Taint = { key: 'node.kubernetes.io/memory-pressure', value: '', effect: 'NoSchedule' };
+
+/**
+ * Whether a node's kubelet would admit a pod now (kubelet: the eviction and predicate admit handlers). Checks pressure,
+ * operating system, resources by name, node affinity and name, host ports, then NoExecute taints. A critical pod that is
+ * short only of resources preempts others. `pods` are the node's pods. A node without allocatable admits no pod, since
+ * the kubelet treats it as having no resources.
+ */
+export function kubeletAdmission(
+  pod: SchedulingPod,
+  node: NodeObject,
+  pods: readonly Pod[],
+): AdmissionAnswer {
+  const first = pressureRejection(pod, node) ?? platformRejection(pod, node);
+  if (first !== undefined) return rejectedFor(first);
+  const others = pods.filter((other) => !isFinished(other) && !isSamePod(other, pod));
+  const preemption = kubeletPreemption(pod, others, allocatableOf(node) ?? NOTHING);
+  const [predicateFailure] = predicateRejections(pod, node, others);
+  if (preemption.outcome === 'not-eligible')
+    return rejectedFor(firstByName(preemption.shortages) ?? predicateFailure);
+  // A failure that preemption cannot fix rejects even a critical pod, and nothing is preempted.
+  if (predicateFailure !== undefined) return rejectedFor(predicateFailure);
+  return answerOf(preemption);
+}
+
+/** status.allocatable, defaulted to the capacity as in the API. */
+export function allocatableOf({ allocatable, capacity }: NodeObject): Resources | undefined {
+  return [allocatable, capacity].find((resources) => resources !== undefined && resources.size > 0);
+}
+
+const NOTHING: Resources = new Map([['pods', ZERO]]);
+
+function answerOf(preemption: KubeletPreemption): AdmissionAnswer {
+  switch (preemption.outcome) {
+    case 'planned':
+      return { ...ADMITTED, preempts: preemption.victims.map(preempted) };
+    case 'no-candidate':
+      return rejectedFor(noVictimsRejection(preemption.unmet));
+    default:
+      return ADMITTED;
+  }
+}
+
+function rejectedFor(rejection: Rejection | undefined): AdmissionAnswer {
+  return rejection === undefined ? ADMITTED : { admit: false, ...rejection, preempts: [] };
+}
+
+/**
+ * Critical pods are admitted under any pressure. Memory pressure alone rejects BestEffort pods that do not tolerate its
+ * taint; disk and PID pressure reject all other pods.
+ */
+function pressureRejection(pod: Pod, node: NodeObject): Rejection | undefined {
+  const pressures = NODE_CONDITIONS.filter((type) =>
+    node.conditions.some((condition) => condition.type === type && condition.status === 'True'),
+  );
+  if (pressures.length === 0 || isCritical(pod)) return undefined;
+  const isMemoryAlone = pressures.length === 1 && pressures[0] === 'MemoryPressure';
+  const toleratesMemoryPressure =
+    qosClassInForce(pod) !== 'BestEffort' || pod.tolerations.some((one) => tolerates(one, MEMORY_PRESSURE));
+  return isMemoryAlone && toleratesMemoryPressure
+    ? undefined
+    : { reason: 'Evicted', message: `The node had condition: [${pressures.join(' ')}].` };
+}
+
+function firstByName(all: readonly InsufficientResource[]): Rejection | undefined {
+  const [first] = all.toSorted(byText(({ resource }) => resource));
+  if (first === undefined) return undefined;
+  const { resource, requested, used, capacity } = first;
+  return {
+    reason: `OutOf${resource}`,
+    message: `Node didn't have enough resource: ${resource}, requested: ${requested}, used: ${used}, capacity: ${capacity}`,
+  };
+}
+
+function noVictimsRejection(unmet: readonly Requirement[]): Rejection {
+  const list = unmet.map(({ resource, amount }) => `(res: ${resource}, q: ${amount}), `).join('');
+  return {
+    reason: 'UnexpectedAdmissionError',
+    message: `Unexpected error while attempting to recover from admission failure: preemption: error finding a set of pods to preempt: no set of running pods found to reclaim resources: [${list}]`,
+  };
+}
+
+function preempted(pod: Pod): PreemptedPod {
+  return {
+    namespace: pod.namespace,
+    name: pod.name,
+    uid: pod.uid ?? null,
+    qosClass: qosClassInForce(pod),
+    priority: pod.priority ?? 0,
+  };
+}
+
+const OS_LABEL = 'kubernetes.io/os';
+
+/**
+ * The checks that precede resources, since preemption cannot fix them (kubelet: predicateAdmitHandler): the pod's OS
+ * label, spec.os, and an unsupported supplementalGroupsPolicy.
+ */
+function platformRejection(pod: SchedulingPod, node: NodeObject): Rejection | undefined {
+  const system = operatingSystemOf(node);
+  if ((pod.labels.get(OS_LABEL) ?? system) !== system) {
+    return {
+      reason: 'PodOSSelectorNodeLabelDoesNotMatch',
+      message: `Failed to admit pod as the \`${OS_LABEL}\` label doesn't match node label`,
+    };
+  }
+  if ((pod.osName ?? system) !== system) {
+    return {
+      reason: 'PodOSNotSupported',
+      message: "Failed to admit pod as the OS field doesn't match node OS",
+    };
+  }
+  return pod.supplementalGroupsPolicy === 'Strict' && node.hasSupplementalGroupsPolicy !== true
+    ? {
+        reason: 'SupplementalGroupsPolicyNotSupported',
+        message: 'SupplementalGroupsPolicy=Strict is not supported in this node',
+      }
+    : undefined;
+}
+
+/** The OS that the kubelet reports, otherwise the node label, otherwise Linux, which nodeqos runs on. */
+function operatingSystemOf({ operatingSystem, labels }: NodeObject): string {
+  return operatingSystem ?? labels.get(OS_LABEL) ?? 'linux';
+}
+
+/**
+ * The predicates other than resources, in the kubelet's order: node affinity, the node's name, host ports, NoExecute
+ * taints.
+ */
+function predicateRejections(
+  pod: SchedulingPod,
+  node: NodeObject,
+  others: readonly Pod[],
+): readonly Rejection[] {
+  const rejections: Rejection[] = [];
+  if (!isWanted(pod, node)) {
+    rejections.push(predicate('NodeAffinity', "node(s) didn't match Pod's node affinity/selector"));
+  }
+  if (pod.nodeName !== undefined && pod.nodeName !== node.name) {
+    rejections.push(predicate('NodeName', "node(s) didn't match the requested node name"));
+  }
+  const taken = others.flatMap(({ hostPorts = [] }) => hostPorts);
+  if ((pod.hostPorts ?? []).some((port) => isPortTaken(port, taken))) {
+    rejections.push(predicate('NodePorts', "node(s) didn't have free ports for the requested pod ports"));
+  }
+  const isUntolerated = node.taints.some(
+    (taint) => taint.effect === 'NoExecute' && !pod.tolerations.some((one) => tolerates(one, taint)),
+  );
+  if (isUntolerated && !isStaticOrMirror(pod)) {
+    rejections.push(predicate('TaintToleration', "node(s) had taints that the pod didn't tolerate"));
+  }
+  return rejections;
+}
+
+/** The kubelet puts its own operating system into the label before it compares. */
+function isWanted(pod: SchedulingPod, node: NodeObject): boolean {
+  const labels = new Map([...node.labels, [OS_LABEL, operatingSystemOf(node)]]);
+  return (
+    hasLabels(labels, pod.nodeSelector) &&
+    (pod.requiredNodeTerms === undefined || matchesNodeTerms(pod.requiredNodeTerms, { ...node, labels }))
+  );
+}
+
+function predicate(name: string, what: string): Rejection {
+  return { reason: name, message: `Predicate ${name} failed: ${what}` };
+}

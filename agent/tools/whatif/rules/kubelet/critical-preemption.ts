@@ -1,0 +1,199 @@
+import { isCritical, isFinished } from '../../../../decide/pods/pod.ts';
+import { qosClassInForce } from '../../../../decide/pods/qos-class.ts';
+import type { Pod, QosClass, Resources } from '../../../../model/pod.ts';
+import { groupedBy } from '../../../../text/grouped-by.ts';
+import { byNumber, byText, type Comparator, orderedBy } from '../../../../text/ordered-by.ts';
+import { freedBy, type InsufficientResource, insufficientResources } from './insufficient-resources.ts';
+
+/** An amount of a resource that has to be freed; above 0. */
+export interface Requirement {
+  readonly resource: string;
+  readonly amount: bigint;
+}
+
+/** The victims, or what would still be missing after preempting every eligible pod. */
+export type CriticalPreemption<P extends Pod = Pod> =
+  | { readonly kind: 'found'; readonly victims: readonly P[] }
+  | { readonly kind: 'not-enough'; readonly unmet: readonly Requirement[] };
+
+/** The amounts to free to cover the shortages. */
+function requirementsOf(shortages: readonly InsufficientResource[]): readonly Requirement[] {
+  return shortages.map(({ resource, requested, used, capacity }) => ({
+    resource,
+    amount: requested - (capacity - used),
+  }));
+}
+
+/**
+ * Selects the victims for a critical pod (kubelet: getPodsToPreempt): the Guaranteed pods needed if all others were
+ * preempted, then the Burstable pods needed if all BestEffort pods were, then BestEffort pods. Returns BestEffort first
+ * and Guaranteed last, each class in selection order. Budgets are ignored and each pod gets its own grace period. Ties
+ * break by namespace and name.
+ */
+export function preemptForCritical<P extends Pod>(
+  pod: Pod,
+  others: readonly P[],
+  requirements: readonly Requirement[],
+): CriticalPreemption<P> {
+  const candidates = others.filter((other) => isPreemptable(pod, other));
+  const freed = new Freed();
+  const unmet = less(requirements, candidates, freed);
+  if (unmet.length > 0) return { kind: 'not-enough', unmet };
+  const ofClass = (wanted: QosClass): readonly P[] =>
+    candidates.filter((candidate) => qosClassInForce(candidate) === wanted);
+  const bestEffort = ofClass('BestEffort');
+  const burstable = ofClass('Burstable');
+  const guaranteed = nearest(
+    ofClass('Guaranteed'),
+    less(requirements, [...bestEffort, ...burstable], freed),
+    freed,
+  );
+  const fromBurstable = nearest(burstable, less(requirements, [...bestEffort, ...guaranteed], freed), freed);
+  const fromBestEffort = nearest(
+    bestEffort,
+    less(requirements, [...fromBurstable, ...guaranteed], freed),
+    freed,
+  );
+  return { kind: 'found', victims: [...fromBestEffort, ...fromBurstable, ...guaranteed] };
+}
+
+/** A critical pod may preempt a non-critical one; otherwise priority decides, if both have one (kubelet: Preemptable). */
+function isPreemptable(preemptor: Pod, other: Pod): boolean {
+  if (isCritical(preemptor) && !isCritical(other)) return true;
+  return (
+    preemptor.priority !== undefined && other.priority !== undefined && preemptor.priority > other.priority
+  );
+}
+
+/** What preempting each pod frees. Cached, since every selection round scans all pods. */
+class Freed {
+  readonly #known = new Map<string, Map<Pod, bigint>>();
+
+  of(pod: Pod, resource: string): bigint {
+    const ofResource = this.#known.get(resource) ?? new Map<Pod, bigint>();
+    this.#known.set(resource, ofResource);
+    const amount = ofResource.get(pod) ?? freedBy(pod, resource);
+    ofResource.set(pod, amount);
+    return amount;
+  }
+}
+
+/** What is left to be freed after these pods are gone. */
+function less(
+  requirements: readonly Requirement[],
+  gone: readonly Pod[],
+  freed: Freed,
+): readonly Requirement[] {
+  return requirements
+    .map(({ resource, amount }) => ({
+      resource,
+      amount: gone.reduce((left, pod) => left - freed.of(pod, resource), amount),
+    }))
+    .filter(({ amount }) => amount > 0n);
+}
+
+/** Repeatedly selects the pod closest to the remaining requirements until they are met. */
+function nearest<P extends Pod>(
+  pods: readonly P[],
+  requirements: readonly Requirement[],
+  freed: Freed,
+): readonly P[] {
+  const victims: P[] = [];
+  const small = bySize(freed);
+  const kinds = alike(pods.toSorted(small), requirements, freed);
+  let needed = requirements;
+  while (needed.length > 0) {
+    let best: { readonly pod: P; readonly rest: P[]; readonly away: number } | undefined;
+    for (const { rest } of kinds) {
+      const pod = rest.at(-1);
+      if (pod === undefined) continue;
+      const away = distance(pod, needed, freed);
+      const isNearer =
+        best === undefined || away < best.away || (away === best.away && small(pod, best.pod) < 0);
+      if (isNearer) best = { pod, rest, away };
+    }
+    if (best === undefined) break;
+    victims.push(best.pod);
+    best.rest.pop();
+    needed = less(needed, [best.pod], freed);
+  }
+  return victims;
+}
+
+/** Groups pods that free the same amounts. They have the same distance, so only the first by name needs checking. */
+function alike<P extends Pod>(
+  inOrder: readonly P[],
+  requirements: readonly Requirement[],
+  freed: Freed,
+): readonly { readonly rest: P[] }[] {
+  const resources = [...requirements.map(({ resource }) => resource), 'memory', 'cpu'];
+  const keyOf = (pod: P): string => resources.map((resource) => freed.of(pod, resource)).join(' ');
+  // Reversed, so that pop() returns the first.
+  return [...groupedBy(inOrder.toReversed(), keyOf).values()].map((pods) => ({ rest: [...pods] }));
+}
+
+/** At equal distance the smaller pod is selected. */
+function bySize(freed: Freed): Comparator<Pod> {
+  return orderedBy<Pod>(
+    byNumber((pod) => freed.of(pod, 'memory')),
+    byNumber((pod) => freed.of(pod, 'cpu')),
+    byText((pod) => pod.namespace),
+    byText((pod) => pod.name),
+  );
+}
+
+/** The sum of the squared fractions still missing, in double precision as in the kubelet. */
+function distance(pod: Pod, needed: readonly Requirement[], freed: Freed): number {
+  return needed.reduce((sum, { resource, amount }) => {
+    const missing = amount - freed.of(pod, resource);
+    const part = missing > 0n ? Number(missing) / Number(amount) : 0;
+    return sum + part * part;
+  }, 0);
+}
+
+/** What the kubelet's own preemption would do for a pod at its admission. */
+export type KubeletPreemption<P extends Pod = Pod> =
+  | { readonly outcome: 'not-needed' }
+  | { readonly outcome: 'not-eligible'; readonly shortages: readonly InsufficientResource[] }
+  | {
+      readonly outcome: 'no-candidate';
+      readonly shortages: readonly InsufficientResource[];
+      /** What would still be missing after preempting every eligible pod. */
+      readonly unmet: readonly Requirement[];
+    }
+  | {
+      readonly outcome: 'planned';
+      readonly shortages: readonly InsufficientResource[];
+      /** BestEffort first, then Burstable, then Guaranteed, in each as the kubelet chooses them. */
+      readonly victims: readonly P[];
+    };
+
+/**
+ * Whether the kubelet would preempt for this pod, and which pods. Only resources are considered. Unfinished pods hold
+ * theirs, including terminating ones; `pods` may contain the pod itself. Only a critical pod preempts.
+ */
+export function kubeletPreemption<P extends Pod>(
+  pod: Pod,
+  pods: readonly P[],
+  allocatable: Resources,
+): KubeletPreemption<P> {
+  const others = pods.filter((other) => !isFinished(other) && !isSamePod(other, pod));
+  const short = insufficientResources(pod, others, allocatable);
+  if (short.length === 0) return { outcome: 'not-needed' };
+  if (!isCritical(pod)) return { outcome: 'not-eligible', shortages: short };
+  const preemption = preemptForCritical(pod, others, requirementsOf(short));
+  return preemption.kind === 'found'
+    ? { outcome: 'planned', shortages: short, victims: preemption.victims }
+    : { outcome: 'no-candidate', shortages: short, unmet: preemption.unmet };
+}
+
+/**
+ * Whether two objects are the same pod. Like the kubelet (allocation manager: canAdmitPod), this compares UIDs and treats
+ * a mirror pod as its static pod. Names are compared only if a UID is missing: a recreated pod is a different pod, and
+ * the old one still holds its resources.
+ */
+export function isSamePod(a: Pod, b: Pod): boolean {
+  return a.cgroupUid === undefined || b.cgroupUid === undefined
+    ? a.namespace === b.namespace && a.name === b.name
+    : a.cgroupUid === b.cgroupUid;
+}

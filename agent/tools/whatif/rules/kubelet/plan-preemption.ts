@@ -1,0 +1,110 @@
+import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
+import { podName } from '../../../../decide/pods/pod.ts';
+import { creationRefusal, priorityOf } from '../../../../decide/pods/priority.ts';
+import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+import { byNumber, reversed } from '../../../../text/ordered-by.ts';
+import { nodeWarnings } from '../fit/node-fit.ts';
+import { amountText } from '../fit/node-resources.ts';
+import { budgetWarnings } from '../fit/selectors.ts';
+import { Budgets } from '../preempt/budgets.ts';
+import { feasible, infeasible } from '../preempt/candidate.ts';
+import type { PodReference } from '../preempt/pending-pod.ts';
+import type { PreemptionCandidate, PreemptionOutcome, PreemptionPlan } from '../preempt/preemption-plan.ts';
+import { earliestStart, type PreemptionUnit } from '../preempt/units.ts';
+import { type KubeletPreemption, kubeletPreemption } from './critical-preemption.ts';
+
+/**
+ * Plans the kubelet's preemption for a critical pod that is short of resources at admission; no other node property is
+ * checked. The kubelet ignores budgets, but the plan reports violations. Rejects a pod or node missing from the snapshot,
+ * and a pod that is running or bound to another node.
+ */
+export function planKubeletPreemption(
+  snapshot: ClusterSnapshot,
+  wanted: PodReference,
+  nodeName: string,
+): Parsed<PreemptionPlan> {
+  const node = snapshot.nodes.find(({ name }) => name === nodeName);
+  if (node === undefined) return refused(`the snapshot holds no node ${nodeName}; name one that it holds`);
+  const label = podName(wanted);
+  const pod = snapshot.pods.find((one) => podName(one) === label);
+  if (pod === undefined) {
+    return refused(`the snapshot holds no pod ${label}; name one that awaits admission`);
+  }
+  const rejection = creationRefusal(pod);
+  if (rejection !== undefined) return refused(rejection);
+  const why = notIncoming(pod, nodeName);
+  return why === undefined
+    ? parsed(planFor(pod, node, snapshot))
+    : refused(`pod ${label} is not awaiting admission on node ${nodeName}: ${why}; name one that is`);
+}
+
+function notIncoming({ nodeName, phase, terminating }: SchedulingPod, wanted: string): string | undefined {
+  if (nodeName !== undefined && nodeName !== wanted) return `it is on node ${nodeName}`;
+  if (phase !== undefined && phase !== 'Pending') return `its phase is ${phase}`;
+  return terminating ? 'it is being deleted' : undefined;
+}
+
+function planFor(pod: SchedulingPod, node: ClusterNode, snapshot: ClusterSnapshot): PreemptionPlan {
+  const base = { notModelled: [], warnings: [...nodeWarnings([node]), ...budgetWarnings(snapshot.budgets)] };
+  if (node.allocatable === undefined) {
+    const reason = `node ${node.name} reports no allocatable resources`;
+    return { ...emptyPlan('no-candidate', reason, infeasible(node.name, reason)), ...base };
+  }
+  const there = snapshot.pods.filter(({ nodeName }) => nodeName === node.name);
+  const preemption = kubeletPreemption(pod, there, node.allocatable);
+  return { ...planOf(preemption, node.name, new Budgets(snapshot.budgets)), ...base };
+}
+
+type PlanCore = Omit<PreemptionPlan, 'notModelled' | 'warnings'>;
+
+function planOf(preemption: KubeletPreemption<SchedulingPod>, node: string, budgets: Budgets): PlanCore {
+  switch (preemption.outcome) {
+    case 'not-needed':
+      return emptyPlan('not-needed', `it fits on ${node} as it is`);
+    case 'not-eligible': {
+      const lacks = preemption.shortages.map(({ resource, requested, used, capacity }) =>
+        ofResource(resource, requested - (capacity - used)),
+      );
+      return emptyPlan(
+        'not-eligible',
+        `it is not critical, and the kubelet preempts only for critical pods; ${node} lacks ${lacks.join(', ')}`,
+      );
+    }
+    case 'no-candidate': {
+      const lacks = preemption.unmet.map(({ resource, amount }) => ofResource(resource, amount));
+      const reason = `even with all eligible pods preempted, ${node} would lack ${lacks.join(', ')}`;
+      return emptyPlan('no-candidate', reason, infeasible(node, reason));
+    }
+    case 'planned':
+      return planned(preemption.victims, node, budgets);
+  }
+}
+
+function emptyPlan(
+  outcome: PreemptionOutcome,
+  reason: string,
+  ...candidates: readonly PreemptionCandidate[]
+): PlanCore {
+  return { outcome, reason, nominatedNode: null, tiedNodes: [], victims: [], candidates };
+}
+
+/** Victims are sorted by priority, then in the kubelet's selection order. */
+function planned(victims: readonly SchedulingPod[], node: string, budgets: Budgets): PlanCore {
+  const units = victims.map(unitOf).toSorted(reversed(byNumber(({ priority }) => priority)));
+  const { violatingPods } = budgets.split(units);
+  const candidate = feasible(node, { victims: units, spared: [], violatingPods });
+  const whom =
+    victims.length === 1 ? 'it within its own grace period' : 'them, each within its own grace period';
+  const reason = `the kubelet of ${node} terminates ${whom}, ignoring disruption budgets`;
+  return { ...emptyPlan('planned', reason, candidate), victims: candidate.victims };
+}
+
+function unitOf(pod: SchedulingPod): PreemptionUnit {
+  const { namespace, name } = pod;
+  return { namespace, name, rank: 1, priority: priorityOf(pod), pods: [pod], ...earliestStart([pod]) };
+}
+
+/** `100m of cpu`, `1 of pods`. */
+function ofResource(resource: string, amount: bigint): string {
+  return `${amountText(resource, amount)} of ${resource}`;
+}

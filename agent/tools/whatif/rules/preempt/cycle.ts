@@ -1,0 +1,121 @@
+import { GroupTree } from '../../../../decide/pods/group-tree.ts';
+import { priorityOf } from '../../../../decide/pods/priority.ts';
+import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
+import type { Cluster } from '../fit/cluster.ts';
+import type { Unknown } from '../fit/filter.ts';
+import { PodFilters } from '../fit/pod-filters.ts';
+import { type NodeScore, scoreNodes } from '../score/score-nodes.ts';
+import { Budgets } from './budgets.ts';
+import { type Choice, chooseCandidate, feasible } from './candidate.ts';
+import { type NodeVictims, VictimSearch } from './node-victims.ts';
+import { notEligible } from './pending-pod.ts';
+import type { PreemptionCandidate, SchedulerRelease } from './preemption-plan.ts';
+import { type PreemptionUnit, preemptionUnits, priorityFor } from './units.ts';
+
+interface CycleBase {
+  readonly pod: SchedulingPod;
+  readonly cluster: Cluster;
+  readonly filters: PodFilters;
+}
+
+export interface FittingCycle extends CycleBase {
+  readonly outcome: 'not-needed';
+  readonly node: ClusterNode;
+  /** Of all nodes that fit, best first. */
+  readonly scores: readonly NodeScore[];
+}
+
+export interface PreemptingCycle extends CycleBase {
+  readonly outcome: 'planned';
+  readonly node: ClusterNode;
+  readonly found: NodeVictims;
+  readonly choice: Choice;
+  /** The feasible ones, by node name. */
+  readonly candidates: ReadonlyMap<string, PreemptionCandidate>;
+  readonly search: VictimSearch;
+}
+
+/** The result of one scheduling cycle for one pod, with the state that is needed to explain it. */
+export type Cycle =
+  | FittingCycle
+  | PreemptingCycle
+  | (CycleBase & { readonly outcome: 'no-candidate'; readonly search: VictimSearch })
+  | (CycleBase & { readonly outcome: 'not-eligible'; readonly why: string });
+
+/** Filters and scores all nodes, and tries preemption if none fits. The scheduler only samples a large cluster. */
+export function runCycle(pod: SchedulingPod, cluster: Cluster, release: SchedulerRelease): Cycle {
+  const filters = new PodFilters(pod, cluster);
+  const base = { pod, cluster, filters };
+  const nodes = [...cluster.nodes.values()].filter(({ node }) => filters.fits(node));
+  if (nodes.length === 0) return preempt(base, release);
+  const scores = scoreNodes({ pod, nodes, cluster, caveats: filters.caveats });
+  // The nominated node is taken if it fits, whatever its score.
+  const chosen = scores.find(({ node }) => node === pod.nominatedNodeName) ?? scores[0];
+  const { node } = nodes.reduce((first, one) => (one.node.name === chosen?.node ? one : first));
+  return { ...base, outcome: 'not-needed', node, scores };
+}
+
+function preempt(base: CycleBase, release: SchedulerRelease): Cycle {
+  const { pod, cluster, filters } = base;
+  const tree = new GroupTree(cluster.snapshot);
+  const nominated = cluster.nodes.get(pod.nominatedNodeName ?? '');
+  const awaited =
+    nominated === undefined || filters.status(nominated.node) === 'unresolvable'
+      ? []
+      : nominated.pods.filter((one) => priorityFor(one, tree, release) < priorityOf(pod));
+  const why = notEligible(pod, awaited);
+  if (why !== undefined) return { ...base, outcome: 'not-eligible', why };
+  const search = new VictimSearch(
+    filters,
+    cluster,
+    unitsBelow(priorityOf(pod), cluster, release),
+    new Budgets(cluster.snapshot.budgets),
+  );
+  const candidates = new Map<string, PreemptionCandidate>();
+  const results = new Map<PreemptionCandidate, { node: ClusterNode; found: NodeVictims }>();
+  for (const { node } of cluster.nodes.values()) {
+    const found = filters.status(node) === 'unschedulable' ? search.victimsOn(node) : undefined;
+    if (found === undefined) continue;
+    const candidate = feasible(node.name, found);
+    candidates.set(node.name, candidate);
+    results.set(candidate, { node, found });
+  }
+  const choice = chooseCandidate([...candidates.values()]);
+  const result = choice && results.get(choice.chosen);
+  return choice === undefined || result === undefined
+    ? { ...base, outcome: 'no-candidate', search }
+    : { ...base, outcome: 'planned', ...result, choice, candidates, search };
+}
+
+/** The units that a pod of this priority may preempt. Members on nodes outside the snapshot still belong to theirs. */
+export function unitsBelow(
+  priority: number,
+  { snapshot, nodes }: Cluster,
+  release: SchedulerRelease,
+): readonly PreemptionUnit[] {
+  const pods = snapshot.pods.filter(
+    ({ podGroupName, nodeName = '' }) => podGroupName !== undefined && !nodes.has(nodeName),
+  );
+  for (const node of nodes.values()) {
+    for (const pod of node.pods)
+      if (pod.podGroupName !== undefined || priorityOf(pod) < priority) pods.push(pod);
+  }
+  return preemptionUnits(pods, new GroupTree(snapshot), release).filter((unit) => unit.priority < priority);
+}
+
+/** Whether the pod gets a node, with or without preemption. */
+export function isPlaced(cycle: Cycle): cycle is FittingCycle | PreemptingCycle {
+  return cycle.outcome === 'not-needed' || cycle.outcome === 'planned';
+}
+
+export function victimsOf(cycle: Cycle): readonly SchedulingPod[] {
+  return cycle.outcome === 'planned' ? cycle.found.victims.flatMap(({ pods }) => pods) : [];
+}
+
+/** The unknowns that could change the result: a further restriction cannot, if the pod has no node anyway. */
+export function decisiveUnknowns(cycle: Cycle): readonly Unknown[] {
+  return cycle.filters.caveats.unknowns.filter(
+    ({ effect }) =>
+      effect === 'either' || (effect === 'restricts' ? isPlaced(cycle) : cycle.outcome !== 'not-needed'),
+  );
+}

@@ -1,0 +1,102 @@
+import type { ClusterNode } from '../../../../model/cluster.ts';
+import type { Cluster } from '../fit/cluster.ts';
+import type { Obstacle } from '../fit/filter.ts';
+import type { PodFilters } from '../fit/pod-filters.ts';
+import type { Budgets, ViolatingPods } from './budgets.ts';
+import { BY_IMPORTANCE, type PreemptionUnit } from './units.ts';
+
+/** The victims on one node, and the units that were reprieved. */
+export interface NodeVictims {
+  /** Most important first. */
+  readonly victims: readonly PreemptionUnit[];
+  /** In reprieve order: budget violators first. */
+  readonly spared: readonly PreemptionUnit[];
+  readonly violatingPods: ViolatingPods;
+}
+
+/** Tries preemption for one pod, node by node. Every method leaves the filters as it found them. */
+export class VictimSearch {
+  readonly #filters: PodFilters;
+  readonly #cluster: Cluster;
+  readonly #budgets: Budgets;
+  /** Potential victims, indexed by every node that they have pods on. */
+  readonly #lower = new Map<string | undefined, PreemptionUnit[]>();
+
+  /** `lower` are the units of a lower effective priority than the preemptor. */
+  constructor(filters: PodFilters, cluster: Cluster, lower: readonly PreemptionUnit[], budgets: Budgets) {
+    this.#filters = filters;
+    this.#cluster = cluster;
+    this.#budgets = budgets;
+    for (const unit of lower) {
+      for (const { nodeName } of unit.pods) {
+        const units = this.#lower.get(nodeName);
+        if (units === undefined) this.#lower.set(nodeName, [unit]);
+        else if (units.at(-1) !== unit) units.push(unit);
+      }
+    }
+  }
+
+  lowerOn(node: ClusterNode): readonly PreemptionUnit[] {
+    return this.#lower.get(node.name) ?? [];
+  }
+
+  /**
+   * Selects the victims on one node (scheduler: SelectVictimsOnNode). Removes all lower-priority units, then reprieves each
+   * unit with which the pod still fits: budget violators first, most important first. Returns undefined if the pod does not
+   * fit even with all units removed.
+   */
+  victimsOn(node: ClusterNode): NodeVictims | undefined {
+    const lower = this.lowerOn(node);
+    for (const unit of lower) this.#apply('remove', unit);
+    if (!this.#filters.fits(node)) {
+      for (const unit of lower) this.#apply('add', unit);
+      return undefined;
+    }
+    const { violating, others, violatingPods } = this.#budgets.split(lower.toSorted(BY_IMPORTANCE));
+    const victims: PreemptionUnit[] = [];
+    const spared: PreemptionUnit[] = [];
+    for (const unit of [...violating, ...others]) {
+      this.#apply('add', unit);
+      if (this.#filters.fits(node)) {
+        spared.push(unit);
+      } else {
+        this.#apply('remove', unit);
+        victims.push(unit);
+      }
+    }
+    for (const unit of victims) this.#apply('add', unit);
+    return { victims: victims.sort(BY_IMPORTANCE), spared, violatingPods };
+  }
+
+  /** For each victim, what would keep the pod off the node if that one alone stayed. */
+  conflictsOf(
+    node: ClusterNode,
+    victims: readonly PreemptionUnit[],
+  ): ReadonlyMap<PreemptionUnit, readonly Obstacle[]> {
+    return new Map(
+      victims.map((unit) => [
+        unit,
+        this.without(
+          victims.filter((other) => other !== unit),
+          () => this.#filters.obstacles(node),
+        ),
+      ]),
+    );
+  }
+
+  /** Runs `work` with these units removed from the filters. */
+  without<T>(units: readonly PreemptionUnit[], work: () => T): T {
+    for (const unit of units) this.#apply('remove', unit);
+    const result = work();
+    for (const unit of units) this.#apply('add', unit);
+    return result;
+  }
+
+  /** A unit's pods on other nodes free nothing here, but they count for affinity and spread. */
+  #apply(change: 'add' | 'remove', unit: PreemptionUnit): void {
+    for (const pod of unit.pods) {
+      const host = this.#cluster.nodes.get(pod.nodeName ?? '');
+      if (host !== undefined) this.#filters[change](pod, host.node);
+    }
+  }
+}

@@ -1,0 +1,60 @@
+import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
+import { podName } from '../../../../decide/pods/pod.ts';
+import { creationRefusal } from '../../../../decide/pods/priority.ts';
+import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+
+/** A pod's namespace and name. */
+export interface PodReference {
+  readonly namespace: string;
+  readonly name: string;
+}
+
+/** Why a snapshot without nodes is rejected. */
+export const NO_NODES =
+  'the snapshot holds no Node, so nothing can be planned; add the output of: kubectl get nodes -o yaml';
+
+/** Finds the preemptor. Rejects a pod that is missing, not pending or of an unknown class, and a snapshot without nodes. */
+export function pendingPod(snapshot: ClusterSnapshot, wanted: PodReference): Parsed<SchedulingPod> {
+  const label = podName(wanted);
+  const pod = snapshot.pods.find(
+    ({ namespace, name }) => namespace === wanted.namespace && name === wanted.name,
+  );
+  if (pod === undefined)
+    return refused(
+      `the snapshot holds no pod ${label}; name one that is pending, or add its manifest to --snapshot and check its apiVersion and kind`,
+    );
+  const why = notPending(pod);
+  if (why !== undefined) return refused(`pod ${label} is not pending: ${why}; name one that is`);
+  const rejection = creationRefusal(pod);
+  if (rejection !== undefined) return refused(rejection);
+  return snapshot.nodes.length === 0 ? refused(NO_NODES) : parsed(pod);
+}
+
+function notPending({ nodeName, phase, terminating }: SchedulingPod): string | undefined {
+  if (nodeName !== undefined) return `it is on node ${nodeName}`;
+  if (phase !== undefined && phase !== 'Pending') return `its phase is ${phase}`;
+  return terminating ? 'it is being deleted' : undefined;
+}
+
+/** Why the scheduler would not try this pod on its own at all; undefined if it would. */
+export function whyNotAttempted(pod: SchedulingPod): string | undefined {
+  if (pod.podGroupName !== undefined) {
+    return `it belongs to the PodGroup ${pod.namespace}/${pod.podGroupName}, which preempts as a whole; ask with --group ${pod.namespace}/${pod.podGroupName}`;
+  }
+  return pod.schedulingGates !== undefined
+    ? 'its scheduling gates hold it back, and the scheduler does not try it'
+    : undefined;
+}
+
+/**
+ * Why an unschedulable pod may not preempt (scheduler: PodEligibleToPreemptOthers); undefined if it may. It waits while a
+ * preempted pod is still terminating among `awaited`, the lower-priority pods of its nominated node. Pods terminating for
+ * other reasons do not block it.
+ */
+export function notEligible(pod: SchedulingPod, awaited: readonly SchedulingPod[]): string | undefined {
+  if (pod.preemptionPolicy === 'Never') return 'its preemption policy is Never';
+  const victim = awaited.find((one) => one.terminating && one.isPreemptedByScheduler);
+  return victim === undefined
+    ? undefined
+    : `${pod.nominatedNodeName ?? 'its node'} is already nominated for it: pod ${podName(victim)} was preempted and is still terminating`;
+}

@@ -1,0 +1,168 @@
+import { type Parsed, parsed } from '../../../../../config/result.ts';
+import { podName } from '../../../../decide/pods/pod.ts';
+import { tolerationWarnings } from '../../../../decide/taints/toleration-warnings.ts';
+import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '../../../../model/cluster.ts';
+import { truncatedList } from '../../../../text/sentences.ts';
+import { type Cluster, clusterOf } from '../fit/cluster.ts';
+import { podList, type Unknown } from '../fit/filter.ts';
+import { resizeWarnings } from '../fit/load.ts';
+import { nodeWarnings } from '../fit/node-fit.ts';
+import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
+import { adviceFor, gateAdvice } from './advice.ts';
+import { type Cycle, decisiveUnknowns, isPlaced, runCycle, victimsOf } from './cycle.ts';
+import { emptyPlan, explainCycle, type PlanCore, rejectedNodes } from './explain-cycle.ts';
+import { type PodReference, pendingPod, whyNotAttempted } from './pending-pod.ts';
+import type { PreemptionPlan, SchedulerRelease } from './preemption-plan.ts';
+import { type QueueRun, queueOf, runQueue, withCurrentNomination } from './queue.ts';
+import { groupGates, tolerationGates } from './victim-reasons.ts';
+
+/**
+ * Predicts what the scheduler does with one pending pod, after the pods ahead of it in the queue: the node that it gets,
+ * the victims if it has to preempt, or what would help if it gets none. `schedulerName` names the scheduler that follows
+ * the default rules. Rejects a pod that is missing or not pending, and a snapshot without nodes.
+ */
+export function planPodPreemption(
+  snapshot: ClusterSnapshot,
+  wanted: PodReference,
+  release: SchedulerRelease,
+  schedulerName = DEFAULT_SCHEDULER,
+): Parsed<PreemptionPlan> {
+  const found = pendingPod(snapshot, wanted);
+  if (!found.ok) return found;
+  const pod = found.value;
+  const warnings = [
+    ...tolerationWarnings(pod),
+    ...affinityWarnings(pod),
+    ...nodeWarnings(snapshot.nodes),
+    ...budgetWarnings(snapshot.budgets),
+    ...(release === '1.37' ? resizeWarnings(snapshot.pods) : []),
+  ];
+  const start = clusterOf(snapshot, pod.schedulerName);
+  return parsed({ ...planFor({ pod, start, release }, schedulerName), warnings });
+}
+
+interface Params {
+  readonly pod: SchedulingPod;
+  /** The cluster before any pod has had its turn. */
+  readonly start: Cluster;
+  readonly release: SchedulerRelease;
+}
+
+type Doubt = Pick<Unknown, 'subject' | 'detail'>;
+
+function planFor(params: Params, schedulerName: string): Omit<PreemptionPlan, 'warnings'> {
+  const { pod, start, release } = params;
+  const held = whyNotAttempted(pod);
+  if (held !== undefined)
+    return { ...emptyPlan('not-eligible', held), advice: gateAdvice(pod, start, release), notModelled: [] };
+  const { ahead, level } = queueOf(pod, start);
+  const queue = runQueue(ahead, start, release);
+  const cycle = cycleAfter(queue, params);
+  const doubts = [
+    ...decisiveUnknowns(cycle),
+    ...queueDoubts(cycle, queue, params),
+    ...schedulerDoubts(pod, schedulerName),
+  ];
+  const bound =
+    release === '1.37' && 'search' in cycle
+      ? start.snapshot.pods.filter(({ nodeName }) => nodeName !== undefined)
+      : [];
+  return {
+    ...(doubts.length > 0 ? unknownPlan(cycle, doubts) : knownPlan(cycle, queue, params)),
+    queue: queue.entries,
+    featureGates: [...groupGates(bound, start.snapshot), ...tolerationGates([pod])],
+    assumptions: [...cycle.filters.caveats.assumptions, ...orderAssumptions(cycle, queue, level)],
+    notModelled: [...new Set([...cycle.filters.caveats.unknowns, ...doubts].map(({ subject }) => subject))],
+  };
+}
+
+function cycleAfter({ cluster }: QueueRun, { pod, release }: Params): Cycle {
+  return runCycle(withCurrentNomination(pod, cluster), cluster, release);
+}
+
+function knownPlan(cycle: Cycle, queue: QueueRun, { pod, start, release }: Params): PlanCore {
+  const plan = { ...explainCycle(cycle, release), advice: adviceFor(cycle, start, release) };
+  if (cycle.outcome === 'not-needed' || queue.cluster === start) return plan;
+  const alone = runCycle(pod, start, release);
+  if (!isPlaced(alone) || alone.outcome === cycle.outcome) return plan;
+  const takers = queue.entries.filter(({ node }) => node !== null).map(podName);
+  const verbs = takers.length === 1 ? 'is ahead in the queue and takes' : 'are ahead in the queue and take';
+  return { ...plan, reason: `${plan.reason}; ${truncatedList(takers)} ${verbs} the room` };
+}
+
+/** Names no node and no victim, since either could be wrong. */
+function unknownPlan(cycle: Cycle, doubts: readonly Doubt[]): PlanCore {
+  const otherwise = {
+    'not-needed': 'nothing is known to be in its way on at least one node',
+    planned: 'it would have to preempt',
+    'no-candidate': 'no node would take it',
+    'not-eligible': 'no node would take it now',
+  }[cycle.outcome];
+  const reason = `${doubts.map(({ detail }) => detail).join('; ')}; apart from that, ${otherwise}`;
+  return { ...emptyPlan('not-known', reason), rejectedNodes: rejectedNodes(cycle) };
+}
+
+/** Another scheduler than the simulated one may follow any rules. */
+export function schedulerDoubts(
+  { schedulerName = DEFAULT_SCHEDULER }: SchedulingPod,
+  simulated: string,
+): readonly Doubt[] {
+  if (schedulerName === simulated) return [];
+  const detail = `its scheduler is ${schedulerName} (if that follows the default rules, add --scheduler-name ${schedulerName})`;
+  return [{ subject: 'another scheduler', detail }];
+}
+
+/** Pods ahead whose own fate is open matter only if the outcome or the victims differ without them. */
+function queueDoubts(cycle: Cycle, { untried, uncertain }: QueueRun, params: Params): readonly Doubt[] {
+  const subject = 'pods ahead in the queue';
+  if (untried > 0 && isPlaced(cycle)) {
+    return [
+      { subject, detail: `the queue is too long to simulate, and ${untried} more pods are ahead of it` },
+    ];
+  }
+  if (uncertain.length === 0) return [];
+  const { pod, start, release } = params;
+  const certain = queueOf(pod, start).ahead.filter(
+    (one) => one.podGroupName === undefined && !uncertain.includes(one),
+  );
+  const other = cycleAfter(runQueue(certain, start, release), params);
+  const summary = (one: Cycle): string => [one.outcome, ...victimsOf(one).map(podName)].join();
+  if (summary(other) === summary(cycle)) return [];
+  return [
+    {
+      subject,
+      detail: `it depends on what becomes of ${podList(uncertain)}, ahead in the queue (ask about those first)`,
+    },
+  ];
+}
+
+export const BACKOFF_ASSUMPTION =
+  'no pod ahead is in backoff: after a failed attempt a pod waits for the cluster to change, and for 1 to 10 s, while later ones overtake it';
+
+/** Above this many nodes that fit, or candidates, the scheduler may stop searching. */
+const SAMPLE_NODES = 100;
+
+function orderAssumptions(
+  cycle: Cycle,
+  { entries, ambiguous, untried }: QueueRun,
+  level: readonly SchedulingPod[],
+): readonly string[] {
+  const assumptions: string[] = [];
+  if (entries.length > 0) {
+    assumptions.push(BACKOFF_ASSUMPTION);
+  }
+  if (ambiguous.length > 0)
+    assumptions.push(
+      `pods ahead get the node listed; the scheduler may pick another for ${podList(ambiguous)}`,
+    );
+  if (untried > 0) assumptions.push(`${untried} more pods ahead, too many to simulate, change nothing`);
+  if (!isPlaced(cycle)) return assumptions;
+  if (level.length > 0)
+    assumptions.push(`it is tried before ${podList(level)}, of the same priority and age`);
+  if ((cycle.outcome === 'planned' ? cycle.candidates.size : cycle.scores.length) > SAMPLE_NODES) {
+    assumptions.push(
+      `all nodes are compared; the scheduler takes the best of a sample of ${SAMPLE_NODES} or more`,
+    );
+  }
+  return assumptions;
+}

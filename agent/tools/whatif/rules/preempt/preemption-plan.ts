@@ -1,0 +1,138 @@
+import type { Warning } from '../../../../../cgroup/warning.ts';
+import type { Obstacle } from '../fit/filter.ts';
+import type { NodeScore } from '../score/score-nodes.ts';
+
+/** The scheduler release to simulate: 1.37 honours the priority and disruption mode of groups, 1.36 does not. */
+export type SchedulerRelease = '1.37' | '1.36';
+
+export type PreemptionOutcome = 'not-needed' | 'planned' | 'no-candidate' | 'not-eligible' | 'not-known';
+
+/** A victim or a reprieved pod in the output of `preempt`. */
+export interface PlannedVictim {
+  readonly namespace: string;
+  readonly name: string;
+  readonly node: string;
+  /** The effective priority. */
+  readonly priority: number;
+  /** Whether preempting it would violate a disruption budget. */
+  readonly violatesPdb: boolean;
+}
+
+/**
+ * What made a pod a victim. `conflict`: it is itself in the way, by a port, a volume, affinity or spread. `room`: its
+ * resources are needed, and no pod was kept ahead of it. `whole-group`: another member is in the way. The others name the
+ * criterion by which a reprieved pod came first.
+ */
+export type VictimCriterion =
+  | 'conflict'
+  | 'room'
+  | 'whole-group'
+  | 'budget'
+  | 'priority'
+  | 'group'
+  | 'size'
+  | 'start'
+  | 'tie';
+
+/** A victim or a reprieved pod of the chosen plan, with all that ranked it. */
+export interface ExplainedPod extends PlannedVictim {
+  /** The budgets that preempting it would break, as `namespace/name`. */
+  readonly budgets: readonly string[];
+  readonly group: string | null;
+  readonly disruptedAsWhole: boolean;
+  /** How many pods are preempted or reprieved together with it, itself included. */
+  readonly size: number;
+  readonly startTime: string | null;
+  readonly gracePeriodSeconds: number;
+  /** Only for victims. */
+  readonly decidedBy?: VictimCriterion;
+  readonly why: string;
+}
+
+/** The pods of the alternatives are not explained: there are as many as the cluster has. */
+export type ListedPod = PlannedVictim & Partial<ExplainedPod>;
+
+/** A node on which the pod does not fit as things are. */
+export interface RejectedNode {
+  readonly node: string;
+  readonly reason: string;
+  readonly obstacles: readonly Obstacle[];
+}
+
+/** A pod ahead in the queue, and the result of its own cycle. */
+export interface QueuedPod {
+  readonly namespace: string;
+  readonly name: string;
+  readonly priority: number;
+  readonly outcome: PreemptionOutcome;
+  /** Where it takes or holds room. */
+  readonly node: string | null;
+  /** As `namespace/name`. */
+  readonly victims: readonly string[];
+}
+
+/** A feature gate that is off by default, and that the answer assumes to be on. */
+export interface FeatureGate {
+  readonly name: string;
+  readonly why: string;
+}
+
+/** One change, and what the scheduler would do after it. */
+export interface Advice {
+  readonly kind: 'request' | 'toleration' | 'priority' | 'budget' | 'constraint' | 'node' | 'gate';
+  readonly change: string;
+  readonly result: string;
+  readonly node: string;
+  readonly victimCount: number;
+  readonly pdbViolations: number;
+}
+
+/** The cost of preemption on one node; an infeasible node has only a reason. */
+export interface PreemptionCandidate {
+  readonly node: string;
+  readonly feasible: boolean;
+  readonly reason: string;
+  /** Most important first; pods of one unit by namespace and name. */
+  readonly victims: readonly ListedPod[];
+  /** Reprieved pods, in reprieve order. */
+  readonly spared: readonly ListedPod[];
+  readonly pdbViolations: number;
+  readonly highestVictimPriority: number | null;
+  /** The plain sum of the victims' priorities. */
+  readonly prioritySum: number;
+  readonly victimCount: number;
+  /** RFC 3339: the earliest start among the victims of highest priority; null if none of them has started. */
+  readonly latestStartTime: string | null;
+  /** What is in the pod's way before any preemption. */
+  readonly obstacles?: readonly Obstacle[];
+}
+
+/** What the scheduler would do for an unschedulable pod or group. */
+export interface PreemptionPlan {
+  /** For a manifest of a workload: which of its new replicas the plan is for. The earlier ones are in `queue`. */
+  readonly replica?: { readonly number: number; readonly of: number };
+  readonly outcome: PreemptionOutcome;
+  readonly reason: string;
+  /** The node that the scheduler picks, with or without preemption. Null for groups, and if there is none. */
+  readonly nominatedNode: string | null;
+  /** Nodes as good as the nominated one, itself included, by name; empty without a tie. */
+  readonly tiedNodes: readonly string[];
+  /** Most important first. */
+  readonly victims: readonly ListedPod[];
+  /** Sorted by node name; empty if no node was tried. */
+  readonly candidates: readonly PreemptionCandidate[];
+  /** The nodes on which the pod fits, best first. */
+  readonly scores?: readonly NodeScore[];
+  /** The other nodes, where preemption was not tried. */
+  readonly rejectedNodes?: readonly RejectedNode[];
+  /** The longest grace period that the preemptor has to wait for. */
+  readonly roomFreeAfterSeconds?: number;
+  readonly queue?: readonly QueuedPod[];
+  /** The change that helps most comes first. */
+  readonly advice?: readonly Advice[];
+  readonly featureGates?: readonly FeatureGate[];
+  readonly assumptions?: readonly string[];
+  /** Features that the pods use and the plan does not model. */
+  readonly notModelled: readonly string[];
+  readonly warnings: readonly Warning[];
+}

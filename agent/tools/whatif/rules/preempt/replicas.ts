@@ -1,0 +1,52 @@
+// Whether all the replicas of a manifest fit. They are queued one after another.
+import { warning } from '../../../../../cgroup/warning.ts';
+import type { Parsed } from '../../../../../config/result.ts';
+import { isFinished, isReplicaOf } from '../../../../decide/pods/pod.ts';
+import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+import type { PreemptionOutcome, PreemptionPlan } from './preemption-plan.ts';
+
+export const ONE_REPLICA = warning(
+  'one-replica',
+  'the answer is for one new pod of this workload; whether further replicas fit was not tried',
+);
+
+const MAX_REPLICAS = 1000;
+/** After every pod that exists, and before one that has no time of creation. */
+const JUST_CREATED = 1n << 100n;
+
+/** How many replicas a workload lacks; undefined if it lacks none, or if that cannot be told or tried. */
+export function missingReplicas(template: SchedulingPod, { pods }: ClusterSnapshot): number | undefined {
+  if (template.replicas === undefined) return undefined;
+  const running = pods.filter((pod) => isReplicaOf(pod, template) && !pod.terminating && !isFinished(pod));
+  const missing = template.replicas - running.length;
+  return missing >= 1 && missing <= MAX_REPLICAS ? missing : undefined;
+}
+
+/** The plan for the first replica that gets no node, else for the last. */
+export function planReplicas(
+  template: SchedulingPod,
+  count: number,
+  planWith: (newPods: readonly SchedulingPod[]) => Parsed<PreemptionPlan>,
+): Parsed<PreemptionPlan> {
+  const earlier = Array.from({ length: count - 1 }, (_, index) => ({
+    ...template,
+    name: `${template.name}#${index + 1}`,
+    createdAt: JUST_CREATED + BigInt(index),
+  }));
+  const planOf = (index: number): Parsed<PreemptionPlan> => {
+    const plan = planWith([...earlier.slice(0, index), template]);
+    if (!plan.ok) return plan;
+    // A higher priority for one replica would only take the room of another.
+    const advice = plan.value.advice?.filter(({ kind }) => index === 0 || kind !== 'priority');
+    return { ...plan, value: { ...plan.value, advice, replica: { number: index + 1, of: count } } };
+  };
+  const last = planOf(count - 1);
+  if (!last.ok) return last;
+  const queued = new Map(last.value.queue?.map(({ name, outcome }) => [name, outcome]));
+  const unplaced = earlier.findIndex(({ name }) => isUnplaced(queued.get(name)));
+  return unplaced === -1 ? last : planOf(unplaced);
+}
+
+function isUnplaced(outcome: PreemptionOutcome | undefined): boolean {
+  return outcome !== undefined && outcome !== 'not-needed' && outcome !== 'planned';
+}

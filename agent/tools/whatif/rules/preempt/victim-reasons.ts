@@ -1,0 +1,174 @@
+import { podName } from '../../../../decide/pods/pod.ts';
+import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+import type { Obstacle, ObstacleKind } from '../fit/filter.ts';
+import type { NodeVictims } from './node-victims.ts';
+import type { ExplainedPod, FeatureGate, VictimCriterion } from './preemption-plan.ts';
+import { BY_IMPORTANCE, type PreemptionUnit } from './units.ts';
+
+const DEFAULT_GRACE_SECONDS = 30;
+
+/** The API server turns a negative grace period into one second. */
+function gracePeriodSecondsOf({
+  terminationGracePeriodSeconds: seconds = DEFAULT_GRACE_SECONDS,
+}: SchedulingPod): number {
+  return seconds < 0 ? 1 : seconds;
+}
+
+/** The longest that these pods may take to terminate, all at once. */
+export function roomFreeAfterSeconds(pods: readonly SchedulingPod[]): number {
+  return pods.reduce((longest, pod) => Math.max(longest, gracePeriodSecondsOf(pod)), 0);
+}
+
+/** What the victims make room for. */
+export interface Preemptor {
+  readonly priority: number;
+  /** The nodes that it gets. */
+  readonly nodes: ReadonlySet<string>;
+  /** What would be in its way if a victim stayed. */
+  readonly conflicts?: ReadonlyMap<PreemptionUnit, readonly Obstacle[]>;
+}
+
+type Reason = readonly [VictimCriterion, string];
+
+/** The victims' pods, most important first, each with what made it one. */
+export function explainVictims(found: NodeVictims, preemptor: Preemptor): readonly ExplainedPod[] {
+  const sparedByNode = new Map<string | undefined, PreemptionUnit[]>();
+  for (const unit of found.spared) {
+    for (const { nodeName } of unit.pods)
+      sparedByNode.set(nodeName, [...(sparedByNode.get(nodeName) ?? []), unit]);
+  }
+  const isInTheWay = ({ nodeName = '' }: SchedulingPod): boolean => preemptor.nodes.has(nodeName);
+  return found.victims.flatMap((unit) => {
+    const cause = unit.pods.find(isInTheWay);
+    const ownReason = reasonFor(unit, sparedByNode.get(cause?.nodeName) ?? [], found, preemptor);
+    return unit.pods.map((pod) => {
+      const facts = factsOf(pod, unit, found);
+      const [decidedBy, why]: Reason =
+        cause === undefined || isInTheWay(pod)
+          ? ownReason
+          : [
+              'whole-group',
+              `its group ${podName(unit)} is disrupted as a whole, and ${podName(cause)} is in the way`,
+            ];
+      const broken = facts.violatesPdb
+        ? `; this breaks the disruption budget ${facts.budgets.join(', ')}`
+        : '';
+      return {
+        ...facts,
+        decidedBy,
+        why: `${why}${broken}${pod.terminating ? '; it is already terminating' : ''}`,
+      };
+    });
+  });
+}
+
+/** The reprieved pods, in the order tried. */
+export function explainSpared(found: NodeVictims): readonly ExplainedPod[] {
+  return found.spared.flatMap((unit) => {
+    const why = `there is room beside it${isViolating(unit, found) ? '; its budget put it first' : ''}`;
+    return unit.pods.map((pod) => ({ ...factsOf(pod, unit, found), why }));
+  });
+}
+
+function factsOf(
+  pod: SchedulingPod,
+  unit: PreemptionUnit,
+  { violatingPods }: NodeVictims,
+): Omit<ExplainedPod, 'why'> {
+  const disruptedAsWhole = unit.isWhole === true;
+  const groupName = disruptedAsWhole ? unit.name : pod.podGroupName;
+  return {
+    namespace: pod.namespace,
+    name: pod.name,
+    node: pod.nodeName ?? '',
+    priority: unit.priority,
+    violatesPdb: violatingPods.has(pod),
+    budgets: violatingPods.get(pod)?.map(({ budget }) => podName(budget)) ?? [],
+    group: groupName === undefined ? null : `${pod.namespace}/${groupName}`,
+    disruptedAsWhole,
+    size: unit.pods.length,
+    startTime: pod.startTime ?? null,
+    gracePeriodSeconds: gracePeriodSecondsOf(pod),
+  };
+}
+
+/** Shortages that another victim could relieve just as well. */
+const SHORTAGES: readonly ObstacleKind[] = ['resource', 'pods'];
+
+function reasonFor(
+  unit: PreemptionUnit,
+  spared: readonly PreemptionUnit[],
+  found: NodeVictims,
+  preemptor: Preemptor,
+): Reason {
+  const conflicts = preemptor.conflicts?.get(unit) ?? [];
+  const lower = `its priority ${unit.priority} is below ${preemptor.priority}`;
+  const text =
+    conflicts.length === 0
+      ? `${lower}, and its room is needed`
+      : `${lower}, and if it stayed: ${conflicts.map(({ message }) => message).join('; ')}`;
+  if (conflicts.some(({ kind }) => !SHORTAGES.includes(kind))) return ['conflict', text];
+  const mayOutrank = isViolating(unit, found) ? spared.filter((other) => isViolating(other, found)) : spared;
+  // The closest call among the units that were reprieved before it.
+  const rival = mayOutrank
+    .filter(
+      (other) => BY_IMPORTANCE(other, unit) < 0 || isViolating(other, found) !== isViolating(unit, found),
+    )
+    .sort(BY_IMPORTANCE)
+    .at(-1);
+  if (rival === undefined) return ['room', text];
+  const [criterion, because] = advantageOf(rival, unit);
+  return [criterion, `${text}; ${podName(rival)} is kept first, since ${because}`];
+}
+
+function isViolating({ pods }: PreemptionUnit, { violatingPods }: NodeVictims): boolean {
+  return pods.some((pod) => violatingPods.has(pod));
+}
+
+const RANK_NAMES = { 1: 'a single pod', 2: 'a group', 3: 'a composite group' } as const;
+
+/** Follows the order of BY_IMPORTANCE. */
+function advantageOf(rival: PreemptionUnit, victim: PreemptionUnit): Reason {
+  if (BY_IMPORTANCE(rival, victim) > 0) return ['budget', 'a disruption budget protects it'];
+  if (rival.priority !== victim.priority) return ['priority', `its priority ${rival.priority} is higher`];
+  if (rival.rank !== victim.rank)
+    return ['group', `at equal priority ${RANK_NAMES[rival.rank]} comes before ${RANK_NAMES[victim.rank]}`];
+  if (rival.pods.length !== victim.pods.length)
+    return ['size', `it is larger (${rival.pods.length} pods against ${victim.pods.length})`];
+  return rival.startedAt === victim.startedAt
+    ? ['tie', 'they are equal and its name comes first; the scheduler may pick either']
+    : ['start', 'it started earlier'];
+}
+
+/** The gates without which the scheduler of 1.37 would treat these pods like any others. */
+export function groupGates(
+  pods: readonly SchedulingPod[],
+  { podGroups }: ClusterSnapshot,
+): readonly FeatureGate[] {
+  const groups = new Set<string>();
+  for (const { namespace, podGroupName } of pods)
+    if (podGroupName !== undefined) groups.add(`${namespace}/${podGroupName}`);
+  if (groups.size === 0) return [];
+  const isNested = podGroups.some((group) => group.parent !== undefined && groups.has(podName(group)));
+  return [
+    {
+      name: 'GenericWorkload',
+      why: 'without it, pods are preempted one by one and by their own priority, whatever their group',
+    },
+    ...(isNested ? [{ name: 'CompositePodGroup', why: 'without it, the parent of a group is ignored' }] : []),
+  ];
+}
+
+/** The gate that tolerations with Gt or Lt need. */
+export function tolerationGates(pods: readonly SchedulingPod[]): readonly FeatureGate[] {
+  return pods.some(({ tolerations }) =>
+    tolerations.some(({ operator }) => operator === 'Gt' || operator === 'Lt'),
+  )
+    ? [
+        {
+          name: 'TaintTolerationComparisonOperators',
+          why: 'without it, tolerations with Gt or Lt are rejected',
+        },
+      ]
+    : [];
+}

@@ -1,0 +1,89 @@
+import { isEmptySelector, type LabelSelector, type SpreadConstraint } from '../../../../model/selector.ts';
+import { increase } from '../../../../text/grouped-by.ts';
+import type { OccupiedNode } from '../fit/node-fit.ts';
+import { matchesLabelSelector } from '../fit/selectors.ts';
+import { countMatching, hasTopologyKeys, isIncluded } from '../fit/spread.ts';
+import { MAX_SCORE, rangeOf, type Scores, type Scoring, sum } from './scorer.ts';
+
+const HOSTNAME = 'kubernetes.io/hostname';
+
+/** Domains with fewer matching pods score higher, by the pod's ScheduleAnyway constraints or the built-in ones. */
+export function spreadScores(scoring: Scoring): Scores {
+  const { pod, nodes, cluster } = scoring;
+  const constraints =
+    pod.spreadConstraints?.filter(({ isRequired }) => !isRequired) ?? defaultConstraints(scoring);
+  if (constraints.length === 0) return undefined;
+  // Only the built-in constraints tolerate missing labels, so that a cluster without zones still spreads by host.
+  const isLabelled = ({ node }: OccupiedNode): boolean =>
+    pod.spreadConstraints === undefined || hasTopologyKeys(node, constraints);
+  const scored = nodes.filter(isLabelled);
+  const counted = [...cluster.nodes.values()].filter(isLabelled);
+  const costs = constraints.map((constraint) => costOf(constraint, { pod, nodes: scored }, counted));
+  const totals = new Map(scored.map((node) => [node, Math.round(sum(costs.map((cost) => cost(node))))]));
+  const { min, max } = rangeOf([...totals.values()]);
+  return nodes.map((node) => {
+    const total = totals.get(node);
+    if (total === undefined) return 0;
+    return max <= 0 ? MAX_SCORE : Math.trunc((MAX_SCORE * (max + min - total)) / max);
+  });
+}
+
+/** A pod weighs more where there are many domains, and a large maxSkew waters the differences down. */
+function costOf(
+  constraint: SpreadConstraint,
+  { pod, nodes }: Pick<Scoring, 'pod' | 'nodes'>,
+  counted: readonly OccupiedNode[],
+): (node: OccupiedNode) => number {
+  const { topologyKey, maxSkew } = constraint;
+  const domainOf = ({ node }: OccupiedNode): string =>
+    topologyKey === HOSTNAME ? node.name : (node.labels.get(topologyKey) ?? '');
+  const counts = new Map(nodes.map((node) => [domainOf(node), 0]));
+  for (const one of counted) {
+    if (counts.has(domainOf(one)) && isIncluded(pod, constraint, one.node)) {
+      increase(counts, domainOf(one), countMatching(one.pods, constraint, pod.namespace));
+    }
+  }
+  const weight = Math.log(counts.size + 2);
+  return (one) =>
+    one.node.labels.has(topologyKey) ? (counts.get(domainOf(one)) ?? 0) * weight + (maxSkew - 1) : 0;
+}
+
+/** A pod without constraints is spread from the pods that share its Services and its controller. */
+function defaultConstraints(scoring: Scoring): readonly SpreadConstraint[] {
+  const selector = siblingSelector(scoring);
+  if (isEmptySelector(selector)) return [];
+  const common = {
+    selector,
+    isRequired: false,
+    minDomains: 1,
+    honorsNodeAffinity: true,
+    honorsTaints: false,
+  };
+  return [
+    { ...common, topologyKey: HOSTNAME, maxSkew: 3 },
+    { ...common, topologyKey: 'topology.kubernetes.io/zone', maxSkew: 5 },
+  ];
+}
+
+/** A Deployment stands for its ReplicaSet when its template is asked about. */
+const SPREAD_CONTROLLERS = ['Deployment', 'ReplicaSet', 'StatefulSet', 'ReplicationController'];
+
+function siblingSelector({ pod, cluster, caveats }: Scoring): LabelSelector {
+  const { controllerKind = '', controllerName = '' } = pod;
+  const owners = cluster.snapshot.podSelectors.filter(
+    ({ kind, namespace, name, selector }) =>
+      namespace === pod.namespace &&
+      (kind === 'Service'
+        ? matchesLabelSelector(selector, pod.labels)
+        : kind === controllerKind && name === controllerName),
+  );
+  if (SPREAD_CONTROLLERS.includes(controllerKind) && !owners.some(({ kind }) => kind === controllerKind)) {
+    caveats.assumptions.add(
+      `it is not spread from its sibling replicas, since the snapshot does not hold its ${controllerKind}`,
+    );
+  }
+  return {
+    matchLabels: new Map(owners.flatMap(({ selector }) => [...selector.matchLabels])),
+    matchExpressions: owners.flatMap(({ selector }) => selector.matchExpressions),
+  };
+}

@@ -1,0 +1,210 @@
+import { type TolerationEntry, tolerationEntry } from '../../../../decide/taints/tolerations.ts';
+import type {
+  Device,
+  DeviceName,
+  DeviceSnapshot,
+  DeviceTaint,
+  ResourceClaim,
+} from '../../../../model/device.ts';
+import type { Pod } from '../../../../model/pod.ts';
+import { byText, orderedBy } from '../../../../text/ordered-by.ts';
+import {
+  claimEviction,
+  type DeviceEviction,
+  earliest,
+  taintsOfDevice,
+  untoleratedOfDevice,
+} from './device-taints.ts';
+
+/** A device's taint in a document; `timeAdded` in RFC 3339, null if it is not known. */
+export interface DeviceTaintEntry {
+  readonly key: string;
+  readonly value: string;
+  readonly effect: string;
+  readonly timeAdded: string | null;
+}
+
+/** A tainted device; `allocatable` says whether a request without tolerations could get it. */
+interface DeviceEntry extends DeviceName {
+  readonly taints: readonly DeviceTaintEntry[];
+  readonly allocatable: boolean;
+}
+
+/** An allocated claim: whether it can be reserved for another pod, or which taint prevents that. */
+interface ClaimEntry {
+  readonly namespace: string;
+  readonly name: string;
+  readonly reservable: boolean;
+  readonly firstUntolerated: (DeviceName & { readonly taint: DeviceTaintEntry }) | null;
+}
+
+/** A request of a claim that waits for allocation, and the node's devices that taints leave to it or keep from it. */
+export interface PendingClaimEntry {
+  readonly namespace: string;
+  readonly name: string;
+  readonly request: string;
+  readonly tolerated: readonly DeviceName[];
+  readonly untolerated: readonly (DeviceName & { readonly taint: DeviceTaintEntry })[];
+}
+
+/** What the taints of its devices do to a pod. */
+export interface DevicePodEntry {
+  readonly namespace: string;
+  readonly name: string;
+  readonly noExecute: 'stay' | 'evict';
+  /** RFC 3339; null with stay, or if the taint has no timeAdded. */
+  readonly evictAt: string | null;
+  /** After the taint was added; null with stay. */
+  readonly evictAfterSeconds: bigint | null;
+  readonly decidedBy:
+    | (DeviceName & {
+        readonly claim: string;
+        readonly taint: DeviceTaintEntry;
+        readonly toleration: TolerationEntry | null;
+      })
+    | null;
+}
+
+/** What the taints of devices mean, as part of a TaintReport. */
+export interface DeviceReport {
+  readonly devices: readonly DeviceEntry[];
+  readonly claims: readonly ClaimEntry[];
+  readonly pendingClaims: readonly PendingClaimEntry[];
+  readonly devicePods: readonly DevicePodEntry[];
+}
+
+/**
+ * Reports on a node's tainted devices (shared ones included), every claim, and the given pods that claims are
+ * reserved for. Each list is sorted by name.
+ */
+export function deviceReport(snapshot: DeviceSnapshot, nodeName: string, pods: readonly Pod[]): DeviceReport {
+  const rules = snapshot.rules.toSorted(byText(({ name }) => name));
+  const known = new Map(snapshot.devices.map((device) => [keyOf(device), device]));
+  // A rule also taints a device that is no longer in any slice.
+  const taintsOf = (name: DeviceName): readonly DeviceTaint[] =>
+    taintsOfDevice({ ...name, taints: known.get(keyOf(name))?.taints ?? [] }, rules);
+  const isHere = (device: Device): boolean => device.nodeName === undefined || device.nodeName === nodeName;
+  const claims = snapshot.claims.filter(({ devices }) => devices.length > 0).toSorted(BY_NAMESPACE_AND_NAME);
+  const devicesHere = snapshot.devices.filter(isHere).toSorted(byText(keyOf));
+  const allocated = new Set(claims.flatMap(({ devices }) => devices.map(keyOf)));
+  const free = devicesHere.filter((device) => !allocated.has(keyOf(device)));
+  return {
+    devices: devicesHere
+      .map((device) => deviceEntry(device, taintsOf(device)))
+      .filter(({ taints }) => taints.length > 0),
+    claims: claims.map((claim) => claimEntry(claim, taintsOf)),
+    pendingClaims: snapshot.claims
+      .filter(({ devices }) => devices.length === 0)
+      .toSorted(BY_NAMESPACE_AND_NAME)
+      .flatMap((claim) => pendingClaimEntries(claim, free, taintsOf)),
+    devicePods: pods
+      .toSorted(BY_NAMESPACE_AND_NAME)
+      .flatMap((pod) => devicePodEntry(pod, claims, taintsOf) ?? []),
+  };
+}
+
+const BY_NAMESPACE_AND_NAME = orderedBy<{ readonly namespace: string; readonly name: string }>(
+  byText(({ namespace }) => namespace),
+  byText(({ name }) => name),
+);
+
+type TaintsOf = (name: DeviceName) => readonly DeviceTaint[];
+
+function keyOf({ driver, pool, device }: DeviceName): string {
+  return `${driver}\n${pool}\n${device}`;
+}
+
+function nameOf({ driver, pool, device }: DeviceName): DeviceName {
+  return { driver, pool, device };
+}
+
+function deviceEntry(device: Device, taints: readonly DeviceTaint[]): DeviceEntry {
+  return {
+    ...nameOf(device),
+    taints: taints.map(taintEntry),
+    allocatable: untoleratedOfDevice(taints, []) === undefined,
+  };
+}
+
+function claimEntry(claim: ResourceClaim, taintsOf: TaintsOf): ClaimEntry {
+  const [first] = claim.devices.flatMap((device) => {
+    const taint = untoleratedOfDevice(taintsOf(device), device.tolerations);
+    return taint === undefined ? [] : [{ ...nameOf(device), taint: taintEntry(taint) }];
+  });
+  const { namespace, name } = claim;
+  return { namespace, name, reservable: first === undefined, firstUntolerated: first ?? null };
+}
+
+function pendingClaimEntries(
+  { namespace, name, requests }: ResourceClaim,
+  free: readonly Device[],
+  taintsOf: TaintsOf,
+): readonly PendingClaimEntry[] {
+  return requests.map(({ name: request, tolerations }) => {
+    const verdicts = free.map((device) => ({
+      device: nameOf(device),
+      taint: untoleratedOfDevice(taintsOf(device), tolerations),
+    }));
+    return {
+      namespace,
+      name,
+      request,
+      tolerated: verdicts.filter(({ taint }) => taint === undefined).map(({ device }) => device),
+      untolerated: verdicts.flatMap(({ device, taint }) =>
+        taint === undefined ? [] : [{ ...device, taint: taintEntry(taint) }],
+      ),
+    };
+  });
+}
+
+/** Undefined for a pod without a reserved claim or without a node: the controller skips it. */
+function devicePodEntry(
+  pod: Pod,
+  claims: readonly ResourceClaim[],
+  taintsOf: TaintsOf,
+): DevicePodEntry | undefined {
+  const own = claims.filter((claim) => isReservedFor(claim, pod));
+  if (own.length === 0 || pod.nodeName === undefined) return undefined;
+  const evictions = own.flatMap((claim) => {
+    const eviction = claimEviction(claim, taintsOf);
+    return eviction === undefined ? [] : [{ ...eviction, claim: claim.name }];
+  });
+  const first = earliest(evictions);
+  const { namespace, name } = pod;
+  return first === undefined
+    ? { namespace, name, noExecute: 'stay', evictAt: null, evictAfterSeconds: null, decidedBy: null }
+    : { namespace, name, noExecute: 'evict', ...outcomeOf(first) };
+}
+
+function isReservedFor(claim: ResourceClaim, pod: Pod): boolean {
+  return (
+    claim.namespace === pod.namespace &&
+    claim.reservedFor.some(({ name, uid }) => name === pod.name && (pod.uid === undefined || uid === pod.uid))
+  );
+}
+
+function outcomeOf(
+  eviction: DeviceEviction & { readonly claim: string },
+): Omit<DevicePodEntry, 'namespace' | 'name' | 'noExecute'> {
+  const { device, taint, toleration, claim, afterSeconds, atMs } = eviction;
+  return {
+    evictAt: timeText(atMs),
+    evictAfterSeconds: afterSeconds,
+    decidedBy: {
+      ...device,
+      claim,
+      taint: taintEntry(taint),
+      toleration: toleration === undefined ? null : tolerationEntry(toleration),
+    },
+  };
+}
+
+function taintEntry({ key, value, effect, timeAddedMs }: DeviceTaint): DeviceTaintEntry {
+  return { key, value, effect, timeAdded: timeText(timeAddedMs) };
+}
+
+/** null for times outside the range of Date; the seconds carry the same information. */
+function timeText(ms: number | undefined): string | null {
+  const time = new Date(ms ?? Number.NaN);
+  return Number.isNaN(time.getTime()) ? null : time.toISOString().replace('.000Z', 'Z');
+}

@@ -1,0 +1,266 @@
+import { type Warning, warning } from '../../../../cgroup/warning.ts';
+import { API_VERSION } from '../../../../config/api-version.ts';
+import { parseTaintAddition, parseTaintRemoval } from '../../../../config/taints/taint-spec.ts';
+import { defineCommand } from '../../../cli/console/command.ts';
+import { wrapText } from '../../../cli/console/wrap.ts';
+import {
+  CLIENT_CONFIGURATION_OPTIONS,
+  CLUSTER_OPTIONS,
+  OUTPUT_OPTIONS,
+  POD_OPTIONS,
+} from '../../../cli/options.ts';
+import { type NodeArguments, nodeParams, optionValue } from '../../../cli/parse-params.ts';
+import { addedTwice, isCordonTaint, type TaintEdits, taintText } from '../../../decide/taints/taint.ts';
+import { withTolerationWarnings } from '../../../decide/taints/toleration-warnings.ts';
+import { EXIT, type ExitStatus, Failure } from '../../../exit.ts';
+import { nodeObjectOf } from '../../../inputs/machine.ts';
+import type { LoadContext, NodeParams } from '../../../inputs/params.ts';
+import { podsOnNode } from '../../../inputs/pods.ts';
+import { type Io, reportWarnings, type Screen } from '../../../io.ts';
+import type { NodeObject, Taint } from '../../../model/node.ts';
+import { counted } from '../../../text/human.ts';
+import { visible } from '../../../text/visible.ts';
+import { withClusterObjects } from '../../shared/load-node.ts';
+import { drawTable, type OutputFormat, printDocument } from '../../shared/print.ts';
+import { readDevices } from '../read/read-devices.ts';
+import {
+  ADMISSION_PLUGINS,
+  type AdmissionPlugin,
+  withAdmissionPlugin,
+  withAutomaticTolerations,
+} from '../rules/taints/automatic-tolerations.ts';
+import { type DeviceReport, deviceReport } from '../rules/taints/device-report.ts';
+import { matchText, type ReportedPod, type TaintReport, taintReport } from '../rules/taints/taint-report.ts';
+import { devicesTable } from './devices-table.ts';
+
+interface TaintsArguments extends NodeArguments {
+  readonly add?: readonly string[];
+  readonly remove?: readonly string[];
+  readonly taint?: readonly string[];
+  readonly withDefaults: boolean;
+  readonly enableAdmissionPlugins?: string;
+  readonly snapshot?: readonly string[];
+  readonly output: OutputFormat;
+}
+
+export const taintsCommand = defineCommand({
+  signature: 'taints [taint..]',
+  summary: "Show how a node's taints, or changes to them, affect pods",
+  positionals: {
+    taint: {
+      type: 'string',
+      array: true,
+      describe: 'A change as for kubectl taint: key=value:Effect adds, key- removes',
+    },
+  },
+  options: {
+    node: {
+      type: 'string',
+      requiresArg: true,
+      describe: 'A file with the Node: kubectl get node NAME -o json',
+    },
+    pods: {
+      type: 'string',
+      requiresArg: true,
+      describe:
+        'PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, pods-api:SOCKET, cri:SOCKET',
+    },
+    add: {
+      type: 'string',
+      array: true,
+      requiresArg: true,
+      describe: 'Simulate adding a taint: key[=value]:Effect; may be repeated',
+    },
+    remove: {
+      type: 'string',
+      array: true,
+      requiresArg: true,
+      describe: 'Simulate removing a taint, before any is added: key or key:Effect; may be repeated',
+    },
+    'with-defaults': {
+      type: 'boolean',
+      default: false,
+      describe: 'Add the default tolerations of admission and of the DaemonSet controller',
+    },
+    'enable-admission-plugins': {
+      type: 'string',
+      requiresArg: true,
+      describe: `Add the tolerations of these admission plugins, comma-separated: ${ADMISSION_PLUGINS.join(', ')}`,
+    },
+    snapshot: {
+      type: 'string',
+      array: true,
+      requiresArg: true,
+      describe: 'Files with ResourceSlices, ResourceClaims and DeviceTaintRules, to evaluate device taints',
+    },
+    ...CLUSTER_OPTIONS,
+    'node-name': POD_OPTIONS['node-name'],
+    ...CLIENT_CONFIGURATION_OPTIONS,
+    ...OUTPUT_OPTIONS,
+  },
+  run: runTaints,
+});
+
+/** Prints a TaintReport. Throws Failure: 64 for a malformed taint, 65, 66 and 77. */
+async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
+  const params = {
+    of: nodeParams(args),
+    edits: editsOf(args),
+    withDefaults: args.withDefaults,
+    admissionPlugins: args.enableAdmissionPlugins?.split(',').map(pluginNamed) ?? [],
+    deviceFiles: args.snapshot,
+  };
+  const { report, devices, warnings } = await simulateTaints(params, io);
+  reportWarnings(io, warnings);
+  const document = { apiVersion: API_VERSION, kind: 'TaintReport', ...report, ...devices, warnings };
+  printDocument(
+    io,
+    args.output,
+    document,
+    () => taintsTable(report, io) + (devices === undefined ? '' : devicesTable(devices, io)),
+  );
+  return EXIT.ok;
+}
+
+function pluginNamed(name: string): AdmissionPlugin {
+  const plugin = ADMISSION_PLUGINS.find((one) => one === name.trim());
+  if (plugin !== undefined) return plugin;
+  throw new Failure(
+    EXIT.usage,
+    `--enable-admission-plugins: ${JSON.stringify(name)} is not a plugin that adds tolerations; there are ${ADMISSION_PLUGINS.join(', ')}`,
+  );
+}
+
+function editsOf(args: TaintsArguments): TaintEdits {
+  const changes = args.taint ?? [];
+  const additions = [...(args.add ?? []), ...changes.filter((text) => !text.endsWith('-'))];
+  const removals = [...(args.remove ?? []), ...changes.filter((text) => text.endsWith('-'))];
+  const add = additions.map((text) => optionValue('add', parseTaintAddition(text)));
+  const twice = addedTwice(add);
+  if (twice !== undefined) {
+    throw new Failure(
+      EXIT.usage,
+      `--add: ${taintText({ ...twice, value: '' })} is given twice; a node has a key once with an effect`,
+    );
+  }
+  return { add, remove: removals.map((text) => optionValue('remove', parseTaintRemoval(text))) };
+}
+
+const HEAD = ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'TAINT', 'BECAUSE'];
+const RIGHT = [2];
+const AVOIDED = 'AVOIDED counts the PreferNoSchedule taints that a pod does not tolerate.';
+
+/** The taints, their drift from the conditions, then each pod. */
+function taintsTable(report: TaintReport, screen: Screen): string {
+  const { node, taints, drift, pods, notes } = report;
+  const legend = pods.some(({ preferNoScheduleCount }) => preferNoScheduleCount > 0) ? [AVOIDED] : [];
+  return [
+    taints.length === 0 ? `Node ${visible(node)} has no taints.\n` : `Taints of node ${visible(node)}:\n`,
+    ...taints.map((taint) => `  ${visible(taintText(taint))}\n`),
+    ...driftText('Missing, by its conditions', drift.missing, screen),
+    ...driftText('Unexpected, by its conditions', drift.unexpected, screen),
+    pods.length === 0
+      ? ''
+      : `\n${drawTable(HEAD, pods.flatMap(rows), { right: RIGHT, fit: { column: 0, screen } })}`,
+    ...[...summary(pods), ...legend, ...notes].map(
+      (note) => `\n${wrapText(visible(note), screen.columns, 0)}\n`,
+    ),
+  ].join('');
+}
+
+/** How many of the node's pods are evicted, and how many pods could not be scheduled here. */
+function summary(pods: readonly ReportedPod[]): readonly string[] {
+  if (pods.length === 0) return [];
+  const running = pods.filter(({ onNode }) => onNode);
+  const evicted = running.filter(({ noExecute }) => noExecute !== 'stay');
+  const later = evicted.filter(({ noExecute }) => noExecute !== 'evict-now').length;
+  const barred = pods.filter(({ schedulable }) => !schedulable).length;
+  const delay = later === 0 ? '' : ` (${later} after tolerationSeconds)`;
+  const evictions =
+    evicted.length === 0
+      ? 'No pod would be evicted'
+      : `${evicted.length} of ${counted(BigInt(running.length), 'pod', 'pods')} would be evicted${delay}`;
+  return [barred === 0 ? `${evictions}.` : `${evictions}; ${barred} could not be scheduled here.`];
+}
+
+function driftText(what: string, taints: readonly Taint[], screen: Screen): readonly string[] {
+  if (taints.length === 0) return [];
+  return [`${wrapText(visible(`${what}: ${taints.map(taintText).join(', ')}`), screen.columns, 2)}\n`];
+}
+
+/** A row for each taint; the first has the verdicts. */
+function rows(pod: ReportedPod): readonly (readonly string[])[] {
+  const verdicts = [
+    `${pod.namespace}/${pod.name}`,
+    pod.schedulable ? 'yes' : 'no',
+    pod.preferNoScheduleCount === 0 ? '-' : String(pod.preferNoScheduleCount),
+    stays(pod),
+  ];
+  const [first = ['-', '-'], ...more] = pod.matches.map((match) => [
+    taintText(match.taint),
+    matchText(match),
+  ]);
+  return [[...verdicts, ...first], ...more.map((reason) => [...verdicts.map(() => ''), ...reason])];
+}
+
+function stays({ onNode, noExecute, evictAfterSeconds }: ReportedPod): string {
+  if (noExecute === 'stay') return onNode ? 'yes' : 'not on the node';
+  const time = `for ${evictAfterSeconds ?? 0n} s`;
+  if (!onNode) return `${time} once scheduled`;
+  return noExecute === 'evict-now' ? 'no: evicted at once' : time;
+}
+
+interface TaintsParams {
+  readonly of: NodeParams;
+  readonly edits: TaintEdits;
+  /** Add the tolerations that a cluster adds to pods. */
+  readonly withDefaults: boolean;
+  readonly admissionPlugins: readonly AdmissionPlugin[];
+  /** Files with ResourceSlices, ResourceClaims and DeviceTaintRules. */
+  readonly deviceFiles: readonly string[] | undefined;
+}
+
+interface TaintsAnswer {
+  readonly report: TaintReport;
+  readonly devices: DeviceReport | undefined;
+  readonly warnings: readonly Warning[];
+}
+
+/** `nodeqos taints`. Throws Failure: 64 without a Node, 65 for malformed files and edits that do not fit the node, 66 and 77. */
+async function simulateTaints(params: TaintsParams, context: LoadContext): Promise<TaintsAnswer> {
+  const { edits, deviceFiles } = params;
+  const { machine, files, pods: listed } = await withClusterObjects(params.of, context);
+  const node = nodeObjectOf(machine, undefined);
+  if (node === undefined)
+    throw new Failure(EXIT.usage, 'taints needs a Node: give --from-cluster NODE or --node FILE');
+  const podSource = listed.text ?? listed.source;
+  const read =
+    podSource === undefined ? { pods: [], warnings: [] } : await podsOnNode(podSource, files, node, context);
+  const pods = read.pods.map((pod) =>
+    params.admissionPlugins.reduce(
+      withAdmissionPlugin,
+      params.withDefaults ? withAutomaticTolerations(pod) : pod,
+    ),
+  );
+  const report = taintReport(node, pods, edits);
+  if (!report.ok) throw new Failure(EXIT.badData, `${machine.nodeFile ?? node.name}: ${report.message}`);
+  const found = deviceFiles && readDevices(deviceFiles);
+  return {
+    report: report.value,
+    devices: found && deviceReport(found.snapshot, node.name, pods),
+    warnings: [
+      ...withTolerationWarnings([...read.warnings, ...cordonStays(node, edits)], pods),
+      ...(found?.warnings ?? []),
+    ],
+  };
+}
+
+/** Removing the taint does not uncordon the node, which a user may not expect. */
+function cordonStays({ name, isUnschedulable }: NodeObject, { remove }: TaintEdits): readonly Warning[] {
+  const isRemoved = remove.some(({ key, effect = 'NoSchedule' }) =>
+    isCordonTaint({ key, value: '', effect }),
+  );
+  if (!isUnschedulable || !isRemoved) return [];
+  const message = `node ${name}: spec.unschedulable is true, which keeps pods away without the taint too; kubectl uncordon ends that`;
+  return [warning('cordon-stays', message)];
+}

@@ -1,0 +1,363 @@
+import { describe, expect, it } from 'vitest';
+import { MemoryQosReconciler } from '../../../agent/run/memory-qos/reconciler.ts';
+import { hard } from '../../fakes/eviction/eviction.ts';
+import { MIB, MitigationNode, settingsOf } from '../../fakes/eviction/mitigation-node.ts';
+import { want } from '../../fakes/memory-qos/harness.ts';
+
+const PROTECT = { ...settingsOf({}), liftsThrottles: true };
+
+/** A container with a limit of 200 MiB, for which Memory QoS plans a memory.high of 100 MiB. */
+function throttledNode(stuckContainers: object = {}) {
+  const node = new MitigationNode({ stuckContainers });
+  const web = node.add('web', { anon: 10 }, { memory: '50Mi', priority: 10 });
+  node.write(`${web.container}/memory.max`, 200 * MIB);
+  const high = () => node.highMib(web.container);
+  /** One tick and one pass of Memory QoS. */
+  const plans = async (mib: number) => {
+    const value = want(web.container, 'memory.high', BigInt(mib * MIB));
+    const values = [{ ...value, namespace: 'default', pod: 'web', container: 'main' }];
+    const reconciler = new MemoryQosReconciler(
+      {
+        tree: node.tree,
+        limits: () => node.limits,
+        reporter: node.reporter,
+        startsRelieved: (entry) => node.mitigations.relief.startsRelieved(entry),
+      },
+      {
+        mode: 'enforce',
+        maxWritesPerTick: 64,
+        desired: () => ({ values, unlisted: undefined }),
+        likelyWriter: () => '',
+      },
+    );
+    await node.ticks(1);
+    await reconciler.reconcile([], node.clock.nowMs());
+    await reconciler.idle(node.clock.nowMs());
+    await node.ticks(1);
+  };
+  /** For so many seconds, the container wants this much, and gets at most 4 MiB beyond memory.high. */
+  const wants = (mib: number, seconds: number, everySeconds = seconds > 100 ? 20 : 1) =>
+    node.ticks(seconds / everySeconds, everySeconds * 1000, () => {
+      const highMib = high() === 'max' ? Number.POSITIVE_INFINITY : Number(high());
+      web.anon = Math.min(mib, Math.floor(highMib) + 4);
+      if (web.anon > highMib) web.highEvents += 20;
+    });
+  const anotherWriterSets = (mib: number) => {
+    node.write(`${web.container}/memory.high`, mib * MIB);
+  };
+  const actions = () => node.events('stuck').map(({ action }) => action);
+  return { node, web, high, plans, wants, anotherWriterSets, actions };
+}
+
+async function relievedNode(stuckContainers: object = {}) {
+  const made = throttledNode(stuckContainers);
+  await made.plans(100);
+  await made.wants(120, 1);
+  expect(made.high()).toBe(200);
+  return made;
+}
+
+describe('relief, with nothing stated', () => {
+  it('raises our memory.high to the limit as soon as memory.events reports a stall, without a tick', async () => {
+    const { node, web, high, plans } = throttledNode();
+    await plans(100);
+    expect(high()).toBe(100);
+    Object.assign(web, { anon: 101, highEvents: 1 });
+    await node.throttlingEvent(200);
+    expect(high()).toBe(200);
+    expect(node.lines('stuck')).toEqual([
+      'default/web, container main, has no page cache left to give up, with a memory.current of 101Mi under a memory.high of 100Mi: the node has room for more',
+    ]);
+  });
+
+  it.each([
+    ['streams files', { anon: 20, inactive: 80 }, { highEvents: 100, reclaimed: 50, refaulted: 1 }, 300, []],
+    ['rests above memory.high', { anon: 101 }, {}, 0, []],
+    [
+      'reads back what is reclaimed',
+      { anon: 20, inactive: 80 },
+      { highEvents: 9, reclaimed: 2, refaulted: 2 },
+      0,
+      ['thrashing'],
+    ],
+    [
+      'runs on its last pages of code',
+      { anon: 97, inactive: 3 },
+      { highEvents: 9, reclaimed: 2 },
+      0,
+      ['no-cache'],
+    ],
+    [
+      'sleeps on cache that cannot be reclaimed',
+      { anon: 20, inactive: 85 },
+      { highEvents: 1 },
+      0,
+      ['no-progress'],
+    ],
+    [
+      'waits for reclaim all the time',
+      { anon: 20, inactive: 80 },
+      { highEvents: 9, reclaimed: 9 },
+      900,
+      ['no-progress'],
+    ],
+  ])(
+    'judges a container that %s',
+    async (_, amounts, perSecond: Record<string, number>, stalledMs, causes) => {
+      const { node, web, plans } = throttledNode();
+      await plans(100);
+      Object.assign(web, amounts);
+      for (let step = 1; step <= 15; step += 1) {
+        if (node.events('stuck').length > 0) break;
+        for (const key of ['highEvents', 'reclaimed', 'refaulted'] as const) web[key] += perSecond[key] ?? 0;
+        const pressure = `full avg10=0.00 avg60=0.00 avg300=0.00 total=${step * stalledMs * 200}`;
+        node.write(`${web.container}/memory.pressure`, pressure);
+        await node.throttlingEvent(200);
+      }
+      expect(node.events('stuck').map(({ cause }) => cause)).toEqual(causes);
+    },
+  );
+
+  it("leaves another writer's memory.high alone", async () => {
+    const { high, wants, anotherWriterSets, actions } = throttledNode();
+    anotherWriterSets(100);
+    await wants(150, 30);
+    expect([high(), actions()]).toEqual([100, []]);
+  });
+
+  it('needs no pod list, also after a restart', async () => {
+    const { node, high, plans, wants } = throttledNode();
+    await plans(100);
+    node.hasPodList = false;
+    node.restart();
+    await wants(120, 1);
+    expect(high()).toBe(200);
+  });
+
+  it('needs no space on the disk', async () => {
+    const { node, high, plans, wants } = throttledNode();
+    await plans(100);
+    node.limits.journal.record = () => Promise.resolve({ code: 'ENOSPC', message: 'the disk is full' });
+    await wants(120, 1);
+    expect(high()).toBe(200);
+  });
+
+  it("stops at the pod's memory.max, and raises nothing if a limit cannot be read", async () => {
+    const { node, web, high, plans, wants } = throttledNode();
+    await plans(100);
+    node.write(`${web.container}/memory.max`, '');
+    await wants(500, 3);
+    expect(high()).toBe(100);
+    node.write(`${web.container}/memory.max`, 'max');
+    node.write(`${web.cgroup}/memory.max`, 110 * MIB);
+    await wants(500, 3);
+    expect(high()).toBe(110);
+  });
+
+  it('restores the value once the container has fitted for five minutes, and not while it barely fits or thrashes', async () => {
+    const { node, web, high, wants } = await relievedNode();
+    await wants(97, 400);
+    await node.ticks(20, 20_000, () => {
+      Object.assign(web, { anon: 20, reclaimed: web.reclaimed + 5, refaulted: web.refaulted + 5 });
+    });
+    await wants(80, 300);
+    expect(high()).toBe(200);
+    await wants(80, 21);
+    expect(high()).toBe(100);
+  });
+
+  it("leaves another writer's later value alone", async () => {
+    const { node, high, wants, anotherWriterSets } = await relievedNode();
+    anotherWriterSets(150);
+    await wants(120, 2);
+    expect(high()).toBe(150);
+    expect([...node.limits.journal.journal.records.values()].map(({ restoreTo }) => restoreTo)).toEqual([
+      undefined,
+    ]);
+  });
+});
+
+describe('a node without room', () => {
+  it.each([
+    ['report', 'no-room', 'batch'],
+    ['evict-first', 'evict-first', 'web'],
+  ])(
+    'holds a leak for 10 s, and then the thresholds decide; withoutRoom: %s',
+    async (withoutRoom, action, victim) => {
+      const { node, high, plans, wants, actions } = throttledNode({ withoutRoom });
+      await plans(100);
+      node.add('batch', { anon: 1390 });
+      await wants(150, 10);
+      expect([high(), actions(), node.evicted]).toEqual([100, [action], []]);
+      await wants(150, 2);
+      expect([high(), actions(), node.evicted]).toEqual([200, [action, 'release'], [victim]]);
+    },
+  );
+
+  it('lets a held container go on as soon as there is room', async () => {
+    const { node, high, plans, wants } = throttledNode();
+    await plans(100);
+    const batch = node.add('batch', { anon: 1390 });
+    await wants(150, 3);
+    batch.anon = 0;
+    await wants(150, 1);
+    expect(high()).toBe(200);
+  });
+
+  it('hands out half of the room at a time', async () => {
+    const { node, high, plans, wants } = throttledNode();
+    await plans(100);
+    node.add('batch', { anon: 1336 });
+    await wants(150, 1);
+    expect(high()).toBe(104 + 30);
+  });
+
+  it('is one on which the kubelet would evict', async () => {
+    const { node, high, plans, wants, actions } = throttledNode();
+    node.mitigations.use({ ...settingsOf({}), kubeletThresholds: [hard('memory.available', '1890Mi')] });
+    await plans(100);
+    await wants(150, 3);
+    expect([high(), actions()]).toEqual([100, ['no-room']]);
+  });
+});
+
+describe('a relieved value', () => {
+  it.each(['enforce', 'dry-run', 'disabled'])('outlasts a reload to %s', async (mode) => {
+    const { node, high, plans, wants } = await relievedNode();
+    node.mitigations.use(settingsOf({ stuckContainers: { mode, step: '10%' } }));
+    await wants(60, 3);
+    await plans(100);
+    expect(high()).toBe(200);
+  });
+
+  it('outlasts a stop and a restart, is no drift, and is restored by the next run', async () => {
+    const { node, high, plans, wants } = await relievedNode();
+    await wants(60, 1);
+    await node.mitigations.stop();
+    node.restart();
+    await plans(100);
+    expect(high()).toBe(200);
+    await wants(60, 340);
+    await plans(100);
+    expect([high(), node.events('drift')]).toEqual([100, []]);
+    expect([...node.limits.journal.journal.records.values()]).toMatchObject([
+      { before: 'max\n', written: String(100 * MIB) },
+    ]);
+  });
+
+  it('outlasts a new planned value below it, which comes in its time', async () => {
+    const { high, plans, wants } = await relievedNode();
+    await wants(60, 1);
+    await plans(150);
+    expect(high()).toBe(200);
+    await wants(60, 340);
+    expect(high()).toBe(150);
+  });
+
+  it('gives way to the planned value of a larger limit', async () => {
+    const { node, web, high, plans } = await relievedNode();
+    node.write(`${web.container}/memory.max`, 400 * MIB);
+    await plans(300);
+    expect([high(), node.events('drift')]).toEqual([300, []]);
+  });
+
+  it('is what a container starts with that the planned value would stall at once', async () => {
+    const { node, web, high, plans, wants } = throttledNode();
+    web.anon = 98;
+    await plans(100);
+    await plans(100);
+    expect(node.events('write').map(({ to }) => to)).toEqual([String(200 * MIB)]);
+    await wants(60, 340);
+    expect(high()).toBe(100);
+  });
+
+  it.each([
+    ['its page cache only is above it', {}, { anon: 20, inactive: 150 }],
+    ['relief is disabled', { mode: 'disabled' }, { anon: 150 }],
+  ])('is not written in place of the planned one if %s', async (_, settings, amounts) => {
+    const { web, high, plans } = throttledNode(settings);
+    Object.assign(web, amounts);
+    await plans(100);
+    expect(high()).toBe(100);
+  });
+});
+
+describe('lifting the throttles for a stop', () => {
+  it('takes our value off until the next run', async () => {
+    const { node, high, plans } = throttledNode();
+    await plans(100);
+    node.mitigations.use(PROTECT);
+    await node.mitigations.stop();
+    expect(high()).toBe('max');
+    node.restart();
+    await plans(100);
+    expect([high(), node.events('drift')]).toEqual([100, []]);
+  });
+
+  it('is what a reload to dry-run does too', async () => {
+    const { node, high, plans } = throttledNode();
+    node.mitigations.use(PROTECT);
+    await plans(100);
+    node.mitigations.use({ ...settingsOf({ stuckContainers: { mode: 'dry-run' } }), mode: 'dry-run' });
+    await node.ticks(1);
+    expect(high()).toBe('max');
+  });
+
+  it('keeps a relieved container relieved in the next run', async () => {
+    const { node, high, plans, wants } = await relievedNode();
+    await wants(60, 1);
+    node.mitigations.use(PROTECT);
+    await node.mitigations.stop();
+    node.restart();
+    await plans(100);
+    expect(high()).toBe('max');
+    await wants(60, 340);
+    expect(high()).toBe(100);
+  });
+
+  it("leaves another writer's value", async () => {
+    const { node, high, plans, anotherWriterSets } = throttledNode();
+    await plans(100);
+    anotherWriterSets(90);
+    node.mitigations.use(PROTECT);
+    await node.mitigations.stop();
+    expect(high()).toBe(90);
+  });
+});
+
+describe('with stated settings', () => {
+  it("waits for `after`, and raises another writer's value by `step`", async () => {
+    const { node, high, wants, anotherWriterSets } = throttledNode({
+      mode: 'enforce',
+      after: '10s',
+      step: '25%',
+      restoreAfter: '20s',
+    });
+    anotherWriterSets(100);
+    await wants(150, 10);
+    expect(high()).toBe(100);
+    await wants(150, 1);
+    expect(high()).toBe(130);
+    expect(node.lines('stuck')[0]).toContain('and has been stuck for 10 s');
+    await wants(150, 30);
+    await wants(80, 20);
+    expect(high()).toBe(167.5);
+    await wants(80, 1);
+    expect([high(), node.limits.journal.journal.records.size]).toEqual([100, 0]);
+  });
+
+  it('says once in dry-run what it would write', async () => {
+    const { node, high, wants, anotherWriterSets } = throttledNode({ mode: 'dry-run' });
+    anotherWriterSets(100);
+    await wants(150, 90);
+    expect(node.events('write')).toMatchObject([{ outcome: 'wanted', to: String(200 * MIB) }]);
+    expect(high()).toBe(100);
+  });
+
+  it('tells of a container whose memory.high is its limit already', async () => {
+    const { wants, anotherWriterSets, actions } = throttledNode({ mode: 'enforce' });
+    anotherWriterSets(200);
+    await wants(500, 5);
+    expect(actions()).toEqual(['at-limit']);
+  });
+});

@@ -1,0 +1,276 @@
+import { describe, expect, it } from 'vitest';
+import { type FactsChange, settings, toldOf } from '../../../../fakes/program/doctor-facts.ts';
+
+const V1 = { cgroup: { hierarchy: 'v1' } } as const;
+const ALIVE = 'process 812 is a kubelet';
+const ACT = 'eviction: {alongsideKubelet: act, thresholds: {hard: {memory.available: 200Mi}}, evictor: cri}';
+
+describe('what of evictions will work', () => {
+  it.each<[string, string, FactsChange, string]>([
+    ['signals', 'eviction-signals', {}, 'yes: observed: memory.available, pid.available'],
+    [
+      'no signals on a v1 host',
+      'eviction-signals',
+      V1,
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
+    ],
+    [
+      'no signals at all',
+      'eviction-signals',
+      { own: { signals: { wanted: ['memory.available'], observed: [] } } },
+      'no: none can be observed',
+    ],
+    [
+      'some signals',
+      'eviction-signals',
+      {
+        own: {
+          signals: {
+            wanted: ['imagefs.available', 'memory.available', 'nodefs.available'],
+            observed: ['memory.available'],
+          },
+        },
+      },
+      'partly: observed: memory.available; with a threshold and not observed: imagefs.available, nodefs.available',
+    ],
+    [
+      'signals without memory',
+      'eviction-signals',
+      { own: { signals: { wanted: ['memory.available'], observed: ['pid.available'] } } },
+      'no: memory.available has a threshold and cannot be observed; observed: pid.available',
+    ],
+    [
+      'a trigger',
+      'wake-up',
+      { pressure: { trigger: { windowSeconds: 2 } } },
+      'yes: a trigger with a window of 2 s can be set on /proc/pressure/memory',
+    ],
+    [
+      'a refused trigger',
+      'wake-up',
+      { pressure: { trigger: { code: 'EINVAL' } } },
+      'no: the kernel refused a trigger (EINVAL)',
+    ],
+    ['no PSI', 'wake-up', { pressure: { memory: 'missing', trigger: undefined } }, 'no: PSI cannot be read'],
+    [
+      'no native module',
+      'wake-up',
+      { pressure: { trigger: undefined }, own: { nativeError: 'koffi is not there' } },
+      'no: there is no native module',
+    ],
+    [
+      'a trigger that nobody tried',
+      'wake-up',
+      { pressure: { trigger: undefined } },
+      'partly: triggers can only be checked on the node',
+    ],
+    [
+      'a trigger of a node elsewhere',
+      'wake-up',
+      {
+        root: { kind: 'folder' },
+        pressure: { trigger: undefined },
+        own: { nativeError: 'koffi is not there' },
+      },
+      'partly: triggers can only be checked on the node',
+    ],
+    [
+      'by cgroups',
+      'evictor-cgroup',
+      {},
+      'yes: processes are signalled, and after the grace period cgroup.kill kills the rest',
+    ],
+    [
+      'by cgroups of a v1 host',
+      'evictor-cgroup',
+      V1,
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
+    ],
+    [
+      'by cgroups that may not be written',
+      'evictor-cgroup',
+      { cgroup: { limitWrite: { code: 'EACCES' } } },
+      'no: this user may not write to cgroups (EACCES)',
+    ],
+    [
+      'by cgroups without CAP_KILL',
+      'evictor-cgroup',
+      { own: { user: { uid: 998, capabilities: ['CAP_DAC_OVERRIDE'] } } },
+      'no: it needs CAP_KILL to send pods SIGTERM; the other evictors do not',
+    ],
+    [
+      'by cgroups of a capture',
+      'evictor-cgroup',
+      { root: { kind: 'capture' }, own: { user: undefined } },
+      'partly: permission to kill pods can only be checked on the node',
+    ],
+    [
+      'by cgroups without cgroup.kill',
+      'evictor-cgroup',
+      { cgroup: { files: { 'cgroup.kill': false } } },
+      'partly: without cgroup.kill each process is signalled',
+    ],
+    [
+      'by cgroups without both',
+      'evictor-cgroup',
+      { cgroup: { files: { 'cgroup.kill': false } }, kernel: { pidfd: { code: 'ENOSYS' } } },
+      'partly: without cgroup.kill each process is signalled; without pidfd processes are signalled by PID',
+    ],
+    [
+      'by cgroups without pidfds',
+      'evictor-cgroup',
+      { kernel: { pidfd: undefined } },
+      'partly: without pidfd processes are signalled by PID',
+    ],
+    [
+      'by cgroups of a folder',
+      'evictor-cgroup',
+      { root: { kind: 'folder' }, kernel: { pidfd: undefined }, own: { user: undefined } },
+      'yes: processes are signalled, and after the grace period cgroup.kill kills the rest',
+    ],
+    ['by the runtime', 'evictor-cri', {}, 'yes: containerd is asked at /run/containerd/containerd.sock'],
+    [
+      'by a runtime that may not be asked',
+      'evictor-cri',
+      { runtime: { sockets: [{ path: '/s', runtime: 'x', from: 'usual-place', state: 'denied' }] } },
+      'no: this user may not open /s',
+    ],
+    [
+      'by a runtime that is not there',
+      'evictor-cri',
+      { runtime: { sockets: [{ path: '/s', runtime: 'x', from: 'nodeqos.yaml', state: 'missing' }] } },
+      'no: /s is not a runtime socket',
+    ],
+    [
+      'by what is no runtime',
+      'evictor-cri',
+      { runtime: { sockets: [{ path: '/s', runtime: 'x', from: 'nodeqos.yaml', state: 'no-socket' }] } },
+      'no: /s is not a runtime socket',
+    ],
+    ['by no runtime', 'evictor-cri', { runtime: { sockets: [] } }, 'no: no runtime socket was found'],
+    [
+      'by a runtime elsewhere',
+      'evictor-cri',
+      { runtime: { sockets: undefined } },
+      'partly: the runtime can only be checked on the node',
+    ],
+    [
+      'by no API',
+      'evictor-api',
+      {},
+      'no: there are no credentials: no api.kubeconfig and no service account',
+    ],
+    [
+      'by the API',
+      'evictor-api',
+      {
+        kubelet: {
+          credentials: [
+            { of: 'kubelet', path: '/t', state: 'missing' },
+            { of: 'api', path: '/k', state: 'readable' },
+          ],
+        },
+      },
+      'partly: /k exists; it was not tested against the API server',
+    ],
+    [
+      'by an API without its file',
+      'evictor-api',
+      { kubelet: { credentials: [{ of: 'api', path: '/k', state: 'missing' }] } },
+      'no: there are no credentials: /k',
+    ],
+    [
+      'by an API whose file may not be read',
+      'evictor-api',
+      { kubelet: { credentials: [{ of: 'api', path: '/k', state: { code: 'EACCES' } }] } },
+      'no: /k cannot be read (EACCES)',
+    ],
+    [
+      'by the API of a capture',
+      'evictor-api',
+      { root: { kind: 'capture' } },
+      'partly: a capture has no credentials',
+    ],
+    ['alone', 'beside-kubelet', {}, 'yes: there is none: nodeqos evicts'],
+    [
+      'beside a kubelet',
+      'beside-kubelet',
+      { kubelet: { alive: ALIVE } },
+      'partly: Memory QoS runs and evictions are dry-run only: process 812 is a kubelet, which evicts by itself (eviction.alongsideKubelet: observe)',
+    ],
+    [
+      'beside a kubelet, and acting',
+      'beside-kubelet',
+      { kubelet: { alive: ALIVE }, own: { settings: settings(ACT) } },
+      'yes: process 812 is a kubelet, and both evict',
+    ],
+    [
+      'beside a kubelet, acting, with no evictor available',
+      'beside-kubelet',
+      { kubelet: { alive: ALIVE }, own: { settings: settings(ACT) }, runtime: { sockets: [] } },
+      'partly: Memory QoS runs and evictions are dry-run only: the evictor cri is unavailable (no runtime socket was found), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone',
+    ],
+    [
+      'beside a kubelet, acting behind its back',
+      'beside-kubelet',
+      {
+        kubelet: { alive: ALIVE },
+        own: { settings: settings(ACT.replace(', evictor: cri', '')), podsSource: 'dir:/manifests' },
+      },
+      'no: process 812 is a kubelet, and eviction.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back; set pods.source: api',
+    ],
+    [
+      'alone with pods of an API without credentials',
+      'beside-kubelet',
+      { own: { podsSource: 'api' } },
+      'partly: Memory QoS runs and evictions are dry-run only: the evictor api for pods from api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone',
+    ],
+    [
+      'without evictions',
+      'beside-kubelet',
+      { own: { settings: settings('eviction: {enabled: false}') } },
+      'partly: Memory QoS alone: eviction.enabled is false',
+    ],
+    [
+      'nobody evicts on a v1 host, beside a kubelet or not',
+      'beside-kubelet',
+      V1,
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
+    ],
+    [
+      'beside what is not known',
+      'beside-kubelet',
+      { kubelet: { alive: undefined } },
+      'partly: whether a kubelet is running is not known; beside one, evictions are dry-run only by default',
+    ],
+  ])('%s', (_sentence, id, change, told) => {
+    expect(toldOf(id, change)).toBe(told);
+  });
+});
+
+describe('whether a pod can be frozen', () => {
+  const kubelet = { credentials: [{ of: 'api', path: '/k', state: 'readable' }] } as const;
+  const told = ({ own, ...change }: FactsChange) =>
+    toldOf('freezing', { kubelet, ...change, own: { podsSource: 'api', ...own } });
+
+  it.each<[FactsChange, RegExp]>([
+    [{}, /^yes: /],
+    [{ own: { user: { uid: 0, capabilities: [] } } }, /^yes: /],
+    [{ own: { settings: settings('eviction: {evictor: api}') } }, /^no: it needs eviction.evictor: auto/],
+    [{ cgroup: { files: { 'cgroup.freeze': false } } }, /^no: there is no cgroup.freeze/],
+    [{ cgroup: { limitWrite: { code: 'EROFS' } } }, /^no: .*cgroups \(EROFS\)/],
+    [{ own: { stateDirectory: { path: '/s', state: { code: 'EACCES' } } } }, /^no: .*\/s may not be written/],
+    [{ own: { stateDirectory: undefined } }, /^partly: /],
+    [{ kubelet: { credentials: [] } }, /^no: .*not evicted that way/],
+    [{ own: { podsSource: 'cri:/s' } }, /^no: .*not evicted that way/],
+    [
+      {
+        kubelet: { ...kubelet, alive: ALIVE },
+        own: { podsSource: 'cri:/s', settings: settings('profile: protect') },
+      },
+      /^yes: /,
+    ],
+  ])('case %#', (change, expected) => {
+    expect(told(change)).toMatch(expected);
+  });
+});

@@ -1,0 +1,311 @@
+import { describe, expect, it } from 'vitest';
+import { type FactsChange, settings, toldOf } from '../../../../fakes/program/doctor-facts.ts';
+
+const V1 = { cgroup: { hierarchy: 'v1' } } as const;
+
+describe('what of Memory QoS will work', () => {
+  it.each<[string, string, FactsChange, string]>([
+    ['a plan', 'memory-qos-plan', {}, 'yes: cgroup tree, capacity and configuration are available'],
+    [
+      'no plan on a v1 host',
+      'memory-qos-plan',
+      V1,
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
+    ],
+    [
+      'no plan without a capacity',
+      'memory-qos-plan',
+      { kernel: { memoryCapacityBytes: undefined } },
+      'no: Memory: the capacity is not known: proc/meminfo has no MemTotal that can be read',
+    ],
+    [
+      'no plan on an old kernel',
+      'memory-qos-plan',
+      { kernel: { release: '4.4.0' } },
+      'no: Kernel: 4.4.0 is too old',
+    ],
+    [
+      'a plan on a kernel with the livelock',
+      'memory-qos-plan',
+      { kernel: { release: '5.4.0' } },
+      'yes: cgroup tree, capacity and configuration are available',
+    ],
+    [
+      'no plan without the controller',
+      'memory-qos-plan',
+      { cgroup: { levels: [{ cgroup: '', role: 'root', isThere: true, controllers: [] }] } },
+      'no: Memory controller: not among those of the root: it has none',
+    ],
+    [
+      'no plan where memory is not enabled',
+      'memory-qos-plan',
+      {
+        cgroup: {
+          levels: [
+            { cgroup: '', role: 'root', isThere: true, controllers: ['memory'], subtreeControl: [] },
+            { cgroup: 'kubepods', role: 'kubepods', isThere: true },
+          ],
+        },
+      },
+      'no: Enabled for pods: kubepods has no memory controller',
+    ],
+    [
+      'no plan under a refused KubeletConfiguration',
+      'memory-qos-plan',
+      { kubelet: { configuration: { kind: 'refused', message: 'k:1:1: no', more: 0 } } },
+      'no: KubeletConfiguration: k:1:1: no',
+    ],
+    [
+      'no plan under a refused configuration',
+      'memory-qos-plan',
+      { own: { configuration: { kind: 'refused', message: 'n:1:1: no', more: 0 } } },
+      'no: nodeqos.yaml: n:1:1: no',
+    ],
+    [
+      'a plan without a state directory',
+      'memory-qos-plan',
+      { own: { stateDirectory: { path: '/s', state: 'no-folder' } } },
+      'yes: cgroup tree, capacity and configuration are available',
+    ],
+    [
+      'writes through systemd',
+      'memory-qos-writes',
+      {},
+      'yes: through systemd 252.39, as properties of its units',
+    ],
+    [
+      'writes without systemd',
+      'memory-qos-writes',
+      { systemd: { bus: { error: 'systemd does not answer' } } },
+      'partly: to files, which systemd resets at each daemon-reload: systemd does not answer',
+    ],
+    [
+      'writes without having asked systemd',
+      'memory-qos-writes',
+      { systemd: { bus: undefined } },
+      'yes: to files; the agent restores what a daemon-reload of systemd resets',
+    ],
+    [
+      'no writes through a systemd that does not answer',
+      'memory-qos-writes',
+      {
+        systemd: { bus: { error: 'systemd does not answer' } },
+        own: { settings: settings('memoryQos: {writer: systemd}') },
+      },
+      'no: systemd does not answer, and memoryQos.writer is systemd',
+    ],
+    [
+      'writes to files of units',
+      'memory-qos-writes',
+      { own: { settings: settings('memoryQos: {writer: cgroupfs}') } },
+      'partly: to files (memoryQos.writer: cgroupfs); systemd resets them at each daemon-reload',
+    ],
+    [
+      'writes to files of no units',
+      'memory-qos-writes',
+      { cgroup: { kubepods: 'kubepods' }, own: { settings: settings('memoryQos: {writer: cgroupfs}') } },
+      'yes: to files',
+    ],
+    ['writes of no units', 'memory-qos-writes', { cgroup: { kubepods: 'kubepods' } }, 'yes: to files'],
+    ['writes in a folder', 'memory-qos-writes', { root: { kind: 'folder' } }, 'yes: to files'],
+    [
+      'writes in a folder to files',
+      'memory-qos-writes',
+      { root: { kind: 'folder' }, own: { settings: settings('memoryQos: {writer: cgroupfs}') } },
+      'yes: to files',
+    ],
+    [
+      'writes in a capture',
+      'memory-qos-writes',
+      { root: { kind: 'capture' } },
+      'partly: a capture is read-only and does not record permissions',
+    ],
+    [
+      'no writes on a v1 host',
+      'memory-qos-writes',
+      V1,
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
+    ],
+    [
+      'no writes on a read-only mount',
+      'memory-qos-writes',
+      { cgroup: { options: ['ro'] } },
+      'no: /sys/fs/cgroup is mounted read-only',
+    ],
+    [
+      'no writes where they are off',
+      'memory-qos-writes',
+      { own: { settings: settings('memoryQos: {enabled: false}') } },
+      'no: memoryQos.enabled is false',
+    ],
+    [
+      'no writes by this user',
+      'memory-qos-writes',
+      { cgroup: { limitWrite: { code: 'EACCES' } } },
+      'no: this user may not write limits (EACCES); another one may, such as root',
+    ],
+    [
+      'no writes without a state directory',
+      'memory-qos-writes',
+      { own: { stateDirectory: { path: '/s', state: { code: 'EROFS' } } } },
+      'no: /s may not be written (EROFS), and nothing is written without its journal',
+    ],
+    [
+      'no writes with a file for a state directory',
+      'memory-qos-writes',
+      { own: { stateDirectory: { path: '/s', state: 'no-folder' } } },
+      'no: /s is not a directory, and nothing is written without its journal',
+    ],
+    [
+      'writes with a state directory to be made',
+      'memory-qos-writes',
+      { own: { stateDirectory: { path: '/s', state: 'to-be-made' } } },
+      'yes: through systemd 252.39, as properties of its units',
+    ],
+    [
+      'writes before there are pods',
+      'memory-qos-writes',
+      { cgroup: { limitWrite: undefined } },
+      'partly: there is no cgroup kubepods.slice to write to yet',
+    ],
+    [
+      'throttling',
+      'throttling',
+      {},
+      'yes: without swap it reclaims page cache, and throttles a process that has none',
+    ],
+    [
+      'throttling with swap',
+      'throttling',
+      { kernel: { swapTotalBytes: 4096n } },
+      'yes: memory.high reclaims memory before memory.max is reached',
+    ],
+    [
+      'throttling that is not asked for',
+      'throttling',
+      { own: { policy: { throttles: false, protects: true } } },
+      'no: memoryThrottlingFactor is not set, so no memory.high is planned; profile: protect sets one',
+    ],
+    [
+      'throttling on an older kernel',
+      'throttling',
+      { kernel: { release: '5.8.1' } },
+      'partly: before kernel 5.9 a process over memory.high can be throttled forever',
+    ],
+    [
+      'throttling on a kernel that is not known',
+      'throttling',
+      { kernel: { release: undefined } },
+      'yes: without swap it reclaims page cache, and throttles a process that has none',
+    ],
+    [
+      'no throttling without writes',
+      'throttling',
+      V1,
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
+    ],
+    [
+      'protection',
+      'protection',
+      {},
+      'yes: all parents are given what their pods need; what a pod leaves unused goes to others (nodeqos plan shows it)',
+    ],
+    [
+      'protection that is not asked for',
+      'protection',
+      { own: { policy: { throttles: true, protects: false } } },
+      'no: memoryReservationPolicy is None, so none is planned; profile: protect turns it on',
+    ],
+    [
+      'no protection without writes',
+      'protection',
+      V1,
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
+    ],
+    [
+      'no protection below a folder without',
+      'protection',
+      {
+        cgroup: {
+          ancestors: [
+            { cgroup: 'a', min: 4096n, low: 0n },
+            { cgroup: 'a/b', min: 0n, low: 0n },
+          ],
+        },
+      },
+      'no: a/b above the pods has memory.min and memory.low 0, which disables protection below it',
+    ],
+    [
+      'protection below folders that have some',
+      'protection',
+      {
+        cgroup: {
+          ancestors: [
+            { cgroup: 'a', min: 0n, low: 'max' },
+            { cgroup: 'b', min: 1n, low: 0n },
+            { cgroup: 'c' },
+          ],
+        },
+      },
+      'yes: all parents are given what their pods need; what a pod leaves unused goes to others (nodeqos plan shows it)',
+    ],
+    [
+      'protection without the option',
+      'protection',
+      { cgroup: { options: ['rw'] } },
+      'partly: without memory_recursiveprot it does not reach cgroups inside a container',
+    ],
+    [
+      'protection of unknown options',
+      'protection',
+      { cgroup: { options: undefined } },
+      'partly: whether the mount has memory_recursiveprot is not known',
+    ],
+    [
+      'drift repair',
+      'drift-repair',
+      {},
+      'yes: nodeqos run reads each value again, and repairs any that changed',
+    ],
+    [
+      'no drift repair without writes',
+      'drift-repair',
+      V1,
+      'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
+    ],
+    [
+      'drift repair beside a kubelet that may write',
+      'drift-repair',
+      { kubelet: { alive: 'process 1 is a kubelet', gate: true } },
+      'partly: the kubelet may write the same values; repair of a contested value backs off',
+    ],
+    [
+      'drift repair beside nobody who is seen',
+      'drift-repair',
+      { kubelet: { alive: undefined, gate: true } },
+      'yes: nodeqos run reads each value again, and repairs any that changed',
+    ],
+    [
+      'drift repair beside others',
+      'drift-repair',
+      {
+        writers: {
+          units: [{ file: '/a', keys: ['MemoryLow'] }],
+          agents: [
+            { name: 'earlyoom', does: 'kills', where: 'x' },
+            { name: 'koordlet', does: 'limits', where: 'x' },
+          ],
+        },
+      },
+      'partly: systemd and koordlet may write the same values; repair of a contested value backs off',
+    ],
+    [
+      'drift repair of a node elsewhere',
+      'drift-repair',
+      { writers: { units: undefined, agents: undefined } },
+      'yes: nodeqos run reads each value again, and repairs any that changed',
+    ],
+  ])('%s', (_sentence, id, change, told) => {
+    expect(toldOf(id, change)).toBe(told);
+  });
+});

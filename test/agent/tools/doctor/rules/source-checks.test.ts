@@ -1,0 +1,90 @@
+import { describe, expect, it } from 'vitest';
+import { doctorReport, firstBlocker } from '../../../../../agent/tools/doctor/rules/report.ts';
+import { doctorFacts, type FactsChange, settings, toldOf } from '../../../../fakes/program/doctor-facts.ts';
+
+const LACKING = { kind: 'lacking', found: '/p is not there', remedy: 'put it there' } as const;
+const API: FactsChange = { own: { podsSource: 'api' } };
+const NO_API =
+  'the evictor api for pods from api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone';
+
+function whyUnavailable(change: FactsChange): string | undefined {
+  return firstBlocker(doctorReport(doctorFacts(change)).checks)?.id;
+}
+
+describe('sources and the evictor', () => {
+  it.each<[string, string, FactsChange, string]>([
+    ['pods that are there', 'pods-source', {}, 'ok: auto: static pods of /etc/kubernetes/manifests'],
+    [
+      'pods that are not',
+      'pods-source',
+      { own: { podsProbe: LACKING } },
+      'missing: /p is not there | without pods nothing can be planned, written or evicted | put it there',
+    ],
+    [
+      'auto that finds nothing',
+      'pods-source',
+      { own: { podsProbe: { kind: 'none', found: 'auto: nothing' } } },
+      'warning: auto: nothing | without pods nothing can be planned, written or evicted | give --pods to each command, or set pods.source in nodeqos.yaml',
+    ],
+    ['usage that is there', 'stats-source', {}, 'ok: the cgroup tree'],
+    [
+      'usage that is not',
+      'stats-source',
+      { own: { statsProbe: LACKING } },
+      'missing: /p is not there | without usage pods cannot be ranked, and none is evicted | put it there',
+    ],
+    ['an evictor', 'evictor', {}, 'ok: cgroup'],
+    [
+      'no evictions',
+      'evictor',
+      { own: { podsSource: 'api', settings: settings('eviction: {enabled: false}') } },
+      'ok: none: eviction.enabled is false',
+    ],
+    [
+      'an API that nobody can ask',
+      'evictor',
+      API,
+      `missing: ${NO_API} | no pod is evicted, however low memory is | name a valid kubeconfig in api.kubeconfig, or set eviction.evictor: cgroup`,
+    ],
+    [
+      'the same beside a kubelet that evicts',
+      'evictor',
+      { ...API, kubelet: { alive: 'a kubelet lives' } },
+      'ok: none: a kubelet lives, which evicts by itself (eviction.alongsideKubelet: observe)',
+    ],
+    [
+      'a runtime that nobody can ask',
+      'evictor',
+      {
+        own: {
+          settings: settings('eviction: {evictor: cri}'),
+          runtimeError: 'no runtime socket was found',
+        },
+      },
+      'missing: the evictor cri is unavailable (no runtime socket was found), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone | no pod is evicted, however low memory is | name the socket of the runtime in runtime.endpoint, or set eviction.evictor: cgroup',
+    ],
+  ])('%s', (_, id, change, expected) => {
+    expect(toldOf(id, change)).toBe(expected);
+  });
+
+  it('are needed', () => {
+    expect([
+      whyUnavailable({}),
+      whyUnavailable({ own: { podsProbe: { kind: 'none', found: 'auto: nothing' } } }),
+      whyUnavailable({ own: { podsProbe: LACKING, statsProbe: LACKING } }),
+      whyUnavailable({ own: { statsProbe: LACKING } }),
+      whyUnavailable(API),
+    ]).toEqual([undefined, undefined, 'pods-source', 'stats-source', 'evictor']);
+  });
+
+  it('are needed for no more than they are for', () => {
+    const works = (change: FactsChange): readonly string[] =>
+      ['memory-qos-plan', 'eviction-signals'].map((id) => toldOf(id, change).replace(/^yes: .*/, 'yes'));
+    expect(works({ own: { podsProbe: LACKING } })).toEqual([
+      'no: Source of pods: /p is not there',
+      'no: Source of pods: /p is not there',
+    ]);
+    expect(works({ own: { statsProbe: LACKING } })).toEqual(['yes', 'no: Source of usage: /p is not there']);
+    expect(works(API)).toEqual(['yes', 'yes']);
+  });
+});

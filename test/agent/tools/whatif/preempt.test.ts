@@ -1,0 +1,348 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { runProgram } from '../../../../agent/program.ts';
+import type { PlainRecord } from '../../../../config/text/plain-value.ts';
+import { budgetFor, nodeNamed, podNamed, timeText } from '../../../fakes/cluster/cluster.ts';
+import { counted, job, roomy } from '../../../fakes/cluster/group-cluster.ts';
+import { NodeFolder } from '../../../fakes/node/node-folder.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+
+const NODES = [roomy('n1', 2), roomy('n2', 1), roomy('n3', 1, { spec: { unschedulable: true } })];
+const PODS = [
+  counted('web', { node: 'n1', labels: { app: 'web' }, startedAt: 60 }),
+  counted('batch', { node: 'n1', priority: 5, startedAt: 120 }),
+  counted('cache', { node: 'n2', priority: 7 }),
+];
+const BUDGET = budgetFor('web', { app: 'web' }, 0);
+const WAITING = [counted('p', { priority: 'high' }), ...job(2, 'high')];
+
+/** `bare` has no labels and the lower priority, in a namespace whose budget has an empty selector. */
+function withEmptySelector(kubeletVersion: string): readonly PlainRecord[] {
+  const node = roomy('n1', 2);
+  return [
+    { ...node, status: { ...(node['status'] as PlainRecord), nodeInfo: { kubeletVersion } } },
+    counted('bare', { node: 'n1', priority: 1, namespace: 'guarded' }),
+    counted('other', { node: 'n1', priority: 5 }),
+    counted('p', { priority: 'high' }),
+    { ...budgetFor('all', {}, 0, { namespace: 'guarded' }), spec: { selector: {} } },
+  ];
+}
+
+let files: NodeFolder;
+beforeAll(() => {
+  const lists: Readonly<Record<string, readonly PlainRecord[]>> = {
+    'all.json': [...NODES, ...PODS, BUDGET, ...WAITING],
+    'nodes.json': NODES,
+    '1.37.json': withEmptySelector('v1.37.3'),
+    '1.38.json': withEmptySelector('v1.38.0-eks-1'),
+    'pods.json': [...PODS, ...WAITING],
+    'critical.json': [
+      nodeNamed('n1'),
+      podNamed('small', { node: 'n1', requests: 'L', spec: { nodeName: 'n1' } }),
+      podNamed('p', { priority: 2_000_000_000, requests: 'L' }),
+    ],
+    'gated.json': [
+      roomy('n1', 1),
+      counted('p', {
+        spec: {
+          schedulingGates: [{ name: 'quota' }],
+          volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }],
+        },
+      }),
+      { apiVersion: 'v1', kind: 'Secret', metadata: { name: 's', namespace: 'default' } },
+    ],
+    'twice.json': [roomy('n1', 1), roomy('n1', 1)],
+  };
+  const texts = Object.entries(lists).map(([name, items]): [string, string] => [
+    name,
+    JSON.stringify({ kind: 'List', items }),
+  ]);
+  files = new NodeFolder({}, { ...Object.fromEntries(texts), 'empty.yaml': '' });
+});
+afterAll(() => {
+  files.remove();
+});
+
+async function preempt(file: string, ...args: readonly string[]) {
+  const io = new RecordingIo();
+  const status = await runProgram(['preempt', '--snapshot', files.path(file), ...args], io);
+  const clean = (text: string): string => text.replaceAll(files.root, 'NODE');
+  return { status, stdout: io.stdout, stderr: clean(io.stderr), warnings: io.warnings.map(clean) };
+}
+
+describe('preempt for people', () => {
+  it('lists the victims of a pod, the reprieved and why, and what each node would cost', async () => {
+    const { status, stdout } = await preempt('all.json', '--pod', 'default/p');
+    expect(status).toBe(0);
+    expect(stdout).toBe(`\
+Pod default/p preempts: n1 is nominated: its most important victim is of the lowest priority.
+The room is free after at most 30 s, the longest grace period of the pods in its way.
+
+Victims, most important first:
+POD            NODE  PRIORITY  STARTED               BUDGET
+default/batch  n1           5  ${timeText(120)}  -
+
+Why these:
+  default/batch: its priority 5 is below 1000, and if it stayed: cpu: 1 wanted, 0 free; default/web
+    is kept first, since a disruption budget protects it
+
+Reprieved pods, in the order tried:
+POD          NODE  PRIORITY  STARTED               WHY
+default/web  n1           0  ${timeText(60)}  there is room beside it; its budget put it first
+
+Candidate nodes:
+NODE  VICTIMS  AGAINST BUDGETS  HIGHEST PRIORITY  SUM  RUN SINCE
+n1          1                0                 5    5  ${timeText(120)}
+n2          1                0                 7    7  -
+
+Nodes that do not help:
+  n3: its taint node.kubernetes.io/unschedulable:NoSchedule is not tolerated: preemption would not
+    help
+
+This assumes that:
+  it is tried before default/m1, default/m2, of the same priority and age
+`);
+  });
+
+  it('says of a group where its members go, and that this is assumed', async () => {
+    const { status, stdout } = await preempt('all.json', '--group', 'default/job');
+    expect(status).toBe(0);
+    expect(stdout).toBe(`\
+Group default/job preempts: room is made for 2 members of PodGroup default/job, and 2 pods are
+  preempted; placement assumed: first fit in name order of nodes.
+The room is free after at most 30 s, the longest grace period of the pods in its way.
+
+Victims, most important first:
+POD            NODE  PRIORITY  STARTED               BUDGET
+default/batch  n1           5  1970-01-01T00:02:00Z  -
+default/web    n1           0  1970-01-01T00:01:00Z  broken
+
+Why these:
+  default/batch: its priority 5 is below 1000, and if it stayed: cpu: 1 wanted, 0 free (for m2 on
+    n1)
+  default/web: its priority 0 is below 1000, and if it stayed: cpu: 1 wanted, 0 free (for m2 on n1);
+    this breaks the disruption budget default/web
+
+Placement of the members:
+POD         NODE
+default/m1  n1
+default/m2  n1
+
+A cheaper placement exists, but the scheduler does not search for one:
+  --placement m1=n1,m2=n2
+  it preempts default/cache (priority 7), default/batch (priority 5)
+
+Nodes that take members:
+NODE  VICTIMS  AGAINST BUDGETS  HIGHEST PRIORITY  SUM  RUN SINCE
+n1          2                1                 5    5  1970-01-01T00:02:00Z
+
+Nodes that get no member:
+  n2: no member is placed there, and its pods may stay
+  n3: no member is placed there: its taint node.kubernetes.io/unschedulable:NoSchedule is not
+    tolerated
+
+This assumes that:
+  the feature gate GenericWorkload is on (it is off by default): without it, pods are preempted one
+    by one and by their own priority, whatever their group
+`);
+  });
+
+  it('takes a placement, and says who stays on all nodes that take members', async () => {
+    const { status, stdout } = await preempt(
+      'all.json',
+      '--group',
+      'default/job',
+      '--placement',
+      'm1=n1,m2=n2',
+    );
+    expect(status).toBe(0);
+    expect(stdout).toContain('\n  preempted; placement assumed: as it was given.\n');
+    expect(stdout).toContain('default/m1  n1\ndefault/m2  n2\n');
+    expect(stdout).toContain(
+      'default/web  n1           0  1970-01-01T00:01:00Z  there is room beside it; its budget put it first',
+    );
+  });
+
+  it('says why a member of a group does not preempt alone', async () => {
+    expect(await preempt('all.json', '--pod', 'default/m1')).toEqual({
+      status: 1,
+      stdout:
+        'Pod default/m1 may not preempt: it belongs to the PodGroup default/job, which preempts as a whole;\n  ask with --group default/job.\n',
+      stderr: '',
+      warnings: [],
+    });
+  });
+
+  it('lists the pods that a kubelet would preempt', async () => {
+    const { status, stdout } = await preempt('critical.json', '--pod', 'default/p', '--kubelet', 'n1');
+    expect(status).toBe(0);
+    expect(stdout).toBe(`\
+Pod default/p on node n1 preempts: the kubelet of n1 terminates it within its own grace period,
+  ignoring disruption budgets.
+
+Victims, highest priority first:
+POD            NODE  PRIORITY  BUDGET
+default/small  n1           0  -
+
+Candidate nodes:
+NODE  VICTIMS  AGAINST BUDGETS  HIGHEST PRIORITY  SUM  RUN SINCE
+n1          1                0                 0    0  -
+`);
+  });
+
+  it('says what is not modelled, and what was left out', async () => {
+    const { status, stdout, warnings } = await preempt('gated.json', '--pod', 'default/p');
+    expect(status).toBe(1);
+    expect(stdout).toBe(
+      'Pod default/p may not preempt: its scheduling gates hold it back, and the scheduler does not try it.\nWhat would help most: remove its scheduling gates (quota); it then gets n1 without preemption,\n  subject to its volumes.\n',
+    );
+    expect(warnings).toEqual([
+      'NODE/gated.json: 1 object was left out, since plans do not use these kinds (Secret)',
+    ]);
+  });
+});
+
+describe('preempt as a document', () => {
+  it('of several files, with 1.36 semantics', async () => {
+    const args = ['--snapshot', files.path('pods.json'), '--group', 'default/job', '--compat', '1.36'];
+    const { status, stdout } = await preempt('nodes.json', ...args, '-o', 'json');
+    expect(status).toBe(0);
+    const { candidates, ...plan } = JSON.parse(stdout) as { candidates: { node: string }[] };
+    expect(plan).toMatchObject({
+      apiVersion: 'nodeqos.dev/v1alpha1',
+      kind: 'PreemptionPlan',
+      outcome: 'planned',
+      reason:
+        'room is made for 2 members of PodGroup default/job, and 2 pods are preempted; placement assumed: first fit in name order of nodes',
+      nominatedNode: null,
+      tiedNodes: [],
+      victims: [
+        { namespace: 'default', name: 'batch', node: 'n1', priority: 5, violatesPdb: false },
+        { namespace: 'default', name: 'web', node: 'n1', priority: 0, violatesPdb: false },
+      ],
+      placement: [
+        { namespace: 'default', name: 'm1', node: 'n1' },
+        { namespace: 'default', name: 'm2', node: 'n1' },
+      ],
+      notModelled: [],
+      warnings: [],
+    });
+    expect(candidates.map(({ node }) => node)).toEqual(['n1', 'n2', 'n3']);
+  });
+
+  it('has status 0 where nothing is needed, and 1 where nothing helps', async () => {
+    const outcome = async (...args: readonly string[]) => {
+      const { status, stdout } = await preempt('nodes.json', ...args, '-o', 'json');
+      return [status, (JSON.parse(stdout) as { outcome: string }).outcome];
+    };
+    const large = files.path('large.json');
+    files.write({
+      'large.json': JSON.stringify({
+        kind: 'List',
+        items: [counted('large', { cpu: 9 }), ...job(1, 'high')],
+      }),
+    });
+    expect(await outcome('--snapshot', large, '--group', 'default/job')).toEqual([0, 'not-needed']);
+    expect(await outcome('--snapshot', large, '--pod', 'default/large')).toEqual([1, 'no-candidate']);
+  });
+});
+
+describe('what preempt refuses', () => {
+  it.each([
+    ['neither a pod nor a group', [], 'give either --pod or --group: the preemptor'],
+    ['both', ['--pod', 'a/b', '--group', 'a/b'], 'give either --pod or --group: the preemptor'],
+    ['a name without a namespace', ['--pod', 'p'], '--pod: "p" is not NAMESPACE/NAME'],
+    ['an empty name', ['--group', 'a/'], '--group: "a/" is not NAMESPACE/NAME'],
+    ['an empty namespace', ['--group', '/b'], '--group: "/b" is not NAMESPACE/NAME'],
+    ['a name of three parts', ['--group', 'a/b/c'], '--group: "a/b/c" is not NAMESPACE/NAME'],
+    [
+      'a kubelet for a group',
+      ['--group', 'a/b', '--kubelet', 'n1'],
+      '--kubelet requires --pod: a kubelet admits pods one by one',
+    ],
+    [
+      'a release for a kubelet',
+      ['--pod', 'a/b', '--kubelet', 'n1', '--compat', '1.37'],
+      '--compat is about the scheduler and cannot be combined with --kubelet',
+    ],
+    [
+      'a placement of a pod',
+      ['--pod', 'a/b', '--placement', 'b=n1'],
+      '--placement requires --group: a single pod is tried on every node',
+    ],
+    ...['pod', 'group', 'kubelet', 'placement'].map((option): [string, readonly string[], string] => [
+      `two of --${option}`,
+      [`--${option}`, 'a/b', `--${option}`, 'a/c'],
+      `--${option} is given 2 times; give it once, and ask again for the other; see nodeqos preempt --help`,
+    ]),
+    [
+      'a placement that is none',
+      ['--group', 'a/b', '--placement', 'n1'],
+      '--placement: "n1" is not a placement; write POD=NODE,POD=NODE',
+    ],
+  ])('%s', async (_, args, sentence) => {
+    expect(await preempt('all.json', ...args)).toEqual({
+      status: 64,
+      stdout: '',
+      stderr: `nodeqos: ${sentence}\n`,
+      warnings: [],
+    });
+  });
+
+  it.each([
+    [
+      'a pod that runs',
+      'all.json',
+      ['--pod', 'default/web'],
+      /^nodeqos: NODE\/all\.json: pod default\/web is not pending: it is on node n1; name one that is\n$/,
+    ],
+    [
+      'a group that is not there',
+      'all.json',
+      ['--group', 'default/x'],
+      /^nodeqos: NODE\/all\.json: the snapshot holds no PodGroup or CompositePodGroup default\/x; name one that it holds\n$/,
+    ],
+    [
+      'a node that is not there',
+      'all.json',
+      ['--pod', 'default/p', '--kubelet', 'n9'],
+      /^nodeqos: NODE\/all\.json: the snapshot holds no node n9; name one that it holds\n$/,
+    ],
+    [
+      'a snapshot without nodes',
+      'pods.json',
+      ['--group', 'default/job'],
+      /^nodeqos: NODE\/pods\.json: the snapshot holds no Node, so nothing can be planned; .*\n$/,
+    ],
+    [
+      'a node that is there twice',
+      'twice.json',
+      ['--pod', 'default/p'],
+      /^nodeqos: NODE\/twice\.json:.*Node n1: it is there twice; a snapshot of one moment holds each object once\n$/,
+    ],
+    [
+      'an empty file',
+      'empty.yaml',
+      ['--pod', 'default/p'],
+      /^nodeqos: NODE\/empty\.yaml: the file is empty; .*\n$/,
+    ],
+  ])('%s', async (_, file, args, sentence) => {
+    const { status, stdout, stderr } = await preempt(file, ...args);
+    expect([status, stdout]).toEqual([65, '']);
+    expect(stderr).toMatch(sentence);
+  });
+
+  it('a file that is not there', async () => {
+    const { status, stderr } = await preempt('none.json', '--pod', 'default/p');
+    expect([status, stderr.split('\n').length]).toEqual([66, 2]);
+  });
+});
+
+it.each([
+  ['1.37.json', [], 'bare'],
+  ['1.38.json', [], 'other'],
+  ['1.37.json', ['--compat', '1.38'], 'other'],
+  ['1.38.json', ['--compat', '1.37'], 'bare'],
+])('a budget with an empty selector counts from 1.38: %s %j preempts %s', async (file, args, victim) => {
+  const { stdout } = await preempt(file, '--pod', 'default/p', '-o', 'json', ...args);
+  expect(JSON.parse(stdout) as object).toMatchObject({ victims: [{ name: victim }] });
+});

@@ -1,0 +1,77 @@
+import { afterAll, describe, expect, it } from 'vitest';
+import { runProgram } from '../../../../agent/program.ts';
+import type { PreemptionPlan } from '../../../../agent/tools/whatif/rules/preempt/preemption-plan.ts';
+import { Workplace } from '../../../fakes/program/fake-nodes.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+
+const place = new Workplace();
+afterAll(() => {
+  place.remove();
+});
+
+const NODE = {
+  apiVersion: 'v1',
+  kind: 'Node',
+  metadata: { name: 'n1' },
+  status: { allocatable: { memory: '2Gi', cpu: '4', pods: '20' } },
+};
+const labels = { app: 'api' };
+const containers = (memory: string) => [{ name: 'app', image: 'app', resources: { requests: { memory } } }];
+
+function running(name: string, memory: string, parts: { labels?: object; priority?: number } = {}) {
+  const spec = { nodeName: 'n1', priority: parts.priority, containers: containers(memory) };
+  return { apiVersion: 'v1', kind: 'Pod', metadata: { name, labels: parts.labels }, spec };
+}
+
+function deployment(replicas: number, memory: string) {
+  const template = { metadata: { labels }, spec: { containers: containers(memory) } };
+  const spec = { replicas, selector: { matchLabels: labels }, template };
+  return { apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'api' }, spec };
+}
+
+async function ask(workload: object, pods: readonly object[] = [], output = 'json') {
+  const snapshot = place.write('cluster.json', JSON.stringify({ kind: 'List', items: [NODE, ...pods] }));
+  const manifest = place.write('api.json', JSON.stringify(workload));
+  const io = new RecordingIo();
+  const status = await runProgram(['preempt', '--snapshot', snapshot, '--pod', manifest, '-o', output], io);
+  return { status, stdout: io.stdout, plan: () => JSON.parse(io.stdout) as PreemptionPlan };
+}
+
+describe('preempt --pod FILE', () => {
+  it('says that all replicas fit, without a warning', async () => {
+    const { status, plan } = await ask(deployment(2, '700Mi'));
+    expect([status, plan()]).toMatchObject([0, { replica: { number: 2, of: 2 }, warnings: [] }]);
+  });
+
+  it('names the first replica that gets no node, and does not advise it to preempt its siblings', async () => {
+    const { status, plan } = await ask(deployment(12, '700Mi'));
+    expect([status, plan().replica]).toEqual([1, { number: 3, of: 12 }]);
+    expect(plan().advice?.map(({ kind }) => kind)).toEqual(['request']);
+    expect((await ask(deployment(12, '700Mi'), [], 'table')).stdout).toMatch(
+      /^New replica 3 of 12 of default\/api finds no node/,
+    );
+  });
+
+  it('tells of a preemption that only the last replica needs', async () => {
+    const { plan } = await ask(deployment(3, '500Mi'), [running('batch', '1000Mi', { priority: -1 })]);
+    expect(plan()).toMatchObject({
+      outcome: 'planned',
+      replica: { number: 3 },
+      victims: [{ name: 'batch' }],
+    });
+  });
+
+  it('counts the replicas that run, and answers for one more pod if all do', async () => {
+    const pods = [running('api-a', '700Mi', { labels })];
+    expect((await ask(deployment(2, '700Mi'), pods)).plan().replica).toEqual({ number: 1, of: 1 });
+    const { replica, warnings } = (await ask(deployment(1, '700Mi'), pods)).plan();
+    expect([replica, warnings.map(({ code }) => code)]).toEqual([undefined, ['one-replica']]);
+  });
+
+  it('takes the parallelism of a Job, up to its completions', async () => {
+    const template = { spec: { restartPolicy: 'Never', containers: containers('100Mi') } };
+    const spec = { parallelism: 5, completions: 3, template };
+    const { plan } = await ask({ apiVersion: 'batch/v1', kind: 'Job', metadata: { name: 'import' }, spec });
+    expect(plan().replica).toEqual({ number: 3, of: 3 });
+  });
+});

@@ -1,0 +1,209 @@
+import { describe, expect, it } from 'vitest';
+import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
+import {
+  budgetFor,
+  compositeNamed,
+  namesOf,
+  podGroupNamed,
+  snapshotOf,
+  timeText,
+} from '../../../../../fakes/cluster/cluster.ts';
+import {
+  counted,
+  gang,
+  gangOfGroups,
+  groupPlanFor,
+  job,
+  jobOf,
+  outline,
+  placed,
+  placesOf,
+  roomy,
+  run,
+  wait,
+} from '../../../../../fakes/cluster/group-cluster.ts';
+
+const WEB = { app: 'web' };
+const TERM = { labelSelector: { matchLabels: WEB }, topologyKey: 'zone' };
+const required = (kind: string) => ({
+  affinity: { [kind]: { requiredDuringSchedulingIgnoredDuringExecution: [TERM] } },
+});
+const inZone = (name: string, zone: string, cpu = 1) => roomy(name, cpu, { labels: { zone, host: name } });
+const webJob = (count: number, spec: PlainRecord) => job(count, 1000, { pod: { labels: WEB, spec } });
+const planOf = (...objects: readonly PlainRecord[]) => groupPlanFor(snapshotOf(...objects));
+const planOf136 = (...objects: readonly PlainRecord[]) =>
+  groupPlanFor(snapshotOf(...objects), { release: '1.36' });
+const ZONES = [inZone('n1', 'a'), inZone('n2', 'a'), inZone('n3', 'b')];
+
+describe('affinity and spread of members', () => {
+  it.each([
+    ['anti-affinity', required('podAntiAffinity')],
+    ['spread', { topologySpreadConstraints: [{ ...TERM, maxSkew: 1, whenUnsatisfiable: 'DoNotSchedule' }] }],
+  ])('%s counts the members placed before', (_, spec) => {
+    expect(outline(...webJob(2, spec), ...ZONES)).toEqual(['not-needed', ['m1=n1', 'm2=n3'], []]);
+  });
+
+  it('affinity makes them follow the first, past a free node', () => {
+    const nodes = [inZone('n1', 'a'), inZone('n2', 'b'), inZone('n3', 'a'), run('low', 'n3')];
+    expect(outline(...webJob(2, required('podAffinity')), ...nodes)).toEqual([
+      'planned',
+      ['m1=n1', 'm2=n3'],
+      ['low'],
+    ]);
+  });
+
+  it.each([planOf, planOf136])(
+    'a pod on another node of the zone is preempted for its anti-affinity',
+    (plan) => {
+      const hostile = counted('hostile', { node: 'n2', spec: required('podAntiAffinity') });
+      const { victims, candidates } = plan(...webJob(1, {}), ...ZONES.slice(0, 2), hostile);
+      expect(victims).toMatchObject([{ name: 'hostile', decidedBy: 'conflict' }]);
+      expect(victims[0]?.why).toContain('keeps the pod out of zone=a (for m1 on n1)');
+      expect(candidates[1]?.reason).toContain('in the way of members on other nodes');
+    },
+  );
+
+  it('nobody is preempted for a gang that needs more zones than there are', () => {
+    const plan = planOf(...webJob(3, required('podAntiAffinity')), ...ZONES, run('low', 'n2'));
+    expect(plan).toMatchObject({ outcome: 'no-candidate', shortfalls: [{ minimum: 3, scheduled: 2 }] });
+    expect(plan.candidates[1]?.reason).toContain('zone=a, which holds default/m1');
+  });
+});
+
+describe('the topology constraint of a group', () => {
+  const within = (key: string) => ({ schedulingConstraints: { topology: [{ key }] } });
+  const zonal = (count: number) => job(count, 1000, { spec: within('zone') });
+
+  it('keeps all members in one domain, even if that takes a victim', () => {
+    const plan = planOf(...zonal(2), inZone('n0', 'c'), ...ZONES, run('low', 'n2'));
+    expect([placesOf(plan), namesOf(plan.victims)]).toEqual([['m1=n1', 'm2=n2'], ['low']]);
+    expect(plan.featureGates?.map(({ name }) => name)).toContain('TopologyAwareWorkloadScheduling');
+  });
+
+  it('rules preemption out in 1.36', () => {
+    expect(planOf136(...zonal(2), ...ZONES, run('low', 'n2')).outcome).toBe('not-eligible');
+  });
+
+  it('takes the domain of the members that run, which has to be known', () => {
+    const cluster = [...zonal(1), ...ZONES, run('r', 'n4', 'job', 1000)];
+    expect(placesOf(planOf(...cluster, inZone('n4', 'b')))).toEqual(['m1=n3']);
+    expect(planOf(...cluster).outcome).toBe('not-known');
+  });
+
+  it('reports how many the best domain takes', () => {
+    expect(planOf(...zonal(3), inZone('n0', 'c'), ...ZONES).shortfalls).toMatchObject([
+      { scheduled: 2, topologyKey: 'zone' },
+    ]);
+  });
+
+  it('needs a key', () => {
+    expect(() => snapshotOf(jobOf({ schedulingConstraints: { topology: [{}] } }))).toThrow('needs a key');
+  });
+
+  it('nests: a zone for the composite group, a host for each child', () => {
+    const child = (name: string) => [
+      podGroupNamed(name, { ...gang(2), ...within('host'), parentCompositePodGroupName: 'job' }),
+      wait(`${name}1`, name),
+      wait(`${name}2`, name),
+    ];
+    const root = compositeNamed('job', { ...gangOfGroups(2), ...within('zone'), priority: 1000 });
+    const nodes = [inZone('n1', 'a', 3), inZone('n2', 'a'), inZone('n3', 'b', 3), inZone('n4', 'b', 2)];
+    expect(placesOf(planOf(root, ...child('x'), ...child('y'), ...nodes))).toEqual([
+      'x1=n3',
+      'x2=n3',
+      'y1=n4',
+      'y2=n4',
+    ]);
+  });
+});
+
+describe('the order of things', () => {
+  it('the older child group is placed first, and the other one is named', () => {
+    const child = (name: string, minute: number) => [
+      {
+        ...podGroupNamed(name, { ...gang(1), parentCompositePodGroupName: 'job' }),
+        metadata: { name, creationTimestamp: timeText(minute) },
+      },
+      wait(`${name}1`, name),
+    ];
+    const plan = planOf(
+      compositeNamed('job', gangOfGroups(1)),
+      ...child('x', 2),
+      ...child('y', 1),
+      roomy('n1', 1),
+    );
+    expect([placesOf(plan), plan.shortfalls?.map(({ name }) => name)]).toEqual([['y1=n1'], ['x']]);
+  });
+
+  it('a member tries its nominated node first', () => {
+    expect(
+      placesOf(planOf(...job(1, 1000, { pod: { status: { nominatedNodeName: 'n3' } } }), ...ZONES)),
+    ).toEqual(['m1=n3']);
+  });
+
+  it('a pod ahead in the queue takes the room, and a group ahead leaves the outcome open', () => {
+    const cluster = [...job(1, 1000), roomy('n1', 1)];
+    expect(planOf(...cluster, counted('first', { priority: 2000 }))).toMatchObject({
+      outcome: 'no-candidate',
+      queue: [{ name: 'first', node: 'n1' }],
+    });
+    expect(
+      planOf(...cluster, podGroupNamed('other', { ...gang(2), priority: 2000 }), wait('o1', 'other', 2000))
+        .outcome,
+    ).toBe('not-known');
+  });
+
+  it('in 1.36 a pod consumes no budget after the first that it exceeds', () => {
+    const plan = planOf136(
+      ...job(1, 1000),
+      roomy('n1', 3),
+      counted('both', { node: 'n1', priority: 3, labels: { a: 'x', b: 'x' } }),
+      counted('none', { node: 'n1', priority: 2 }),
+      counted('second', { node: 'n1', priority: 1, labels: { b: 'x' } }),
+      budgetFor('a', { a: 'x' }, 0),
+      budgetFor('b', { b: 'x' }, 1),
+    );
+    expect(namesOf(plan.victims)).toEqual(['second']);
+  });
+});
+
+describe('a cheaper placement', () => {
+  const cluster = (first: number, second: number) =>
+    snapshotOf(
+      ...job(1, 1000),
+      ...ZONES.slice(0, 2),
+      run('v1', 'n1', undefined, first),
+      run('v2', 'n2', undefined, second),
+    );
+
+  it('is named beside the plan, and gives its victims when asked for', () => {
+    expect(groupPlanFor(cluster(500, 50))).toMatchObject({
+      victims: [{ name: 'v1' }],
+      cheaperPlacement: { placement: [{ name: 'm1', node: 'n2' }], victims: [{ name: 'v2' }] },
+    });
+    expect(namesOf(groupPlanFor(cluster(500, 50), { placement: placed({ m1: 'n2' }) }).victims)).toEqual([
+      'v2',
+    ]);
+  });
+
+  it.each([50, 500])('is not named if the other victim has priority %i against 50', (priority) => {
+    expect(groupPlanFor(cluster(50, priority)).cheaperPlacement).toBeUndefined();
+  });
+});
+
+describe('what is not known', () => {
+  it('a claim that the snapshot lacks withholds the victims', () => {
+    const volumes = [{ name: 'v', persistentVolumeClaim: { claimName: 'data' } }];
+    expect(outline(...webJob(1, { volumes }), roomy('n1', 1), run('low', 'n1'))).toEqual([
+      'not-known',
+      [],
+      [],
+    ]);
+  });
+
+  it('another scheduler, unless it is said to follow the default rules', () => {
+    const snapshot = snapshotOf(...webJob(1, { schedulerName: 'batch' }), ...ZONES);
+    expect(groupPlanFor(snapshot).outcome).toBe('not-known');
+    expect(groupPlanFor(snapshot, { schedulerName: 'batch' }).outcome).toBe('not-needed');
+  });
+});

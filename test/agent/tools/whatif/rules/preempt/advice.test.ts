@@ -1,0 +1,98 @@
+import { describe, expect, it } from 'vitest';
+import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
+import {
+  budgetFor,
+  type ClusterPodParts,
+  nodeNamed,
+  planFor,
+  podNamed,
+  snapshotOf,
+} from '../../../../../fakes/cluster/cluster.ts';
+
+const pending = (parts: ClusterPodParts = {}): PlainRecord =>
+  podNamed('p', { priority: 10, requests: 'L', ...parts });
+const running = (name: string, priority: number, cpu: string): PlainRecord =>
+  podNamed(name, { node: 'n', priority, requests: { cpu }, labels: { app: 'a' } });
+const tainted = (key: string, allocatable = {}): PlainRecord =>
+  nodeNamed('t', { allocatable, spec: { taints: [{ key, effect: 'NoSchedule' }] } });
+const node = nodeNamed('n');
+
+describe('the change that would help most', () => {
+  it.each<readonly [string, readonly PlainRecord[], readonly string[]]>([
+    [
+      'spares pods where it can',
+      [pending(), node, running('a', 50, '300m'), tainted('gpu')],
+      [
+        'add a toleration for gpu:NoSchedule: it then gets t without preemption',
+        'lower its cpu request from 300m to 200m: it then gets n without preemption',
+        'raise its priority from 10 to at least 51: it then preempts default/a on n',
+      ],
+    ],
+    [
+      'is the lowest sufficient priority rather than a cut of more than half',
+      [
+        pending(),
+        node,
+        running('a', 20, '100m'),
+        running('b', 30, '200m'),
+        running('c', 40, '190m'),
+        { kind: 'PriorityClass', metadata: { name: 'gold' }, value: 35 },
+      ],
+      [
+        'raise its priority from 10 to at least 31 (PriorityClass gold has 35): it then preempts default/a, default/b on n',
+        'lower its cpu request from 300m to 10m: it then gets n without preemption',
+      ],
+    ],
+    [
+      'counts on preemption, but never on a system priority',
+      [pending(), node, running('a', 2e9, '300m'), running('b', 0, '200m')],
+      ['lower its cpu request from 300m to 200m: it then preempts default/b on n'],
+    ],
+    [
+      'overtakes the queue',
+      [pending(), node, podNamed('first', { priority: 70, requests: 'XL' })],
+      ['raise its priority from 10 to at least 71: it then gets n without preemption'],
+    ],
+    [
+      'lets it preempt',
+      [pending({ spec: { preemptionPolicy: 'Never' } }), node, running('a', 0, '500m')],
+      [
+        'give it a PriorityClass whose preemptionPolicy is PreemptLowerPriority: it then preempts default/a on n',
+      ],
+    ],
+    [
+      'widens a budget that would be broken',
+      [
+        pending({ requests: 'XL' }),
+        node,
+        running('a', 0, '200m'),
+        running('b', 1, '200m'),
+        budgetFor('web', { app: 'a' }, 0),
+      ],
+      [
+        'raise the allowed disruptions of the budget default/web from 0 to 2: it then preempts default/a, default/b on n, within all budgets',
+      ],
+    ],
+    [
+      'uncordons a node',
+      [pending(), nodeNamed('n', { spec: { unschedulable: true } })],
+      ['uncordon n: it then gets n without preemption'],
+    ],
+    [
+      'mends a node instead of tolerating its state',
+      [pending(), tainted('node.kubernetes.io/not-ready')],
+      ['clear the cause of node.kubernetes.io/not-ready:NoSchedule on t: it then gets t without preemption'],
+    ],
+    [
+      'drops a constraint',
+      [pending({ spec: { nodeSelector: { disk: 'ssd' } } }), node],
+      ['drop its node selector: it then gets n without preemption'],
+    ],
+    ['is none where it takes two', [pending(), tainted('gpu', { cpu: '200m' })], []],
+    ['is none for a pod that preempts within the budgets', [pending(), node, running('a', 0, '500m')], []],
+  ])('%s', (_, objects, expected) => {
+    expect(
+      planFor(snapshotOf(...objects)).advice?.map(({ change, result }) => `${change}: ${result}`),
+    ).toEqual(expected);
+  });
+});
