@@ -187,3 +187,6 @@ export interface MemoryTotals {
   readonly cacheTurnoverBytes?: bigint;
   readonly psi?: Pressure | null;
 }
+
+/** How the kernel ages pages. */
+export type Lru = 'classic' | 'multi-generational';

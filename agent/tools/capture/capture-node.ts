@@ -18,6 +18,7 @@ import {
   formatManifest,
   MANIFEST_FILE,
 } from '../../observe/captured/manifest.ts';
+import { LRU_FILE, MM_DIRECTORY } from '../../observe/node/lru.ts';
 import { cgroupMountPoint } from '../../observe/node/machine.ts';
 import { FAKE_MARKER, type NodeRoot } from '../../observe/node/root.ts';
 import { ARC_STATS } from '../../observe/node/zfs-arc.ts';
@@ -89,6 +90,8 @@ export function captureNode(source: CaptureSource): Parsed<CapturedFiles> {
     captured.copyFile(root.files, file, file);
   }
   captured.copyFile(root.files, 'proc/mounts', 'proc/mounts', neededMounts);
+  captured.copyDirectory(root.files, MM_DIRECTORY, MM_DIRECTORY);
+  captured.copyFile(root.files, LRU_FILE, LRU_FILE);
   captureCgroups(captured, root.cgroups, source.layouts, source.reserved);
   if (source.history !== undefined) addHistory(captured, source.history);
   const inputs = addInputs(captured, source);
