@@ -71,7 +71,7 @@ export interface AgentParts {
 /** So old a sample is none: three intervals. */
 const MAX_SAMPLE_AGE_MS = 3000;
 
-const MANAGER: ServiceManager = {
+export const MANAGER: ServiceManager = {
   whyUnavailable: undefined,
   watchdogMs: 10_000,
   ready: () => undefined,

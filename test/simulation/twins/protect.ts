@@ -1,0 +1,174 @@
+// The agent as the chart runs it under `profile: protect`. All of its way to an eviction is real but the ports.
+import { setMaxListeners } from 'node:events';
+import { createApiEvictor } from '../../../agent/act/eviction/evict-api.ts';
+import { CgroupFreezer } from '../../../agent/act/eviction/freezer.ts';
+import { evictionPolicy } from '../../../agent/decide/eviction/state/policy.ts';
+import type { TimedEvent } from '../../../agent/model/agent-event.ts';
+import { withHonestMemory } from '../../../agent/observe/node/honest-memory.ts';
+import { observeMachine } from '../../../agent/observe/node/machine.ts';
+import { nodeReader } from '../../../agent/observe/node/node-reader.ts';
+import { withReclaimCounts } from '../../../agent/observe/node/reclaim-counts.ts';
+import type { Clock, Freezer } from '../../../agent/ports.ts';
+import { type ActiveConfiguration, Agent } from '../../../agent/run/agent.ts';
+import { EventReporter } from '../../../agent/run/event-reporter.ts';
+import { EvictionStep } from '../../../agent/run/eviction/step.ts';
+import { runLoop } from '../../../agent/run/loop.ts';
+import { Wakeup } from '../../../agent/run/wakeup.ts';
+import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
+import { hard } from '../../fakes/eviction/eviction.ts';
+import { kubeletSettings } from '../../fakes/memory-qos/planning.ts';
+import { SimApi } from '../../fakes/simulation/sim-api.ts';
+import { SimControl } from '../../fakes/simulation/sim-control.ts';
+import { Lifeline, SimClock, untilAllWait } from '../../fakes/simulation/sim-time.ts';
+import { MANAGER } from '../simulated-agent.ts';
+import { twinRoot } from './files.ts';
+import type { Twin } from './twin.ts';
+import { bytesOf, type PodWorkload } from './workload.ts';
+
+/** Told of what the agent does to a pod, before it takes effect. */
+export interface Watcher {
+  ends(pod: PodWorkload): void;
+  freezes(pod: PodWorkload): void;
+}
+
+const { settings: SETTINGS } = readNodeQosConfiguration(undefined, [
+  { file: 'nodeqos.yaml', text: 'profile: protect\nmode: enforce\n' },
+]);
+const STATUS = { pid: 1, version: '0', startedAtMs: 0, psiTrigger: false, configurationValid: true };
+/** From `cgroup.kill` to the exit, as in SimControl. */
+const DIES_AFTER_MS = 40;
+
+/** Lives the story through with the agent on the node. */
+export async function playProtected(twin: Twin, watcher: Watcher): Promise<void> {
+  const lifeline = new Lifeline(() => undefined, false);
+  const clock = new SimClock(twin.time, lifeline);
+  const { signal } = new AbortController();
+  setMaxListeners(0, signal);
+  const wakeup = new Wakeup(clock);
+  twin.kubelet.onChange = wakeup.wakeSoon;
+  const log = { name: 'log', event: (timed: TimedEvent) => tell(twin, timed) };
+  const reporter = new EventReporter([log], clock, 'enforce');
+  const evictions = new EvictionStep({
+    clock,
+    reporter,
+    pending: { save: () => Promise.resolve(undefined) },
+    freezer: freezerOf(twin, watcher, lifeline, clock),
+    trace: () => undefined,
+    wake: wakeup.wake,
+    signal,
+  });
+  const processStatus = () => ({ ...STATUS, configurationError: undefined, configurationLoadedAtMs: 0 });
+  const agent = new Agent(
+    { clock, reporter, evictions, processStatus },
+    configurationOf(twin, watcher, clock),
+  );
+  const betweenTicks = () => Promise.resolve(false);
+  const loop = runLoop({
+    agent,
+    clock,
+    wakeup,
+    manager: MANAGER,
+    signal,
+    isHealthy: () => true,
+    betweenTicks,
+  });
+  const live = async (): Promise<void> => {
+    await untilAllWait();
+    while (!twin.isOver) {
+      twin.time.next();
+      await untilAllWait();
+    }
+  };
+  await Promise.race([loop, live()]);
+}
+
+function configurationOf(twin: Twin, watcher: Watcher, clock: Clock): ActiveConfiguration {
+  if (SETTINGS === undefined) throw new Error('the profile is no valid configuration');
+  const { node, kernel, kubelet } = twin;
+  const threshold = `${kernel.node.thresholdMi}Mi`;
+  const evictionThresholds = [
+    hard('allocatableMemory.available', threshold),
+    hard('memory.available', threshold),
+  ];
+  const facts = {
+    hasKubelet: true,
+    capacityBytes: BigInt(bytesOf(kernel.node.capacityMi)),
+    podsLimitBytes: BigInt(bytesOf(kernel.podsLimitMi)),
+    kernelBytes: BigInt(bytesOf(kernel.ownMi)),
+  };
+  const policy = evictionPolicy(kubeletSettings({ evictionThresholds }), SETTINGS, 'nodeqos', facts);
+  const root = twinRoot(node, kernel);
+  const place = { root, layout: node.layout, machine: observeMachine(root) };
+  const reader = nodeReader({ ...place, pods: { read: () => ({ pods: kubelet.listed, ageMs: 0 }) } });
+  const client = apiOf(twin, watcher).client(clock, () => undefined);
+  return {
+    mode: 'enforce',
+    reader: withReclaimCounts(
+      withHonestMemory(reader, place, { ...policy, isTraced: false }),
+      root,
+      node.layout,
+    ),
+    eviction: {
+      policy,
+      evictor: createApiEvictor({ client, clock, budgetRefused: SETTINGS.eviction.budgetRefused }),
+      mayKill: true,
+      evictions: 'on',
+      maxSampleAgeMs: 3 * SETTINGS.loop.intervalMs,
+      isTraced: false,
+      node: facts,
+    },
+    forecast: SETTINGS.forecast,
+    intervals: SETTINGS.loop,
+    memoryQos: undefined,
+    evictionsBecause: undefined,
+    remoteInputs: { pods: true, statistics: false },
+    tiers: () => [],
+  };
+}
+
+function apiOf(twin: Twin, watcher: Watcher): SimApi {
+  const api = new SimApi();
+  for (const owner of twin.life.budgets) api.budgets.add(owner);
+  api.pods = () => twin.kubelet.listed;
+  api.terminate = ({ name }, graceSeconds) => {
+    const pod = twin.podNamed(name);
+    if (pod === undefined) return;
+    if (!twin.kubelet.isEnding(pod)) watcher.ends(pod);
+    twin.kubelet.delete(pod, graceSeconds);
+  };
+  return api;
+}
+
+function freezerOf(twin: Twin, watcher: Watcher, lifeline: Lifeline, clock: Clock): Freezer {
+  const { node, time } = twin;
+  const control = new SimControl({
+    node,
+    time,
+    lifeline,
+    touched: (cgroup, what) => {
+      const pod = twin.podNamed(cgroup.pod.name);
+      if (pod === undefined) return;
+      if (what === 'cgroup.freeze 1') watcher.freezes(pod);
+      if (what !== 'cgroup.kill 1') return;
+      watcher.ends(pod);
+      time.in(DIES_AFTER_MS, () => {
+        twin.kubelet.exited(pod);
+      });
+    },
+  });
+  const recorded = () => Promise.resolve(undefined);
+  return new CgroupFreezer({
+    control: () => control,
+    records: { add: recorded, remove: recorded },
+    processes: control.processes,
+    clock,
+    onThawFailure: (sentence) => {
+      throw new Error(sentence);
+    },
+  });
+}
+
+function tell(twin: Twin, { event }: TimedEvent): void {
+  if (event.kind === 'evicting') twin.say(`the agent evicts ${event.order.pod.name}: ${event.order.message}`);
+  if (event.kind === 'no-eviction') twin.say(`the agent waits: ${event.why}`);
+}

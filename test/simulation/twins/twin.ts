@@ -1,0 +1,121 @@
+import { SimNode } from '../../fakes/simulation/sim-node.ts';
+import { SimTime } from '../../fakes/simulation/sim-time.ts';
+import { DISK_MI_PER_SECOND, type Shortage, TwinKernel } from './kernel.ts';
+import { HOUSEKEEPING_MS, TwinKubelet } from './kubelet.ts';
+import { type Life, type LifeStep, REREAD_SECONDS } from './life.ts';
+import type { PodWorkload } from './workload.ts';
+
+export interface Death {
+  readonly name: string;
+  readonly atMs: number;
+  /** A shortage stands for the OOM killer. */
+  readonly by: Shortage | 'kubelet' | 'agent';
+}
+
+const DEFAULT_GRACE_SECONDS = 30;
+const HEARTBEAT_MS = 100;
+/** Ends a story whose containers are killed and restarted for ever. */
+const LONGEST_MS = 180_000;
+
+/** One node that lives a story through, with its kernel and its kubelet. */
+export class Twin {
+  readonly life: Life;
+  readonly time = new SimTime();
+  readonly node = new SimNode();
+  readonly kernel: TwinKernel;
+  readonly kubelet: TwinKubelet;
+  readonly deaths: Death[] = [];
+  /** What happened, for a person who looks into a story. */
+  readonly account: string[] = [];
+  #lastStepAtMs = 0;
+
+  constructor(life: Life) {
+    const { time, node } = this;
+    const kernel = new TwinKernel(life.node);
+    this.life = life;
+    this.kernel = kernel;
+    this.kubelet = new TwinKubelet({ time, node, kernel, evicts: (pod) => this.dies(pod, 'kubelet') });
+    time.nowMs = 0;
+    time.passes = () => {
+      kernel.advanceTo(time.nowMs);
+    };
+    kernel.oomKill = (pod, at) => {
+      this.dies(pod, at);
+      this.kubelet.exited(pod);
+    };
+    for (const pod of life.pods) this.kubelet.start(pod, true);
+    for (const step of life.steps) this.#at(step.atSeconds * 1000, () => this.#take(step));
+    time.in((life.seed * 3701) % HOUSEKEEPING_MS, this.kubelet.housekeep);
+    this.#beat();
+  }
+
+  /** Nothing has moved since the kubelet last looked. */
+  get isOver(): boolean {
+    const lastMs = Math.max(this.#lastStepAtMs, this.kernel.movedAtMs, this.deaths.at(-1)?.atMs ?? 0);
+    return this.time.nowMs > Math.min(LONGEST_MS, lastMs + HOUSEKEEPING_MS);
+  }
+
+  /** What is left of the node or of kubepods, whichever is less. */
+  get leftMi(): number {
+    return Math.min(this.kernel.obtainableMi('node'), this.kernel.obtainableMi('kubepods'));
+  }
+
+  podNamed(name: string): PodWorkload | undefined {
+    return this.kernel.pods.find(({ spec }) => spec.name === name);
+  }
+
+  dies({ spec: { name }, heldMi }: PodWorkload, by: Death['by']): void {
+    this.deaths.push({ name, atMs: this.time.nowMs, by });
+    const how = by === 'kubelet' || by === 'agent' ? `is ended by the ${by}` : `is OOM-killed (${by})`;
+    this.say(`${name} ${how} with ${Math.round(heldMi)}Mi`);
+  }
+
+  say(sentence: string): void {
+    this.account.push(
+      `${(this.time.nowMs / 1000).toFixed(2)} s, ${Math.round(this.leftMi)}Mi left: ${sentence}`,
+    );
+  }
+
+  #at(inMs: number, act: () => void): void {
+    this.#lastStepAtMs = Math.max(this.#lastStepAtMs, this.time.nowMs + inMs);
+    this.time.in(inMs, act);
+  }
+
+  #beat(): void {
+    this.time.in(HEARTBEAT_MS, () => {
+      this.#beat();
+    });
+  }
+
+  #take(step: LifeStep): void {
+    if (step.kind === 'start') this.kubelet.start(step.pod, false);
+    else if (step.kind === 'service')
+      this.kernel.system.rises.push({ restMi: step.mi, miPerSecond: step.miPerSecond });
+    else {
+      const pod = this.podNamed(step.name);
+      if (pod !== undefined) this.#tell(pod, step);
+    }
+  }
+
+  #tell(pod: PodWorkload, step: Extract<LifeStep, { name: string }>): void {
+    if (step.kind === 'delete') this.kubelet.delete(pod, DEFAULT_GRACE_SECONDS);
+    if (!pod.cgroup.containerRuns) return;
+    if (step.kind === 'leak') pod.rises.push({ restMi: Infinity, miPerSecond: step.miPerSecond });
+    if (step.kind === 'burst') this.#burst(pod, step);
+    if (step.kind === 'file') {
+      const seconds = step.use === 'reread' ? REREAD_SECONDS : step.mi / DISK_MI_PER_SECOND;
+      pod.files.push({ use: step.use, mi: step.mi, untilMs: this.time.nowMs + seconds * 1000 });
+    }
+  }
+
+  #burst(pod: PodWorkload, { mi, miPerSecond, holdSeconds }: Extract<LifeStep, { kind: 'burst' }>): void {
+    const { restarts } = pod;
+    const release = (): void => {
+      if (pod.restarts === restarts) pod.hold(pod.heldMi - mi, this.time.nowMs);
+    };
+    const done = (): void => {
+      if (holdSeconds !== undefined) this.#at(holdSeconds * 1000, release);
+    };
+    pod.rises.push({ restMi: mi, miPerSecond, done });
+  }
+}
