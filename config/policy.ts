@@ -85,18 +85,17 @@ function reservationOf(
   return memoryQos.reservationPolicy ?? (suppliesPolicy ? PROTECT.memoryQos.reservationPolicy : undefined);
 }
 
-/** Under `protect` a default factor is written only where an agent relieves the containers that it stalls. */
+/**
+ * `protect` supplies no factor. It keeps the default of an older kubelet that throttles by itself, which would undo any other
+ * value, but only where an agent stays to relieve the containers.
+ */
 function throttlingFactor(kubelet: KubeletSettings, nodeqos: NodeQosSettings, whatIf: WhatIf): number | null {
   const own = whatIf.throttlingFactor ?? nodeqos.memoryQos.throttlingFactor;
   if (own !== undefined) return own;
-  if (nodeqos.profile === 'protect') {
-    if (whatIf.withoutAgent === true)
-      return kubelet.memoryThrottlingFactorMayBeDefault === true ? null : kubelet.memoryThrottlingFactor;
-    if (nodeqos.stuckContainers.mode === PROTECT.stuckContainers.mode)
-      return kubelet.memoryThrottlingFactor ?? PROTECT.memoryQos.throttlingFactor;
-  }
   const ofRelease = memoryQosMinor(kubelet) >= DEFAULT_MINOR ? null : FORMER_THROTTLING_FACTOR;
-  return kubelet.memoryThrottlingFactor ?? ofRelease;
+  if (nodeqos.profile !== 'protect') return kubelet.memoryThrottlingFactor ?? ofRelease;
+  const stated = kubelet.memoryThrottlingFactorMayBeDefault === true ? null : kubelet.memoryThrottlingFactor;
+  return stated ?? (whatIf.withoutAgent === true ? null : ofRelease);
 }
 
 /**

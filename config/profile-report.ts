@@ -10,8 +10,8 @@ type Value = string | number | boolean;
 /** One key that a profile has a default for. */
 export interface ProfileSetting {
   readonly key: string;
-  /** In force; null: none. */
-  readonly value: Value | null;
+  /** In force. */
+  readonly value: Value;
   readonly profileValue: Value;
   /** `withheld`: the profile's value needs another setting, which `needs` names. */
   readonly source: 'profile' | 'stated' | 'kubelet' | 'withheld';
@@ -32,7 +32,6 @@ type Key = { [Name in keyof Sections]: `${Name}.${keyof Sections[Name] & string}
 
 const NEEDS: Readonly<Partial<Record<Key, string>>> = {
   'memoryQos.reservationPolicy': 'memoryQos.protection: safe',
-  'memoryQos.throttlingFactor': 'stuckContainers.mode: enforce',
   'loop.pollMemory': 'stats.source: cgroup and a loop.minInterval below loop.interval',
   'forecast.announce': 'six ticks within forecast.window',
 };
@@ -60,12 +59,11 @@ export function profileReport(
   return { name: nodeqos.profile, settings };
 }
 
-function valuesInForce(kubelet: KubeletSettings, nodeqos: NodeQosSettings): Record<Key, Value | null> {
+function valuesInForce(kubelet: KubeletSettings, nodeqos: NodeQosSettings): Record<Key, Value> {
   const policy = memoryQosPolicy(kubelet, nodeqos);
   return {
     'memoryQos.reservationPolicy': policy.memoryReservationPolicy,
     'memoryQos.protection': policy.protection,
-    'memoryQos.throttlingFactor': policy.memoryThrottlingFactor,
     'stuckContainers.mode': nodeqos.stuckContainers.mode,
     'eviction.availability': nodeqos.eviction.availability,
     'eviction.withinRequests': nodeqos.eviction.withinRequests,
@@ -76,16 +74,10 @@ function valuesInForce(kubelet: KubeletSettings, nodeqos: NodeQosSettings): Reco
 }
 
 /** Whether the value would be in force without the profile, by the kubelet's configuration or release. */
-function isKubelets(
-  key: Key,
-  value: Value | null,
-  kubelet: KubeletSettings,
-  nodeqos: NodeQosSettings,
-): boolean {
+function isKubelets(key: Key, value: Value, kubelet: KubeletSettings, nodeqos: NodeQosSettings): boolean {
   if (key === 'memoryQos.protection') return value === 'kubelet';
-  if (key === 'memoryQos.reservationPolicy' && kubelet.unmodelled?.includes('protection') === true)
-    return true;
+  if (key !== 'memoryQos.reservationPolicy') return false;
+  if (kubelet.unmodelled?.includes('protection') === true) return true;
   const without = valuesInForce(kubelet, { ...nodeqos, profile: 'kubelet' })[key];
-  const isShared = key === 'memoryQos.reservationPolicy' || key === 'memoryQos.throttlingFactor';
-  return isShared && value === without && value !== null && value !== 'None';
+  return value === without && value !== 'None';
 }

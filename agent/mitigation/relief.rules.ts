@@ -9,6 +9,8 @@ import type { StallCause, StuckAction } from '../model/mitigation-events.ts';
 
 /** A container is held at its memory.high for this long at most. Then the thresholds decide. */
 const MAX_HOLD_MS = 10_000;
+/** A container that stays below its memory.high for this long may be held anew. */
+const HOLD_REMEMBERED_MS = 300_000;
 /** The kernel puts a throttled process to sleep for up to 2 s, in which it counts no event. */
 const LONGEST_SLEEP_MS = 2500;
 /** Counters are compared with a baseline that is renewed at this age. Over less, PSI cannot tell a stall from reclaim at work. */
@@ -56,6 +58,8 @@ export interface ThrottleHistory {
   readonly baselineAtMs: number;
   readonly throttledAtMs: number;
   readonly stall?: Stall;
+  /** When it was first held for want of room. That outlasts the stall and a raise, so that the next one does not begin the hold anew. */
+  readonly heldSinceMs?: number;
   /** While it is relieved: since when it would fit under the original value. */
   readonly fitsSinceMs?: number;
 }
@@ -104,17 +108,22 @@ export function decideStuck(
   for (const sample of samples) {
     const { cgroup } = sample;
     const history = nextHistory(before.get(cgroup), sample, node);
-    const { stall, fitsSinceMs, throttledAtMs } = history;
-    if (relieved.has(cgroup) || atMs - throttledAtMs <= LONGEST_SLEEP_MS) histories.set(cgroup, history);
+    const { stall, fitsSinceMs, throttledAtMs, heldSinceMs } = history;
+    const keptMs = heldSinceMs === undefined ? LONGEST_SLEEP_MS : HOLD_REMEMBERED_MS;
+    if (relieved.has(cgroup) || atMs - throttledAtMs <= keptMs) histories.set(cgroup, history);
     if (fitsSinceMs !== undefined && atMs - fitsSinceMs >= settings.restoreAfterMs) restore.push(cgroup);
     // One that has been stuck before does not have to prove it again for each step.
-    if (stall === undefined || stall.seenAtMs - stall.sinceMs < (relieved.has(cgroup) ? 0 : settings.afterMs))
-      continue;
-    const remedy = remedyFor(sample, stall, { ...node, roomBytes }, settings);
+    const proofMs = relieved.has(cgroup) || heldSinceMs !== undefined ? 0 : settings.afterMs;
+    if (stall === undefined || stall.seenAtMs - stall.sinceMs < proofMs) continue;
+    const remedy = remedyFor(sample, history, { ...node, roomBytes }, settings);
     if (isRepeated(remedy, stall, atMs, settings)) continue;
     if (typeof remedy.raiseTo === 'bigint') roomBytes -= greatest(0n, remedy.raiseTo - sample.currentBytes);
     verdicts.push({ sample, cause: stall.cause, stalledMs: atMs - stall.sinceMs, ...remedy });
-    histories.set(cgroup, { ...history, stall: { ...stall, verdict: { action: remedy.action, atMs } } });
+    histories.set(cgroup, {
+      ...history,
+      stall: { ...stall, verdict: { action: remedy.action, atMs } },
+      heldSinceMs: heldSinceMs ?? (isHold(remedy) ? atMs : undefined),
+    });
   }
   return { histories, verdicts, restore, roomBytes };
 }
@@ -147,7 +156,8 @@ function nextHistory(
   const fresh = { baseline: sample, baselineAtMs: atMs, throttledAtMs: atMs };
   const known: ThrottleHistory = last?.baseline.inode === sample.inode ? last : fresh;
   // The events that it has counted may be those of the former value.
-  if (known.baseline.high !== sample.high) return fresh;
+  const change = compareLimits(sample.high, known.baseline.high);
+  if (change !== 0) return { ...fresh, heldSinceMs: change > 0 ? known.heldSinceMs : undefined };
   const original = node.relieved.get(sample.cgroup);
   const stall = nextStall(known, sample, node);
   const fits =
@@ -161,6 +171,7 @@ function nextHistory(
     baselineAtMs,
     throttledAtMs: sample.isThrottled ? atMs : known.throttledAtMs,
     stall,
+    heldSinceMs: known.heldSinceMs,
     fitsSinceMs: fits ? (known.fitsSinceMs ?? atMs) : undefined,
   };
 }
@@ -205,15 +216,14 @@ function isThrashing(then: ThrottleSample, now: ThrottleSample): boolean {
 /** One step takes at most half of the node's room, so that a step alone never causes an eviction. */
 function remedyFor(
   { high, currentBytes, max }: ThrottleSample,
-  { verdict }: Stall,
+  { heldSinceMs }: ThrottleHistory,
   { atMs, roomBytes, pageSizeBytes }: StuckObservation,
   { step, withoutRoom, mode }: StuckSettings,
 ): Remedy {
   if (high === 'max' || compareLimits(high, max) >= 0) return { action: 'at-limit' };
   const mostBytes = roomBytes / 2n;
   if (!hasRoom(roomBytes)) {
-    const isHeld = verdict?.action === 'no-room' || verdict?.action === 'evict-first';
-    if (verdict?.action === 'release' || (isHeld && atMs - verdict.atMs >= MAX_HOLD_MS))
+    if (heldSinceMs !== undefined && atMs - heldSinceMs >= MAX_HOLD_MS)
       return { action: 'release', raiseTo: max };
     return { action: withoutRoom === 'evict-first' && mode === 'enforce' ? 'evict-first' : 'no-room' };
   }
@@ -223,6 +233,10 @@ function remedyFor(
       : greatest(BigInt(Math.floor(Number(currentBytes) * step)), MIN_STEP_BYTES);
   const wanted = floorToPage(greatest(high, currentBytes) + least(stepBytes, mostBytes), pageSizeBytes);
   return { action: 'relax', raiseTo: max === 'max' ? wanted : least(wanted, max) };
+}
+
+function isHold({ action }: Remedy): boolean {
+  return action === 'no-room' || action === 'evict-first';
 }
 
 function isRepeated(

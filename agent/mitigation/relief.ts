@@ -139,8 +139,10 @@ export class Relief {
     if (settings.mode === 'enforce')
       for (const cgroup of restore) temporary.release(cgroup, 'the higher value is no longer needed');
     for (const verdict of verdicts) this.#act(verdict);
-    for (const cgroup of this.#marked.keys())
-      if (!histories.has(cgroup) || hasRoom(roomBytes)) this.#marked.delete(cgroup);
+    for (const cgroup of this.#marked.keys()) {
+      const isStuck = relieved.has(cgroup) || histories.get(cgroup)?.stall !== undefined;
+      if (!isStuck || hasRoom(roomBytes)) this.#marked.delete(cgroup);
+    }
   }
 
   /** nodeqos' own values come from the journal, so they are relieved even while no pod list is available. */

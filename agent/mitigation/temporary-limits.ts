@@ -1,5 +1,6 @@
 // Changes memory.high for a while. The journal is the only state: whoever finds a record with `restoreTo` can undo it.
 import type { JournalFile } from '../../cgroup/disk/journal-file.ts';
+import type { StateFailure } from '../../cgroup/disk/state-files.ts';
 import { type LimitFiles, targetKey } from '../../cgroup/tree/limit-port.ts';
 import { formatLimit, type Limit, limitText } from '../../cgroup/tree/memory-files.ts';
 import { prepareWrites, type WriteResult, writeInOrder, writePrepared } from '../../cgroup/write/apply.ts';
@@ -17,6 +18,9 @@ import type { WriteQueue } from './write-queue.ts';
 const RETRY_MS = 10_000;
 /** How long a stalled container waits for the disk. */
 const JOURNAL_WAIT_MS = 200;
+/** How long the writes that are queued may keep the throttles from being lifted. */
+const LIFT_WAIT_MS = 1000;
+const STALLED_DISK: StateFailure = { code: 'ETIMEDOUT', message: 'the disk of the journal does not answer' };
 const NO_JOURNAL = 'the lock or the journal is unavailable, so the value could not be restored later';
 
 export interface JournalledLimits {
@@ -53,6 +57,10 @@ export class TemporaryLimits {
   /** The cgroups whose value is still to be restored, with the reason. */
   readonly #owed = new Map<string, string>();
   #retryAtMs = 0;
+  /** Ends the running task's wait for the journal. */
+  #stopWaiting: (() => void) | undefined;
+  /** While the throttles are overdue to be lifted, no task ahead of that waits for the journal. */
+  #isLiftOverdue = false;
   #indexed: { readonly journal: Journal; readonly throttles: readonly JournalRecord[] } | undefined;
 
   constructor(ports: WritePorts) {
@@ -116,9 +124,31 @@ export class TemporaryLimits {
 
   /** Takes every memory.high of nodeqos off in the background, since nobody will relieve it. */
   liftAll(why: string): void {
-    this.#ports.queue.add(async () => {
-      const results = this.#limits && (await liftThrottles(this.#limits, `lifted: ${why}`));
-      void this.#ports.reporter.events((results ?? []).map(writeEvent));
+    const { queue, clock, reporter } = this.#ports;
+    const turn = new AbortController();
+    void clock.sleep(LIFT_WAIT_MS, turn.signal).then(() => {
+      if (turn.signal.aborted) return;
+      this.#isLiftOverdue = true;
+      this.#stopWaiting?.();
+    });
+    queue.add(async () => {
+      turn.abort();
+      this.#isLiftOverdue = false;
+      if (this.#limits === undefined) return;
+      const { results, recorded } = await liftThrottles(this.#limits, `lifted: ${why}`, clock);
+      void reporter.events(results.map(writeEvent));
+      await recorded;
+    });
+  }
+
+  /** Waits for a change of the journal, but not at the price of throttles that stay behind. */
+  #awaitJournal(change: Promise<StateFailure | undefined>): Promise<StateFailure | undefined> {
+    return new Promise((resolve, reject) => {
+      this.#stopWaiting = () => {
+        resolve(STALLED_DISK);
+      };
+      change.then(resolve, reject);
+      if (this.#isLiftOverdue) this.#stopWaiting();
     });
   }
 
@@ -181,9 +211,9 @@ export class TemporaryLimits {
       write.from;
     const record = async (records: readonly JournalRecord[]) => {
       const recorded = limits.journal.record(records.map((one) => ({ ...one, restoreTo })));
-      if (direction === 'lower' || !isKnown) return await recorded;
+      if (direction === 'lower' || !isKnown) return await this.#awaitJournal(recorded);
       // `reset` has the file's first value already, so a disk that is full or slow need not keep the container stalled.
-      await finishesWithin(recorded, JOURNAL_WAIT_MS, this.#ports.clock);
+      await finishesWithin(this.#awaitJournal(recorded), JOURNAL_WAIT_MS, this.#ports.clock);
       return undefined;
     };
     const preparation = await prepareWrites([write], { files: limits.files, journal: { record } });
@@ -197,8 +227,13 @@ export class TemporaryLimits {
     this.#ports.queue.add(async () => {
       const limits = this.#limits;
       const record = highRecord(limits, cgroup);
-      const result = limits && record && (await restoreTemporary(limits, record, `restored: ${reason}`));
-      if (result !== undefined) this.#report(result);
+      if (limits !== undefined && record !== undefined) {
+        const result = await restoreTemporary(limits.files, record, `restored: ${reason}`);
+        // The file comes first, so that a full disk leaves no pod throttled. The record stays open if either fails.
+        if (result?.outcome !== 'failed')
+          await this.#awaitJournal(limits.journal.endTemporary(targetKey(record)));
+        if (result !== undefined) this.#report(result);
+      }
       if (highRecord(limits, cgroup)?.restoreTo === undefined) this.#owed.delete(cgroup);
     });
   }
@@ -210,12 +245,9 @@ export class TemporaryLimits {
   }
 }
 
-/**
- * Undoes a temporary value, unless another writer has replaced it, and then closes its record. The record stays open if
- * either fails. The file comes first, so that a full disk leaves no pod throttled.
- */
+/** Undoes a temporary value, unless another writer has replaced it. */
 async function restoreTemporary(
-  { files, journal }: JournalledLimits,
+  files: LimitFiles,
   { restoreTo, ...record }: JournalRecord,
   reason: string,
 ): Promise<WriteResult<RequestedWrite> | undefined> {
@@ -229,21 +261,23 @@ async function restoreTemporary(
   const write = { ...namesOf(owner), cgroup, file, from, desired: restoreTo, reason };
   // By the way that it came: what systemd has stored, it writes again at its next reload.
   const target = { cgroup, file, inode, writer: writer ?? 'cgroupfs' };
-  const result = needsWrite
+  return needsWrite
     ? await writePrepared({ kind: 'ready', write, target, text: `${restoreTo}\n` }, files)
     : undefined;
-  if (result?.outcome !== 'failed') await journal.endTemporary(targetKey(record));
-  return result;
 }
 
 /**
  * A relieved cgroup stays on record as such, so that the next run does not throttle it again. The journal has each file's
- * first value already, so the values go even if it cannot be written.
+ * first value already, so the values go even if it cannot be written, or not in time.
  */
 async function liftThrottles(
   limits: JournalledLimits,
   reason: string,
-): Promise<readonly WriteResult<RequestedWrite>[]> {
+  clock: Clock,
+): Promise<{
+  readonly results: readonly WriteResult<RequestedWrite>[];
+  readonly recorded?: Promise<unknown>;
+}> {
   const { files, journal } = limits;
   const writes: RequestedWrite[] = [];
   for (const record of throttleRecords(journal.journal)) {
@@ -254,14 +288,16 @@ async function liftThrottles(
     if (record.written !== 'max' && (from === 'max' || isOurs(from, record)))
       writes.push({ ...namesOf(owner), cgroup, file, inode, from, desired: 'max', reason });
   }
+  let recorded: Promise<unknown> | undefined;
   const record = async (records: readonly JournalRecord[]): Promise<undefined> => {
-    await journal.record(
+    recorded = journal.record(
       records.map((one) => ({ ...one, restoreTo: highRecord(limits, one.cgroup)?.restoreTo })),
     );
+    await finishesWithin(recorded, JOURNAL_WAIT_MS, clock);
   };
   const preparation = await prepareWrites(writes, { files, journal: { record } });
   const prepared = preparation.kind === 'prepared' ? preparation.writes : [];
-  return await writeInOrder(prepared, { files, interrupted: () => false });
+  return { results: await writeInOrder(prepared, { files, interrupted: () => false }), recorded };
 }
 
 function highRecord(limits: JournalledLimits | undefined, cgroup: string): JournalRecord | undefined {

@@ -1,3 +1,4 @@
+import type { DesiredValue } from '../memory-qos/model.ts';
 import type { Differences, PlanEntry } from '../plan/diff.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
@@ -44,4 +45,25 @@ export function keepTemporaryValues(
   const kept = differences.differing.length - differing.length;
   const { write, keep, missing } = differences.summary;
   return { ...differences, differing, summary: { write: write - kept, keep: keep + kept, missing } };
+}
+
+/**
+ * Adds a write of `max` where that stands in for a memory.high which is no longer planned. The file is right already, but only
+ * a write ends the record, by which the throttle would come back.
+ */
+export function endFormerThrottles(
+  differences: Differences,
+  desired: readonly DesiredValue[],
+  journal: Journal | undefined,
+): Differences {
+  const lifted = (journal === undefined ? [] : temporaryRecords(journal)).filter(
+    ({ written }) => written === 'max',
+  );
+  if (lifted.length === 0) return differences;
+  const cgroups = new Set<string | null>(lifted.map(({ cgroup }) => cgroup));
+  for (const { cgroup, file } of differences.differing) if (file === 'memory.high') cgroups.delete(cgroup);
+  const ending = desired
+    .filter((value) => value.file === 'memory.high' && value.desired === 'max' && cgroups.has(value.cgroup))
+    .map((value): PlanEntry => ({ ...value, current: 'max', desired: 'max', action: 'write' }));
+  return { ...differences, differing: [...differences.differing, ...ending] };
 }

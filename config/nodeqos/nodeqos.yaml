@@ -7,7 +7,7 @@ apiVersion: nodeqos.dev/v1alpha1
 kind: NodeQosConfiguration
 
 # The defaults of all other keys. kubelet, if unset: the kubelet's own values and rules. protect, which is recommended: requests
-# are protected, memory.high is lifted before it stalls a container, and only a real shortage evicts.
+# are protected, and only a real shortage evicts.
 #profile: protect
 
 # dry-run reports what it would do; enforce does it. The command line wins.
@@ -63,7 +63,7 @@ kind: NodeQosConfiguration
 
 #memoryQos:
 #  enabled: true
-#  # If set, these two override KubeletConfiguration. Profile protect: its factor or else 0.9, and TieredReservation.
+#  # If set, these two override KubeletConfiguration. Profile protect: no factor of its own, and TieredReservation.
 #  # throttlingFactor: 0.9
 #  # reservationPolicy: TieredReservation
 #  # kubelet: the kubelet's own layout; safe: min and low stay below limits and what is used. Profile protect: safe.
@@ -171,7 +171,7 @@ kind: NodeQosConfiguration
 # Containers that make no progress under their memory.high.
 #stuckContainers:
 #  # Unset, a memory.high that nodeqos wrote is raised while the node has room, up to memory.max. disabled, dry-run or enforce
-#  # applies to the values of other writers too. Profile protect throttles only if this is unset or enforce.
+#  # applies to the values of other writers too.
 #  # mode: enforce
 #  # If set, a container has to be stalled for this long, and each step adds only this share of its usage.
 #  # after: 10s

@@ -1,5 +1,5 @@
-// A profile changes defaults and nothing else. Throttling and the reservation policy also depend on the kubelet's
-// configuration, so config/policy.ts resolves those two.
+// A profile changes defaults and nothing else. The reservation policy also depends on the kubelet's configuration, so
+// config/policy.ts resolves it.
 import type { Fault, TextFile } from '../finding.ts';
 import { asRecord, type PlainRecord, valueAt } from '../text/plain-value.ts';
 import { forecastHasTicks, pointlessPolling } from './consistency.ts';
@@ -11,7 +11,7 @@ const BESIDE_KUBELET = { availability: 'honest', withinRequests: 'never' } as co
 
 /** The defaults of `protect`, by section and key. */
 export const PROTECT = {
-  memoryQos: { reservationPolicy: 'TieredReservation', protection: 'safe', throttlingFactor: 0.9 },
+  memoryQos: { reservationPolicy: 'TieredReservation', protection: 'safe' },
   stuckContainers: { mode: 'enforce' },
   eviction: { ...BESIDE_KUBELET, alongsideKubelet: 'act' },
   loop: { pollMemory: true },
@@ -77,7 +77,7 @@ function reliefFaults(
 ): readonly Fault[] {
   const mode =
     memoryQos.throttlingFactor === undefined
-      ? 'profile protect turns on no throttling without relief, since a container can hang under memory.high; delete this line'
+      ? 'turns off the relief of profile protect, so a container can hang under a memory.high; delete this line'
       : 'memoryQos.throttlingFactor throttles, and without relief a container can hang under memory.high; delete this line';
   const slower =
     'slows down the relief that profile protect relies on, so a container can stall under memory.high; delete this line';

@@ -97,7 +97,7 @@ const memoryQos = z.strictObject({
     .lte(1)
     .optional()
     .describe(
-      'Overrides memoryThrottlingFactor of KubeletConfiguration; above 0, at most 1; under profile protect, 0.9 if neither is set',
+      'Overrides memoryThrottlingFactor of KubeletConfiguration; above 0, at most 1; no profile supplies one',
     ),
   reservationPolicy: z
     .enum(['None', 'TieredReservation'])
@@ -310,7 +310,7 @@ export const NODEQOS_SCHEMA = z
       .enum(PROFILES)
       .default('kubelet')
       .describe(
-        "The defaults of the other keys: the kubelet's own values and rules, or protect, which protects requests, throttles with relief and evicts for a real shortage only; a stated key wins",
+        "The defaults of the other keys: the kubelet's own values and rules, or protect, which protects requests and evicts for a real shortage only; a stated key wins",
       ),
     mode: z
       .enum(['dry-run', 'enforce'])

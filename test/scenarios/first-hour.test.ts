@@ -25,7 +25,7 @@ describe('plan on a large node', () => {
       usage: { 'worst/app': '199Mi' },
     });
     const titles = (text: string): readonly string[] => text.match(/^default\/\S+/gm) ?? [];
-    const { stdout } = await node.run('plan', ...PROTECT);
+    const { stdout } = await node.run('plan', ...PROTECT, '--throttling-factor', '0.9');
     expect(titles(stdout)).toHaveLength(15);
     expect(titles(stdout).slice(-2)).toEqual(['default/unlike', 'default/worst']);
     expect(stdout).toContain('... and 7 more pods; --all shows them');

@@ -20,7 +20,7 @@ import {
 } from '../../../cgroup/write/drift.ts';
 import { type Journal } from '../../../cgroup/write/journal.ts';
 import { writesOfTick } from '../../../cgroup/write/reconcile.ts';
-import { keepTemporaryValues } from '../../../cgroup/write/temporary.ts';
+import { endFormerThrottles, keepTemporaryValues } from '../../../cgroup/write/temporary.ts';
 import { type LimitWritePorts, LimitWrites } from '../../act/memory-qos/limit-writes.ts';
 import { likelyResetter } from '../../decide/memory-qos/likely-writer.ts';
 import type { AgentMode } from '../../model/agent-event.ts';
@@ -154,7 +154,7 @@ export class MemoryQosReconciler {
     const journal = this.#limits?.journal.journal;
     const values = this.#removed.addTo(this.#postponed.applyTo(wanted, journal, tree), journal, tree);
     const read = this.#cache.differences(values, atMs);
-    const lasting = keepTemporaryValues(read, journal, tree);
+    const lasting = keepTemporaryValues(endFormerThrottles(read, values, journal), journal, tree);
     const { differences, held } = postponeLowerings(lasting, wanted.notLowered);
     this.#desired = wanted;
     this.#differences = differences;
@@ -277,7 +277,8 @@ export class MemoryQosReconciler {
     const seen = observeDrift(
       this.#drift,
       {
-        differing,
+        // A write that only ends a temporary value finds its file right.
+        differing: differing.filter(({ current, desired }) => current !== desired),
         records,
         inFlight,
         // A file whose lowering is postponed differs from its desired value anyway, so that is no sign of drift.

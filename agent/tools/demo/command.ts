@@ -80,7 +80,8 @@ interface Scene {
 }
 
 const PROTECT = ['--profile', 'protect'];
-const ONE_TICK = ['run', ...PROTECT, '--once', '--listen', 'none'];
+const THROTTLE = [...PROTECT, '--throttling-factor', '0.9'];
+const ONE_TICK = ['run', ...THROTTLE, '--once', '--listen', 'none'];
 
 const SCENES: readonly Scene[] = [
   {
@@ -92,8 +93,8 @@ const SCENES: readonly Scene[] = [
   },
   {
     title: 'See what would change',
-    intro: 'Requests get protection, and memory.high throttles before the limit. A plan writes nothing.',
-    argv: ['plan', ...PROTECT],
+    intro: 'Requests get protection, and with a factor memory.high throttles early. A plan writes nothing.',
+    argv: ['plan', ...THROTTLE],
     shown:
       /^(?: +FILE |shop\/(?:catalog|postgres)| {2}(?:catalog|postgres) |.* at once:|.* would stall:).*/gm,
   },

@@ -15,8 +15,7 @@ import { truncatedList } from '../../text/sentences.ts';
 /** A judged cgroup, with its node where several are shown. */
 type Located = ThrottledCgroup & { readonly node?: string };
 
-const REMEDY =
-  'raise its limit, or state no throttling factor and leave memory.high to nodeqos run with profile: protect';
+const REMEDY = 'raise its limit, state no throttling factor, or leave memory.high to nodeqos run';
 
 /** The verdict on a plan's memory.high; no line if it has none. At most `maxLines` containers of a kind get a line. */
 export function verdictLines(

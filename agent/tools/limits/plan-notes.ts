@@ -5,6 +5,8 @@ import { visible } from '../../text/visible.ts';
 import type { PlanSetting } from './load-plan.ts';
 import { verdictLines } from './outlook-text.rules.ts';
 
+const THROTTLING = 'Throttling (memory.high)';
+
 /** The last lines of a plan: whom its memory.high would throttle. */
 export function planVerdict(
   { throttling }: MemoryQosPlan,
@@ -24,13 +26,12 @@ export function planNotes(plan: MemoryQosPlan, setting: PlanSetting): readonly s
 
 /** Which part of Memory QoS is off, and the options that show what it would do. */
 function featureNotes(
-  { policy, warnings }: MemoryQosPlan,
+  { policy }: MemoryQosPlan,
   { isOffInKubelet, profile }: PlanSetting,
 ): readonly string[] {
-  const isLeftToAgent = warnings.some(({ code }) => code === 'throttling-needs-agent');
   const off = [
-    ...(policy.memoryThrottlingFactor === null && !isLeftToAgent
-      ? [{ part: 'Throttling (memory.high)', option: '--throttling-factor 0.9' }]
+    ...(policy.memoryThrottlingFactor === null && profile !== 'protect'
+      ? [{ part: THROTTLING, option: '--throttling-factor 0.9' }]
       : []),
     ...(protectsRequests(policy) || policy.leftToKubelet?.includes('protection') === true
       ? []
@@ -47,13 +48,17 @@ function featureNotes(
   const isOff = `${second === undefined ? first.part : 'Memory QoS'} is off in this configuration.`;
   // The profile leaves a part off only for a reason, which a warning or a stated key gives.
   if (profile === 'protect') return [...gate, `${isOff} nodeqos check shows what profile protect supplies.`];
-  return [
-    ...gate,
-    `${isOff} To see what it would do, add:`,
-    '  --profile protect',
-    "or, for the kubelet's own values, which can stall or OOM-kill a healthy container:",
-    `  ${off.map(({ option }) => option).join(' ')}`,
-  ];
+  const options = `  ${off.map(({ option }) => option).join(' ')}`;
+  // The profile does not throttle.
+  const ways =
+    off.at(-1)?.part === THROTTLING
+      ? [options]
+      : [
+          '  --profile protect',
+          "or, for the kubelet's own values, which can stall or OOM-kill a healthy container:",
+          options,
+        ];
+  return [...gate, `${isOff} To see what it would do, add:`, ...ways];
 }
 
 function wrongMachineNotes({ warnings }: MemoryQosPlan): readonly string[] {

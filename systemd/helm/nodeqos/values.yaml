@@ -1,4 +1,4 @@
-# protect is recommended: it protects requests, throttles with relief, and evicts ahead of the kubelet and the OOM killer.
+# protect is recommended: it protects requests and evicts ahead of the kubelet and the OOM killer.
 # Unset or kubelet: the kubelet's own values and rules, by which nothing is written unless a factor or policy is configured.
 # profile: protect
 

@@ -83,7 +83,7 @@ describe('plan', () => {
   ])('with %j says that %s is off, and shows no defaults', async (given, part, advice) => {
     const { stdout } = await run('plan', ...OFFLINE, ...given);
     expect(stdout).toContain(
-      `${part} is off in this configuration. To see what it would do, add:\n  --profile protect\n`,
+      `${part} is off in this configuration. To see what it would do, add:\n  ${given === POLICY ? FACTOR.join(' ') : '--profile protect'}\n`,
     );
     expect(stdout).toContain(`\n  ${advice.join(' ')}\n`);
     expect((await run('plan', ...OFFLINE, ...given, '--profile', 'protect')).stdout).not.toContain('is off');

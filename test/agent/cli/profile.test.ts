@@ -7,6 +7,9 @@ import { BuiltNode, MI, runningPod } from '../../fakes/node/built-node.ts';
 import { run } from '../../fakes/program/fake-nodes.ts';
 
 const PROTECT = ['--profile', 'protect'];
+const FACTOR = ['--throttling-factor', '0.9'];
+/** A kubelet that throttles by default. */
+const OLDER = [...PROTECT, '--kubelet-version', '1.36'];
 const ENFORCE_ONCE = ['run', '--enforce', '--once', '--listen', 'none'];
 /** 100Mi + 0.9 x (1100Mi - 100Mi). */
 const HIGH = 1000 * MI;
@@ -37,9 +40,17 @@ describe('--profile', () => {
     expect(readers.filter(({ options }) => !('profile' in options))).toEqual([]);
   });
 
-  it('has run protect, and throttle until it stops', async () => {
+  it('has run take off a memory.high that no factor asks for any more', async () => {
     const node = await webNode();
-    const records = await node.tick('--enforce', ...PROTECT);
+    await node.run('apply', ...PROTECT, ...FACTOR);
+    expect(await node.tick('--enforce', ...PROTECT)).toContainEqual(
+      expect.objectContaining({ from: String(HIGH), to: 'max', reason: 'memoryThrottlingFactor is not set' }),
+    );
+  });
+
+  it('has run protect, and with a factor throttle until it stops', async () => {
+    const node = await webNode();
+    const records = await node.tick('--enforce', ...PROTECT, ...FACTOR);
     expect(records).toContainEqual(expect.objectContaining({ file: 'memory.high', to: String(HIGH) }));
     expect(await inForce(node)).toEqual({ low: String(100 * MI), high: 'max' });
   });
@@ -59,9 +70,11 @@ describe('--profile', () => {
     const node = await webNode();
     const archive = node.path('node.tar.gz');
     await node.run('capture', archive, ...PROTECT);
-    expect((await run('plan', '--root', archive)).stdout).toContain('max -> 1000Mi');
+    expect((await run('plan', '--root', archive)).stdout).toContain('protection safe');
     expect((await run('fleet', archive, '-o', 'json')).stdout).toContain('"protection": "safe"');
-    expect((await run('plan', '--root', archive, '--profile', 'kubelet')).stdout).not.toContain('1000Mi');
+    expect((await run('plan', '--root', archive, '--profile', 'kubelet')).stdout).toContain(
+      'protection kubelet',
+    );
     expect((await run('fleet', archive, '--profile', 'kubelet', '-o', 'json')).stdout).not.toContain(
       '"safe"',
     );
@@ -90,7 +103,7 @@ describe('--profile', () => {
     );
     const { stdout } = await node.run('check', file, ...PROTECT);
     expect(stdout).toMatch(/^Profile protect:$/m);
-    expect(stdout).toMatch(/^memoryQos\.throttlingFactor +0\.9 +the profile$/m);
+    expect(stdout).toMatch(/^memoryQos\.protection +safe +the profile$/m);
     expect(stdout).toMatch(/^eviction\.withinRequests +last +\S+nodeqos\.yaml:3, overrides never$/m);
     const { profile } = JSON.parse(
       (await node.run('check', file, ...PROTECT, '-o', 'json')).stdout,
@@ -107,10 +120,10 @@ describe('--profile', () => {
 });
 
 describe('profile protect without an agent', () => {
-  it('has apply protect, but not throttle, and say why', async () => {
+  it('has apply protect, but not throttle by the default of an older kubelet, and say why', async () => {
     const node = await webNode();
-    const trial = await node.run('apply', '--dry-run', ...PROTECT);
-    const { warnings } = await node.run('apply', ...PROTECT);
+    const trial = await node.run('apply', '--dry-run', ...OLDER);
+    const { warnings } = await node.run('apply', ...OLDER);
     expect(trial.stdout).not.toContain('1000Mi');
     expect(warnings).toContainEqual(expect.stringContaining('leaves memory.high to nodeqos run'));
     expect(await inForce(node)).toEqual({ low: String(100 * MI), high: 'max' });
@@ -123,13 +136,13 @@ describe('profile protect without an agent', () => {
     expect((await inForce(node)).high).toBe(String(HIGH));
   });
 
-  it('leaves memory.high out of the script of plan, but not out of the plan', async () => {
+  it('leaves that default out of the script of plan, but not out of the plan', async () => {
     const node = await webNode();
-    const script = await node.run('plan', '-o', 'sh', ...PROTECT);
+    const script = await node.run('plan', '-o', 'sh', ...OLDER);
     expect(script.stdout).toContain('memory.low');
     expect(script.stdout).not.toContain(`${HIGH}`);
     expect(script.warnings).toContainEqual(expect.stringContaining('leaves memory.high to nodeqos run'));
-    expect((await node.run('plan', '-o', 'diff', ...PROTECT)).stdout).toContain(`${HIGH}`);
+    expect((await node.run('plan', '-o', 'diff', ...OLDER)).stdout).toContain(`${HIGH}`);
   });
 });
 

@@ -97,7 +97,7 @@ describe('--from-cluster', () => {
       place.write('pods', SECRETIVE_PODS),
     ];
     expect((await run(...plan)).stdout).toContain(
-      'factor 0.9, reservation policy TieredReservation, protection safe',
+      'factor none, reservation policy TieredReservation, protection safe',
     );
     const { stdout } = await run(...plan, '-o', 'sh');
     expect(stdout).toMatch(/memory\.low [1-9]/);

@@ -13,8 +13,8 @@ function throttledNode(stuckContainers: object = {}) {
   node.write(`${web.container}/memory.max`, 200 * MIB);
   const high = () => node.highMib(web.container);
   /** One tick and one pass of Memory QoS. */
-  const plans = async (mib: number) => {
-    const value = want(web.container, 'memory.high', BigInt(mib * MIB));
+  const plans = async (mib: number | 'max') => {
+    const value = want(web.container, 'memory.high', mib === 'max' ? mib : BigInt(mib * MIB));
     const values = [{ ...value, namespace: 'default', pod: 'web', container: 'main' }];
     const reconciler = new MemoryQosReconciler(
       {
@@ -194,6 +194,30 @@ describe('a node without room', () => {
     },
   );
 
+  it.each([
+    ['never has room', 95],
+    ['has a little room in between', 90],
+  ])('releases a container that crosses the value again and again, if it %s', async (_case, lowMib) => {
+    const { node, high, plans, wants, actions } = throttledNode();
+    await plans(100);
+    node.add('batch', { anon: 1390 });
+    await wants(105, 1);
+    await wants(lowMib, 11);
+    expect(high()).toBeLessThan(115);
+    await wants(115, 1);
+    expect([high(), actions().at(0), actions().at(-1)]).toEqual([200, 'no-room', 'release']);
+  });
+
+  it('holds a container anew that has long stayed below the value', async () => {
+    const { node, high, plans, wants } = throttledNode();
+    await plans(100);
+    node.add('batch', { anon: 1390 });
+    await wants(105, 1);
+    await wants(60, 320);
+    await wants(105, 5);
+    expect(high()).toBe(100);
+  });
+
   it('lets a held container go on as soon as there is room', async () => {
     const { node, high, plans, wants } = throttledNode();
     await plans(100);
@@ -301,6 +325,41 @@ describe('lifting the throttles for a stop', () => {
     node.mitigations.use({ ...settingsOf({ stuckContainers: { mode: 'dry-run' } }), mode: 'dry-run' });
     await node.ticks(1);
     expect(high()).toBe('max');
+  });
+
+  it.each([
+    ['a stop', true],
+    ['a kill', false],
+  ])('leaves no throttle to come back if none is planned after %s', async (_end, isStopped) => {
+    const { node, high, plans, wants } = await relievedNode();
+    await wants(60, 1);
+    node.mitigations.use(PROTECT);
+    if (isStopped) await node.mitigations.stop();
+    node.restart();
+    await plans('max');
+    await wants(60, 340);
+    expect([high(), node.events('drift')]).toEqual(['max', []]);
+  });
+
+  it.each([
+    ['alone', false],
+    ['behind a write that waits for it', true],
+  ])('does not wait for a stalled disk, %s', async (_case, isBehind) => {
+    const { node, high, plans } = throttledNode();
+    node.mitigations.use(PROTECT);
+    await plans(100);
+    const other = node.add('other', { anon: 150 });
+    await node.ticks(1);
+    node.limits.journal.record = () => new Promise(() => undefined);
+    const value = { ...want(other.container, 'memory.high', 1n), namespace: 'default', pod: 'other' };
+    const entry = { ...value, current: 'max', desired: String(100 * MIB), action: 'write' } as const;
+    if (isBehind) expect(node.mitigations.relief.startsRelieved(entry)).toBe(true);
+    void node.mitigations.stop();
+    const highLater = async () => {
+      await node.clock.advance(200);
+      return high();
+    };
+    await expect.poll(highLater, { timeout: 20_000 }).toBe('max');
   });
 
   it('keeps a relieved container relieved in the next run', async () => {

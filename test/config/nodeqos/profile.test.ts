@@ -90,14 +90,14 @@ describe('the Memory QoS of profile protect', () => {
   const oldConfigz = kubelet({ memoryThrottlingFactor: 0.9 }, { minor: 34, isConfigz: true });
 
   it.each<[string, ReturnType<typeof kubelet>, string, WhatIf, number | null, string]>([
-    ['by default', kubelet(), '', {}, 0.9, 'TieredReservation'],
+    ['by default', kubelet(), '', {}, null, 'TieredReservation'],
     ["with the kubelet's factor", kubelet({ memoryThrottlingFactor: 0.7 }), '', {}, 0.7, 'TieredReservation'],
     [
       "over the kubelet's None",
       kubelet({ memoryReservationPolicy: 'None' }),
       '',
       {},
-      0.9,
+      null,
       'TieredReservation',
     ],
     [
@@ -109,18 +109,27 @@ describe('the Memory QoS of profile protect', () => {
       'None',
     ],
     ['with options', kubelet(), '', { throttlingFactor: 1, reservationPolicy: 'None' }, 1, 'None'],
-    ["with the kubelet's layout", kubelet(), 'memoryQos: {protection: kubelet}', {}, 0.9, 'None'],
-    ['with that layout as an option', kubelet(), '', { protection: 'kubelet' }, 0.9, 'None'],
+    ["with the kubelet's layout", kubelet(), 'memoryQos: {protection: kubelet}', {}, null, 'None'],
+    ['with that layout as an option', kubelet(), '', { protection: 'kubelet' }, null, 'None'],
     [
       'with safe as an option',
       kubelet(),
       'memoryQos: {protection: kubelet}',
       { protection: 'safe' },
-      0.9,
+      null,
       'TieredReservation',
     ],
     ['with relief in dry-run', kubelet(), 'stuckContainers: {mode: dry-run}', {}, null, 'TieredReservation'],
-    ['with relief stated', kubelet(), 'stuckContainers: {mode: enforce}', {}, 0.9, 'TieredReservation'],
+    ['with relief stated', kubelet(), 'stuckContainers: {mode: enforce}', {}, null, 'TieredReservation'],
+    ['for the default in a /configz', oldConfigz, '', {}, null, 'TieredReservation'],
+    [
+      'for a kubelet of 1.34 that throttles',
+      kubelet(gateOn, { minor: 34 }),
+      '',
+      {},
+      0.9,
+      'TieredReservation',
+    ],
     ['without an agent', kubelet(), '', once, null, 'TieredReservation'],
     [
       'without an agent, but with a factor',
@@ -170,7 +179,6 @@ describe('the Memory QoS of profile protect', () => {
     expect(report.settings.map(({ key, value, source, line }) => [key, value, source, line])).toEqual([
       ['memoryQos.reservationPolicy', 'None', 'withheld', undefined],
       ['memoryQos.protection', 'kubelet', 'stated', 5],
-      ['memoryQos.throttlingFactor', 0.7, 'kubelet', undefined],
       ['stuckContainers.mode', 'enforce', 'profile', undefined],
       ['eviction.availability', 'honest', 'profile', undefined],
       ['eviction.withinRequests', 'never', 'profile', undefined],

@@ -79,10 +79,7 @@ function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeatu
 
 function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   if (!own.policy.throttles)
-    return no(
-      THROTTLING,
-      'memoryThrottlingFactor is not set, so no memory.high is planned; profile: protect sets one',
-    );
+    return no(THROTTLING, 'memoryThrottlingFactor is not set, so no memory.high is planned');
   if (writes.works === 'no') return no(THROTTLING, writes.because);
   const version = kernelVersion(kernel.release);
   if (version !== undefined && !isAtLeast(version, WITHOUT_LIVELOCK)) {

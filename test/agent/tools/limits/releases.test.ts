@@ -194,7 +194,7 @@ describe('Kubernetes 1.38', () => {
     expect(values['guaranteed/a min']).toBeLessThan(50);
   });
 
-  it.each([[['--throttling-factor', '0.9']], [PROTECT]])(
+  it.each([[['--throttling-factor', '0.9']], [[...PROTECT, '--throttling-factor', '0.9']]])(
     'leaves protection to an unknown policy and still throttles: %j',
     async (args) => {
       const planned = await plan(policy('New'), ...args);

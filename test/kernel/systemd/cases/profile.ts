@@ -7,7 +7,7 @@ import { systemctl } from '../commands.ts';
 import { APPLY_UNIT, onService, UNIT } from '../service.ts';
 import { startPod, startTiers, stopTiers } from '../unit-node.ts';
 
-/** It asks for no Memory QoS, so every value is the profile's. */
+/** It asks for no Memory QoS, so the protection is the profile's. */
 const KUBELET = {
   apiVersion: 'kubelet.config.k8s.io/v1beta1',
   kind: 'KubeletConfiguration',
@@ -24,7 +24,14 @@ async function withTwoLines(): Promise<void> {
       const left = (): readonly unknown[] => [bytes('memory.low'), readCgroup(web.container, 'memory.high')];
       service.list(web);
       await service.enforce({ profile: 'protect', eviction: {} });
-      assert.deepEqual(left(), [20 * MIB, String(200 * MIB)]);
+      assert.deepEqual(left(), [20 * MIB, 'max']);
+      await systemctl('stop', UNIT);
+      writeFileSync(
+        '/var/lib/kubelet/config.yaml',
+        JSON.stringify({ ...KUBELET, memoryThrottlingFactor: 0.9 }),
+      );
+      await systemctl('start', UNIT);
+      await until(() => bytes('memory.high') === 200 * MIB, 'the memory.high of the factor');
 
       (await hog(web.container, 0)).order(204, 100);
       await until(() => bytes('memory.high') > 200 * MIB, 'a raised memory.high');
@@ -32,6 +39,7 @@ async function withTwoLines(): Promise<void> {
 
       await systemctl('stop', UNIT);
       assert.deepEqual(left(), [20 * MIB, 'max']);
+      writeFileSync('/var/lib/kubelet/config.yaml', JSON.stringify(KUBELET));
       await systemctl('start', APPLY_UNIT);
       assert.deepEqual(left(), [20 * MIB, 'max']);
     } finally {
@@ -42,7 +50,7 @@ async function withTwoLines(): Promise<void> {
 
 export const PROFILE_CASES: readonly KernelCase[] = [
   {
-    name: 'profile: with protect and enforce the service protects, throttles and relieves, and no throttle outlasts it',
+    name: 'profile: with protect and enforce the service protects, with a factor it throttles and relieves, and no throttle outlasts it',
     run: withTwoLines,
   },
 ];

@@ -184,7 +184,7 @@ describe('what of Memory QoS will work', () => {
       'throttling that is not asked for',
       'throttling',
       { own: { policy: { throttles: false, protects: true } } },
-      'no: memoryThrottlingFactor is not set, so no memory.high is planned; profile: protect sets one',
+      'no: memoryThrottlingFactor is not set, so no memory.high is planned',
     ],
     [
       'throttling on an older kernel',
