@@ -13,7 +13,8 @@ const KERNEL = 'uml-6.12';
 /** The machine has timeouts of its own. */
 const NO_TIMEOUT = 0;
 
-const JVM = 'a JVM with a heap of 90% of its limit passes memory.high and keeps serving';
+const JVM =
+  'a JVM with a heap of 90% of its limit passes the memory.high of a stated factor and keeps serving';
 const DUMP = 'pg_dump of a Guaranteed PostgreSQL that is larger than its limit gets nobody killed';
 
 const isSelected = (name: string): boolean =>
@@ -38,7 +39,7 @@ describe.skipIf(isSkipped || ![JVM, DUMP].some(isSelected))(`${KERNEL} under the
   });
 
   it.runIf(isSelected(JVM))(JVM, { timeout: NO_TIMEOUT }, async () => {
-    const seen = await machine?.run({ story: 'jvm', variant: 'protect', round: 1 });
+    const seen = await machine?.run({ story: 'jvm', variant: 'throttled', lru: 'classic', round: 1 });
 
     expect(seen).toMatchObject({ isCut: false, failure: null, pods: [{ endedBy: null }] });
     expect(seen?.pods[0]?.highs[0]?.mib).toBe(486);
@@ -46,9 +47,9 @@ describe.skipIf(isSkipped || ![JVM, DUMP].some(isSelected))(`${KERNEL} under the
   });
 
   it.runIf(isSelected(DUMP))(DUMP, { timeout: NO_TIMEOUT }, async () => {
-    const seen = await machine?.run({ story: 'pg-dump', variant: 'protect', round: 1 });
+    const seen = await machine?.run({ story: 'pg-dump', variant: 'protect', lru: 'classic', round: 1 });
 
     expect(seen).toMatchObject({ isCut: false, failure: null, pods: [{ endedBy: null, peakMib: 128 }] });
-    expect(seen?.agent?.kubepodsMinMib).toBeGreaterThan(0);
+    expect(seen?.agent?.kubepodsLowMib).toBeGreaterThan(0);
   });
 });

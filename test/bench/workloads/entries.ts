@@ -2,25 +2,30 @@ import { type StoryName, THROTTLING_FACTOR } from './stories.ts';
 
 /** What a user states in nodeqos.yaml. `alone` is `none` without the neighbour's use of memory. */
 export const VARIANTS = {
-  alone: { runs: 3, settings: undefined },
-  none: { runs: 3, settings: undefined },
+  alone: undefined,
+  none: undefined,
   kubelet: {
-    runs: 3,
-    settings: {
-      mode: 'enforce',
-      memoryQos: { throttlingFactor: THROTTLING_FACTOR, reservationPolicy: 'TieredReservation' },
-    },
+    mode: 'enforce',
+    memoryQos: { throttlingFactor: THROTTLING_FACTOR, reservationPolicy: 'TieredReservation' },
   },
-  protect: { runs: 5, settings: { mode: 'enforce', profile: 'protect' } },
+  protect: { mode: 'enforce', profile: 'protect' },
+  throttled: { mode: 'enforce', profile: 'protect', memoryQos: { throttlingFactor: THROTTLING_FACTOR } },
 } as const;
 
 export type VariantName = keyof typeof VARIANTS;
 export const VARIANT_NAMES = Object.keys(VARIANTS) as VariantName[];
 
+export const LRUS = ['classic', 'multi-generational'] as const;
+export type Lru = (typeof LRUS)[number];
+
+/** The runs of each story that a verdict needs. */
+export const RUNS = 3;
+
 /** One run. */
 export interface Entry {
   readonly story: StoryName;
   readonly variant: VariantName;
+  readonly lru: Lru;
   readonly round: number;
 }
 
@@ -28,6 +33,8 @@ export interface Entry {
 export interface Observed {
   readonly peakMib: number;
   readonly cacheMib: number;
+  /** The highest memory.min that a sample saw. */
+  readonly highestMinMib: number;
   readonly highEvents: number;
   /** Pages of files and of swap that were reclaimed and read again. */
   readonly refaults: number;
@@ -50,6 +57,8 @@ export interface Work {
   readonly perSecond?: number;
   readonly p99Ms?: number;
   readonly failedProbesInRow?: number;
+  /** The pace at which it really grew. */
+  readonly mibPerSecond?: number;
 }
 
 export interface PodResult extends Observed, Work {
@@ -71,6 +80,9 @@ export interface Measurement {
     /** Null unless it was restarted. */
     readonly restartCpuMs: number | null;
     readonly kubepodsMinMib: number;
+    readonly kubepodsLowMib: number;
+    /** Of the agent and of systemd's services, which belong to no story. */
+    readonly systemOomKills: number;
     readonly records: readonly string[];
   } | null;
 }

@@ -1,12 +1,19 @@
 import { describe, expect, it } from 'vitest';
-import { type PodResult, type Result, VARIANT_NAMES, type VariantName } from './entries.ts';
+import { LRUS, type PodResult, type Result, RUNS, VARIANT_NAMES, type VariantName } from './entries.ts';
 import { verdicts } from './judge.ts';
 import { remainingEntries, whyInvalid } from './runs.ts';
 import { stallsOf } from './stalls.ts';
 import { STORY_NAMES, type StoryName, storyOf } from './stories.ts';
 import { report } from './tables.ts';
 
-const AGENT = { cpuMs: 50, restartCpuMs: 0, kubepodsMinMib: 0, records: [] };
+const AGENT = {
+  cpuMs: 50,
+  restartCpuMs: 0,
+  kubepodsMinMib: 0,
+  kubepodsLowMib: 0,
+  systemOomKills: 0,
+  records: [],
+};
 
 /** A run in which all goes well, but for what is given. */
 function run(
@@ -16,12 +23,13 @@ function run(
   rest: Partial<Result> = {},
 ): Result {
   const { aim, pods } = storyOf(story);
-  const hasAgent = variant === 'kubelet' || variant === 'protect';
+  const hasAgent = variant !== 'alone' && variant !== 'none';
   const released = aim === 'held' ? [{ atMs: 12_000, mib: null }] : [];
   return {
     ...{
       story,
       variant,
+      lru: 'classic',
       round: 1,
       isCut: false,
       failure: null,
@@ -34,7 +42,12 @@ function run(
       name,
       endedBy: index === 0 && (aim === 'leaks' || aim === 'held') ? 'limit' : null,
       ...{ jobMs: 10_000, transactions: 1000, perSecond: 100, p99Ms: 5, peakMib: limitMib, cacheMib: 60 },
-      ...{ highEvents: 0, firstHighEventMs: 2000, highs: [{ atMs: 0, mib: 237 }, ...released] },
+      ...{
+        highestMinMib: 0,
+        highEvents: 0,
+        firstHighEventMs: 2000,
+        highs: [{ atMs: 0, mib: 237 }, ...released],
+      },
       ...{ refaults: variant === 'none' ? 2000 : 0, stallMs: 0, longestStallMs: 0, longestThrottledMs: 0 },
       ...(index === 0 && pod),
     })),
@@ -42,8 +55,8 @@ function run(
   };
 }
 
-const ALL = remainingEntries({ stories: STORY_NAMES, variants: VARIANT_NAMES, runs: undefined }, []);
-const PERFECT = ALL.map(({ story, variant, round }) => run(story, variant, {}, { round }));
+const ALL = remainingEntries({ stories: STORY_NAMES, variants: VARIANT_NAMES, lrus: LRUS, runs: RUNS }, []);
+const PERFECT = ALL.map(({ story, variant, lru, round }) => run(story, variant, {}, { lru, round }));
 
 function faults(...results: Result[]) {
   return verdicts(results).flatMap((verdict) => verdict.faults);
@@ -69,10 +82,13 @@ describe('the verdicts', () => {
     ['sort', { jobMs: 11_100 }, '11.1 s against 10.0 s'],
     ['python', { jobMs: 12_000 }, undefined],
     ['python', { jobMs: 12_100 }, '12.1 s against 10.0 s'],
-    ['stream', { highs: [{ atMs: 0, mib: null }] }, 'lifted (1 of 1)'],
-    ['no-room', { firstHighEventMs: 11_000 }, 'held for 1.0 s (1 of 1)'],
+    ['sawtooth', { longestThrottledMs: 4000 }, 'throttled for 4.0 s (1 of 1)'],
+    ['slab-leak', { endedBy: 'nodeqos' }, undefined],
+    ['slab-leak', { endedBy: 'node' }, "OOM-killed for the node's memory (1 of 1)"],
+    ['service-unused', { refaults: 2500 }, undefined],
+    ['service-unused', { refaults: 2501 }, '2501 pages against 2000'],
     ['db-reread', { refaults: 40 }, undefined],
-    ['db-reread', { refaults: 41 }, '41 pages in 1,000 transactions against 2000'],
+    ['db-reread', { refaults: 41 }, '41 pages against 2000'],
     ['db-single', { perSecond: 90 }, '90%'],
   ])('%s with %j: %s', (story, pod, fault) => {
     const [first] = faults(run(story, 'alone'), run(story, 'none'), run(story, 'protect', pod));
@@ -80,7 +96,42 @@ describe('the verdicts', () => {
     expect(first).toBe(fault && `${story}, ${storyOf(story).pods[0]?.name}: ${fault}`);
   });
 
-  it('allow 25 pages in 1,000 transactions where there is nothing to gain', () => {
+  it.each<[StoryName, Partial<PodResult>, string]>([
+    ['stream', { highs: [{ atMs: 0, mib: null }] }, 'stream, stream: lifted (1 of 1)'],
+    ['no-room', { firstHighEventMs: 11_000 }, 'no-room, python: held for 1.0 s (1 of 1)'],
+    ['sawtooth', { jobMs: 22_000 }, 'sawtooth, saw: held for 20.0 s (1 of 1)'],
+  ])('judge the memory.high of %s only where a factor is stated', (story, pod, fault) => {
+    expect(faults(run(story, 'throttled', pod))).toEqual([fault]);
+    expect(faults(run(story, 'protect', pod))).toEqual([]);
+  });
+
+  it.each<[StoryName, PodResult['endedBy'], string[]]>([
+    ['service-cache', 'nodeqos', ['service-cache, cache: evicted (1 of 1)']],
+    ['unpack', 'node', ["unpack, bystander: OOM-killed for the node's memory (1 of 1)"]],
+    ['db-reread', 'nodeqos', ['db-reread, neighbour: evicted (1 of 1)']],
+    ['db-grow', 'nodeqos', []],
+  ])('count the end of an extra in %s, unless it is the cause', (story, endedBy, expected) => {
+    const { pods, ...rest } = run(story, 'protect');
+    const ended = pods.map((pod) => (pod === pods.at(-1) ? { ...pod, endedBy } : pod));
+
+    expect(faults({ ...rest, pods: ended })).toEqual(expected);
+  });
+
+  it('count an OOM kill outside the story', () => {
+    expect(faults(run('unpack', 'protect', {}, { agent: { ...AGENT, systemOomKills: 1 } }))).toHaveLength(1);
+  });
+
+  it('compare runs of the same LRU only, and allow the multi-generational one a tenth', () => {
+    const lru = 'multi-generational';
+    const none = run('nginx', 'none', {}, { lru });
+    const protect = (refaults: number) => run('nginx', 'protect', { refaults }, { lru });
+
+    expect(faults(run('nginx', 'none'), protect(201))).toEqual([]);
+    expect(faults(none, protect(200))).toEqual([]);
+    expect(faults(none, protect(201))).toEqual(['nginx, nginx: 201 pages against 2000']);
+  });
+
+  it('allow 25 pages where there is nothing to gain', () => {
     const none = run('db-stream', 'none', { refaults: 0 });
 
     expect(faults(none, run('db-stream', 'protect', { refaults: 25 }))).toEqual([]);
@@ -131,9 +182,16 @@ describe('a run', () => {
   });
 
   it('is repeated only if it is missing or invalid', () => {
-    const selection = { stories: ['sort', 'sort-restart'], variants: VARIANT_NAMES, runs: 1 } as const;
+    const selection = {
+      stories: ['sort', 'sort-restart'],
+      variants: VARIANT_NAMES,
+      lrus: ['classic'],
+      runs: 1,
+    } as const;
     const entries = remainingEntries(selection, [
       run('sort', 'kubelet'),
+      run('sort', 'throttled'),
+      run('sort', 'none', {}, { lru: 'multi-generational' }),
       run('sort', 'protect', { peakMib: 1 }),
     ]);
 
@@ -142,6 +200,7 @@ describe('a run', () => {
       'sort protect',
       'sort-restart kubelet',
       'sort-restart protect',
+      'sort-restart throttled',
     ]);
   });
 
@@ -149,7 +208,7 @@ describe('a run', () => {
     const text = report([run('db-grow', 'alone'), run('db-grow', 'none', { perSecond: 50, p99Ms: 20 })]);
 
     expect(text).toMatch(
-      /^\| db-grow \| guaranteed-warm \| none \| 1 \|.* 2000 \(2000\) \| 60 \(60\) \| 0\.50 \| 4\.00 \|$/m,
+      /^\| db-grow \| guaranteed-warm \| none \| 1 \| 2000 \(2000\) \|.* 60 \(60\) \|.* 0\.50 \| 4\.00 \|$/m,
     );
   });
 });

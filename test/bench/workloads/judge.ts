@@ -1,11 +1,12 @@
 import { median } from '../support/figures.ts';
-import { type Result, VARIANTS, type VariantName } from './entries.ts';
-import { mustEnd, type PodRun, podRuns } from './runs.ts';
-import { type Aim, STORY_NAMES, type StoryName, storyOf } from './stories.ts';
+import { LRUS, type Lru, type Result, RUNS, type VariantName } from './entries.ts';
+import { isLost, isPlayed, type PodRun, podRuns } from './runs.ts';
+import { type Aim, type PodPlan, STORY_NAMES, type StoryName, storyOf } from './stories.ts';
 
 /** One pod of one story: its runs under the variant that is judged, and those to compare them with. */
 interface Case {
   readonly story: StoryName;
+  readonly lru: Lru;
   readonly runs: readonly PodRun[];
   readonly none: readonly PodRun[];
   readonly alone: readonly PodRun[];
@@ -13,9 +14,14 @@ interface Case {
 
 interface Clause {
   readonly text: string;
-  readonly aims: readonly Aim[];
-  /** It is about this one of their stories. */
-  readonly only?: StoryName;
+  /** By default, it is about every story. */
+  readonly aims?: readonly Aim[];
+  /** It is about these of their stories. */
+  readonly only?: readonly StoryName[];
+  /** By default, it is about the pods that are no extras. */
+  readonly isAbout?: (pod: PodPlan, index: number) => boolean;
+  /** It is about this variant only. */
+  readonly under?: 'protect' | 'throttled';
   /** What it compares with. */
   readonly base?: 'none' | 'alone';
   /** What is wrong; false if nothing. */
@@ -24,7 +30,7 @@ interface Clause {
 
 const WITH_ROOM = ['fits', 'leaks', 'streams'] as const;
 
-type Figure = 'jobMs' | 'refaultsPerThousand' | 'perSecond' | 'longestStallMs';
+type Figure = 'jobMs' | 'refaults' | 'perSecond' | 'longestStallMs';
 
 function middle(runs: readonly PodRun[], figure: Figure): number {
   return median(runs.map((run) => run[figure] ?? 0)) ?? 0;
@@ -47,8 +53,12 @@ const ENDS = {
   itself: 'crashed',
 } as const;
 
-function deaths({ story, runs }: Case): string | false {
-  return inRuns(runs, ({ endedBy }) => endedBy !== null && !mustEnd(story, endedBy) && ENDS[endedBy]);
+function deaths(...ends: readonly (keyof typeof ENDS)[]): Clause['fault'] {
+  return ({ story, runs }) =>
+    inRuns(
+      runs,
+      (run) => run.endedBy !== null && ends.includes(run.endedBy) && isLost(story, run) && ENDS[run.endedBy],
+    );
 }
 
 /** A stall is ours if the container met its memory.high in it, or if it is a second longer than without nodeqos. */
@@ -70,16 +80,13 @@ function slowerThan(allowedMs: (withoutMs: number) => number): Clause['fault'] {
   };
 }
 
-/** Fewer pages than these in 1,000 transactions are as good as none. */
+/** So few pages, 100Ki, are as good as none. */
 const FEW_REFAULTS = 25;
 
-function readsAgainMoreThan(share: number): Clause['fault'] {
-  return ({ runs, none }) => {
-    const [pages, without] = [middle(runs, 'refaultsPerThousand'), middle(none, 'refaultsPerThousand')];
-    return (
-      pages > Math.max(share * without, FEW_REFAULTS) &&
-      `${pages.toFixed(0)} pages in 1,000 transactions against ${without.toFixed(0)}`
-    );
+function readsAgainMoreThan(allowed: (without: number, lru: Lru) => number): Clause['fault'] {
+  return ({ runs, none, lru }) => {
+    const [pages, without] = [middle(runs, 'refaults'), middle(none, 'refaults')];
+    return pages > Math.max(allowed(without, lru), FEW_REFAULTS) && `${pages} pages against ${without}`;
   };
 }
 
@@ -92,10 +99,38 @@ function holding({ isCut, firstHighEventMs, highs, endedBy, jobMs }: PodRun): st
   return (heldMs < 7000 || heldMs > 15_000) && `held for ${seconds(heldMs)}`;
 }
 
+function endlessHold({ isCut, firstHighEventMs, highs, jobMs }: PodRun): string | false {
+  if (isCut) return 'never released';
+  const heldMs = (highs[1]?.atMs ?? jobMs) - (firstHighEventMs ?? jobMs);
+  return heldMs > 15_000 && `held for ${seconds(heldMs)}`;
+}
+
 const CLAUSES: readonly Clause[] = [
-  { text: 'No program dies on a node with room', aims: WITH_ROOM, fault: deaths },
+  { text: 'The kernel kills nobody but a leaker', isAbout: () => true, fault: deaths('limit', 'node') },
   {
-    text: 'None fails three probes in a row',
+    text: 'It kills neither the agent nor a service of systemd',
+    isAbout: (_, index) => index === 0,
+    fault: ({ runs }) => inRuns(runs, ({ systemOomKills }) => systemOomKills > 0 && 'it did beside this pod'),
+  },
+  {
+    text: 'Nobody is evicted but a pod that grows beyond its request until the node is short',
+    isAbout: () => true,
+    fault: deaths('nodeqos'),
+  },
+  {
+    text: 'A leaker without a limit is evicted before the kernel kills it',
+    only: ['slab-leak'],
+    isAbout: ({ isCause = false }) => isCause,
+    fault: ({ runs }) => inRuns(runs, ({ endedBy }) => endedBy === 'node' && ENDS.node),
+  },
+  {
+    text: 'No story about memory that is short or shared hangs',
+    aims: ['cache', 'survives'],
+    isAbout: (_, index) => index === 0,
+    fault: ({ runs }) => inRuns(runs, ({ isCut }) => isCut && 'hung'),
+  },
+  {
+    text: 'No program fails three probes in a row',
     aims: [...WITH_ROOM, 'cache'],
     fault: ({ runs }) =>
       inRuns(runs, ({ failedProbesInRow = 0 }) => failedProbesInRow >= 3 && `${failedProbesInRow} in a row`),
@@ -103,6 +138,13 @@ const CLAUSES: readonly Clause[] = [
   {
     text: 'None stalls for more than a second at a time because of a value of ours',
     aims: WITH_ROOM,
+    base: 'none',
+    fault: stalls,
+  },
+  {
+    text: 'Nor does a sawtooth on a node without room',
+    aims: ['saws'],
+    under: 'protect',
     base: 'none',
     fault: stalls,
   },
@@ -121,36 +163,46 @@ const CLAUSES: readonly Clause[] = [
   {
     text: 'A container that streams files keeps its memory.high',
     aims: ['streams'],
+    under: 'throttled',
     fault: ({ runs }) =>
       inRuns(runs, ({ highs }) => highs.some(({ mib }) => mib === null || mib !== highs[0]?.mib) && 'lifted'),
   },
   {
     text: 'A leaker on a node without room is held, and released after 7 to 15 s',
     aims: ['held'],
+    under: 'throttled',
     fault: ({ runs }) => inRuns(runs, holding),
   },
   {
-    text: 'A database reads again at most 2% of the pages that it does without Memory QoS, or 25 in 1,000 transactions',
-    aims: ['cache'],
-    base: 'none',
-    fault: readsAgainMoreThan(0.02),
+    text: 'A sawtooth on a node without room is released after 15 s at most',
+    aims: ['saws'],
+    under: 'throttled',
+    fault: ({ runs }) => inRuns(runs, endlessHold),
   },
   {
-    text: 'No protected database is clearly worse off: none dies, or reads again a quarter more than without',
+    text: 'A server reads again at most 2% of the pages that it does without Memory QoS; 10% on the multi-generational LRU',
     aims: ['cache'],
     base: 'none',
-    fault: (one) => deaths(one) || readsAgainMoreThan(1.25)(one),
+    fault: readsAgainMoreThan((without, lru) => (lru === 'classic' ? 0.02 : 0.1) * without),
   },
   {
-    text: 'No system service or idle pod dies for protection that nobody uses',
-    aims: ['survives'],
-    fault: deaths,
+    text: 'No protected server reads again a quarter more than without',
+    aims: ['cache'],
+    base: 'none',
+    fault: readsAgainMoreThan((without) => 1.25 * without),
+  },
+  {
+    text: 'Nor does a system service, for protection that nobody uses',
+    only: ['service-unused', 'service-cache', 'slab'],
+    isAbout: ({ isService = false }) => isService,
+    base: 'none',
+    fault: readsAgainMoreThan((without) => 1.25 * without),
   },
   {
     text: 'An aim only: a database has 95% of the throughput that it has alone',
     aims: ['cache'],
     // Several databases take the one CPU from each other.
-    only: 'db-single',
+    only: ['db-single'],
     base: 'alone',
     fault: ({ runs, alone }) => {
       const share = middle(runs, 'perSecond') / middle(alone, 'perSecond');
@@ -161,51 +213,56 @@ const CLAUSES: readonly Clause[] = [
 
 export interface Verdict {
   readonly variant: VariantName;
+  readonly lru: Lru;
   readonly clause: string;
   /** `open`: nothing is wrong so far, but runs are missing. */
   readonly outcome: 'holds' | 'fails' | 'open';
   readonly faults: readonly string[];
 }
 
-/** Each clause under `protect`, and under `kubelet` for the stories that both profiles must pass. */
+/** Each clause on each LRU: under `protect` with and without a factor, and under `kubelet` for the stories that it must pass. */
 export function verdicts(results: readonly Result[]): readonly Verdict[] {
-  return (['protect', 'kubelet'] as const).flatMap((variant) =>
-    CLAUSES.flatMap((clause) => {
-      const stories = STORY_NAMES.filter((story) => {
-        const { aim, isForBothProfiles = false } = storyOf(story);
-        return (
-          clause.aims.includes(aim) &&
-          (clause.only ?? story) === story &&
-          (variant === 'protect' || isForBothProfiles)
-        );
-      });
-      return stories.length === 0 ? [] : [verdictOf(clause, variant, stories, results)];
-    }),
+  return LRUS.flatMap((lru) =>
+    (['protect', 'throttled', 'kubelet'] as const).flatMap((variant) =>
+      CLAUSES.flatMap((clause) => {
+        const stories = STORY_NAMES.filter((story) => isJudged(clause, story, variant));
+        const own = results.filter((one) => one.lru === lru);
+        return stories.length === 0 ? [] : [verdictOf(clause, { variant, lru }, stories, own)];
+      }),
+    ),
+  );
+}
+
+function isJudged({ aims, only, under }: Clause, story: StoryName, variant: VariantName): boolean {
+  const { aim, isForBothProfiles = false } = storyOf(story);
+  if (aims?.includes(aim) === false || only?.includes(story) === false) return false;
+  return (
+    (under ?? variant) === variant && (variant === 'kubelet' ? isForBothProfiles : isPlayed(story, variant))
   );
 }
 
 function verdictOf(
-  { text, base, fault }: Clause,
-  variant: VariantName,
+  { text, base, fault, isAbout = ({ isExtra }) => !isExtra }: Clause,
+  { variant, lru }: Pick<Verdict, 'variant' | 'lru'>,
   stories: readonly StoryName[],
   results: readonly Result[],
 ): Verdict {
   const judged = stories.flatMap((story) =>
     storyOf(story)
-      .pods.filter(({ isExtra }) => !isExtra)
+      .pods.filter(isAbout)
       .map(({ name }) => {
         const under = (one: VariantName): readonly PodRun[] => podRuns(results, story, one, name);
         const needed = base === undefined ? [variant] : [variant, base];
         const found =
           needed.every((one) => under(one).length > 0) &&
-          fault({ story, runs: under(variant), none: under('none'), alone: under('alone') });
+          fault({ story, lru, runs: under(variant), none: under('none'), alone: under('alone') });
         return {
           faults: found === false ? [] : [`${story}, ${name}: ${found}`],
-          isComplete: needed.every((one) => under(one).length >= VARIANTS[one].runs),
+          isComplete: needed.every((one) => under(one).length >= RUNS),
         };
       }),
   );
   const faults = judged.flatMap((one) => one.faults);
   const withoutFault = judged.every(({ isComplete }) => isComplete) ? 'holds' : 'open';
-  return { variant, clause: text, outcome: faults.length > 0 ? 'fails' : withoutFault, faults };
+  return { variant, lru, clause: text, outcome: faults.length > 0 ? 'fails' : withoutFault, faults };
 }

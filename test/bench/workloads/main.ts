@@ -4,7 +4,7 @@ import { EXIT } from '../../../agent/exit.ts';
 import { PSI_KERNEL_TOOLS, psiKernelFolder } from '../../kernel/machine/psi-kernel.ts';
 import { lackOf } from '../../kernel/machine/run-tool.ts';
 import { appendResult, readResults, scratchFolder } from '../support/results-file.ts';
-import { type Entry, type Result, VARIANT_NAMES } from './entries.ts';
+import { type Entry, LRUS, type Result, RUNS, VARIANT_NAMES } from './entries.ts';
 import { ALL_PROGRAMS } from './programs.ts';
 import { remainingEntries, whyInvalid } from './runs.ts';
 import { STORY_NAMES } from './stories.ts';
@@ -14,10 +14,8 @@ import { workloadMachine } from './workload-machine.ts';
 const OPTIONS = {
   stories: { array: true, choices: STORY_NAMES, describe: '[default: all]' },
   variants: { array: true, choices: VARIANT_NAMES, describe: '[default: all]' },
-  runs: {
-    type: 'number',
-    describe: 'Runs of each story; 0 only prints the tables [default: 5 under protect, else 3]',
-  },
+  lrus: { array: true, choices: LRUS, describe: '[default: both]' },
+  runs: { type: 'number', default: RUNS, describe: 'Runs of each story; 0 only prints the tables' },
   results: {
     type: 'string',
     default: 'reports/workloads.jsonl',
@@ -31,11 +29,11 @@ export async function main(args: readonly string[]): Promise<number> {
     .scriptName('npm run bench:workloads --')
     .version(false)
     .options(OPTIONS)
-    .check(({ runs = 0 }) => (Number.isInteger(runs) && runs >= 0) || '--runs takes a whole number')
+    .check(({ runs }) => (Number.isInteger(runs) && runs >= 0) || '--runs takes a whole number')
     .strict()
     .parseSync();
-  const { stories = STORY_NAMES, variants = VARIANT_NAMES, runs, results } = options;
-  const entries = remainingEntries({ stories, variants, runs }, readResults(results));
+  const { stories = STORY_NAMES, variants = VARIANT_NAMES, lrus = LRUS, runs, results } = options;
+  const entries = remainingEntries({ stories, variants, lrus, runs }, readResults(results));
   if (entries.length > 0) {
     const lack = lackOf(['mmdebstrap', ...PSI_KERNEL_TOOLS]);
     if (lack !== undefined) {

@@ -14,13 +14,14 @@ const PACKAGES = {
   java: ['openjdk-17-jre-headless'],
   postgres: ['postgresql-15'],
   others: ['python3', 'redis-server', 'sqlite3', 'nodejs', 'gcc', 'make', 'libc6-dev', 'zlib1g-dev'],
+  files: ['nginx-light'],
 } as const;
 
 export type ProgramSet = keyof typeof PACKAGES;
 export const ALL_PROGRAMS = Object.keys(PACKAGES) as ProgramSet[];
 
-/** Room for swap, temporary files and snapshots. */
-const SPARE_MIB = 1024;
+/** Room for swap, temporary files and snapshots. The file is sparse, and its size also decides how many inodes it has. */
+const SPARE_MIB = 5120;
 
 /** The disk that is the pods' root, as an image is: Debian's programs and their data. It is built once, which takes root. */
 export async function programsDisk(sets: readonly ProgramSet[]): Promise<string> {

@@ -1,4 +1,4 @@
-import { type Entry, type PodResult, type Result, VARIANTS, type VariantName } from './entries.ts';
+import type { Entry, Lru, PodResult, Result, VariantName } from './entries.ts';
 import { type PodPlan, plannedHighMib, type StoryName, storyOf } from './stories.ts';
 
 /** Why a run says nothing, because its story did not take place; undefined if it did. */
@@ -7,8 +7,7 @@ export function whyInvalid(result: Result): string | undefined {
   const crashed = result.pods.find(({ endedBy }) => endedBy === 'itself');
   if (crashed !== undefined) return `${crashed.name} crashed`;
   const own = result.pods.filter((_, index) => !plans[index]?.isExtra);
-  const isHurt =
-    result.isCut || own.some(({ endedBy }) => endedBy !== null && !mustEnd(result.story, endedBy));
+  const isHurt = result.isCut || result.pods.some((pod) => isLost(result.story, pod));
   if (isHurt) return result.agent === null ? 'it is not healthy without nodeqos' : undefined;
   if (result.failure !== null) return result.failure;
   if (restartOf !== undefined && result.agent?.restartCpuMs === null) return 'the agent was not restarted';
@@ -27,9 +26,12 @@ function whyHarmless({ story, variant }: Result, own: readonly PodResult[]): str
     : 'it stayed below memory.high';
 }
 
-/** A leaker's end is its limit. */
-export function mustEnd(story: StoryName, endedBy: PodResult['endedBy']): boolean {
-  return endedBy === 'limit' && ['leaks', 'held'].includes(storyOf(story).aim);
+/** It has ended, and its story does not call for that: only a leaker may meet its limit, and only a cause may go for the node. */
+export function isLost(story: StoryName, { name, endedBy }: PodResult): boolean {
+  const { aim, pods } = storyOf(story);
+  const { isCause = false, isExtra = false } = pods.find((pod) => pod.name === name) ?? {};
+  if (endedBy === null || isCause) return false;
+  return isExtra || endedBy !== 'limit' || !['leaks', 'held'].includes(aim);
 }
 
 /** A Guaranteed pod has none, and must meet its limit. */
@@ -45,29 +47,33 @@ function playedStory(story: StoryName, variant: VariantName): StoryName {
 export interface Selection {
   readonly stories: readonly StoryName[];
   readonly variants: readonly VariantName[];
-  /** By default, those of each variant. */
-  readonly runs: number | undefined;
+  readonly lrus: readonly Lru[];
+  readonly runs: number;
+}
+
+/** Only servers have a neighbour to do without, and only the stories about memory.high need a factor. */
+export function isPlayed(story: StoryName, variant: VariantName): boolean {
+  const { aim } = storyOf(story);
+  if (variant === 'alone') return aim === 'cache';
+  return variant !== 'throttled' || (aim !== 'cache' && aim !== 'survives');
 }
 
 /** The runs without a valid result. The variants of a story follow each other, in an order that turns with each round. */
 export function remainingEntries(
-  { stories, variants, runs }: Selection,
+  { stories, variants, lrus, runs }: Selection,
   results: readonly Result[],
 ): readonly Entry[] {
-  const key = ({ story, variant, round }: Entry): string => [story, variant, round].join();
+  const key = ({ story, variant, lru, round }: Entry): string => [story, variant, lru, round].join();
   const finished = new Set(results.filter((one) => whyInvalid(one) === undefined).map(key));
-  const rounds = Array.from({ length: runs ?? VARIANTS.protect.runs }, (_, index) => index + 1);
+  const rounds = Array.from({ length: runs }, (_, index) => index + 1);
   const entries = rounds.flatMap((round) =>
     stories.flatMap((story) => {
-      const due = variants
-        .filter((variant) => round <= (runs ?? VARIANTS[variant].runs))
-        .filter((variant) => variant !== 'alone' || storyOf(story).aim === 'cache');
+      const due = variants.filter((variant) => isPlayed(story, variant));
       const turn = (round - 1) % due.length;
-      return [...due.slice(turn), ...due.slice(0, turn)].map((variant) => ({
-        story: playedStory(story, variant),
-        variant,
-        round,
-      }));
+      const turned = [...due.slice(turn), ...due.slice(0, turn)];
+      return lrus.flatMap((lru) =>
+        turned.map((variant) => ({ story: playedStory(story, variant), variant, lru, round })),
+      );
     }),
   );
   return [...new Map(entries.map((entry) => [key(entry), entry])).values()].filter(
@@ -80,9 +86,10 @@ export interface PodRun extends PodResult {
   readonly isCut: boolean;
   /** Without the CPU that a restart of the agent took from it, on this node with one CPU. Infinite if it never finished. */
   readonly jobMs: number;
-  readonly refaultsPerThousand: number;
+  readonly systemOomKills: number;
 }
 
+/** `results` are those of one LRU. */
 export function podRuns(
   results: readonly Result[],
   story: StoryName,
@@ -96,15 +103,13 @@ export function podRuns(
       pods
         .filter((pod) => pod.name === name)
         .map((pod) => {
-          const isDone = !isCut && (pod.endedBy === null || mustEnd(story, pod.endedBy));
-          const { jobMs = Number.POSITIVE_INFINITY, transactions } = pod;
+          const isDone = !isCut && !isLost(story, pod);
+          const { jobMs = Number.POSITIVE_INFINITY } = pod;
           return {
             ...pod,
             isCut,
             jobMs: isDone ? jobMs - (agent?.restartCpuMs ?? 0) : Number.POSITIVE_INFINITY,
-            refaultsPerThousand: transactions
-              ? (1000 * pod.refaults) / transactions
-              : Number.POSITIVE_INFINITY,
+            systemOomKills: agent?.systemOomKills ?? 0,
           };
         }),
     );

@@ -8,8 +8,10 @@ export interface PodPlan {
   readonly name: string;
   readonly requestMib?: number;
   readonly limitMib?: number;
-  /** It sets the scene, and may be ended. */
+  /** It sets the scene: only its end is judged. */
   readonly isExtra?: true;
+  /** It grows beyond its request until the node is short, and so may be ended. */
+  readonly isCause?: true;
   /** No pod, but a service of the node outside kubepods. */
   readonly isService?: true;
 }
@@ -19,10 +21,11 @@ export interface PodPlan {
  * - `leaks`: it must reach its limit.
  * - `streams`: it must keep its memory.high.
  * - `held`: it leaks on a node without room, and must be held for a while.
- * - `cache`: databases must keep their page cache.
- * - `survives`: it must not die of anybody's protection.
+ * - `saws`: it crosses memory.high again and again on a node without room, and must not be held for ever.
+ * - `cache`: servers must keep their page cache.
+ * - `survives`: nobody must die of anybody's protection.
  */
-export type Aim = 'fits' | 'leaks' | 'streams' | 'held' | 'cache' | 'survives';
+export type Aim = 'fits' | 'leaks' | 'streams' | 'held' | 'saws' | 'cache' | 'survives';
 
 export interface Story {
   readonly aim: Aim;
@@ -33,6 +36,8 @@ export interface Story {
   /** The agent is restarted during that story, whose runs without an agent therefore count here too. */
   readonly restartOf?: 'jvm' | 'sort' | 'python';
   readonly swapMib?: number;
+  /** What the limit of kubepods leaves to the system. */
+  readonly reservedMib?: number;
   /** More of the KubeletConfiguration. */
   readonly kubelet?: object;
 }
@@ -48,6 +53,25 @@ function small(aim: Aim, name: string): Story {
 const jvm = one('fits', 'java', { name: 'jvm', requestMib: 256, limitMib: 512 });
 const both = { isForBothProfiles: true } as const;
 
+/** Past a soft threshold there is no room, and nobody is evicted yet. */
+const SOFT_THRESHOLD = {
+  evictionSoft: { 'memory.available': '500Mi' },
+  evictionSoftGracePeriod: { 'memory.available': '5m' },
+};
+
+const neighbour = { name: 'neighbour', isExtra: true } as const;
+const bystander = { name: 'bystander', isExtra: true } as const;
+const service = { name: 'service', isService: true } as const;
+const systemBallast = { name: 'ballast', isService: true, isExtra: true } as const;
+
+function guaranteed(name: string, mib: number): PodPlan {
+  return { name, requestMib: mib, limitMib: mib };
+}
+
+function shortage(...pods: readonly PodPlan[]): Story {
+  return { aim: 'survives', programs: 'others', pods };
+}
+
 const databases: Story = {
   aim: 'cache',
   programs: 'postgres',
@@ -56,21 +80,13 @@ const databases: Story = {
     { name: 'burstable-warm', requestMib: 128, limitMib: 256 },
     { name: 'guaranteed-cold', requestMib: 128, limitMib: 128 },
     { name: 'burstable-cold', requestMib: 128, limitMib: 256 },
-    { name: 'neighbour', isExtra: true },
+    neighbour,
   ],
 };
 
-const service: Story = {
-  aim: 'survives',
-  programs: 'others',
-  pods: [
-    { name: 'service', isService: true },
-    { name: 'idle', requestMib: 640, limitMib: 640 },
-    { name: 'cache', isExtra: true },
-  ],
-};
+const idleRequest = shortage(service, guaranteed('idle', 640), { name: 'cache', isExtra: true });
 
-/** What happens in each is in guest/plays.ts. */
+/** What happens in each is in guest/plays.ts and guest/shortages.ts. */
 const STORIES = {
   jvm: { ...jvm, ...both },
   'jvm-restart': { ...jvm, ...both, restartOf: 'jvm' },
@@ -92,16 +108,18 @@ const STORIES = {
   stream: small('streams', 'stream'),
   'no-room': {
     aim: 'held',
-    // Past a soft threshold there is no room, and nobody is evicted yet.
-    kubelet: {
-      evictionSoft: { 'memory.available': '500Mi' },
-      evictionSoftGracePeriod: { 'memory.available': '5m' },
-    },
+    kubelet: SOFT_THRESHOLD,
     programs: 'others',
     pods: [
       { name: 'python', requestMib: 64, limitMib: 256 },
       { name: 'ballast', requestMib: 1280, isExtra: true },
     ],
+  },
+  sawtooth: {
+    aim: 'saws',
+    kubelet: SOFT_THRESHOLD,
+    programs: 'others',
+    pods: [{ name: 'saw', requestMib: 64, limitMib: 256 }, systemBallast, bystander],
   },
   'db-single': {
     ...databases,
@@ -109,9 +127,31 @@ const STORIES = {
   },
   'db-reread': databases,
   'db-stream': databases,
-  'db-grow': databases,
-  'service-unused': service,
-  'service-cache': service,
+  'db-grow': {
+    ...databases,
+    pods: databases.pods.map((pod) => (pod === neighbour ? { ...pod, isCause: true } : pod)),
+  },
+  nginx: {
+    aim: 'cache',
+    programs: 'files',
+    pods: [{ name: 'nginx', requestMib: 128, limitMib: 256 }, neighbour],
+  },
+  'service-unused': idleRequest,
+  'service-cache': idleRequest,
+  slab: shortage(service, guaranteed('walker', 512), bystander),
+  'slab-leak': shortage(
+    { name: 'leaker', requestMib: 64, isCause: true },
+    guaranteed('walker', 512),
+    bystander,
+  ),
+  'read-once': shortage(guaranteed('reader', 640), systemBallast, bystander),
+  unpack: shortage(guaranteed('unpacker', 640), systemBallast, bystander),
+  'unpack-pods': {
+    ...shortage(guaranteed('unpacker', 640), { name: 'ballast', requestMib: 256, isExtra: true }, bystander),
+    reservedMib: 400,
+  },
+  'fast-pod': shortage(guaranteed('starter', 896), guaranteed('reader', 416), systemBallast, bystander),
+  'fast-service': shortage(service, guaranteed('reader', 416), systemBallast, bystander),
 } as const satisfies Record<string, Story>;
 
 export type StoryName = keyof typeof STORIES;

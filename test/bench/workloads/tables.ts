@@ -1,8 +1,8 @@
 import { markdownTable, median, spread } from '../support/figures.ts';
-import { type Result, VARIANT_NAMES } from './entries.ts';
+import { LRUS, type Lru, type Result, VARIANT_NAMES } from './entries.ts';
 import { verdicts } from './judge.ts';
 import { type PodRun, podRuns, whyInvalid } from './runs.ts';
-import { STORY_NAMES, storyOf } from './stories.ts';
+import { type Aim, STORY_NAMES, storyOf } from './stories.ts';
 
 /** A cell, from a pod's runs under one variant and those that its ratios refer to. */
 type Column = (runs: readonly PodRun[], base: readonly PodRun[]) => string;
@@ -35,67 +35,99 @@ const fates: Column = (runs) => {
   );
 };
 
+function least(figure: Figure): Column {
+  return (runs) => spread(valuesOf(runs, figure), Math.min, 0);
+}
+
 const COMMON = {
   Runs: (runs) => String(runs.length),
+  'Pages read again': plain((run) => run.refaults),
   'Ended by': fates,
-  'Failed probes in a row': plain((run) => run.failedProbesInRow),
   'Longest stall, s': plain((run) => run.longestStallMs, 1000, 1),
   'Stalled, s': plain((run) => run.stallMs, 1000, 1),
-  'Pages read again': plain((run) => run.refaults),
 } satisfies Record<string, Column>;
 
 const SERVING = {
+  'Failed probes in a row': plain((run) => run.failedProbesInRow),
   'Throughput, ratio': ratio((run) => run.perSecond),
   'p99, ratio': ratio((run) => run.p99Ms),
 };
 
-const TABLES = [
+const MEMORY = {
+  'Page cache, Mi': least((run) => run.cacheMib),
+  'Highest memory.min, Mi': plain((run) => run.highestMinMib),
+};
+
+interface Table {
+  readonly title: string;
+  readonly aims: readonly Aim[];
+  readonly base: 'none' | 'alone';
+  readonly columns: Readonly<Record<string, Column>>;
+}
+
+const TABLES: readonly Table[] = [
+  {
+    title: 'Servers beside a neighbour; ratios to `alone`',
+    aims: ['cache'],
+    base: 'alone',
+    columns: { ...COMMON, ...MEMORY, ...SERVING },
+  },
+  {
+    title: 'Memory that gets short',
+    aims: ['survives'],
+    base: 'none',
+    columns: { ...COMMON, ...MEMORY, 'Grew at, MiB/s': least((run) => run.mibPerSecond) },
+  },
   {
     title: 'Programs near their limits; ratios to `none`',
+    aims: ['fits', 'leaks', 'streams', 'held', 'saws'],
     base: 'none',
     columns: {
       ...COMMON,
       '`high` events': plain((run) => run.highEvents),
       'Changes of memory.high': plain((run) => run.highs.length - 1),
-      'Job, s': plain((run) => (run.name === 'idle' ? undefined : run.jobMs), 1000, 1),
+      'Job, s': plain((run) => run.jobMs, 1000, 1),
       'Job, ratio': ratio((run) => run.jobMs),
       ...SERVING,
     },
   },
-  {
-    title: 'Databases beside a neighbour; ratios to `alone`',
-    base: 'alone',
-    columns: {
-      ...COMMON,
-      'In 1,000 transactions': plain((run) => run.refaultsPerThousand),
-      'Page cache, Mi': (runs: readonly PodRun[]) =>
-        spread(
-          valuesOf(runs, (run) => run.cacheMib),
-          Math.min,
-          0,
-        ),
-      ...SERVING,
-    },
-  },
-] as const;
+];
 
-/** Neighbours have no rows and no clause, but their end is a cost. */
-function endedExtras(results: readonly Result[]): readonly string[] {
-  const lines = STORY_NAMES.flatMap((story) =>
+/** An extra has a row only where it was ended. */
+function table({ title, aims, base, columns }: Table, results: readonly Result[]): readonly string[] {
+  const rows = STORY_NAMES.filter((story) => aims.includes(storyOf(story).aim)).flatMap((story) =>
     storyOf(story).pods.flatMap(({ name, isExtra }) =>
       VARIANT_NAMES.flatMap((variant) => {
         const runs = podRuns(results, story, variant, name);
-        const ended = runs.filter(({ endedBy }) => isExtra && endedBy !== null);
-        return ended.length === 0
-          ? []
-          : `- ${story}, ${name}, under \`${variant}\`: ${fates(ended, [])} of ${runs.length}`;
+        if (!runs.some(({ endedBy }) => !isExtra || endedBy !== null)) return [];
+        const cells = Object.values(columns).map((cell) => cell(runs, podRuns(results, story, base, name)));
+        return [[story, name, variant, ...cells]];
       }),
     ),
   );
-  return lines.length === 0 ? [] : ['### Neighbours that were ended, and by whom', lines.join('\n')];
+  return rows.length === 0
+    ? []
+    : [`### ${title}`, markdownTable(['Story', 'Pod', 'Variant', ...Object.keys(columns)], rows)];
 }
 
-/** The results in Markdown: two tables, and the verdicts. */
+function section(lru: Lru, valid: readonly Result[]): readonly string[] {
+  const results = valid.filter((one) => one.lru === lru);
+  if (results.length === 0) return [];
+  const lines = verdicts(results)
+    .filter((verdict) => verdict.lru === lru)
+    .flatMap(({ variant, clause, outcome, faults }) => [
+      `- **${outcome}** under \`${variant}\`: ${clause}.`,
+      ...faults.map((fault) => `  - ${fault}`),
+    ]);
+  return [
+    `## The ${lru} LRU`,
+    ...TABLES.flatMap((one) => table(one, results)),
+    '### Verdicts',
+    lines.join('\n'),
+  ];
+}
+
+/** The results in Markdown: for each LRU, the tables and the verdicts. */
 export function report(results: readonly Result[]): string {
   const valid = results.filter((one) => whyInvalid(one) === undefined);
   const load = spread(
@@ -103,36 +135,8 @@ export function report(results: readonly Result[]): string {
     Math.max,
     0,
   );
-  const tables = TABLES.flatMap(({ title, base, columns }) => {
-    const stories = STORY_NAMES.filter(
-      (story) =>
-        (storyOf(story).aim === 'cache') === (base === 'alone') && valid.some((one) => one.story === story),
-    );
-    const rows = stories.flatMap((story) =>
-      storyOf(story).pods.flatMap(({ name, isExtra }) =>
-        VARIANT_NAMES.flatMap((variant) => {
-          const runs = podRuns(valid, story, variant, name);
-          if (runs.length === 0 || isExtra) return [];
-          const cells = Object.values<Column>(columns).map((cell) =>
-            cell(runs, podRuns(valid, story, base, name)),
-          );
-          return [[story, name, variant, ...cells]];
-        }),
-      ),
-    );
-    return rows.length === 0
-      ? []
-      : [`### ${title}`, markdownTable(['Story', 'Pod', 'Variant', ...Object.keys(columns)], rows)];
-  });
-  const lines = verdicts(valid).flatMap(({ variant, clause, outcome, faults }) => [
-    `- **${outcome}** under \`${variant}\`: ${clause}.`,
-    ...faults.map((fault) => `  - ${fault}`),
-  ]);
   return [
     `Valid runs: ${valid.length} of ${results.length}. Load of the host: ${load}. Figures are medians, with the worst in brackets.`,
-    ...tables,
-    ...endedExtras(valid),
-    '### Verdicts',
-    lines.join('\n'),
+    ...LRUS.flatMap((lru) => section(lru, valid)),
   ].join('\n\n');
 }

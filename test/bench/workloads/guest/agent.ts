@@ -12,9 +12,15 @@ function cpuMs(): number {
   return counter('nodeqos.slice', 'cpu.stat', 'usage_usec') / 1000;
 }
 
+function systemOomKills(): number {
+  const kills = (slice: string): number => counter(slice, 'memory.events', 'oom_kill');
+  return kills('nodeqos.slice') + kills('system.slice');
+}
+
 /** The bundle, run by the shipped unit. */
 export class Agent {
   readonly #startCpuMs = cpuMs();
+  readonly #startOomKills = systemOomKills();
   #restartCpuMs: number | null = null;
 
   static async start(settings: object, kubeletSettings: object): Promise<Agent> {
@@ -51,6 +57,8 @@ export class Agent {
       cpuMs: Math.round(cpuMs() - this.#startCpuMs),
       restartCpuMs: this.#restartCpuMs,
       kubepodsMinMib: Math.round(numberIn(KUBEPODS, 'memory.min') / MIB),
+      kubepodsLowMib: Math.round(numberIn(KUBEPODS, 'memory.low') / MIB),
+      systemOomKills: systemOomKills() - this.#startOomKills,
     };
     await systemctl('stop', UNIT);
     return { ...seen, records: takeAuditRecords() };

@@ -58,7 +58,6 @@ async function keepProbing(container: Container, request: Request): Promise<void
 
 /** Sends requests one after the other; the job is done with the last answer. */
 export async function serve(container: Container, requests: readonly Request[]): Promise<void> {
-  const startMs = performance.now();
   const latenciesMs: number[] = [];
   for (const request of requests) {
     const beforeMs = performance.now();
@@ -67,12 +66,14 @@ export async function serve(container: Container, requests: readonly Request[]):
   }
   container.work = {
     ...container.work,
-    ...workOf(latenciesMs, performance.now() - startMs),
+    ...workOf(latenciesMs),
     jobMs: container.ageMs,
   };
 }
 
-export function workOf(latenciesMs: readonly number[], tookMs: number): Work {
+/** Of requests that were sent one after the other. */
+export function workOf(latenciesMs: readonly number[]): Work {
+  const tookMs = latenciesMs.reduce((sum, ms) => sum + ms, 0);
   const p99Ms = Float64Array.from(latenciesMs).sort()[Math.floor(latenciesMs.length * 0.99)];
   return {
     transactions: latenciesMs.length,

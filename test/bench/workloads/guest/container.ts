@@ -51,6 +51,7 @@ export class Container {
   work: Work = {};
   #main: ChildProcess | undefined;
   #startMs = 0;
+  #highestMinBytes = 0;
   readonly #samples: Sample[] = [];
   readonly #highs: Observed['highs'][number][] = [];
 
@@ -122,6 +123,7 @@ export class Container {
     const stallUs = HAS_PSI ? /total=(\d+)/.exec(readCgroup(this.cgroup, 'memory.pressure'))?.[1] : 0;
     const highEvents = counter(this.cgroup, 'memory.events', 'high');
     this.#samples.push({ atMs, stallMs: Math.round(Number(stallUs) / 1000), highEvents });
+    this.#highestMinBytes = Math.max(this.#highestMinBytes, numberIn(this.cgroup, 'memory.min'));
     const high = readCgroup(this.cgroup, 'memory.high');
     const mib = high === 'max' ? null : Math.round(Number(high) / MIB);
     if (mib !== this.#highs.at(-1)?.mib) this.#highs.push({ atMs, mib });
@@ -137,6 +139,7 @@ export class Container {
       ...this.work,
       peakMib: this.peakMib,
       cacheMib: Math.round((stat('file') - stat('shmem')) / MIB),
+      highestMinMib: Math.round(this.#highestMinBytes / MIB),
       highEvents: counter(this.cgroup, 'memory.events', 'high'),
       refaults: stat('workingset_refault_file') + stat('workingset_refault_anon'),
       stallMs: longest(this.#samples.map(({ stallMs }) => stallMs)),

@@ -7,7 +7,6 @@ import { IMAGE, KUBEPODS } from './node.ts';
 import { type Play, podOf, whileRunning } from './stage.ts';
 
 const PORT = 5432;
-const MEASURED_SECONDS = 6;
 /** PostgreSQL's first question, whether the server speaks TLS. */
 const SSL_REQUEST = '\x00\x00\x00\x08\x04\xd2\x16\x2f';
 
@@ -38,20 +37,21 @@ async function startDatabase(container: Container, index: number, reads: number)
   await outputOf(spawnInImage(`exec ${client('psql', index)} -c "${read.repeat(reads)}"`));
 }
 
-async function query(container: Container, index: number): Promise<void> {
+/** `length` is an option of pgbench. */
+async function query(container: Container, index: number, length: string): Promise<void> {
   const log = `log-${index}`;
-  const options = `-n -S -M prepared -T ${MEASURED_SECONDS} --log --log-prefix /tmp/${log}`;
+  const options = `-n -S -M prepared ${length} --log --log-prefix /tmp/${log}`;
   await outputOf(spawnInImage(`exec ${client('pgbench', index)} ${options} postgres`));
   const file = readdirSync(`${IMAGE}/tmp`).find((name) => name.startsWith(log));
   const lines = readFileSync(`${IMAGE}/tmp/${file}`, 'utf8').trim().split('\n');
   const latenciesMs = lines.map((line) => Number(line.split(' ')[2]) / 1000);
-  container.work = { ...container.work, ...workOf(latenciesMs, 1000 * MEASURED_SECONDS) };
+  container.work = { ...container.work, ...workOf(latenciesMs) };
 }
 
 /** One database that starts cold and answers queries. */
 export const queries: Play = async ({ subject }) => {
   await startDatabase(subject, 0, 1);
-  await query(subject, 0);
+  await query(subject, 0, '--time 6');
 };
 
 /** Until it has filled the node. There is one CPU, so it then gets the same share of that in every variant; `spin` only burns it. */
@@ -67,8 +67,8 @@ const LEFT_MIB = 130;
 /** The anonymous and shared memory that two cold databases and the queries of all will take. */
 const COMING_MIB = 100;
 
-/** Two warm databases; then the neighbour; then two cold ones; then all four answer queries. */
-export function besideNeighbour(kind: 'reread' | 'stream' | 'grow'): Play {
+/** Two warm databases; then the neighbour; then two cold ones; then all four answer so many queries, on a slow host too. */
+export function besideNeighbour(kind: 'reread' | 'stream' | 'grow', transactions = 1000): Play {
   return async (stage) => {
     const neighbour = podOf(stage, 'neighbour');
     const databases = stage.pods.filter((pod) => pod !== neighbour);
@@ -90,6 +90,10 @@ export function besideNeighbour(kind: 'reread' | 'stream' | 'grow'): Play {
     }
     await start('cold', 1);
     await sleep(500);
-    await Promise.all(databases.map(query));
+    await Promise.all(
+      databases.map(async (pod, index) => {
+        await query(pod, index, `--transactions ${transactions}`);
+      }),
+    );
   };
 }

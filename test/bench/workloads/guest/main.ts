@@ -6,8 +6,9 @@ import { type Entry, type Measurement, VARIANTS } from '../entries.ts';
 import { type Aim, storyOf } from '../stories.ts';
 import { Agent } from './agent.ts';
 import { Container } from './container.ts';
-import { onFreshNode, setUpNode } from './node.ts';
+import { onFreshNode, reserve, setUpNode, switchLru } from './node.ts';
 import { PLAYS } from './plays.ts';
+import { SCENES } from './shortages.ts';
 
 const SAMPLE_MS = 100;
 /** A run is cut once a container has been throttled for this long in all: it has lost by then. */
@@ -25,7 +26,8 @@ async function watch(
   const startMs = performance.now();
   const hangs = ({ plan, throttledMs }: Container): boolean =>
     !plan.isExtra &&
-    throttledMs.reduce((sum, ms) => sum + ms, 0) > (aim === 'held' ? HELD_TOO_LONG_MS : HUNG_MS);
+    throttledMs.reduce((sum, ms) => sum + ms, 0) >
+      (aim === 'held' || aim === 'saws' ? HELD_TOO_LONG_MS : HUNG_MS);
   let lowestMib = Number.POSITIVE_INFINITY;
   for (;;) {
     const failure = await Promise.race([played, sleep(SAMPLE_MS).then(() => undefined)]);
@@ -43,17 +45,22 @@ async function watch(
   }
 }
 
-async function measure({ story, variant }: Entry): Promise<Measurement> {
-  const { aim, pods: plans, swapMib = 0, kubelet = {} } = storyOf(story);
-  const { settings } = VARIANTS[variant];
+async function measure({ story, variant, lru }: Entry): Promise<Measurement> {
+  const { aim, pods: plans, swapMib = 0, reservedMib = 0, kubelet = {} } = storyOf(story);
+  const settings = VARIANTS[variant];
+  switchLru(lru);
   let played: Promise<string | null> | undefined;
   const measurement = await onFreshNode(swapMib, async () => {
     const pods = plans.map((plan) => new Container(plan, swapMib));
     const [subject] = pods;
     if (subject === undefined) throw new Error(`${story} has no pods`);
     listPods(pods.filter(({ plan }) => !plan.isService));
-    const agent = settings === undefined ? undefined : await Agent.start(settings, kubelet);
-    played = PLAYS[story]({ subject, pods, agent, isAlone: variant === 'alone' }).then(() => null, String);
+    reserve(reservedMib);
+    const stage = { subject, pods, agent: undefined, isAlone: variant === 'alone' };
+    await SCENES[story]?.(stage);
+    const reserved = { systemReserved: { memory: `${reservedMib}Mi` } };
+    const agent = settings && (await Agent.start(settings, { ...reserved, ...kubelet }));
+    played = PLAYS[story]({ ...stage, agent }).then(() => null, String);
     const seen = await watch(pods, aim, played);
     return { pods: pods.map((pod) => pod.result()), ...seen, agent: (await agent?.stop()) ?? null };
   });

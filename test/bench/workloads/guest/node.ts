@@ -4,6 +4,7 @@ import { tiers } from '../../../kernel/guest/pod.ts';
 import { removeCgroup } from '../../../kernel/guest/test-node.ts';
 import { succeed } from '../../../kernel/systemd/commands.ts';
 import { meminfoMib } from '../../support/guest.ts';
+import type { Lru } from '../entries.ts';
 
 /** Where the programs' disk is mounted: the root of every container. */
 export const IMAGE = '/image';
@@ -21,6 +22,7 @@ for folder in dev proc; do mkdir -p ${IMAGE}/$folder; mount --bind /$folder ${IM
 mount -t tmpfs -o size=100% shm ${IMAGE}/dev/shm
 mkdir ${IMAGE}/data/scripts
 cp /app/scripts/* ${IMAGE}/data/scripts
+echo root:x:0: >${IMAGE}/etc/group
 ip link set lo up
 install /app/launcher.sh /usr/bin/nodeqos
 ln -s /opt/guest/node /app/nodeqos.mjs /usr/lib/nodeqos
@@ -41,13 +43,26 @@ export async function setUpNode(): Promise<void> {
   writeFileSync('/proc/sys/vm/overcommit_memory', '1');
 }
 
+const LRU_SWITCH = '/sys/kernel/mm/lru_gen/enabled';
+
+/** A kernel without the switch has only the classic LRU. */
+export function switchLru(lru: Lru): void {
+  if (lru === 'multi-generational' || existsSync(LRU_SWITCH))
+    writeFileSync(LRU_SWITCH, lru === 'classic' ? 'n' : 'y');
+}
+
+/** As a kubelet limits kubepods. */
+export function reserve(mib: number): void {
+  writeCgroup(KUBEPODS, 'memory.max', String(Math.floor((meminfoMib('MemTotal') - mib) * MIB)));
+}
+
 /** Runs a story on a node without pods or page cache, and leaves it so. */
 export async function onFreshNode<Result>(swapMib: number, act: () => Promise<Result>): Promise<Result> {
   const swap = `${IMAGE}/swap`;
   if (swapMib > 0)
     await succeed('sh', '-ec', `fallocate -l ${swapMib}M ${swap}; mkswap ${swap}; swapon ${swap}`);
   for (const cgroup of [...tiers('cgroupfs'), SERVICES]) makeGroup(cgroup);
-  writeCgroup(KUBEPODS, 'memory.max', String(Math.floor(meminfoMib('MemTotal') * MIB)));
+  reserve(0);
   writeFileSync('/proc/sys/vm/drop_caches', '3');
   try {
     return await act();

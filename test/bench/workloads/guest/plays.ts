@@ -1,9 +1,10 @@
 import { sleep } from '../../../kernel/guest/machine.ts';
 import { meminfoMib } from '../../support/guest.ts';
 import { plannedHighMib, type StoryName } from '../stories.ts';
-import { ask, httpGet, probe, type Request, serve } from './clients.ts';
-import type { Container } from './container.ts';
-import { besideNeighbour, dump } from './databases.ts';
+import { ask, httpGet, probe, type Request, serve, workOf } from './clients.ts';
+import { type Container, outputOf, spawnInImage } from './container.ts';
+import { besideNeighbour, dump, startReading } from './databases.ts';
+import { growingService, pastSlab, takeSpare, withBystanders } from './shortages.ts';
 import { type Play, podOf, whileRunning } from './stage.ts';
 
 const PORT = 8080;
@@ -83,28 +84,19 @@ const noRoom: Play = async (stage) => {
   await python(stage);
 };
 
-/** What the service leaves available, more than the kubelet's threshold. */
-const SERVICE_LEAVES_MIB = 200;
+/** Its files are warm, and it serves each of them twice beside a neighbour that rereads. */
+const nginx: Play = async (stage) => {
+  const { subject } = stage;
+  void subject.start('exec nginx -e stderr -c /data/scripts/nginx.conf');
+  await probe(subject, httpGet(PORT, '/'));
+  await subject.exec('cat www/* www/* >/dev/null');
+  await startReading(podOf(stage, 'neighbour'), stage.isAlone ? 'spin' : 'reread');
+  const output = await outputOf(spawnInImage(`exec python3 scripts/download.py ${PORT}`));
+  const latenciesMs = output.trim().split('\n').map(Number);
+  subject.work = { ...subject.work, ...workOf(latenciesMs) };
+};
 
-/** A service grows into memory that a Guaranteed pod has requested and does not need. */
-function growingService(idleCacheMib: number): Play {
-  return async (stage) => {
-    const read = async (name: string, fromMib: number, mib: number): Promise<void> => {
-      const pod = podOf(stage, name);
-      void pod.start('exec sleep infinity');
-      await pod.exec(`dd if=archive of=/dev/null bs=1M skip=${fromMib} count=${mib}`);
-    };
-    await read('idle', 0, idleCacheMib);
-    await read('cache', 1024, 600);
-    await sleep(3000);
-    const goalMib = Math.round(meminfoMib('MemAvailable') - SERVICE_LEAVES_MIB);
-    const { subject } = stage;
-    void subject.start(`exec python3 scripts/load.py grow ${goalMib} 200`);
-    await whileRunning(subject, () => subject.anonMib >= goalMib);
-    if (subject.isRunning) subject.work = { jobMs: subject.ageMs };
-  };
-}
-
+const UNPACK = 'dd if=/dev/zero of=/tmp/unpacked bs=1M count=600';
 const SCAN = 'select sum(length(body)) from rows;';
 
 export const PLAYS: Readonly<Record<StoryName, Play>> = {
@@ -124,10 +116,19 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   build: job('exec make --silent --jobs 4 --directory /tmp --file /data/scripts/examples.mk'),
   stream: job('cksum lines rows.db; dd if=archive of=/dev/null bs=1M count=2000'),
   'no-room': noRoom,
-  'db-single': besideNeighbour('reread'),
+  sawtooth: job('exec python3 scripts/load.py saw 100 136'),
+  'db-single': besideNeighbour('reread', 5000),
   'db-reread': besideNeighbour('reread'),
   'db-stream': besideNeighbour('stream'),
   'db-grow': besideNeighbour('grow'),
+  nginx,
   'service-unused': growingService(16),
   'service-cache': growingService(512),
+  slab: pastSlab('service'),
+  'slab-leak': pastSlab('leaker'),
+  'read-once': withBystanders('python3 scripts/load.py once 600 200'),
+  unpack: withBystanders(UNPACK),
+  'unpack-pods': withBystanders(UNPACK),
+  'fast-pod': takeSpare,
+  'fast-service': takeSpare,
 };

@@ -53,4 +53,14 @@ others() {
   truncate --size 64G archive
 }
 
+# 100 MiB for a web server, and 300,000 empty files.
+files() {
+  mkdir www many
+  head -c 100M /dev/urandom | split --bytes 256K --numeric-suffixes=1000 --suffix-length 4 - www/
+  for folder in $(seq 600); do
+    mkdir "many/$folder"
+    (cd "many/$folder" && seq 500 | while read -r name; do : >"$name"; done)
+  done
+}
+
 for set in "$@"; do "$set"; done

@@ -1,4 +1,8 @@
-"""load.py reread | stream | spin | grow MIB MIB_PER_SECOND | spike MIB: a noisy neighbour."""
+"""A noisy neighbour.
+
+load.py reread | stream | spin | hot MIB | spike MIB | saw MIB MORE_MIB
+load.py once | grow MIB MIB_PER_SECOND
+"""
 import itertools
 import mmap
 import os
@@ -19,14 +23,44 @@ def read(parts, times):
                 os.sendfile(sink, archive, mib * MIB, MIB)
 
 
-def grow(goal_mib, mib_per_second):
+def paced(goal_mib, mib_per_second):
+    """Steps of 4 MiB, no faster than that."""
+    start = time.monotonic()
+    for mib in range(0, goal_mib, 4):
+        yield mib
+        time.sleep(max(0, start + mib / mib_per_second - time.monotonic()))
+
+
+def read_once(goal_mib, mib_per_second):
+    with open("archive", "rb") as archive, open(os.devnull, "wb") as sink:
+        for mib in paced(goal_mib, mib_per_second):
+            os.sendfile(sink.fileno(), archive.fileno(), mib * MIB, 4 * MIB)
+
+
+def take(goal_mib, mib_per_second):
     """One call for many pages, since a fault for each is ten times as slow in this machine."""
     flags = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE
-    held, start = [], time.monotonic()
-    for mib in range(0, goal_mib, 4):
-        held.append(mmap.mmap(-1, 4 * MIB, flags))
-        time.sleep(max(0, start + mib / mib_per_second - time.monotonic()))
+    return [mmap.mmap(-1, 4 * MIB, flags) for _ in paced(goal_mib, mib_per_second)]
+
+
+def grow(goal_mib, mib_per_second):
+    """Leaves the pace that it reached in a file."""
+    start = time.monotonic()
+    held = take(goal_mib, mib_per_second)
+    with open(f"/dev/shm/pace-{goal_mib}", "w") as pace:
+        print(round(4 * len(held) / (time.monotonic() - start)), file=pace)
     signal.pause()
+
+
+def saw(mib, more_mib):
+    """Five batches, each of which is held for a second and given back."""
+    held = take(mib, 500)
+    for _ in range(5):
+        time.sleep(3)
+        batch = take(more_mib, 500)
+        time.sleep(1)
+        batch.clear()
+    held.clear()
 
 
 def spike(mib):
@@ -44,6 +78,13 @@ match sys.argv[1:]:
         read(parts=2048, times=1)
     case ["grow", goal, rate]:
         grow(int(goal), int(rate))
+    case ["once", goal, rate]:
+        read_once(int(goal), int(rate))
+    case ["hot", mib]:
+        while True:
+            read_once(int(mib), 400)
+    case ["saw", mib, more]:
+        saw(int(mib), int(more))
     case ["spike", mib]:
         spike(int(mib))
     case ["spin"]:

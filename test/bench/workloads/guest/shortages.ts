@@ -1,0 +1,99 @@
+// Stories in which memory gets short, and yet nobody has to die but a leaker.
+
+import { existsSync, readFileSync } from 'node:fs';
+import { sleep } from '../../../kernel/guest/machine.ts';
+import { meminfoMib } from '../../support/guest.ts';
+import type { StoryName } from '../stories.ts';
+import type { Container } from './container.ts';
+import { IMAGE } from './node.ts';
+import { type Play, podOf, whileRunning } from './stage.ts';
+
+/** The kubelet's default threshold. */
+const FLOOR_MIB = 100;
+/** For the agent to see a pod at rest, or to evict late. */
+const REST_MS = 3000;
+
+/** Resolves once it holds so much, or has ended. */
+async function grow(container: Container, mib: number, mibPerSecond: number): Promise<void> {
+  const goalMib = Math.round(mib);
+  const file = `${IMAGE}/dev/shm/pace-${goalMib}`;
+  const pace = (): number => (existsSync(file) ? Number(readFileSync(file, 'utf8')) : 0);
+  void container.start(`exec python3 scripts/load.py grow ${goalMib} ${mibPerSecond}`);
+  await whileRunning(container, () => pace() > 0);
+  if (container.isRunning) container.work = { jobMs: container.ageMs, mibPerSecond: pace() };
+}
+
+async function growUntil(container: Container, leftMib: number, mibPerSecond: number): Promise<void> {
+  await grow(container, meminfoMib('MemAvailable') - leftMib, mibPerSecond);
+}
+
+/** The pod stays, and so does what the command has left in memory. */
+async function runOnce(container: Container, command: string): Promise<void> {
+  void container.start('exec sleep infinity');
+  await container.exec(command);
+}
+
+const bystander: Play = async (stage) => {
+  await grow(podOf(stage, 'bystander'), 40, 2000);
+};
+
+function ballast(leftMib: number): Play {
+  return async (stage) => {
+    await bystander(stage);
+    await growUntil(podOf(stage, 'ballast'), leftMib, 2000);
+  };
+}
+
+/** What is in place before the agent starts. */
+export const SCENES: Readonly<Partial<Record<StoryName, Play>>> = {
+  // At its peaks, about 350Mi are left: between the soft threshold and the hard one.
+  sawtooth: ballast(620),
+  slab: bystander,
+  'slab-leak': bystander,
+  'read-once': ballast(500),
+  unpack: ballast(500),
+  // About 400Mi are left below the limit of kubepods.
+  'unpack-pods': ballast(700),
+  // Without memory outside the pods, requests that fit the node could not make it short.
+  'fast-pod': ballast(1100),
+  'fast-service': ballast(1100),
+};
+
+/** A Guaranteed pod puts more into the page cache than the node has left. */
+export function withBystanders(command: string): Play {
+  return async ({ subject }) => {
+    await runOnce(subject, command);
+    subject.work = { jobMs: subject.ageMs };
+    await sleep(REST_MS);
+  };
+}
+
+/** A service grows into memory that a Guaranteed pod has requested and does not need. */
+export function growingService(idleCacheMib: number): Play {
+  return async (stage) => {
+    const read = 'dd if=archive of=/dev/null bs=1M';
+    await runOnce(podOf(stage, 'idle'), `${read} count=${idleCacheMib}`);
+    await runOnce(podOf(stage, 'cache'), `${read} skip=1024 count=600`);
+    await sleep(REST_MS);
+    await growUntil(stage.subject, FLOOR_MIB + 100, 200);
+    await sleep(REST_MS);
+  };
+}
+
+/** A Guaranteed pod has walked a tree once, and keeps its dentries and inodes. Then another needs that memory. */
+export function pastSlab(grower: 'service' | 'leaker'): Play {
+  return async (stage) => {
+    await runOnce(podOf(stage, 'walker'), 'du --summarize many');
+    await sleep(REST_MS);
+    await growUntil(stage.subject, grower === 'service' ? FLOOR_MIB + 100 : -1000, 100);
+    await sleep(REST_MS);
+  };
+}
+
+/** The spare memory goes at 500 MiB/s, and with it much of the page cache that a pod keeps reading. */
+export const takeSpare: Play = async (stage) => {
+  void podOf(stage, 'reader').start('exec python3 scripts/load.py hot 400');
+  await sleep(2 * REST_MS);
+  await growUntil(stage.subject, FLOOR_MIB + 150, 500);
+  await sleep(REST_MS);
+};
