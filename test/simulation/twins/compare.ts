@@ -1,5 +1,5 @@
 import { Judge, type Verdict, WRONG } from './judge.ts';
-import { type Life, type LifePod, type LifeStep, lifeOf } from './life.ts';
+import type { Life, LifePod, LifeStep } from './life.ts';
 import { playProtected } from './protect.ts';
 import { type Death, Twin } from './twin.ts';
 
@@ -19,8 +19,7 @@ export interface Comparison {
 }
 
 /** Plays a story with the kubelet alone and with the agent, and compares the dead. */
-export async function compareTwins(seed: number): Promise<Comparison> {
-  const life = lifeOf(seed);
+export async function compareTwins(life: Life): Promise<Comparison> {
   const [alone, protect] = [new Twin(life), new Twin(life)];
   while (!alone.isOver) alone.time.next();
   const judge = new Judge(protect);

@@ -2,6 +2,7 @@
 import { parseArgs } from 'node:util';
 import { accountOf, bystandersOfLeak, compareTwins, firstDeaths, isWrong, type Loss } from './compare.ts';
 import { RIGHT, type Verdict, WRONG } from './judge.ts';
+import { lifeOf } from './life.ts';
 
 type SeededLoss = Loss & { readonly seed: number };
 
@@ -19,7 +20,7 @@ export async function main(args: string[]): Promise<number> {
   });
   if (values.seed === undefined)
     return await survey(Number(values.from), Number(values.stories), Number(values.accounts));
-  for (const seed of values.seed) say(accountOf(await compareTwins(Number(seed))));
+  for (const seed of values.seed) say(accountOf(await compareTwins(lifeOf(Number(seed)))));
   return 0;
 }
 
@@ -29,7 +30,7 @@ async function survey(from: number, stories: number, accounts: number): Promise<
   const bystanders = { alone: 0, protect: 0 };
   let [leaks, failed] = [0, 0];
   for (let seed = from; seed < from + stories; seed += 1) {
-    const comparison = await compareTwins(seed);
+    const comparison = await compareTwins(lifeOf(seed));
     losses.push(...comparison.losses.map((loss) => ({ ...loss, seed })));
     for (const twin of ['alone', 'protect'] as const) {
       dead[twin] += firstDeaths(comparison[twin]).length;

@@ -46,7 +46,12 @@ export async function playProtected(twin: Twin, watcher: Watcher): Promise<void>
   setMaxListeners(0, signal);
   const wakeup = new Wakeup(clock);
   twin.kubelet.onChange = wakeup.wakeSoon;
-  const log = { name: 'log', event: (timed: TimedEvent) => tell(twin, timed) };
+  const log = {
+    name: 'log',
+    event: (timed: TimedEvent) => {
+      tell(twin, timed);
+    },
+  };
   const reporter = new EventReporter([log], clock, 'enforce');
   const evictions = new EvictionStep({
     clock,

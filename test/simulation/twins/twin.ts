@@ -34,7 +34,14 @@ export class Twin {
     const kernel = new TwinKernel(life.node);
     this.life = life;
     this.kernel = kernel;
-    this.kubelet = new TwinKubelet({ time, node, kernel, evicts: (pod) => this.dies(pod, 'kubelet') });
+    this.kubelet = new TwinKubelet({
+      time,
+      node,
+      kernel,
+      evicts: (pod) => {
+        this.dies(pod, 'kubelet');
+      },
+    });
     time.nowMs = 0;
     time.passes = () => {
       kernel.advanceTo(time.nowMs);
@@ -44,7 +51,10 @@ export class Twin {
       this.kubelet.exited(pod);
     };
     for (const pod of life.pods) this.kubelet.start(pod, true);
-    for (const step of life.steps) this.#at(step.atSeconds * 1000, () => this.#take(step));
+    for (const step of life.steps)
+      this.#at(step.atSeconds * 1000, () => {
+        this.#take(step);
+      });
     time.in((life.seed * 3701) % HOUSEKEEPING_MS, this.kubelet.housekeep);
     this.#beat();
   }
