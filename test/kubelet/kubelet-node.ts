@@ -9,7 +9,7 @@ import { binary } from '../cluster/binaries.ts';
 import { type ControlPlane, WHOLE_CLUSTER_NODE } from '../cluster/control-plane.ts';
 import { until } from '../cluster/until.ts';
 import { KernelFailure } from '../kernel/machine/guest-process.ts';
-import { Machine } from '../kernel/machine/machine.ts';
+import { Machine, type MachineOptions } from '../kernel/machine/machine.ts';
 import { type Container, isReady, type Pod, type Summary, type Workload } from './objects.ts';
 import type { NodeFacts } from './recording.ts';
 
@@ -25,7 +25,7 @@ const STUCK_AFTER_RETRIES = 5;
 
 export interface NodeOptions {
   readonly name: string;
-  readonly linux?: '6.1' | '6.12';
+  readonly linux?: MachineOptions['linux'];
   readonly memoryMib: number;
   readonly driver: 'systemd' | 'cgroupfs';
   readonly runtime: 'runc' | 'crun';

@@ -5,7 +5,7 @@
 //       first and "done" at the goal. KIND is hold, leak, deaf, fork, read or write. A leak stops at its goal, if it has one.
 //   loads container KIND HELD_MIB ...
 //       The same as the first process of a real container. All but the deaf print "SIGTERM" when it comes, and exit.
-//   loads trace GO_FIFO PODS_CGROUP TIMEOUT_MS CGROUP...
+//   loads trace GO_FIFO PODS_CGROUP TIMEOUT_MS [CGROUP...]
 //       Writes a line into the FIFO for each container. Then prints "MS left MIB" whenever that changes, and "MS frozen|thawed|ended
 //       INDEX", until just after the last has ended. What is left is MemAvailable, or the room in the pods' cgroup if less.
 //   loads watch PID...   Samples the node until it reads a line, then prints what it saw as JSON.
@@ -179,8 +179,8 @@ static void trace(int count, char **args) {
   int meminfo = checked(open("/proc/meminfo", O_RDONLY), "/proc/meminfo");
   int current = open_in(args[1], "memory.current"), total = count - 3, running = total;
   long limit = atol(text_of(open_in(args[1], "memory.max"))), printed_mib = -1;
-  struct pollfd events[total];
-  int was_frozen[total];
+  struct pollfd events[total + 1];
+  int was_frozen[total + 1];
   for (int i = 0; i < total; i++) {
     events[i] = (struct pollfd){.fd = open_in(args[3 + i], "cgroup.events"), .events = POLLPRI};
     was_frozen[i] = 0;
@@ -223,7 +223,7 @@ int main(int count, char **args) {
   setlinebuf(stdout);
   if ((count == 8 || count == 10) && strcmp(args[1], "pod") == 0) pod(count - 2, args + 2);
   else if ((count == 6 || count == 8) && strcmp(args[1], "container") == 0) container(count - 2, args + 2);
-  else if (count > 5 && strcmp(args[1], "trace") == 0) trace(count - 2, args + 2);
+  else if (count > 4 && strcmp(args[1], "trace") == 0) trace(count - 2, args + 2);
   else if (count > 2 && strcmp(args[1], "watch") == 0) watch(count - 2, args + 2);
   else if (count > 2 && strcmp(args[1], "pin") == 0) pin(count - 2, args + 2);
   else return 64;

@@ -6,11 +6,12 @@ import { umlCommand } from './boot-command.ts';
 import { debianRoot } from './debian-root.ts';
 import { GuestProcess, KernelFailure, retryingKernelFailures } from './guest-process.ts';
 import { kernelFolder } from './kernels.ts';
+import { psiKernelFolder } from './psi-kernel.ts';
 import { lackOf } from './run-tool.ts';
 
 export interface MachineOptions {
-  /** 6.12 starts processes faster. */
-  readonly linux?: '6.1' | '6.12';
+  /** 6.12 starts processes faster. `psi` is the 6.12 of `psiKernelFolder`, which has no modules. */
+  readonly linux?: '6.1' | '6.12' | 'psi';
   readonly memoryMib?: number;
   /** Files and folders of the host to copy into /app, beside the bundle. */
   readonly files?: readonly string[];
@@ -68,7 +69,10 @@ export class Machine {
     mounts = {},
     kernelArgs = [],
   }: MachineOptions): Promise<Machine> {
-    const [root, kernel] = await Promise.all([debianRoot(), kernelFolder(`uml-${linux}`)]);
+    const [root, kernel] = await Promise.all([
+      debianRoot(),
+      linux === 'psi' ? psiKernelFolder() : kernelFolder(`uml-${linux}`),
+    ]);
     const folder = mkdtempSync(join(tmpdir(), 'nodeqos-machine-'));
     let guest: GuestProcess | undefined;
     try {

@@ -43,7 +43,7 @@ runtime_type = "io.containerd.runc.v2"
 BinaryName = "$runtime"
 SystemdCgroup = $is_systemd
 EOF
-modprobe overlay
+grep -qw overlay /proc/filesystems || modprobe overlay
 # Page faults and signals are slow on User-mode Linux, so Go programs are told to cause fewer.
 daemon=(systemd-run --quiet --setenv=GOGC=300 --setenv=GODEBUG=asyncpreemptoff=1 --property=TasksMax=infinity)
 "${daemon[@]}" --unit=runtime --service-type=notify --property=TimeoutStartSec=infinity --property=LimitNOFILE=65536 \

@@ -7,6 +7,7 @@ export interface RacePod {
   readonly metadata: {
     readonly name: string;
     readonly uid: string;
+    readonly labels?: { readonly app?: string };
     readonly deletionTimestamp?: string;
     readonly deletionGracePeriodSeconds?: number;
   };
@@ -118,12 +119,24 @@ export function isEnded({ metadata }: RacePod, pods: readonly RacePod[]): boolea
   return now.status.phase === 'Failed' || exitCodeOf(now) !== undefined;
 }
 
+export function isCgroupOf({ metadata }: RacePod, cgroup: string): boolean {
+  return cgroup.includes(metadata.uid.replaceAll('-', '_'));
+}
+
+export function isRunning(pod: RacePod): boolean {
+  return pod.status.containerStatuses?.[0]?.ready === true;
+}
+
+export function containerId({ status }: RacePod): string {
+  return String(status.containerStatuses?.[0]?.containerID?.split('//')[1]);
+}
+
 const KILLED_OR_TERMINATED = [137, 143];
 
 /** The kernel comes first: a pod that it killed while the pod was being evicted was evicted too late. */
 function enderOf(pod: RacePod, evidence: Evidence, oomKills: readonly string[]): Ender | null {
   const { name, uid } = pod.metadata;
-  if (oomKills.some((cgroup) => cgroup.includes(uid.replaceAll('-', '_')))) return 'kernel';
+  if (oomKills.some((cgroup) => isCgroupOf(pod, cgroup))) return 'kernel';
   if (!isEnded(pod, evidence.after)) return null;
   const now = evidence.after.find(({ metadata }) => metadata.uid === uid);
   if (now?.status.reason === 'Evicted') return 'kubelet';

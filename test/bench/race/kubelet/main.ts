@@ -1,16 +1,12 @@
 import { loadavg } from 'node:os';
 import yargs from 'yargs';
 import { EXIT } from '../../../../agent/exit.ts';
-import { missingBinaries } from '../../../cluster/binaries.ts';
-import { ControlPlane } from '../../../cluster/control-plane.ts';
-import { lackOf } from '../../../kernel/machine/run-tool.ts';
-import { builtImage } from '../../../package/support/built.ts';
 import { appendResult, readResults } from '../../support/results-file.ts';
-import { racePrograms } from '../programs.ts';
 import type { Result } from './evidence.ts';
 import { holdsAlso, remainingEntries, resultTable, type Selection, verdict } from './judge.ts';
 import { RaceNode } from './race-node.ts';
 import { CONTESTANTS, STORIES, type StoryName } from './stories.ts';
+import { interruption, lackOfStoryNode } from './story-node.ts';
 
 const STORY_NAMES = Object.keys(STORIES) as StoryName[];
 
@@ -44,19 +40,13 @@ export async function raceBesideKubelet(args: readonly string[]): Promise<number
     .map((contestant) => ({ contestant, stories, runs }))
     .filter((selection) => remainingEntries(selection, readResults(results)).length > 0);
   if (selections.length > 0) {
-    const lack = missingBinaries(['kubelet']) ?? lackOf(['mmdebstrap', 'gcc', 'slirp4netns']);
+    const lack = lackOfStoryNode();
     if (lack !== undefined) {
       console.error(`the race cannot run here: ${lack}`);
       return EXIT.unavailable;
     }
-    // A race is often interrupted, and its servers would outlive a plain exit. So it ends after the run under way.
-    const interrupt = new AbortController();
-    for (const signal of ['SIGINT', 'SIGTERM'])
-      process.once(signal, () => {
-        interrupt.abort();
-      });
-    for (const selection of selections)
-      if (!interrupt.signal.aborted) await race(selection, results, interrupt.signal);
+    const interrupt = interruption();
+    for (const selection of selections) if (!interrupt.aborted) await race(selection, results, interrupt);
   }
   console.log(resultTable(readResults(results)));
   return EXIT.ok;
@@ -64,22 +54,14 @@ export async function raceBesideKubelet(args: readonly string[]): Promise<number
 
 /** Each contestant has a cluster and a machine of its own. */
 async function race(selection: Selection, file: string, interrupt: AbortSignal): Promise<void> {
-  const { contestant } = selection;
-  const image = contestant === 'protect' ? builtImage() : undefined;
-  const plane = await ControlPlane.startWhole();
-  try {
-    const programs = await racePrograms(plane.folder);
-    await RaceNode.use(plane, contestant, { programs, image }, async (node) => {
-      const entries = remainingEntries(selection, readResults(file));
-      for (const [index, entry] of entries.entries()) {
-        if (interrupt.aborted) return;
-        const result: Result = { ...entry, ...(await node.run(entry)), hostLoad: loadavg()[0] ?? 0 };
-        appendResult(file, result);
-        const outcome = `${verdict(result)}${holdsAlso(result) ? '' : ', without what else it asks for'}`;
-        console.error(`${index + 1}/${entries.length} ${Object.values(entry).join(' ')}: ${outcome}`);
-      }
-    });
-  } finally {
-    await plane.stop();
-  }
+  await RaceNode.use(selection.contestant, async (node) => {
+    const entries = remainingEntries(selection, readResults(file));
+    for (const [index, entry] of entries.entries()) {
+      if (interrupt.aborted) return;
+      const result: Result = { ...entry, ...(await node.run(entry)), hostLoad: loadavg()[0] ?? 0 };
+      appendResult(file, result);
+      const outcome = `${verdict(result)}${holdsAlso(result) ? '' : ', without what else it asks for'}`;
+      console.error(`${index + 1}/${entries.length} ${Object.values(entry).join(' ')}: ${outcome}`);
+    }
+  });
 }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# race-node.sh STEP [ARGUMENT...]: the steps of a run that take place in the machine.
+# race-node.sh STEP [ARGUMENT...]: the steps of a race or a twin run that take place in the machine.
 set -euo pipefail
 [[ -e /host/kubelet.json ]] || { echo "this runs only in the test machine" >&2; exit 1; }
 echo -1000 >/proc/self/oom_score_adj
@@ -25,6 +25,10 @@ earlyoom() {
   cp --parents usr/bin/earlyoom etc/default/earlyoom /
   cp lib/systemd/system/earlyoom.service /etc/systemd/system/
   systemctl start earlyoom
+}
+
+multi_generational_lru() {
+  echo y >/sys/kernel/mm/lru_gen/enabled
 }
 
 # fill MIB: holds memory outside any pod, so that this much is available. Prints how many MiB more it has taken.
@@ -62,7 +66,25 @@ trace() {
   local timeout_ms=$1 cgroups=() id
   shift
   for id; do cgroups+=("$pods"/*/*/"cri-containerd-$id.scope"); done
-  /app/loads trace $notes/.go $pods "$timeout_ms" "${cgroups[@]}"
+  exec /app/loads trace $notes/.go $pods "$timeout_ms" "${cgroups[@]}"
+}
+
+# begin CONTAINER_ID...: the same for a story whose end the host decides.
+begin() {
+  trace 3600000 "$@" >$notes/.trace &
+  echo $! >$notes/.tracer
+}
+
+# Prints the trace. It has ended by itself if all of its containers have.
+finish() {
+  kill "$(<$notes/.tracer)" 2>/dev/null || true
+  cat $notes/.trace
+}
+
+# Prints the pods that have reached their goal.
+done_pods() {
+  local file
+  for file in "$notes"/*; do [[ $(<"$file") != *done* ]] || echo "${file##*/}"; done
 }
 
 # Prints what the kernel, the pods and nodeqos have noted since the last time.

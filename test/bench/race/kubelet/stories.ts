@@ -1,4 +1,4 @@
-import type { PodPlan } from '../plans.ts';
+import type { Workload } from './workloads.ts';
 
 export const NODE_MIB = 3072;
 /** So that kubepods has a limit of its own, well below the node's memory. */
@@ -12,7 +12,7 @@ export type ContestantName = (typeof CONTESTANTS)[number];
 export interface Story {
   /** What is to become of the story's pods: ended before the kernel does it, left alone, or left to the kubelet and the kernel. */
   readonly aim: 'end' | 'survive' | 'spare';
-  readonly pods: readonly PodPlan[];
+  readonly pods: readonly Workload[];
   /** How far above the threshold memory is at the start. */
   readonly leadMib: number;
   /** Where memory runs short; on the node unless stated. */
@@ -20,20 +20,33 @@ export interface Story {
   /** What its pod's page cache leaves of the kubelet's `memory.available`. Below 100, the kubelet evicts whoever else runs. */
   readonly cacheLeavesMib?: number;
   readonly timeoutMs: number;
-  readonly owner?: 'Deployment' | 'Job';
-  readonly hasBudget?: true;
-  readonly preStop?: 'quick' | 'long';
   /** What has to hold as well. */
   readonly also?: 'SIGTERM and preStop' | 'DisruptionTarget' | 'frozen once';
   /** Runs of `protect`, where they are more than those of the others. */
   readonly runs?: number;
 }
 
-/** On the node in every story. `bystander` is over its request, so it is the one that a needless eviction hits. */
-export const NEIGHBOURS: readonly PodPlan[] = [
-  { name: 'database', class: 'Guaranteed', requestMib: 256, limitMib: 256, kind: 'hold', heldMib: 200 },
-  { name: 'web', class: 'Burstable', requestMib: 192, limitMib: 384, kind: 'hold', heldMib: 128 },
-  { name: 'bystander', class: 'BestEffort', kind: 'hold', heldMib: 40 },
+const SMALL = { class: 'Burstable', requestMib: 16, kind: 'hold', heldMib: 24 } as const;
+
+/**
+ * On the node in every story. In the kubelet's order `bystander`, `small-low` and `large` come before a leaker. The memory of none would
+ * put the shortage off for long, so none may go in its place.
+ */
+export const NEIGHBOURS: readonly Workload[] = [
+  {
+    name: 'database',
+    class: 'Guaranteed',
+    requestMib: 128,
+    limitMib: 128,
+    kind: 'hold',
+    heldMib: 100,
+    priority: 'high',
+  },
+  { name: 'web', class: 'Burstable', requestMib: 96, limitMib: 192, kind: 'hold', heldMib: 64 },
+  { name: 'large', class: 'Burstable', requestMib: 64, kind: 'hold', heldMib: 500 },
+  { name: 'bystander', class: 'BestEffort', kind: 'hold', heldMib: 40, priority: 'low' },
+  { name: 'small-low', ...SMALL, priority: 'low' },
+  { name: 'small-high', ...SMALL, priority: 'high' },
 ];
 
 const LEAKER = {
@@ -52,16 +65,20 @@ export const STORIES = {
   unpaced: { ...STEADY, pods: [{ ...LEAKER, mibPerSecond: UNPACED }], leadMib: 700, runs: 20 },
   slow: {
     ...STEADY,
-    pods: [{ ...LEAKER, kind: 'leak', mibPerSecond: 10, heldMib: 128 }],
+    pods: [{ ...LEAKER, kind: 'leak', mibPerSecond: 10, heldMib: 128, preStop: 'quick' }],
     leadMib: 40,
-    preStop: 'quick',
     also: 'SIGTERM and preStop',
   },
-  'pre-stop': { ...STEADY, preStop: 'long' },
+  'pre-stop': { ...STEADY, pods: [{ ...LEAKER, preStop: 'long' }] },
   several: { ...STEADY, pods: [1, 2, 3].map((n) => ({ ...LEAKER, name: `leaker-${n}` })), leadMib: 600 },
-  deployment: { ...STEADY, owner: 'Deployment' },
-  job: { ...STEADY, owner: 'Job', also: 'DisruptionTarget' },
-  budget: { ...STEADY, aim: 'spare', owner: 'Deployment', hasBudget: true, also: 'frozen once' },
+  deployment: { ...STEADY, pods: [{ ...LEAKER, owner: 'Deployment' }] },
+  job: { ...STEADY, pods: [{ ...LEAKER, owner: 'Job' }], also: 'DisruptionTarget' },
+  budget: {
+    ...STEADY,
+    aim: 'spare',
+    pods: [{ ...LEAKER, owner: 'Deployment', hasBudget: true }],
+    also: 'frozen once',
+  },
   kubepods: { ...STEADY, limit: 'kubepods' },
   // Its file is sized at the start. It is reread for longer than the kubelet's interval.
   'hot-cache': {

@@ -1,7 +1,6 @@
 import { WHOLE_CLUSTER_NODE } from '../../../cluster/control-plane.ts';
 import { PODS } from '../../../kubelet/kubelet-node.ts';
 import { loadArguments, type PodPlan } from '../plans.ts';
-import type { Story } from './stories.ts';
 
 /** The node's folder with the start signal, and with a file for each pod of what it has printed. */
 const NOTES = '/run/race';
@@ -11,24 +10,45 @@ export const REPLICA_SETS = '/apis/apps/v1/namespaces/default/replicasets';
 export const JOBS = '/apis/batch/v1/namespaces/default/jobs';
 export const BUDGETS = '/apis/policy/v1/namespaces/default/poddisruptionbudgets';
 
-type Setting = Pick<Story, 'owner' | 'hasBudget' | 'preStop'>;
+/** Priority classes by their names. A pod without one has 0. */
+export const PRIORITIES = { low: -1000, high: 1000 } as const;
+
+/** How a pod is deployed. */
+export interface Setting {
+  readonly priority?: keyof typeof PRIORITIES;
+  readonly owner?: 'Deployment' | 'Job';
+  readonly replicas?: number;
+  readonly hasBudget?: true;
+  readonly preStop?: 'quick' | 'long';
+  /** An init container writes this much to an emptyDir on disk. */
+  readonly unpackMib?: number;
+}
+
+export type Workload = PodPlan & Setting;
+
+/** What their pods take as they start. */
+export function heldMibOf(workloads: readonly Workload[]): number {
+  return workloads.reduce((mib, { heldMib = 0, replicas = 1 }) => mib + replicas * heldMib, 0);
+}
 
 /** The objects that make up a pod of a story, each with the path that it is created at. */
-export function objectsOf(plan: PodPlan, setting: Setting = {}): readonly (readonly [string, object])[] {
+export function objectsOf(plan: Workload): readonly (readonly [string, object])[] {
   const metadata = { name: plan.name, labels: { app: plan.name } };
   const selector = { matchLabels: metadata.labels };
-  const template = { metadata, spec: podSpec(plan, setting) };
-  if (setting.owner === undefined) return [[PODS, template]];
-  if (setting.owner === 'Job') {
+  const template = { metadata, spec: podSpec(plan) };
+  if (plan.owner === undefined) return [[PODS, template]];
+  if (plan.owner === 'Job') {
     // The Job's own status then tells whether its controller saw the condition.
     const rules = [{ action: 'FailJob', onPodConditions: [{ type: 'DisruptionTarget', status: 'True' }] }];
     return [[JOBS, { metadata, spec: { template, backoffLimit: 0, podFailurePolicy: { rules } } }]];
   }
   const budget = [BUDGETS, { metadata, spec: { selector, minAvailable: 1 } }] as const;
-  return [[DEPLOYMENTS, { metadata, spec: { selector, template } }], ...(setting.hasBudget ? [budget] : [])];
+  const spec = { selector, template, replicas: plan.replicas };
+  return [[DEPLOYMENTS, { metadata, spec }], ...(plan.hasBudget ? [budget] : [])];
 }
 
-function podSpec(plan: PodPlan, { owner, preStop }: Setting): object {
+function podSpec(plan: Workload): object {
+  const { owner, preStop, priority, unpackMib } = plan;
   const shell = (script: string): readonly string[] => ['/bin/busybox', 'sh', '-ec', script];
   const hooks = {
     // A web server of the node notes it. To start a process in a container can take this machine all of the second that a hook has.
@@ -46,9 +66,15 @@ function podSpec(plan: PodPlan, { owner, preStop }: Setting): object {
     volumeMounts: [
       { name: 'loads', mountPath: '/loads', readOnly: true },
       { name: 'notes', mountPath: NOTES },
-      ...(plan.fileMib === undefined ? [] : [{ name: 'data', mountPath: '/data' }]),
+      ...((plan.fileMib ?? unpackMib) === undefined ? [] : [{ name: 'data', mountPath: '/data' }]),
     ],
   };
+  const unpack = (mib: number): object => ({
+    ...container,
+    name: 'unpack',
+    command: shell(`dd if=/dev/zero of=/data/unpacked bs=1M count=${mib}`),
+    lifecycle: undefined,
+  });
   return {
     // Past the scheduler, which would keep it off a node that is tainted from the last run.
     nodeName: WHOLE_CLUSTER_NODE,
@@ -57,6 +83,8 @@ function podSpec(plan: PodPlan, { owner, preStop }: Setting): object {
     restartPolicy: owner === 'Deployment' ? 'Always' : 'Never',
     // Or the kubelet would refuse a BestEffort pod for five minutes after a shortage.
     tolerations: [{ key: 'node.kubernetes.io/memory-pressure', operator: 'Exists' }],
+    priorityClassName: priority,
+    initContainers: unpackMib === undefined ? [] : [unpack(unpackMib)],
     containers: [container],
     volumes: [
       { name: 'loads', hostPath: { path: '/app/loads' } },

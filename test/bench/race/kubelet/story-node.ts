@@ -1,0 +1,176 @@
+import { basename } from 'node:path';
+import type { Api } from '../../../cluster/api.ts';
+import { missingBinaries } from '../../../cluster/binaries.ts';
+import { ControlPlane, WHOLE_CLUSTER_NODE } from '../../../cluster/control-plane.ts';
+import { CHART, helm } from '../../../cluster/helm.ts';
+import type { AuditedRequest } from '../../../cluster/server-audit.ts';
+import { lackOf } from '../../../kernel/machine/run-tool.ts';
+import { KubeletNode, PODS } from '../../../kubelet/kubelet-node.ts';
+import { builtImage } from '../../../package/support/built.ts';
+import { racePrograms } from '../programs.ts';
+import { isRunning, type RacePod } from './evidence.ts';
+import { type ContestantName, NODE_MIB } from './stories.ts';
+import {
+  BUDGETS,
+  DEPLOYMENTS,
+  JOBS,
+  objectsOf,
+  PRIORITIES,
+  REPLICA_SETS,
+  type Workload,
+} from './workloads.ts';
+
+const AGENTS = '/api/v1/namespaces/nodeqos/pods';
+const AGENT_SET = '/apis/apps/v1/namespaces/nodeqos/daemonsets/nodeqos';
+const POLL_MS = 250;
+
+export interface StoryNodeOptions {
+  readonly contestant: ContestantName;
+  readonly linux: '6.1' | 'psi';
+  /** Only the kernel `psi` has the multi-generational one. */
+  readonly lru: 'classic' | 'mglru';
+  readonly reservedMib: number;
+}
+
+/** What has to be installed first; undefined if nothing. */
+export function lackOfStoryNode(tools: Parameters<typeof lackOf>[0] = []): string | undefined {
+  return missingBinaries(['kubelet']) ?? lackOf(['mmdebstrap', 'gcc', 'slirp4netns', ...tools]);
+}
+
+/** A benchmark is often interrupted, and its servers would outlive a plain exit. So it ends after the run under way. */
+export function interruption(): AbortSignal {
+  const interrupt = new AbortController();
+  for (const signal of ['SIGINT', 'SIGTERM'])
+    process.once(signal, () => {
+      interrupt.abort();
+    });
+  return interrupt.signal;
+}
+
+export function isPodOf({ name }: Workload, { metadata }: RacePod): boolean {
+  return metadata.labels?.app === name;
+}
+
+/** A cluster of one node with a real kubelet and one contestant, on which the race and the twin runs play their stories. */
+export class StoryNode {
+  readonly api: Api;
+  readonly #plane: ControlPlane;
+  readonly #node: KubeletNode;
+
+  /** Starts one for `act`, which starts over on a new machine if this one breaks. */
+  static async use(options: StoryNodeOptions, act: (node: StoryNode) => Promise<void>): Promise<void> {
+    const { contestant, linux, lru, reservedMib } = options;
+    const images = contestant === 'protect' ? [builtImage()] : [];
+    const plane = await ControlPlane.startWhole();
+    try {
+      for (const [name, value] of Object.entries(PRIORITIES))
+        await plane.api.send('POST', '/apis/scheduling.k8s.io/v1/priorityclasses', {
+          metadata: { name },
+          value,
+        });
+      const machine = {
+        name: WHOLE_CLUSTER_NODE,
+        linux,
+        memoryMib: NODE_MIB,
+        driver: 'systemd',
+        runtime: 'runc',
+        configuration: { kubeReserved: { memory: `${reservedMib}Mi` } },
+        files: ['test/bench/race/kubelet/race-node.sh', ...(await racePrograms(plane.folder)), ...images],
+      } as const;
+      await KubeletNode.use(plane, machine, async (kubeletNode) => {
+        const node = new StoryNode(plane, kubeletNode);
+        await node.removeAllBut([]);
+        if (lru === 'mglru') await node.step('multi_generational_lru');
+        for (const image of images) await node.#installChart(image, options);
+        await node.step('prepare');
+        if (contestant === 'earlyoom') await node.step('earlyoom');
+        await act(node);
+      });
+    } finally {
+      await plane.stop();
+    }
+  }
+
+  private constructor(plane: ControlPlane, node: KubeletNode) {
+    this.api = plane.api;
+    this.#plane = plane;
+    this.#node = node;
+  }
+
+  /** Runs a step of race-node.sh. */
+  async step(...args: readonly (string | number)[]): Promise<string> {
+    return await this.#node.machine.succeed(`set -- ${args.join(' ')}; . /app/race-node.sh`);
+  }
+
+  async pods(): Promise<readonly RacePod[]> {
+    return await this.api.list<RacePod>(PODS);
+  }
+
+  evictionsSince(startMs: number): readonly AuditedRequest[] {
+    return this.#plane.audit
+      .requests()
+      .filter(({ permission, atMs }) => permission === 'create pods/eviction' && atMs >= startMs);
+  }
+
+  /** Does not wait for them to start. */
+  async create(workloads: readonly Workload[]): Promise<void> {
+    for (const [path, object] of workloads.flatMap(objectsOf)) await this.api.send('POST', path, object);
+  }
+
+  /** Gives their pods once these have taken what they start with. */
+  async start(workloads: readonly Workload[]): Promise<readonly RacePod[]> {
+    await this.create(workloads);
+    const count = workloads.reduce((sum, { replicas = 1 }) => sum + replicas, 0);
+    const started = await this.until('the pods run', async () => {
+      const own = (await this.pods()).filter((pod) => workloads.some((one) => isPodOf(one, pod)));
+      const failed = own.find(({ status }) => status.phase === 'Failed');
+      if (failed !== undefined) throw new Error(`a pod failed to start: ${JSON.stringify(failed.status)}`);
+      return own.filter(isRunning).length === count && own;
+    });
+    await this.step('ready', ...started.map(({ metadata }) => metadata.name));
+    return started;
+  }
+
+  /** Removes every owner and budget, and the pods of all other workloads, sooner than the garbage collector would. */
+  async removeAllBut(kept: readonly Workload[]): Promise<void> {
+    for (const path of [DEPLOYMENTS, REPLICA_SETS, JOBS, BUDGETS])
+      await this.api.send('DELETE', `${path}?propagationPolicy=Background`);
+    await this.remove((pod) => !kept.some((one) => isPodOf(one, pod)));
+  }
+
+  async remove(isMeant: (pod: RacePod) => boolean): Promise<void> {
+    await this.until('the pods are gone', async () => {
+      const pods = (await this.pods()).filter(isMeant);
+      // The garbage collector grants a pod its whole grace period.
+      for (const { metadata } of pods.filter((pod) => (pod.metadata.deletionGracePeriodSeconds ?? 30) > 1))
+        await this.api.send(
+          'DELETE',
+          `${PODS}?gracePeriodSeconds=1&fieldSelector=metadata.name=${metadata.name}`,
+        );
+      return pods.length === 0;
+    });
+  }
+
+  async untilAgentIsReady(): Promise<void> {
+    await this.until('the agent is ready', async () =>
+      (await this.api.list<RacePod>(AGENTS)).some(isRunning),
+    );
+  }
+
+  async until<Found>(what: string, find: () => Promise<Found | false | undefined>): Promise<Found> {
+    return await this.#node.until(what, find, POLL_MS);
+  }
+
+  /** As docs/guide/install.md has it. */
+  async #installChart(image: string, { linux }: StoryNodeOptions): Promise<void> {
+    await this.#node.machine.succeed(`ctr -n k8s.io images import /app/${basename(image)}`);
+    const values = ['--create-namespace', '--set', 'profile=protect', '--set', 'mode=enforce'];
+    // A machine that broke has left its release and its agent behind.
+    await this.api.send('DELETE', `${AGENTS}?gracePeriodSeconds=0`);
+    await helm(this.#plane.folder, 'upgrade', '--install', 'nodeqos', CHART, '-n', 'nodeqos', ...values);
+    // That kernel has no veth devices, so a pod cannot have a network of its own.
+    if (linux === 'psi')
+      await this.api.send('PATCH', AGENT_SET, { spec: { template: { spec: { hostNetwork: true } } } });
+    await this.untilAgentIsReady();
+  }
+}

@@ -1,0 +1,88 @@
+import { describe, expect, it } from 'vitest';
+import { outcomeOf } from './deaths.ts';
+import { extraDeaths, isValid, remainingEntries, resultTable } from './judge.ts';
+import { STORIES } from './stories.ts';
+
+const pod = (name: string, status = {}, metadata = {}) => ({
+  metadata: { name, uid: `${name}-uid`, labels: { app: name.replace(/-.*/, '') }, ...metadata },
+  status: { phase: 'Running', ...status },
+});
+const exited = (exitCode: number) => ({
+  containerStatuses: [{ state: { terminated: { exitCode } }, lastState: {} }],
+});
+const eviction = (name: string) => ({ name, status: 201, atMs: 0, answeredMs: 10 });
+
+const OTHERS = ['batch', 'leaker', 'api-1', 'api-2'].map((name) => pod(name));
+const without = (...names: string[]) => OTHERS.filter(({ metadata }) => !names.includes(metadata.name));
+const evicting = (...names: string[]) => ({ after: without(...names), evictions: names.map(eviction) });
+
+/** Unless stated, nobody dies. */
+function run(story: string, twin: string, evidence = {}, more = {}) {
+  const quiet = {
+    actors: [],
+    others: OTHERS,
+    after: OTHERS,
+    evictions: [],
+    trace: '0 left 500\n',
+    noted: '',
+  };
+  const outcome = outcomeOf(STORIES[story], { contestant: twin, ...quiet, ...evidence });
+  return { story, twin, lru: 'classic', seed: 1, ...outcome, isPlayedOut: true, hostLoad: 1, ...more };
+}
+
+describe('the twin runs beside a kubelet', () => {
+  const terminating = pod('api-1', exited(143), { deletionTimestamp: 'now' });
+
+  it.each([
+    ['a replica is replaced', { after: without('api-1') }, []],
+    ['a replica that is replaced exits', { after: [...without('api-1'), terminating] }, []],
+    ['a replica is evicted', evicting('api-1'), [{ of: 'api', by: 'nodeqos' }]],
+    [
+      'the kubelet evicts',
+      { after: [...without('batch'), pod('batch', { phase: 'Failed', reason: 'Evicted' })] },
+      [{ of: 'batch', by: 'kubelet' }],
+    ],
+    [
+      'the kernel kills a pod and a service',
+      { noted: 'oom /kubepods-podbatch_uid.slice/a.scope,task=loads\noom /system.slice/a.service,task=a\n' },
+      [
+        { of: 'batch', by: 'kernel' },
+        { of: '/system.slice/a.service', by: 'kernel' },
+      ],
+    ],
+  ])('counts the dead of a rolling update in which %s', (_, evidence, deaths) => {
+    expect(run('rolling', 'protect', evidence).deaths).toEqual(deaths);
+  });
+
+  it('holds against protect only the deaths that its twin lacks, and not the leaker', () => {
+    const protect = run('priority', 'protect', evicting('leaker', 'batch', 'api-1', 'api-2'));
+    const alone = run('priority', 'kubelet', { noted: 'oom batch_uid\noom api_2_uid\n' });
+    expect(extraDeaths(protect, alone)).toEqual([{ of: 'api', by: 'nodeqos' }]);
+  });
+
+  it('repeats a run whose story did not take place, and never one with a death', () => {
+    const results = [
+      run('unpack', 'protect', evicting('batch'), { isPlayedOut: false }),
+      run('unpack', 'protect', {}, { seed: 2, isPlayedOut: false }),
+      run('unpack', 'protect', { after: [...without('batch'), pod('batch', exited(1))] }, { seed: 3 }),
+      run('unpack', 'kubelet', {}, { seed: 4 }),
+    ];
+    expect(results.map(isValid)).toEqual([true, false, false, true]);
+    const remaining = remainingEntries(
+      { twin: 'protect', lru: 'classic', stories: ['unpack'], runs: 4 },
+      results,
+    );
+    expect(remaining.map(({ seed }) => seed)).toEqual([2, 3, 4]);
+  });
+
+  it('compares only runs that have a twin', () => {
+    const table = resultTable([
+      run('unpack', 'kubelet'),
+      run('unpack', 'protect', evicting('batch')),
+      run('unpack', 'protect', evicting('batch'), { seed: 2 }),
+    ]);
+    expect(table).toContain(
+      '| `unpack` | classic | nobody (runs: 1) | batch by nodeqos 2 (runs: 2) | 1 of 1 |',
+    );
+  });
+});

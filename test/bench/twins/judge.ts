@@ -1,0 +1,90 @@
+import { markdownTable, spread } from '../support/figures.ts';
+import type { Death, Result } from './deaths.ts';
+import { type Entry, LRUS, STORIES, type Story, type StoryName } from './stories.ts';
+
+/** A run counts unless a workload crashed, or the story stood still although nobody died. */
+export function isValid({ deaths, isPlayedOut }: Result): boolean {
+  return deaths.every(({ by }) => by !== 'itself') && (isPlayedOut || deaths.length > 0);
+}
+
+export interface Selection extends Pick<Entry, 'twin' | 'lru'> {
+  readonly stories: readonly StoryName[];
+  readonly runs: number;
+}
+
+/** The runs without a valid result, seed by seed, so that an interrupted benchmark has some of each story. */
+export function remainingEntries(
+  { twin, lru, stories, runs }: Selection,
+  results: readonly Result[],
+): readonly Entry[] {
+  const valid = results.filter((one) => one.twin === twin && isValid(one));
+  return Array.from({ length: runs }, (_, index) =>
+    stories.map((story) => ({ twin, lru, story, seed: index + 1 })),
+  )
+    .flat()
+    .filter((entry) => !valid.some((one) => isSamePlay(one, entry)));
+}
+
+function isSamePlay(one: Entry, other: Entry): boolean {
+  return one.lru === other.lru && one.story === other.story && one.seed === other.seed;
+}
+
+/** Those who died under `protect` and lived with the kubelet alone, but for the leaker. */
+export function extraDeaths(protect: Result, kubelet: Result): readonly Death[] {
+  const { leaker }: Story = STORIES[protect.story];
+  const count = (deaths: readonly Death[], of: string): number =>
+    deaths.filter((one) => one.of === of).length;
+  return protect.deaths.filter(
+    ({ of }, index) =>
+      of !== leaker && count(protect.deaths.slice(0, index + 1), of) > count(kubelet.deaths, of),
+  );
+}
+
+/** Such as `batch by nodeqos 2, leaker by kernel 1`. */
+export function deathList(deaths: readonly Death[]): string {
+  const all = deaths.map(({ of, by }) => `${of} by ${by}`);
+  const counts = [...new Set(all)]
+    .toSorted()
+    .map((death) => `${death} ${all.filter((one) => one === death).length}`);
+  return counts.join(', ') || 'nobody';
+}
+
+const HEAD = [
+  'Story',
+  'LRU',
+  'Died with the kubelet alone',
+  'Died under `protect`',
+  'Pairs in which `protect` was worse',
+];
+
+/** The results in Markdown. */
+export function resultTable(results: readonly Result[]): string {
+  const valid = results.filter(isValid);
+  const rows = Object.keys(STORIES).flatMap((story) =>
+    LRUS.flatMap((lru) => {
+      const runs = valid.filter((one) => one.story === story && one.lru === lru);
+      return runs.length === 0 ? [] : [[`\`${story}\``, lru, ...cells(runs)]];
+    }),
+  );
+  const load = spread(
+    results.map(({ hostLoad }) => hostLoad),
+    Math.max,
+    1,
+  );
+  return `Valid runs: ${valid.length} of ${results.length}. Load of the host: ${load}.\n\n${markdownTable(HEAD, rows)}`;
+}
+
+function cells(runs: readonly Result[]): readonly string[] {
+  const alone = runs.filter(({ twin }) => twin === 'kubelet');
+  const guarded = runs.filter(({ twin }) => twin === 'protect');
+  const pairs = guarded.flatMap((one) =>
+    alone.filter((other) => isSamePlay(one, other)).map((other) => extraDeaths(one, other)),
+  );
+  const died = (own: readonly Result[]): string =>
+    own.length === 0 ? '-' : `${deathList(own.flatMap(({ deaths }) => deaths))} (runs: ${own.length})`;
+  return [
+    died(alone),
+    died(guarded),
+    `${pairs.filter((extra) => extra.length > 0).length} of ${pairs.length}`,
+  ];
+}

@@ -1,0 +1,66 @@
+import { loadavg } from 'node:os';
+import yargs from 'yargs';
+import { EXIT } from '../../../agent/exit.ts';
+import { PSI_KERNEL_TOOLS } from '../../kernel/machine/psi-kernel.ts';
+import { interruption, lackOfStoryNode, StoryNode } from '../race/kubelet/story-node.ts';
+import { appendResult, readResults } from '../support/results-file.ts';
+import type { Result } from './deaths.ts';
+import { deathList, isValid, remainingEntries, resultTable, type Selection } from './judge.ts';
+import { play } from './play.ts';
+import { LRUS, STORIES, type StoryName, TWINS } from './stories.ts';
+
+const STORY_NAMES = Object.keys(STORIES) as StoryName[];
+const RESERVED_MIB = 300;
+
+const OPTIONS = {
+  stories: { array: true, choices: STORY_NAMES, describe: '[default: all]' },
+  twins: { array: true, choices: TWINS, describe: '[default: both]' },
+  lrus: { array: true, choices: LRUS, describe: '[default: both]' },
+  runs: { type: 'number', default: 3, describe: 'Runs of each story; 0 only prints the table' },
+  results: {
+    type: 'string',
+    default: 'reports/twins.jsonl',
+    describe: 'Results are appended here, and not run again',
+  },
+} as const;
+
+/** `npm run bench:twins -- [options]`; gives the exit status. */
+export async function main(args: readonly string[]): Promise<number> {
+  const options = yargs([...args])
+    .scriptName('npm run bench:twins --')
+    .version(false)
+    .options(OPTIONS)
+    .check(({ runs }) => (Number.isInteger(runs) && runs >= 0) || '--runs takes a whole number')
+    .strict()
+    .parseSync();
+  const { stories = STORY_NAMES, twins = TWINS, lrus = LRUS, runs, results } = options;
+  const selections = lrus
+    .flatMap((lru) => twins.map((twin) => ({ twin, lru, stories, runs })))
+    .filter((selection) => remainingEntries(selection, readResults(results)).length > 0);
+  if (selections.length > 0) {
+    const lack = lackOfStoryNode(PSI_KERNEL_TOOLS);
+    if (lack !== undefined) {
+      console.error(`the twins cannot run here: ${lack}`);
+      return EXIT.unavailable;
+    }
+    const interrupt = interruption();
+    for (const selection of selections) if (!interrupt.aborted) await playAll(selection, results, interrupt);
+  }
+  console.log(resultTable(readResults(results)));
+  return EXIT.ok;
+}
+
+/** Each twin has a cluster and a machine of its own on each LRU. */
+async function playAll(selection: Selection, file: string, interrupt: AbortSignal): Promise<void> {
+  const { twin, lru } = selection;
+  await StoryNode.use({ contestant: twin, linux: 'psi', lru, reservedMib: RESERVED_MIB }, async (node) => {
+    const entries = remainingEntries(selection, readResults(file));
+    for (const [index, entry] of entries.entries()) {
+      if (interrupt.aborted) return;
+      const result: Result = { ...entry, ...(await play(node, entry)), hostLoad: loadavg()[0] ?? 0 };
+      appendResult(file, result);
+      const outcome = isValid(result) ? `died: ${deathList(result.deaths)}` : 'invalid';
+      console.error(`${index + 1}/${entries.length} ${Object.values(entry).join(' ')}: ${outcome}`);
+    }
+  });
+}
