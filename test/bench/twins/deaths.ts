@@ -6,7 +6,8 @@ import {
   measure,
   type RacePod,
 } from '../race/kubelet/evidence.ts';
-import type { Entry, Story } from './stories.ts';
+import type { Entry } from './stories.ts';
+import type { Story } from './story.ts';
 
 export interface Death {
   /** A workload, since the pods of a Deployment have other names in each twin; or a cgroup outside the story's pods. */
@@ -26,7 +27,7 @@ export interface Result extends Entry, Outcome {
 }
 
 /** Who died in a run. `others` has every further pod that was seen, also those that came and went. */
-export function outcomeOf({ rolled }: Pick<Story, 'rolled'>, evidence: Evidence): Outcome {
+export function outcomeOf({ steps = [] }: Story, evidence: Evidence): Outcome {
   const seen = [...evidence.actors, ...evidence.others];
   // How a deleted pod exits tells nothing, unless the kubelet had evicted it.
   const isTelling = ({ metadata, status }: RacePod): boolean =>
@@ -37,8 +38,8 @@ export function outcomeOf({ rolled }: Pick<Story, 'rolled'>, evidence: Evidence)
   });
   const ofPods = pods.flatMap(({ name, endedBy }, index): readonly Death[] => {
     const of = seen[index]?.metadata.labels?.app ?? name;
-    const isReplaced = of === rolled && endedBy === 'itself';
-    return endedBy === null || isReplaced ? [] : [{ of, by: endedBy }];
+    const isRemoved = endedBy === 'itself' && steps.some((step) => 'name' in step && step.name === of);
+    return endedBy === null || isRemoved ? [] : [{ of, by: endedBy }];
   });
   const elsewhere = oomKills
     .filter((line) => !seen.some((pod) => isCgroupOf(pod, line)))

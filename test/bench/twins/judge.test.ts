@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { outcomeOf } from './deaths.ts';
 import { extraDeaths, isValid, remainingEntries, resultTable } from './judge.ts';
-import { STORIES } from './stories.ts';
+import { storyOf } from './stories.ts';
 
 const pod = (name: string, status = {}, metadata = {}) => ({
   metadata: { name, uid: `${name}-uid`, labels: { app: name.replace(/-.*/, '') }, ...metadata },
@@ -26,7 +26,7 @@ function run(story: string, twin: string, evidence = {}, more = {}) {
     trace: '0 left 500\n',
     noted: '',
   };
-  const outcome = outcomeOf(STORIES[story], { contestant: twin, ...quiet, ...evidence });
+  const outcome = outcomeOf(storyOf({ story, seed: 1 }), { contestant: twin, ...quiet, ...evidence });
   return { story, twin, lru: 'classic', seed: 1, ...outcome, isPlayedOut: true, hostLoad: 1, ...more };
 }
 

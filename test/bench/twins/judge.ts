@@ -1,6 +1,6 @@
 import { markdownTable, spread } from '../support/figures.ts';
 import type { Death, Result } from './deaths.ts';
-import { type Entry, LRUS, STORIES, type Story, type StoryName } from './stories.ts';
+import { type Entry, LRUS, STORY_NAMES, type StoryName, storyOf } from './stories.ts';
 
 /** A run counts unless a workload crashed, or the story stood still although nobody died. */
 export function isValid({ deaths, isPlayedOut }: Result): boolean {
@@ -29,14 +29,14 @@ function isSamePlay(one: Entry, other: Entry): boolean {
   return one.lru === other.lru && one.story === other.story && one.seed === other.seed;
 }
 
-/** Those who died under `protect` and lived with the kubelet alone, but for the leaker. */
+/** Those who died under `protect` and lived with the kubelet alone, but for the causes. */
 export function extraDeaths(protect: Result, kubelet: Result): readonly Death[] {
-  const { leaker }: Story = STORIES[protect.story];
+  const { causes = [] } = storyOf(protect);
   const count = (deaths: readonly Death[], of: string): number =>
     deaths.filter((one) => one.of === of).length;
   return protect.deaths.filter(
     ({ of }, index) =>
-      of !== leaker && count(protect.deaths.slice(0, index + 1), of) > count(kubelet.deaths, of),
+      !causes.includes(of) && count(protect.deaths.slice(0, index + 1), of) > count(kubelet.deaths, of),
   );
 }
 
@@ -60,7 +60,7 @@ const HEAD = [
 /** The results in Markdown. */
 export function resultTable(results: readonly Result[]): string {
   const valid = results.filter(isValid);
-  const rows = Object.keys(STORIES).flatMap((story) =>
+  const rows = STORY_NAMES.flatMap((story) =>
     LRUS.flatMap((lru) => {
       const runs = valid.filter((one) => one.story === story && one.lru === lru);
       return runs.length === 0 ? [] : [[`\`${story}\``, lru, ...cells(runs)]];

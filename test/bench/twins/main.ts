@@ -7,10 +7,8 @@ import { appendResult, readResults } from '../support/results-file.ts';
 import type { Result } from './deaths.ts';
 import { deathList, isValid, remainingEntries, resultTable, type Selection } from './judge.ts';
 import { play } from './play.ts';
-import { LRUS, STORIES, type StoryName, TWINS } from './stories.ts';
-
-const STORY_NAMES = Object.keys(STORIES) as StoryName[];
-const RESERVED_MIB = 300;
+import { LRUS, STORY_NAMES, TWINS } from './stories.ts';
+import { RESERVED_MIB } from './story.ts';
 
 const OPTIONS = {
   stories: { array: true, choices: STORY_NAMES, describe: '[default: all]' },

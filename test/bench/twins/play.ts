@@ -1,11 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { PODS } from '../../kubelet/kubelet-node.ts';
 import { containerId, isEnded, isRunning, type RacePod } from '../race/kubelet/evidence.ts';
 import { NODE_MIB } from '../race/kubelet/stories.ts';
 import { isPodOf, type StoryNode } from '../race/kubelet/story-node.ts';
-import { DEPLOYMENTS, type Workload } from '../race/kubelet/workloads.ts';
+import { DEPLOYMENTS } from '../race/kubelet/workloads.ts';
 import { seededStory } from '../race/plans.ts';
 import { outcomeOf, type Result } from './deaths.ts';
-import { type Entry, NEIGHBOURS, STORIES, type Story } from './stories.ts';
+import { type Entry, NEIGHBOURS, storyOf } from './stories.ts';
+import type { Step, Story } from './story.ts';
 
 /** So that filling the node is no part of the story. */
 const REST_MS = 6000;
@@ -26,13 +28,14 @@ interface Deployment {
 
 /** Plays a story on a node that stays up from run to run. A death while the story is set up counts too. */
 export async function play(node: StoryNode, entry: Entry): Promise<Omit<Result, keyof Entry | 'hostLoad'>> {
-  const story = seededStory<Story>(STORIES[entry.story], entry);
+  const story = seededStory(storyOf(entry), entry);
   const startMs = Date.now();
   if (entry.twin === 'protect') await node.untilAgentIsReady();
   const staged = await stage(node, story);
-  const workers = story.pods.filter(({ kind }) => kind !== 'hold');
-  const actors = staged.filter((pod) => workers.some((one) => isPodOf(one, pod)));
   await sleep(REST_MS + story.pauseMs);
+  const atRest = await node.pods();
+  const workers = story.pods.filter(({ kind }) => kind !== 'hold');
+  const actors = staged.filter((pod) => workers.some((one) => isPodOf(one, pod)) && !isEnded(pod, atRest));
 
   const seen = new Map(staged.map((pod) => [pod.metadata.uid, pod]));
   const look = async (): Promise<readonly RacePod[]> => {
@@ -52,7 +55,18 @@ export async function play(node: StoryNode, entry: Entry): Promise<Omit<Result, 
     });
     return end === 'over';
   };
-  await begin(node, story, actors);
+  await node.step('begin', ...actors.map(containerId));
+  const beginMs = performance.now();
+  const watchUntil = (seconds: number): Promise<boolean> =>
+    watch(beginMs + 1000 * seconds - performance.now());
+  const { steps = [] } = story;
+  for (const step of steps) {
+    await watchUntil(step.atSeconds);
+    await take(node, step);
+  }
+  await watchUntil(
+    Math.max(0, ...steps.map((step) => step.atSeconds + ('seconds' in step ? step.seconds : 0))),
+  );
   const isPlayedOut = await watch(LONGEST_STORY_MS, (pods) => isAtItsEnd(node, story, actors, pods));
   await watch(AFTERMATH_MS);
   const trace = await node.step('finish');
@@ -61,7 +75,9 @@ export async function play(node: StoryNode, entry: Entry): Promise<Omit<Result, 
   const evicted = [...seen.values()].filter(({ status }) => status.reason === 'Evicted');
   const evictions = node.evictionsSince(startMs);
   const noted = await node.step('evidence');
-  const others = [...seen.values()].filter((pod) => !workers.some((one) => isPodOf(one, pod)));
+  const others = [...seen.values()].filter(
+    (pod) => !actors.some(({ metadata }) => metadata.uid === pod.metadata.uid),
+  );
   const after = [...present, ...evicted];
   const outcome = outcomeOf(story, {
     contestant: entry.twin,
@@ -80,9 +96,10 @@ export async function play(node: StoryNode, entry: Entry): Promise<Omit<Result, 
 /** Gives the pods that are on the node when the story begins. */
 async function stage(node: StoryNode, { pods, filler, leftMib }: Story): Promise<readonly RacePod[]> {
   await node.step('fill', NODE_MIB);
+  await node.remove((pod) => !pods.some((one) => isPodOf(one, pod)));
   const present = await node.pods();
-  const missing = NEIGHBOURS.filter((one) => !present.some((pod) => isPodOf(one, pod)));
-  const started = [...present, ...(await node.start([...missing, ...pods]))];
+  const missing = pods.filter((one) => !present.some((pod) => isPodOf(one, pod)));
+  const started = [...present, ...(await node.start(missing))];
   if (filler !== undefined) {
     const heldMib = Number(await node.step('room')) - leftMib;
     return [...started, ...(await node.start([{ ...filler, heldMib }]))];
@@ -92,39 +109,30 @@ async function stage(node: StoryNode, { pods, filler, leftMib }: Story): Promise
   return started;
 }
 
-async function begin(
-  node: StoryNode,
-  { arrivals = [], rolled }: Story,
-  actors: readonly RacePod[],
-): Promise<void> {
-  await node.step('begin', ...actors.map(containerId));
-  await node.create(arrivals);
-  if (rolled === undefined) return;
-  const template = { metadata: { annotations: { revision: 'next' } } };
-  await node.api.send('PATCH', `${DEPLOYMENTS}/${rolled}`, { spec: { template } });
+async function take(node: StoryNode, step: Step): Promise<void> {
+  if (step.kind === 'start') await node.create([step.workload]);
+  else if (step.kind === 'node') await node.step(...step.words);
+  else if (step.kind === 'delete')
+    await node.api.send('DELETE', `${PODS}?fieldSelector=metadata.name=${step.name}`);
+  else {
+    const template = { metadata: { annotations: { revision: 'next' } } };
+    await node.api.send('PATCH', `${DEPLOYMENTS}/${step.name}`, { spec: { template } });
+  }
 }
 
 async function isAtItsEnd(
   node: StoryNode,
-  { arrivals = [], rolled, leaker }: Story,
+  { leaker }: Story,
   actors: readonly RacePod[],
   pods: readonly RacePod[],
 ): Promise<boolean> {
-  const hasArrived = (workload: Workload): boolean => {
-    const pod = pods.find((one) => isPodOf(workload, one));
-    return pod === undefined || isRunning(pod) || isEnded(pod, pods);
-  };
-  if (!arrivals.every(hasArrived)) return false;
-  if (
-    rolled !== undefined &&
-    !isRolledOut(await node.api.send<Deployment>('GET', `${DEPLOYMENTS}/${rolled}`))
-  )
-    return false;
-  const working = actors.filter((pod) => !isEnded(pod, pods)).map(({ metadata }) => metadata.name);
-  if (working.length === 0) return true;
-  if (leaker !== undefined && working.includes(leaker)) return false;
-  const done = (await node.step('done_pods')).split('\n');
-  return working.every((name) => done.includes(name));
+  const living = pods.filter((pod) => !isEnded(pod, pods));
+  if (living.some((pod) => !isRunning(pod) || pod.metadata.name === leaker)) return false;
+  if (!(await node.api.list<Deployment>(DEPLOYMENTS)).every(isRolledOut)) return false;
+  return await node.haveNoted(
+    'done',
+    actors.filter((pod) => !isEnded(pod, pods)),
+  );
 }
 
 function isRolledOut({ metadata, spec, status }: Deployment): boolean {

@@ -1,25 +1,12 @@
 import type { StoryNodeOptions } from '../race/kubelet/story-node.ts';
 import type { Workload } from '../race/kubelet/workloads.ts';
+import { lifeStory } from './life-story.ts';
+import type { Story } from './story.ts';
 
 export const TWINS = ['kubelet', 'protect'] as const;
 export const LRUS = ['classic', 'mglru'] as const satisfies readonly StoryNodeOptions['lru'][];
 
-export interface Story {
-  /** On the node before it begins, beside `NEIGHBOURS`. Those that do more than hold memory set to work then. */
-  readonly pods: readonly Workload[];
-  /** What is left when it begins. */
-  readonly leftMib: number;
-  /** A steady pod that takes the rest of kubepods. Without one, memory outside the pods takes the rest of the node. */
-  readonly filler?: Workload;
-  /** Created when it begins. */
-  readonly arrivals?: readonly Workload[];
-  /** The Deployment that is rolled when it begins. */
-  readonly rolled?: string;
-  /** The one workload whose end is no loss. */
-  readonly leaker?: string;
-}
-
-/** On the node in every story. None of them ever grows. */
+/** On the node in every named story. None of them ever grows. */
 export const NEIGHBOURS: readonly Workload[] = [
   { name: 'database', class: 'Guaranteed', requestMib: 128, limitMib: 128, kind: 'hold', heldMib: 64 },
   { name: 'web', class: 'Burstable', requestMib: 64, kind: 'hold', heldMib: 32 },
@@ -39,21 +26,25 @@ const UNPACKER: Workload = {
   unpackMib: 700,
 };
 
-export const STORIES = {
-  unpack: { pods: [], leftMib: 600, arrivals: [UNPACKER] },
+const NAMED = {
+  unpack: { pods: NEIGHBOURS, leftMib: 600, steps: [{ atSeconds: 0, kind: 'start', workload: UNPACKER }] },
   'unpack-pods': {
-    pods: [],
+    pods: NEIGHBOURS,
     leftMib: 550,
     filler: { name: 'large', ...STEADY, requestMib: 256 },
-    arrivals: [UNPACKER],
+    steps: [{ atSeconds: 0, kind: 'start', workload: UNPACKER }],
   },
   rolling: {
-    pods: [{ name: 'api', ...STEADY, requestMib: 100, heldMib: 120, owner: 'Deployment', replicas: 2 }],
+    pods: [
+      ...NEIGHBOURS,
+      { name: 'api', ...STEADY, requestMib: 100, heldMib: 120, owner: 'Deployment', replicas: 2 },
+    ],
     leftMib: 380,
-    rolled: 'api',
+    steps: [{ atSeconds: 0, kind: 'roll', name: 'api' }],
   },
   'within-request': {
     pods: [
+      ...NEIGHBOURS,
       {
         name: 'cache',
         class: 'Guaranteed',
@@ -69,6 +60,7 @@ export const STORIES = {
   },
   priority: {
     pods: [
+      ...NEIGHBOURS,
       ...[1, 2, 3, 4].map((n) => ({ name: `small-${n}`, ...STEADY, requestMib: 16, heldMib: 24 })),
       {
         name: 'leaker',
@@ -82,10 +74,18 @@ export const STORIES = {
     ],
     leftMib: 600,
     leaker: 'leaker',
+    causes: ['leaker'],
   },
 } as const satisfies Record<string, Story>;
 
-export type StoryName = keyof typeof STORIES;
+export type StoryName = keyof typeof NAMED | 'life';
+
+export const STORY_NAMES = [...Object.keys(NAMED), 'life'] as readonly StoryName[];
+
+/** Each seed of `life` is another story. */
+export function storyOf({ story, seed }: Pick<Entry, 'story' | 'seed'>): Story {
+  return story === 'life' ? lifeStory(seed) : NAMED[story];
+}
 
 /** One run. Its twin differs in `twin` alone. */
 export interface Entry {

@@ -56,16 +56,28 @@ unused() {
   echo $(((total_kib * 1024 - stat[anon] - stat[file] + stat[inactive_file]) >> 20))
 }
 
-# ready POD...: waits until they have taken what they start with.
-ready() {
-  for pod; do until [[ -s $notes/$pod ]]; do sleep 0.1; done; done
+# noted WORD: prints the pods that have said so: `ready` when they have what they start with, `done` at their goal.
+noted() {
+  local file
+  for file in "$notes"/*; do [[ $(<"$file") != *"$1"* ]] || echo "${file##*/}"; done
+}
+
+# tell POD WORD...: a line for a pod that reads its orders. It is lost on one that has ended.
+tell() {
+  echo "${*:2}" 1<>"$notes/.orders-$1"
+}
+
+# service MIB_PER_SECOND GOAL_MIB: grows outside the pods, until `finish`.
+service() {
+  systemd-run --quiet --collect --slice=system-growing.slice --property=StandardInput=data --property=StandardInputText=go \
+    /app/loads container leak 0 "$1" "$2"
 }
 
 # trace TIMEOUT_MS CONTAINER_ID...: lets the story take its course.
 trace() {
   local timeout_ms=$1 cgroups=() id
   shift
-  for id; do cgroups+=("$pods"/*/*/"cri-containerd-$id.scope"); done
+  for id; do cgroups+=("$pods"/{*,*/*}/"cri-containerd-$id.scope"); done
   exec /app/loads trace $notes/.go $pods "$timeout_ms" "${cgroups[@]}"
 }
 
@@ -79,12 +91,7 @@ begin() {
 finish() {
   kill "$(<$notes/.tracer)" 2>/dev/null || true
   cat $notes/.trace
-}
-
-# Prints the pods that have reached their goal.
-done_pods() {
-  local file
-  for file in "$notes"/*; do [[ $(<"$file") != *done* ]] || echo "${file##*/}"; done
+  [[ ! -e /sys/fs/cgroup/system.slice/system-growing.slice ]] || systemctl stop system-growing.slice
 }
 
 # Prints what the kernel, the pods and nodeqos have noted since the last time.

@@ -98,6 +98,9 @@ export class RaceNode {
 
   async #start(workloads: readonly Workload[]): Promise<readonly RacePod[]> {
     const started = await this.#node.start(workloads);
+    const pods = await this.#node.pods();
+    const failed = started.find((pod) => isEnded(pod, pods));
+    if (failed !== undefined) throw new Error(`a pod ended as it started: ${JSON.stringify(failed)}`);
     if (heldMibOf(workloads) > NOTICEABLE_MIB) this.#quietSinceMs = performance.now();
     return started;
   }

@@ -8,7 +8,7 @@ import { lackOf } from '../../../kernel/machine/run-tool.ts';
 import { KubeletNode, PODS } from '../../../kubelet/kubelet-node.ts';
 import { builtImage } from '../../../package/support/built.ts';
 import { racePrograms } from '../programs.ts';
-import { isRunning, type RacePod } from './evidence.ts';
+import { isEnded, isRunning, type RacePod } from './evidence.ts';
 import { type ContestantName, NODE_MIB } from './stories.ts';
 import {
   BUDGETS,
@@ -117,18 +117,24 @@ export class StoryNode {
     for (const [path, object] of workloads.flatMap(objectsOf)) await this.api.send('POST', path, object);
   }
 
-  /** Gives their pods once these have taken what they start with. */
+  /** Gives their pods once each has taken what it starts with, or has ended. */
   async start(workloads: readonly Workload[]): Promise<readonly RacePod[]> {
     await this.create(workloads);
     const count = workloads.reduce((sum, { replicas = 1 }) => sum + replicas, 0);
-    const started = await this.until('the pods run', async () => {
-      const own = (await this.pods()).filter((pod) => workloads.some((one) => isPodOf(one, pod)));
-      const failed = own.find(({ status }) => status.phase === 'Failed');
-      if (failed !== undefined) throw new Error(`a pod failed to start: ${JSON.stringify(failed.status)}`);
-      return own.filter(isRunning).length === count && own;
+    const seen = new Map<string, RacePod>();
+    await this.until('the pods run', async () => {
+      const pods = (await this.pods()).filter((pod) => workloads.some((one) => isPodOf(one, pod)));
+      for (const pod of pods) seen.set(pod.metadata.uid, pod);
+      const living = pods.filter((pod) => !isEnded(pod, pods));
+      return seen.size >= count && living.every(isRunning) && (await this.haveNoted('ready', living));
     });
-    await this.step('ready', ...started.map(({ metadata }) => metadata.name));
-    return started;
+    return [...seen.values()];
+  }
+
+  async haveNoted(word: 'ready' | 'done', pods: readonly RacePod[]): Promise<boolean> {
+    if (pods.length === 0) return true;
+    const names = (await this.step('noted', word)).split('\n');
+    return pods.every(({ metadata }) => names.includes(metadata.name));
   }
 
   /** Removes every owner and budget, and the pods of all other workloads, sooner than the garbage collector would. */

@@ -3,7 +3,7 @@ import { PODS } from '../../../kubelet/kubelet-node.ts';
 import { loadArguments, type PodPlan } from '../plans.ts';
 
 /** The node's folder with the start signal, and with a file for each pod of what it has printed. */
-const NOTES = '/run/race';
+export const NOTES = '/run/race';
 
 export const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
 export const REPLICA_SETS = '/apis/apps/v1/namespaces/default/replicasets';
@@ -15,13 +15,16 @@ export const PRIORITIES = { low: -1000, high: 1000 } as const;
 
 /** How a pod is deployed. */
 export interface Setting {
-  readonly priority?: keyof typeof PRIORITIES;
+  readonly priority?: keyof typeof PRIORITIES | 'system-cluster-critical';
   readonly owner?: 'Deployment' | 'Job';
   readonly replicas?: number;
+  /** It allows no disruption. */
   readonly hasBudget?: true;
   readonly preStop?: 'quick' | 'long';
   /** An init container writes this much to an emptyDir on disk. */
   readonly unpackMib?: number;
+  /** What the container runs, if it does more than `loads`. It has /data. */
+  readonly script?: string;
 }
 
 export type Workload = PodPlan & Setting;
@@ -36,20 +39,21 @@ export function objectsOf(plan: Workload): readonly (readonly [string, object])[
   const metadata = { name: plan.name, labels: { app: plan.name } };
   const selector = { matchLabels: metadata.labels };
   const template = { metadata, spec: podSpec(plan) };
-  if (plan.owner === undefined) return [[PODS, template]];
+  const budget = [BUDGETS, { metadata, spec: { selector, minAvailable: plan.replicas ?? 1 } }] as const;
+  const budgets = plan.hasBudget ? [budget] : [];
+  if (plan.owner === undefined) return [[PODS, template], ...budgets];
   if (plan.owner === 'Job') {
     // The Job's own status then tells whether its controller saw the condition.
     const rules = [{ action: 'FailJob', onPodConditions: [{ type: 'DisruptionTarget', status: 'True' }] }];
     return [[JOBS, { metadata, spec: { template, backoffLimit: 0, podFailurePolicy: { rules } } }]];
   }
-  const budget = [BUDGETS, { metadata, spec: { selector, minAvailable: 1 } }] as const;
   const spec = { selector, template, replicas: plan.replicas };
-  return [[DEPLOYMENTS, { metadata, spec }], ...(plan.hasBudget ? [budget] : [])];
+  return [[DEPLOYMENTS, { metadata, spec }], ...budgets];
 }
 
 function podSpec(plan: Workload): object {
-  const { owner, preStop, priority, unpackMib } = plan;
-  const shell = (script: string): readonly string[] => ['/bin/busybox', 'sh', '-ec', script];
+  const { owner, preStop, priority, unpackMib, script } = plan;
+  const shell = (text: string): readonly string[] => ['/bin/busybox', 'sh', '-ec', text];
   const hooks = {
     // A web server of the node notes it. To start a process in a container can take this machine all of the second that a hook has.
     quick: { httpGet: { host: '127.0.0.1', port: 8080, path: `/${plan.name}` } },
@@ -59,14 +63,16 @@ function podSpec(plan: Workload): object {
     name: 'main',
     image: 'localhost/busybox:1',
     imagePullPolicy: 'Never',
-    command: shell(`exec /loads container ${loadArguments(plan).join(' ')} <>${NOTES}/.go >>${NOTES}/$POD`),
+    command: shell(
+      script ?? `exec /loads container ${loadArguments(plan).join(' ')} <>${NOTES}/.go >>${NOTES}/$POD`,
+    ),
     env: [{ name: 'POD', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } }],
     resources: resourcesOf(plan),
     lifecycle: preStop === undefined ? undefined : { preStop: hooks[preStop] },
     volumeMounts: [
       { name: 'loads', mountPath: '/loads', readOnly: true },
       { name: 'notes', mountPath: NOTES },
-      ...((plan.fileMib ?? unpackMib) === undefined ? [] : [{ name: 'data', mountPath: '/data' }]),
+      ...((plan.fileMib ?? unpackMib ?? script) === undefined ? [] : [{ name: 'data', mountPath: '/data' }]),
     ],
   };
   const unpack = (mib: number): object => ({
