@@ -53,8 +53,9 @@ export interface EvictionCandidate {
   readonly why: string;
 }
 
-/** What moves a pod up the ranking: `evict: first` from either source, or a stall at memory.high. */
-export type Promoter = 'annotation' | 'rule' | 'stuck';
+/** What moves a pod up the ranking: `evict: first` from either source, a stall at memory.high, its own growth, or another's. */
+export const PROMOTERS = ['annotation', 'rule', 'stuck', 'growth', 'stand-in'] as const;
+export type Promoter = (typeof PROMOTERS)[number];
 
 /** The node's state when an eviction was decided, beyond the threshold's signal. */
 export interface EvictionEvidence {
@@ -73,6 +74,10 @@ export interface EvictionEvidence {
 export interface EvictionOrder<Cause extends EvictionCause = EvictionCause> {
   readonly pod: Pod;
   readonly cause: Cause;
+  /** The pod that is growing, if this one goes in its place. */
+  readonly inPlaceOf?: Pod;
+  /** It is not growing, so freezing it would stop nothing. */
+  readonly isSteady?: true;
   /** Already capped for the cause: 1 for hard thresholds and storage limits. */
   readonly gracePeriodSeconds: number;
   /** The pod's usage when this was decided; undefined if it was not measured. */

@@ -18,6 +18,8 @@ export interface MemoryDetails {
   readonly arcBytes?: bigint;
   /** The active page cache that the kubelet's number counts as used and the honest one does not; absent if there is none. */
   readonly activeCacheBytes?: bigint;
+  /** Set for the eviction of a pod that grows beyond its request: the page cache that others keep reading. It counts as used. */
+  readonly cacheInUseBytes?: bigint;
   /** The page cache that only memory.low protects. */
   readonly lowProtectedBytes?: bigint;
   /** Rises by the page cache that was there already when memory.min came to protect it. Nobody has taken that memory. */
@@ -37,6 +39,7 @@ export const MEMORY_DETAILS = [
   'honestAloneBytes',
   'arcBytes',
   'activeCacheBytes',
+  'cacheInUseBytes',
   'lowProtectedBytes',
   'newlyProtectedBytes',
   'swappableBytes',

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { SIGNALS } from '../../config/signal.ts';
 import { integer, listOf } from '../../config/text/json-schemas.ts';
-import { STORAGE_LIMITS } from './eviction.ts';
+import { PROMOTERS, STORAGE_LIMITS } from './eviction.ts';
 import { OOM_LIMITS } from './oom.ts';
 
 const text = z.string();
@@ -15,7 +15,7 @@ const candidate = z.object({
   priority: z.number(),
   group: text.optional(),
   firstBecause: text.optional(),
-  firstBy: z.enum(['annotation', 'rule', 'stuck']).optional(),
+  firstBy: z.enum(PROMOTERS).optional(),
   isPriorityUnknown: z.literal(true).optional(),
   pageCacheBytes: integer.optional(),
   usage: integer.nullable(),

@@ -5,12 +5,15 @@ import type { Pod } from '../../model/pod.ts';
 import { type Comparator, orderedBy, whereFirst } from '../../text/ordered-by.ts';
 import { podName } from '../pods/pod.ts';
 import { graceSeconds } from './grace.ts';
+import { recentlyGrownBytes } from './growth/rise.ts';
+import { cacheInUseBytes } from './growth/samples.ts';
 import { evictionMessage } from './message.ts';
 import { type RankedPod, rankingEntries } from './ranking/entries.ts';
 import { amountsOf } from './signals/accounting.ts';
 import { usageOf } from './state/state.ts';
 import { isNewSample } from './thresholds/evaluate.ts';
-import { urgencyOrder } from './thresholds/thresholds.ts';
+import { isMet, urgencyOrder } from './thresholds/thresholds.ts';
+import { isCause } from './verdict/by-cause.ts';
 import type { Context } from './verdict/case.ts';
 import type { Hold } from './verdict/reasons.ts';
 import { withheldFor } from './verdict/reasons.ts';
@@ -116,21 +119,31 @@ function withheld(signal: Withheld['signal'], hold: Hold, pod?: Pod): Withheld {
 function thresholdOrder(
   pod: Pod,
   { threshold, reading }: { readonly threshold: Threshold; readonly reading: SignalReading },
-  { queue, rules }: Verdict,
-  { observation: { usage: podUsage = new Map() }, policy }: Context,
+  { queue, rules, next, inPlaceOf }: Verdict,
+  { state, observation: { usage: podUsage = new Map() }, policy }: Context,
 ): PressureOrder {
   const usage = usageOf(pod, podUsage);
   const turn = queue.findIndex(({ candidate }) => candidate.pod === pod);
   const shown = rankingEntries(queue.slice(0, Math.max(SHOWN_CANDIDATES, turn + 1)), rules).filter(
     (_, index) => index < SHOWN_CANDIDATES || index === turn,
   );
+  const isOfCause = next !== undefined && (isCause(next) || inPlaceOf !== undefined);
+  const inUseBytes =
+    isOfCause && threshold.basis !== undefined ? cacheInUseBytes(state.growthSamples, reading) : 0n;
+  const amounts = {
+    ...amountsOf(reading),
+    cacheInUseBytes: inUseBytes > 0n && !isMet(threshold, reading) ? inUseBytes : undefined,
+  };
+  const isSteady = policy.evictsCause === true && recentlyGrownBytes(pod, state.growthSamples) === 0n;
   return {
     pod,
-    cause: { kind: 'threshold', threshold, ...amountsOf(reading) },
+    cause: { kind: 'threshold', threshold, ...amounts },
+    inPlaceOf,
+    isSteady: isSteady || undefined,
     gracePeriodSeconds: graceSeconds(threshold, pod, policy.maxPodGracePeriodSeconds),
     usage,
     candidates: shown.map(evictionCandidate),
-    message: evictionMessage(threshold, reading, { pod, usage }, rules.compat),
+    message: evictionMessage(threshold, amounts, { pod, usage }, rules.compat),
     podUsage,
   };
 }

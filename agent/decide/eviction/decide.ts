@@ -1,20 +1,24 @@
 import { sortThresholds } from '../../../config/eviction/thresholds.ts';
-import type { EvictionDecision, PendingEviction } from '../../model/eviction.ts';
+import type { Signal } from '../../../config/signal.ts';
+import type { EvictionDecision, PendingEviction, PressureOrder } from '../../model/eviction.ts';
 import type { Readings } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { UsageDetail } from '../../model/pod.ts';
 import { chooseEvictions } from './choose.ts';
-import { needsGrowthSample, withGrowthSample } from './growth.ts';
+import { causesOf, headroomOf } from './growth/causes.ts';
+import { overrun } from './growth/rule.ts';
+import { cacheInUseBytes, needsGrowthSample, withGrowthSample } from './growth/samples.ts';
 import { earlyEviction, usageToSample, withUsageSample } from './lookahead.ts';
-import { updatePending } from './pending/pending.ts';
+import { listedKeys, updatePending } from './pending/pending.ts';
 import { currentFailures } from './pending/retry.ts';
 import { countedReadings } from './signals/accounting.ts';
 import { withOwnProtected } from './signals/own-pages.ts';
 import type { EvictionPolicy } from './state/policy.ts';
-import type { EvictionState } from './state/state.ts';
+import { type EvictionState, type GrowthSample, podKey } from './state/state.ts';
 import { storageOrders, updateStorageHistory } from './storage-limits.ts';
 import { afterRelease } from './thresholds/confirmation.ts';
 import { evaluateThresholds, lastSamples } from './thresholds/evaluate.ts';
+import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds/thresholds.ts';
 
 /** One tick's decision, and the state for the next tick. */
 export interface EvictionDecisionResult {
@@ -44,7 +48,9 @@ export function decideEviction(
   const before = hasSettled
     ? { ...state, memory: afterRelease(state.memory, observation, policy.accounting) }
     : state;
-  const seen = evaluateThresholds(before, observation, policy);
+  const growthSamples = withGrowthSample(state.growthSamples, observation, policy);
+  const overruns = overrunSignals(growthSamples, observation, policy);
+  const seen = evaluateThresholds({ ...before, overruns }, observation, policy);
   const storage = updateStorageHistory(state.storage, observation);
   const { failures, outage } = currentFailures(state, pending, observation);
   const current: EvictionState = {
@@ -62,13 +68,19 @@ export function decideEviction(
     storage,
     memory: seen.memory,
     usageSamples: withUsageSample(state.usageSamples, seen.memory.trend, observation, policy),
-    growthSamples: withGrowthSample(state.growthSamples, observation),
+    growthSamples,
+    overruns,
+    standIns: state.standIns,
   };
   const context = { state: current, observation, policy };
   const chosen = chooseEvictions(seen.past, storageOrders(storage.limited, observation, policy), context);
   const early = chosen.evictions.length === 0 ? earlyEviction(context) : undefined;
   return {
-    state: { ...current, lastSampleMs: lastSamples(state, observation.readings, policy) },
+    state: {
+      ...current,
+      lastSampleMs: lastSamples(state, observation.readings, policy),
+      standIns: withStandIn(state.standIns, chosen.evictions[0], observation),
+    },
     decision: {
       thresholds: seen.statuses,
       thresholdsMet: sortThresholds(seen.past),
@@ -78,6 +90,42 @@ export function decideEviction(
     },
     failed: pending.failed,
   };
+}
+
+/** The signals at whose derived thresholds the rule would act. It takes a fresh sample to tell that growth goes on. */
+function overrunSignals(
+  samples: readonly GrowthSample[],
+  observation: Observation,
+  policy: EvictionPolicy,
+): readonly Signal[] {
+  if (samples.at(-1)?.atMs !== observation.atMs) return [];
+  return withinMargin(samples, observation.readings, policy).flatMap(({ threshold, reading }) => {
+    const causes = causesOf(samples, threshold.signal, observation);
+    return overrun(causes, headroomOf(threshold, reading, samples)) === undefined ? [] : threshold.signal;
+  });
+}
+
+/** The derived thresholds that are crossed, if page cache in use counts as used. */
+function withinMargin(
+  samples: readonly GrowthSample[],
+  readings: Readings,
+  { thresholds }: EvictionPolicy,
+): readonly HardMemoryThreshold[] {
+  return hardMemoryThresholds(thresholds, readings).filter(
+    ({ threshold, reading, headroomBytes }) =>
+      threshold.basis !== undefined && headroomBytes < cacheInUseBytes(samples, reading),
+  );
+}
+
+/** Notes a pod that goes in place of a cause, for as long as that cause is listed. */
+function withStandIn(
+  standIns: EvictionState['standIns'],
+  order: PressureOrder | undefined,
+  { pods }: Observation,
+): EvictionState['standIns'] {
+  if (order?.inPlaceOf === undefined) return standIns;
+  const listed = [...standIns].filter(([cause]) => listedKeys(pods).has(cause));
+  return new Map(listed).set(podKey(order.inPlaceOf), podKey(order.pod));
 }
 
 /**
@@ -96,5 +144,6 @@ export function neededUsage(
   const isAnyTerminating = state.pending.some(({ goneAtMs }) => goneAtMs === undefined);
   const forLookahead = usageToSample(state.usageSamples, memory.trend, { readings, atMs }, policy);
   const isNear = needsGrowthSample(state.growthSamples, memory.trend, { readings, atMs }, policy);
+  if (isNear && withinMargin(state.growthSamples, readings, policy).length > 0) return 'totals';
   return forLookahead ?? (isAnyTerminating || isNear ? 'memory' : undefined);
 }

@@ -7,7 +7,8 @@ import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod, UsageDetail } from '../../model/pod.ts';
 import { chooseEvictions } from './choose.ts';
-import { MAX_SLOWER, podUnreclaimableBytes, roomToLimitBytes } from './growth.ts';
+import { MAX_SLOWER } from './growth/rise.ts';
+import { podUnreclaimableBytes, roomToLimitBytes } from './growth/samples.ts';
 import {
   isFalling,
   type MemoryTrend,

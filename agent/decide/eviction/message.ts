@@ -40,6 +40,11 @@ export function evictionMessage(
     ...(reading.ownProtectedBytes === undefined || reading.isHonest === true
       ? []
       : [`Of that, nodeqos itself holds ${printed(reading.ownProtectedBytes, threshold.signal)}. `]),
+    ...(reading.cacheInUseBytes === undefined
+      ? []
+      : [
+          `Of that, other pods keep reading ${printed(reading.cacheInUseBytes, threshold.signal)} of page cache within their requests. `,
+        ]),
     ...(reading.expectedGrowthBytes === undefined
       ? []
       : [

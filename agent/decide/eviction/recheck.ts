@@ -15,11 +15,11 @@ export function recheckEviction(
   { state, observation, policy }: Context,
 ): Hold | undefined {
   if (cause.kind === 'storage-limit') return undefined;
-  const { threshold, expectedGrowthBytes = 0n } = cause;
+  const { threshold, expectedGrowthBytes = 0n, cacheInUseBytes } = cause;
   const { signal } = threshold;
   const reread = observation.readings.get(signal);
   if (reread === undefined) return { kind: 'unreadable', signal };
-  const reading = { ...reread, expectedGrowthBytes };
+  const reading = { ...reread, expectedGrowthBytes, cacheInUseBytes };
   const isForReclaim = !isMet(threshold, cause);
   if (!isMet(threshold, reading, isForReclaim)) return { kind: 'recovered', signal };
   if (policy.compat === 'kubelet') return undefined;

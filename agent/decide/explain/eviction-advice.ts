@@ -60,7 +60,7 @@ export function evictionAdvice(eviction: RecordedEviction): readonly EvictionAdv
   if (resource !== 'memory')
     return [...request, ...promotion, USAGE_ADVICE[resource], ...priorityAdvice(contest)];
   // What a growing pod used when it was stopped is no measure of what it needs.
-  if (growersOf(eviction).some((one) => isVictim(one, eviction)))
+  if (victim.firstBy === 'growth' || growersOf(eviction).some((one) => isVictim(one, eviction)))
     return [...otherGrowerAdvice(eviction), USAGE_ADVICE.memory, EXPECTED_GROWTH_ADVICE, ...promotion];
   return [...otherGrowerAdvice(eviction), ...request, ...promotion, ...priorityAdvice(contest)];
 }
@@ -178,14 +178,17 @@ function requestAdvice(
 function promotionAdvice(contest: Contest): readonly EvictionAdvice[] {
   const { firstBecause, firstBy = 'stuck', ...plain } = contest.victim;
   const first = firstInstead(contest, keysOf(plain));
-  if (firstBecause === undefined || first === null) return [];
+  if (firstBecause === undefined || first === null || firstBy === 'growth' || firstBy === 'stand-in')
+    return [];
   const [title, cause] = PROMOTION_REMEDIES[firstBy];
   const detail = `${cause}: ${firstBecause}. Without that, ${first} would have ranked first instead.`;
   return [{ change: 'promotion', title, detail, firstInstead: first }];
 }
 
 /** Only an annotation is the owner's to remove. */
-const PROMOTION_REMEDIES: Readonly<Record<Promoter, readonly [title: string, cause: string]>> = {
+const PROMOTION_REMEDIES: Readonly<
+  Record<Exclude<Promoter, 'growth' | 'stand-in'>, readonly [title: string, cause: string]>
+> = {
   annotation: [
     'Remove the annotation, unless the pod is meant to be evicted first',
     'It moved the pod up the ranking',

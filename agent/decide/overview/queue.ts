@@ -97,7 +97,13 @@ export function verdictEntry({ queue, next, hold, rules, outlook }: EvictionQueu
   const others = queue.flatMap((one) =>
     one.hold === undefined && one.candidate !== next ? one.candidate : [],
   );
-  return { ...occasion, pod: podName(next.pod), reason: null, why: whyFirst(next, others, rules) };
+  const isPlainOrder =
+    rules.evictsCause === true &&
+    starvedResource(rules.signal) === 'memory' &&
+    next.firstBy !== 'growth' &&
+    next.firstBy !== 'stand-in';
+  const why = `${whyFirst(next, others, rules)}${isPlainOrder ? '; a pod that grows beyond its request would go first' : ''}`;
+  return { ...occasion, pod: podName(next.pod), reason: null, why };
 }
 
 /** The queue's entries. While no pod is evicted, none of them says that it will be. */

@@ -7,6 +7,8 @@ const PROMOTIONS = {
   annotation: 'annotated evict: first',
   rule: 'a rule says evict: first',
   stuck: 'stuck at memory.high',
+  growth: 'growing beyond its request',
+  'stand-in': 'makes room for a growing pod',
 } as const;
 
 /** In a few words, the key of `evictionOrder` that puts a pod before the one whose turn is next. */
@@ -18,6 +20,7 @@ export function whyBefore(
 ): string {
   if (after === undefined) return turn === 1 ? 'the only one in line' : 'last in line';
   const other = `#${turn + 1}`;
+  if (own.firstBy === 'growth' && after.firstBy !== 'growth') return PROMOTIONS.growth;
   if (evictionOrder(signal)(own, after) > 0) return `chosen ahead of ${other}`;
   const isUnmeasured = own.usage === undefined && after.usage !== undefined;
   const isPids = starvedResource(signal) === 'pids';

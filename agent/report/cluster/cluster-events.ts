@@ -15,6 +15,7 @@ import { answerFailure } from '../../peers/api/failures.ts';
 import type { Clock, EventSink } from '../../ports.ts';
 import {
   CONTAINER_ANNOTATION,
+  causeEvents,
   evictingEvents,
   evictionEvents,
   forecastEvents,
@@ -90,6 +91,7 @@ class ClusterEvents implements ClosableSink {
     for (const content of [
       ...ended,
       ...(kill === undefined ? [] : [kill]),
+      ...causeEvents(event, nodeName),
       ...forecastEvents(event, nodeName),
     ])
       this.#add(content);

@@ -43,7 +43,9 @@ export function evictingEvents({ event, mode, wallMs }: TimedEvent): readonly Ku
   if (mode !== 'enforce' || event.kind !== 'evicting') return [];
   const { order, evictor } = event;
   if (evictor === 'dry' || order.retry !== undefined) return [];
-  const message = `nodeqos is evicting this pod. ${order.message}`;
+  const { firstBecause } = order.candidates.find(({ uid }) => uid === order.pod.uid) ?? {};
+  const because = firstBecause === undefined ? '' : `: ${visible(firstBecause)}`;
+  const message = `nodeqos is evicting this pod${because}. ${order.message}`;
   return aboutPodAndController(order.pod, {
     reason: 'Evicting',
     message,
@@ -106,6 +108,26 @@ export function oomKillEvent(
     annotations: container === undefined ? {} : { [CONTAINER_ANNOTATION]: container },
     wallMs,
   };
+}
+
+/** The Event about the Node that names a cause which is not evicted; none in dry-run. A refusal has an Event of its own. */
+export function causeEvents(
+  { event, mode, wallMs }: TimedEvent,
+  nodeName: string,
+): readonly KubernetesEvent[] {
+  if (mode !== 'enforce' || event.kind !== 'no-eviction' || 'taint' in event) return [];
+  const isOfCause =
+    event.reason === 'outside-pods' || (event.reason === 'cause-stays' && event.waitsFor === undefined);
+  if (!isOfCause) return [];
+  return [
+    {
+      involved: { kind: 'Node', name: nodeName, uid: nodeName },
+      reason: 'EvictionWithheld',
+      message: boundedMessage(visible(`Memory is running out, and nodeqos evicts no pod: ${event.why}.`)),
+      annotations: { 'nodeqos.dev/signal': event.signal },
+      wallMs,
+    },
+  ];
 }
 
 /** The Events of a forecast: one about the Node, and one about the fastest-growing pod for its owner. None in dry-run. */

@@ -346,7 +346,7 @@ function memAvailableText({ cause, evidence }: EvictionOrder): string {
 const CONFIRMATIONS: Readonly<Record<Confirmation, string>> = {
   stall: 'the node keeps stalling',
   'running-out': 'memory is running out',
-  floor: 'less than half of the threshold is left',
+  floor: 'almost no memory is left',
   'no-psi': 'this kernel reports no stalls to wait for',
   'no-swap': 'swap cannot make up for it',
 };
@@ -372,9 +372,13 @@ function causeText(cause: EvictionCause): string {
       ? `${margin}below its ${type} threshold of ${valueText(signal, value)}`
       : `not yet above its ${type} threshold of ${valueText(signal, value)} by the minimum reclaim`;
   if (cause.isHonest === true) {
+    const inUse =
+      cause.cacheInUseBytes === undefined
+        ? ''
+        : `and without the ${amountText(signal, cause.cacheInUseBytes)} of page cache that pods keep reading it is `;
     const soon =
       expectedGrowthBytes === undefined
-        ? ''
+        ? inUse
         : `and ${amountText(signal, expectedGrowthBytes)} of expected growth (eviction.lookahead) would take it `;
     return `honest ${signal} is ${amountText(signal, availableInForce(cause))} (${amountText(signal, available)} as the kubelet counts), ${soon}${where}`;
   }

@@ -77,7 +77,8 @@ export class Enforcements {
     if (evictor.name !== 'api' || signal === undefined || place === undefined) return undefined;
     const { pod } = order;
     const key = podKey(pod);
-    const takeFreeze = (): boolean => !this.#frozenOnce.has(key) && this.#frozenOnce.add(key).has(key);
+    const takeFreeze = (): boolean =>
+      order.isSteady !== true && !this.#frozenOnce.has(key) && this.#frozenOnce.add(key).has(key);
     const enforcement = new Enforcement(
       {
         pod,

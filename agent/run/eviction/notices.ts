@@ -40,7 +40,9 @@ export class EvictionNotices {
     // A tick between two samples decides nothing, so it does not end what would be evicted.
     const isBetweenSamples =
       decision.evictions.length === 0 &&
-      (isLookingAhead || decision.withheld.some(({ waitsFor }) => waitsFor === 'sample'));
+      (isLookingAhead ||
+        decision.thresholds.some(({ isDeferred }) => isDeferred) ||
+        decision.withheld.some(({ waitsFor }) => waitsFor === 'sample'));
     if (evictions === 'dry' && !isBetweenSamples) await this.#wouldEvict(decision.evictions[0], because);
     await this.#reportWithheld(decision);
   }
@@ -118,8 +120,11 @@ export class EvictionNotices {
   }
 
   /** A reason is logged when it changes. Routine waiting, which comes and goes all the time, is logged once in a shortage. */
-  async #reportWithheld({ withheld, thresholdsMet, evictions }: EvictionDecision): Promise<void> {
-    const short = new Set([...thresholdsMet, ...withheld].map(({ signal }) => signal));
+  async #reportWithheld({ withheld, thresholds, thresholdsMet, evictions }: EvictionDecision): Promise<void> {
+    const deferred = thresholds.flatMap(({ threshold, isDeferred }) =>
+      isDeferred === true ? threshold : [],
+    );
+    const short = new Set([...thresholdsMet, ...deferred, ...withheld].map(({ signal }) => signal));
     const movedOn = evictions
       .filter((order) => this.#victims.get(signalOf(order)) !== podKey(order.pod))
       .map(signalOf);

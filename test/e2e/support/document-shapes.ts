@@ -222,7 +222,7 @@ const ranked = fields({
   exceedsRequest: z.boolean().nullable(),
   overRequest: bytes.nullable(),
   firstBecause: text.optional(),
-  firstBy: z.enum(['annotation', 'rule', 'stuck']).optional(),
+  firstBy: z.enum(['annotation', 'rule', 'stuck', 'growth', 'stand-in']).optional(),
   isPriorityUnknown: z.literal(true).optional(),
   pageCacheBytes: bytes.optional(),
   critical: z.boolean(),

@@ -19,11 +19,16 @@ export function availableInForce({ available, honestBytes, isHonest }: Availabil
 
 /**
  * What thresholds are compared with: that number minus the agent's own unreclaimable pages, which the honest one lacks already,
- * and minus the growth that an early eviction expects.
+ * and minus the growth that an early eviction expects, or the page cache that an eviction saves.
  */
 export function usable(reading: Availability): bigint {
   const ownBytes = reading.isHonest === true ? 0n : (reading.ownProtectedBytes ?? 0n);
-  return availableInForce(reading) - ownBytes - (reading.expectedGrowthBytes ?? 0n);
+  return (
+    availableInForce(reading) -
+    ownBytes -
+    (reading.expectedGrowthBytes ?? 0n) -
+    (reading.cacheInUseBytes ?? 0n)
+  );
 }
 
 /** What is left before the OOM killer. */

@@ -17,6 +17,10 @@ export interface EvictionPolicy {
   readonly thresholds: readonly Threshold[];
   /** They are not the kubelet's, so its rule for page cache was not asked for. */
   readonly hasOwnThresholds?: true;
+  /** `profile: protect`: a pod that grows beyond its request goes first, and at a derived threshold hardly any other goes. */
+  readonly evictsCause?: true;
+  /** With that, and no kubelet to leave a shortage to. */
+  readonly isLastResort?: true;
   readonly accounting?: MemoryAccounting;
   /** Absent: no pod is evicted before a threshold is met. */
   readonly lookaheadMs?: number;
@@ -53,7 +57,10 @@ export function evictionPolicy(
   node: NodeFacts,
 ): EvictionPolicy {
   const { lookaheadMs, availability, swap, stall, thresholds, budgetRefused, evictor } = nodeqos.eviction;
+  const evictsCause = nodeqos.profile === 'protect' && compat === 'nodeqos' ? true : undefined;
   return {
+    evictsCause,
+    isLastResort: node.hasKubelet ? undefined : evictsCause,
     thresholds:
       compat === 'kubelet' ? statedThresholds(kubelet, nodeqos) : evictionThresholds(kubelet, nodeqos, node),
     // A margin needs the trend and the stalls, whichever number counts.

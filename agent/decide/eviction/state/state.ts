@@ -67,6 +67,17 @@ export interface UsageSample {
   readonly usage: UsageByUid;
 }
 
+/** What growth is measured from. */
+export interface GrowthSample {
+  readonly atMs: number;
+  /** What each memory signal had left before the OOM killer. */
+  readonly leftBytes: ReadonlyMap<Signal, bigint>;
+  /** What reclaim could not take of each pod, swap included; by cgroup UID. */
+  readonly heldBytes: ReadonlyMap<string, bigint>;
+  /** The page cache that pods kept reading within their requests. */
+  readonly cacheInUseBytes: bigint;
+}
+
 /** All state that eviction decisions carry from tick to tick. Times are monotonic milliseconds. */
 export interface EvictionState {
   /** When each currently met threshold was first met, by ID. */
@@ -93,7 +104,11 @@ export interface EvictionState {
   /** For the lookahead, oldest first. */
   readonly usageSamples: readonly UsageSample[];
   /** For telling which pods grow, oldest first. */
-  readonly growthSamples: readonly UsageSample[];
+  readonly growthSamples: readonly GrowthSample[];
+  /** The signals whose floor growth was about to reach at the last tick. */
+  readonly overruns: readonly Signal[];
+  /** For each cause, the one pod that may go in its place; both by `podKey`. */
+  readonly standIns: ReadonlyMap<string, string>;
 }
 
 /** The state before the first tick. */
@@ -112,6 +127,8 @@ export const INITIAL_EVICTION_STATE: EvictionState = {
   memory: NO_MEMORY_HISTORY,
   usageSamples: [],
   growthSamples: [],
+  overruns: [],
+  standIns: new Map(),
 };
 
 /** Identifies a pod by UID, so that a replacement with the same name is a different pod; by name if it has no UID. */

@@ -1,17 +1,10 @@
 import { atRest } from '../../../../config/eviction/derived.ts';
-import { greatest } from '../../../../config/numbers/bytes.ts';
 import { amountIn } from '../../../../config/numbers/percent.ts';
 import type { Signal, Threshold } from '../../../../config/signal.ts';
 import type { Confirmation } from '../../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../../model/node.ts';
 import type { MemoryAccounting } from '../signals/accounting.ts';
-import {
-  MEMORY_SIGNALS,
-  type MemoryTrend,
-  NOISE_BYTES,
-  timeLeftMs,
-  withSamples,
-} from '../signals/memory-trend.ts';
+import { MEMORY_SIGNALS, type MemoryTrend, timeLeftMs, withSamples } from '../signals/memory-trend.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';
 
 /** The counters at the end of the last slice, and how long a signal's memory had been stalling the node by then. */
@@ -108,22 +101,11 @@ export function confirmation(
 ): Confirmation | undefined {
   if (stalled.includes(threshold.signal)) return 'stall';
   const leftBytes = usableWithReserve(reading);
-  if (leftBytes >= amountIn(threshold.value, reading.capacity)) return undefined;
   const restingBytes = amountIn(atRest(threshold).value, reading.capacity);
-  if (leftBytes >= restingBytes) {
-    const peakBytes = greatest(leftBytes, ...(trend.get(threshold.signal) ?? []).map(({ bytes }) => bytes));
-    return peakBytes - leftBytes > marginFallBytes(leftBytes) ? 'running-out' : undefined;
-  }
+  // Above the floor of a derived threshold, growth decides: see growth/rule.ts.
+  if (leftBytes >= restingBytes) return undefined;
   if (reading.isHonest !== true) return 'no-swap';
   if (reading.stallUs === undefined) return 'no-psi';
   if (timeLeftMs(trend, threshold.signal) < RUNNING_OUT_MS) return 'running-out';
   return leftBytes * 2n < restingBytes ? 'floor' : undefined;
-}
-
-/**
- * Within a margin, the fall in one window by which memory is running out: at that rate it lasts 20 s. A rate will not do here,
- * since any small step between two quick ticks is a high one.
- */
-function marginFallBytes(leftBytes: bigint): bigint {
-  return greatest(NOISE_BYTES, leftBytes / 4n);
 }

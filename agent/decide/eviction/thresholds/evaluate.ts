@@ -94,6 +94,14 @@ function statusOf(
     const metSinceMs = policy.compat === 'kubelet' ? undefined : firstSeenMs;
     return { threshold, met: undefined, metSinceMs, inGrace: false };
   }
+  if (threshold.basis !== undefined && state.overruns.includes(threshold.signal))
+    return {
+      threshold,
+      met: true,
+      metSinceMs: firstSeenMs ?? sample.atMs,
+      inGrace: false,
+      confirmedBy: 'running-out',
+    };
   if (!isMet(threshold, reading, state.pastGrace.has(threshold.id))) {
     return { threshold, met: false, metSinceMs: undefined, inGrace: false };
   }

@@ -20,6 +20,10 @@ type NodeHold =
   | { readonly kind: 'stop-file'; readonly path: string }
   | { readonly kind: 'rate-limit'; readonly limit: 'perMinute' | 'perHour'; readonly count: number }
   | { readonly kind: 'no-statistics' | 'page-cache' | 'host-short' }
+  /** No pod grows beyond its request: none grows at all, or memory goes to something else. */
+  | { readonly kind: 'no-cause' | 'outside-pods' }
+  /** `pod` is taking the memory, and has the hold `behind`. */
+  | { readonly kind: 'cause-stays'; readonly pod: string; readonly behind: Hold }
   /** Each pod has a reason of its own. */
   | { readonly kind: 'all-spared'; readonly holds: readonly Hold[]; readonly unlistedPods: number };
 
@@ -107,6 +111,18 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
   'host-short': () => ({
     why: 'this node is a container with room of its own, and it is others that have taken the memory of its host',
   }),
+  'no-cause': () => ({
+    why: 'no pod is seen growing beyond its request; one that did would go first, and the others are left to the kubelet',
+  }),
+  'outside-pods': () => ({
+    why: 'the memory is being taken outside the pods, so evicting one would not stop it; look at the system services',
+  }),
+  'cause-stays': ({ pod, behind }) =>
+    behind.kind === 'evicted' || behind.kind === 'terminating' || behind.kind === 'backoff'
+      ? { why: `${pod} took the memory, and is on its way out`, waitsFor: 'release' }
+      : {
+          why: `${pod} is taking the memory, and no other pod is evicted in its place, but it cannot be evicted: ${behind.kind === 'within-request' ? 'it is within its request' : causeOf(behind)}`,
+        },
   'all-spared': (hold) => ({ why: allSpared(hold) }),
 
   critical: ({ by }) => ({ why: criticalText(by), label: 'critical' }),

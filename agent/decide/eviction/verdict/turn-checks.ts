@@ -3,13 +3,15 @@
 import type { Pod } from '../../../model/pod.ts';
 import { podName } from '../../pods/pod.ts';
 import { isHardMemory } from '../grace.ts';
-import { grownBytes, MAX_SLOWER, roomToLimitBytes } from '../growth.ts';
+import { MAX_SLOWER, recentlyGrownBytes } from '../growth/rise.ts';
+import { roomToLimitBytes } from '../growth/samples.ts';
 import { hasLongGrace } from '../pending/in-time.ts';
 import { type Candidate, isWithinRequest } from '../ranking/candidate.ts';
 import { countedMemoryBytes } from '../signals/accounting.ts';
 import { timeToFallMs } from '../signals/memory-trend.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { podKey, usageOf } from '../state/state.ts';
+import { isCause } from './by-cause.ts';
 import type { PassedOver, Shortage, Turn } from './case.ts';
 import { critical, isRunning, leaving, possiblyCritical, protectedPod, usageIn } from './pod-checks.ts';
 import type { Hold } from './reasons.ts';
@@ -81,8 +83,9 @@ function shields({ candidate: ahead, hold: { kind } }: PassedOver, next: Candida
 
 /** Behind a pod that exceeds its request and cannot go now, a pod goes only if it leaks too, or frees enough to matter. */
 export function tooSmall(next: Candidate, turn: Turn): Hold | undefined {
-  if (starvedResource(turn.signal) !== 'memory' || next.usage === undefined) return undefined;
-  const grown = (pod: Pod): bigint => grownBytes(pod, turn.state.growthSamples, turn.observation);
+  if (starvedResource(turn.signal) !== 'memory' || next.usage === undefined || isCause(next))
+    return undefined;
+  const grown = (pod: Pod): bigint => recentlyGrownBytes(pod, turn.state.growthSamples);
   const ahead = turn.passedOver.find((one) => {
     if (!one.candidate.exceeds || one.hold.kind === 'too-small') return false;
     const [own, its] = [grown(next.pod), grown(one.candidate.pod)];

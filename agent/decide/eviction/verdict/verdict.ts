@@ -1,10 +1,13 @@
 // Who is evicted, and why the others are not. The agent and every command ask here; reasons.ts has the sentences.
 import type { Signal, Threshold } from '../../../../config/signal.ts';
 import type { Pod } from '../../../model/pod.ts';
+import { type Causes, causesOf } from '../growth/causes.ts';
 import type { Candidate, RankingRules } from '../ranking/candidate.ts';
 import { rankCandidates } from '../ranking/rank.ts';
 import { starvedResource } from '../signals/usage.ts';
+import type { EvictionPolicy } from '../state/policy.ts';
 import { podKey } from '../state/state.ts';
+import { causesFirst, isCause, ledBy, victimIn, whyNoVictim } from './by-cause.ts';
 import type { Context, PassedOver, Place, PodContext, Shortage, Turn } from './case.ts';
 import * as ofNode from './node-checks.ts';
 import * as ofPod from './pod-checks.ts';
@@ -82,32 +85,62 @@ const CHECKS: readonly Check[] = [
 export interface Verdict {
   /** Every pod in eviction order, each with what spares it. */
   readonly queue: readonly Place[];
-  /** The first pod that nothing of its own spares. */
+  /** The first pod that nothing of its own spares, unless the rule of the profile protect evicts nobody. */
   readonly next: Candidate | undefined;
+  /** The cause that `next` goes in place of. */
+  readonly inPlaceOf?: Pod;
   /** Why no pod is evicted; undefined if `next` is. */
   readonly hold: Hold | undefined;
   /** Whether that is a reason of the node's, which holds whatever the queue. */
   readonly isNodeHeld: boolean;
-  readonly rules: RankingRules;
+  readonly rules: RankingRules & Pick<EvictionPolicy, 'evictsCause'>;
 }
 
 /** The verdict for a signal at one of its thresholds. Without a threshold, it is as at a hard one. */
 export function verdict(signal: Signal, threshold: Threshold | undefined, context: Context): Verdict {
-  const { observation, policy } = context;
+  const { state, observation, policy } = context;
   const rules = { ...policy, signal, layout: observation.layout };
-  const ranking = rankCandidates(observation.pods, observation.usage ?? new Map(), rules);
+  const byKubelet = rankCandidates(observation.pods, observation.usage ?? new Map(), rules);
+  const causes =
+    policy.evictsCause === true && starvedResource(signal) === 'memory'
+      ? causesOf(state.growthSamples, signal, observation)
+      : undefined;
   const shortage = {
     ...context,
     signal,
     threshold,
-    ranking,
+    ranking: causes === undefined ? byKubelet : causesFirst(byKubelet, causes),
     ...ofNode.outlookOf(signal, threshold, context),
   };
-  const queue = withRetry(queueOf(shortage), shortage);
-  const next = nextIn(queue, shortage);
+  const isDerivedAndMet = threshold?.basis !== undefined && state.pastGrace.has(threshold.id);
+  const choice =
+    causes !== undefined && isDerivedAndMet ? byRule(shortage, byKubelet, causes) : inOrder(shortage);
   const general = nodeHold('threshold', context, shortage);
-  const hold = general ?? (next === undefined ? whyNobody(queue, context) : undefined);
-  return { queue, next, hold, isNodeHeld: general !== undefined, rules };
+  return { ...choice, hold: general ?? choice.hold, isNodeHeld: general !== undefined, rules };
+}
+
+type Choice = Omit<Verdict, 'isNodeHeld' | 'rules'>;
+
+function inOrder(shortage: Shortage): Choice {
+  const first = queueOf(shortage);
+  const queue = first.some(isFree) ? first : withRetry(first, shortage);
+  const next = nextIn(queue, shortage);
+  return { queue, next, hold: next === undefined ? whyNobody(queue, shortage) : undefined };
+}
+
+function byRule(shortage: Shortage, byKubelet: readonly Candidate[], causes: Causes): Choice {
+  const first = queueOf(shortage);
+  for (const queue of [first, withRetry(first, shortage)]) {
+    const victim = victimIn(queue, byKubelet, causes, shortage);
+    if (victim === undefined) continue;
+    const led = ledBy(queue, victim);
+    const inPlaceOf = victim.ground === 'stand-in' ? victim.cause : undefined;
+    return { queue: led, next: led.find(isFree)?.candidate, hold: undefined, inPlaceOf };
+  }
+  const isOfCauses = first.some(({ candidate, hold }) => isCause(candidate) || hold === undefined);
+  const hold =
+    isOfCauses || causes.outside.length > 0 ? whyNoVictim(first, causes) : whyNobody(first, shortage);
+  return { queue: first, next: undefined, hold };
 }
 
 /** What spares a pod from an eviction that needs no ranking. Where both have a reason, the pod's is told, not the node's. */
@@ -155,7 +188,7 @@ function isFree({ hold }: Place): boolean {
 /** If no pod may go, a refused one is asked for again before its backoff is over, provided that it passes all other checks. */
 function withRetry(queue: readonly Place[], shortage: Shortage): readonly Place[] {
   const wasRefused = (index: number): boolean => queue[index]?.hold?.kind === 'refused';
-  if (queue.some(isFree) || !queue.some((_, index) => wasRefused(index))) return queue;
+  if (!queue.some((_, index) => wasRefused(index))) return queue;
   const due = queueOf({ ...shortage, isRetry: true }).find(
     (place, index) => isFree(place) && wasRefused(index),
   );

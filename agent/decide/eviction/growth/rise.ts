@@ -1,0 +1,134 @@
+// The measure of growth: the net rise of the memory that reclaim cannot take, and its pace.
+import { greatest, least } from '../../../../config/numbers/bytes.ts';
+import type { Signal } from '../../../../config/signal.ts';
+import type { Pod } from '../../../model/pod.ts';
+import { NOISE_BYTES } from '../signals/memory-trend.ts';
+import type { GrowthSample } from '../state/state.ts';
+import { GROWTH_WINDOWS_MS } from './samples.ts';
+
+/** How a pod, or all that is outside the pods, has been taking memory. */
+export interface Rise {
+  /** Within the window that was judged. */
+  readonly grownBytes: bigint;
+  /** Since it began to rise at about this pace, which may be longer ago. */
+  readonly takenBytes: bigint;
+  /** 0 if it has ended, or was a single step. */
+  readonly bytesPerMs: number;
+}
+
+/** Who makes a substantial part of a signal's fall. */
+export interface Growth {
+  readonly overMs: number;
+  /** By cgroup UID. */
+  readonly pods: ReadonlyMap<string, Rise>;
+  readonly outside: Rise | undefined;
+  /** The pace of the signal itself, which is lower where others make room. */
+  readonly fallBytesPerMs: number;
+}
+
+interface Point {
+  readonly atMs: number;
+  readonly bytes: bigint;
+}
+
+/** What grows more than this many times slower than the fastest only drifts. */
+export const MAX_SLOWER = 4n;
+/** The kernel's estimate of available memory wanders by this much on its own. */
+const OUTSIDE_NOISE_BYTES = 4n * NOISE_BYTES;
+/** Any small step between two quick ticks would be a high pace. */
+const MIN_SPAN_MS = 100;
+
+const NO_GROWTH: Growth = { overMs: 0, pods: new Map(), outside: undefined, fallBytesPerMs: 0 };
+
+/** The growth behind a signal's fall, over the shortest window that shows any. */
+export function growthOf(samples: readonly GrowthSample[], signal: Signal): Growth {
+  const known = samples.filter(({ leftBytes }) => leftBytes.has(signal));
+  for (const windowMs of GROWTH_WINDOWS_MS) {
+    const growth = growthWithin(known, signal, windowMs);
+    if (growth.pods.size > 0 || growth.outside !== undefined) return growth;
+  }
+  return NO_GROWTH;
+}
+
+/** What a pod has taken in the last seconds; 0 if that is noise or not known. */
+export function recentlyGrownBytes({ cgroupUid }: Pod, samples: readonly GrowthSample[]): bigint {
+  if (cgroupUid === undefined) return 0n;
+  const bytes = netRiseBytes(heldBy(cgroupUid, lastOf(samples, GROWTH_WINDOWS_MS[0])));
+  return bytes > NOISE_BYTES ? bytes : 0n;
+}
+
+function growthWithin(samples: readonly GrowthSample[], signal: Signal, windowMs: number): Growth {
+  const window = lastOf(samples, windowMs);
+  const [first, now] = [window[0], window.at(-1)];
+  if (first === undefined || now === undefined) return NO_GROWTH;
+  const used = samples.map(({ atMs, leftBytes }) => ({ atMs, bytes: -(leftBytes.get(signal) ?? 0n) }));
+  const fallBytes = netRiseBytes(used.slice(-window.length));
+  const grown = [...now.heldBytes.keys()].map((uid) => {
+    const bytes = netRiseBytes(heldBy(uid, window));
+    // A pod that was not measured before may be new, or only new to the list.
+    return [uid, first.heldBytes.has(uid) ? bytes : least(bytes, fallBytes)] as const;
+  });
+  const restBytes = grown.reduce((rest, [, bytes]) => rest - bytes, fallBytes);
+  const outsideBytes = restBytes > OUTSIDE_NOISE_BYTES ? restBytes : 0n;
+  const mostBytes = greatest(outsideBytes, ...grown.map(([, bytes]) => bytes));
+  const isSubstantial = (bytes: bigint): boolean => bytes > NOISE_BYTES && bytes * MAX_SLOWER >= mostBytes;
+  return {
+    overMs: now.atMs - first.atMs,
+    pods: new Map(
+      grown
+        .filter(([, bytes]) => isSubstantial(bytes))
+        .map(([uid, bytes]) => [uid, riseOf(heldBy(uid, samples), window.length, bytes)]),
+    ),
+    outside: isSubstantial(outsideBytes) ? riseOf(used, window.length, outsideBytes) : undefined,
+    fallBytesPerMs: sustainedBytesPerMs(used.slice(-window.length)),
+  };
+}
+
+/** The samples of a window, and the one that it begins with. */
+function lastOf(samples: readonly GrowthSample[], windowMs: number): readonly GrowthSample[] {
+  const sinceMs = (samples.at(-1)?.atMs ?? 0) - windowMs;
+  const start = samples.findLastIndex(({ atMs }) => atMs <= sinceMs);
+  // A pace takes three samples, however far apart they are.
+  return samples.slice(Math.max(0, Math.min(start, samples.length - 3)));
+}
+
+/** A new pod took all that it has. A gap in its statistics is no dip. */
+function heldBy(uid: string, samples: readonly GrowthSample[]): readonly Point[] {
+  if (samples.at(-1)?.heldBytes.has(uid) !== true) return [];
+  let bytes = 0n;
+  return samples.map(({ atMs, heldBytes }) => {
+    bytes = heldBytes.get(uid) ?? bytes;
+    return { atMs, bytes };
+  });
+}
+
+function netRiseBytes(points: readonly Point[]): bigint {
+  const nowBytes = points.at(-1)?.bytes ?? 0n;
+  return nowBytes - least(nowBytes, ...points.map(({ bytes }) => bytes));
+}
+
+function riseOf(points: readonly Point[], inWindow: number, grownBytes: bigint): Rise {
+  const [before, now] = points.slice(-2);
+  if (before === undefined || now === undefined) return { grownBytes, takenBytes: 0n, bytesPerMs: 0 };
+  const bytesPerMs = sustainedBytesPerMs(points.slice(-inWindow));
+  const keepsUp = (from: Point): boolean =>
+    Number((now.bytes - from.bytes) * MAX_SLOWER) >= bytesPerMs * (now.atMs - from.atMs);
+  if (!keepsUp(before)) return { grownBytes, takenBytes: grownBytes, bytesPerMs: 0 };
+  // The rise began between the first sample that keeps up and the one before.
+  const takenBytes = netRiseBytes(points.slice(Math.max(0, points.findIndex(keepsUp) - 1)));
+  return { grownBytes, takenBytes, bytesPerMs };
+}
+
+/** The highest pace that both halves of a stretch up to now have reached, so that a single step has none. */
+function sustainedBytesPerMs(points: readonly Point[]): number {
+  const now = points.at(-1);
+  if (now === undefined) return 0;
+  const pace = (from: Point, to: Point): number =>
+    Number(to.bytes - from.bytes) / Math.max(MIN_SPAN_MS, to.atMs - from.atMs);
+  const paces = points.slice(0, -2).flatMap((from, index) => {
+    const inner = points.slice(index + 1, -1);
+    const middle = inner.find(({ atMs }) => atMs * 2 >= from.atMs + now.atMs) ?? inner.at(-1) ?? from;
+    return now.bytes - from.bytes > NOISE_BYTES ? Math.min(pace(from, middle), pace(middle, now)) : [];
+  });
+  return Math.max(0, ...paces);
+}

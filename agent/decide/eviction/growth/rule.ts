@@ -1,0 +1,136 @@
+// The rule of the profile protect: when a pod is evicted for memory, and which. The kubelet's order says who is least entitled to
+// memory, not who is taking it. So only a pod that grows beyond its request goes ahead of the kubelet, with three exceptions.
+import { MIB } from '../../../../config/numbers/bytes.ts';
+import { MINUTE_MS } from '../../../../config/numbers/duration.ts';
+import type { Pod } from '../../../model/pod.ts';
+import type { Candidate } from '../ranking/candidate.ts';
+import type { Cause, Causes, Grower, Headroom } from './causes.ts';
+
+/** Nothing else could act in this time. */
+const LAST_MOMENT_MS = 2000;
+/** A slow pod goes this early, so that there is time for its SIGTERM. */
+const WITH_SIGTERM = { withinMs: 10_000, withinBytes: 150n * MIB } as const;
+/** How long a pod's memory has to put the shortage off: if it is less entitled than the cause, and if it only ranks before it. */
+const WORTH_MS = { lessEntitled: MINUTE_MS, otherwise: 15 * MINUTE_MS } as const;
+
+/** Whose growth is about to reach the floor. */
+export type Overrun = 'beyond-request' | 'within-request' | 'outside';
+
+/** When: undefined unless growth goes on and would reach the floor before anything else could act. */
+export function overrun(causes: Causes, headroom: Headroom): Overrun | undefined {
+  const { beyondRequest, withinRequest, outside } = causes;
+  const growing = [...beyondRequest, ...withinRequest, ...outside].filter(isGoingOn);
+  const reachesFloor = (growers: readonly Grower[], inUseBytes = 0n): boolean => {
+    const leftBytes = headroom.aboveFloorBytes - inUseBytes;
+    const own = growers.filter(isGoingOn);
+    if (own.length === 0 || headroom.aboveThresholdBytes >= inUseBytes) return false;
+    const isSmall = sum(own, ({ takenBytes }) => takenBytes) < leftBytes;
+    const inMs = Number(leftBytes) / paceOf(causes);
+    const isSoon =
+      inMs <= LAST_MOMENT_MS || (inMs <= WITH_SIGTERM.withinMs && leftBytes <= WITH_SIGTERM.withinBytes);
+    return isSoon && !isSmall && !endsWithin(growing, leftBytes);
+  };
+  // Only such a pod is evicted rather than take the page cache that others keep reading.
+  if (reachesFloor(beyondRequest, headroom.cacheInUseBytes)) return 'beyond-request';
+  if (reachesFloor(withinRequest) && !endsWithin(withinRequest, headroom.aboveFloorBytes))
+    return 'within-request';
+  return reachesFloor(outside) ? 'outside' : undefined;
+}
+
+/** A derived threshold that is met. */
+export interface Plight {
+  readonly causes: Causes;
+  readonly headroom: Headroom;
+  /** The pods that nothing of their own spares, in the kubelet's order. */
+  readonly evictable: readonly Candidate[];
+  readonly isStalled: boolean;
+  /** There is no kubelet to leave the rest to. */
+  readonly isLastResort: boolean;
+  /** Whether this pod may go in place of that cause: one pod at most does. */
+  mayStandIn(pod: Pod, cause: Pod): boolean;
+}
+
+/** The pod that goes, and why. */
+export type Victim = { readonly candidate: Candidate } & (
+  | { readonly ground: 'cause' | 'room-for-request' | 'stall' | 'last-resort' }
+  | { readonly ground: 'stand-in'; readonly cause: Pod }
+);
+
+/** Who: undefined if the shortage is left to the kubelet, or to the evictions under way. */
+export function victimOf(plight: Plight): Victim | undefined {
+  const { causes, headroom, evictable, isStalled, isLastResort } = plight;
+  const isAtFloor = headroom.aboveFloorBytes < 0n;
+  const due = overrun(causes, headroom);
+  const overRequest = evictable.filter(({ exceeds }) => exceeds);
+  // Growth that has ended is answered for only once the harm is there.
+  const culprits = isAtFloor || isStalled ? causes.beyondRequest : causes.beyondRequest.filter(isGoingOn);
+  const causeOf = ({ pod }: Candidate): Cause | undefined => culprits.find((one) => one.pod === pod);
+
+  // A cause beyond its request goes,
+  const first = overRequest.find(causeOf);
+  if (
+    first !== undefined &&
+    (isAtFloor || isStalled || due === 'beyond-request' || due === 'within-request')
+  ) {
+    // unless a pod before it holds enough to end the shortage, or to put it off for long.
+    const standIn = overRequest
+      .slice(0, overRequest.indexOf(first))
+      .find((one) => plight.mayStandIn(one.pod, first.pod) && isEnough(one, first, plight));
+    return standIn === undefined
+      ? { candidate: first, ground: 'cause' }
+      : { candidate: standIn, ground: 'stand-in', cause: first.pod };
+  }
+
+  // Another pod over its request goes to make room for a request,
+  const [next] = overRequest;
+  const isForRequest = due === 'within-request' || (isAtFloor && causes.withinRequest.length > 0);
+  if (next !== undefined && isForRequest && culprits.length === 0)
+    return { candidate: next, ground: 'room-for-request' };
+
+  // or if the whole node stalls and that helps.
+  const helping = overRequest.find((one) => lastsMs(one, causes) >= WORTH_MS.lessEntitled);
+  if (isStalled && helping !== undefined) return { candidate: helping, ground: 'stall' };
+
+  const [any] = evictable;
+  return isLastResort && isAtFloor && any !== undefined
+    ? { candidate: any, ground: 'last-resort' }
+    : undefined;
+}
+
+function isEnough(standIn: Candidate, cause: Candidate, { causes, headroom }: Plight): boolean {
+  const { beyondRequest, withinRequest, outside } = causes;
+  const roomBytes = headroom.aboveFloorBytes - headroom.cacheInUseBytes + (standIn.usage ?? 0n);
+  if (endsWithin([...beyondRequest, ...withinRequest, ...outside], roomBytes)) return true;
+  const isLessEntitled = standIn.priority < cause.priority || standIn.firstBy !== undefined;
+  return lastsMs(standIn, causes) >= (isLessEntitled ? WORTH_MS.lessEntitled : WORTH_MS.otherwise);
+}
+
+/** How long the causes take to use up what a pod holds, at their present pace or their average, whichever is higher. */
+function lastsMs({ usage = 0n }: Candidate, causes: Causes): number {
+  const all = [...causes.beyondRequest, ...causes.withinRequest, ...causes.outside];
+  const averagePerMs =
+    all.length === 0 ? 0 : Number(sum(all, ({ grownBytes }) => grownBytes)) / causes.overMs;
+  return Number(usage) / Math.max(paceOf(causes), averagePerMs);
+}
+
+/** The signal lags and moves in steps, so it counts only where it falls far more slowly than the causes grow. */
+function paceOf({ beyondRequest, withinRequest, outside, fallBytesPerMs }: Causes): number {
+  const ofPods = [...beyondRequest, ...withinRequest].reduce((all, { bytesPerMs }) => all + bytesPerMs, 0);
+  return Math.min(Math.max(ofPods, outside[0]?.bytesPerMs ?? 0), 2 * fallBytesPerMs);
+}
+
+function isGoingOn({ bytesPerMs }: Grower): boolean {
+  return bytesPerMs > 0;
+}
+
+/** Whether limits and requests end all of this growth before it has taken that much. */
+function endsWithin(growers: readonly Grower[], bytes: bigint): boolean {
+  return (
+    growers.every(({ roomBytes }) => roomBytes !== undefined) &&
+    sum(growers, ({ roomBytes = 0n }) => roomBytes) <= bytes
+  );
+}
+
+function sum(growers: readonly Grower[], bytesOf: (grower: Grower) => bigint): bigint {
+  return growers.reduce((all, one) => all + bytesOf(one), 0n);
+}

@@ -1,0 +1,93 @@
+// Puts the rule of the profile protect (growth/rule.ts) into a verdict: the order of the queue, the victim, or why there is none.
+import { amountIn } from '../../../../config/numbers/percent.ts';
+import { humanBytes, humanDuration } from '../../../text/human.ts';
+import { podName } from '../../pods/pod.ts';
+import { type Causes, headroomOf } from '../growth/causes.ts';
+import { type Victim, victimOf } from '../growth/rule.ts';
+import type { Candidate } from '../ranking/candidate.ts';
+import { usableWithReserve } from '../signals/own-pages.ts';
+import { podKey } from '../state/state.ts';
+import type { Place, Shortage } from './case.ts';
+import type { Hold } from './reasons.ts';
+
+/** The kubelet's order, led by the causes beyond their requests. */
+export function causesFirst(
+  ranking: readonly Candidate[],
+  { beyondRequest, overMs }: Causes,
+): readonly Candidate[] {
+  const marked = ranking.map((candidate): Candidate => {
+    const cause = candidate.exceeds ? beyondRequest.find(({ pod }) => pod === candidate.pod) : undefined;
+    if (cause === undefined) return candidate;
+    const firstBecause = `it is a cause of the shortage, having taken ${humanBytes(cause.grownBytes)} in ${humanDuration(Math.round(overMs))}`;
+    return { ...candidate, firstBecause, firstBy: 'growth' };
+  });
+  return [...marked.filter(isCause), ...marked.filter((one) => !isCause(one))];
+}
+
+export function isCause({ firstBy }: Candidate): boolean {
+  return firstBy === 'growth';
+}
+
+/** The rule's victim at a derived threshold that is met. `byKubelet` is the ranking before causes were moved up. */
+export function victimIn(
+  queue: readonly Place[],
+  byKubelet: readonly Candidate[],
+  causes: Causes,
+  { signal, threshold, missing = 0n, state, observation, policy }: Shortage,
+): Victim | undefined {
+  const reading = observation.readings.get(signal);
+  if (threshold === undefined || reading === undefined) return undefined;
+  const freedBytes = amountIn(threshold.value, reading.capacity) - usableWithReserve(reading) - missing;
+  const free = new Set(queue.flatMap(({ candidate, hold }) => (hold === undefined ? [candidate.pod] : [])));
+  return victimOf({
+    causes,
+    headroom: headroomOf(threshold, reading, state.growthSamples, freedBytes),
+    evictable: byKubelet.filter(({ pod }) => free.has(pod)),
+    isStalled: state.memory.stalled.includes(signal),
+    isLastResort: policy.isLastResort === true,
+    mayStandIn: (pod, cause) => (state.standIns.get(podKey(cause)) ?? podKey(pod)) === podKey(pod),
+  });
+}
+
+const GROUNDS: Partial<Record<Victim['ground'], string>> = {
+  'stand-in':
+    'it ranks before the pod that is growing, and holds enough to end the shortage or put it off for long',
+  'room-for-request': 'another pod is growing into its request, and the rest of that request does not fit',
+};
+
+/** The queue with the victim at its head, which says why if it is not a cause. */
+export function ledBy(queue: readonly Place[], { candidate: { pod }, ground }: Victim): readonly Place[] {
+  const place = queue.find(({ candidate }) => candidate.pod === pod);
+  if (place === undefined) return queue;
+  const ahead = queue.slice(0, queue.indexOf(place));
+  const firstBecause = GROUNDS[ground];
+  const candidate: Candidate =
+    firstBecause === undefined ? place.candidate : { ...place.candidate, firstBecause, firstBy: 'stand-in' };
+  // Pods that are spared keep their place, since they are why this one goes.
+  const spared = ahead.filter(({ hold }) => hold !== undefined);
+  const rest = queue.filter((one) => one !== place && !spared.includes(one));
+  return [...spared, { candidate, hold: undefined }, ...rest];
+}
+
+/** These name the pod and the remedy already. */
+const TOLD_AS_THEY_ARE: readonly Hold['kind'][] = [
+  'refused',
+  'retrying',
+  'still-there',
+  'owner-limit',
+  'not-carried-out',
+];
+
+/** Why the rule evicts nobody, with the cause if there is one. */
+export function whyNoVictim(queue: readonly Place[], { withinRequest, outside }: Causes): Hold {
+  const { candidate, hold } = queue.find((one) => isCause(one.candidate) && one.hold !== undefined) ?? {};
+  if (candidate !== undefined && hold !== undefined) {
+    if (TOLD_AS_THEY_ARE.includes(hold.kind)) return hold;
+    return { kind: 'cause-stays', pod: podName(candidate.pod), behind: hold };
+  }
+  if (outside.length > 0) return { kind: 'outside-pods' };
+  const [entitled] = withinRequest;
+  return entitled === undefined
+    ? { kind: 'no-cause' }
+    : { kind: 'cause-stays', pod: podName(entitled.pod), behind: { kind: 'within-request' } };
+}

@@ -1,0 +1,325 @@
+import { describe, expect, it } from 'vitest';
+import { neededUsage } from '../../agent/decide/eviction/decide.ts';
+import { recheckEviction } from '../../agent/decide/eviction/recheck.ts';
+import { countedReadings } from '../../agent/decide/eviction/signals/accounting.ts';
+import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import type { PressureOrder } from '../../agent/model/eviction.ts';
+import { derivedThresholds } from '../../config/eviction/derived.ts';
+import { container } from '../fakes/cluster/pods.ts';
+import { hard, readingsOf, Story } from '../fakes/eviction/eviction.ts';
+import { policyOf } from '../fakes/eviction/policy.ts';
+import { MI, used } from '../fakes/eviction/ranking.ts';
+
+const SIGNAL = 'memory.available';
+const TICK_SECONDS = 0.1;
+const accounting = {
+  availability: 'honest',
+  swap: 'ignore',
+  stall: { share: 0.1, durationMs: 5000 },
+} as const;
+const mi = (count: number): bigint => BigInt(Math.round(count * Number(MI)));
+
+/** All amounts are in Mi. */
+interface Tenant {
+  readonly holds: number | ((second: number) => number);
+  readonly request?: number;
+  readonly limit?: number;
+  readonly priority?: number;
+  readonly activeCache?: number;
+  readonly hasBudget?: boolean;
+}
+
+/** The floor is 100Mi, and the threshold 300Mi on 8Gi and 1411Mi on 64Gi. */
+interface Life {
+  readonly left: number;
+  readonly pods: Readonly<Record<string, Tenant>>;
+  readonly outside?: (second: number) => number;
+  readonly capacityGi?: number;
+  readonly seconds?: number;
+  readonly isStalled?: boolean;
+  readonly policy?: Partial<EvictionPolicy>;
+}
+
+/** From the second second on, at this many Mi a second. */
+const rising =
+  (perSecond: number, from = 20, until = Infinity) =>
+  (second: number) =>
+    Math.min(until, from + perSecond * Math.max(0, second - 2));
+
+const heldAt = ({ holds }: Tenant, second: number) => (typeof holds === 'number' ? holds : holds(second));
+
+function podAt(name: string, tenant: Tenant, second: number) {
+  const { request, limit, priority, activeCache = 0 } = tenant;
+  const memory = (count?: number) => (count === undefined ? {} : { memory: `${count}Mi` });
+  return used(name, {
+    priority,
+    spec: { containers: [container('main', memory(request), memory(limit))] },
+    usage: {
+      memoryWorkingSetBytes: mi(heldAt(tenant, second) + activeCache),
+      activeFileBytes: mi(activeCache),
+    },
+  });
+}
+
+/** Ticks until the time is up or memory is gone. Pods are read only when the agent asks, and an evicted one is gone at once. */
+function live({ left: atFirst, pods, outside = () => 0, capacityGi = 8, seconds = 60, ...life }: Life) {
+  const node = { hasKubelet: true, capacityBytes: mi(capacityGi * 1024) };
+  const thresholds = derivedThresholds([hard(SIGNAL, '100Mi')], node, 'honest');
+  const story = new Story(
+    policyOf(thresholds, { accounting, evictsCause: true, withinRequests: 'never', ...life.policy }),
+  );
+  const alive = new Map(Object.entries(pods));
+  const sum = (of: (tenant: Tenant) => number) => [...alive.values()].reduce((all, one) => all + of(one), 0);
+  const total = atFirst + sum((one) => heldAt(one, 0));
+  const evicted: { name: string; left: number; order: PressureOrder }[] = [];
+  const asked: string[] = [];
+  const reasons = new Set<string>();
+  let reads = 0;
+  for (let tick = 0; tick * TICK_SECONDS < seconds; tick += 1) {
+    const second = tick * TICK_SECONDS;
+    const left = total - sum((one) => heldAt(one, second)) - outside(second);
+    if (left < 0) break;
+    const cache = Math.min(
+      left,
+      sum(({ activeCache = 0 }) => activeCache),
+    );
+    const stallUs = BigInt(life.isStalled === true ? tick * 50_000 : 0);
+    const available = {
+      [SIGNAL]: { available: mi(left - cache), honestBytes: mi(left), activeCacheBytes: mi(cache), stallUs },
+    };
+    const readings = countedReadings(readingsOf(available, second * 1000), accounting);
+    const hasUsage = neededUsage(story.state, readings, story.policy, second * 1000) !== undefined;
+    if (hasUsage) reads += 1;
+    const before = story.state;
+    story.look(second, available, {
+      hasUsage,
+      pods: [...alive].map(([name, one]) => podAt(name, one, second)),
+    });
+    for (const why of Object.values(story.withheld)) reasons.add(why);
+    for (const order of story.orders) {
+      const observation = {
+        atMs: second * 1000,
+        readings,
+        pods: [],
+        usage: undefined,
+        layout: 'single',
+      } as const;
+      expect(recheckEviction(order, { state: before, observation, policy: story.policy })?.kind).not.toBe(
+        'recovered',
+      );
+      const { name } = order.pod;
+      asked.push(name);
+      const isRefused = alive.get(name)?.hasBudget === true;
+      story.end(second, isRefused ? { kind: 'refused', why: 'a budget refuses' } : { kind: 'gone' });
+      if (!isRefused && alive.delete(name)) evicted.push({ name, left, order });
+    }
+  }
+  return { dead: evicted.map(({ name }) => name), evicted, asked, reasons: [...reasons].join('\n'), reads };
+}
+
+const IDLE = { idle: { holds: 40 }, small: { holds: 30, request: 10 } };
+const LARGE = { search: { holds: 2000, request: 512 } };
+
+describe('under the profile protect', () => {
+  it.each<[string, Life]>([
+    [
+      'a rolling update that has ended',
+      { left: 380, pods: { ...IDLE, surge: { holds: rising(300, 0, 120), request: 100 } } },
+    ],
+    [
+      'a pod that takes 60Mi of its request',
+      { left: 240, pods: { ...IDLE, db: { holds: rising(300, 20, 80), request: 900 } } },
+    ],
+    [
+      'a start that its limit ends in time',
+      {
+        capacityGi: 64,
+        left: 4000,
+        pods: { ...IDLE, jvm: { holds: rising(900, 0, 3036), request: 3036, limit: 3036 } },
+      },
+    ],
+    [
+      'a burst that its limit ends just in time',
+      { left: 1000, pods: { ...IDLE, job: { holds: rising(200, 0, 830), request: 10, limit: 830 } } },
+    ],
+    [
+      'a start on a large node that stops with 700Mi left',
+      { capacityGi: 64, left: 4000, pods: { ...IDLE, job: { holds: rising(160, 0, 3300) } } },
+    ],
+    [
+      'one large allocation',
+      { left: 900, pods: { ...IDLE, job: { holds: (second) => (second < 2 ? 20 : 770) } } },
+    ],
+    ['a node that rests below its floor', { left: 40, pods: { ...IDLE, ...LARGE } }],
+    [
+      'growth that another pod makes room for',
+      {
+        left: 250,
+        pods: {
+          up: { holds: rising(100, 0, 900) },
+          down: { holds: (second) => 1000 - rising(100, 0, 900)(second) },
+        },
+      },
+    ],
+    [
+      'page cache in use, while a pod grows into its request',
+      {
+        left: 1500,
+        pods: {
+          ...IDLE,
+          db: { holds: 100, request: 1200, activeCache: 1000 },
+          app: { holds: rising(100, 0, 900), request: 2000 },
+        },
+      },
+    ],
+  ])('nobody pays for %s', (_, life) => {
+    expect(live(life).dead).toEqual([]);
+  });
+
+  it.each<[string, Life, readonly string[]]>([
+    [
+      'a fast leak beside a larger steady pod',
+      { left: 1000, pods: { ...LARGE, leaker: { holds: rising(130) } } },
+      ['leaker'],
+    ],
+    ['a slow one', { left: 400, pods: { ...LARGE, leaker: { holds: rising(12) } } }, ['leaker']],
+    [
+      'a creeping one',
+      { left: 160, seconds: 90, pods: { ...IDLE, leaker: { holds: rising(1), priority: 9 } } },
+      ['leaker'],
+    ],
+    [
+      'a leak of 2Gi a second',
+      { capacityGi: 64, left: 9000, pods: { ...IDLE, leaker: { holds: rising(2048) } } },
+      ['leaker'],
+    ],
+    [
+      'a leak of high priority',
+      { left: 600, pods: { ...IDLE, leaker: { holds: rising(60), priority: 1000 } } },
+      ['leaker'],
+    ],
+    [
+      'two leaks, in the order of the kubelet',
+      {
+        left: 900,
+        pods: { ...IDLE, high: { holds: rising(80), priority: 9 }, low: { holds: rising(40), priority: 1 } },
+      },
+      ['low', 'high'],
+    ],
+    ['a last straw', { left: 160, seconds: 90, pods: { ...LARGE, straw: { holds: rising(1) } } }, ['search']],
+    [
+      'a leak of high priority, which one pod of a lower one puts off',
+      {
+        left: 400,
+        seconds: 200,
+        pods: { a: { holds: 1000 }, b: { holds: 900 }, leaker: { holds: rising(12), priority: 9 } },
+      },
+      ['a', 'leaker'],
+    ],
+    [
+      'a burst that fits, up to its limit, once a pod before it is gone',
+      {
+        left: 800,
+        pods: {
+          a: { holds: 600 },
+          job: { holds: rising(100, 0, 1000), request: 10, limit: 1000, priority: 9 },
+        },
+      },
+      ['a'],
+    ],
+    [
+      'a request that does not fit',
+      { left: 800, pods: { ...LARGE, ...IDLE, db: { holds: rising(200, 0, 1000), request: 1000 } } },
+      ['search'],
+    ],
+    ['a stall of the whole node', { left: 200, isStalled: true, pods: { ...LARGE, ...IDLE } }, ['search']],
+    [
+      'a leak at a stated threshold',
+      {
+        left: 800,
+        policy: { thresholds: [hard(SIGNAL, '500Mi')] },
+        pods: { ...LARGE, leaker: { holds: rising(100) } },
+      },
+      ['leaker'],
+    ],
+  ])('%s ends with the right pods gone', (_, life, dead) => {
+    expect(live(life).dead).toEqual(dead);
+  });
+
+  it('a slow leak goes with time for its SIGTERM, and the record says that it is the cause', () => {
+    const [{ left, order } = expect.unreachable()] = live({
+      left: 400,
+      pods: { ...IDLE, leaker: { holds: rising(10) } },
+    }).evicted;
+    expect(left).toBeGreaterThan(180);
+    expect(left).toBeLessThanOrEqual(200);
+    expect(order.isSteady).toBeUndefined();
+    expect(order.candidates[0]).toMatchObject({ name: 'leaker', firstBy: 'growth' });
+    expect(order.candidates[0]?.why).toMatch(
+      /it is a cause of the shortage, having taken \d+Mi in .*first to be evicted/,
+    );
+  });
+
+  it('a pod that makes room for a request is not to be frozen', () => {
+    const { evicted } = live({
+      left: 800,
+      pods: { ...LARGE, db: { holds: rising(200, 0, 1000), request: 1000 } },
+    });
+    expect(evicted[0]?.order).toMatchObject({ isSteady: true, candidates: [{ firstBy: 'stand-in' }, {}] });
+  });
+
+  it('a leak goes before it takes the page cache that a database keeps reading within its request', () => {
+    const db = { holds: 100, request: 1200, activeCache: 1000 };
+    const [{ name, left, order } = expect.unreachable()] = live({
+      left: 2000,
+      pods: { db, leaker: { holds: rising(100) } },
+    }).evicted;
+    expect(name).toBe('leaker');
+    expect(left).toBeGreaterThan(1100);
+    expect(order.message).toContain('other pods keep reading 1000Mi of page cache within their requests');
+  });
+
+  it.each<[string, Life, string]>([
+    [
+      'a critical pod',
+      { left: 600, pods: { ...LARGE, ...IDLE, leaker: { holds: rising(20), priority: 2_000_001_000 } } },
+      'default/leaker is taking the memory',
+    ],
+    [
+      'a pod under a budget',
+      { left: 600, pods: { ...LARGE, ...IDLE, leaker: { holds: rising(15), hasBudget: true } } },
+      'default/leaker is first in line',
+    ],
+    [
+      'a system service',
+      { left: 600, outside: rising(60, 0), pods: { ...LARGE, ...IDLE } },
+      'the memory is being taken outside the pods',
+    ],
+  ])('the leak of %s is named, and left to the kubelet', (_, life, words) => {
+    const { dead, reasons } = live(life);
+    expect(dead).toEqual([]);
+    expect(reasons).toContain(words);
+  });
+
+  it('a cause that a budget refuses is asked for again before its backoff is over', () => {
+    const { asked } = live({ left: 400, pods: { ...IDLE, leaker: { holds: rising(10), hasBudget: true } } });
+    expect(asked.length).toBeGreaterThan(1);
+    expect(new Set(asked)).toEqual(new Set(['leaker']));
+  });
+
+  it('without a kubelet, the order of the kubelet holds at the floor and not before', () => {
+    const { evicted } = live({
+      left: 600,
+      seconds: 20,
+      outside: rising(60, 0),
+      pods: { ...LARGE, ...IDLE },
+      policy: { isLastResort: true },
+    });
+    expect(evicted.map(({ name }) => name)).toEqual(['search']);
+    expect(evicted[0]?.left).toBeLessThan(100);
+  });
+
+  it('the pods of a node that rests within its margin are read once a minute', () => {
+    expect(live({ left: 200, seconds: 150, pods: { ...LARGE, ...IDLE } }).reads).toBe(3);
+  });
+});
