@@ -41,7 +41,7 @@ export interface MemoryQosPolicy {
 /**
  * The policy in force: the command line, then nodeqos.yaml, then KubeletConfiguration, then the defaults of the profile and of
  * the release. The profile's reservation policy goes before the kubelet's None, which every /configz shows, but not before
- * Soft, Hard or an unknown one: that kubelet would undo another layout every minute.
+ * any other: that kubelet would undo another layout every minute.
  */
 export function memoryQosPolicy(
   kubelet: KubeletSettings,
@@ -58,8 +58,11 @@ export function memoryQosPolicy(
   const policy = {
     memoryThrottlingFactor: throttlingFactor(kubelet, nodeqos, whatIf),
     memoryReservationPolicy,
-    // Soft has no memory.min, which is what `safe` keeps from doing harm.
-    protection: memoryReservationPolicy === 'Soft' ? 'kubelet' : protection,
+    // A kubelet with Soft writes its own sums every minute, and they cannot kill.
+    protection:
+      memoryReservationPolicy === 'Soft' && kubelet.memoryReservationPolicy === 'Soft'
+        ? 'kubelet'
+        : protection,
     headroom: own.headroom,
     ...(own.swap === undefined || leftToKubelet.includes('swap') ? {} : { swap: own.swap }),
     ...(leftToKubelet.length > 0 && { leftToKubelet }),
@@ -75,14 +78,23 @@ export function memoryQosPolicy(
 }
 
 function reservationOf(
-  { unmodelled = [], memoryReservationPolicy }: KubeletSettings,
+  kubelet: KubeletSettings,
   { profile, memoryQos }: NodeQosSettings,
   protection: MemoryQosPolicy['protection'],
 ): MemoryReservationPolicy | undefined {
   const hasOwnLayout =
-    unmodelled.includes('protection') || ['Soft', 'Hard'].includes(memoryReservationPolicy);
-  const suppliesPolicy = profile === 'protect' && protection === 'safe' && !hasOwnLayout;
-  return memoryQos.reservationPolicy ?? (suppliesPolicy ? PROTECT.memoryQos.reservationPolicy : undefined);
+    kubelet.unmodelled?.includes('protection') === true || kubelet.memoryReservationPolicy !== 'None';
+  if (
+    memoryQos.reservationPolicy !== undefined ||
+    profile !== 'protect' ||
+    protection !== 'safe' ||
+    hasOwnLayout
+  )
+    return memoryQos.reservationPolicy;
+  // Such a release has only memory.min.
+  return memoryQosMinor(kubelet) < FIRST_TIERED_MINOR
+    ? 'TieredReservation'
+    : PROTECT.memoryQos.reservationPolicy;
 }
 
 /**
@@ -115,6 +127,16 @@ export type Reservation = Pick<MemoryQosPolicy, 'memoryReservationPolicy' | 'pro
 /** Whether requests get a memory.min or memory.low. */
 export function protectsRequests(policy: Reservation): boolean {
   return policy.memoryReservationPolicy !== 'None' || policy.protectsByDefault === true;
+}
+
+/** Whether the running agent makes protection follow usage, and keeps the pods' memory.min within what the node can spare. */
+export function followsUsage(policy: Reservation & Pick<MemoryQosPolicy, 'protection'>): boolean {
+  return policy.protection === 'safe' && protectsRequests(policy);
+}
+
+/** Whether the only memory.min of pods is what the running agent lends under the multi-generational LRU. */
+export function lendsMin(policy: Pick<MemoryQosPolicy, 'protection' | 'memoryReservationPolicy'>): boolean {
+  return policy.protection === 'safe' && policy.memoryReservationPolicy === 'Soft';
 }
 
 /** The thresholds in force on a node. */

@@ -6,6 +6,7 @@ import {
   nextTickInMs,
   type TickIntervals,
 } from '../decide/eviction/thresholds/tick-interval.ts';
+import { spareBytes } from '../decide/memory-qos/spare.ts';
 import type { AgentMode, OomKill } from '../model/agent-event.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
 import type { Forecast } from '../model/forecast.ts';
@@ -82,6 +83,8 @@ export class Agent {
   #reconcilePausedUntilMs = 0;
   #reconciledPods: readonly Pod[] | undefined;
   #memoryQos: MemoryQosStats | undefined;
+  /** At the last tick. */
+  #spareBytes: bigint | undefined;
   /** Kept after Memory QoS is disabled, since writes in flight still have to be recorded. */
   #turnedOff: MemoryQosReconciler | undefined;
   #last: TickRecord | undefined;
@@ -101,7 +104,7 @@ export class Agent {
   use(config: ActiveConfiguration): void {
     if (config.memoryQos === undefined) {
       this.#turnedOff = this.#config.memoryQos ?? this.#turnedOff;
-      this.#turnedOff?.halt();
+      this.#turnedOff?.halt('Memory QoS is turned off');
     } else {
       this.#turnedOff = undefined;
     }
@@ -130,6 +133,7 @@ export class Agent {
     const oomKills = this.#deps.oomKills?.(pods.pods ?? [], atMs) ?? [];
     const decision = await evictions.run({ atMs, signals, pods, oomKills, grownPods }, reader, eviction);
     await reporter.events(oomKills.map((kill) => ({ kind: 'oom-kill', ...kill })));
+    this.#spareBytes = spareBytes(signals.readings, eviction.policy.thresholds);
     await this.#reconcile(pods, atMs);
     if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
     this.#deps.history?.run(pods.pods ?? [], hasLooked, oomKills);
@@ -170,24 +174,26 @@ export class Agent {
       const { pods } = reader.pods(atMs);
       // Without a pod list the desired state is unknown, which is not the same as empty.
       if (pods === undefined) return;
-      this.#memoryQos = await memoryQos.reconcile(pods, atMs);
+      this.#memoryQos = await memoryQos.reconcile(pods, atMs, this.#spareBytes);
     }
   }
 
   /**
-   * Reconciles once per interval, and at once when the pods change or a value drifts. Faster ticks only watch the signals,
+   * Reconciles once per interval, and at once when the pods change, a value drifts or too much is lent. Faster ticks only watch the signals,
    * to spare a starving node. After a slow pass it pauses for as long as the pass took, so
    * that the ticks in between are quick, unless there are more writes than one tick may start.
    */
   async #reconcile({ pods }: CachedPods, atMs: number): Promise<void> {
     const { memoryQos, intervals } = this.#config;
     if (memoryQos === undefined || pods === undefined) {
+      memoryQos?.halt('the pods are not known');
       await this.#turnedOff?.settle(atMs);
       this.#memoryQos = undefined;
       return;
     }
     const isDue =
       this.#reconciledAtMs === undefined ||
+      memoryQos.mustRecall(this.#spareBytes) ||
       (atMs >= this.#reconcilePausedUntilMs &&
         (atMs - this.#reconciledAtMs >= intervals.intervalMs * 0.9 ||
           pods !== this.#reconciledPods ||
@@ -197,7 +203,7 @@ export class Agent {
     this.#reconciledPods = pods;
     const { clock } = this.#deps;
     const startedMs = clock.nowMs();
-    this.#memoryQos = await memoryQos.reconcile(pods, atMs);
+    this.#memoryQos = await memoryQos.reconcile(pods, atMs, this.#spareBytes);
     const endedMs = clock.nowMs();
     const { write, inFlight, leftAlone } = this.#memoryQos;
     const hasBacklog = memoryQos.hasStartedWrites && write > inFlight + leftAlone;

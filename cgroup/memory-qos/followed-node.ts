@@ -1,114 +1,183 @@
 // One step of `protection: safe` in `run`: from the last state and a reading of the node to the next state.
 import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
-import { claimOf, type Followed, followPodMin, followSum, SPARE_BYTES, STEPS } from './followed.ts';
-import { type CacheUse, doubtfulBytes, firstNeed, type Need, newPodsNeed, nextNeed } from './need.ts';
+import { claimOf, type Followed, followPod, followSum, SPARE_BYTES, STEPS } from './followed.ts';
+import { grantedMins, lentBytes, worthLending } from './loans.ts';
+import {
+  type CacheUse,
+  doubtfulBytes,
+  firstNeed,
+  type Need,
+  newPodsNeed,
+  nextNeed,
+  takenBytes,
+} from './need.ts';
 
-/** A pod that has a memory.min or a memory.low, as it was read. */
-export interface PodReading {
+/** A pod that has a memory.min or a memory.low. */
+export interface ProtectedPod {
   readonly cgroup: string;
   readonly isGuaranteed: boolean;
+  /** The one that it has in plans. */
+  readonly file: 'memory.min' | 'memory.low';
   readonly plannedBytes: bigint;
-  /** Its usage, up to the planned value. */
-  readonly heldBytes: bigint;
-  /** Only for a pod whose idle page cache is to be left out. */
-  readonly use: CacheUse | undefined;
+  /** The most that may be lent to it as memory.min, beside its memory.low. */
+  readonly lendableBytes: bigint;
+  /** Whether its value leaves out idle page cache. */
+  readonly yieldsIdleCache: boolean;
 }
 
-/** The machine, or kubepods under its limit. */
-export interface Room {
-  readonly sizeBytes: bigint;
-  /** What reclaim cannot free without swap. */
-  readonly takenBytes: bigint;
+/** Such a pod, as it was read. */
+export interface PodReading extends ProtectedPod {
+  /** Its usage, up to the planned value. */
+  readonly heldBytes: bigint;
+  /** Only for a pod whose own values follow it. */
+  readonly use: CacheUse | undefined;
 }
 
 export interface NodeReading {
   readonly atMs: number;
   readonly pods: readonly PodReading[];
-  /** Always in the same order; undefined if unknown or unlimited. */
-  readonly rooms: readonly (Room | undefined)[];
+  /** What is available above the nearest memory threshold. If that is unknown, nothing is lent and a planned value is not bounded. */
+  readonly spareBytes: bigint | undefined;
 }
 
-/** What the memory.min files hold. It is asked only for what has no history. */
-export interface WrittenMins {
+/** The protection that the files hold. It is asked only for what has no history. */
+export interface WrittenProtection {
   ofKubepods(): bigint;
   ofPod(cgroup: string): bigint;
 }
 
-interface FollowedPod {
+export interface FollowedPod {
   readonly need: Need;
-  readonly min: Followed;
+  /** The planned value, less idle page cache. */
+  readonly value: Followed;
   readonly plannedBytes: bigint;
+  /** Its memory.min, within what is spare. */
+  readonly minBytes: bigint;
 }
 
-interface FollowedClass {
+interface FollowedSum {
   readonly sum: Followed;
   readonly claimedBytes: bigint;
   readonly mostBytes: bigint;
+  readonly plannedBytes: bigint;
   readonly spareUntilMs: number;
 }
+
+/** One file's sum for each class. */
+export type ClassSums = Readonly<Record<'guaranteed' | 'burstable', FollowedSum>>;
 
 export interface FollowedNode {
   readonly reading: NodeReading;
   /** By cgroup. */
   readonly pods: ReadonlyMap<string, FollowedPod>;
-  readonly guaranteed: FollowedClass;
-  readonly burstable: FollowedClass;
+  readonly min: ClassSums;
+  readonly low: ClassSums;
+  /** What the pods' memory.min covers beyond their unreclaimable memory. */
+  readonly lentBytes: bigint;
+  /** Whether a pod has less memory.min than it would with more to spare. */
+  readonly isBounded: boolean;
 }
 
 /** A sum has room to spare for this long after a pod has come, or its pods have grown by more than a trickle. */
 const SPARE_MS = 60_000;
 const TRICKLE_BYTES = MIB;
-/** Memory is running out if it would last no longer than this. */
-const RUNNING_OUT_MS = 5000;
 
 export function followNode(
   before: FollowedNode | undefined,
   reading: NodeReading,
-  written: WrittenMins,
+  written: WrittenProtection,
 ): FollowedNode {
-  const moment = { atMs: reading.atMs, isRunningOut: before !== undefined && isRunningOut(before, reading) };
+  const { atMs, spareBytes } = reading;
   const inForce = before === undefined ? protectionInForce(reading.pods, written) : undefined;
-  const pods = new Map<string, FollowedPod>();
-  for (const { cgroup, plannedBytes, use } of reading.pods) {
-    if (use === undefined) continue;
+  const followed = reading.pods.flatMap((pod) => {
+    const { cgroup, plannedBytes, use } = pod;
+    if (use === undefined) return [];
     const known = before?.pods.get(cgroup);
-    const shown = needOf(known, { use, plannedBytes, inForceBytes: inForce?.(cgroup) }, reading.atMs);
-    const need = moment.isRunningOut ? { ...shown, freshBytes: 0n } : shown;
+    const need = needOf(known, { use, plannedBytes, inForceBytes: inForce?.(cgroup) }, atMs);
     const from =
       known?.plannedBytes === plannedBytes
-        ? known.min
-        : { bytes: startingMin(written.ofPod(cgroup), plannedBytes), wantedBytes: use.currentBytes };
-    pods.set(cgroup, { need, min: followPodMin(from, need, plannedBytes, moment), plannedBytes });
+        ? known.value
+        : { bytes: startingValue(written.ofPod(cgroup), plannedBytes), wantedBytes: use.currentBytes };
+    const value = pod.yieldsIdleCache
+      ? followPod(from, need, plannedBytes, atMs)
+      : { bytes: plannedBytes, wantedBytes: use.currentBytes };
+    return {
+      pod,
+      need,
+      value,
+      wantedBytes: pod.file === 'memory.min' ? value.bytes : least(value.bytes, pod.lendableBytes),
+      takenBytes: takenBytes(use),
+      provenBytes: least(need.provenBytes, use.cacheBytes),
+      likelyBytes: need.provenBytes + need.freshBytes,
+      grantedBytes: known?.minBytes ?? 0n,
+    };
+  });
+  const granted = grantedMins(followed, spareBytes ?? 0n);
+  const pods = new Map<string, FollowedPod>();
+  let [lent, isBounded] = [0n, false];
+  for (const [at, borrower] of followed.entries()) {
+    const { pod, need, value, wantedBytes, takenBytes: taken } = borrower;
+    const bytes = granted[at] ?? 0n;
+    const plannedMin = spareBytes === undefined ? wantedBytes : bytes;
+    const minBytes = pod.file === 'memory.min' ? plannedMin : worthLending(borrower, bytes, spareBytes ?? 0n);
+    pods.set(pod.cgroup, { need, value, plannedBytes: pod.plannedBytes, minBytes });
+    lent += lentBytes(minBytes, taken);
+    isBounded ||= minBytes < wantedBytes;
   }
-  const ofClass = (last: FollowedClass | undefined, isGuaranteed: boolean): FollowedClass => {
-    const members = reading.pods.filter((pod) => pod.isGuaranteed === isGuaranteed);
-    const claimedBytes = sum(members, ({ cgroup, heldBytes }) => {
-      const pod = pods.get(cgroup);
-      return pod === undefined ? heldBytes : claimOf(pod.min, pod.need, pod.plannedBytes);
-    });
-    const mostBytes = sum(members, ({ plannedBytes }) => plannedBytes);
-    const grownBytes = claimedBytes - (last?.claimedBytes ?? claimedBytes);
-    const hasGrown = last === undefined || mostBytes > last.mostBytes || grownBytes > TRICKLE_BYTES;
-    const untilMs = hasGrown ? moment.atMs + SPARE_MS : last.spareUntilMs;
-    const spareUntilMs = moment.isRunningOut ? moment.atMs : untilMs;
-    const wantedBytes = least(claimedBytes + (moment.atMs < spareUntilMs ? SPARE_BYTES : 0n), mostBytes);
-    const next = followSum(last?.sum, { wantedBytes, grownBytes, mostBytes }, moment);
-    return { sum: next, claimedBytes, mostBytes, spareUntilMs };
+  const sums = (key: 'min' | 'low'): ClassSums => {
+    const shares = (isGuaranteed: boolean): readonly Share[] =>
+      reading.pods
+        .filter((pod) => pod.isGuaranteed === isGuaranteed)
+        .flatMap((pod) => shareOf(pod, pods.get(pod.cgroup), `memory.${key}`) ?? []);
+    return {
+      guaranteed: nextSum(before?.[key].guaranteed, shares(true), atMs),
+      burstable: nextSum(before?.[key].burstable, shares(false), atMs),
+    };
   };
+  return { reading, pods, min: sums('min'), low: sums('low'), lentBytes: lent, isBounded };
+}
+
+/** What a pod adds to a sum now, and at most. */
+type Share = Pick<FollowedSum, 'claimedBytes' | 'mostBytes' | 'plannedBytes'>;
+
+function shareOf(
+  { file, plannedBytes, heldBytes }: PodReading,
+  pod: FollowedPod | undefined,
+  ofSum: ProtectedPod['file'],
+): Share | undefined {
+  const isPlanned = file === ofSum;
+  if (pod === undefined)
+    return isPlanned ? { claimedBytes: heldBytes, mostBytes: plannedBytes, plannedBytes } : undefined;
+  if (!isPlanned && ofSum === 'memory.low') return undefined;
+  // A parent hands what its children do not claim to whoever is there, so a sum may pin no more than is granted.
+  const mostBytes = ofSum === 'memory.min' ? pod.minBytes : plannedBytes;
   return {
-    reading,
-    pods,
-    guaranteed: ofClass(before?.guaranteed, true),
-    burstable: ofClass(before?.burstable, false),
+    claimedBytes: least(claimOf(pod.value, pod.need, plannedBytes), mostBytes),
+    mostBytes,
+    plannedBytes,
   };
 }
 
+function nextSum(last: FollowedSum | undefined, shares: readonly Share[], atMs: number): FollowedSum {
+  const claimedBytes = sum(shares, (share) => share.claimedBytes);
+  const mostBytes = sum(shares, (share) => share.mostBytes);
+  const plannedBytes = sum(shares, (share) => share.plannedBytes);
+  const grownBytes = claimedBytes - (last?.claimedBytes ?? claimedBytes);
+  const hasGrown = last === undefined || plannedBytes > last.plannedBytes || grownBytes > TRICKLE_BYTES;
+  const spareUntilMs = hasGrown ? atMs + SPARE_MS : last.spareUntilMs;
+  const wantedBytes = least(claimedBytes + (atMs < spareUntilMs ? SPARE_BYTES : 0n), mostBytes);
+  const next = followSum(last?.sum, { wantedBytes, grownBytes, mostBytes }, atMs);
+  return { sum: next, claimedBytes, mostBytes, plannedBytes, spareUntilMs };
+}
+
 /** When a value may have to change although the node rests. */
-export function nextChangeMs({ reading, pods, guaranteed, burstable }: FollowedNode): number {
+export function nextChangeMs({ reading, pods, min, low }: FollowedNode): number {
   const all = [...pods.values()];
   if (all.some(({ need, plannedBytes }) => doubtfulBytes(need) > plannedBytes / STEPS)) return reading.atMs;
-  const followed = [guaranteed.sum, burstable.sum, ...all.map(({ min }) => min)];
-  return Math.min(...followed.flatMap(({ excess }) => excess?.untilMs ?? []));
+  const sums = [min, low].flatMap(({ guaranteed, burstable }) => [guaranteed.sum, burstable.sum]);
+  return Math.min(
+    ...[...sums, ...all.map(({ value }) => value)].flatMap(({ excess }) => excess?.untilMs ?? []),
+  );
 }
 
 function needOf(
@@ -123,12 +192,15 @@ function needOf(
 }
 
 /** A value that an earlier agent has lowered stays low. */
-function startingMin(writtenBytes: bigint, plannedBytes: bigint): bigint {
+function startingValue(writtenBytes: bigint, plannedBytes: bigint): bigint {
   return writtenBytes === 0n ? plannedBytes : least(writtenBytes, plannedBytes);
 }
 
 /** What the values in the tree protect of each pod, as an earlier agent left them. */
-function protectionInForce(pods: readonly PodReading[], written: WrittenMins): (cgroup: string) => bigint {
+function protectionInForce(
+  pods: readonly PodReading[],
+  written: WrittenProtection,
+): (cgroup: string) => bigint {
   const rootBytes = written.ofKubepods();
   if (rootBytes === 0n) return () => 0n;
   const claims = new Map(
@@ -136,29 +208,6 @@ function protectionInForce(pods: readonly PodReading[], written: WrittenMins): (
   );
   const claimedBytes = sum([...claims.values()], (bytes) => bytes);
   return (cgroup) => ((claims.get(cgroup) ?? 0n) * rootBytes) / greatest(claimedBytes, rootBytes);
-}
-
-/**
- * Whether something that has no protection, such as a system service, is about to meet the protected page cache. Lost cache can
- * be read again and a kill cannot be undone, so whatever is protected on the chance of being needed gives way then.
- */
-function isRunningOut(before: FollowedNode, now: NodeReading): boolean {
-  const elapsedMs = now.atMs - before.reading.atMs;
-  const entitled = ({ pods }: NodeReading): bigint =>
-    sum(pods, ({ use, heldBytes }) =>
-      use === undefined ? heldBytes : least(use.currentBytes - use.cacheBytes, heldBytes),
-    );
-  const entitledGrowth = greatest(entitled(now) - entitled(before.reading), 0n);
-  const protectedCache = sum([...before.pods.values()], ({ need: { use }, min }) =>
-    greatest(least(use.currentBytes, min.bytes) - (use.currentBytes - use.cacheBytes), 0n),
-  );
-  return now.rooms.some((room, at) => {
-    const then = before.reading.rooms[at];
-    if (room === undefined || then === undefined || elapsedMs <= 0) return false;
-    const grown = room.takenBytes - then.takenBytes - entitledGrowth;
-    const left = room.sizeBytes - room.takenBytes - protectedCache - SPARE_BYTES;
-    return grown > TRICKLE_BYTES && (Number(grown) * RUNNING_OUT_MS) / elapsedMs > Number(left);
-  });
 }
 
 function sum<T>(items: readonly T[], bytesOf: (item: T) => bigint): bigint {

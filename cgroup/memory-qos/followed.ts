@@ -21,12 +21,6 @@ export interface Followed {
   readonly excess?: { readonly sinceMs: number; readonly untilMs: number };
 }
 
-interface Moment {
-  readonly atMs: number;
-  /** Then nothing waits to be lowered. */
-  readonly isRunningOut: boolean;
-}
-
 interface Aim {
   readonly wantedBytes: bigint;
   /** Since the last reading. It may grow as much again by the next. */
@@ -37,7 +31,7 @@ interface Aim {
   readonly excessBytes: bigint;
 }
 
-function follow(before: Followed, aim: Aim, { atMs, isRunningOut }: Moment): Followed {
+function follow(before: Followed, aim: Aim, atMs: number): Followed {
   const { wantedBytes, grownBytes, stepBytes, mostBytes, excessBytes } = aim;
   const aheadBytes = wantedBytes + greatest(grownBytes, 0n);
   const moved = { bytes: least(aheadBytes + stepBytes, mostBytes), wantedBytes };
@@ -45,13 +39,11 @@ function follow(before: Followed, aim: Aim, { atMs, isRunningOut }: Moment): Fol
   if (excessBytes <= stepBytes * TOLERATED_STEPS) return { bytes: before.bytes, wantedBytes };
   const sinceMs = before.excess?.sinceMs ?? atMs;
   const untilMs = sinceMs + PATIENCE_MS * (Number(stepBytes) / Number(excessBytes)) ** 2;
-  return isRunningOut || atMs >= untilMs
-    ? moved
-    : { bytes: before.bytes, wantedBytes, excess: { sinceMs, untilMs } };
+  return atMs >= untilMs ? moved : { bytes: before.bytes, wantedBytes, excess: { sinceMs, untilMs } };
 }
 
-/** The memory.min of a pod: the planned value, unless that would protect idle page cache. */
-export function followPodMin(before: Followed, need: Need, plannedBytes: bigint, moment: Moment): Followed {
+/** The protection of a pod: the planned value, unless that would protect idle page cache. */
+export function followPod(before: Followed, need: Need, plannedBytes: bigint, atMs: number): Followed {
   const { currentBytes } = need.use;
   const wantedBytes = inUseBytes(need);
   if (wantedBytes >= least(currentBytes, plannedBytes)) return { bytes: plannedBytes, wantedBytes };
@@ -65,25 +57,29 @@ export function followPodMin(before: Followed, need: Need, plannedBytes: bigint,
     mostBytes: plannedBytes,
     excessBytes,
   };
-  return follow(before, aim, moment);
+  return follow(before, aim, atMs);
 }
 
 /** What a pod adds to the sum: all that the kernel lets it claim, but for idle cache that its own value is yet to give up. */
-export function claimOf(min: Followed, need: Need, plannedBytes: bigint): bigint {
-  return least(need.use.currentBytes, min.bytes, min.wantedBytes + (plannedBytes / STEPS) * TOLERATED_STEPS);
+export function claimOf(value: Followed, need: Need, plannedBytes: bigint): bigint {
+  return least(
+    need.use.currentBytes,
+    value.bytes,
+    value.wantedBytes + (plannedBytes / STEPS) * TOLERATED_STEPS,
+  );
 }
 
 /** The protection of a parent. */
 export function followSum(
   before: Followed | undefined,
   aim: Pick<Aim, 'wantedBytes' | 'grownBytes' | 'mostBytes'>,
-  moment: Moment,
+  atMs: number,
 ): Followed {
   const { wantedBytes } = aim;
   const from = before ?? { bytes: 0n, wantedBytes };
   return follow(
     from,
     { ...aim, stepBytes: wantedBytes / STEPS, excessBytes: from.bytes - wantedBytes },
-    moment,
+    atMs,
   );
 }

@@ -59,14 +59,14 @@ interface QosNode {
   readonly swapTotalBytes?: bigint;
   readonly pageSizeBytes: number;
   readonly reserved: readonly ReservedCgroup[];
-  /** The current memory.min of kubepods; `protection: safe` keeps it while it is within tolerance. */
-  readonly currentRootMin?: Limit;
   /** By cgroup, as far as it was read; it shows what another writer left in the tiers, and what a running agent follows. */
   readonly current?: ReadonlyMap<string, CurrentValues>;
   /** The agent's own container, whose values it cannot write. */
   readonly unwritable?: string;
   /** An enforcing agent runs, so a value that follows usage is its business. */
   readonly hasAgent?: boolean;
+  /** That agent lends memory.min. */
+  readonly hasLoans?: boolean;
 }
 
 interface CurrentValues {
@@ -96,6 +96,8 @@ export interface DesiredValue {
   readonly isOuter?: true;
   /** The agent adjusts it whenever usage moves. */
   readonly followsUsage?: true;
+  /** A memory.min that depends on what the node can spare: one that no plan has, or a planned one that is cut. */
+  readonly loan?: 'lent' | 'bounded';
 }
 
 export interface QosInputs {

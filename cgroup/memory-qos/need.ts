@@ -8,7 +8,9 @@ export interface CacheUse {
   readonly currentBytes: bigint;
   /** The page cache that reclaim could take. */
   readonly cacheBytes: bigint;
-  /** The part of it that is active or mapped. */
+  /** Reclaimable slab, such as dentries and inodes. Protection covers it too. */
+  readonly slabBytes: bigint;
+  /** The part of the page cache that is active or mapped. */
   readonly activeBytes: bigint;
   /** Since the cgroup was created: what was read again after reclaim had taken it, and what reclaim has taken. */
   readonly refaultedBytes: bigint;
@@ -30,6 +32,9 @@ const PROVEN = { weight: 32n, halfLifeMs: 300_000 } as const;
 /** So does, for seconds, a page that is new or has become active: what was read once is covered for 6 s. */
 const FRESH = { weight: 8n, halfLifeMs: 2000 } as const;
 
+/** Page cache needs slab for its inodes and its index: up to one part in this many. */
+const SLAB_PARTS = 16n;
+
 /** From memory.current and memory.stat; undefined if they do not tell the working set. */
 export function parseCacheUse(current: string, stat: string, pageSizeBytes: number): CacheUse | undefined {
   const currentBytes = parseCounter(current);
@@ -43,6 +48,7 @@ export function parseCacheUse(current: string, stat: string, pageSizeBytes: numb
   return {
     currentBytes,
     cacheBytes,
+    slabBytes: least(value('slab_reclaimable'), currentBytes - cacheBytes),
     activeBytes: least(greatest(active, value('file_mapped') - value('shmem')), cacheBytes),
     refaultedBytes: refaults * BigInt(pageSizeBytes),
     reclaimedBytes: value('pgsteal') * BigInt(pageSizeBytes),
@@ -51,7 +57,7 @@ export function parseCacheUse(current: string, stat: string, pageSizeBytes: numb
 
 /** The need of a pod without a history. Whatever is protected already counts as needed, so a restart of the agent takes nothing. */
 export function firstNeed(use: CacheUse, protectedBytes: bigint, atMs: number): Need {
-  const protectedCache = protectedBytes - (use.currentBytes - use.cacheBytes);
+  const protectedCache = protectedBytes - takenBytes(use);
   return { use, atMs, provenBytes: greatest(use.activeBytes, protectedCache), freshBytes: 0n };
 }
 
@@ -75,9 +81,20 @@ export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: n
   };
 }
 
-/** The pod's memory less its idle page cache. */
-export function inUseBytes({ use, provenBytes, freshBytes }: Need): bigint {
-  return use.currentBytes - greatest(use.cacheBytes - provenBytes - freshBytes, 0n);
+/** The memory that reclaim cannot take without swap. */
+export function takenBytes({ currentBytes, cacheBytes, slabBytes }: CacheUse): bigint {
+  return greatest(currentBytes - cacheBytes - slabBytes, 0n);
+}
+
+/** The page cache and the slab that the pod has not shown a need for. */
+export function idleBytes({ use, provenBytes, freshBytes }: Need): bigint {
+  const neededBytes = provenBytes + freshBytes;
+  return greatest(use.cacheBytes - neededBytes, 0n) + greatest(use.slabBytes - neededBytes / SLAB_PARTS, 0n);
+}
+
+/** The rest of its memory. */
+export function inUseBytes(need: Need): bigint {
+  return greatest(need.use.currentBytes - idleBytes(need), 0n);
 }
 
 /** How much of what it needs will turn out to be idle within seconds, unless it goes on reading. */

@@ -25,7 +25,7 @@ export function releaseRules({
   return {
     name: `kubelet 1.${kubeletMinor}`,
     isTiered: kubeletMinor >= FIRST_TIERED_MINOR && memoryReservationPolicy !== 'Hard',
-    hasRootLow: kubeletMinor >= 37,
+    hasRootLow: kubeletMinor >= 37 || memoryReservationPolicy === 'Soft',
     throttlesWithoutResources: kubeletMinor >= 37,
     throttlesPods: kubeletMinor >= 37,
     limitsSwapOfPods: kubeletMinor >= 38,

@@ -3,15 +3,21 @@
 import { humanLimit, least } from '../../config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import { SPARE_BYTES, STEPS, TOLERATED_STEPS } from './followed.ts';
-import type { QosInputs, QosPod } from './model.ts';
+import type { DesiredValue, QosInputs, QosPod } from './model.ts';
 import { containerClaimant, lowProtection, minProtection, plannedProtection } from './protection.ts';
-import { releaseRules } from './releases.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
-/** The memory.min of kubepods. An unknown working set counts in full, so an unmeasured pod loses no protection. */
-export function safeRootMin(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
-  const { node, policy } = inputs;
-  const classes = releaseRules(policy).isTiered ? ['Guaranteed'] : ['Guaranteed', 'Burstable'];
+/**
+ * The protection of a parent for the pods of these classes. An unknown working set counts in full, so an unmeasured pod loses
+ * no protection.
+ */
+export function safeSum(
+  pods: readonly QosPod[],
+  classes: readonly QosPod['qosClass'][],
+  { cgroup, kind }: { readonly cgroup: string; readonly kind: 'min' | 'low' },
+  inputs: QosInputs,
+): ExplainedLimit {
+  const { node } = inputs;
   const used = classes.map((name) =>
     usedProtection(
       pods.filter(({ qosClass }) => qosClass === name),
@@ -21,10 +27,10 @@ export function safeRootMin(pods: readonly QosPod[], inputs: QosInputs): Explain
   const neededBytes = used.reduce((sum, ofClass) => sum + ofClass.neededBytes, 0n);
   const mostBytes = used.reduce((sum, ofClass) => sum + ofClass.mostBytes, 0n);
   const target = floorToPage(neededBytes, node.pageSizeBytes);
-  const reason = `${classes.join(' and ')} pods use ${humanLimit(neededBytes)} of their memory.min`;
+  const reason = `${classes.join(' and ')} pods use ${humanLimit(neededBytes)} of their memory.${kind}`;
   const planned = { limit: toKernelLimit(neededBytes, node.pageSizeBytes), reason };
   const allBytes = used.reduce((sum, ofClass) => sum + ofClass.allBytes, 0n);
-  const current = node.currentRootMin;
+  const current = node.current?.get(cgroup)?.[kind];
   // A higher value is that of another layout.
   const isOurs = typeof current === 'bigint' && current > 0n && current <= allBytes + tolerance(allBytes);
   return keptBetween(planned, current, target, mostBytes, isOurs && node.hasAgent);
@@ -44,16 +50,33 @@ export function keptBurstableSum(
   return keptBetween(planned, current, neededBytes, mostBytes, inputs.node.hasAgent);
 }
 
-/** The memory.min of a pod, or the lower value in the file if that leaves out only inactive page cache. */
-export function keptPodMin(pod: QosPod, planned: ExplainedLimit, inputs: QosInputs): ExplainedLimit {
-  const { min, currentBytes } = inputs.node.current?.get(pod.cgroup ?? '') ?? {};
+/** The protection of a pod, or the lower value in the file if that leaves out only inactive page cache. */
+export function keptPodValue(
+  pod: QosPod,
+  kind: 'min' | 'low',
+  planned: ExplainedLimit,
+  inputs: QosInputs,
+): ExplainedLimit {
+  const { [kind]: current, currentBytes } = inputs.node.current?.get(pod.cgroup ?? '') ?? {};
   const { workingSetBytes, overrides } = pod;
   if (workingSetBytes === undefined || currentBytes === undefined) return planned;
-  if (!isLowered(planned, min, inputs) || overrides?.protection?.value === 'kubelet') return planned;
+  if (kind === 'low' && inputs.policy.memoryReservationPolicy !== 'Soft') return planned;
+  if (!isLowered(planned, current, inputs) || overrides?.protection?.value === 'kubelet') return planned;
   if (!isApplied(pod, inputs)) return planned;
-  const { minBytes } = plannedProtection(pod, inputs);
-  const mostBytes = currentBytes + tolerance(minBytes);
-  return keptBetween(planned, min, least(workingSetBytes, minBytes), mostBytes, inputs.node.hasAgent);
+  const { minBytes, lowBytes } = plannedProtection(pod, inputs);
+  const plannedBytes = minBytes + lowBytes;
+  const mostBytes = currentBytes + tolerance(plannedBytes);
+  return keptBetween(planned, current, least(workingSetBytes, plannedBytes), mostBytes, inputs.node.hasAgent);
+}
+
+/** A memory.min of 0, or what the running agent has lent. */
+export function keptLoan(value: DesiredValue, { node }: QosInputs): DesiredValue {
+  const { cgroup, file } = value;
+  const isLendable = file === 'memory.min' && !node.reserved.some((one) => one.cgroup === cgroup);
+  const current = isLendable ? (node.current?.get(cgroup ?? '')?.min ?? 0n) : 0n;
+  return current === 0n
+    ? value
+    : { ...value, desired: current, reason: 'lent by the running agent', loan: 'lent' };
 }
 
 function isLowered({ limit }: ExplainedLimit, current: Limit | undefined, { policy }: QosInputs): boolean {
@@ -69,7 +92,7 @@ function isApplied(pod: QosPod, inputs: QosInputs): boolean {
     return (
       current === undefined ||
       container.cgroup === inputs.node.unwritable ||
-      (current.min === minProtection(pod, claimant, inputs).limit &&
+      ((inputs.node.hasLoans === true || current.min === minProtection(pod, claimant, inputs).limit) &&
         current.low === lowProtection(pod, claimant, inputs).limit)
     );
   });

@@ -4,8 +4,10 @@ import { toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
 import { floored, NO_POLICY, noLow, ONLY_LOW } from './protection.ts';
 import { releaseRules } from './releases.ts';
-import { keptBurstableSum, safeRootMin } from './safe-plan.ts';
+import { keptBurstableSum, safeSum } from './safe-plan.ts';
 import type { ExplainedLimit } from './throttling.ts';
+
+const BOTH_CLASSES = ['Guaranteed', 'Burstable'] as const;
 
 /** The protection of kubepods and of the Burstable tier. */
 export interface TierProtection {
@@ -18,8 +20,8 @@ export interface TierProtection {
 
 /**
  * Sums over all pods, so that parents cover their children (kubelet: qos_container_manager_linux.go): the root's min is
- * Guaranteed and Burstable together, the rest is Burstable. With `protection: safe` the root's min is what the pods use of
- * their memory.min, so that an idle one does not shield others through memory_recursiveprot.
+ * Guaranteed and Burstable together, the rest is Burstable. With `protection: safe` the root has what the pods use of
+ * their protection, so that an idle one does not shield others through memory_recursiveprot.
  */
 export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierProtection {
   if (!protectsRequests(inputs.policy)) {
@@ -28,10 +30,22 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
   const rules = releaseRules(inputs.policy);
   const pods = all.filter(({ overrides }) => overrides?.protection?.value !== 'none');
   const burstable = floored('Burstable requests', requestsBytes(pods, 'Burstable'), inputs);
-  if (inputs.policy.memoryReservationPolicy === 'Soft')
-    return { rootMin: ONLY_LOW, rootLow: allRequests(pods, inputs), burstableLow: burstable };
-  const rootMin = inputs.policy.protection === 'safe' ? safeRootMin(pods, inputs) : allRequests(pods, inputs);
-  const { layout, node } = inputs;
+  const { layout, node, policy } = inputs;
+  const isSafe = policy.protection === 'safe';
+  if (policy.memoryReservationPolicy === 'Soft') {
+    if (!isSafe) return { rootMin: ONLY_LOW, rootLow: allRequests(pods, inputs), burstableLow: burstable };
+    return {
+      rootMin: ONLY_LOW,
+      rootLow: safeSum(pods, BOTH_CLASSES, { cgroup: layout.kubepods, kind: 'low' }, inputs),
+      burstableMin: ONLY_LOW,
+      // With all their requests, the tier would claim what kubepods has for the Guaranteed pods.
+      burstableLow: safeSum(pods, ['Burstable'], { cgroup: layout.burstable, kind: 'low' }, inputs),
+    };
+  }
+  const classes = rules.isTiered ? (['Guaranteed'] as const) : BOTH_CLASSES;
+  const rootMin = isSafe
+    ? safeSum(pods, classes, { cgroup: layout.kubepods, kind: 'min' }, inputs)
+    : allRequests(pods, inputs);
   if (!rules.isTiered) {
     const burstableMin = keptBurstableSum(pods, burstable, node.current?.get(layout.burstable)?.min, inputs);
     return { rootMin, rootLow: noLow(inputs), burstableMin, burstableLow: noLow(inputs) };

@@ -81,6 +81,7 @@ function plannedItem(value: DesiredValue, current: Limit | undefined, action: Pl
       needsCapacity: value.needsCapacity,
       isOuter: value.isOuter,
       followsUsage: value.followsUsage,
+      loan: value.loan,
     },
     change: { cgroup, file, from: current ?? kernelDefault(file), to: desired },
   };

@@ -24,14 +24,16 @@ export interface PostponedLowerings {
 
 /**
  * Drops writes that would lower one of these targets and counts them as kept. Raises proceed, and other writers are not
- * affected. Any write might lower an unreadable value, so that is postponed too.
+ * affected. A loan is always taken back. Any write might lower an unreadable value, so that is postponed too.
  */
 export function postponeLowerings(
   differences: Differences,
   notLowered: ReadonlySet<string> = new Set(),
 ): PostponedLowerings {
   const { differing, summary } = differences;
-  const lowerings = differing.filter((entry) => notLowered.has(entryKey(entry)) && mayLower(entry));
+  const lowerings = differing.filter(
+    (entry) => entry.loan === undefined && notLowered.has(entryKey(entry)) && mayLower(entry),
+  );
   if (lowerings.length === 0) return { differences, held: new Set() };
   const held = new Set(lowerings.map(entryKey));
   return {

@@ -3,7 +3,7 @@ import { type FileTree, textOf } from './file-tree.ts';
 import { parseLimit } from './memory-files.ts';
 import { flatKeyedValue, parseCounter } from './parse.ts';
 
-/** Page cache that reclaim spares. */
+/** Page cache and reclaimable slab that reclaim spares. */
 export interface ProtectedCache {
   /** Under memory.min: it is never reclaimed. */
   readonly minBytes: bigint;
@@ -39,12 +39,14 @@ export class ReclaimableScan {
     this.#isRecursive = isRecursive;
   }
 
-  /** The cache that is spared when `target` runs out of memory; '' is the node. */
-  protectedCache(target: string): ProtectedCache {
+  /** The cache that is spared when `target` runs out of memory; '' is the node. Nothing in `except` counts, or is read. */
+  protectedCache(target: string, except?: string): ProtectedCache {
     let [minBytes, lowBytes] = [0n, 0n];
     const cacheUnderMin = new Map<string, bigint>();
-    for (const { cgroup, min, low } of this.#protectedLeaves(target)) {
-      const cache = this.#onLists(cgroup, 'file');
+    for (const { cgroup, min, low } of target === except ? [] : this.#protectedLeaves(target, except)) {
+      // MemAvailable includes nearly all reclaimable slab, and what is freeable under a limit half of it.
+      const slab = flatKeyedValue(this.#text(cgroup, 'memory.stat'), 'slab_reclaimable') ?? 0n;
+      const cache = this.#onLists(cgroup, 'file') + (target === '' ? slab : slab / 2n);
       const spared = (protection: bigint): bigint => cache - within(this.#usage(cgroup) - protection, cache);
       minBytes += spared(min);
       if (min > 0n) cacheUnderMin.set(cgroup, cache);
@@ -72,12 +74,12 @@ export class ReclaimableScan {
   }
 
   /** The children of a reclaim's target count with their own values. */
-  #protectedLeaves(target: string): readonly Protection[] {
-    return this.#children(target).flatMap((child) => this.#leavesOf(this.#configured(child)));
+  #protectedLeaves(target: string, except?: string): readonly Protection[] {
+    return this.#children(target).flatMap((child) => this.#leavesOf(this.#configured(child), except));
   }
 
-  #leavesOf(parent: Protection): readonly Protection[] {
-    if (parent.min === 0n && parent.low === 0n) return [];
+  #leavesOf(parent: Protection, except: string | undefined): readonly Protection[] {
+    if ((parent.min === 0n && parent.low === 0n) || parent.cgroup === except) return [];
     const children = this.#children(parent.cgroup).map((child) => this.#configured(child));
     if (children.length === 0) return [parent];
     const shares = (knob: 'min' | 'low'): readonly bigint[] =>
@@ -88,7 +90,7 @@ export class ReclaimableScan {
       );
     const [mins, lows] = [shares('min'), shares('low')];
     return children.flatMap(({ cgroup }, at) =>
-      this.#leavesOf({ cgroup, min: mins[at] ?? 0n, low: lows[at] ?? 0n }),
+      this.#leavesOf({ cgroup, min: mins[at] ?? 0n, low: lows[at] ?? 0n }, except),
     );
   }
 

@@ -12,6 +12,7 @@ import { type CgroupOwner, type JournalRecord, ownerField } from './journal.ts';
 export interface LimitWrite extends LimitTarget {
   readonly desired: string;
   readonly owner?: CgroupOwner;
+  readonly isLent?: true;
 }
 
 export type Outcome = 'written' | 'failed' | 'vanished';
@@ -104,6 +105,7 @@ export async function prepareWrites<W extends LimitWrite>(
         written: desired,
         ...writerIf(writer, 'systemd'),
         ...ownerField(write.owner),
+        ...(write.isLent && { isLent: true }),
       });
       const text = `${desired}\n`;
       prepared.push({

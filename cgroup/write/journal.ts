@@ -20,6 +20,8 @@ export interface JournalRecord extends PinnedLimitTarget {
   readonly previous?: string;
   /** Set while `written` is temporary: the limit to put back. Any later record without it ends that. */
   readonly restoreTo?: string;
+  /** `written` is a memory.min that only a running agent may leave in force. */
+  readonly isLent?: true;
   /** Lets `reset`, which reads no pods, name them. */
   readonly owner?: CgroupOwner;
 }
@@ -48,6 +50,7 @@ const RECORD = z.object({
   writer: z.literal('systemd').optional(),
   owner: lenient(OWNER),
   restoreTo: lenient(z.string()),
+  isLent: lenient(z.literal(true)),
 });
 
 /** The `owner` field for a value that names a pod, such as a plan entry. */
@@ -140,8 +143,19 @@ export function printJournal(journal: Journal): string {
 /** Serialises records for appending. The inode is a string, since it can exceed the precision of JSON numbers. */
 export function printRecords(records: readonly JournalRecord[]): string {
   return records
-    .map(({ cgroup, file, inode, before, written, previous, writer, owner, restoreTo }) => {
-      const line = { cgroup, file, inode: `${inode}`, before, written, previous, writer, owner, restoreTo };
+    .map(({ cgroup, file, inode, before, written, previous, writer, owner, restoreTo, isLent }) => {
+      const line = {
+        cgroup,
+        file,
+        inode: `${inode}`,
+        before,
+        written,
+        previous,
+        writer,
+        owner,
+        restoreTo,
+        isLent,
+      };
       return `${JSON.stringify(line)}\n`;
     })
     .join('');

@@ -11,7 +11,7 @@ const BESIDE_KUBELET = { availability: 'honest', withinRequests: 'never' } as co
 
 /** The defaults of `protect`, by section and key. */
 export const PROTECT = {
-  memoryQos: { reservationPolicy: 'TieredReservation', protection: 'safe' },
+  memoryQos: { reservationPolicy: 'Soft', protection: 'safe' },
   stuckContainers: { mode: 'enforce' },
   eviction: { ...BESIDE_KUBELET, alongsideKubelet: 'act' },
   loop: { pollMemory: true },

@@ -88,6 +88,7 @@ export function salvagedSettings(
   const stated = sources.reduce<PlainRecord>((record, source) => mergePatch(record, source.record), {});
   const patches: readonly PlainRecord[] = [
     { stateDir: valueIn(stated, ['stateDir']) ?? null },
+    { mode: valueIn(stated, ['mode']) ?? null },
     { memoryQos: { writer: valueIn(stated, ['memoryQos', 'writer']) ?? null } },
     { kubeletConfiguration: valueIn(stated, ['kubeletConfiguration']) ?? null },
   ];

@@ -10,6 +10,7 @@ import {
   writePrepared,
 } from '../../../cgroup/write/apply.ts';
 import { isRefusal } from '../../../cgroup/write/backoff.ts';
+import type { Journal } from '../../../cgroup/write/journal.ts';
 import type { LimitOwner } from '../../model/agent-event.ts';
 
 /** Lowering memory.high reclaims inside the write, which can take long and blocks a thread of the pool. */
@@ -42,6 +43,11 @@ export interface LimitWritePorts {
   readonly journal: JournalPort;
 }
 
+/** What writing limits needs: their files and the journal. */
+export interface WritableLimits extends LimitWritePorts {
+  readonly journal: JournalPort & { readonly journal: Journal };
+}
+
 /**
  * Writes limits in the background: the loop starts a batch and collects the results in later ticks. The whole batch is
  * journalled first. min and low are then written strictly in order. memory.high is handed, at its place in the order, to a
@@ -55,6 +61,7 @@ export class LimitWrites {
   readonly #open = new Map<string, RequestedWrite>();
   readonly #started = new Set<string>();
   #batch: Promise<void> | undefined;
+  #writing: Promise<void> = Promise.resolve();
   #isEnding = false;
   #results: WriteResult<RequestedWrite>[] = [];
   #notBegun: RequestedWrite[] = [];
@@ -123,6 +130,11 @@ export class LimitWrites {
     }
   }
 
+  /** Resolves when the write of a memory.min or memory.low that has begun is over. It does not wait for the journal. */
+  written(): Promise<unknown> {
+    return this.#writing.catch(() => undefined);
+  }
+
   /** Resolves when nothing is being written any more. */
   async idle(): Promise<void> {
     do {
@@ -161,7 +173,8 @@ export class LimitWrites {
         this.#highQueue.add(() => this.#writeHigh(one));
         isBehindHighs = true;
       } else {
-        await this.#write(one);
+        this.#writing = this.#write(one);
+        await this.#writing;
       }
     }
   }

@@ -4,7 +4,7 @@ import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
-import { protectsRequests } from '../../../config/policy.ts';
+import { followsUsage, lendsMin } from '../../../config/policy.ts';
 import {
   ineffectiveValueSummaries,
   ineffectiveValueWarnings,
@@ -38,9 +38,14 @@ const LIMIT_TTL_MS = 25_000;
 
 /**
  * The desired values of `plan`, computed incrementally: an unchanged pod keeps its value objects, and of its limit files only
- * memory.max is read for them, where it is throttled. Under `protection: safe` some of them follow the pods' usage.
+ * memory.max is read for them, where it is throttled. Under `protection: safe` some of them follow the pods' usage, and
+ * memory.min is lent while `needsLoans` says so.
  */
-export function desiredLimits(configured: Configured, tree: FileTree): MemoryQosRules['desired'] {
+export function desiredLimits(
+  configured: Configured,
+  tree: FileTree,
+  needsLoans = (): boolean => false,
+): MemoryQosRules['desired'] {
   const { layout, policy, machine } = configured;
   const inputsOf = (snapshot?: CgroupSnapshot) =>
     qosInputs({ ...configured, pods: [], snapshot, warnings: [] });
@@ -68,9 +73,9 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
   const resolve = (pod: Pod, snapshot?: CgroupSnapshot) => resolvePod(pod, configured, tree, snapshot);
   const cached = oncePerPod((pod) => resolve(pod));
   const warningsOf = planWarner(layout.kubepods, tree);
-  const isFollowed = policy.protection === 'safe' && protectsRequests(policy);
-  const follower = isFollowed ? new UsageFollower(podInputs, tree) : undefined;
-  return (pods, atMs) => {
+  const shouldLend = (): boolean => lendsMin(policy) && needsLoans();
+  const follower = followsUsage(policy) ? new UsageFollower(podInputs, tree, shouldLend) : undefined;
+  return (pods, atMs, spareBytes) => {
     const entries = pods.map(cached);
     const resolved = new Set(entries.map(({ listed, needsTree }) => (needsTree ? null : listed[0]?.cgroup)));
     const snapshot = readCgroupSnapshot(without(resolved, tree), {
@@ -91,7 +96,7 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
       .filter(isWritable)
       .concat(...planned.map((pod) => pod.values));
     return {
-      values: follower?.adjust(values, summed, atMs) ?? values,
+      values: follower?.adjust(values, summed, { atMs, spareBytes }) ?? values,
       ...unlistedSums(unlistedPods({ pods, snapshot, layout, tree })?.message, policy, layout),
       warnings: [
         ...warningsOf(
@@ -103,7 +108,9 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
           ...planned.flatMap((pod) => pod.ineffective),
         ]),
       ],
-      followUsage: follower && ((nowMs: number) => follower.follow(values, nowMs)),
+      followUsage:
+        follower && ((nowMs, nowSpare) => follower.follow(values, { atMs: nowMs, spareBytes: nowSpare })),
+      isOverdrawn: follower && ((nowSpare) => follower.isOverdrawn(nowSpare)),
     };
   };
 }

@@ -1,74 +1,102 @@
-// Reads the usage that `protection: safe` follows, as seldom as the node allows, and words the values that come of it.
-import type { Followed } from '../../../cgroup/memory-qos/followed.ts';
+// Reads the usage that `protection: safe` follows, as seldom as the node allows.
+import { STEPS } from '../../../cgroup/memory-qos/followed.ts';
 import {
   type FollowedNode,
   followNode,
   nextChangeMs,
   type PodReading,
-  type Room,
 } from '../../../cgroup/memory-qos/followed-node.ts';
+import {
+  type FollowedValues,
+  followedValues,
+  type PodWithLoans,
+  protectedPod,
+} from '../../../cgroup/memory-qos/followed-values.ts';
+import { mostLentBytes } from '../../../cgroup/memory-qos/loans.ts';
 import type { DesiredValue, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
-import { type CacheUse, parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
-import { plannedProtection } from '../../../cgroup/memory-qos/protection.ts';
-import { releaseRules } from '../../../cgroup/memory-qos/releases.ts';
+import { type CacheUse, idleBytes, parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
 import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { floorToPage } from '../../../cgroup/tree/memory-files.ts';
-import { anonAndSharedBytes, parseCounter } from '../../../cgroup/tree/parse.ts';
-import { greatest, humanLimit, least, MIB } from '../../../config/numbers/bytes.ts';
-import { rootLimitBytes } from '../../observe/node/nested-root.ts';
+import { parseCounter } from '../../../cgroup/tree/parse.ts';
+import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
 
-/** On a node whose memory rests, the pods are read this often. */
+/** On a node whose memory rests, the pods are read this often. So is the memory.stat of a pod that rests. */
 const REST_MS = 30_000;
 /** It rests while kubepods has moved by less than this share of its usage, or than the least. */
 const MOVED_DIVISOR = 256n;
 const LEAST_MOVED_BYTES = 4n * MIB;
+/** A switch of the LRU is noticed within this time. */
+const LRU_CHECK_MS = 5000;
 
-/** A pod that has a memory.min or a memory.low. */
-interface ProtectedPod {
-  readonly cgroup: string;
-  readonly isGuaranteed: boolean;
-  readonly plannedBytes: bigint;
-  /** memory.low gives way before an OOM kill, and a pod that asks for the kubelet's memory.min keeps it. */
-  readonly yieldsIdleCache: boolean;
+/** When a pass is made, and what the node can spare then. */
+interface Moment {
+  readonly atMs: number;
+  readonly spareBytes: bigint | undefined;
 }
-
-/** What is read on every pass. */
-interface Totals {
-  readonly kubepods: CacheUse | undefined;
-  /** Anonymous and shared memory of the whole machine. Older kernels have no memory.stat at the root. */
-  readonly takenBytes: bigint | undefined;
-}
-
-type FollowedValue = Pick<DesiredValue, 'desired' | 'reason' | 'followsUsage'>;
-/** By cgroup and file. */
-type Values = ReadonlyMap<string, Readonly<Record<string, FollowedValue>>>;
 
 export class UsageFollower {
   readonly #inputs: QosInputs;
   readonly #tree: FileTree;
-  #pods: readonly ProtectedPod[] = [];
-  #values: Values = new Map();
+  readonly #shouldLend: () => boolean;
+  #lending = { isOn: false, checkedAtMs: Number.NEGATIVE_INFINITY };
+  #listed: readonly QosPod[] = [];
+  #pods: readonly PodWithLoans[] = [];
+  #protected = new WeakMap<QosPod, readonly PodWithLoans[]>();
+  #values: FollowedValues = new Map();
   /** What replaces a planned value. It stays the same object while it can, since the file of a new one is read again. */
   readonly #replacements = new WeakMap<DesiredValue, DesiredValue>();
-  #last: { readonly node: FollowedNode; readonly totals: Totals; readonly dueMs: number } | undefined;
+  /** The last memory.stat that was read of each pod, by cgroup. */
+  #stats = new Map<string, { readonly use: CacheUse; readonly atMs: number }>();
+  #last:
+    | { readonly node: FollowedNode; readonly kubepods: CacheUse | undefined; readonly dueMs: number }
+    | undefined;
 
-  constructor(inputs: QosInputs, tree: FileTree) {
+  /** `shouldLend` is asked every few seconds. */
+  constructor(inputs: QosInputs, tree: FileTree, shouldLend: () => boolean) {
     this.#inputs = inputs;
     this.#tree = tree;
+    this.#shouldLend = shouldLend;
   }
 
   /** The planned values of these pods and their node, with those that follow usage replaced. */
-  adjust(values: readonly DesiredValue[], pods: readonly QosPod[], atMs: number): readonly DesiredValue[] {
+  adjust(values: readonly DesiredValue[], pods: readonly QosPod[], now: Moment): readonly DesiredValue[] {
     const before = this.#pods;
-    this.#pods = pods.flatMap((pod) => protectedPod(pod, this.#inputs));
-    if (this.#last !== undefined && areSame(before, this.#pods)) this.#hasMoved(atMs);
-    else this.#read(this.#totals(), atMs);
+    this.#checkLending(now.atMs);
+    this.#list(pods);
+    const isSame = before.length === this.#pods.length && before.every((pod, at) => pod === this.#pods[at]);
+    if (this.#last !== undefined && isSame) this.#hasMoved(now);
+    else this.#read(this.#kubepods(), now);
     return this.#replaced(values);
   }
 
   /** The same for the planned values of the last `adjust`; undefined while none that follows usage has changed. */
-  follow(values: readonly DesiredValue[], atMs: number): readonly DesiredValue[] | undefined {
-    return this.#hasMoved(atMs) ? this.#replaced(values) : undefined;
+  follow(values: readonly DesiredValue[], now: Moment): readonly DesiredValue[] | undefined {
+    if (this.#checkLending(now.atMs)) return this.adjust(values, this.#listed, now);
+    return this.#hasMoved(now) ? this.#replaced(values) : undefined;
+  }
+
+  /** Whether more is lent than the node can spare by now. */
+  isOverdrawn(spareBytes: bigint | undefined): boolean {
+    const lentBytes = this.#last?.node.lentBytes ?? 0n;
+    if (spareBytes === undefined) return this.#lending.isOn && lentBytes > 0n;
+    return lentBytes > mostLentBytes(spareBytes);
+  }
+
+  /** Returns whether lending has been turned on or off. */
+  #checkLending(atMs: number): boolean {
+    const { isOn, checkedAtMs } = this.#lending;
+    if (atMs - checkedAtMs < LRU_CHECK_MS) return false;
+    this.#lending = { isOn: this.#shouldLend(), checkedAtMs: atMs };
+    if (this.#lending.isOn !== isOn) this.#protected = new WeakMap();
+    return this.#lending.isOn !== isOn;
+  }
+
+  #list(pods: readonly QosPod[]): void {
+    this.#listed = pods;
+    this.#pods = pods.flatMap((pod) => {
+      const known = this.#protected.get(pod) ?? protectedPod(pod, this.#inputs, this.#lending.isOn);
+      this.#protected.set(pod, known);
+      return known;
+    });
   }
 
   #replaced(values: readonly DesiredValue[]): readonly DesiredValue[] {
@@ -76,7 +104,7 @@ export class UsageFollower {
       const followed = this.#values.get(value.cgroup ?? '')?.[value.file];
       if (followed === undefined) return value;
       const known = this.#replacements.get(value);
-      if (known?.desired === followed.desired && known.reason === followed.reason) return known;
+      if (known?.desired === followed.desired && known.loan === followed.loan) return known;
       const replacement = { ...value, ...followed };
       this.#replacements.set(value, replacement);
       return replacement;
@@ -84,56 +112,68 @@ export class UsageFollower {
   }
 
   /** Reads the pods if that is due, and returns whether a value has changed. */
-  #hasMoved(atMs: number): boolean {
+  #hasMoved(now: Moment): boolean {
     const last = this.#last;
-    if (last === undefined || this.#pods.length === 0 || atMs === last.node.reading.atMs) return false;
-    const totals = this.#totals();
-    if (atMs < last.dueMs && isAtRest(last.totals, totals)) return false;
-    const before = fingerprint(this.#values);
-    this.#read(totals, atMs);
-    return fingerprint(this.#values) !== before;
+    if (last === undefined || this.#pods.length === 0 || now.atMs === last.node.reading.atMs) return false;
+    const kubepods = this.#kubepods();
+    const isDue = now.atMs >= last.dueMs || this.isOverdrawn(now.spareBytes) || canLendMore(last.node, now);
+    if (!isDue && isAtRest(last.kubepods, kubepods)) return false;
+    const before = this.#values;
+    this.#read(kubepods, now);
+    return !areSame(before, this.#values);
   }
 
-  #read(totals: Totals, atMs: number): void {
-    const minOf = (cgroup: string): bigint => parseCounter(textOf(this.#tree, `${cgroup}/memory.min`)) ?? 0n;
+  #read(kubepods: CacheUse | undefined, { atMs, spareBytes }: Moment): void {
+    const filesOf = (cgroup: string): readonly bigint[] =>
+      ['memory.min', 'memory.low'].map((file) => parseCounter(textOf(this.#tree, `${cgroup}/${file}`)) ?? 0n);
+    const stats = this.#stats;
+    this.#stats = new Map();
+    const pods = this.#pods.map((pod) => this.#readPod(pod, stats.get(pod.cgroup), atMs));
     const node = followNode(
       this.#last?.node,
-      { atMs, pods: this.#pods.map((pod) => this.#readPod(pod)), rooms: this.#rooms(totals) },
-      { ofKubepods: () => minOf(this.#inputs.layout.kubepods), ofPod: minOf },
+      { atMs, pods, spareBytes },
+      {
+        ofKubepods: () => filesOf(this.#inputs.layout.kubepods).reduce((all, bytes) => all + bytes),
+        ofPod: (cgroup) => greatest(0n, ...filesOf(cgroup)),
+      },
     );
-    this.#last = { node, totals, dueMs: Math.min(atMs + REST_MS, nextChangeMs(node)) };
-    this.#values = new Map([
-      ...sumValues(node.guaranteed.sum, node.burstable.sum, this.#inputs),
-      ...loweredPods(node, this.#inputs),
-    ]);
+    this.#last = { node, kubepods, dueMs: Math.min(atMs + REST_MS, nextChangeMs(node)) };
+    this.#values = followedValues(node, this.#pods, this.#inputs, this.#lending.isOn);
   }
 
-  /** A pod without a cgroup holds nothing, and one that cannot be read loses no protection. */
-  #readPod({ cgroup, isGuaranteed, plannedBytes, yieldsIdleCache }: ProtectedPod): PodReading {
+  /** A pod without a cgroup holds nothing, and one that cannot be read loses no planned protection. */
+  #readPod(
+    pod: PodWithLoans,
+    stat: { readonly use: CacheUse; readonly atMs: number } | undefined,
+    atMs: number,
+  ): PodReading {
+    const { cgroup, isGuaranteed, file, plannedBytes, lendableBytes, yieldsIdleCache } = pod;
     const read = this.#tree.readFile(`${cgroup}/memory.current`);
     const current = read.kind === 'read' ? read.text : '';
-    const heldBytes =
-      read.kind === 'missing' ? 0n : least(parseCounter(current) ?? plannedBytes, plannedBytes);
-    const use = yieldsIdleCache && current !== '' ? this.#useOf(cgroup, current) : undefined;
-    return { cgroup, isGuaranteed, plannedBytes, heldBytes, use };
+    const currentBytes = parseCounter(current);
+    const heldBytes = read.kind === 'missing' ? 0n : least(currentBytes ?? plannedBytes, plannedBytes);
+    let use: CacheUse | undefined;
+    if (currentBytes !== undefined && (yieldsIdleCache || file === 'memory.min' || lendableBytes > 0n)) {
+      const isKept =
+        stat !== undefined && atMs - stat.atMs < REST_MS && this.#rests(pod, stat.use, currentBytes);
+      use = isKept ? stat.use : this.#useOf(cgroup, current);
+      if (use !== undefined) this.#stats.set(cgroup, isKept ? stat : { use, atMs });
+    }
+    return { cgroup, isGuaranteed, file, plannedBytes, lendableBytes, yieldsIdleCache, heldBytes, use };
   }
 
-  #totals(): Totals {
+  /** Whether memory.stat can show nothing new: the pod has hardly moved, and has no idle page cache that it could start to use. */
+  #rests({ cgroup, plannedBytes }: PodWithLoans, then: CacheUse, currentBytes: bigint): boolean {
+    const need = this.#last?.node.pods.get(cgroup)?.need;
+    const restBytes = currentBytes / STEPS / 2n;
+    const movedBytes = currentBytes - then.currentBytes;
+    const hasMoved = movedBytes > restBytes || -movedBytes > restBytes;
+    return need !== undefined && !hasMoved && idleBytes({ ...need, freshBytes: 0n }) <= plannedBytes / STEPS;
+  }
+
+  #kubepods(): CacheUse | undefined {
     const { kubepods } = this.#inputs.layout;
-    return {
-      kubepods: this.#useOf(kubepods, textOf(this.#tree, `${kubepods}/memory.current`)),
-      takenBytes: anonAndSharedBytes(textOf(this.#tree, 'memory.stat')),
-    };
-  }
-
-  #rooms({ kubepods, takenBytes }: Totals): readonly (Room | undefined)[] {
-    const { layout, node } = this.#inputs;
-    const limitBytes = parseCounter(textOf(this.#tree, `${layout.kubepods}/memory.max`));
-    return [
-      room(node.capacityBytes, takenBytes),
-      room(rootLimitBytes(this.#tree), takenBytes),
-      room(limitBytes, kubepods && kubepods.currentBytes - kubepods.cacheBytes),
-    ];
+    return this.#useOf(kubepods, textOf(this.#tree, `${kubepods}/memory.current`));
   }
 
   #useOf(cgroup: string, current: string): CacheUse | undefined {
@@ -145,73 +185,30 @@ export class UsageFollower {
   }
 }
 
-function room(sizeBytes: bigint | undefined, takenBytes: bigint | undefined): Room | undefined {
-  return sizeBytes === undefined || takenBytes === undefined ? undefined : { sizeBytes, takenBytes };
-}
-
-function protectedPod(pod: QosPod, inputs: QosInputs): readonly ProtectedPod[] {
-  const { minBytes, lowBytes } = plannedProtection(pod, inputs);
-  const { cgroup, qosClass, overrides } = pod;
-  const plannedBytes = minBytes + lowBytes;
-  if (cgroup === null || plannedBytes === 0n || qosClass === 'BestEffort') return [];
-  const yieldsIdleCache = minBytes > 0n && overrides?.protection?.value !== 'kubelet';
-  return [{ cgroup, isGuaranteed: qosClass === 'Guaranteed', plannedBytes, yieldsIdleCache }];
-}
-
-function areSame(some: readonly ProtectedPod[], others: readonly ProtectedPod[]): boolean {
-  const isSame = (pod: ProtectedPod, at: number): boolean =>
-    pod.cgroup === others[at]?.cgroup && pod.plannedBytes === others[at].plannedBytes;
-  return some.length === others.length && some.every(isSame);
+/** Memory outside the pods can come free while they rest. */
+function canLendMore({ isBounded, reading }: FollowedNode, { spareBytes = 0n }: Moment): boolean {
+  const thenBytes = greatest(reading.spareBytes ?? 0n, 0n);
+  return isBounded && spareBytes > thenBytes + thenBytes / 4n + LEAST_MOVED_BYTES;
 }
 
 /** On a full node the usage of kubepods stays the same while reclaim moves memory from one pod to another. */
-function isAtRest(then: Totals, now: Totals): boolean {
-  if (then.kubepods === undefined || now.kubepods === undefined) return false;
-  const restBytes = greatest(now.kubepods.currentBytes / MOVED_DIVISOR, LEAST_MOVED_BYTES);
+function isAtRest(then: CacheUse | undefined, now: CacheUse | undefined): boolean {
+  if (then === undefined || now === undefined) return false;
+  const restBytes = greatest(now.currentBytes / MOVED_DIVISOR, LEAST_MOVED_BYTES);
   return [
-    now.kubepods.currentBytes - then.kubepods.currentBytes,
-    now.kubepods.activeBytes - then.kubepods.activeBytes,
-    now.kubepods.reclaimedBytes - then.kubepods.reclaimedBytes,
-    (now.takenBytes ?? 0n) - (then.takenBytes ?? 0n),
+    now.currentBytes - then.currentBytes,
+    now.activeBytes - then.activeBytes,
+    now.reclaimedBytes - then.reclaimedBytes,
   ].every((bytes) => bytes < restBytes && -bytes < restBytes);
 }
 
-function sumValues(guaranteed: Followed, burstable: Followed, inputs: QosInputs): Values {
-  const { layout, node, policy } = inputs;
-  const { isTiered, hasRootLow } = releaseRules(policy);
-  const value = (classes: string, ...sums: readonly Followed[]): FollowedValue => {
-    const desired = sums.reduce((all, { bytes }) => all + floorToPage(bytes, node.pageSizeBytes), 0n);
-    const wantedBytes = sums.reduce((all, sum) => all + sum.wantedBytes, 0n);
-    return {
-      desired,
-      reason: `follows what ${classes} pods use of their protection: ${humanLimit(wantedBytes)}, plus room to grow`,
-      followsUsage: true,
-    };
-  };
-  const ofBurstable = value('Burstable', burstable);
-  if (isTiered) {
-    const low: Record<string, FollowedValue> = hasRootLow ? { 'memory.low': ofBurstable } : {};
-    return new Map([[layout.kubepods, { 'memory.min': value('Guaranteed', guaranteed), ...low }]]);
+function areSame(some: FollowedValues, others: FollowedValues): boolean {
+  if (some.size !== others.size) return false;
+  for (const [cgroup, files] of some) {
+    const other = others.get(cgroup);
+    for (const file of ['memory.min', 'memory.low'] as const)
+      if (files[file]?.desired !== other?.[file]?.desired || files[file]?.loan !== other?.[file]?.loan)
+        return false;
   }
-  return new Map([
-    [layout.kubepods, { 'memory.min': value('Guaranteed and Burstable', guaranteed, burstable) }],
-    [layout.burstable, { 'memory.min': ofBurstable }],
-  ]);
-}
-
-function loweredPods({ pods }: FollowedNode, { node }: QosInputs): Values {
-  const lowered = [...pods].filter(([, { min, plannedBytes }]) => min.bytes < plannedBytes);
-  return new Map(
-    lowered.map(([cgroup, { min, need }]) => {
-      const desired = floorToPage(min.bytes, node.pageSizeBytes);
-      const reason = `follows what the pod needs, ${humanLimit(min.wantedBytes)} of the ${humanLimit(need.use.currentBytes)} in memory.current: the rest is idle page cache`;
-      return [cgroup, { 'memory.min': { desired, reason, followsUsage: true } }];
-    }),
-  );
-}
-
-function fingerprint(values: Values): string {
-  return [...values]
-    .map(([cgroup, files]) => [cgroup, ...Object.values(files).map(({ desired }) => desired)].join())
-    .join();
+  return true;
 }

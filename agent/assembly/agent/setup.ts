@@ -1,6 +1,6 @@
 import type { NodeFacts } from '../../../config/eviction/derived.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import { statedThresholds } from '../../../config/policy.ts';
+import { followsUsage, lendsMin, statedThresholds } from '../../../config/policy.ts';
 import { defined } from '../../../config/text/defined.ts';
 import { dryEvictor } from '../../act/eviction/evict-dry.ts';
 import type { Processes } from '../../act/eviction/processes.ts';
@@ -33,6 +33,7 @@ import type { Native, NativeUnavailable } from '../../native/native.ts';
 import { withHonestMemory } from '../../observe/node/honest-memory.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
 import type { KubeletSighting } from '../../observe/node/kubelet-sighting.ts';
+import { readLru } from '../../observe/node/lru.ts';
 import { nodeReader } from '../../observe/node/node-reader.ts';
 import { countingOwnPages } from '../../observe/node/own-memory.ts';
 import { withReclaimCounts } from '../../observe/node/reclaim-counts.ts';
@@ -169,11 +170,17 @@ export function memoryQosRules(
 ): MemoryQosRules {
   const { kubelet, policy, machine, nodeObject, layout } = node;
   const thresholds = statedThresholds(kubelet, settings);
+  // After a single tick nobody would take a loan back.
+  const needsLoans = (): boolean => !params.once && readLru(root.files) === 'multi-generational';
   return {
     mode: settings.mode,
     // A single tick does all that there is to do.
     maxWritesPerTick: params.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
-    desired: desiredLimits({ kubelet, policy, thresholds, machine, nodeObject, layout }, root.cgroups),
+    desired: desiredLimits(
+      { kubelet, policy, thresholds, machine, nodeObject, layout },
+      root.cgroups,
+      needsLoans,
+    ),
     likelyWriter: (cgroup) =>
       likelyWriter(cgroup, {
         kubeletWrites: isMemoryQosOn(kubelet) && liveKubelet(root) !== undefined,
@@ -232,9 +239,11 @@ export function readerFor(
   { policy, isTraced }: EvictionRules,
 ): NodeReader {
   const { root } = env;
+  const { node, settings } = inputs;
+  const isBounded = followsUsage(node.policy) && settings.mode === 'enforce' && settings.memoryQos.enabled;
   const reader = withHonestMemory(
     countingOwnPages(withStrayNotice(createReader(inputs, env), root.cgroups), root),
-    { ...inputs.node, root },
+    { ...node, root, podsGiveWay: isBounded || lendsMin(node.policy) },
     { ...policy, isTraced },
   );
   return policy.accounting !== undefined || isTraced

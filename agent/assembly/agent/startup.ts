@@ -35,6 +35,7 @@ import { thawLeftovers } from '../limits/thaw.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import { Daemon } from './daemon.ts';
 import { reportedEvictionMode } from './eviction-mode.ts';
+import { takeBackLeftLoans } from './left-loans.ts';
 import {
   type AgentEnvironment,
   type AgentEvictionMode,
@@ -63,6 +64,7 @@ export async function createDaemon(params: RunParams, root: InputRoot, io: Io): 
     kubelet: new KubeletSighting(root, clock),
     processes: root.kind === 'host' && !root.isFake ? hostProcesses(native) : undefined,
   };
+  await takeBackLeftLoans(env);
   const read = readAgentInputs(env);
   try {
     // Before any peer is waited for: a frozen pod neither terminates nor serves.

@@ -4,13 +4,13 @@ import { acquireLock, type Lock } from '../../../cgroup/disk/lock-file.ts';
 import { closeMount, type Mount } from '../../../cgroup/disk/mount.ts';
 import { isPermission } from '../../../cgroup/disk/system-error.ts';
 import type { ControlFiles } from '../../../cgroup/tree/control-port.ts';
+import type { WritableLimits } from '../../act/memory-qos/limit-writes.ts';
 import { writeDenial } from '../../decide/node/confinement.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { readConfinement } from '../../observe/agent/confinement.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import type { Clock } from '../../ports.ts';
 import type { EventReporter } from '../../run/event-reporter.ts';
-import type { WritableLimits } from '../../run/memory-qos/reconciler.ts';
 import { type NodeLimits, nodeLimits, type WriterSetting } from '../limits/limit-writer.ts';
 import { mountOf, openJournal, type WritablePaths } from '../limits/write-session.ts';
 

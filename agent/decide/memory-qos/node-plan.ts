@@ -15,8 +15,9 @@ import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { withRestoredValues } from '../../../cgroup/write/restored-values.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
-import type { MemoryQosPolicy } from '../../../config/policy.ts';
+import { lendsMin, type MemoryQosPolicy } from '../../../config/policy.ts';
 import { defined } from '../../../config/text/defined.ts';
+import type { Lru } from '../../model/node.ts';
 import { counted } from '../../text/human.ts';
 import { ancestorWarnings } from './ancestor-warnings.ts';
 import { ineffectiveValueWarnings } from './ineffective-values.ts';
@@ -36,6 +37,7 @@ interface PlannedNode {
   readonly cgroupDriver: CgroupDriver;
   readonly kernelRelease?: string;
   readonly memoryRecursiveProt?: boolean;
+  readonly lru?: Lru;
 }
 
 interface PlannedPolicy
@@ -158,10 +160,10 @@ export function qosInputs(inputs: PlanInputs): QosInputs {
       capacityBytes: machine.memoryCapacityBytes,
       swapTotalBytes: machine.swapTotalBytes,
       reserved: reservedCgroups(kubelet, layout),
-      currentRootMin: snapshot?.kubepods?.min,
       current: snapshot?.byCgroup,
       unwritable: machine.ownNamespaceRoot,
       hasAgent: inputs.hasAgent,
+      hasLoans: inputs.hasAgent === true && lendsMin(policy) && machine.lru === 'multi-generational',
     },
     policy,
     layout,
@@ -186,7 +188,11 @@ function plannedNode(inputs: PlanInputs): PlannedNode {
     }),
     pageSizeBytes: machine.pageSizeBytes,
     cgroupDriver: layout.driver,
-    ...defined({ kernelRelease: machine.kernelRelease, memoryRecursiveProt: machine.memoryRecursiveProt }),
+    ...defined({
+      kernelRelease: machine.kernelRelease,
+      memoryRecursiveProt: machine.memoryRecursiveProt,
+      lru: machine.lru,
+    }),
   };
 }
 

@@ -7,7 +7,7 @@ import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '../../../config/policy.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import type { ReportedMemory } from '../../model/memory-use.ts';
-import type { Nesting, NodeObject } from '../../model/node.ts';
+import type { Lru, Nesting, NodeObject } from '../../model/node.ts';
 import type { Pod } from '../../model/pod.ts';
 
 /** What the plan needs of the machine; a field that is absent is not known. */
@@ -18,6 +18,7 @@ export interface PlannedMachine {
   readonly pageSizeBytes: number;
   readonly kernelRelease?: string;
   readonly memoryRecursiveProt?: boolean;
+  readonly lru?: Lru;
   /** The cgroup whose limits nodeqos may not write, since it is the root of its own cgroup namespace. */
   readonly ownNamespaceRoot?: string;
   readonly nesting?: Nesting;

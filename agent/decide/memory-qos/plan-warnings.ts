@@ -5,7 +5,7 @@ import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.t
 import { isPopulated } from '../../../cgroup/tree/populated.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { DEFAULT_MINOR } from '../../../config/kubelet/version.ts';
-import { protectsRequests, type Reservation } from '../../../config/policy.ts';
+import { followsUsage, protectsRequests, type Reservation } from '../../../config/policy.ts';
 import { humanBytes } from '../../text/human.ts';
 import { baseName } from '../../text/paths.ts';
 import { exposedWarnings } from '../node/exposed-node.ts';
@@ -79,8 +79,7 @@ function leftToKubeletWarnings({ policy }: PlanInputs): readonly Warning[] {
 function safeWarning({ policy, hasAgent }: PlanInputs): readonly Warning[] {
   const message =
     'with protection: safe, the protection of kubepods has to follow what the pods use; only nodeqos run keeps it up to date';
-  const isSafe = policy.protection === 'safe' && protectsRequests(policy);
-  return isSafe && hasAgent !== true ? [warning('protection-safe', message)] : [];
+  return followsUsage(policy) && hasAgent !== true ? [warning('protection-safe', message)] : [];
 }
 
 function swapWarning({ policy, machine }: PlanInputs): readonly Warning[] {
@@ -179,8 +178,10 @@ export function unlistedSums(
   layout: Pick<CgroupLayout, 'kubepods' | 'burstable'>,
 ): UnlistedSums {
   if (unlisted === undefined || !protectsRequests(policy)) return { unlisted };
+  // Under Soft, a memory.min is no sum of requests.
+  const files = policy.memoryReservationPolicy === 'Soft' ? ['memory.low'] : ['memory.min', 'memory.low'];
   return {
-    unlisted: `${unlisted}; meanwhile no memory.min or memory.low of ${layout.kubepods} and its tiers is lowered`,
-    notLowered: tierSumKeys(layout),
+    unlisted: `${unlisted}; meanwhile no ${files.join(' or ')} of ${layout.kubepods} and its tiers is lowered`,
+    notLowered: new Set([...tierSumKeys(layout)].filter((key) => files.includes(baseName(key)))),
   };
 }

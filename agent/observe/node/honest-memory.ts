@@ -24,6 +24,8 @@ interface ScannedNode {
   readonly root: NodeRoot;
   readonly layout: CgroupLayout;
   readonly machine: Machine;
+  /** The pods' protection gives way before memory runs out: it is a memory.low, or the agent takes it back. */
+  readonly podsGiveWay?: boolean;
 }
 
 interface ScanRules {
@@ -48,13 +50,13 @@ const FIRST_SCAN_AGE_MS = 5000;
 
 /** Walks the cgroup tree for protected page cache, and for swap if the node has any, unless `swapOf` has that. Throws nothing. */
 export function scanMemory(
-  { root, layout, machine }: ScannedNode,
+  { root, layout, machine, podsGiveWay = false }: ScannedNode,
   { swapFreeBytes }: MemoryTotals,
   swapOf?: MemoryScan,
 ): MemoryScan {
   const scan = new ReclaimableScan(root.cgroups, machine.memoryRecursiveProt === true);
   const of = (signal: Signal, target: string): ScannedSignal => {
-    const cache = scan.protectedCache(target);
+    const cache = scan.protectedCache(target, podsGiveWay ? layout.kubepods : undefined);
     if (swapFreeBytes === undefined) return cache;
     const known = swapOf?.get(signal)?.swap;
     if (known !== undefined) return { ...cache, swap: known };

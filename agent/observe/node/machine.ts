@@ -3,8 +3,9 @@ import { endianness } from 'node:os';
 import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { defined } from '../../../config/text/defined.ts';
-import type { HugepageReservation, Nesting } from '../../model/node.ts';
+import type { HugepageReservation, Lru, Nesting } from '../../model/node.ts';
 import { cgroup2MountAt, type Mount, parseMounts } from './cgroup2.ts';
+import { readLru } from './lru.ts';
 import { observeNesting } from './nested-root.ts';
 import { ownNamespaceRoot } from './own-cgroup.ts';
 import type { NodeRoot } from './root.ts';
@@ -29,6 +30,8 @@ export interface Machine {
   readonly kernelRelease?: string;
   /** Whether the cgroup2 mount in use has the option memory_recursiveprot. */
   readonly memoryRecursiveProt?: boolean;
+  /** When the machine was observed; it can be switched at run time. */
+  readonly lru?: Lru;
   /** It has memory_localevents: memory.events does not count the events of descendants. */
   readonly memoryLocalEvents?: true;
   /** The cgroup whose limits nodeqos may not write, since it is the root of its own cgroup namespace. */
@@ -70,6 +73,7 @@ export function observeMachine(root: NodeRoot): MachineObservation {
       ownNamespaceRoot: observeOwnNamespaceRoot(root, mount),
       nesting: observeNesting(root.cgroups, mounts),
       bootId: readBootId(root.files),
+      lru: readLru(root.files),
     }),
     ...pageSize,
   };

@@ -22,8 +22,8 @@ export class PostponedSums {
     if (journal === undefined || notLowered === undefined || notLowered.size === 0) return values;
     if (this.#last?.values === values && this.#last.journal === journal) return this.#last.postponed;
     const postponed = values.map((value) => {
-      const { cgroup, file, pod } = value;
-      const key = cgroup === null || pod !== null ? '' : targetKey({ cgroup, file });
+      const { cgroup, file, pod, loan } = value;
+      const key = cgroup === null || pod !== null || loan !== undefined ? '' : targetKey({ cgroup, file });
       const record = notLowered.has(key) ? journal.records.get(key) : undefined;
       if (record === undefined || tree.inodeOf(record.cgroup) !== record.inode) return value;
       const written = parseLimit(record.written);

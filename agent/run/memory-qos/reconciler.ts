@@ -18,10 +18,9 @@ import {
   observeDrift,
   updateDrift,
 } from '../../../cgroup/write/drift.ts';
-import { type Journal } from '../../../cgroup/write/journal.ts';
 import { writesOfTick } from '../../../cgroup/write/reconcile.ts';
 import { endFormerThrottles, keepTemporaryValues } from '../../../cgroup/write/temporary.ts';
-import { type LimitWritePorts, LimitWrites } from '../../act/memory-qos/limit-writes.ts';
+import { LimitWrites, type WritableLimits } from '../../act/memory-qos/limit-writes.ts';
 import { likelyResetter } from '../../decide/memory-qos/likely-writer.ts';
 import type { AgentMode } from '../../model/agent-event.ts';
 import type { Pod } from '../../model/pod.ts';
@@ -32,6 +31,7 @@ import { UNLISTED_GRACE_MS } from '../unlisted-check.ts';
 import { DriftAlarm } from './drift-alarm.ts';
 import { LimitCache } from './limit-cache.ts';
 import { PostponedSums } from './postponed-sums.ts';
+import { Recalls } from './recalls.ts';
 import { RemovedOverrides } from './removed-overrides.ts';
 import { Shortfalls, shortfallText } from './shortfalls.ts';
 import {
@@ -43,11 +43,6 @@ import {
   writeEvents,
 } from './write-events.ts';
 
-/** What writing limits needs: their files and the journal. */
-export interface WritableLimits extends LimitWritePorts {
-  readonly journal: LimitWritePorts['journal'] & { readonly journal: Journal };
-}
-
 /** The desired values for a pod list, and whether the list is complete. */
 interface Desired {
   readonly values: readonly DesiredValue[];
@@ -58,7 +53,9 @@ interface Desired {
   /** What an operator should know about these values; reported as one trouble while it lasts. */
   readonly warnings?: readonly string[];
   /** Asked on every pass: all values anew if one that follows the pods' usage has changed, else undefined. */
-  readonly followUsage?: (atMs: number) => readonly DesiredValue[] | undefined;
+  readonly followUsage?: (atMs: number, spareBytes?: bigint) => readonly DesiredValue[] | undefined;
+  /** Whether these values lend more memory.min than the node can spare by now. */
+  readonly isOverdrawn?: (spareBytes: bigint | undefined) => boolean;
 }
 
 /** The Memory QoS configuration, until the next reload. */
@@ -66,7 +63,7 @@ export interface MemoryQosRules {
   readonly mode: AgentMode;
   /** How many writes one tick may start. */
   readonly maxWritesPerTick: number;
-  desired(pods: readonly Pod[], atMs: number): Desired;
+  desired(pods: readonly Pod[], atMs: number, spareBytes?: bigint): Desired;
   /** Describes the other program that probably writes this cgroup's limits. */
   likelyWriter(cgroup: string): string;
 }
@@ -117,19 +114,23 @@ export class MemoryQosReconciler {
   #unlistedDueMs: number | undefined = Number.NEGATIVE_INFINITY;
   readonly #dryRunWrites: DryRunWrites;
   readonly #cache: LimitCache;
+  readonly #recalls: Recalls;
+  /** Whether a pass has been made since all loans were last taken back. */
+  #mayHaveLoans = false;
 
   constructor(deps: ReconcilerDependencies, rules: MemoryQosRules) {
     this.#deps = deps;
     this.#rules = rules;
     this.#cache = new LimitCache(deps.tree, deps.watch);
+    this.#recalls = new Recalls(deps.tree);
     this.#alarm = new DriftAlarm(deps.tree, deps.watch);
     this.#dryRunWrites = new DryRunWrites(deps.reporter, deps.wouldStartRelieved);
   }
 
-  /** Applies new rules from the next tick on. Switching to dry-run drops the writes that have not started. */
+  /** Applies new rules from the next tick on. Switching to dry-run drops the writes that have not started, and ends all loans. */
   use(rules: MemoryQosRules): void {
     this.#rules = rules;
-    if (rules.mode === 'dry-run') this.halt();
+    if (rules.mode === 'dry-run') this.halt('the mode is dry-run now');
   }
 
   /** The results of all writes since startup. */
@@ -143,21 +144,24 @@ export class MemoryQosReconciler {
   }
 
   /** One pass over all managed files. Resolves once the writes have been started. */
-  async reconcile(pods: readonly Pod[], atMs: number): Promise<MemoryQosStats> {
+  async reconcile(pods: readonly Pod[], atMs: number, spareBytes?: bigint): Promise<MemoryQosStats> {
     this.#hasStartedWrites = false;
     this.#alarm.clear();
-    await this.#recordResults(atMs);
+    const recorded = this.#recordResults(atMs);
     const writes = this.#opened();
-    const inFlight = this.#writes?.inFlight() ?? new Set<string>();
-    const wanted = this.#desiredFor(pods, atMs);
+    const inFlight = this.#inFlight();
+    const wanted = this.#desiredFor(pods, atMs, spareBytes);
     const { tree } = this.#deps;
     const journal = this.#limits?.journal.journal;
     const values = this.#removed.addTo(this.#postponed.applyTo(wanted, journal, tree), journal, tree);
     const read = this.#cache.differences(values, atMs);
     const lasting = keepTemporaryValues(endFormerThrottles(read, values, journal), journal, tree);
     const { differences, held } = postponeLowerings(lasting, wanted.notLowered);
+    // Before anything that can wait for the disk.
+    const others = this.#recall(differences.differing, wanted, atMs);
     this.#desired = wanted;
     this.#differences = differences;
+    await recorded;
     await this.#deps.reporter.trouble('cgroups', this.#obstacleOr(differences));
     await this.#reportUnlisted(wanted, atMs);
     await this.#reportWarnings(wanted.warnings);
@@ -168,18 +172,30 @@ export class MemoryQosReconciler {
       await this.#endRepairTroubles(atMs);
       return { ...differences.summary, leftAlone: 0, notInForce: 0, inFlight: 0 };
     }
-    const { leftAlone, routine } = await this.#reportDrift(differences, { wanted, held, inFlight }, atMs);
+    const planned = differences.differing.filter(({ loan }) => loan !== 'lent');
+    const { leftAlone, routine } = await this.#reportDrift(planned, { wanted, held, inFlight }, atMs);
     if (writes !== undefined) {
-      this.#start(writes, differences, { leftAlone, routine, inFlight, atMs });
+      this.#start(writes, others, { leftAlone, routine, inFlight, atMs });
       this.#alarm.expect(this.#notInBackoff(lasting.differing, atMs));
     }
-    const notInForce = await this.#reportShortfalls(differences.differing, leftAlone, atMs);
+    const notInForce = await this.#reportShortfalls(planned, leftAlone, atMs);
     return {
       ...differences.summary,
       leftAlone: leftAlone.size,
       notInForce,
-      inFlight: this.#writes?.inFlight().size ?? 0,
+      inFlight: this.#inFlight().size,
     };
+  }
+
+  /** Whether a pass has to come at once, to take back memory.min that the node cannot spare. */
+  mustRecall(spareBytes: bigint | undefined): boolean {
+    if (!this.#mayHaveLoans) return false;
+    return this.#recalls.isOwed || this.#desired?.isOverdrawn?.(spareBytes) === true;
+  }
+
+  /** Whether loans are being ended. */
+  get isTakingBack(): boolean {
+    return this.#recalls.isEnding;
   }
 
   /** Whether another writer has changed a value since the last pass. */
@@ -200,22 +216,36 @@ export class MemoryQosReconciler {
 
   /** Resolves when no write is in flight and all results are recorded. */
   async idle(atMs: number): Promise<void> {
-    await this.#writes?.idle();
+    await Promise.all([this.#writes?.idle(), this.#recalls.idle()]);
     await this.#recordResults(atMs);
   }
 
   /** Records finished writes and starts no new ones. Used once Memory QoS is disabled. */
   async settle(atMs: number): Promise<void> {
-    this.halt();
+    this.halt('Memory QoS is turned off');
     await this.#recordResults(atMs);
     this.#alarm.clear();
     await this.#endRepairTroubles(atMs);
     await this.#reportWarnings([]);
   }
 
-  /** Starts no further write. */
-  halt(): void {
+  /** Starts no further write, except to take back all that is lent: nobody looks after it until the next pass. */
+  halt(why = 'nodeqos is stopping'): void {
     this.#writes?.stop();
+    if (this.#mayHaveLoans) this.#recalls.endAll(why, this.#writes?.written());
+    this.#mayHaveLoans = false;
+  }
+
+  #inFlight(): ReadonlySet<string> {
+    return new Set([...(this.#writes?.inFlight() ?? []), ...this.#recalls.inFlight()]);
+  }
+
+  /** Starts to take back what is lent beyond these values, and returns the entries that are left to write. */
+  #recall(differing: readonly PlanEntry[], wanted: CachedDesired, atMs: number): readonly PlanEntry[] {
+    if (this.#rules.mode === 'dry-run') return differing;
+    this.#mayHaveLoans = true;
+    if (wanted.atMs !== this.#desired?.atMs) this.#recalls.review(wanted.values);
+    return this.#recalls.start(differing, () => targetsInBackoff(this.#backoff, atMs));
   }
 
   async #reportUnlisted({ unlisted }: CachedDesired, atMs: number): Promise<void> {
@@ -236,11 +266,12 @@ export class MemoryQosReconciler {
     if (limits === undefined || (this.#writes?.inFlight().size ?? 0) > 0) return undefined;
     this.#limits = limits;
     this.#writes = new LimitWrites(limits);
+    this.#recalls.use(limits);
     this.#drift = driftAtStart(limits.journal.journal);
     return this.#writes;
   }
 
-  #desiredFor(pods: readonly Pod[], atMs: number): CachedDesired {
+  #desiredFor(pods: readonly Pod[], atMs: number, spareBytes: bigint | undefined): CachedDesired {
     const known = this.#desired;
     const isValid =
       known?.pods === pods &&
@@ -249,10 +280,10 @@ export class MemoryQosReconciler {
       known.atMs >= (this.#unlistedDueMs ?? known.atMs) &&
       atMs - known.atMs < DESIRED_TTL_MS;
     if (isValid) {
-      const values = known.followUsage?.(atMs);
+      const values = known.followUsage?.(atMs, spareBytes);
       return values === undefined ? known : { ...known, values, valueAt: lazyIndex(values) };
     }
-    const desired = this.#rules.desired(pods, atMs);
+    const desired = this.#rules.desired(pods, atMs, spareBytes);
     return { ...desired, pods, rules: this.#rules, atMs, valueAt: lazyIndex(desired.values) };
   }
 
@@ -265,7 +296,7 @@ export class MemoryQosReconciler {
   }
 
   async #reportDrift(
-    { differing }: Differences,
+    differing: readonly PlanEntry[],
     {
       wanted,
       held,
@@ -331,7 +362,7 @@ export class MemoryQosReconciler {
 
   #start(
     writes: LimitWrites,
-    { differing }: Differences,
+    differing: readonly PlanEntry[],
     held: {
       readonly leftAlone: ReadonlySet<string>;
       readonly routine: ReadonlySet<string>;
@@ -355,7 +386,12 @@ export class MemoryQosReconciler {
   async #recordResults(atMs: number): Promise<void> {
     if (this.#writes === undefined) return;
     const { reporter } = this.#deps;
-    const taken = this.#writes.take();
+    const [planned, recalled] = [this.#writes.take(), this.#recalls.take()];
+    const taken = {
+      results: [...planned.results, ...recalled.results],
+      notBegun: [...planned.notBegun, ...recalled.notBegun],
+      journal: planned.journal,
+    };
     const { results, notBegun, journal } = taken;
     for (const { write } of results) this.#cache.invalidate(write.cgroup);
     if (results.length > 0) this.#removed.invalidate();

@@ -73,7 +73,8 @@ export function driftEvent(drift: Drift, differing: readonly PlanEntry[]): Agent
 export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly RequestedWrite[] {
   const { cgroup, file, current, desired, reason } = entry;
   const inode = tree.inodeOf(cgroup);
-  const isAdjustment = current === '0' ? undefined : entry.followsUsage;
+  const isLent = entry.loan === 'lent' || undefined;
+  const isAdjustment = isLent ?? (current === '0' ? undefined : entry.followsUsage);
   return inode === undefined
     ? []
     : [
@@ -87,6 +88,7 @@ export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly Re
           from: current,
           reason,
           isAdjustment,
+          ...(isLent && { isLent }),
         },
       ];
 }

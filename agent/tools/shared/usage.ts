@@ -1,4 +1,5 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { lendsMin } from '../../../config/policy.ts';
 import { accountingRules, countedReadings } from '../../decide/eviction/signals/accounting.ts';
 import { withMemoryDetails } from '../../decide/eviction/signals/honest.ts';
 import {
@@ -123,11 +124,15 @@ export function loadReadings(node: LoadedNode): SignalStatistics {
   };
 }
 
-function withHonest(readings: Readings, { root, layout, machine, nodeqos }: LoadedNode): Readings {
+function withHonest(readings: Readings, { root, layout, machine, nodeqos, policy }: LoadedNode): Readings {
   if (root === undefined) return readings;
   const { counters } = readNodeCounters(root, layout, machine);
   const totals = { ...counters, psi: counters.memoryPressure };
-  const detailed = withMemoryDetails(readings, totals, scanMemory({ root, layout, machine }, totals));
+  const detailed = withMemoryDetails(
+    readings,
+    totals,
+    scanMemory({ root, layout, machine, podsGiveWay: lendsMin(policy) }, totals),
+  );
   return countedReadings(detailed, accountingRules(nodeqos.eviction, 'nodeqos').accounting);
 }
 

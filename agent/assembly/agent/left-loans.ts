@@ -1,0 +1,54 @@
+// The memory.min that a killed agent has left lent.
+import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
+import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
+import { openLoans } from '../../../cgroup/write/loans.ts';
+import { takeBack } from '../../act/memory-qos/take-back.ts';
+import { Failure } from '../../exit.ts';
+import { loadSettingsLeniently } from '../../inputs/configuration.ts';
+import { readBootId } from '../../observe/node/machine.ts';
+import { withWriteSession, writablePaths } from '../limits/write-session.ts';
+import type { AgentEnvironment } from './setup.ts';
+
+const LEFT = 'a run that was killed has left memory.min lent to pods';
+const DANGER = 'the kernel kills rather than take the page cache under it';
+
+/**
+ * Takes such loans back before anything that could keep the agent from starting, and reads only what it needs of the
+ * configuration. A dry run only warns.
+ */
+export async function takeBackLeftLoans({ params, root, io }: AgentEnvironment): Promise<void> {
+  let isLeft = false;
+  try {
+    const { settings } = loadSettingsLeniently(params.files, root);
+    const paths = writablePaths(root, settings.stateDir);
+    const read = readJournalFile(paths.stateDirectory);
+    if (read.kind !== 'read' || read.reading.journal.bootId !== (readBootId(root.files) ?? null)) return;
+    isLeft = openLoans(read.reading.journal, root.cgroups).length > 0;
+    if (!isLeft || readLockStatus(paths.stateDirectory).kind === 'held') return;
+    if ((params.mode ?? settings.mode) !== 'enforce') {
+      io.warn(`${LEFT}, and ${DANGER}; enforce again, or run nodeqos reset`);
+      return;
+    }
+    const writer = { command: 'run', io: { signal: io.signal }, limitWriter: settings.memoryQos.writer };
+    const failed = await withWriteSession(
+      root,
+      paths,
+      { ...writer, withoutLock: () => undefined },
+      async (session) => {
+        const loans = openLoans(session.journal.journal, root.cgroups);
+        const { results, journalled } = await takeBack(loans, session, 'the run that lent it was killed');
+        await journalled;
+        return results.find(({ outcome }) => outcome === 'failed');
+      },
+    );
+    io.warn(failed === undefined ? `${LEFT}; it is taken back now` : notTakenBack(failed.error ?? ''));
+  } catch (error) {
+    // Otherwise the start meets the same obstacle, and reports it.
+    if (!(error instanceof Failure)) throw error;
+    if (isLeft) io.warn(notTakenBack(error.message));
+  }
+}
+
+function notTakenBack(why: string): string {
+  return `${LEFT}, which cannot be taken back (${why}), and ${DANGER}; run nodeqos reset`;
+}

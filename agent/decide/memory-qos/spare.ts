@@ -1,0 +1,21 @@
+import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
+import { amountIn } from '../../../config/numbers/percent.ts';
+import type { Threshold } from '../../../config/signal.ts';
+import type { Readings } from '../../model/node.ts';
+import { MEMORY_SIGNALS } from '../eviction/signals/memory-trend.ts';
+
+/** Where no threshold is higher: the kubelet's default. */
+const LEAST_LEFT_BYTES = 100n * MIB;
+
+/** What both the node and kubepods have available above their highest thresholds; undefined if the node's is not known. */
+export function spareBytes(readings: Readings, thresholds: readonly Threshold[]): bigint | undefined {
+  const [ofNode, ofPods] = MEMORY_SIGNALS.map((signal) => {
+    const reading = readings.get(signal);
+    if (reading?.honestBytes === undefined) return undefined;
+    const amounts = thresholds.flatMap((one) =>
+      one.signal === signal ? amountIn(one.value, reading.capacity) : [],
+    );
+    return reading.honestBytes - greatest(LEAST_LEFT_BYTES, ...amounts);
+  });
+  return ofNode === undefined ? undefined : least(ofNode, ofPods ?? ofNode);
+}

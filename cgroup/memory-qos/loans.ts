@@ -1,0 +1,65 @@
+// How much memory.min the pods may have. What a value covers beyond a pod's unreclaimable memory is lent: no other process can
+// get it, and the kernel kills rather than take it. So all loans together stay below half of what the node can spare. The
+// bound is on each pod, since reclaim at the limit of kubepods ignores the value of kubepods itself.
+import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
+
+/** A pod that asks for a memory.min. */
+export interface Borrower {
+  /** The value that it would have on a node with room. */
+  readonly wantedBytes: bigint;
+  /** Its memory that reclaim cannot take anyway. */
+  readonly takenBytes: bigint;
+  /** The page cache that it has and is known to need. */
+  readonly provenBytes: bigint;
+  /** The page cache that it may need, including what it is about to read. */
+  readonly likelyBytes: bigint;
+  /** Its value so far. */
+  readonly grantedBytes: bigint;
+}
+
+/** The most that may be lent. The other half is for what starts to grow before a loan is taken back. */
+export function mostLentBytes(spareBytes: bigint): bigint {
+  return greatest(spareBytes, 0n) / 2n;
+}
+
+/** How much a value lends to a pod. */
+export function lentBytes(minBytes: bigint, takenBytes: bigint): bigint {
+  return greatest(minBytes - takenBytes, 0n);
+}
+
+/**
+ * The memory.min of each borrower. Proven cache is served first, then likely cache, then the rest of the requests, each in
+ * proportion. A value that is near its share stays, so that a node that breathes has no writes.
+ */
+export function grantedMins(borrowers: readonly Borrower[], spareBytes: bigint): readonly bigint[] {
+  let leftBytes = (mostLentBytes(spareBytes) * 4n) / 5n;
+  let shares = borrowers.map(() => 0n);
+  for (const key of ['provenBytes', 'likelyBytes', 'wantedBytes'] as const) {
+    const asked = borrowers.map((one, at) =>
+      greatest(least(one[key], lentBytes(one.wantedBytes, one.takenBytes)) - (shares[at] ?? 0n), 0n),
+    );
+    const askedBytes = asked.reduce((all, bytes) => all + bytes, 0n);
+    if (askedBytes === 0n) continue;
+    const givenBytes = least(askedBytes, leftBytes);
+    shares = shares.map((bytes, at) => bytes + ((asked[at] ?? 0n) * givenBytes) / askedBytes);
+    leftBytes -= givenBytes;
+  }
+  return borrowers.map(({ wantedBytes, takenBytes, grantedBytes }, at) => {
+    const share = shares[at] ?? 0n;
+    if (takenBytes + share >= wantedBytes) return wantedBytes;
+    const heldBytes = lentBytes(grantedBytes, takenBytes);
+    const isNear = heldBytes * 10n >= share * 9n && heldBytes * 4n <= share * 5n;
+    return isNear && share > 0n && grantedBytes <= wantedBytes ? grantedBytes : takenBytes + share;
+  });
+}
+
+/** Lending begins with this much to spare, and ends with none, so that a node near its threshold has no writes. */
+const FIRST_SPARE_BYTES = 64n * MIB;
+
+/** What was granted to a pod that has no memory.min in plans, or 0 if that would cover little but its anonymous memory. */
+export function worthLending(borrower: Borrower, minBytes: bigint, spareBytes: bigint): bigint {
+  const isRunning = borrower.grantedBytes > 0n;
+  if (spareBytes <= (isRunning ? 0n : FIRST_SPARE_BYTES)) return 0n;
+  const isCrumb = lentBytes(minBytes, borrower.takenBytes) < (isRunning ? MIB / 2n : MIB);
+  return isCrumb && minBytes < borrower.wantedBytes ? 0n : minBytes;
+}
