@@ -21,9 +21,14 @@ const LEFT_MIB = 200;
 /** Anonymous memory, which dd holds while nobody reads its pipe. */
 const hold = (mib: string): string => `dd if=/dev/zero bs=${mib}M count=1 2>/dev/null`;
 
-/** Leaks as much as a file says, once that exists. As PID 1 it ignores SIGTERM. */
-const LEAK = `until [ -s /data/leak ]; do sleep 0.2; done
-${hold('$(cat /data/leak)')} | { head -c 1 >/dev/null; touch /data/leaked; sleep 1000000; }`;
+/**
+ * Leaks as much as a file says, while that exists. Growth that has ended evicts nobody, and a starved agent can miss its end, so it
+ * begins anew. As PID 1 it ignores SIGTERM.
+ */
+const LEAK = `while :; do
+  until [ -s /data/leak ]; do sleep 0.2; done
+  ${hold('$(cat /data/leak)')} | { head -c 1 >/dev/null; touch /data/leaked; sleep 6; }
+done`;
 
 interface AgentState {
   readonly agent: { readonly lastTickAt: string; readonly evictions: string };

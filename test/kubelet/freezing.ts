@@ -4,7 +4,7 @@ import { basename } from 'node:path';
 import { helm } from '../cluster/helm.ts';
 import { SimRandom } from '../fakes/simulation/sim-random.ts';
 import { PODS } from './kubelet-node.ts';
-import { type EvictionRecord, type LeakingNode, SQUEEZE, THRESHOLD_MIB } from './leaking-node.ts';
+import { type EvictionRecord, FALL, type LeakingNode, SQUEEZE, THRESHOLD_MIB } from './leaking-node.ts';
 
 const BUDGETS = '/apis/policy/v1/namespaces/default/poddisruptionbudgets';
 const FAST = 'leak 64 0 9999';
@@ -39,7 +39,7 @@ async function expectDisrupted(node: LeakingNode, name: string): Promise<void> {
 export async function refusedThenEvicted(node: LeakingNode): Promise<void> {
   await node.stageHog('guarded', {}, KEPT);
   await withBudget(node, async () => {
-    await node.steps('hang_api', SQUEEZE, 'until_frozen', 'free_api');
+    await node.steps('hang_api', FALL, 'until_frozen', 'free_api');
     tell('a budget refuses', await node.outcome('guarded', 'refused'));
     assert.equal(await node.steps('frozen'), '');
     assert.equal((await node.pod('guarded'))?.metadata.deletionTimestamp, undefined);
@@ -60,7 +60,7 @@ export async function suddenFall(node: LeakingNode, prefix = 'sudden'): Promise<
   for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
     const name = `${prefix}-${attempt}`;
     await node.stageHog(name);
-    await node.steps('hang_api', SQUEEZE, 'until_frozen', 'free_api');
+    await node.steps('hang_api', FALL, 'until_frozen', 'free_api');
     const record = await node.outcome(name, ...ENDED, 'unreachable');
     tell('a sudden fall', record);
     await node.remove(name);
@@ -73,7 +73,7 @@ export async function suddenFall(node: LeakingNode, prefix = 'sudden'): Promise<
 export async function killedWhileFrozen(node: LeakingNode): Promise<void> {
   await node.stageHog('orphan');
   const runs = (await node.records('start')).length;
-  await node.steps('find_agent', 'hang_api', SQUEEZE, 'until_frozen', 'signal_agent KILL');
+  await node.steps('find_agent', 'hang_api', FALL, 'until_frozen', 'signal_agent KILL');
   await node.untilThawed();
   await node.steps('unsqueeze', 'free_api');
   await node.untilAgentTicks(runs);
@@ -100,7 +100,7 @@ export async function probedWhileFrozen(node: LeakingNode): Promise<void> {
   const containerId = async () => (await node.pod('probed'))?.status.containerStatuses?.[0]?.containerID;
   const before = await containerId();
   await withBudget(node, async () => {
-    await node.steps('hang_api', SQUEEZE, 'until_frozen');
+    await node.steps('hang_api', FALL, 'until_frozen');
     await node.untilThawed();
     await node.steps('free_api', 'nap 5');
     assert.equal(await containerId(), before);
@@ -147,7 +147,7 @@ export async function killedAtRandom(node: LeakingNode, seed: number, pods: numb
     const runs = (await node.records('start')).length;
     const seconds = (2 * random.share() ** 2).toFixed(3);
     const answer = random.chance(0.4) ? ['free_api'] : [];
-    const begin = random.chance(0.25) ? [SQUEEZE] : ['hang_api', SQUEEZE, 'until_frozen', ...answer];
+    const begin = random.chance(0.25) ? [FALL] : ['hang_api', FALL, 'until_frozen', ...answer];
     const end = [`nap ${seconds}`, 'signal_agent KILL', 'frozen', 'unsqueeze', 'free_api'];
     const frozen = await node.steps('find_agent', ...begin, ...end);
     await node.until('the agent is back', async () => (await node.records('start')).length > runs);
@@ -173,7 +173,7 @@ export async function overriddenBudget(node: LeakingNode): Promise<void> {
   await node.untilAgentTicks(runs);
   await node.stageHog('overridden', {}, KEPT);
   await withBudget(node, async () => {
-    await node.steps('hang_api', SQUEEZE, 'until_frozen', 'free_api');
+    await node.steps('hang_api', FALL, 'until_frozen', 'free_api');
     tell('a budget is overridden', await node.outcome('overridden', ...ENDED));
   });
   await expectDisrupted(node, 'overridden');
@@ -183,7 +183,7 @@ export async function overriddenBudget(node: LeakingNode): Promise<void> {
 export async function uninstalledWhileFrozen(node: LeakingNode): Promise<void> {
   await node.stageHog('survivor');
   const pid = (await node.node.machine.succeed('pgrep -of "nodeqos(.mjs)? run"')).trim();
-  await node.steps('find_agent', 'hang_api', SQUEEZE, 'until_frozen', 'signal_agent STOP');
+  await node.steps('find_agent', 'hang_api', FALL, 'until_frozen', 'signal_agent STOP');
   await node.removeAgent();
   await helm(node.plane.folder, 'uninstall', 'nodeqos', '-n', 'nodeqos');
   const hasSigterm = `grep -E '^ShdPnd:.*[4-7c-f]...$' /proc/${pid}/status`;
@@ -219,7 +219,7 @@ export async function serviceKilledWhileFrozen(node: LeakingNode, deb: string): 
   await node.untilAgentTicks(runs);
   await suddenFall(node, 'served');
   await node.stageHog('unserved');
-  await node.steps('find_agent', 'hang_api', SQUEEZE, 'until_frozen', 'signal_agent KILL');
+  await node.steps('find_agent', 'hang_api', FALL, 'until_frozen', 'signal_agent KILL');
   await node.untilThawed();
   await node.steps('free_api');
   await node.remove('unserved');

@@ -10,6 +10,8 @@ const POLL_MS = 250;
 export const THRESHOLD_MIB = 500;
 /** The step that takes memory below the threshold at once. */
 export const SQUEEZE = `squeeze ${THRESHOLD_MIB - 60}`;
+/** The same just after the hog has grown, since a pod that does not grow is never frozen. */
+export const FALL = `fall ${THRESHOLD_MIB - 60}`;
 /** Leaks stop here, so that no story depends on winning a race against the kernel. */
 const LEAKS_STOP_AT_MIB = 150;
 
@@ -21,15 +23,18 @@ const LEAKER = `
 trap 'echo SIGTERM >>${NOTES}/$POD' TERM
 exec 3>/held/file
 rm /held/file
-until [ -s ${NOTES}/$POD.go ]; do sleep 0.1; done
-read step pause goal <${NOTES}/$POD.go
-rm ${NOTES}/$POD.go
-taken=0
+taken=0 goal=0
 while :; do
-  [ $taken -lt $goal ] || { touch ${NOTES}/$POD.full; sleep 1; continue; }
+  if [ -s ${NOTES}/$POD.go ]; then
+    read step pause more <${NOTES}/$POD.go
+    rm ${NOTES}/$POD.go
+    goal=$((taken + more))
+  fi
+  [ $taken -lt $goal ] || { sleep 0.2; continue; }
   { read _; read _; read _ kib _; } </proc/meminfo
   if [ $kib -lt ${LEAKS_STOP_AT_MIB * 1024} ]; then sleep 0.2; continue; fi
   fallocate -o $((taken << 20)) -l $((step << 20)) /proc/1/fd/3 && taken=$((taken + step))
+  [ $taken -lt $goal ] || : >${NOTES}/$POD.full
   [ $pause = 0 ] || sleep $pause
 done`;
 
@@ -166,7 +171,7 @@ export class LeakingNode {
   /** Starts a pod that exceeds its request by more than `SQUEEZE` lacks of the threshold. */
   async stageHog(name: string, container: object = {}, metadata: object = {}): Promise<void> {
     await this.stage([name], container, metadata);
-    await this.steps(`leak 160 0 160 ${name}`, `until_full ${name}`);
+    await this.steps(`make_hog ${name} 160`);
   }
 
   /** Leaves the node at rest, that far above the threshold. The agent remembers a fall of memory for a second. */

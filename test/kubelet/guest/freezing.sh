@@ -26,13 +26,27 @@ fill() {
   if ((wanted > had)); then fallocate -l ${wanted}M /ballast/taken; else truncate -s $((wanted > 0 ? wanted : 0))M /ballast/taken; fi
 }
 
-# leak STEP_MIB PAUSE_SECONDS GOAL_MIB POD...
+# leak STEP_MIB PAUSE_SECONDS MORE_MIB POD...
 leak() {
   for pod in "${@:4}"; do echo "$1 $2 $3" >"$notes/$pod.go"; done
 }
 
+# make_hog POD MIB: this is the pod that grows before each fall.
+make_hog() {
+  echo "$1" >$notes/.hog
+  swell "$2"
+  until_full
+}
+
+# swell [MIB]: the hog takes so much more.
+swell() {
+  read -r hog <$notes/.hog
+  rm -f "$notes/$hog.full"
+  leak "${1:-24}" 0 "${1:-24}" "$hog"
+}
+
 until_full() {
-  until [[ -e $notes/$1.full ]]; do nap 0.1; done
+  until [[ -e $notes/$hog.full ]]; do nap 0.05; done
 }
 
 # squeeze MIB: leaves the pods this much. To the agent that is a fall of memory whose speed does not depend on the host's load.
@@ -40,6 +54,12 @@ squeeze() {
   read -r used <$pods/memory.current
   limit=$((used + ($1 << 20)))
   echo $limit >$pods/memory.max
+}
+
+fall() {
+  swell
+  until_full
+  squeeze "$1"
 }
 
 unsqueeze() {
@@ -56,13 +76,14 @@ frozen() {
   done
 }
 
-# After squeeze.
+# After fall.
 until_frozen() {
   for ((polls = 0; polls < 2400; polls++)); do
     frozen >$notes/.frozen
     [[ ! -s $notes/.frozen ]] || return 0
     # The fall is repeated, since an agent that has just started or been refused may miss one, and the kubelet restores its limit.
     if ((polls % 80 < 50)); then echo $limit >$pods/memory.max; else unsqueeze; fi
+    ((polls % 80 != 50)) || swell
     nap 0.05
   done
   echo "no pod was frozen" >&2
