@@ -21,7 +21,7 @@ export interface Setting {
   /** It allows no disruption. */
   readonly hasBudget?: true;
   readonly preStop?: 'quick' | 'long';
-  /** An init container writes this much to an emptyDir on disk. */
+  /** An init container writes this much to an emptyDir on disk, at the pace of a download, in files of 50 MiB. */
   readonly unpackMib?: number;
   /** What the container runs, if it does more than `loads`. It has /data. */
   readonly script?: string;
@@ -78,7 +78,9 @@ function podSpec(plan: Workload): object {
   const unpack = (mib: number): object => ({
     ...container,
     name: 'unpack',
-    command: shell(`dd if=/dev/zero of=/data/unpacked bs=1M count=${mib}`),
+    command: shell(
+      `for part in $(seq ${mib / 50}); do dd if=/dev/zero of=/data/$part bs=1M count=50; sleep 0.5; done`,
+    ),
     lifecycle: undefined,
   });
   return {
