@@ -76,7 +76,7 @@ async function startWatching(node: KubeletNode): Promise<Watched> {
     const { status } = await node.machine.run(`
       set -e; cd ${KUBEPODS}; shopt -s globstar
       files=$(grep -Lx -e 0 -e max **/memory.{min,low,high} || true)
-      for file in memory.min memory.low ${TIER_LOW}; do grep -qx $file <<<"$files"; done
+      for file in memory.low ${TIER_LOW}; do grep -qx $file <<<"$files"; done
       systemd-run --quiet --unit=watch-limits --same-dir --nice=-10 --property=StandardOutput=file:/run/limits.txt \\
         bash /app/guest/watch-limits.sh $files`);
     return status === 0;

@@ -187,7 +187,7 @@ static void trace(int count, char **args) {
   }
   checked(setpriority(PRIO_PROCESS, 0, -20), "setpriority");
   checked(mlockall(MCL_CURRENT), "mlockall");
-  int go = checked(open(args[0], O_WRONLY), args[0]);
+  int go = checked(open(args[0], O_RDWR), args[0]);
   for (int i = 0; i < total; i++) checked(write(go, "\n", 1), args[0]);
 
   for (double start_ms = now_ms(), at_ms = 0, end_ms = atof(args[2]); at_ms < end_ms;) {
