@@ -7,7 +7,7 @@ import { appendResult, readResults } from '../support/results-file.ts';
 import type { Result } from './deaths.ts';
 import { deathList, isValid, remainingEntries, resultTable, type Selection } from './judge.ts';
 import { play } from './play.ts';
-import { LRUS, STORY_NAMES, TWINS } from './stories.ts';
+import { type Entry, LRUS, STORY_NAMES, TWINS } from './stories.ts';
 import { RESERVED_MIB } from './story.ts';
 
 const OPTIONS = {
@@ -51,14 +51,20 @@ export async function main(args: readonly string[]): Promise<number> {
 /** Each twin has a cluster and a machine of its own on each LRU. */
 async function playAll(selection: Selection, file: string, interrupt: AbortSignal): Promise<void> {
   const { twin, lru } = selection;
-  await StoryNode.use({ contestant: twin, linux: 'psi', lru, reservedMib: RESERVED_MIB }, async (node) => {
-    const entries = remainingEntries(selection, readResults(file));
-    for (const [index, entry] of entries.entries()) {
-      if (interrupt.aborted) return;
-      const result: Result = { ...entry, ...(await play(node, entry)), hostLoad: loadavg()[0] ?? 0 };
-      appendResult(file, result);
-      const outcome = isValid(result) ? `died: ${deathList(result.deaths)}` : 'invalid';
-      console.error(`${index + 1}/${entries.length} ${Object.values(entry).join(' ')}: ${outcome}`);
-    }
-  });
+  const options = { contestant: twin, linux: 'psi', lru, reservedMib: RESERVED_MIB } as const;
+  const entries = remainingEntries(selection, readResults(file));
+  let played = 0;
+  const next = (): Entry | undefined => (interrupt.aborted ? undefined : entries[played]);
+  while (next() !== undefined)
+    await StoryNode.use(options, async (node) => {
+      for (let entry = next(); entry !== undefined; entry = next()) {
+        const result: Result = { ...entry, ...(await play(node, entry)), hostLoad: loadavg()[0] ?? 0 };
+        appendResult(file, result);
+        played += 1;
+        const outcome = isValid(result) ? `died: ${deathList(result.deaths)}` : 'invalid';
+        console.error(`${played}/${entries.length} ${Object.values(entry).join(' ')}: ${outcome}`);
+        // A node that has lost a system service may not get over it.
+        if (result.deaths.some(({ of }) => of.startsWith('/'))) return;
+      }
+    });
 }

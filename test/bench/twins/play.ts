@@ -3,7 +3,7 @@ import { PODS } from '../../kubelet/kubelet-node.ts';
 import { containerId, isEnded, isRunning, type RacePod } from '../race/kubelet/evidence.ts';
 import { NODE_MIB } from '../race/kubelet/stories.ts';
 import { isPodOf, type StoryNode } from '../race/kubelet/story-node.ts';
-import { DEPLOYMENTS } from '../race/kubelet/workloads.ts';
+import { DEPLOYMENTS, type Workload } from '../race/kubelet/workloads.ts';
 import { seededStory } from '../race/plans.ts';
 import { outcomeOf, type Result } from './deaths.ts';
 import { type Entry, NEIGHBOURS, storyOf } from './stories.ts';
@@ -88,15 +88,19 @@ export async function play(node: StoryNode, entry: Entry): Promise<Omit<Result, 
     trace,
     noted,
   });
-  await node.step('fill', NODE_MIB);
-  await node.removeAllBut(NEIGHBOURS.filter(({ name }) => !outcome.deaths.some(({ of }) => of === name)));
   return { ...outcome, isPlayedOut };
 }
 
-/** Gives the pods that are on the node when the story begins. */
+/** Clears the last story away, and gives the pods that are on the node when the story begins. */
 async function stage(node: StoryNode, { pods, filler, leftMib }: Story): Promise<readonly RacePod[]> {
   await node.step('fill', NODE_MIB);
-  await node.remove((pod) => !pods.some((one) => isPodOf(one, pod)));
+  const left = await node.pods();
+  const isAlive = (one: Workload): boolean => left.some((pod) => isPodOf(one, pod) && !isEnded(pod, left));
+  await node.removeAllBut(
+    NEIGHBOURS.filter((one) => pods.some(({ name }) => name === one.name) && isAlive(one)),
+  );
+  // What the last story's pods have noted is no part of this one.
+  await node.step('forget');
   const present = await node.pods();
   const missing = pods.filter((one) => !present.some((pod) => isPodOf(one, pod)));
   const started = [...present, ...(await node.start(missing))];

@@ -94,13 +94,17 @@ finish() {
   [[ ! -e /sys/fs/cgroup/system.slice/system-growing.slice ]] || systemctl stop system-growing.slice
 }
 
+forget() {
+  rm -f "$notes"/*
+}
+
 # Prints what the kernel, the pods and nodeqos have noted since the last time.
 evidence() {
   dmesg --read-clear | sed -n 's/.*oom-kill:.*task_memcg=/oom /p'
   for file in "$notes"/*; do
     while read -r line; do echo "note ${file##*/} $line"; done <"$file"
   done
-  rm -f "$notes"/*
+  forget
   sed -n 's|.* url:/\(.*\)|note \1 preStop|p' /run/hooks && : >/run/hooks
   [[ ! -e $audit ]] || { sed 's/^/record /' $audit && : >$audit; }
   for file in /var/log/pods/nodeqos_*/*/*.log; do sed -E 's/^\S+ \S+ \S+/log/' "$file" && : >"$file"; done
