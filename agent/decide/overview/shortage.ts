@@ -39,7 +39,11 @@ export function* simulateShortage(
       readings: new Map([[SIGNAL, readingAt(available, cacheBytes, now)]]),
       pods: observation.pods.filter((pod) => !gone.has(podKey(pod))),
     };
-    const { decision, state: next } = decideEviction(state, simulated, policy);
+    // Nobody grows in this story, so protect would leave the floor to the kubelet, which goes by the same order.
+    const { decision, state: next } = decideEviction(state, simulated, {
+      ...policy,
+      isLastResort: policy.evictsCause,
+    });
     const [order] = decision.evictions;
     state = next;
     if (order === undefined) {

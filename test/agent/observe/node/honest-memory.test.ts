@@ -1,15 +1,15 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { MemoryAccounting } from '../../../../agent/decide/eviction/signals/accounting.ts';
+import { timeLeftMs } from '../../../../agent/decide/eviction/signals/memory-trend.ts';
 import {
-  confirmation,
   NO_MEMORY_HISTORY,
+  RUNNING_OUT_MS,
   withMemorySample,
 } from '../../../../agent/decide/eviction/thresholds/confirmation.ts';
 import { withHonestMemory } from '../../../../agent/observe/node/honest-memory.ts';
 import { nodeReader } from '../../../../agent/observe/node/node-reader.ts';
 import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
 import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { derivedThresholds } from '../../../../config/eviction/derived.ts';
 import { hard } from '../../../fakes/eviction/eviction.ts';
 import { MI, used } from '../../../fakes/eviction/ranking.ts';
 import { type Files, NodeFolder } from '../../../fakes/node/node-folder.ts';
@@ -172,12 +172,7 @@ describe('honest availability of a tree', () => {
   });
 });
 
-describe('a node within the margin of its threshold', () => {
-  const [threshold] = derivedThresholds(
-    [hard('memory.available', '100Mi')],
-    { hasKubelet: true, capacityBytes: 2000n * MI },
-    'honest',
-  ).filter(({ signal }) => signal === 'memory.available');
+describe('the fall of honest availability', () => {
   const tree = (ofKubepods: number, cache = 600): Files => ({
     ...pods({ cache, min: ofKubepods }, { cache, min: 900 }),
     ...cgroup('kubepods/besteffort', { anon: 300, cache, min: 900 }),
@@ -195,8 +190,8 @@ describe('a node within the margin of its threshold', () => {
       const { readings } = reader.signals(atMs);
       history = withMemorySample(history, { readings, atMs }, HONEST);
       const reading = readings.get('memory.available');
-      const confirmed = threshold && reading && confirmation(threshold, reading, history);
-      return `${Number(reading?.honestBytes) / 2 ** 20} ${confirmed ?? 'rests'}`;
+      const isFalling = timeLeftMs(history.trend, 'memory.available') < RUNNING_OUT_MS;
+      return `${Number(reading?.honestBytes) / 2 ** 20} ${isFalling ? 'running-out' : 'rests'}`;
     });
   }
 

@@ -70,11 +70,13 @@ describe('within the margin of 100Mi to 300Mi', () => {
 
   function outcome(node: Node, availability: 'honest' | 'kubelet' = 'honest', facts = NODE): string {
     const accounting = { availability, swap: 'ignore', stall: { share: 0.1, durationMs: 5000 } } as const;
-    const story = new Story(policyOf(derivedThresholds(KUBELETS, facts, availability), { accounting }));
-    const pods = [memoryPod('leaker', 500)];
+    const story = new Story(
+      policyOf(derivedThresholds(KUBELETS, facts, availability), { accounting, evictsCause: true }),
+    );
     for (let tick = 0; tick < 1200; tick += 1) {
       const reading = node(tick / 10);
       const available = reading.honestBytes ?? 0n;
+      const pods = [memoryPod('leaker', Number((mi(1500) - available) / MI))];
       const { conditions } = story.look(tick / 10, { [SIGNAL]: { available, ...reading } }, { pods });
       if (story.orders.length > 0) return `evicted at ${available / MI}Mi`;
       if (conditions.length > 0) return 'a condition';
@@ -102,11 +104,11 @@ describe('within the margin of 100Mi to 300Mi', () => {
     ['gets a leak of 100 MiB/s', 'evicted at 290Mi', (s) => ({ honestBytes: mi(1000 - 100 * s) })],
     [
       'rests, and then gets that leak',
-      'evicted at 190Mi',
+      'evicted at 170Mi',
       (s) => ({ honestBytes: mi(Math.min(250, 1250 - 100 * s)) }),
     ],
-    ['gets one of 10 MiB/s', 'evicted at 199Mi', (s) => ({ honestBytes: mi(400 - 10 * s), stallUs: 0n })],
-    ['creeps through it without PSI', 'evicted at 99Mi', (s) => ({ honestBytes: mi(320 - 3 * s) })],
+    ['gets one of 10 MiB/s', 'evicted at 200Mi', (s) => ({ honestBytes: mi(400 - 10 * s), stallUs: 0n })],
+    ['creeps through it without PSI', 'evicted at 131Mi', (s) => ({ honestBytes: mi(320 - 3 * s) })],
   ])('a node that %s: %s', (_name, expected, node) => {
     expect(outcome(node)).toBe(expected);
     expect(outcome(node, 'kubelet')).toBe(expected);
