@@ -229,10 +229,15 @@ describe.concurrent('run with the pods of an API server', () => {
         'allocatableMemory.available',
         'memory.available',
       ]);
-      meminfo(51_200, 1000);
+      writeFileSync(join(on.node.mount, FLOUR.pod, 'memory.current'), `${40_000 * MIB}\n`, { flag: 'r+' });
+      meminfo(51_200, 40);
       await agent.until(() => evictions.told.length > 0, 'an eviction');
       const [evicting] = await on.recorded(agent, 'evicting');
-      expect(evicting).toMatchObject({ evictor: 'api', signal: 'memory.available' });
+      expect(evicting).toMatchObject({
+        evictor: 'api',
+        signal: 'memory.available',
+        name: 'flour-report-28841760-kk8dp',
+      });
     }),
   );
 
