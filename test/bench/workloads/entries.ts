@@ -33,7 +33,7 @@ export interface Entry {
 export interface Observed {
   readonly peakMib: number;
   readonly cacheMib: number;
-  /** The highest memory.min that a sample saw. */
+  /** The highest memory.min of its pod that a sample saw. */
   readonly highestMinMib: number;
   readonly highEvents: number;
   /** Pages of files and of swap that were reclaimed and read again. */

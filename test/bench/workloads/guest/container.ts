@@ -123,7 +123,7 @@ export class Container {
     const stallUs = HAS_PSI ? /total=(\d+)/.exec(readCgroup(this.cgroup, 'memory.pressure'))?.[1] : 0;
     const highEvents = counter(this.cgroup, 'memory.events', 'high');
     this.#samples.push({ atMs, stallMs: Math.round(Number(stallUs) / 1000), highEvents });
-    this.#highestMinBytes = Math.max(this.#highestMinBytes, numberIn(this.cgroup, 'memory.min'));
+    this.#highestMinBytes = Math.max(this.#highestMinBytes, numberIn(this.#outerCgroup, 'memory.min'));
     const high = readCgroup(this.cgroup, 'memory.high');
     const mib = high === 'max' ? null : Math.round(Number(high) / MIB);
     if (mib !== this.#highs.at(-1)?.mib) this.#highs.push({ atMs, mib });
@@ -150,6 +150,10 @@ export class Container {
     };
   }
 
+  get #outerCgroup(): string {
+    return this.plan.isService ? this.cgroup : this.pod.cgroup;
+  }
+
   get #firstHighEventMs(): number | null {
     return this.#samples.find(({ highEvents }) => highEvents > 0)?.atMs ?? null;
   }
@@ -159,8 +163,7 @@ export class Container {
   }
 
   get #endedBy(): PodResult['endedBy'] {
-    const events = (key: string): number =>
-      counter(this.plan.isService ? this.cgroup : this.pod.cgroup, 'memory.events', key);
+    const events = (key: string): number => counter(this.#outerCgroup, 'memory.events', key);
     if (events('oom_kill') > 0) return events('oom') > 0 ? 'limit' : 'node';
     const { exitCode = null, signalCode = null } = this.#main ?? {};
     if (signalCode === 'SIGTERM' || signalCode === 'SIGKILL') return 'nodeqos';
