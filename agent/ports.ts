@@ -146,8 +146,8 @@ export interface EvictionTarget {
   readonly timeoutMs?: number;
   /** Called by an evictor with a peer once that has answered; until then no other eviction begins. */
   readonly onAnswer?: () => void;
-  /** Called by the API evictor once the pod's deletion is accepted, now or earlier. */
-  readonly onAccepted?: () => void;
+  /** Called by the API evictor once it has seen the pod terminating or gone. An accepted request alone is not enough. */
+  readonly onDeleted?: () => void;
   /** Called with what went wrong without ending the eviction. */
   readonly onWarning?: (sentence: string) => void;
 }

@@ -7,6 +7,7 @@ import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import { defined } from '../../config/text/defined.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeObject } from '../model/node.ts';
+import { DEFAULT_STATE_DIRECTORY } from '../observe/agent/state-directory.ts';
 import {
   type ConfigurationTexts,
   type KubeletFilePaths,
@@ -96,6 +97,23 @@ export function loadSettingsLeniently(
   if (settings !== undefined) return { settings };
   const salvaged = salvagedSettings(main, dropIns);
   return { ...salvaged, mistake: errors.map(formatFinding)[0] ?? 'the configuration is invalid' };
+}
+
+/**
+ * Where a killed run has left its records, and whether to undo them, however broken the configuration is. Only a run in
+ * enforce mode leaves any, so that is the mode where the files do not tell.
+ */
+export function salvagedForUndo(
+  files: ConfigurationFiles,
+  root: InputRoot,
+): Pick<NodeQosSettings, 'mode' | 'stateDir'> {
+  try {
+    const { settings, isGuess = false } = loadSettingsLeniently(files, root);
+    return { mode: isGuess ? 'enforce' : settings.mode, stateDir: settings.stateDir };
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return { mode: 'enforce', stateDir: DEFAULT_STATE_DIRECTORY };
+  }
 }
 
 /** The KubeletConfiguration alone, without its warnings. Throws Failure 65, 66 and 77. */

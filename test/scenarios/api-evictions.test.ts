@@ -18,6 +18,8 @@ function pod(name: string, more: Partial<Pod> = {}): Pod {
   return { ...podOf({ metadata: { namespace: 'shop', name, uid: `uid-${name}` } }), ...more };
 }
 
+const TERMINATING = answered({ metadata: { uid: 'uid-web', deletionTimestamp: '2026-03-04T05:06:08Z' } });
+
 /** A node whose API server answers so, and everything that it was asked. */
 function nodeWith(answer: (request: string) => ScriptedAnswer): { node: ShortNode; asked: string[] } {
   const asked: string[] = [];
@@ -86,11 +88,7 @@ describe('an eviction that a former run had begun through the API server', () =>
 
   it('is awaited and not requested again, although it has no cgroup in the tree', async () => {
     let isThere = true;
-    const { node, asked } = nodeWith(() =>
-      isThere
-        ? answered({ metadata: { uid: 'uid-web', deletionTimestamp: '2026-03-04T05:06:08Z' } })
-        : podNotFound('web'),
-    );
+    const { node, asked } = nodeWith(() => (isThere ? TERMINATING : podNotFound('web')));
     node.inode = undefined;
     node.pods = [pod('web', { terminating: true }), pod('db')];
     node.turn.adopt([left]);
@@ -183,7 +181,7 @@ describe('an eviction that a former run had begun through the API server', () =>
 
 describe('a pod that stays terminating', () => {
   it('lets no other pod follow it, also when it is told again', async () => {
-    const { node } = nodeWith(() => answered({ metadata: { uid: 'uid-web' } }));
+    const { node } = nodeWith(() => TERMINATING);
     node.available = '-1Gi';
     node.pods = [pod('web')];
     node.used = new Map([
@@ -218,9 +216,7 @@ describe('a pod that stays terminating', () => {
 
 describe('an eviction that begins', () => {
   it('is on disk with its cause also where the tree knows no cgroup of the pod', async () => {
-    const { node } = nodeWith((request) =>
-      request.startsWith('POST') ? answered({}, 201) : answered({ metadata: { uid: 'uid-web' } }),
-    );
+    const { node } = nodeWith((request) => (request.startsWith('POST') ? answered({}, 201) : TERMINATING));
     node.inode = undefined;
     node.pods = [pod('web')];
     node.used = new Map([['uid-web', 300n * MI]]);

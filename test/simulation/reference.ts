@@ -12,6 +12,7 @@ import { amountIn } from '../../config/numbers/percent.ts';
 import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
 import type { SimSignal } from '../fakes/simulation/sim-node.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
+import { Backlog } from './backlog.ts';
 import { cutsGrace, isFinished, mayGo, nameOf, requestBytes } from './pod-rules.ts';
 import {
   amountOf,
@@ -84,6 +85,7 @@ export class Reference {
   #hasList = false;
   #usage: UsageByUid | undefined;
   #isOpen = false;
+  readonly #backlog = new Backlog();
   /** The pods whose evictions the kubelet has not carried out, if one of them is seen to run. */
   #unended: ReadonlySet<string> | undefined;
   /** What the pods that were on their way out at the start of the tick had used, by cgroup UID. */
@@ -143,7 +145,8 @@ export class Reference {
       else if (isBack || known === undefined) {
         this.#backOffMs.set(name, atMs + policy.backOffMs);
         const { failures } = this.restraints;
-        if (isBack && !failures.has(name)) failures.set(name, { kind: 'still-there', atMs });
+        if (isBack && failures.get(name)?.lateSinceMs === undefined)
+          failures.set(name, { kind: 'still-there', atMs, lateSinceMs: atMs });
       }
     }
   }
@@ -155,6 +158,7 @@ export class Reference {
     const leaving = [...this.pending.values()].filter(({ goneAtMs }) => goneAtMs === undefined);
     this.#leaving = new Map(leaving.map(({ cgroupUid = '', usage }) => [cgroupUid, usage]));
     this.#usage = seen.usage;
+    this.#backlog.follow(seen);
     this.#leaveList(seen.pods, atMs, rule.policy);
     if (this.#hasList) this.#lookAtGone(readings, atMs);
     if (seen.pods?.pods !== undefined)
@@ -164,8 +168,9 @@ export class Reference {
     if (outage !== undefined && atMs - outage.retryAtMs >= 30_000 && !this.pending.has(outage.name)) {
       this.restraints.outage = undefined;
     }
-    this.#isOpen = false;
-    this.#unended = rule.evictor.name === 'api' ? this.#notCarriedOut(seen) : undefined;
+    const backlog = rule.evictor.name === 'api' ? this.#backlog.of(seen, this) : undefined;
+    this.#unended = backlog?.names;
+    this.#isOpen = backlog?.isOpen === true;
     const victim = this.#victim(past, readings, seen, rule.policy);
     for (const [signal, reading] of readings) {
       if (reading.atMs === undefined) this.#samplesMs.delete(signal);
@@ -203,7 +208,9 @@ export class Reference {
   #stillHidden(release: PendingEviction, signal: Signal, { available }: SignalReading): bigint {
     const { shortage, goneAtMs, cgroupUid = '' } = release;
     const owed = stillOwed(release, signal);
-    const hasEnded = goneAtMs !== undefined || this.#usage?.has(cgroupUid) === false;
+    const nowBytes = this.#usage?.get(cgroupUid)?.memoryWorkingSetBytes;
+    const isBack = nowBytes !== undefined && nowBytes * 10n < (release.usage?.memoryWorkingSetBytes ?? 0n);
+    const hasEnded = goneAtMs !== undefined || this.#usage?.has(cgroupUid) === false || isBack;
     const isMemory = CONDITIONS[signal as SimSignal] === 'MemoryPressure';
     if (!hasEnded || !isMemory || shortage?.signal !== signal || shortage.podUsage === undefined) return owed;
     const freed = amountOf(signal, shortage.podUsage.get(cgroupUid)) ?? 0n;
@@ -273,7 +280,11 @@ export class Reference {
       if (release.goneAtMs !== undefined) continue;
       const newer = release.cgroupUid === undefined ? undefined : usage?.get(release.cgroupUid);
       if (isOver(release, atMs)) {
-        failures.set(name, { kind: 'still-there', atMs });
+        failures.set(name, {
+          kind: 'still-there',
+          atMs,
+          lateSinceMs: failures.get(name)?.lateSinceMs ?? atMs,
+        });
         this.pending.delete(name);
         this.#backOffMs.set(name, atMs + policy.backOffMs);
       } else if (newer !== undefined) {
@@ -464,20 +475,6 @@ export class Reference {
 
   #runs(pod: Pod): boolean {
     return this.#usage !== undefined && usageOf(pod, this.#usage) !== undefined;
-  }
-
-  #notCarriedOut({ pods, atMs = 0 }: Seen): ReadonlySet<string> | undefined {
-    const late = new Set(
-      [
-        ...[...this.pending].filter(
-          ([, one]) => one.goneAtMs === undefined && graceLeftMs(one, atMs) < -5000,
-        ),
-        ...[...this.restraints.failures].filter(([, { kind }]) => kind !== 'refused'),
-      ].map(([name]) => name),
-    );
-    return pods?.pods?.some((pod) => pod.terminating && late.has(nameOf(pod)) && this.#runs(pod))
-      ? late
-      : undefined;
   }
 
   #followsUnended(pod: Pod): boolean {

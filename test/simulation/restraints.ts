@@ -32,7 +32,10 @@ function isHardMemory({ cause }: EvictionOrder): boolean {
 
 /** The reference's own memory of what holds evictions back: failed attempts, an outage, and the counts of the limits. */
 export class Restraints {
-  readonly failures = new Map<string, { kind: EvictionOutcome['kind']; atMs: number; retryAtMs?: number }>();
+  readonly failures = new Map<
+    string,
+    { kind: EvictionOutcome['kind']; atMs: number; retryAtMs?: number; lateSinceMs?: number }
+  >();
   outage:
     | {
         name: string;
@@ -69,11 +72,14 @@ export class Restraints {
   ended(order: EvictionOrder, outcome: EvictionOutcome, atMs: number, attempt: Attempt): boolean {
     const name = nameOf(order.pod);
     const keepsPlace = outcome.kind === 'unreachable' || (attempt.isFallback && outcome.kind === 'refused');
+    const wasAccepted =
+      outcome.kind === 'still-there' || (outcome.kind === 'unreachable' && outcome.wasAccepted === true);
     if (outcome.kind === 'gone') this.failures.delete(name);
     else
       this.failures.set(name, {
         kind: keepsPlace ? 'unreachable' : outcome.kind,
         atMs,
+        lateSinceMs: this.failures.get(name)?.lateSinceMs ?? (wasAccepted ? atMs : undefined),
         ...budgetRetry(order, outcome, atMs),
       });
     if (outcome.kind === 'refused' || (outcome.kind === 'unreachable' && outcome.wasAccepted !== true))

@@ -14,8 +14,8 @@ import type { RbacRequest } from '../../peers/api/failures.ts';
 
 /** The API server's response to an eviction or deletion, classified. */
 export type Verdict =
-  /** The pod is terminating now, or its namespace is being deleted. */
-  | { readonly kind: 'accepted' }
+  /** That is no proof of a deletion. `isLeftToNamespace`: the pod goes with its namespace, which is being deleted. */
+  | { readonly kind: 'accepted'; readonly isLeftToNamespace?: true }
   | { readonly kind: 'gone' }
   /** The UID differs, or a concurrent update won: reading the pod shows which. */
   | { readonly kind: 'conflict'; readonly why: string }
@@ -34,6 +34,10 @@ export function readVerdict(answer: ApiAnswer, asked: RbacRequest): Verdict {
   // A webhook chooses its own status, 429 and 500 among them.
   if (/^admission webhook .* denied the request/.test(why)) {
     return { kind: 'refused', why: `${asked.client.name} forbids it: ${why}` };
+  }
+  // A webhook that is down may be this pod's alone, and the server has answered.
+  if (answer.status === 500 && why.includes('failed calling webhook')) {
+    return { kind: 'refused', why: `${asked.client.name} cannot admit it: ${why}` };
   }
   switch (answer.status) {
     case 401:
@@ -63,7 +67,7 @@ function isPodMissing(answer: ApiAnswer): boolean {
 /** A terminating namespace accepts no new objects, and deletes its pods anyway. */
 function forbidden(answer: ApiAnswer, asked: RbacRequest): Verdict {
   return statusCauses(answer).some(({ reason }) => reason === 'NamespaceTerminating')
-    ? { kind: 'accepted' }
+    ? { kind: 'accepted', isLeftToNamespace: true }
     : { kind: isAuthFailure(answer) ? 'unreachable' : 'refused', why: forbiddenText(answer, asked) };
 }
 

@@ -14,7 +14,7 @@ import {
   type Verdict,
   waitsFor,
 } from './api-responses.ts';
-import { stillThere, TERMINATION_TIMEOUT_MS } from './outcome.ts';
+import { refused, stillThere, TERMINATION_TIMEOUT_MS } from './outcome.ts';
 
 /** The interval for polling a terminating pod. */
 const FIRST_POLL_MS = 200;
@@ -24,6 +24,8 @@ const MIN_REQUEST_TIMEOUT_MS = 500;
 /** How long a deletion waits for the pod's condition to be set. */
 const CONDITION_TIMEOUT_MS = 1000;
 const MS_PER_SECOND = 1000;
+const NOT_DELETED =
+  'the API server answered that it was evicted, and has not deleted it; a mutating webhook may have made the eviction a dry run';
 const BUDGET_REMEDY =
   "eviction.budgetRefused: delete would end it, as the kubelet's own evictions ignore budgets";
 
@@ -82,6 +84,8 @@ class ApiEviction {
   readonly #endMs: number;
   /** Until when a fallback waits for the server's next answer. */
   #answerByMs: number;
+  #isLeftToNamespace = false;
+  #isSeenDeleted = false;
 
   constructor(options: ApiEvictorOptions, target: KnownTarget, signal: AbortSignal) {
     const { clock, longestDyingMs = TERMINATION_TIMEOUT_MS } = options;
@@ -97,7 +101,7 @@ class ApiEviction {
   async run(): Promise<EvictionOutcome> {
     const outcome = this.#target.pod.terminating ? undefined : await this.#requestEviction();
     if (outcome !== undefined) return outcome;
-    this.#target.onAccepted?.();
+    if (this.#target.pod.terminating) this.#seenDeleted();
     this.#answered();
     return await this.#untilGone();
   }
@@ -112,6 +116,7 @@ class ApiEviction {
     }
     switch (verdict.kind) {
       case 'accepted':
+        this.#isLeftToNamespace = verdict.isLeftToNamespace === true;
         return undefined;
       case 'gone':
       case 'refused':
@@ -162,6 +167,11 @@ class ApiEviction {
   get #path(): string {
     const { namespace, name } = this.#target.pod;
     return `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}`;
+  }
+
+  #seenDeleted(): void {
+    if (!this.#isSeenDeleted) this.#target.onDeleted?.();
+    this.#isSeenDeleted = true;
   }
 
   /** The server has said something about the pod. */
@@ -215,6 +225,9 @@ class ApiEviction {
     let delayMs = FIRST_POLL_MS;
     for (;;) {
       const status = await this.#getPod();
+      const isUndeleted = status.kind === 'there' && status.endsBy === undefined;
+      if (isUndeleted && !this.#isSeenDeleted && !this.#isLeftToNamespace) return refused(NOT_DELETED);
+      if (status.kind !== 'unknown' && !isUndeleted) this.#seenDeleted();
       if (status.kind === 'gone') return status;
       if (status.kind === 'there') this.#answered();
       const waitedMs = clock.nowMs() - this.#startedAtMs;

@@ -16,6 +16,7 @@ import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import { salvagedForUndo } from '../../inputs/configuration.ts';
 import { type NodeSetup, profileWarnings } from '../../inputs/node-setup.ts';
 import type { RunParams } from '../../inputs/params.ts';
 import { namedPodFile } from '../../inputs/pod-files.ts';
@@ -65,12 +66,10 @@ export async function createDaemon(params: RunParams, root: InputRoot, io: Io): 
     processes: root.kind === 'host' && !root.isFake ? hostProcesses(native) : undefined,
   };
   await takeBackLeftLoans(env);
-  const read = readAgentInputs(env);
+  const read = await readOrThaw(env);
   try {
     // Before any peer is waited for: a frozen pod neither terminates nor serves.
-    const { mode, stateDir } = read.settings;
-    const { warnings } = await thawLeftovers(root, writablePaths(root, stateDir), mode !== 'enforce');
-    reportWarnings(io, warnings);
+    await thawLeftFrozen(env, read.settings);
     const [failure] = await Promise.all([read.pods.first(), read.summary?.first()]);
     if (failure !== undefined && (params.once || !read.pods.isRemote)) throw failure;
     const { pods, whyUnavailable } = read.pods.list.read(clock.nowMs());
@@ -85,6 +84,28 @@ export async function createDaemon(params: RunParams, root: InputRoot, io: Io): 
     closeClients(read);
     throw error;
   }
+}
+
+/** A mistake that ends this start must not keep a pod frozen. Throws Failure. */
+async function readOrThaw(env: AgentEnvironment): Promise<ReturnType<typeof readAgentInputs>> {
+  try {
+    return readAgentInputs(env);
+  } catch (error) {
+    const { mode, stateDir } = salvagedForUndo(env.params.files, env.root);
+    await thawLeftFrozen(env, { mode: env.params.mode ?? mode, stateDir }).catch((second: unknown) => {
+      if (!(second instanceof Failure)) throw second;
+    });
+    throw error;
+  }
+}
+
+/** Dry-run only names the pods. */
+async function thawLeftFrozen(
+  { root, io }: AgentEnvironment,
+  { mode, stateDir }: Pick<AgentInputs['settings'], 'mode' | 'stateDir'>,
+): Promise<void> {
+  const { warnings } = await thawLeftovers(root, writablePaths(root, stateDir), mode !== 'enforce');
+  reportWarnings(io, warnings);
 }
 
 /** Prints the startup warnings, records the start, and takes over the evictions that an earlier run left pending. */

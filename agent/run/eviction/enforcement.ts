@@ -54,7 +54,7 @@ interface Freeze {
 
 /**
  * Gets one pod's memory back in time, where the kubelet would be too slow: freezes the pod while the API server is asked, and
- * kills its containers once that has accepted. The rules are in decide/eviction/grace.ts.
+ * kills its containers once that shows it terminating. The rules are in decide/eviction/grace.ts.
  */
 export class Enforcement {
   readonly #eviction: EnforcedEviction;
@@ -106,7 +106,7 @@ export class Enforcement {
       await finishesWithin(this.#freeze(), RECORD_WITHIN_MS, this.#deps.clock);
   }
 
-  /** The API server has accepted the pod's deletion. */
+  /** The pod was seen terminating. */
   accepted(): void {
     const { clock } = this.#deps;
     this.#acceptedAtMs = clock.nowMs();

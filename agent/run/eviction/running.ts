@@ -108,7 +108,7 @@ export class RunningEvictions {
       onAnswer: () => {
         run.isAnswered = true;
       },
-      onAccepted: () => enforcement?.accepted(),
+      onDeleted: () => enforcement?.accepted(),
       onWarning: (sentence) => warnings.push(sentence),
     };
     const outcome = await evictor

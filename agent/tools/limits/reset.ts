@@ -32,12 +32,11 @@ import {
   writablePaths,
 } from '../../assembly/limits/write-session.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import { loadKubeletSettings, loadSettingsLeniently } from '../../inputs/configuration.ts';
+import { loadKubeletSettings, loadSettingsLeniently, salvagedForUndo } from '../../inputs/configuration.ts';
 import { driverOf } from '../../inputs/machine.ts';
 import { type OnNodeParams } from '../../inputs/params.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings } from '../../io.ts';
-import { DEFAULT_STATE_DIRECTORY } from '../../observe/agent/state-directory.ts';
 import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
 
 interface ResetParams extends OnNodeParams {
@@ -57,7 +56,11 @@ export async function resetLimits(params: ResetParams, io: Io): Promise<ApplyRep
     );
   }
   const root = await loadRoot(params.location);
-  const thawed = await thawLeftovers(root, writablePaths(root, stateDirOf(params, root)), params.dryRun);
+  const thawed = await thawLeftovers(
+    root,
+    writablePaths(root, salvagedForUndo(params.files, root).stateDir),
+    params.dryRun,
+  );
   const thawStatus = thawed.hasFailed ? EXIT.ioError : EXIT.ok;
   if (params.thawOnly === true) {
     const result = (params.dryRun ? dryRunResult : applyResult)([], {}, [
@@ -70,16 +73,6 @@ export async function resetLimits(params: ResetParams, io: Io): Promise<ApplyRep
   reportWarnings(io, thawed.warnings);
   const { result, status } = await restoreLimits(params, root, io);
   return { result, status: status === EXIT.ok ? thawStatus : status };
-}
-
-/** A mistake in the configuration must not keep a pod frozen. */
-function stateDirOf({ files }: ResetParams, root: InputRoot): string {
-  try {
-    return loadSettingsLeniently(files, root).settings.stateDir;
-  } catch (error) {
-    if (!(error instanceof Failure)) throw error;
-    return DEFAULT_STATE_DIRECTORY;
-  }
 }
 
 async function restoreLimits(params: ResetParams, root: InputRoot, io: Io): Promise<ApplyReport> {

@@ -50,6 +50,8 @@ export interface Played {
   readonly asked: readonly string[];
   readonly api: ScriptedApi;
   readonly warnings: readonly string[];
+  /** When the evictor allowed a kill. */
+  readonly deletedAtMs: readonly number[];
   readonly endedAtMs: number | undefined;
 }
 
@@ -70,7 +72,15 @@ export async function play(scene: Scene, forMs = 120_000): Promise<Played> {
   const parts: PodParts = { metadata: { namespace: 'shop', name: 'cache', uid: 'u1', ...scene.metadata } };
   const warnings: string[] = [];
   const onWarning = (sentence: string) => warnings.push(sentence);
-  const target = { pod: podOf(parts), place: undefined, gracePeriodSeconds: scene.grace ?? 1, onWarning };
+  const deletedAtMs: number[] = [];
+  const onDeleted = () => deletedAtMs.push(clock.nowMs());
+  const target = {
+    pod: podOf(parts),
+    place: undefined,
+    gracePeriodSeconds: scene.grace ?? 1,
+    onWarning,
+    onDeleted,
+  };
   const end = new AbortController();
   let outcome: EvictionOutcome | undefined;
   let endedAtMs: number | undefined;
@@ -87,5 +97,5 @@ export async function play(scene: Scene, forMs = 120_000): Promise<Played> {
   const asked = api.requests.map(
     ({ method, path, atMs }) => `${method}${path.slice(POD.length)} ${atMs / 1000}`,
   );
-  return { outcome, asked, api, warnings, endedAtMs };
+  return { outcome, asked, api, warnings, deletedAtMs, endedAtMs };
 }

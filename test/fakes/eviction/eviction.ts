@@ -60,6 +60,7 @@ export interface LookParts {
   /** false: there are no statistics yet. */
   readonly hasUsage?: boolean;
   readonly layout?: FilesystemLayout;
+  readonly evictsThroughApi?: true;
 }
 
 /** An observation of one moment, in seconds. */
@@ -76,6 +77,7 @@ function observationOf(
     ...(parts.podsAgeMs === undefined ? {} : { podsAgeMs: parts.podsAgeMs }),
     usage: parts.hasUsage === false ? undefined : usageOf(pods),
     layout: parts.layout ?? 'single',
+    evictsThroughApi: parts.evictsThroughApi,
   };
 }
 

@@ -48,6 +48,8 @@ export class RacingNode {
   readonly onRecord = new Set<string>();
   /** The pods that a budget protects. */
   readonly protectedPods = new Set<string>();
+  /** The pods whose evictions a webhook turns into dry runs. */
+  readonly dryRunPods = new Set<string>();
   policy = policyOf([hard('memory.available', '300Mi')], { withinRequests: 'never' });
   budgetRefused: ApiEvictorOptions['budgetRefused'] = 'pass-over';
   answerMs = 300;
@@ -199,12 +201,15 @@ export class RacingNode {
     ): Promise<ApiAnswer> => {
       const { racer, uid, cgroup } = this.pod(path.split('/')[6] ?? '');
       if (method === 'GET')
-        return this.#isGone(racer) ? podNotFound(racer.name) : answered({ metadata: { uid } });
+        return this.#isGone(racer)
+          ? podNotFound(racer.name)
+          : answered({ metadata: { uid, ...deletionOf(racer) } });
       this.#note(`${method} ${cgroup}`);
       await this.clock.sleep(this.answerMs, signal);
       if (signal.aborted) throw noAnswer('it was broken off');
       if (method === 'PATCH') return TOLD;
       if (method === 'POST' && this.protectedPods.has(racer.name)) return BUDGET;
+      if (this.dryRunPods.has(racer.name)) return TOLD;
       this.#note(`accept ${cgroup}`);
       racer.endsAtMs ??= this.clock.nowMs() + this.kubeletMs;
       return TOLD;
@@ -237,13 +242,18 @@ export class RacingNode {
   }
 }
 
-function podOfRacer({ uid, racer: { name, requestMib = 10, endsAtMs } }: Placed): Pod {
+function deletionOf({ endsAtMs }: Racer): { readonly deletionTimestamp?: string } {
+  return endsAtMs === undefined ? {} : { deletionTimestamp: '2026-01-01T00:00:00Z' };
+}
+
+function podOfRacer({ uid, racer }: Placed): Pod {
+  const { name, requestMib = 10 } = racer;
   return podOf({
     metadata: {
       name,
       namespace: 'shop',
       uid,
-      ...(endsAtMs === undefined ? {} : { deletionTimestamp: '2026-01-01T00:00:00Z' }),
+      ...deletionOf(racer),
     },
     spec: { containers: [container('app', { memory: `${requestMib}Mi` })] },
     status: { phase: 'Running', containerStatuses: [{ name: 'app', containerID: 'containerd://app' }] },

@@ -148,11 +148,11 @@ function syncRunning(
     return withResumeInfo(evictionStarted(state, order, again.evictedAtMs), order, place);
   }
   const backOffUntilMs = new Map(state.backOffUntilMs).set(key, atMs + policy.backOffMs);
-  if (!isBack || state.failures.has(key)) return { ...state, backOffUntilMs };
+  if (!isBack || state.failures.get(key)?.outlived !== undefined) return { ...state, backOffUntilMs };
   return {
     ...state,
     backOffUntilMs,
-    failures: new Map(state.failures).set(key, overdueFailure(order.pod, atMs)),
+    failures: new Map(state.failures).set(key, overdueFailure(again, atMs)),
   };
 }
 

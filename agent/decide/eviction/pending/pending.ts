@@ -10,6 +10,7 @@ import { availableInForce, usable, usableWithReserve } from '../signals/own-page
 import { measuredUsage, starvedResource } from '../signals/usage.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
+import { isMemoryBack } from './emptied.ts';
 
 /** How long a pod may outlive its grace period before its eviction counts as failed. */
 const CLEAN_UP_MS = 30_000;
@@ -52,7 +53,7 @@ export function updatePending(
   return {
     pending: unsettled
       .filter((eviction) => !isOverdue(eviction, atMs))
-      .map((eviction) => withExpected(withLatestUsage(eviction, usage), usage, policy)),
+      .map((eviction) => withExpected(withLatestUsage(eviction, usage), observation, policy)),
     backOffUntilMs: new Map([...held, ...failedUntil]),
     failed,
   };
@@ -155,13 +156,15 @@ export function shortfall(threshold: Threshold, { reading, pending, layout, acco
  */
 function withExpected(
   eviction: PendingEviction,
-  usage: UsageByUid | undefined,
+  { usage, usageNow = usage }: Observation,
   { accounting }: EvictionPolicy,
 ): PendingEviction {
   const { shortage, cgroupUid } = eviction;
   if (shortage?.podUsage === undefined || starvedResource(shortage.signal) !== 'memory') return eviction;
   const isEmpty =
-    eviction.goneAtMs !== undefined || (cgroupUid !== undefined && usage?.has(cgroupUid) === false);
+    eviction.goneAtMs !== undefined ||
+    (cgroupUid !== undefined &&
+      (usage?.has(cgroupUid) === false || isMemoryBack(eviction.usage, usageNow?.get(cgroupUid))));
   const resident = residentOnly(accounting);
   let expected = shortage.available;
   for (const [uid, atEviction] of shortage.podUsage) {

@@ -1,6 +1,10 @@
-import { type EvictionOrder, type EvictionOutcome, isEarly } from '../../../model/eviction.ts';
+import {
+  type EvictionOrder,
+  type EvictionOutcome,
+  isEarly,
+  type PendingEviction,
+} from '../../../model/eviction.ts';
 import type { Observation } from '../../../model/observation.ts';
-import type { Pod } from '../../../model/pod.ts';
 import { podName } from '../../pods/pod.ts';
 import { hardMemorySignal } from '../grace.ts';
 import { starvedResource } from '../signals/usage.ts';
@@ -114,7 +118,7 @@ export function outageAfter(
 /** The failures by pod after an attempt. */
 export function failuresAfter(
   before: EvictionState['failures'],
-  { pod, retry, gracePeriodSeconds }: EvictionOrder,
+  { pod, retry, gracePeriodSeconds, usage }: EvictionOrder,
   end: AttemptEnd,
 ): EvictionState['failures'] {
   const { outcome, atMs } = end;
@@ -124,7 +128,17 @@ export function failuresAfter(
     return failures;
   }
   const kind = isEvictorFailure(end) ? 'unreachable' : outcome.kind;
-  const failure = { kind, pod: podName(pod), why: outcome.why, atMs, attempts: retry?.attempt ?? 1 };
+  const wasAccepted =
+    outcome.kind === 'still-there' || (outcome.kind === 'unreachable' && outcome.wasAccepted === true);
+  const outlived = before.get(podKey(pod))?.outlived ?? (wasAccepted ? { sinceMs: atMs, usage } : undefined);
+  const failure = {
+    kind,
+    pod: podName(pod),
+    why: outcome.why,
+    atMs,
+    attempts: retry?.attempt ?? 1,
+    outlived,
+  };
   const budget = outcome.kind === 'refused' ? outcome.budget : undefined;
   const delayMs = Math.max(1000, budget?.retryAfterMs ?? BUDGET_RETRY_DELAY_MS);
   const hasTime = failure.attempts * delayMs <= Math.max(gracePeriodSeconds * 1000, MIN_BUDGET_RETRY_MS);
@@ -138,8 +152,11 @@ export function currentFailures(
   { atMs, pods }: Observation,
 ): Pick<EvictionState, 'failures' | 'outage'> {
   const listed = failures.size === 0 ? undefined : listedKeys(pods);
-  const current = new Map([...failures].filter(([key]) => listed?.has(key)));
-  for (const eviction of failed) current.set(podKey(eviction), overdueFailure(eviction, atMs));
+  const isOver = (one: EvictionFailure): boolean =>
+    one.kind === 'unreachable' && one.outlived === undefined && atMs - one.atMs >= STALE_AFTER_MS;
+  const current = new Map([...failures].filter(([key, one]) => listed?.has(key) === true && !isOver(one)));
+  for (const eviction of failed)
+    current.set(podKey(eviction), overdueFailure(eviction, atMs, current.get(podKey(eviction))));
   const isStale =
     outage !== undefined &&
     atMs - outage.retryAtMs >= STALE_AFTER_MS &&
@@ -147,9 +164,14 @@ export function currentFailures(
   return { failures: current, outage: isStale ? undefined : outage };
 }
 
-export function overdueFailure(pod: Pick<Pod, 'namespace' | 'name'>, atMs: number): EvictionFailure {
+export function overdueFailure(
+  eviction: PendingEviction,
+  atMs: number,
+  before?: EvictionFailure,
+): EvictionFailure {
   const why = 'it is still there 30 s after its grace period';
-  return { kind: 'still-there', pod: podName(pod), why, atMs, attempts: 1 };
+  const outlived = before?.outlived ?? { sinceMs: atMs, usage: eviction.usage };
+  return { kind: 'still-there', pod: podName(eviction), why, atMs, attempts: 1, outlived };
 }
 
 /** Whether a refused eviction may be requested again before its backoff is over: a budget can recover at any time. */

@@ -43,6 +43,8 @@ export interface EvictionFailure {
   readonly attempts: number;
   /** When `budgetRefused: retry` asks again; absent unless a budget refused, and once it has been asked long enough. */
   readonly retryAtMs?: number;
+  /** Set once the pod has outlived an eviction that was accepted: when that first failed, and what the pod used then. */
+  readonly outlived?: { readonly sinceMs: number; readonly usage: PodUsage | undefined };
 }
 
 /** The API server or the runtime does not take eviction requests. */

@@ -23,6 +23,8 @@ export interface Backlog {
   readonly keys: ReadonlySet<string>;
   /** The first of them that still runs. */
   readonly running: Pod | undefined;
+  /** While one does: the pods that are taking memory, by cgroup UID. */
+  readonly growing?: ReadonlySet<string>;
 }
 
 /** The context with what is worked out once for all pods. */

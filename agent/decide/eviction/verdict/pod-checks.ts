@@ -1,13 +1,17 @@
 // What spares a pod whatever the other pods do. verdict.ts has their order.
 
+import { MINUTE_MS } from '../../../../config/numbers/duration.ts';
 import type { Pod, PodUsage } from '../../../model/pod.ts';
 import { overrideOf } from '../../overrides/resolve.ts';
 import { effectiveGroup, rankingPriority } from '../../pods/group-priority.ts';
 import { isCritical, isCriticalPriority, podName } from '../../pods/pod.ts';
 import { priorityOf } from '../../pods/priority.ts';
+import { growthOf } from '../growth/rise.ts';
+import { isEmptied, isMemoryBack } from '../pending/emptied.ts';
 import { graceLeftMs } from '../pending/in-time.ts';
 import { isSuccessor, ownerOf, within } from '../pending/limits.ts';
 import { isRefusalOld } from '../pending/retry.ts';
+import { MEMORY_SIGNALS } from '../signals/memory-trend.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { podKey, usageOf } from '../state/state.ts';
 import type { Backlog, Context, PodContext } from './case.ts';
@@ -67,44 +71,73 @@ export function leaving(pod: Pod, context: Context): Hold | undefined {
   const eviction = pending.find((one) => podKey(one) === key);
   if (eviction !== undefined && eviction.goneAtMs === undefined) return { kind: 'evicted' };
   const { taskCount } = usageIn(context, pod) ?? {};
-  const runsAgain = !pod.terminating && taskCount !== undefined && taskCount > 0n;
+  const hasEnded = taskCount === 0n || (taskCount === 1n && isEmptied(usageNowIn(context, pod)));
+  const runsAgain = !pod.terminating && taskCount !== undefined && !hasEnded;
   if (eviction !== undefined && !runsAgain) return { kind: 'backoff' };
   const mayBeGone = failures.has(key) ? failures.get(key)?.kind !== 'refused' : !runsAgain;
   if (backOffUntilMs.has(key) && mayBeGone) return { kind: 'backoff' };
   const wasEvicted = recent.some((one) => one.key === key);
-  if (pod.terminating) return { kind: wasEvicted || failures.has(key) ? 'evicted' : 'terminating' };
-  // What is left is tmpfs, which this evictor does not free.
-  return wasEvicted && taskCount === 0n ? { kind: 'backoff' } : undefined;
+  if (pod.terminating)
+    return { kind: wasEvicted || failures.get(key)?.outlived !== undefined ? 'evicted' : 'terminating' };
+  // What is left is the sandbox, or tmpfs, which this evictor does not free.
+  return wasEvicted && hasEnded ? { kind: 'backoff' } : undefined;
 }
 
 /** How long after the grace period a kubelet has ended a pod, its preStop hook included. */
 const KUBELET_LAG_MS = 5000;
 
-/** An eviction through the API server needs a kubelet. Without one it frees nothing, and neither would the next. */
-export function notCarriedOut(pod: Pod, { backlog: { keys, running } }: PodContext): Hold | undefined {
+/** How long an eviction that has failed holds back others. A kubelet that is down is restarted or replaced by then. */
+const LONGEST_HOLD_MS = 10 * MINUTE_MS;
+
+/**
+ * An eviction through the API server needs a kubelet. Without one it frees nothing, and neither would the next. But it may be
+ * this one pod that cannot exit, so a pod that grows is not spared for it.
+ */
+export function notCarriedOut(
+  pod: Pod,
+  { backlog: { keys, running, growing } }: PodContext,
+): Hold | undefined {
   if (running === undefined || (pod.terminating && keys.has(podKey(pod)))) return undefined;
+  if (growing?.has(pod.cgroupUid ?? '') === true) return undefined;
   return { kind: 'not-carried-out', pod: podName(running) };
 }
 
+/** Only an eviction that was accepted counts, and one whose memory is back was carried out. */
 export function backlogOf(context: Context): Backlog {
   const { state, observation } = context;
   if (observation.evictsThroughApi !== true) return { keys: new Set(), running: undefined };
-  const keys = new Set([
+  const { atMs } = observation;
+  // A failure goes before a later attempt on the same pod, so that asking again does not prolong the hold.
+  const late = new Map([
     ...state.pending
-      .filter((one) => one.goneAtMs === undefined && graceLeftMs(one, observation.atMs) < -KUBELET_LAG_MS)
-      .map(podKey),
-    ...[...state.failures].filter(([, { kind }]) => kind !== 'refused').map(([key]) => key),
+      .filter((one) => one.goneAtMs === undefined && graceLeftMs(one, atMs) < -KUBELET_LAG_MS)
+      .map((one) => [podKey(one), { sinceMs: atMs, usage: one.usage }] as const),
+    ...[...state.failures].flatMap(([key, { outlived }]) => (outlived ? [[key, outlived] as const] : [])),
   ]);
-  const running = observation.pods.find(
-    (one) => one.terminating && keys.has(podKey(one)) && isRunning(one, context),
-  );
-  return { keys, running };
+  const running = observation.pods.find((pod) => {
+    const eviction = pod.terminating ? late.get(podKey(pod)) : undefined;
+    if (eviction === undefined || atMs - eviction.sinceMs >= LONGEST_HOLD_MS) return false;
+    return hasTasks(pod, context) && !isMemoryBack(eviction.usage, usageNowIn(context, pod));
+  });
+  const growing =
+    running && new Set(MEMORY_SIGNALS.flatMap((one) => [...growthOf(state.growthSamples, one).pods.keys()]));
+  return { keys: new Set(late.keys()), running, growing };
+}
+
+/** Whether more than its sandbox runs, so that ending it would free memory. */
+export function isRunning(pod: Pod, context: Context): boolean {
+  return hasTasks(pod, context) && !isEmptied(usageNowIn(context, pod));
 }
 
 /** Whether the statistics show it, and do not show it without tasks. A summary's count of processes can be 0 for a pod that runs. */
-export function isRunning(pod: Pod, context: Context): boolean {
+function hasTasks(pod: Pod, context: Context): boolean {
   const usage = usageIn(context, pod);
   return usage !== undefined && usage.taskCount !== 0n;
+}
+
+/** As measured, where `usageIn` has the peak of a pod that is being evicted. */
+function usageNowIn({ observation: { usage, usageNow = usage } }: Context, pod: Pod): PodUsage | undefined {
+  return usageNow && usageOf(pod, usageNow);
 }
 
 export function usageIn({ observation: { usage } }: Context, pod: Pod): PodUsage | undefined {

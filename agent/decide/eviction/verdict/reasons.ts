@@ -173,7 +173,7 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
     label: 'too small to help',
   }),
   'not-carried-out': ({ pod }) => ({
-    why: `the eviction of ${pod} was accepted, and it still runs; no other pod is evicted until it has ended, so check the kubelet`,
+    why: `the eviction of ${pod} was accepted, and it still runs; until it has ended, only a pod that grows is evicted, so check the kubelet`,
     ofPod: `the eviction of ${pod} has not been carried out`,
     label: 'waiting for the kubelet',
   }),

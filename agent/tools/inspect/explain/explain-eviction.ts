@@ -123,9 +123,10 @@ function lastEviction(
   const { pod, untilMs = Number.POSITIVE_INFINITY } = params;
   if (unreadable.length > 0)
     context.warn(`damaged eviction records were skipped: ${truncatedList(unreadable)}`);
-  const eviction = evictions.findLast(({ time }) => Date.parse(time) <= untilMs);
+  const last = evictions.findLast(({ time }) => Date.parse(time) <= untilMs);
+  const eviction = last && params.untilMs === undefined ? firstOfItsEnd(last, evictions) : last;
   const otherTimes = truncatedList(
-    evictions.flatMap((one) => (one === eviction ? [] : [one.time])).reverse(),
+    evictions.flatMap((one) => (one.time === eviction?.time ? [] : [one.time])).reverse(),
   );
   if (eviction === undefined) {
     const hint =
@@ -135,6 +136,23 @@ function lastEviction(
   if (otherTimes !== '')
     context.warn(`${pod} also has evictions at ${otherTimes}; choose one with --at TIME`);
   return { ...evictionReport(eviction, params.pods.nodeName), eviction };
+}
+
+/**
+ * The API server deletes a pod once. A later eviction for the same threshold found only what was left of it, which says
+ * nothing about its size.
+ */
+function firstOfItsEnd(last: RecordedEviction, evictions: readonly RecordedEviction[]): RecordedEviction {
+  const first = evictions.find(
+    ({ uid, evictor, cause, outcome = 'gone' }) =>
+      uid === last.uid &&
+      evictor === 'api' &&
+      ['gone', 'still-there'].includes(outcome) &&
+      'threshold' in cause &&
+      'threshold' in last.cause &&
+      cause.threshold.type === last.cause.threshold.type,
+  );
+  return first === undefined ? last : { ...first, outcome: last.outcome, why: last.why };
 }
 
 function othersHint(pod: string, others: readonly string[]): string {

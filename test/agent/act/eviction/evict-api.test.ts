@@ -20,7 +20,7 @@ describe('the API evictor', () => {
   });
 
   it('sends grace period and UID to the API server, and polls until the pod is gone', async () => {
-    const { outcome, api, asked } = await play({ grace: 30, look: [there(), DYING, DYING, GONE] });
+    const { outcome, api, asked } = await play({ grace: 30, look: [DYING, DYING, DYING, GONE] });
     expect(outcome).toEqual({ kind: 'gone' });
     expect(asked).toEqual(['POST/eviction 0', 'GET 0', 'GET 0.2', 'GET 0.6', 'GET 1.4']);
     expect(api.requests[0]).toEqual({
@@ -98,9 +98,28 @@ describe('the API evictor', () => {
     const details = {
       causes: [{ reason: 'NamespaceTerminating', message: 'namespace shop is being terminated' }],
     };
-    const { outcome, asked } = await play({ tell: [refusal(403, { details })], look: [DYING, GONE] });
-    expect(outcome).toEqual({ kind: 'gone' });
-    expect(asked).toEqual(['POST/eviction 0', 'GET 0', 'GET 0.2']);
+    const tell = [refusal(403, { details })];
+    expect(await play({ tell, look: [there(), DYING, GONE] })).toMatchObject({
+      outcome: { kind: 'gone' },
+      asked: ['POST/eviction 0', 'GET 0', 'GET 0.2', 'GET 0.6'],
+      deletedAtMs: [200],
+    });
+    expect(await play({ tell, look: [there()] })).toMatchObject({
+      outcome: {
+        kind: 'still-there',
+        why: 'the API server accepted it, and after 30 s the pod is not terminating',
+      },
+      deletedAtMs: [],
+    });
+  });
+
+  it.each<[string, readonly ScriptedAnswer[], string, readonly number[]]>([
+    ['at once if it is terminating', [DYING, GONE], 'gone', [0]],
+    ['only when it could be read', [refusal(500), DYING, DYING, GONE], 'gone', [200]],
+    ['never if it cannot be read', [refusal(500)], 'unreachable', []],
+    ['never if the answer 201 deleted nothing', [there()], 'refused', []],
+  ])('lets a pod be killed %s', async (_, look, kind, deletedAtMs) => {
+    expect(await play({ look })).toMatchObject({ outcome: { kind }, deletedAtMs });
   });
 
   it.each<[string, PlainRecord, string]>([
@@ -126,6 +145,11 @@ describe('the API evictor', () => {
       'a webhook denies it with the status of a busy server',
       refusal(429, { message: 'admission webhook "vm" denied the request: migrating' }),
       'the API server at https://10.0.0.1:443 forbids it: admission webhook "vm" denied the request: migrating',
+    ],
+    [
+      'its webhook is down',
+      refusal(500, { message: 'Internal error occurred: failed calling webhook "drain": no endpoints' }),
+      'the API server at https://10.0.0.1:443 cannot admit it: Internal error occurred: failed calling webhook "drain": no endpoints',
     ],
     [
       'admission forbids it',
@@ -209,12 +233,6 @@ describe('a pod that does not go', () => {
       DYING,
       30_000,
       'it was due to terminate by 2026-03-04T05:06:08Z, and after 30 s its kubelet has not confirmed that',
-    ],
-    [
-      'an end that nobody ordered',
-      there(),
-      30_000,
-      'the API server accepted it, and after 30 s the pod is not terminating',
     ],
   ])('waits for %s', async (_, look, endedAtMs, why) => {
     expect(await play({ look: [look] })).toMatchObject({ outcome: { kind: 'still-there', why }, endedAtMs });

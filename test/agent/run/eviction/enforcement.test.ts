@@ -43,6 +43,15 @@ describe('a leak that the kubelet would end too late', () => {
     expect([node.kernel.held, node.onRecord.size]).toEqual([0, 0]);
   });
 
+  it.each([100, 10])('at %d MiB/s is not killed for a 201 that deletes nothing', async (rate) => {
+    const node = leakAt(rate);
+    node.dryRunPods.add('leaker');
+    expect(await untilRecorded(node)).toMatchObject({ outcome: 'refused' });
+    await node.runFor(10_000);
+    expect(node.done.filter((what) => what.startsWith('kill'))).toEqual([]);
+    expect([node.kernel.isFrozen(node.pod('leaker').cgroup), node.onRecord.size]).toEqual([false, 0]);
+  });
+
   it('is frozen as early, and hardly longer, where the disk hangs', async () => {
     const [quick, slow] = [leakAt(100), leakAt(100)];
     slow.diskMs = 60_000;

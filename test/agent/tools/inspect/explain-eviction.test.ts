@@ -99,6 +99,17 @@ describe('explain --evicted', () => {
     );
   });
 
+  it('sizes a pod by its first eviction, if a second found only what was left of it', async () => {
+    const began = { ...BEGAN, evictor: 'api' };
+    const ended = { ...ENDED, evictor: 'api' };
+    const again = { time: '2099-01-01T00:00:00.000Z', rank: [], message: 'for its sandbox' };
+    const twice = log('twice', began, { ...began, ...again }, { ...ended, ...again });
+    const { stdout } = await run('explain', POD, '--audit-log', twice);
+    const once = await run('explain', POD, '--audit-log', log('once', began, ended));
+    expect(stdout).toContain(/- Request \d+Mi of memory/.exec(once.stdout)?.[0] ?? 'a size');
+    expect(stdout).not.toContain('2099');
+  });
+
   it('takes the last eviction, or that of --at, and warns of the others and of damage', async () => {
     const time = '2020-01-01T00:00:00.500Z';
     const file = log('several', { ...ENDED, time, outcome: 'dry-run' }, BEGAN, { kind: 'eviction' });

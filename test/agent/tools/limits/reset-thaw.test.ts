@@ -67,6 +67,18 @@ describe('a pod that a killed agent left frozen', () => {
     expect(said).toContain('run nodeqos reset --thaw-only');
   });
 
+  it.each([
+    ['has a mistake', 'mode: enforce\nbogus: 1', '0'],
+    ['is no YAML', 'mode: [', '0'],
+    ['has a mistake, and says dry-run', 'mode: dry-run\nbogus: 1', '1'],
+  ])('is not forgotten by a start whose nodeqos.yaml %s', async (_, text, freeze) => {
+    const file = join(node.root, 'broken.yaml');
+    writeFileSync(file, `apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n${text}\n`);
+    const { status, said } = await run('run', '--once', '--root', node.root, '--config', file);
+    expect([status, freezeOf(BURSTABLE_POD)]).toEqual([78, freeze]);
+    expect(said).toContain('was left frozen by a run that was killed');
+  });
+
   it.each<[string, number, () => void]>([
     [
       'the journal is damaged',

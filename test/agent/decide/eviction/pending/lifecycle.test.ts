@@ -117,11 +117,12 @@ describe('an eviction that has ended', () => {
     { kind: 'refused', why: 'x' },
   ] as const)('$kind: is not pending, and the pod is passed over for the back-off', (outcome) => {
     const state = evictionEnded(begun, order, { outcome, atMs: 1000 }, POLICY);
+    const outlived = outcome.kind === 'refused' ? undefined : { sinceMs: 1000, usage: order.usage };
     expect(state).toEqual({
       ...INITIAL_EVICTION_STATE,
       pending: begun.pending.slice(0, 1),
       backOffUntilMs: new Map([['uid-a', 61_000]]),
-      failures: new Map([['uid-a', { ...outcome, pod: 'default/a', atMs: 1000, attempts: 1 }]]),
+      failures: new Map([['uid-a', { ...outcome, pod: 'default/a', atMs: 1000, attempts: 1, outlived }]]),
     });
   });
   it('dry-run: changes nothing', () => {
