@@ -60,8 +60,21 @@ function isStated(stated: PlainRecord, section: string, key: string): boolean {
 
 /** Stated keys that take away what makes `protect` harmless. Earlier releases shipped a nodeqos.yaml that states them. */
 export function halfProfileFaults(document: NodeQosDocument, stated: PlainRecord): readonly Fault[] {
-  if (document.profile !== 'protect' || !document.memoryQos.enabled) return [];
-  return [...layoutFaults(document), ...reliefFaults(document, stated)];
+  if (document.profile !== 'protect') return [];
+  if (!document.memoryQos.enabled) return evictionFaults(document);
+  return [...layoutFaults(document), ...evictionFaults(document), ...reliefFaults(document, stated)];
+}
+
+/** `evictor: dry` is the way to ask for that, and is what the chart states. */
+function evictionFaults({ eviction }: NodeQosDocument): readonly Fault[] {
+  if (eviction.evictor === 'dry') return [];
+  const remedy = 'delete this line, or state eviction.evictor: dry if that is meant';
+  if (!eviction.enabled)
+    return [
+      { path: ['eviction', 'enabled'], message: `turns off the evictions of profile protect; ${remedy}` },
+    ];
+  const message = `turns off the evictions of profile protect wherever a kubelet runs; ${remedy}`;
+  return eviction.alongsideKubelet === 'observe' ? [{ path: ['eviction', 'alongsideKubelet'], message }] : [];
 }
 
 function layoutFaults({ memoryQos }: NodeQosDocument): readonly Fault[] {

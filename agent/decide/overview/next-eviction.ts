@@ -1,4 +1,4 @@
-import type { Signal } from '../../../config/signal.ts';
+import type { Signal, ThresholdBasis } from '../../../config/signal.ts';
 import type { Readings } from '../../model/node.ts';
 import { humanDuration } from '../../text/human.ts';
 import { whereFirst } from '../../text/ordered-by.ts';
@@ -49,11 +49,25 @@ export function kubeletCaveat(outlooks: readonly ThresholdOutlook[], readings: R
   )) {
     const { signal, gracePeriodMs } = threshold;
     const reading = readings.get(signal);
-    if (severity === 'met' || reading === undefined || reading.available >= amount) continue;
+    if (severity === 'met' || reading === undefined) continue;
+    const knownBytes = threshold.basis && kubeletsOwnBytes(threshold.basis);
+    if (reading.available >= (knownBytes ?? amount)) continue;
+    const counts = `the kubelet counts only ${amountText(signal, reading.available)} of ${signal}`;
+    if (knownBytes !== undefined)
+      return `${counts}, below its hard threshold of ${amountText(signal, knownBytes)}, so it evicts now`;
     const when = gracePeriodMs === 0 ? 'now' : `within ${humanDuration(gracePeriodMs)}`;
-    return `the kubelet counts only ${amountText(signal, reading.available)} of ${signal}: if its ${type} threshold is ${signalAmountText(signal, amount)} too, it evicts ${when}`;
+    return `${counts}: if its ${type} threshold is ${signalAmountText(signal, amount)} too, it evicts ${when}`;
   }
   return null;
+}
+
+/** The kubelet's threshold that one of the profile was derived from; 0 if it never acts. */
+function kubeletsOwnBytes({
+  kubeletBytes,
+  capacityBytes = 0n,
+  limitBytes = capacityBytes,
+}: ThresholdBasis): bigint {
+  return kubeletBytes === 0n ? 0n : kubeletBytes + capacityBytes - limitBytes;
 }
 
 /** Several caveats as one; null if there is none. */

@@ -67,6 +67,16 @@ describe('profile protect', () => {
     expect([settings.eviction.withinRequests, statedAt?.size]).toEqual(['never', 0]);
   });
 
+  it.each([
+    ['alongsideKubelet: observe', 1],
+    ['enabled: false', 1],
+    ['evictor: dry', 0],
+    ['enabled: false, evictor: dry', 0],
+  ])('with eviction: {%s} warns %d times that evictions are off', (keys, count) => {
+    const { warnings } = protect(`eviction: {${keys}}`);
+    expect(warnings.filter(({ message }) => message.includes('turns off the evictions'))).toHaveLength(count);
+  });
+
   it('gives way to --profile', () => {
     expect(protect('', profileOption('kubelet').text).settings).toEqual(read(HEAD).settings);
   });
@@ -202,6 +212,7 @@ describe('the nodeqos.yaml that was shipped before profiles, with protect added'
     const lines = text.split('\n');
     expect(named.map((index) => lines[index]?.trim())).toEqual([
       'protection: kubelet',
+      'alongsideKubelet: observe',
       'mode: disabled',
       'after: 10s',
       'step: 25%',

@@ -275,6 +275,24 @@ it.each([
   expect(nodeOverview(inputs).next.caveat).toBeNull();
 });
 
+it.each([
+  [450n, null],
+  [
+    300n,
+    'the kubelet counts only 300Mi of memory.available, below its hard threshold of 400Mi, so it evicts now',
+  ],
+])("knows the kubelet's threshold from a derived one, at %s MiB", (mib, caveat) => {
+  const accounting = {
+    availability: 'honest',
+    swap: 'ignore',
+    stall: { share: 0.1, durationMs: 1000 },
+  } as const;
+  const basis = { kubeletBytes: 400n * MI, marginBytes: 100n * MI, restingBytes: 400n * MI };
+  const inputs = overviewInputs(PODS, { available: mib * MI, honestBytes: 8000n * MI, stallUs: 0n });
+  const policy = policyOf([{ ...HARD, basis }], { accounting });
+  expect(nodeOverview({ ...inputs, policy }).next.caveat).toBe(caveat);
+});
+
 it('gives no more time than the amount and the rate that it shows', () => {
   const forecasts = [{ threshold: HARD, timeLeftMs: 240_000, fallPerSecond: 5 << 20 }];
   const { signals } = nodeOverview({ ...overviewInputs(PODS, '700Mi'), forecasts });
