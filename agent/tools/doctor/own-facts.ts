@@ -1,5 +1,5 @@
 import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
-import { memoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
+import { lendsMin, memoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
 import { writablePaths } from '../../assembly/limits/write-session.ts';
 import { plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
@@ -48,6 +48,7 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
     policy: {
       throttles: policy.memoryThrottlingFactor !== null,
       protects: protectsRequests(policy),
+      lends: lendsMin(policy),
     },
     memoryRoom: hidden && memoryHeadroom(thresholds, hidden, nodeqos.eviction),
     signals: {

@@ -67,7 +67,7 @@ export async function loadPlan(
 }
 
 /** Only under `protection: safe` does a plan depend on that. */
-async function hasEnforcingAgent({ root, nodeqos, policy }: LoadedNode): Promise<boolean> {
+export async function hasEnforcingAgent({ root, nodeqos, policy }: LoadedNode): Promise<boolean> {
   const directory = root && stateDirectoryIn(root, nodeqos.stateDir);
   if (directory === undefined || policy.protection !== 'safe') return false;
   const lock = readLockStatus(directory);

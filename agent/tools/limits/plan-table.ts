@@ -1,12 +1,14 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import { containerLabel, type PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { isOptionalFile, WRITABLE_FILES } from '../../../cgroup/tree/memory-files.ts';
+import { lendsMin, protectsRequests } from '../../../config/policy.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import { isThrottledAtOnce, judgementFinder } from '../../decide/memory-qos/outlook.ts';
 import { counted, humanBytes } from '../../text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '../../text/limit-change.ts';
 import { orderedBy, whereFirst } from '../../text/ordered-by.ts';
 import { visible } from '../../text/visible.ts';
+import { lruConsequence } from '../shared/lru-text.ts';
 import { usageCell } from './outlook-text.rules.ts';
 
 /** About a screenful. */
@@ -100,6 +102,9 @@ function headLines({ node, policy }: MemoryQosPlan): readonly string[] {
     `memory capacity ${capacity}, allocatable ${allocatable}, page size ${size(BigInt(node.pageSizeBytes))}, cgroup driver ${node.cgroupDriver}`,
     `throttling factor ${factor}, reservation policy ${policy.memoryReservationPolicy}, protection ${policy.protection}`,
     ...releaseLines(policy),
+    ...(node.lru === undefined || !protectsRequests(policy)
+      ? []
+      : [`${node.lru} LRU: ${lruConsequence(node.lru, lendsMin(policy))}`]),
     '',
   ];
 }

@@ -29,7 +29,14 @@ function minOf(pods: readonly QosPod[], cgroup: string, currentRootMin?: Limit):
       allocatableBytes: undefined,
       pageSizeBytes: 4096,
       reserved: [],
-      ...(currentRootMin === undefined ? {} : { currentRootMin }),
+      ...(currentRootMin === undefined
+        ? {}
+        : {
+            current: new Map([
+              ['kubepods', { min: currentRootMin }],
+              ['pod', {}],
+            ]),
+          }),
     },
     policy: { ...POLICY, protection: 'safe', headroom: 0.05 },
     layout: cgroupLayout('cgroupfs', '/'),
@@ -90,7 +97,12 @@ describe('protection safe', () => {
 
   it('policy None clears the root', () => {
     const value = desiredMemoryQos([guaranteed()], {
-      node: { allocatableBytes: 1n, pageSizeBytes: 4096, reserved: [], currentRootMin: 409600n },
+      node: {
+        allocatableBytes: 1n,
+        pageSizeBytes: 4096,
+        reserved: [],
+        current: new Map([['kubepods', { min: 409600n }]]),
+      },
       policy: { ...POLICY, protection: 'safe', memoryReservationPolicy: 'None' },
       layout: cgroupLayout('cgroupfs', '/'),
     })[0];

@@ -1,12 +1,9 @@
+import type { WritableLimits } from '../../../agent/act/memory-qos/limit-writes.ts';
 import type { AgentEvent } from '../../../agent/model/agent-event.ts';
 import type { Pod } from '../../../agent/model/pod.ts';
 import type { LimitWatch } from '../../../agent/ports.ts';
 import { EventReporter } from '../../../agent/run/event-reporter.ts';
-import {
-  MemoryQosReconciler,
-  type MemoryQosRules,
-  type WritableLimits,
-} from '../../../agent/run/memory-qos/reconciler.ts';
+import { MemoryQosReconciler, type MemoryQosRules } from '../../../agent/run/memory-qos/reconciler.ts';
 import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
 import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';

@@ -27,6 +27,7 @@ export function kernelFacts(
     memoryCapacityBytes: machine.memoryCapacityBytes,
     nesting: machine.nesting,
     pageSizeBytes: isKnown ? machine.pageSizeBytes : undefined,
+    lru: machine.lru,
     swapTotalBytes: readSwapTotal(root.files),
     pidfd: root.kind === 'host' && isNative(native) ? tryPidfd(native) : undefined,
   };

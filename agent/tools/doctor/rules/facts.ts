@@ -6,7 +6,7 @@ import type { MemoryHeadroom } from '../../../decide/eviction/thresholds/memory-
 import type { Confinement } from '../../../decide/node/confinement.ts';
 import type { Misplaced } from '../../../decide/node/misplaced-pods.ts';
 import type { StrayProcesses } from '../../../decide/pods/stray-processes.ts';
-import type { Nesting } from '../../../model/node.ts';
+import type { Lru, Nesting } from '../../../model/node.ts';
 
 /** Everything the doctor observed. An absent field could not be inspected; it never means "none". */
 export interface DoctorFacts {
@@ -33,6 +33,7 @@ export interface KernelFacts {
   /** Absent unless the node is itself a container. */
   readonly nesting?: Nesting;
   readonly pageSizeBytes?: number;
+  readonly lru?: Lru;
   /** SwapTotal of /proc/meminfo. */
   readonly swapTotalBytes?: bigint;
   /** Whether pidfd_open(2) succeeded on the doctor's own process, else the error code. */
@@ -218,8 +219,8 @@ export interface NodeqosFacts {
   readonly runtimeError?: string;
   /** The error with which `run` would reject api.kubeconfig. */
   readonly kubeconfigError?: string;
-  /** Whether the active policy sets any memory.high, and any memory.min or memory.low. */
-  readonly policy: { readonly throttles: boolean; readonly protects: boolean };
+  /** Whether the active policy sets any memory.high, any memory.min or memory.low, and whether it lends memory.min. */
+  readonly policy: { readonly throttles: boolean; readonly protects: boolean; readonly lends?: boolean };
   /** Signals that have a threshold, and signals that could be observed; both sorted. */
   readonly signals: { readonly wanted: readonly Signal[]; readonly observed: readonly Signal[] };
   /** null: there is no hard memory threshold. Absent: the node's memory is not known. */

@@ -1,5 +1,6 @@
 import { EXPOSED, isExposed } from '../../../decide/node/exposed-node.ts';
 import { humanBytes } from '../../../text/human.ts';
+import { lruConsequence } from '../../shared/lru-text.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KernelFacts, NodeqosFacts } from './facts.ts';
 
@@ -11,6 +12,7 @@ const RELEASE: Subject = { id: 'kernel-release', group, title: 'Kernel' };
 const MEMORY: Subject = { id: 'memory-capacity', group, title: 'Memory' };
 const CONTAINER: Subject = { id: 'node-container', group, title: 'Node in a container' };
 const PAGE_SIZE: Subject = { id: 'page-size', group, title: 'Page size' };
+const LRU: Subject = { id: 'lru', group, title: 'LRU' };
 const SWAP: Subject = { id: 'swap', group, title: 'Swap' };
 const PIDFD: Subject = { id: 'pidfd', group, title: 'pidfd' };
 
@@ -31,6 +33,7 @@ export function kernelChecks({ kernel, own, root }: DoctorFacts): readonly Docto
     memoryCheck(kernel),
     ...containerChecks(kernel, own),
     pageSizeCheck(kernel),
+    ...lruChecks(kernel, own),
     swapCheck(kernel),
     pidfdCheck(kernel, own.nativeError !== undefined, root.kind === 'host'),
   ];
@@ -110,6 +113,11 @@ function pageSizeCheck({ pageSizeBytes }: KernelFacts): DoctorCheck {
         remedy: 'give --page-size N if the node has others (getconf PAGESIZE)',
       })
     : ok(PAGE_SIZE, `${pageSizeBytes} bytes`);
+}
+
+/** Both are in order. A root without /sys does not tell. */
+function lruChecks({ lru }: KernelFacts, { policy }: NodeqosFacts): readonly DoctorCheck[] {
+  return lru === undefined ? [] : [ok(LRU, `${lru}: ${lruConsequence(lru, policy.lends === true)}`)];
 }
 
 function swapCheck({ swapTotalBytes }: KernelFacts): DoctorCheck {

@@ -1,5 +1,7 @@
 import { effectiveProtection } from '../../../../cgroup/memory-qos/effective.ts';
+import { isProtectionFile } from '../../../../cgroup/tree/memory-files.ts';
 import { type Warning } from '../../../../cgroup/warning.ts';
+import { lendsMin } from '../../../../config/policy.ts';
 import { type Signal } from '../../../../config/signal.ts';
 import { consumption, groundsOf, type RankedPod } from '../../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
@@ -22,7 +24,7 @@ import { type Pod } from '../../../model/pod.ts';
 import type { VerdictEntry } from '../../../model/verdict.ts';
 import { nearNames } from '../../../text/near-names.ts';
 import { visible } from '../../../text/visible.ts';
-import { planOfNode } from '../../limits/load-plan.ts';
+import { hasEnforcingAgent, planOfNode } from '../../limits/load-plan.ts';
 import { podEntry } from '../../limits/pod-entry.rules.ts';
 import { firstTickOf } from '../../shared/first-tick.ts';
 import { type LoadedNode, loadNode } from '../../shared/load-node.ts';
@@ -75,17 +77,23 @@ export async function explainPod(
   const happened = await readPodPast(name, pod, { node, params }, context);
   const told = happenedSentences(pod, happened);
   if (told.length === 0 && node.summaryFailure !== undefined) throw node.summaryFailure;
-  const { facts, standings, warnings } = presentOf(pod, node, context);
+  const hasAgent = await hasEnforcingAgent(node);
+  const { facts, standings, warnings } = presentOf(pod, { ...node, hasAgent }, context);
   const past = {
     heading: 'What happened',
     sentences: told.length > 0 ? [...told, SEE_ADVICE] : [NOTHING_HAPPENED],
   };
-  return { ...facts, happened, sections: [past, ...explanationSections(facts, standings)], warnings };
+  return {
+    ...facts,
+    happened,
+    sections: [past, ...explanationSections(facts, standings, lendsMin(node.policy))],
+    warnings,
+  };
 }
 
 function presentOf(
   pod: Pod,
-  node: LoadedNode,
+  node: LoadedNode & { readonly hasAgent: boolean },
   context: LoadContext,
 ): {
   readonly facts: PodFacts;
@@ -103,9 +111,13 @@ function presentOf(
   );
   const graceSeconds = shutdownGraceSeconds(priorityOf(pod), node.kubelet.shutdownGraceByPriority ?? []);
   const { standings, ...rankings } = rankingsOf(pod, situationOf(tick));
+  const isProtected = plan.entries.some(
+    (one) => belongsTo(pod, one) && isProtectionFile(one.file) && one.desired !== '0',
+  );
   const facts: PodFacts = {
     pod: podEntry(pod, node.machine.memoryCapacityBytes),
     cgroups: cgroupsOfPod(pod, plan.entries, plan.effective, effectiveNow),
+    lru: isProtected ? node.machine.lru : undefined,
     throttling: { ...plan.throttling, cgroups: plan.throttling.cgroups.filter((one) => belongsTo(pod, one)) },
     ...rankings,
     assumes: tick.assumes,

@@ -11,6 +11,7 @@ import { POLICY, planInputs, planOn } from '../../../fakes/memory-qos/planning.t
 const MIB = 2 ** 20;
 const { layout } = planInputs([]);
 const SAFE: MemoryQosPolicy = { ...POLICY, protection: 'safe', headroom: 0.1 };
+const PROTECT: MemoryQosPolicy = { ...SAFE, memoryReservationPolicy: 'Soft' };
 
 function pod(name: string, requestMib = 1000, limitMib = requestMib): Pod {
   const size = (mib: number) => ({ cpu: '1', memory: `${mib}Mi` });
@@ -22,7 +23,7 @@ function pod(name: string, requestMib = 1000, limitMib = requestMib): Pod {
   });
 }
 
-const NOTHING = { anon: 0, active: 0, inactive: 0, mapped: 0, refaulted: 0, reclaimed: 0 };
+const NOTHING = { anon: 0, active: 0, inactive: 0, mapped: 0, slab: 0, refaulted: 0, reclaimed: 0 };
 type Mib = typeof NOTHING;
 
 /** An agent that makes a pass each second and writes what it wants. Pods whose names start with b are Burstable. */
@@ -32,6 +33,8 @@ class Node {
   #desired;
   #wanted: ReturnType<ReturnType<typeof desiredLimits>> | undefined;
   #atMs = 0;
+  #spareBytes: bigint | undefined;
+  isMultiGenerational = false;
   writes = 0;
   pods: readonly Pod[];
   readonly policy: MemoryQosPolicy;
@@ -40,7 +43,7 @@ class Node {
     this.pods = pods;
     this.policy = policy;
     this.tree = treeOf(pods);
-    this.#desired = desiredLimits(planInputs([], { policy }), this.tree);
+    this.#desired = desiredLimits(planInputs([], { policy }), this.tree, () => this.isMultiGenerational);
     for (const { name } of pods) this.use(name, {});
   }
 
@@ -56,9 +59,9 @@ class Node {
     return this;
   }
 
-  /** The anonymous memory of the machine, which has 16Gi. */
-  taken(mib: number): this {
-    this.tree.write('memory.stat', `anon ${mib * MIB}\nshmem 0\n`);
+  /** What the node has available above its threshold. */
+  spare(mib: number): this {
+    this.#spareBytes = BigInt(mib * MIB);
     return this;
   }
 
@@ -68,10 +71,14 @@ class Node {
       `inactive_file ${mib('inactive') * MIB}`,
       `active_file ${mib('active') * MIB}`,
       `workingset_refault_file ${mib('refaulted') * 256}`,
+      `slab_reclaimable ${mib('slab') * MIB}`,
       `pgsteal ${mib('reclaimed') * 256}`,
     ];
     this.tree
-      .write(`${cgroup}/memory.current`, `${(mib('anon') + mib('active') + mib('inactive')) * MIB}\n`)
+      .write(
+        `${cgroup}/memory.current`,
+        `${(mib('anon') + mib('active') + mib('inactive') + mib('slab')) * MIB}\n`,
+      )
       .write(`${cgroup}/memory.stat`, `${stat.join('\n')}\n`);
   }
 
@@ -83,7 +90,11 @@ class Node {
   }
 
   restart(): this {
-    this.#desired = desiredLimits(planInputs([], { policy: this.policy }), this.tree);
+    this.#desired = desiredLimits(
+      planInputs([], { policy: this.policy }),
+      this.tree,
+      () => this.isMultiGenerational,
+    );
     return this.list(this.pods);
   }
 
@@ -91,8 +102,9 @@ class Node {
     for (let second = 0; second < seconds; second += 1) {
       this.#atMs += 1000;
       const followUsage = this.#wanted?.followUsage;
-      if (followUsage === undefined) this.#wanted = this.#desired(this.pods, this.#atMs);
-      const values = followUsage === undefined ? this.#wanted?.values : followUsage(this.#atMs);
+      if (followUsage === undefined) this.#wanted = this.#desired(this.pods, this.#atMs, this.#spareBytes);
+      const values =
+        followUsage === undefined ? this.#wanted?.values : followUsage(this.#atMs, this.#spareBytes);
       for (const { cgroup, file, desired } of values ?? []) {
         if (cgroup === null || this.#text(cgroup, file) === `${desired}\n`) continue;
         this.tree.write(`${cgroup}/${file}`, `${desired}\n`);
@@ -117,6 +129,10 @@ class Node {
 
   min(name: string): number {
     return this.mib(this.cgroupOf(name));
+  }
+
+  low(name: string): number {
+    return this.mib(this.cgroupOf(name), 'memory.low');
   }
 
   /** What `plan` would write now. */
@@ -205,37 +221,14 @@ describe('page cache', () => {
     expectBetween(node.run(60).root, 50, 135);
   });
 
-  it('that was read once gives way at once to what is about to run out of memory', () => {
-    const grownTo = (mib: number) =>
-      loaded()
-        .taken(mib - 200)
-        .run(1)
-        .taken(mib)
-        .run(1);
-    expect(grownTo(8000).min('db')).toBe(900);
-    const node = grownTo(15_000);
-    expectBetween(node.min('db'), 50, 75);
-    expectBetween(node.root, 50, 80);
-  });
-
-  it('that was read once gives way at the limit of kubepods too, and cache that is in use does not', () => {
-    const node = new Node([pod('db'), pod('used'), pod('b', 1, 4000)]);
-    node.tree.write(`${layout.kubepods}/memory.max`, `${2000 * MIB}\n`);
-    node.run(1).use('db', { inactive: 600 }).use('used', { active: 600 }).run(1);
-    node.use('b', { anon: 200 }).run(1);
-    expect([node.min('db'), node.min('used')]).toEqual([23, 900]);
-    expectBetween(node.root, 623, 650);
-  });
-
-  it('that was read once gives way at the limit of a node that is a container', () => {
-    const node = loaded();
-    node.tree.write('memory.max', `${2000 * MIB}\n`);
-    expectBetween(node.taken(800).run(1).taken(1000).run(1).min('db'), 50, 75);
-  });
-
-  it('does not give way to what the protected pods themselves take', () => {
-    const node = loaded().taken(15_000).run(1).taken(15_200).use('db', { anon: 250 }).run(1);
-    expect([node.root, node.min('db')]).toEqual([900, 900]);
+  it('is pinned only as far as the node can spare it, and cache that is in use comes first', () => {
+    const node = new Node([pod('db'), pod('used')]).spare(8000).run(1);
+    node.use('db', { anon: 50, inactive: 600 }).use('used', { anon: 50, active: 600 }).run(1);
+    expect([node.min('db'), node.min('used')]).toEqual([900, 900]);
+    node.spare(1500).run(1);
+    expect([node.min('db'), node.min('used'), node.root]).toEqual([50, 650, 700]);
+    node.spare(-10).run(1);
+    expect([node.min('db'), node.min('used'), node.root]).toEqual([50, 50, 100]);
   });
 
   it('of a pod that has just started is protected from its first reading', () => {
@@ -292,6 +285,72 @@ describe('page cache', () => {
     node.restart().run(10);
     expect([node.min('db'), node.min('idle')]).toEqual(before);
     expectBetween(node.root, 623, 750);
+  });
+});
+
+describe('the profile protect', () => {
+  const databases = (isMultiGenerational: boolean) => {
+    const node = new Node([pod('db'), pod('b', 500, 2000)], PROTECT).spare(8000);
+    node.isMultiGenerational = isMultiGenerational;
+    return node.use('db', { anon: 100, active: 300 }).use('b', { anon: 100, active: 100 }).run(1);
+  };
+  const mins = (node: Node) => [node.root, node.mib(layout.burstable), node.min('db'), node.min('b')];
+
+  it('has only memory.low on the classic LRU, and its parents have what the pods use', () => {
+    const node = databases(false).run(120);
+    expect(mins(node)).toEqual([0, 0, 0, 0]);
+    expect([node.low('db'), node.low('b')]).toEqual([1000, 500]);
+    expect([layout.kubepods, layout.burstable].map((one) => node.mib(one, 'memory.low'))).toEqual([615, 205]);
+    expect(node.planned()).toEqual([]);
+  });
+
+  it.each(['inactive', 'slab'])('leaves idle memory unprotected: %s', (kind) => {
+    const node = new Node([pod('db'), pod('b', 1000, 2000)], PROTECT).run(1);
+    for (const name of ['db', 'b']) node.use(name, { anon: 50, [kind]: 600 });
+    node.run(180);
+    for (const name of ['db', 'b']) expectBetween(node.low(name), 50, 130);
+    expectBetween(node.mib(layout.kubepods, 'memory.low'), 100, 270);
+  });
+
+  it('lends to both classes under the multi-generational LRU, within the request and below the limit', () => {
+    expect(mins(databases(true))).toEqual([746, 271, 900, 500]);
+  });
+
+  it('follows a switch of the LRU both ways', () => {
+    const node = databases(false);
+    node.isMultiGenerational = true;
+    expect(node.run(5).min('db')).toBe(900);
+    node.isMultiGenerational = false;
+    expect(mins(node.run(5))).toEqual([0, 0, 0, 0]);
+  });
+
+  it('takes all back at the threshold, writes nothing near it, and lends again once there is room', () => {
+    const node = databases(true).spare(0).run(1);
+    expect(mins(node)).toEqual([0, 0, 0, 0]);
+    node.writes = 0;
+    for (const mib of [20, -20, 60, 0]) node.spare(mib).run(1);
+    expect(node.writes).toBe(0);
+    expect(node.spare(8000).run(1).min('db')).toBe(900);
+  });
+
+  it('never lends more than half of what is spare, at the pods or at their parents', () => {
+    const mib = fc.integer({ min: 0, max: 330 });
+    const use = fc.record({ anon: mib, active: mib, inactive: mib, slab: mib });
+    const step = fc.tuple(use, use, fc.integer({ min: -100, max: 3000 }));
+    fc.assert(
+      fc.property(fc.array(step, { minLength: 1, maxLength: 6 }), (steps) => {
+        const node = databases(true);
+        for (const [db, b, spareMib] of steps) {
+          // Long enough for both pods to be read anew.
+          node.use('db', db).use('b', b).spare(spareMib).run(31);
+          const lentMib = Math.max(node.min('db') - db.anon, 0) + Math.max(node.min('b') - b.anon, 0);
+          expect(lentMib).toBeLessThanOrEqual(Math.max(spareMib, 0) / 2 + 1);
+          expect(node.root).toBeLessThanOrEqual(node.min('db') + node.min('b') + 1);
+          expect(node.mib(layout.burstable)).toBeLessThanOrEqual(node.min('b'));
+        }
+      }),
+      { numRuns: 30 },
+    );
   });
 });
 

@@ -6,6 +6,7 @@ import type { RankedPod } from '../../../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../../../decide/eviction/signals/usage.ts';
 import type { ThrottlingOutlook } from '../../../../decide/memory-qos/outlook.ts';
 import type { PodTaintEntry } from '../../../../decide/taints/tolerations.ts';
+import type { Lru } from '../../../../model/node.ts';
 import type { Pod, QosClass } from '../../../../model/pod.ts';
 import type { Assumption, VerdictEntry } from '../../../../model/verdict.ts';
 import { groupedBy } from '../../../../text/grouped-by.ts';
@@ -14,6 +15,7 @@ import { listed } from '../../../../text/sentences.ts';
 import { assumptionLines, verdictSentence } from '../../../../text/verdict.ts';
 import { verdictSentences } from '../../../limits/outlook-text.rules.ts';
 import type { PodEntry } from '../../../limits/pod-entry.rules.ts';
+import { lruConsequence } from '../../../shared/lru-text.ts';
 import { taintSentences } from '../../../whatif/rules/taints/taint-report.ts';
 
 type Protection = Pick<EffectiveProtection, 'min' | 'low'>;
@@ -30,6 +32,8 @@ export interface ExplainedCgroup extends PlanEntry {
 export interface PodFacts {
   readonly pod: PodEntry;
   readonly cgroups: readonly ExplainedCgroup[];
+  /** The node's; absent if it is not known, or if the pod has no protection. */
+  readonly lru?: Lru;
   /** Of this pod's cgroups only. */
   readonly throttling: ThrottlingOutlook;
   readonly rankings: Readonly<Partial<Record<Signal, RankedPod>>>;
@@ -98,8 +102,12 @@ export interface Standing {
   readonly grounds: string;
 }
 
-/** Explains a pod as it is now. */
-export function explanationSections(facts: PodFacts, standings: readonly Standing[]): readonly Section[] {
+/** Explains a pod as it is now. `lends`: the policy lends memory.min under the multi-generational LRU. */
+export function explanationSections(
+  facts: PodFacts,
+  standings: readonly Standing[],
+  lends = false,
+): readonly Section[] {
   const { pod, cgroups, throttling, next, assumes, taints } = facts;
   return [
     {
@@ -116,6 +124,9 @@ export function explanationSections(facts: PodFacts, standings: readonly Standin
       sentences: [
         ...limitSentences(cgroups),
         ...protectionSentence(cgroups),
+        ...(facts.lru === undefined
+          ? []
+          : [`The node has the ${facts.lru} LRU: ${lruConsequence(facts.lru, lends)}.`]),
         ...verdictSentences(throttling),
       ],
     },
