@@ -63,12 +63,12 @@ kind: NodeQosConfiguration
 
 #memoryQos:
 #  enabled: true
-#  # If set, these two override KubeletConfiguration. Profile protect: no factor of its own, and TieredReservation.
+#  # If set, these two override KubeletConfiguration. Profile protect: no factor of its own, and memory.low for all requests.
 #  # throttlingFactor: 0.9
 #  # reservationPolicy: TieredReservation
 #  # kubelet: the kubelet's own layout; safe: min and low stay below limits and what is used. Profile protect: safe.
 #  protection: kubelet
-#  # What safe leaves unprotected of a Guaranteed container's limit.
+#  # What safe leaves of a container's limit without memory.min.
 #  headroom: 10%
 #  # If set, memory.swap.max of every container is what the kubelet computes for NoSwap or LimitedSwap.
 #  # swap: LimitedSwap

@@ -103,7 +103,7 @@ const memoryQos = z.strictObject({
     .enum(['None', 'TieredReservation'])
     .optional()
     .describe(
-      'Overrides memoryReservationPolicy of KubeletConfiguration; TieredReservation under profile protect',
+      'Overrides memoryReservationPolicy of KubeletConfiguration; without either, profile protect uses memory.low (Soft)',
     ),
   protection: z
     .enum(['kubelet', 'safe'])
@@ -111,7 +111,7 @@ const memoryQos = z.strictObject({
     .describe('Layout of memory.min and memory.low; safe under profile protect'),
   headroom: shareBelowOne()
     .prefault('10%')
-    .describe('Share of a limit that safe protection leaves unprotected'),
+    .describe('Share of a limit that safe protection leaves without memory.min'),
   swap: z
     .enum(['NoSwap', 'LimitedSwap'])
     .optional()

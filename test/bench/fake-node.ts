@@ -43,28 +43,27 @@ function podList(count: number, containers: number): string {
   return JSON.stringify({ apiVersion: 'v1', kind: 'PodList', items });
 }
 
-const KUBELET = JSON.stringify({
+const KUBELET = {
   apiVersion: 'kubelet.config.k8s.io/v1beta1',
   kind: 'KubeletConfiguration',
   cgroupDriver: 'systemd',
-  memoryThrottlingFactor: 0.9,
-  memoryReservationPolicy: 'TieredReservation',
-});
+};
+const MEMORY_QOS = { memoryThrottlingFactor: 0.9, memoryReservationPolicy: 'TieredReservation' };
 
 export interface BenchNode {
   readonly root: string;
   readonly pods: string;
 }
 
-/** Builds a fake node of `count` pods on a tmpfs with the shipped command. */
-export function benchNode(count: number, containers = 3): BenchNode {
+/** Builds a fake node of `count` pods on a tmpfs with the shipped command. `stated` is the kubelet's Memory QoS. */
+export function benchNode(count: number, containers = 3, stated: object = MEMORY_QOS): BenchNode {
   const base = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
   const folder = mkdtempSync(join(base, `nodeqos-bench-${count}-`));
   const pods = join(folder, 'pods.json');
   const kubelet = join(folder, 'kubelet.json');
   const root = join(folder, 'root');
   writeFileSync(pods, podList(count, containers));
-  writeFileSync(kubelet, KUBELET);
+  writeFileSync(kubelet, JSON.stringify({ ...KUBELET, ...stated }));
   const args = ['dist/nodeqos.mjs', 'fake-tree', '--pods', pods, '--dir', root, '--kubelet-config', kubelet];
   const run = spawnSync(process.execPath, [...args, '--memory-capacity', '256Gi'], { encoding: 'utf8' });
   if (run.status !== 0) throw new Error(run.stderr);

@@ -101,7 +101,7 @@ async function atRest(agent: BenchAgent, podCount: number): Promise<Rest> {
 }
 
 /** Returns the median of a figure by its name. */
-async function runsAtRest(podCount: number, nodeOf = benchNode): Promise<(figure: keyof Rest) => number> {
+async function runsAtRest(podCount: number, nodeOf = profileNode): Promise<(figure: keyof Rest) => number> {
   const nodes = Array.from({ length: RUNS }, () => nodeOf(podCount, CONTAINERS));
   const runs = await Promise.all(
     nodes.map((node) => withAgent(node, '1s', (agent) => atRest(agent, podCount))),
@@ -109,20 +109,25 @@ async function runsAtRest(podCount: number, nodeOf = benchNode): Promise<(figure
   return (figure) => medianOf(runs.map((run) => run[figure]));
 }
 
-/** About 500 MB above the profile's threshold, where `loop.pollMemory` polls. */
-function nearlyFullNode(podCount: number, containers?: number): BenchNode {
-  const node = benchNode(podCount, containers);
-  const meminfo = `${node.root}/proc/meminfo`;
-  writeFileSync(
-    meminfo,
-    readFileSync(meminfo, 'utf8').replace(/^MemAvailable:.*/m, 'MemAvailable: 2700000 kB'),
-  );
-  return node;
+/** Its kubelet states no Memory QoS, so the values are the profile's. */
+function profileNode(podCount: number, containers?: number): BenchNode {
+  return benchNode(podCount, containers, {});
+}
+
+/** The profile's threshold is at about 2,200 MB, and `loop.pollMemory` polls near it. */
+function nodeWith(availableMb: number): typeof profileNode {
+  return (podCount, containers) => {
+    const node = profileNode(podCount, containers);
+    const meminfo = `${node.root}/proc/meminfo`;
+    const line = `MemAvailable: ${availableMb * 1000} kB`;
+    writeFileSync(meminfo, readFileSync(meminfo, 'utf8').replace(/^MemAvailable:.*/m, line));
+    return node;
+  };
 }
 
 /** Each second, one container in five takes or frees 4Mi, and so do its pod and kubepods. */
 function busyNode(podCount: number, containers?: number): BenchNode {
-  const node = benchNode(podCount, containers);
+  const node = profileNode(podCount, containers);
   const kubepods = `${node.root}/sys/fs/cgroup/kubepods.slice`;
   const scopes = readdirSync(kubepods, { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.scope'))
@@ -147,10 +152,11 @@ async function emptyNode(): Promise<Usage> {
 }
 
 async function reportRest(): Promise<void> {
-  const [few, many, polling, busy, empty] = await Promise.all([
+  const [few, many, polling, atThreshold, busy, empty] = await Promise.all([
     runsAtRest(PODS),
     runsAtRest(MANY_PODS),
-    runsAtRest(PODS, nearlyFullNode),
+    runsAtRest(PODS, nodeWith(2700)),
+    runsAtRest(PODS, nodeWith(2000)),
     runsAtRest(PODS, busyNode),
     emptyNode(),
   ]);
@@ -166,6 +172,7 @@ async function reportRest(): Promise<void> {
       `  ${PODS} pods: ${memory(few)}; ${cpu(few)}`,
       `  ${MANY_PODS} pods: ${memory(many)}; ${cpu(many)}`,
       `  ${PODS} pods on a nearly full node: ${cpu(polling)}`,
+      `  ${PODS} pods on a node that rests at its threshold: ${cpu(atThreshold)}`,
       `  ${PODS} pods whose memory moves: ${memory(busy)}; ${cpu(busy)}`,
       ratioLine(`CPU at rest, ${PODS} pods, percent of one core`, few('cpuPercent'), 0.5),
       ratioLine(`MB resident at rest, ${PODS} pods`, few('residentMb'), 75),
@@ -205,7 +212,7 @@ function podReplacer(node: BenchNode, { store }: ApiServer): () => void {
 }
 
 async function reportChurn(): Promise<void> {
-  const node = benchNode(PODS, CONTAINERS);
+  const node = profileNode(PODS, CONTAINERS);
   const samples: Usage[] = [];
   await withAgent(node, '50ms', async (agent, server) => {
     const replace = podReplacer(node, server);

@@ -102,7 +102,7 @@ const SCENES: readonly Scene[] = [
     title: 'Protect, and hurt nobody',
     intro: 'The database gets its protection. The catalog would stall, so it gets a higher memory.high.',
     argv: [...ONE_TICK, '--enforce'],
-    shown: /wrote memory\.(?:min of shop\/postgres-0:|high of shop\/catalog.*: max ->).*/gm,
+    shown: /wrote memory\.(?:low of shop\/postgres-0:|high of shop\/catalog.*: max ->).*/gm,
   },
   {
     title: 'A build fills the page cache',

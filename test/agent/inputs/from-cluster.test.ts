@@ -96,9 +96,7 @@ describe('--from-cluster', () => {
       '--pods',
       place.write('pods', SECRETIVE_PODS),
     ];
-    expect((await run(...plan)).stdout).toContain(
-      'factor none, reservation policy TieredReservation, protection safe',
-    );
+    expect((await run(...plan)).stdout).toContain('factor none, reservation policy Soft, protection safe');
     const { stdout } = await run(...plan, '-o', 'sh');
     expect(stdout).toMatch(/memory\.low [1-9]/);
     expect(stdout).not.toMatch(/memory\.high \d/);

@@ -100,16 +100,9 @@ describe('the Memory QoS of profile protect', () => {
   const oldConfigz = kubelet({ memoryThrottlingFactor: 0.9 }, { minor: 34, isConfigz: true });
 
   it.each<[string, ReturnType<typeof kubelet>, string, WhatIf, number | null, string]>([
-    ['by default', kubelet(), '', {}, null, 'TieredReservation'],
-    ["with the kubelet's factor", kubelet({ memoryThrottlingFactor: 0.7 }), '', {}, 0.7, 'TieredReservation'],
-    [
-      "over the kubelet's None",
-      kubelet({ memoryReservationPolicy: 'None' }),
-      '',
-      {},
-      null,
-      'TieredReservation',
-    ],
+    ['by default', kubelet(), '', {}, null, 'Soft'],
+    ["with the kubelet's factor", kubelet({ memoryThrottlingFactor: 0.7 }), '', {}, 0.7, 'Soft'],
+    ["over the kubelet's None", kubelet({ memoryReservationPolicy: 'None' }), '', {}, null, 'Soft'],
     [
       'with stated keys',
       kubelet(),
@@ -127,11 +120,19 @@ describe('the Memory QoS of profile protect', () => {
       'memoryQos: {protection: kubelet}',
       { protection: 'safe' },
       null,
+      'Soft',
+    ],
+    ['with relief in dry-run', kubelet(), 'stuckContainers: {mode: dry-run}', {}, null, 'Soft'],
+    [
+      "with the kubelet's policy",
+      kubelet({ memoryReservationPolicy: 'TieredReservation' }),
+      '',
+      {},
+      null,
       'TieredReservation',
     ],
-    ['with relief in dry-run', kubelet(), 'stuckContainers: {mode: dry-run}', {}, null, 'TieredReservation'],
-    ['with relief stated', kubelet(), 'stuckContainers: {mode: enforce}', {}, null, 'TieredReservation'],
-    ['for the default in a /configz', oldConfigz, '', {}, null, 'TieredReservation'],
+    ['with relief stated', kubelet(), 'stuckContainers: {mode: enforce}', {}, null, 'Soft'],
+    ['for the default in a /configz', oldConfigz, '', {}, null, 'Soft'],
     [
       'for a kubelet of 1.34 that throttles',
       kubelet(gateOn, { minor: 34 }),
@@ -140,14 +141,14 @@ describe('the Memory QoS of profile protect', () => {
       0.9,
       'TieredReservation',
     ],
-    ['without an agent', kubelet(), '', once, null, 'TieredReservation'],
+    ['without an agent', kubelet(), '', once, null, 'Soft'],
     [
       'without an agent, but with a factor',
       kubelet(),
       'memoryQos: {throttlingFactor: 0.8}',
       once,
       0.8,
-      'TieredReservation',
+      'Soft',
     ],
     [
       "without an agent, but with the kubelet's",
@@ -155,9 +156,9 @@ describe('the Memory QoS of profile protect', () => {
       '',
       once,
       0.9,
-      'TieredReservation',
+      'Soft',
     ],
-    ['without an agent, for the default in a /configz', oldConfigz, '', once, null, 'TieredReservation'],
+    ['without an agent, for the default in a /configz', oldConfigz, '', once, null, 'Soft'],
     [
       'without an agent, for the default of 1.34',
       kubelet(gateOn, { minor: 34 }),

@@ -36,7 +36,8 @@ describe.concurrent('loans of memory.min', () => {
     onCalmNode(async (on) => {
       const agent = await lending(on);
       const check = () => beside(['plan', '--root', on.node.root, '--check']);
-      await expect.poll(async () => (await check()).status).toBe(0);
+      // It waits only a second for the agent's answer.
+      await agent.until(async () => (await check()).status === 0, 'a plan with nothing to write');
       setAvailable(on, 100);
       await agent.until(() => !isLent(on).slice(0, 3).includes(true), 'the end of the loans');
       setAvailable(on, 2000);
@@ -67,8 +68,10 @@ describe.concurrent('loans of memory.min', () => {
     'take the place of the memory.min of an earlier policy, and reset restores every byte',
     onCalmNode(async (on) => {
       const before = [texts(on, 'memory.min'), texts(on, 'memory.low')];
-      on.configure('memoryQos: {reservationPolicy: Hard, protection: safe}');
-      expect((await beside(['apply', '--root', on.node.root])).status).toBe(0);
+      // By the rules of 1.34 Burstable pods have a memory.min, and that of a container is the one that would be lent.
+      on.configure('profile: protect');
+      await beside(['apply', '--root', on.node.root, '--kubelet-version', '1.34']);
+      expect(isLent(on)).not.toContain(false);
       await (await lending(on)).kill('SIGTERM');
       expect(isLent(on)).toEqual(NOTHING);
       expect((await beside(['reset', '--root', on.node.root])).status).toBe(0);

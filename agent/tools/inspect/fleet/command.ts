@@ -43,7 +43,10 @@ export const fleetCommand = defineCommand({
       ...WHAT_IF_OPTIONS['throttling-factor'],
       describe: "memoryThrottlingFactor: above 0, at most 1 [default: each node's own, else 0.9]",
     },
-    'reservation-policy': { ...WHAT_IF_OPTIONS['reservation-policy'], default: 'TieredReservation' },
+    'reservation-policy': {
+      ...WHAT_IF_OPTIONS['reservation-policy'],
+      describe: 'memoryReservationPolicy [default: TieredReservation, or that of profile protect]',
+    },
     'kubelet-config': {
       ...CONFIGURATION_OPTIONS['kubelet-config'],
       describe: "KubeletConfiguration file for all nodes [default: each node's own]",

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { type Warning, warning } from '../../../../cgroup/warning.ts';
 import { atRest } from '../../../../config/eviction/derived.ts';
 import type { TextFile } from '../../../../config/finding.ts';
+import { memoryQosPolicy } from '../../../../config/policy.ts';
 import { thresholdsMet } from '../../../decide/eviction/thresholds/thresholds.ts';
 import { conditionsOf } from '../../../decide/node/node-status.ts';
 import { evictionQueue, queueEntries, situationOf, verdictEntry } from '../../../decide/overview/queue.ts';
@@ -139,8 +140,13 @@ async function readNode(
   const situation = situationOf(tick);
   const isShort = situation.outlooks.some(({ severity }) => severity === 'met');
   const queue = evictionQueue(situation, isShort ? undefined : closest?.signal);
-  const memoryThrottlingFactor = node.policy.memoryThrottlingFactor ?? THROTTLING_FACTOR;
-  const { plan } = planOfNode({ ...node, policy: { ...node.policy, memoryThrottlingFactor } });
+  const reservationPolicy = params.policy.reservationPolicy ?? 'TieredReservation';
+  const policy =
+    node.nodeqos.profile === 'protect'
+      ? node.policy
+      : memoryQosPolicy(node.kubelet, node.nodeqos, { ...params.policy, reservationPolicy });
+  const memoryThrottlingFactor = policy.memoryThrottlingFactor ?? THROTTLING_FACTOR;
+  const { plan } = planOfNode({ ...node, policy: { ...policy, memoryThrottlingFactor } });
   return {
     name: node.nodeName ?? node.pods.find(({ nodeName }) => nodeName !== undefined)?.nodeName ?? name,
     conditions: conditionsOf(thresholdsMet(thresholds.map(atRest), readings)),

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { truncateSync, writeFileSync } from 'node:fs';
+import { BOTH_LRUS } from '../kernels.ts';
 import { counter, HAS_PSI, MIB, numberIn, readCgroup, sleep, until, writeCgroup } from '../machine.ts';
 import type { TestPod } from '../pod.ts';
-import { reclaimAll, reclaimIn } from '../reclaim.ts';
+import { hasGenerations, reclaimAll, reclaimIn } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { onNode, type TestNode } from '../test-node.ts';
-import { fillTo, hog, readFileIn, Workload } from '../workload.ts';
+import { fillTo, hog, readFileAgain, readFileIn, Workload } from '../workload.ts';
 
 /** Microseconds in which some process of a cgroup waited for memory. */
 function stallUs(cgroup: string): number {
@@ -120,6 +121,26 @@ async function neededCacheIsKept(node: TestNode, notes: Notes): Promise<void> {
   assert.ok(heldMib() >= 197, 'the pod lost what it had read again');
 }
 
+/** The pods' limit leaves 100Mi, so at least 200Mi of the database's cache have to go. */
+async function usedCacheGivesWay(node: TestNode): Promise<void> {
+  const db = node.add({ name: 'db', class: 'Guaranteed', request: '512Mi', limit: '512Mi' });
+  const late = node.add({ name: 'late', class: 'Guaranteed', request: '1Gi', limit: '1Gi' });
+  writeCgroup(node.kubepods, 'memory.max', String(1000 * MIB));
+  node.configureKubelet({ memoryReservationPolicy: 'None', featureGates: { MemoryQoS: false } });
+  node.configure({ profile: 'protect', eviction: { enabled: false } });
+  const agent = await node.startAgent('--enforce');
+  await readFileAgain(db.container, 300);
+  await agent.settled();
+  const mins = (): readonly boolean[] =>
+    [node.kubepods, db.cgroup, db.container].map((cgroup) => numberIn(cgroup, 'memory.min') > 0);
+  assert.equal(numberIn(db.container, 'memory.low'), 512 * MIB);
+  await until(() => mins().every((isLent) => isLent === hasGenerations()), 'the memory.min of this LRU');
+  await hog(late.container, 900);
+  assert.equal(counter(node.kubepods, 'memory.events', 'oom_kill'), 0);
+  await agent.kill('SIGTERM');
+  assert.deepEqual(mins(), [false, false, false]);
+}
+
 interface PlanWithEffective {
   readonly effective: readonly { readonly cgroup: string; readonly min: number; readonly low: number }[];
 }
@@ -214,6 +235,11 @@ export const MEMORY_QOS_CASES: readonly KernelCase[] = [
   {
     name: 'protection safe: cache that a Guaranteed pod has lost and read again is kept, although it is inactive',
     run: (notes) => onNode((node) => neededCacheIsKept(node, notes)),
+  },
+  {
+    name: 'profile protect: cache that a Guaranteed pod uses gives way to a pod that grows within its request, and a stop leaves no memory.min',
+    kernels: BOTH_LRUS,
+    run: () => onNode(usedCacheGivesWay),
   },
   {
     name: 'E7 whole: what plan calls effective protection after apply is what reclaim of the whole machine leaves',
