@@ -1,6 +1,6 @@
 // One step of `protection: safe` in `run`: from the last state and a reading of the node to the next state.
 import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
-import { claimOf, type Followed, followPod, followSum, SPARE_BYTES, STEPS } from './followed.ts';
+import { claimOf, type Followed, followPod, followSum, type Moment, SPARE_BYTES, STEPS } from './followed.ts';
 import { grantedMins, lentBytes, worthLending } from './loans.ts';
 import {
   type CacheUse,
@@ -81,6 +81,9 @@ export interface FollowedNode {
 /** A sum has room to spare for this long after a pod has come, or its pods have grown by more than a trickle. */
 const SPARE_MS = 60_000;
 const TRICKLE_BYTES = MIB;
+/** Memory is running out if it falls by more than noise, and would last no longer than this. */
+const RUNNING_OUT_MS = 5000;
+const NOISE_BYTES = 8n * MIB;
 
 export function followNode(
   before: FollowedNode | undefined,
@@ -88,18 +91,20 @@ export function followNode(
   written: WrittenProtection,
 ): FollowedNode {
   const { atMs, spareBytes } = reading;
+  const moment = { atMs, isRunningOut: before !== undefined && isRunningOut(before, reading) };
   const inForce = before === undefined ? protectionInForce(reading.pods, written) : undefined;
   const followed = reading.pods.flatMap((pod) => {
     const { cgroup, plannedBytes, use } = pod;
     if (use === undefined) return [];
     const known = before?.pods.get(cgroup);
-    const need = needOf(known, { use, plannedBytes, inForceBytes: inForce?.(cgroup) }, atMs);
+    const shown = needOf(known, { use, plannedBytes, inForceBytes: inForce?.(cgroup) }, atMs);
+    const need = moment.isRunningOut ? { ...shown, freshBytes: 0n } : shown;
     const from =
       known?.plannedBytes === plannedBytes
         ? known.value
         : { bytes: startingValue(written.ofPod(cgroup), plannedBytes), wantedBytes: use.currentBytes };
     const value = pod.yieldsIdleCache
-      ? followPod(from, need, plannedBytes, atMs)
+      ? followPod(from, need, plannedBytes, moment)
       : { bytes: plannedBytes, wantedBytes: use.currentBytes };
     return {
       pod,
@@ -130,8 +135,8 @@ export function followNode(
         .filter((pod) => pod.isGuaranteed === isGuaranteed)
         .flatMap((pod) => shareOf(pod, pods.get(pod.cgroup), `memory.${key}`) ?? []);
     return {
-      guaranteed: nextSum(before?.[key].guaranteed, shares(true), atMs),
-      burstable: nextSum(before?.[key].burstable, shares(false), atMs),
+      guaranteed: nextSum(before?.[key].guaranteed, shares(true), moment),
+      burstable: nextSum(before?.[key].burstable, shares(false), moment),
     };
   };
   return { reading, pods, min: sums('min'), low: sums('low'), lentBytes: lent, isBounded };
@@ -158,15 +163,17 @@ function shareOf(
   };
 }
 
-function nextSum(last: FollowedSum | undefined, shares: readonly Share[], atMs: number): FollowedSum {
+function nextSum(last: FollowedSum | undefined, shares: readonly Share[], moment: Moment): FollowedSum {
+  const { atMs } = moment;
   const claimedBytes = sum(shares, (share) => share.claimedBytes);
   const mostBytes = sum(shares, (share) => share.mostBytes);
   const plannedBytes = sum(shares, (share) => share.plannedBytes);
   const grownBytes = claimedBytes - (last?.claimedBytes ?? claimedBytes);
   const hasGrown = last === undefined || plannedBytes > last.plannedBytes || grownBytes > TRICKLE_BYTES;
-  const spareUntilMs = hasGrown ? atMs + SPARE_MS : last.spareUntilMs;
+  const untilMs = hasGrown ? atMs + SPARE_MS : last.spareUntilMs;
+  const spareUntilMs = moment.isRunningOut ? atMs : untilMs;
   const wantedBytes = least(claimedBytes + (atMs < spareUntilMs ? SPARE_BYTES : 0n), mostBytes);
-  const next = followSum(last?.sum, { wantedBytes, grownBytes, mostBytes }, atMs);
+  const next = followSum(last?.sum, { wantedBytes, grownBytes, mostBytes }, moment);
   return { sum: next, claimedBytes, mostBytes, plannedBytes, spareUntilMs };
 }
 
@@ -208,6 +215,25 @@ function protectionInForce(
   );
   const claimedBytes = sum([...claims.values()], (bytes) => bytes);
   return (cgroup) => ((claims.get(cgroup) ?? 0n) * rootBytes) / greatest(claimedBytes, rootBytes);
+}
+
+/**
+ * Whether something that has no protection, such as a system service, is about to meet the protected page cache. It would lose
+ * its own code first, so whatever is protected on the chance of being needed gives way then.
+ */
+function isRunningOut({ reading: then, pods }: FollowedNode, now: NodeReading): boolean {
+  const elapsedMs = now.atMs - then.atMs;
+  if (then.spareBytes === undefined || now.spareBytes === undefined || elapsedMs <= 0) return false;
+  const entitled = (reading: NodeReading): bigint =>
+    sum(reading.pods, ({ use, heldBytes }) =>
+      use === undefined ? heldBytes : least(takenBytes(use), heldBytes),
+    );
+  const fallBytes = then.spareBytes - now.spareBytes - greatest(entitled(now) - entitled(then), 0n);
+  const protectedCache = sum([...pods.values()], ({ need: { use }, value }) =>
+    lentBytes(least(use.currentBytes, value.bytes), takenBytes(use)),
+  );
+  const leftBytes = now.spareBytes - protectedCache;
+  return fallBytes > NOISE_BYTES && (Number(fallBytes) * RUNNING_OUT_MS) / elapsedMs > Number(leftBytes);
 }
 
 function sum<T>(items: readonly T[], bytesOf: (item: T) => bigint): bigint {

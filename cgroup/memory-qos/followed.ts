@@ -21,6 +21,12 @@ export interface Followed {
   readonly excess?: { readonly sinceMs: number; readonly untilMs: number };
 }
 
+export interface Moment {
+  readonly atMs: number;
+  /** Then nothing waits to be lowered. */
+  readonly isRunningOut: boolean;
+}
+
 interface Aim {
   readonly wantedBytes: bigint;
   /** Since the last reading. It may grow as much again by the next. */
@@ -31,7 +37,7 @@ interface Aim {
   readonly excessBytes: bigint;
 }
 
-function follow(before: Followed, aim: Aim, atMs: number): Followed {
+function follow(before: Followed, aim: Aim, { atMs, isRunningOut }: Moment): Followed {
   const { wantedBytes, grownBytes, stepBytes, mostBytes, excessBytes } = aim;
   const aheadBytes = wantedBytes + greatest(grownBytes, 0n);
   const moved = { bytes: least(aheadBytes + stepBytes, mostBytes), wantedBytes };
@@ -39,11 +45,13 @@ function follow(before: Followed, aim: Aim, atMs: number): Followed {
   if (excessBytes <= stepBytes * TOLERATED_STEPS) return { bytes: before.bytes, wantedBytes };
   const sinceMs = before.excess?.sinceMs ?? atMs;
   const untilMs = sinceMs + PATIENCE_MS * (Number(stepBytes) / Number(excessBytes)) ** 2;
-  return atMs >= untilMs ? moved : { bytes: before.bytes, wantedBytes, excess: { sinceMs, untilMs } };
+  return isRunningOut || atMs >= untilMs
+    ? moved
+    : { bytes: before.bytes, wantedBytes, excess: { sinceMs, untilMs } };
 }
 
 /** The protection of a pod: the planned value, unless that would protect idle page cache. */
-export function followPod(before: Followed, need: Need, plannedBytes: bigint, atMs: number): Followed {
+export function followPod(before: Followed, need: Need, plannedBytes: bigint, moment: Moment): Followed {
   const { currentBytes } = need.use;
   const wantedBytes = inUseBytes(need);
   if (wantedBytes >= least(currentBytes, plannedBytes)) return { bytes: plannedBytes, wantedBytes };
@@ -57,7 +65,7 @@ export function followPod(before: Followed, need: Need, plannedBytes: bigint, at
     mostBytes: plannedBytes,
     excessBytes,
   };
-  return follow(before, aim, atMs);
+  return follow(before, aim, moment);
 }
 
 /** What a pod adds to the sum: all that the kernel lets it claim, but for idle cache that its own value is yet to give up. */
@@ -73,13 +81,13 @@ export function claimOf(value: Followed, need: Need, plannedBytes: bigint): bigi
 export function followSum(
   before: Followed | undefined,
   aim: Pick<Aim, 'wantedBytes' | 'grownBytes' | 'mostBytes'>,
-  atMs: number,
+  moment: Moment,
 ): Followed {
   const { wantedBytes } = aim;
   const from = before ?? { bytes: 0n, wantedBytes };
   return follow(
     from,
     { ...aim, stepBytes: wantedBytes / STEPS, excessBytes: from.bytes - wantedBytes },
-    atMs,
+    moment,
   );
 }

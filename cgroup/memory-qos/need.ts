@@ -32,6 +32,8 @@ const PROVEN = { weight: 32n, halfLifeMs: 300_000 } as const;
 /** So does, for seconds, a page that is new or has become active: what was read once is covered for 6 s. */
 const FRESH = { weight: 8n, halfLifeMs: 2000 } as const;
 
+/** Cache that was there already and becomes active is read a second time. That proves half as much, since it cost the pod nothing. */
+const ACTIVATED_WEIGHT = PROVEN.weight / 2n;
 /** Page cache needs slab for its inodes and its index: up to one part in this many. */
 const SLAB_PARTS = 16n;
 
@@ -73,10 +75,14 @@ export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: n
   const grown = (key: keyof CacheUse): bigint => greatest(use[key] - before.use[key], 0n);
   const known = greatest(faded(before.provenBytes, PROVEN), use.activeBytes);
   const added = greatest(grown('cacheBytes'), grown('activeBytes'));
+  const activated = greatest(grown('activeBytes') - grown('cacheBytes'), 0n);
   return {
     use,
     atMs,
-    provenBytes: least(known + grown('refaultedBytes') * PROVEN.weight, mostBytes),
+    provenBytes: least(
+      known + grown('refaultedBytes') * PROVEN.weight + activated * ACTIVATED_WEIGHT,
+      mostBytes,
+    ),
     freshBytes: least(faded(before.freshBytes, FRESH) + added * FRESH.weight, mostBytes * FRESH.weight),
   };
 }

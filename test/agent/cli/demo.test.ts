@@ -50,7 +50,7 @@ describe('the demo', () => {
         /HIGH .*shop\/catalog.* would be OOM-killed at 1Gi/,
         /catalog high max -> 947Mi .* postgres low 0 -> \d+Mi .* shop\/catalog-4mzxk \(catalog\) would stall/,
         /(?=.*wrote memory\.low of shop\/postgres-0).* max -> 1Gi \(relieved: /,
-        /Conditions: none Memory available: 3\d\d\.\dMi as the kubelet counts.* Honest availability: 2\.\dGi/,
+        /Conditions: none Memory available: 3\d\d\.\dMi as the kubelet counts.* Honest availability: 3\.\dGi/,
         / 1\. data\/nightly-report-q7d2x .*-q7d2x is evicted first/,
         / [1-9]\d* values restored/,
       ].map((shown): unknown => expect.stringMatching(shown)),

@@ -24,10 +24,13 @@ const POD = 'kubepods/besteffort/poduid-app';
 const bytes = (mib: number): string => String(mib * 2 ** 20);
 
 /** Amounts are MiB; the cache is active. */
-function cgroup(path: string, { anon = 0, cache = 0, min = 0, low = 0, swapMax = 9999, swapped = 0 }): Files {
+function cgroup(
+  path: string,
+  { anon = 0, cache = 0, min = 0, low = 0, swapMax = 9999, swapped = 0, slab = 0 },
+): Files {
   return {
-    [`${path}/memory.current`]: bytes(anon + cache),
-    [`${path}/memory.stat`]: `inactive_anon ${bytes(anon)}\nactive_file ${bytes(cache)}\ninactive_file 0\nswapcached ${bytes(swapped / 10)}\n`,
+    [`${path}/memory.current`]: bytes(anon + cache + slab),
+    [`${path}/memory.stat`]: `inactive_anon ${bytes(anon)}\nactive_file ${bytes(cache)}\ninactive_file 0\nslab_reclaimable ${bytes(slab)}\nswapcached ${bytes(swapped / 10)}\n`,
     [`${path}/memory.min`]: bytes(min),
     [`${path}/memory.low`]: bytes(low),
     [`${path}/memory.swap.max`]: bytes(swapMax),
@@ -55,7 +58,12 @@ afterEach(() => {
   folder.remove();
 });
 
-function nodeWith(cgroups: Files, accounting?: MemoryAccounting, memoryRecursiveProt = false) {
+function nodeWith(
+  cgroups: Files,
+  accounting?: MemoryAccounting,
+  memoryRecursiveProt = false,
+  podsGiveWay = false,
+) {
   const top = {
     'memory.stat': `anon ${bytes(950)}\nfile ${bytes(1000)}\ninactive_file 0\n`,
     'kubepods/memory.max': bytes(950),
@@ -71,6 +79,7 @@ function nodeWith(cgroups: Files, accounting?: MemoryAccounting, memoryRecursive
     } as const,
     layout: cgroupLayout('cgroupfs', '/'),
     machine: { memoryCapacityBytes: 2000n * MI, pageSizeBytes: 4096, memoryRecursiveProt },
+    podsGiveWay,
   };
   const rules = { accounting, thresholds: [hard('memory.available', '100Mi')], isTraced: false };
   const reader = withHonestMemory(
@@ -90,6 +99,7 @@ describe('honest availability of a tree', () => {
     ['a memory.min that anonymous memory fills', pods({ min: 300 }), [1000, 650], [0, 0]],
     ['cache under memory.min', pods({ min: 500 }), [800, 450], [0, 0]],
     ['cache under memory.min and memory.low', pods({ min: 500, low: 5000 }), [400, 50], [400, 400]],
+    ['slab under memory.min', pods({ min: 500, cache: 0, slab: 200 }), [800, 450], [0, 0]],
     ['a memory.min that no ancestor backs', pods({}, { min: 500 }), [1000, 650], [0, 0]],
     ['a memory.min that no pod claims', pods({ min: 500 }, {}), [1000, 650], [0, 0]],
     [
@@ -105,6 +115,11 @@ describe('honest availability of a tree', () => {
 
   it('follows unclaimed protection down under memory_recursiveprot', () => {
     expect(nodeWith(pods({ min: 500 }, {}), HONEST, true).read('honestBytes')).toEqual([800, 450]);
+  });
+
+  it('includes the cache of pods whose protection gives way, and not that of a service', () => {
+    const files = { ...pods({ min: 500, low: 5000 }), ...cgroup('nodeqos.slice', { cache: 50, min: 128 }) };
+    expect(nodeWith(files, HONEST, true, true).read('honestBytes')).toEqual([950, 650]);
   });
 
   it('is surveyed rarely by default, however low it is', () => {
