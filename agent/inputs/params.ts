@@ -33,6 +33,13 @@ export interface ClusterAccess {
   readonly timeoutMs?: number;
 }
 
+/** The options by which kubectl chooses that cluster. */
+export function kubectlFlags(access: ClusterAccess | undefined): readonly string[] {
+  return Object.entries({ kubeconfig: access?.kubeconfig, context: access?.context }).flatMap(
+    ([name, value]) => (value === undefined ? [] : [`--${name}=${value}`]),
+  );
+}
+
 /** The parameters of a command that cannot run offline. */
 export interface OnNodeParams extends NodeParams {
   readonly location: RootOptions;

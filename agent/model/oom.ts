@@ -7,8 +7,19 @@ export interface GrownPod {
   readonly overMs: number;
 }
 
-/** `container-or-pod`: both cgroups were gone before their counters could be read. `node`: no limit at or below kubepods. */
-export const OOM_LIMITS = ['container', 'pod', 'container-or-pod', 'tier', 'kubepods', 'node'] as const;
+/**
+ * `inner`: that of a cgroup which the container has made itself. `container-or-pod`: both cgroups were gone before their counters
+ * could be read. `node`: no limit at or below kubepods.
+ */
+export const OOM_LIMITS = [
+  'container',
+  'pod',
+  'container-or-pod',
+  'tier',
+  'kubepods',
+  'node',
+  'inner',
+] as const;
 
 /** Why the kernel killed, and what led up to it. What is not known is absent. */
 export interface OomFigures {
@@ -20,6 +31,7 @@ export interface OomFigures {
     readonly currentBytes: bigint;
     readonly anonBytes: bigint;
     readonly sharedBytes: bigint;
+    readonly lockedBytes?: bigint;
     readonly kernelBytes: bigint;
     readonly cacheBytes: bigint;
   };
@@ -31,6 +43,8 @@ export interface OomFigures {
     readonly refaultedBytes?: bigint;
     readonly highEvents?: bigint;
   };
+  /** The page cache that was spared from reclaim just after the kill, by memory.min and by memory.low alone; only where pods share the limit. */
+  readonly protectedCache?: { readonly minBytes: bigint; readonly lowBytes: bigint };
   /** Fastest first; only where pods share the limit. */
   readonly growing?: readonly GrownPod[];
 }

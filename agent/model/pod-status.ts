@@ -1,10 +1,14 @@
 // What a pod's status says of its past. Times are RFC 3339.
 
-/** One run of a container that has ended. The status's message is not kept: it may hold the program's output. */
+/** What runc says in a StartError if the limit is too low to start the container at all. */
+export const INIT_OOM_KILLED = 'container init was OOM-killed';
+
+/** One run of a container that has ended. Of the status's message only a known phrase is kept: it may hold the program's output. */
 export interface ContainerExit {
   readonly exitCode: number;
   /** Such as OOMKilled, Error or Completed. */
   readonly reason?: string;
+  readonly message?: typeof INIT_OOM_KILLED;
   readonly startedAt?: string;
   readonly finishedAt?: string;
 }

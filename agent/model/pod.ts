@@ -125,6 +125,8 @@ export interface Pod extends StatusRequests, Claiming {
   readonly isResizeDeferred?: true;
   /** Condition PodResizeInProgress: a resize is granted and not carried out, which can last for ever. */
   readonly isResizeInProgress?: true;
+  /** metadata.generation is above 1, as after a resize in place. */
+  readonly isSpecChanged?: true;
   /** status.qosClass where it is one of the three. */
   readonly reportedQosClass?: QosClass;
   readonly containers: readonly Container[];

@@ -101,6 +101,7 @@ export const OOM_KILL = z.object({
       currentBytes: integer,
       anonBytes: integer,
       sharedBytes: integer,
+      lockedBytes: integer.optional(),
       kernelBytes: integer,
       cacheBytes: integer,
     })
@@ -114,6 +115,7 @@ export const OOM_KILL = z.object({
       highEvents: integer.optional(),
     })
     .optional(),
+  protectedCache: z.object({ minBytes: integer, lowBytes: integer }).optional(),
   growing,
 });
 

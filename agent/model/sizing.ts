@@ -6,9 +6,12 @@ export interface ContainerSample {
   readonly atMs: number;
   /** memory.current. */
   readonly currentBytes: bigint;
+  /** Without what was freed lazily (`MADV_FREE`), which reclaim takes like page cache. */
   readonly anonBytes: bigint;
   /** Shared memory and files in tmpfs. */
   readonly sharedBytes: bigint;
+  /** Files that are locked in memory, with `mlock` or in ramfs. */
+  readonly lockedBytes: bigint;
   /** Page tables, socket buffers and the slab that cannot be reclaimed. */
   readonly kernelBytes: bigint;
   readonly swapBytes: bigint;
@@ -23,6 +26,8 @@ export interface ContainerSample {
   /** How often it was throttled at memory.high, and how often it met memory.max. */
   readonly highEvents?: bigint;
   readonly maxEvents?: bigint;
+  /** The processes in it that the OOM killer has killed, as the kernel counts them. */
+  readonly oomKills?: bigint;
 }
 
 /** A container with its cgroup. One that is restarted is another. */
@@ -34,6 +39,12 @@ export interface WatchedContainer {
   readonly latest: ContainerSample;
   /** Oldest first and some seconds apart, from the last one that is over a minute older than `latest`, up to `latest`. */
   readonly minute: readonly ContainerSample[];
+  /** memory.peak at the latest sample; absent before Linux 5.19. */
+  readonly peakBytes?: bigint;
+  /** What its pod is charged beyond all its running containers: the shared memory and page cache of those that have ended. */
+  readonly inheritedBytes?: bigint;
+  /** It started while the node was watched. */
+  readonly isNew?: boolean;
   /** When it was found to be gone, monotonic. */
   readonly endedAtMs?: number;
 }
@@ -57,6 +68,12 @@ export interface Size {
   readonly isGuaranteed: boolean;
   /** It is never evicted. */
   readonly isCritical?: true;
+  /** The API group of its controller, unless that is one of Kubernetes itself. */
+  readonly ownerGroup?: string;
+  /** Nothing makes replicas of its pod, so one node's history is all there is. */
+  readonly isOnlyReplica?: true;
+  /** For a job: what tells its latest run from the others. */
+  readonly run?: string;
 }
 
 /** What all the replicas of a container have needed in some time. A line of the stored history. */
@@ -70,21 +87,53 @@ export interface ContainerHistory extends WorkloadContainer, Size {
   readonly heldBytes: bigint;
   /** The peak of that and the page cache in use together. */
   readonly neededBytes: bigint;
+  /**
+   * The peak of all that it may have needed: that, and whatever else was not shown to be idle. Absent if any of this history
+   * is from a source that does not count everything: the kubelet's statistics, or nodeqos 0.2.0.
+   */
+  readonly mostBytes?: bigint;
+  /** The highest memory.peak. */
+  readonly peakBytes?: bigint;
+  /** The page cache of which the kernel did not show whether it is in use, at its peak. */
+  readonly unjudgedCacheBytes?: bigint;
+  /** A replica was watched from its start on. */
+  readonly hasStart?: true;
+  /** It is a job, and this is the history of more than one run. */
+  readonly hasRunAgain?: true;
   /** The largest size at which it kept reading back what reclaim took; absent if it never did. */
   readonly thrashedAtBytes?: bigint;
   /** Whether it was still growing when it was last seen; absent if it was too young to tell. */
   readonly isGrowing?: boolean;
+  /** A replica was evicted, killed or deleted while it grew. */
+  readonly wasCutShort?: true;
   /** Absent: not measured. */
   readonly refaultedBytes?: bigint;
   readonly stalledUs?: bigint;
   readonly highEvents?: bigint;
+  /** Those at its own limit, and those in a shortage of the node. */
   readonly oomKills: number;
+  /** There was a kill that may be neither: long ago, before the agent came, or at another limit. */
+  readonly hasOtherOomKill?: true;
   /** The highest limit of its own at which it was OOM-killed. */
   readonly oomLimitBytes?: bigint;
   /** Only the pod's status tells of the kill, and that does not say whose limit it was. Never stored. */
   readonly isOomLimitAssumed?: true;
   /** No pod of the node has it now. Never stored. */
   readonly isGone?: true;
+  /** Some of it is from the kubelet's statistics, which do not tell page cache from shared memory. Never stored. */
+  readonly isFromSummary?: true;
+  /** Absent if it is gone. Never stored. */
+  readonly listed?: ListedReplicas;
+}
+
+/** What the pods that exist now say of a container. */
+export interface ListedReplicas {
+  /** The start of the newest, whose size counts. RFC 3339; absent if it has yet to start. */
+  readonly startTime?: string;
+  /** The highest of their limits, which differ during a rollout. */
+  readonly limitBytes?: bigint;
+  /** The largest request with which its pod fits one of their nodes. */
+  readonly roomBytes?: bigint;
 }
 
 export const SEVERITIES = ['high', 'medium', 'low'] as const;

@@ -2,6 +2,7 @@ import { finishesWithin } from '../deadline.ts';
 import { dayOf } from '../decide/sizing/history.ts';
 import { type Moment, Today } from '../decide/sizing/today.ts';
 import type { OomKill } from '../model/agent-event.ts';
+import type { Lru } from '../model/node.ts';
 import type { Pod } from '../model/pod.ts';
 import type { WatchedContainer } from '../model/sizing.ts';
 import type { Clock, HistoryStore } from '../ports.ts';
@@ -16,6 +17,8 @@ export interface HistoryDependencies {
   readonly reporter: Pick<EventReporter, 'trouble'>;
   readonly store: HistoryStore;
   readonly containers: { readonly all: readonly WatchedContainer[] };
+  /** It can be switched while the node runs. */
+  lru(): Lru | undefined;
 }
 
 /** The part of a tick that remembers what each container needed. It never waits for the disk. */
@@ -31,6 +34,7 @@ export class HistoryStep {
     this.#deps = deps;
     this.#day = dayOf(deps.clock.wallMs());
     this.#today = new Today(deps.store.read(this.#day));
+    this.#today.lru = deps.lru();
     this.#startedAtMs = deps.clock.nowMs();
     this.#storedAtMs = this.#startedAtMs;
   }
@@ -65,15 +69,14 @@ export class HistoryStep {
       namespace === kill.pod?.namespace && name === kill.pod.name;
     const pod = pods.find(isVictim) ?? this.#deps.containers.all.findLast((one) => isVictim(one.pod))?.pod;
     const container = pod?.containers.find(({ name }) => name === kill.container);
-    if (pod === undefined || container === undefined) return;
-    // The limit of a pod is the sum of its containers', unless it has one of its own.
-    const own = pod.podLevel === undefined ? ['container', 'pod', 'container-or-pod'] : ['container'];
-    this.#today.noteOomKill(pod, container, own.includes(kill.limit?.of ?? ''), now);
+    if (pod !== undefined && container !== undefined)
+      this.#today.noteOomKill(pod, container, kill.limit, now);
   }
 
   async #store(now: Moment): Promise<void> {
     const { store, reporter, containers } = this.#deps;
     this.#storedAtMs = now.atMs;
+    this.#today.lru = this.#deps.lru();
     this.#today.note(containers.all, now, true);
     const [day, histories] = [this.#day, this.#today.take()];
     this.#day = dayOf(now.wallMs);

@@ -56,6 +56,10 @@ export function diskTree(directory: string, kind: 'any' | 'cgroups' = 'any'): Fi
       const name = nameOf(path);
       return !leaves(name) && hasLeafLinks(name);
     },
+    sizeOf: (path) => {
+      const name = nameOf(path);
+      return leaves(name) ? undefined : size(name);
+    },
     nameOf,
   };
 }
@@ -114,6 +118,14 @@ function listDirectory(name: string): DirectoryRead {
 function inode(name: string): bigint | undefined {
   try {
     return statSync(name, { bigint: true, throwIfNoEntry: false })?.ino;
+  } catch {
+    return undefined;
+  }
+}
+
+function size(name: string): number | undefined {
+  try {
+    return statSync(name, { throwIfNoEntry: false })?.size;
   } catch {
     return undefined;
   }

@@ -23,6 +23,8 @@ export interface FileTree {
   inodeOf(path: string): bigint | undefined;
   /** True if a cheap check shows that the directory has no subdirectories; false is inconclusive. */
   isLeaf?(path: string): boolean;
+  /** The size of a file on a disk, in bytes; undefined if that is not known. */
+  sizeOf?(path: string): number | undefined;
   /** The display name of `path`, for messages. */
   nameOf(path: string): string;
 }

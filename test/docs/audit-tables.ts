@@ -224,6 +224,7 @@ const KINDS: Kinds = {
           cacheBytes: 0n,
         },
         before: { overMs: 0, grownBytes: 0n },
+        protectedCache: { minBytes: 0n, lowBytes: 0n },
         growing: [],
         cgroup: '',
         processes: 1,

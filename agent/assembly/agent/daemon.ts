@@ -17,6 +17,7 @@ import type { Observation } from '../../model/observation.ts';
 import { isNative } from '../../native/native.ts';
 import { findStopFile } from '../../observe/agent/stop-file.ts';
 import { InotifyLimitWatch } from '../../observe/node/limit-watch.ts';
+import { readLru } from '../../observe/node/lru.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import { OomKills } from '../../observe/node/oom-kills.ts';
 import { ContainerWatch } from '../../observe/sizing/container-watch.ts';
@@ -102,7 +103,13 @@ export class Daemon {
     const store = historyStore(this.stateDirectory);
     this.history = params.once
       ? undefined
-      : new HistoryStep({ clock, reporter, store, containers: this.containers });
+      : new HistoryStep({
+          clock,
+          reporter,
+          store,
+          containers: this.containers,
+          lru: () => readLru(root.files),
+        });
     this.agent = this.#agent();
     const load = () => {
       // Loading may block, and a signal ends it without cleaning up.
@@ -235,7 +242,10 @@ export class Daemon {
             atMs,
           );
         },
-        oomKills: (pods, atMs) => kills.take(pods, this.inputs.node.layout, atMs),
+        oomKills: (pods, atMs) => {
+          const { layout, machine } = this.inputs.node;
+          return kills.take(pods, layout, atMs, machine.memoryRecursiveProt);
+        },
         grownPods: () => grownPods(containers.all, clock.nowMs()),
       },
       activeConfiguration(this.inputs, env, this.access, this.memoryQos),

@@ -131,7 +131,7 @@ function rephrased(sentence: string, command: AnyCommand): string {
 
 /** `plan worker-3` and `qos pods.json` lack an option's name. */
 function unexpectedArgument(word: string, { options }: OptionsOf): string {
-  const option = /\.(?:json|ya?ml)$/.test(word) ? 'pods' : 'from-cluster';
+  const option = /\.(?:json|ya?ml)$/i.test(word) ? 'pods' : 'from-cluster';
   const meant = Object.hasOwn(options, word) ? word : option in options ? `${option} ${word}` : undefined;
   return `unexpected argument ${word}${meant === undefined ? '' : ` (did you mean --${meant}?)`}`;
 }

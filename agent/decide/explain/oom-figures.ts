@@ -4,9 +4,16 @@ import { listed, withoutFullStop } from '../../text/sentences.ts';
 import { podName } from '../pods/pod.ts';
 
 /** The figures of an OOM kill as sentences, for the log, the Event and `explain`. */
-export function oomFigureSentences({ limit, memory, before, growing = [] }: OomFigures): readonly string[] {
+export function oomFigureSentences({
+  limit,
+  memory,
+  before,
+  protectedCache,
+  growing = [],
+}: OomFigures): readonly string[] {
   return [
     ...(limit === undefined ? [] : [limitSentence(limit)]),
+    ...(protectedCache === undefined ? [] : protectedSentences(protectedCache)),
     ...(memory === undefined ? [] : [memorySentence(memory)]),
     ...(before === undefined ? [] : [beforeSentence(before)]),
     ...(growing.length === 0 ? [] : [grownSentence(growing)]),
@@ -25,6 +32,8 @@ function limitSentence({ of, bytes }: NonNullable<OomFigures['limit']>): string 
   switch (of) {
     case 'container':
       return `The container reached its own limit${size}.`;
+    case 'inner':
+      return `A cgroup inside the container reached its limit${size}, not the container its own.`;
     case 'pod':
       return `The pod as a whole reached its limit${size}.`;
     case 'container-or-pod':
@@ -38,10 +47,24 @@ function limitSentence({ of, bytes }: NonNullable<OomFigures['limit']>): string 
   }
 }
 
+function protectedSentences({
+  minBytes,
+  lowBytes,
+}: NonNullable<OomFigures['protectedCache']>): readonly string[] {
+  const parts = [
+    ...(minBytes > 0n
+      ? [`${humanBytes(minBytes)} under memory.min, which the kernel keeps even if it has to kill`]
+      : []),
+    ...(lowBytes > 0n ? [`${humanBytes(lowBytes)} under memory.low, which the kernel gives up first`] : []),
+  ];
+  return parts.length === 0 ? [] : [`The node held protected page cache: ${parts.join(', and ')}.`];
+}
+
 function memorySentence(memory: NonNullable<OomFigures['memory']>): string {
   const parts: readonly (readonly [bigint, string])[] = [
     [memory.anonBytes, 'anonymous (heap and stacks)'],
     [memory.sharedBytes, 'tmpfs and shared memory'],
+    [memory.lockedBytes ?? 0n, 'locked files'],
     [memory.kernelBytes, 'kernel memory'],
     [memory.cacheBytes, 'page cache'],
   ];

@@ -100,7 +100,7 @@ function figuresOf(
   fullest: WatchedContainer,
   nowMs: number,
 ): Pick<OomFigures, 'memory' | 'before'> {
-  const { atMs, currentBytes, anonBytes, sharedBytes, kernelBytes, cacheBytes } = fullest.latest;
+  const { atMs, currentBytes, anonBytes, sharedBytes, lockedBytes, kernelBytes, cacheBytes } = fullest.latest;
   const { overMs, stalledUs, refaultedBytes, highEvents } = lastMinute(watched, nowMs);
   const before = {
     overMs: Math.round(overMs),
@@ -115,6 +115,7 @@ function figuresOf(
       currentBytes,
       anonBytes,
       sharedBytes,
+      lockedBytes: lockedBytes > 0n ? lockedBytes : undefined,
       kernelBytes,
       cacheBytes,
     },

@@ -1,4 +1,5 @@
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { CRUN_SUBGROUP } from '../../../cgroup/tree/runtimes.ts';
 import type { OomKill } from '../../model/agent-event.ts';
 import type { Container, Pod, QosClass } from '../../model/pod.ts';
 import { isFinished } from '../pods/pod.ts';
@@ -64,13 +65,17 @@ export function oomLimit(
   if (breach === undefined) return { of: 'node' };
   const { kubepods, burstable, besteffort } = layout;
   const parents = [kubepods, burstable, besteffort];
-  if (!breach.isOwn) return { of: parents.includes(breach.cgroup) ? 'container-or-pod' : 'container' };
   const bytes = breach.limitBytes;
-  if (parents.includes(breach.cgroup)) return { of: breach.cgroup === kubepods ? 'kubepods' : 'tier', bytes };
-  return {
-    of: parents.includes(breach.cgroup.slice(0, breach.cgroup.lastIndexOf('/'))) ? 'pod' : 'container',
-    bytes,
-  };
+  const parent = parents.findLast((one) => isWithin(breach.cgroup, one)) ?? kubepods;
+  const [pod, container, ...below] = breach.cgroup.split('/').slice(parent.split('/').length);
+  if (!breach.isOwn) {
+    if (pod === undefined) return { of: 'container-or-pod' };
+    // Where the container is still there, the cgroup that is gone was inside it.
+    return { of: container !== undefined && existing.has(breach.cgroup) ? 'inner' : 'container' };
+  }
+  if (pod === undefined) return { of: parent === kubepods ? 'kubepods' : 'tier', bytes };
+  if (container === undefined) return { of: 'pod', bytes };
+  return { of: below.length === 0 || below.join('/') === CRUN_SUBGROUP ? 'container' : 'inner', bytes };
 }
 
 /** One that was known to run; else one that may have started, or started again, before the list says so. */

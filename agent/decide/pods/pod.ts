@@ -1,5 +1,6 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import type { Container, Pod } from '../../model/pod.ts';
+import { type ContainerExit, INIT_OOM_KILLED } from '../../model/pod-status.ts';
 
 /** `namespace/name`, as used in messages. */
 export function podName(pod: Pick<Pod, 'namespace' | 'name'>): string {
@@ -60,7 +61,13 @@ export function isReplicaOf(pod: Pod, { namespace, labels }: Pod): boolean {
   );
 }
 
-/** By its status, which tells of the last two runs. */
-export function wasOomKilled({ past }: Container): boolean {
-  return [past?.exit?.reason, past?.exitBefore?.reason].includes('OOMKilled');
+/** The last run in which there was an OOM kill, by its status, which tells of two. */
+export function oomExit({ past }: Container): ContainerExit | undefined {
+  return [past?.exit, past?.exitBefore].find(
+    (one) => one?.reason === 'OOMKilled' || one?.message === INIT_OOM_KILLED,
+  );
+}
+
+export function wasOomKilled(container: Container): boolean {
+  return oomExit(container) !== undefined;
 }

@@ -2,8 +2,7 @@ import { greatest } from '../../../config/numbers/bytes.ts';
 import type { Container, Pod } from '../../model/pod.ts';
 import type { ContainerHistory } from '../../model/sizing.ts';
 import { byNumber, byText, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
-import { wasOomKilled } from '../pods/pod.ts';
-import { type ContainerNeed, NO_NEED } from './need.ts';
+import type { ContainerNeed } from './need.ts';
 import { sizeOf, workloadContainer, workloadKey } from './workload.ts';
 
 /** The history is kept by the day in UTC: today, and the seven days before. */
@@ -34,23 +33,24 @@ export function seenOnce(
   };
 }
 
-/** The same for a container whose status says that it was OOM-killed; undefined if it does not. */
-export function killedByStatus(pod: Pod, container: Container, wallMs: number): ContainerHistory | undefined {
-  if (!wasOomKilled(container)) return undefined;
-  const seen = seenOnce(pod, container, NO_NEED, wallMs);
-  return { ...seen, oomKills: 1, oomLimitBytes: seen.limitBytes, isOomLimitAssumed: true };
-}
-
 /** Two histories of a container as one. What it has asked for is that of the later. */
 export function joined(earlier: ContainerHistory, later: ContainerHistory): ContainerHistory {
   const both = (
-    key: 'thrashedAtBytes' | 'oomLimitBytes' | 'refaultedBytes' | 'stalledUs' | 'highEvents',
+    key:
+      | 'thrashedAtBytes'
+      | 'peakBytes'
+      | 'unjudgedCacheBytes'
+      | 'oomLimitBytes'
+      | 'refaultedBytes'
+      | 'stalledUs'
+      | 'highEvents',
     join: (a: bigint, b: bigint) => bigint,
   ): bigint | undefined => {
     const [a, b] = [earlier[key], later[key]];
     return a === undefined || b === undefined ? (a ?? b) : join(a, b);
   };
   const sum = (a: bigint, b: bigint): bigint => a + b;
+  const isAnotherRun = earlier.run !== undefined && later.run !== undefined && earlier.run !== later.run;
   return {
     ...later,
     // A reading in a capture has no time of its own.
@@ -59,6 +59,17 @@ export function joined(earlier: ContainerHistory, later: ContainerHistory): Cont
     watchedMs: earlier.watchedMs + later.watchedMs,
     heldBytes: greatest(earlier.heldBytes, later.heldBytes),
     neededBytes: greatest(earlier.neededBytes, later.neededBytes),
+    mostBytes:
+      earlier.mostBytes === undefined || later.mostBytes === undefined
+        ? undefined
+        : greatest(earlier.mostBytes, later.mostBytes),
+    peakBytes: both('peakBytes', greatest),
+    unjudgedCacheBytes: both('unjudgedCacheBytes', greatest),
+    hasStart: earlier.hasStart ?? later.hasStart,
+    hasRunAgain: earlier.hasRunAgain ?? later.hasRunAgain ?? (isAnotherRun || undefined),
+    wasCutShort: earlier.wasCutShort ?? later.wasCutShort,
+    hasOtherOomKill: earlier.hasOtherOomKill ?? later.hasOtherOomKill,
+    isFromSummary: earlier.isFromSummary ?? later.isFromSummary,
     thrashedAtBytes: both('thrashedAtBytes', greatest),
     isGrowing: later.isGrowing ?? earlier.isGrowing,
     refaultedBytes: both('refaultedBytes', sum),

@@ -1,6 +1,7 @@
-// What one running container needs. Page cache that is read once stays inactive and is never read back, so it counts for nothing.
+// What one running container needs. Page cache that is read once stays inactive and is never read back, so it raises no size.
 import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
-import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
+import type { Lru } from '../../model/node.ts';
+import type { ContainerHistory, ContainerSample, WatchedContainer } from '../../model/sizing.ts';
 import { heldBytes, lastMinute } from './samples.ts';
 
 /** It thrashes if it reads back a quarter of its page cache in a minute, and at least this much. */
@@ -8,17 +9,40 @@ const THRASHING = { cacheDivisor: 4n, leastBytes: 8n * MIB } as const;
 /** Refaults show that page cache is missing, and only roughly how much. The next week of history corrects the guess. */
 const MISSING = { timesCache: 3n, orBytes: 256n * MIB } as const;
 
-export interface ContainerNeed {
-  readonly heldBytes: bigint;
-  /** That, and the page cache that it uses or lacks. */
-  readonly neededBytes: bigint;
-  /** Its size, if it is thrashing. */
-  readonly thrashedAtBytes?: bigint;
+/** The part of a history that one reading gives. */
+export type ContainerNeed = Pick<
+  ContainerHistory,
+  | 'heldBytes'
+  | 'neededBytes'
+  | 'thrashedAtBytes'
+  | 'mostBytes'
+  | 'peakBytes'
+  | 'unjudgedCacheBytes'
+  | 'hasOtherOomKill'
+  | 'isFromSummary'
+>;
+
+export const NO_NEED: ContainerNeed = { heldBytes: 0n, neededBytes: 0n, mostBytes: 0n };
+
+/**
+ * A size is raised by what a container is shown to need, and lowered only to what it may need: all but its idle page cache. Only
+ * the classic LRU shows which that is. Under the multi-generational one, cache that is read all day stays inactive.
+ */
+export function needOf(container: WatchedContainer, lru: Lru | undefined): ContainerNeed {
+  const { latest, peakBytes, inheritedBytes = 0n } = container;
+  const shown = shownNeed(container);
+  const inactiveBytes = latest.cacheBytes - latest.activeCacheBytes;
+  const keptBytes = latest.currentBytes + latest.swapBytes - (lru === 'classic' ? inactiveBytes : 0n);
+  return {
+    ...shown,
+    mostBytes: greatest(shown.neededBytes, keptBytes) + inheritedBytes,
+    peakBytes,
+    unjudgedCacheBytes: lru === 'classic' ? undefined : inactiveBytes,
+    hasOtherOomKill: (latest.oomKills ?? 0n) > 0n || undefined,
+  };
 }
 
-export const NO_NEED: ContainerNeed = { heldBytes: 0n, neededBytes: 0n };
-
-export function needOf(container: Pick<WatchedContainer, 'latest' | 'minute'>): ContainerNeed {
+function shownNeed(container: WatchedContainer): ContainerNeed {
   const { latest } = container;
   const { cacheBytes, activeCacheBytes, reclaimedBytes, currentBytes } = latest;
   // What is in swap needs a request, but does not count towards the limit.
@@ -61,29 +85,37 @@ export interface Growth {
   readonly steps: number;
   readonly stepBytes: bigint;
   readonly stepAtMs: number;
+  /** Since when it has held less than that; absent while it keeps it. */
+  readonly fellAtMs?: number;
 }
 
 const STEP_DIVISOR = 20n;
 const GROWING = { leastSteps: 3, leastAgeMs: 30_000, lastShareOfAge: 1 / 4 } as const;
+/** The last readings of a container can be those of its emptied cgroup. */
+const DYING_MS = 5000;
 
 export function nextGrowth(growth: Growth | undefined, held: bigint, atMs: number): Growth {
   if (growth === undefined) return { sinceMs: atMs, steps: 0, stepBytes: held, stepAtMs: atMs };
-  const isStep = held > growth.stepBytes + growth.stepBytes / STEP_DIVISOR;
-  return isStep ? { ...growth, steps: growth.steps + 1, stepBytes: held, stepAtMs: atMs } : growth;
+  const { sinceMs, steps, stepBytes, fellAtMs = atMs } = growth;
+  if (held > stepBytes + stepBytes / STEP_DIVISOR)
+    return { sinceMs, steps: steps + 1, stepBytes: held, stepAtMs: atMs };
+  return { ...growth, fellAtMs: held < stepBytes - stepBytes / STEP_DIVISOR ? fellAtMs : undefined };
 }
 
-/** Whether it has grown by 5% in the last quarter of its life, not for the first time, and kept that; undefined while it starts, unless it has ended before its time. */
-export function isGrowing(
-  { sinceMs, steps, stepBytes, stepAtMs }: Growth,
-  held: bigint,
-  atMs: number,
-  isCutShort: boolean,
-): boolean | undefined {
-  const ageMs = atMs - sinceMs;
-  if (ageMs < GROWING.leastAgeMs && !isCutShort) return undefined;
-  return (
-    steps >= GROWING.leastSteps &&
-    atMs - stepAtMs < ageMs * GROWING.lastShareOfAge &&
-    held >= stepBytes - stepBytes / STEP_DIVISOR
-  );
+/** Whether it has grown by 5% in the last quarter of its life, not for the first time, and kept that; undefined while it starts. */
+export function isGrowing(growth: Growth, atMs: number): boolean | undefined {
+  if (atMs - growth.sinceMs < GROWING.leastAgeMs) return undefined;
+  return growth.fellAtMs === undefined && growth.steps >= GROWING.leastSteps && hasJustGrown(growth, atMs);
+}
+
+/** The same for one that has ended before its time, however young. `atMs` is its last reading. */
+export function grewToItsEnd(growth: Growth, atMs: number): boolean {
+  const { sinceMs, steps, fellAtMs = atMs } = growth;
+  if (atMs - fellAtMs > DYING_MS) return false;
+  if (fellAtMs - sinceMs < DYING_MS) return steps > 0;
+  return steps >= GROWING.leastSteps && hasJustGrown(growth, fellAtMs);
+}
+
+function hasJustGrown({ sinceMs, stepAtMs }: Growth, atMs: number): boolean {
+  return atMs - stepAtMs < (atMs - sinceMs) * GROWING.lastShareOfAge;
 }

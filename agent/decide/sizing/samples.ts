@@ -6,8 +6,8 @@ import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
 const KEPT_EVERY_MS = 5000;
 
 /** The memory that reclaim cannot take, or only to swap. */
-export function heldBytes({ anonBytes, sharedBytes, kernelBytes, swapBytes }: ContainerSample): bigint {
-  return anonBytes + sharedBytes + kernelBytes + swapBytes;
+export function heldBytes(sample: ContainerSample): bigint {
+  return sample.anonBytes + sample.sharedBytes + sample.lockedBytes + sample.kernelBytes + sample.swapBytes;
 }
 
 /** The samples of the last minute after another one. */

@@ -1,8 +1,11 @@
+import { greatest } from '../../../config/numbers/bytes.ts';
 import { MINUTE_MS } from '../../../config/numbers/duration.ts';
+import type { Lru } from '../../model/node.ts';
+import type { OomFigures } from '../../model/oom.ts';
 import type { Container, Pod } from '../../model/pod.ts';
 import type { ContainerHistory, ContainerSample, WatchedContainer } from '../../model/sizing.ts';
 import { byContainer, joined, MAX_CONTAINERS, mostWorthKeeping, seenOnce } from './history.ts';
-import { type Growth, isGrowing, NO_NEED, needOf, nextGrowth } from './need.ts';
+import { type Growth, grewToItsEnd, isGrowing, NO_NEED, needOf, nextGrowth } from './need.ts';
 import { riseBetween } from './samples.ts';
 import { isJob, workloadKey } from './workload.ts';
 
@@ -15,6 +18,7 @@ export interface Moment {
 /** A running container as it was last noted. */
 interface Noted {
   readonly key: string;
+  readonly pod: string;
   readonly container: Container;
   readonly sample: ContainerSample;
   readonly growth: Growth;
@@ -26,6 +30,9 @@ const LONGEST_GAP_MS = 30 * MINUTE_MS;
 /** A peak is news if it is higher by a twentieth. */
 const NEWS_DIVISOR = 20n;
 
+/** memory.max is a limit in whole pages of up to this size. */
+const LARGEST_PAGE_BYTES = 65_536n;
+
 /** Sums the samples of containers up into the history of one day. */
 export class Today {
   #histories: Map<string, ContainerHistory>;
@@ -35,6 +42,8 @@ export class Today {
   readonly #watchedUntilMs = new Map<string, number>();
   #taken: ReadonlyMap<string, ContainerHistory>;
   #hasNews = false;
+  /** That of the node; undefined while it is not known. */
+  lru: Lru | undefined;
 
   constructor(stored: readonly ContainerHistory[]) {
     this.#histories = byContainer(stored);
@@ -50,6 +59,8 @@ export class Today {
   note(containers: readonly WatchedContainer[], now: Moment, isComplete = false): void {
     const noted = new Map<string, Noted>();
     for (const one of containers) {
+      // No workload has a debugger's container in its template.
+      if (one.container.type === 'ephemeral') continue;
       const known = this.#noted.get(one.cgroup);
       const isSame = known?.sample === one.latest && known.container === one.container;
       const untilMs = one.endedAtMs ?? (isComplete ? now.atMs : 0);
@@ -59,13 +70,21 @@ export class Today {
     if (this.#histories.size > MAX_CONTAINERS * 1.25) this.#prune();
   }
 
-  /** `isAtOwnLimit`: the limit that it ran into was the container's. */
-  noteOomKill(pod: Pod, container: Container, isAtOwnLimit: boolean, { wallMs }: Moment): void {
+  noteOomKill(pod: Pod, container: Container, limit: OomFigures['limit'], { wallMs }: Moment): void {
+    if (container.type === 'ephemeral') return;
     const seen = seenOnce(pod, container, NO_NEED, wallMs);
-    this.#add(workloadKey(seen), {
+    const key = workloadKey(seen);
+    const victim = [...this.#noted.values()].findLast((one) => one.key === key && one.pod === pod.name);
+    const whose = whoseLimit(limit, pod, seen.limitBytes);
+    if (whose === 'other') {
+      this.#add(key, { ...seen, hasOtherOomKill: true });
+      return;
+    }
+    this.#add(key, {
       ...seen,
       oomKills: 1,
-      oomLimitBytes: isAtOwnLimit ? seen.limitBytes : undefined,
+      oomLimitBytes: whose === 'own' ? seen.limitBytes : undefined,
+      wasCutShort: (victim !== undefined && grewToItsEnd(victim.growth, victim.sample.atMs)) || undefined,
     });
   }
 
@@ -84,31 +103,40 @@ export class Today {
 
   #note(one: WatchedContainer, known: Noted | undefined, { atMs, wallMs }: Moment): Noted {
     const { pod, container, latest } = one;
-    const need = needOf(one);
+    const need = needOf(one, this.lru);
     const seen = seenOnce(pod, container, need, wallMs);
     const key = known?.key ?? workloadKey(seen);
     const growth = nextGrowth(known?.growth, need.heldBytes, latest.atMs);
     const { refaultedBytes, stalledUs, highEvents } = riseBetween(known?.sample ?? latest, latest);
     const sinceMs = Math.max(known?.atMs ?? atMs, this.#watchedUntilMs.get(key) ?? 0);
     if (known !== undefined) this.#watchedUntilMs.set(key, atMs);
-    const isCutShort = one.endedAtMs !== undefined && !isJob(seen) && container.type !== 'init';
+    const endsByItself = (isJob(seen) || container.type === 'init') && pod.disruption === undefined;
+    const hasEnded = one.endedAtMs !== undefined && !endsByItself;
+    const hasEndedGrowing = hasEnded && grewToItsEnd(growth, latest.atMs);
+    const hasStart = known === undefined && one.isNew === true;
     this.#add(key, {
       ...seen,
+      // The list of pods can name a container only some time after its start.
+      mostBytes: hasStart ? greatest(need.mostBytes ?? 0n, need.peakBytes ?? 0n) : need.mostBytes,
+      hasStart: hasStart || undefined,
       watchedMs: atMs - sinceMs > LONGEST_GAP_MS ? 0 : Math.round(atMs - sinceMs),
-      isGrowing: isGrowing(growth, need.heldBytes, isCutShort ? latest.atMs : atMs, isCutShort),
+      isGrowing: hasEnded ? hasEndedGrowing : isGrowing(growth, atMs),
+      // One that a rollout ends while it warms up, within its request, is no sign of a leak.
+      wasCutShort: (hasEndedGrowing && growth.stepBytes > (seen.requestBytes ?? 0n)) || undefined,
       refaultedBytes,
       stalledUs,
       highEvents,
     });
-    return { key, container, sample: latest, growth, atMs };
+    return { key, pod: pod.name, container, sample: latest, growth, atMs };
   }
 
   #add(key: string, addition: ContainerHistory): void {
     const before = this.#histories.get(key);
     this.#histories.set(key, before === undefined ? addition : joined(before, addition));
-    const { heldBytes = 0n, neededBytes = 0n } = this.#taken.get(key) ?? {};
+    const { heldBytes = 0n, neededBytes = 0n, hasOtherOomKill } = this.#taken.get(key) ?? {};
     this.#hasNews ||=
       addition.oomKills > 0 ||
+      (addition.hasOtherOomKill === true && hasOtherOomKill === undefined) ||
       addition.heldBytes > heldBytes + heldBytes / NEWS_DIVISOR ||
       addition.neededBytes > neededBytes + neededBytes / NEWS_DIVISOR;
   }
@@ -119,4 +147,17 @@ export class Today {
     const running = new Set([...this.#noted.values()].map(({ key }) => key));
     for (const key of this.#watchedUntilMs.keys()) if (!running.has(key)) this.#watchedUntilMs.delete(key);
   }
+}
+
+/** `other`: the kill says nothing of the container's size, as one at a limit that a resize has left behind. */
+function whoseLimit(
+  limit: OomFigures['limit'],
+  { podLevel }: Pod,
+  ownBytes: bigint | undefined,
+): 'own' | 'node' | 'other' {
+  if (limit === undefined || limit.of === 'inner') return 'other';
+  if (limit.of === 'node' || limit.of === 'kubepods' || limit.of === 'tier') return 'node';
+  // The limit of a pod is the sum of its containers', unless it has one of its own.
+  if (ownBytes === undefined || (limit.of !== 'container' && podLevel !== undefined)) return 'other';
+  return (limit.bytes ?? ownBytes) + LARGEST_PAGE_BYTES > ownBytes ? 'own' : 'other';
 }

@@ -1,6 +1,6 @@
 import type { Container, Pod } from '../../model/pod.ts';
 import type { Size, WorkloadContainer } from '../../model/sizing.ts';
-import { isCritical } from '../pods/pod.ts';
+import { isCritical, isStaticOrMirror } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { memoryLimitBytes, memoryRequestBytes } from '../pods/resources.ts';
 
@@ -10,14 +10,37 @@ const JOB_OF_CRONJOB = /^(.+)-(?:2[5-9]|[3-9]\d)\d{6}$/;
 /** For pods whose labels were left out. Argo names its ReplicaSets alike. */
 const HASH = /-([b-df-hj-np-tv-xz2-9]{8,10})$/;
 
+/** The longest name that Kubernetes gives an object, and a namespace, container or kind. */
+export const NAME_LENGTH = 253;
+const LABEL_LENGTH = 63;
+const PLAIN = /^[ !#-[\]-~]*$/;
+
+/** The API server bounds nothing in an ownerReference. What is cut or replaced here is no valid name, so it gets into no command. */
+function bounded(name: string, length = NAME_LENGTH): string {
+  if (name.length <= length && PLAIN.test(name)) return name;
+  const kept = name.length > length ? `${name.slice(0, length - 1)}?` : name;
+  // Unlike a slice, a joined string does not keep the whole name in memory.
+  return Array.from(kept, (character) => (PLAIN.test(character) ? character : '?')).join('');
+}
+
+/** The groups of Kubernetes' own controllers. Others have kinds of the same names. */
+const BUILT_IN_GROUPS: readonly string[] = ['', 'apps', 'batch'];
+/** A container runtime reports no controller, but controllers leave these on their pods. */
+const CONTROLLER_LABELS: readonly string[] = [
+  'controller-revision-hash',
+  'job-name',
+  'pod-template-hash',
+  'rollouts-pod-template-hash',
+];
+
 /** Pods name only their direct controller. The one above it follows from the way in which it names that. */
 export function workloadContainer(pod: Pod, container: string): WorkloadContainer {
   const { namespace, name, controllerKind, controllerName, labels } = pod;
   const named = (kind: string, workload: string): WorkloadContainer => ({
-    namespace,
-    kind,
-    workload,
-    container,
+    namespace: bounded(namespace, LABEL_LENGTH),
+    kind: bounded(kind, LABEL_LENGTH),
+    workload: bounded(workload),
+    container: bounded(container, LABEL_LENGTH),
   });
   const hash =
     labels.get('pod-template-hash') ??
@@ -48,11 +71,21 @@ export function sizeOf(pod: Pod, container: Container): Size {
   const hasClaim =
     container.claimed?.requests.has('memory') === true || container.claimed?.limits.has('memory') === true;
   const isShared = pod.podLevel?.requests.has('memory') === true;
+  const { controllerKind, controllerName, controllerUid, controllerApiVersion = '', labels } = pod;
+  const group = controllerApiVersion.slice(0, Math.max(0, controllerApiVersion.indexOf('/')));
+  const isReplica =
+    controllerKind !== undefined || isStaticOrMirror(pod) || CONTROLLER_LABELS.some((key) => labels.has(key));
   return {
-    pod: pod.name,
+    pod: bounded(pod.name),
     requestBytes: hasClaim || isShared ? undefined : memoryRequestBytes(container),
     limitBytes: hasClaim ? undefined : (memoryLimitBytes(container) ?? undefined),
     isGuaranteed: qosClassInForce(pod) === 'Guaranteed',
     isCritical: isCritical(pod) || undefined,
+    ownerGroup: BUILT_IN_GROUPS.includes(group) ? undefined : bounded(group, LABEL_LENGTH),
+    isOnlyReplica: !isReplica || undefined,
+    run:
+      controllerKind === 'Job'
+        ? bounded(controllerUid ?? controllerName?.slice(-LABEL_LENGTH) ?? '', LABEL_LENGTH)
+        : undefined,
   };
 }

@@ -1,6 +1,7 @@
 import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
+import { ReclaimableScan } from '../../../cgroup/tree/reclaimable.ts';
 import { withOomFigures } from '../../decide/node/last-minute.ts';
 import { type Breach, type OomCount, oomLimit, oomVictim } from '../../decide/node/oom-victim.ts';
 import type { OomKill } from '../../model/agent-event.ts';
@@ -12,6 +13,8 @@ interface Counts {
   readonly kills: number;
   /** How often a limit was reached with nothing left to reclaim. A node that runs out does not count; undefined: not known. */
   readonly ooms: number | undefined;
+  /** How often a whole cgroup was killed, by memory.oom.group; counted since Linux 5.17. */
+  readonly groupKills: number;
 }
 
 /** The events in and below a cgroup that are accounted for. Cgroups without any are not kept. */
@@ -45,6 +48,7 @@ export class OomKills {
   /** The cgroup of all pods, once it has been read. */
   #root: string | undefined;
   #tally: Tally | undefined;
+  #groupKills = 0;
   #pods: readonly Pod[] = [];
   #containers: readonly WatchedContainer[] = [];
   /** Newest first, and of one scan the deepest. */
@@ -55,23 +59,38 @@ export class OomKills {
     this.#watch = watch;
   }
 
-  /** The kills since the call before. Throws nothing. */
-  take(pods: readonly Pod[], layout: CgroupLayout, atMs: number): readonly OomKill[] {
+  /** The kills since the call before. `isRecursive`: the mount has memory_recursiveprot. Throws nothing. */
+  take(pods: readonly Pod[], layout: CgroupLayout, atMs: number, isRecursive = false): readonly OomKill[] {
     const [podsBefore, earlier, containers] = [this.#pods, this.#containers, this.#watch.all];
     [this.#pods, this.#containers] = [pods, containers];
     const isBaseline = this.#root !== layout.kubepods;
-    if (isBaseline && this.#countsIn(layout.kubepods) === undefined) return [];
+    if (isBaseline) {
+      const counts = this.#countsIn(layout.kubepods);
+      if (counts === undefined) return [];
+      this.#groupKills = counts.groupKills;
+    }
     this.#root = layout.kubepods;
     const found: Findings = { existing: new Set(), counts: [], breaches: [] };
     this.#tally = this.#scan(layout.kubepods, isBaseline ? undefined : this.#tally, found);
     if (isBaseline || found.counts.length + found.breaches.length === 0) return [];
     const recent = this.#breaches.filter((one) => atMs - one.atMs <= BREACH_KEPT_MS);
     this.#breaches = [...found.breaches.map((one) => ({ ...one, atMs })), ...recent];
-    const isCounted = this.#countsIn(layout.kubepods)?.ooms !== undefined;
-    return found.counts.map((count) => {
-      const limit = isCounted ? oomLimit(count, this.#breaches, layout) : undefined;
-      const kill = { ...oomVictim(count, [...podsBefore, ...pods], layout), limit };
-      return withOomFigures(kill, { containers, earlier }, atMs);
+    const { ooms, groupKills = this.#groupKills } = this.#countsIn(layout.kubepods) ?? {};
+    const counts = countedOnce(found.counts, groupKills - this.#groupKills);
+    if (counts.length > 0) this.#groupKills = groupKills;
+    const scan = new ReclaimableScan(this.#tree, isRecursive);
+    return counts.map((count) => {
+      const limit = ooms === undefined ? undefined : oomLimit(count, this.#breaches, layout);
+      const victim = oomVictim(count, [...podsBefore, ...pods], layout);
+      const tier = victim.qosClass === 'Burstable' ? layout.burstable : layout.besteffort;
+      const target = new Map([
+        ['node', ''],
+        ['kubepods', layout.kubepods],
+        ['tier', tier],
+      ]).get(limit?.of ?? '');
+      const cache = target === undefined ? undefined : scan.protectedCache(target);
+      const protectedCache = cache && { minBytes: cache.minBytes, lowBytes: cache.lowBytes };
+      return withOomFigures({ ...victim, limit, protectedCache }, { containers, earlier }, atMs);
     });
   }
 
@@ -123,11 +142,26 @@ export class OomKills {
   /** 0 for a cgroup that is missing; undefined if the kills cannot be read. */
   #countsIn(cgroup: string): Counts | undefined {
     const read = this.#tree.readFile(`${cgroup}/memory.events`);
-    if (read.kind === 'missing') return { kills: 0, ooms: 0 };
+    if (read.kind === 'missing') return { kills: 0, ooms: 0, groupKills: 0 };
     if (read.kind !== 'read') return undefined;
     const [kills, ooms] = [flatKeyedValue(read.text, 'oom_kill'), flatKeyedValue(read.text, 'oom')];
     return kills === undefined
       ? undefined
-      : { kills: Number(kills), ooms: ooms === undefined ? undefined : Number(ooms) };
+      : {
+          kills: Number(kills),
+          ooms: ooms === undefined ? undefined : Number(ooms),
+          groupKills: Number(flatKeyedValue(read.text, 'oom_group_kill') ?? 0n),
+        };
   }
+}
+
+/** With memory.oom.group the kernel kills and counts its victim, and then every process of the group, the victim again. */
+function countedOnce(counts: readonly OomCount[], groupKills: number): readonly OomCount[] {
+  let left = Math.max(0, groupKills);
+  return counts.map((count, index) => {
+    const forLater = counts.slice(index + 1).filter(({ processes }) => processes > 1).length;
+    const twice = Math.min(left, Math.max(1, left - forLater), Math.floor(count.processes / 2));
+    left -= twice;
+    return { ...count, processes: count.processes - twice };
+  });
 }

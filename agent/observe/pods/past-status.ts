@@ -6,7 +6,12 @@ import {
   type PlainRecord,
   valueAt,
 } from '../../../config/text/plain-value.ts';
-import type { ContainerExit, ContainerPast, Disruption } from '../../model/pod-status.ts';
+import {
+  type ContainerExit,
+  type ContainerPast,
+  type Disruption,
+  INIT_OOM_KILLED,
+} from '../../model/pod-status.ts';
 import { instantOf } from '../../text/instant.ts';
 import type { Fields } from '../files/fields.ts';
 
@@ -27,9 +32,13 @@ export function readContainerPast(status: Fields): ContainerPast | undefined {
 function exitIn(state: PlainRecord | undefined): ContainerExit | undefined {
   const terminated = asRecord(valueAt(state, 'terminated'));
   if (terminated === undefined) return undefined;
+  const reason = textIn(terminated, 'reason');
+  const isInitKilled =
+    reason === 'StartError' && textIn(terminated, 'message')?.includes(INIT_OOM_KILLED) === true;
   return {
     exitCode: Number(asInteger(valueAt(terminated, 'exitCode')) ?? 0n),
-    reason: textIn(terminated, 'reason'),
+    reason,
+    message: isInitKilled ? INIT_OOM_KILLED : undefined,
     startedAt: timeIn(terminated, 'startedAt'),
     finishedAt: timeIn(terminated, 'finishedAt'),
   };

@@ -1,6 +1,6 @@
 import { defined } from '../../../config/text/defined.ts';
 import type { KeyPath } from '../../../config/text/document.ts';
-import type { PlainValue } from '../../../config/text/plain-value.ts';
+import { asInteger, type PlainValue } from '../../../config/text/plain-value.ts';
 import { withDefaults } from '../../decide/pods/pod-defaults.ts';
 import { isPodLevelResource } from '../../decide/pods/resources.ts';
 import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from '../../model/pod.ts';
@@ -86,6 +86,7 @@ function podOf(pod: Fields): Pod {
       isResizeInfeasible: resize === 'Infeasible' || undefined,
       isResizeDeferred: resize === 'Deferred' || undefined,
       isResizeInProgress: isResizeInProgress(status) || undefined,
+      isSpecChanged: (asInteger(metadata.plain('generation')) ?? 1n) > 1n || undefined,
       allocatedRequests: statusRequests.allocatedRequests,
       actualRequests: statusRequests.actualRequests,
       actualLimits: statusRequests.actualLimits,

@@ -1,4 +1,4 @@
-import { asInteger, asRecord } from '../../../config/text/plain-value.ts';
+import { asRecord } from '../../../config/text/plain-value.ts';
 import { isReplicaOf } from '../../decide/pods/pod.ts';
 import type { Pod } from '../../model/pod.ts';
 import { Fields } from '../files/fields.ts';
@@ -31,11 +31,11 @@ export function templatePod({ kind, value, path }: ManifestObject): ManifestObje
   return { kind: 'Pod', value: { apiVersion: 'v1', kind: 'Pod', metadata, spec }, path: template.path };
 }
 
-/** How many pods a workload runs at once; undefined where its manifest does not tell. */
+/** How many pods a workload runs at once; undefined where its manifest does not tell. Throws FieldFault. */
 export function replicasOf({ kind, value, path }: ManifestObject): number | undefined {
   if (kind === 'DaemonSet' || kind === 'CronJob') return undefined;
   const spec = new Fields(value, path).map('spec');
-  const count = (key: string, unstated: number): number => Number(asInteger(spec.plain(key)) ?? unstated);
+  const count = (key: string, unstated: number): number => Number(spec.integer(key, 32) ?? unstated);
   return kind === 'Job'
     ? Math.min(count('parallelism', 1), count('completions', Infinity))
     : count('replicas', 1);

@@ -1,4 +1,4 @@
-import { MIB } from '../../../config/numbers/bytes.ts';
+import { least, MIB } from '../../../config/numbers/bytes.ts';
 import { MINUTE_MS } from '../../../config/numbers/duration.ts';
 import { heldBytes, nextMinute, riseBetween } from '../../decide/sizing/samples.ts';
 import type { Pod } from '../../model/pod.ts';
@@ -8,6 +8,8 @@ import {
   type PlacedContainer,
   placedContainers,
   readCurrentBytes,
+  readInheritedBytes,
+  readPeakBytes,
   readSample,
   type SampledNode,
 } from './read-sample.ts';
@@ -18,7 +20,12 @@ const MOVED_BYTES = 2n * MIB;
 const STALLED_US = 10_000n;
 
 /** What kubepods has done since the containers were last looked at, and how old their samples may get meanwhile. */
-const MAX_AGE_MS = { resting: 15 * MINUTE_MS, moving: MINUTE_MS, struggling: 5000 } as const;
+const MAX_AGE_MS = {
+  resting: 15 * MINUTE_MS,
+  moving: MINUTE_MS,
+  activating: 15_000,
+  struggling: 5000,
+} as const;
 type Activity = keyof typeof MAX_AGE_MS;
 
 /**
@@ -33,6 +40,7 @@ export class ContainerWatch {
   #kubepods: ContainerSample | undefined;
   #scannedAtMs = Number.NEGATIVE_INFINITY;
   #struggledAtMs = Number.NEGATIVE_INFINITY;
+  #activatedAtMs = Number.NEGATIVE_INFINITY;
   #sweptAtMs = Number.NEGATIVE_INFINITY;
 
   /** The containers that run, and those that ended within the last minute or two. */
@@ -46,13 +54,18 @@ export class ContainerWatch {
     this.#scannedAtMs = atMs;
     const kubepods = readSample(node, node.layout.kubepods, atMs);
     const seen = activityOf(this.#kubepods, kubepods);
+    const [before, now] = [this.#kubepods?.activeCacheBytes, kubepods?.activeCacheBytes];
+    if (before !== undefined && now !== undefined && now - before >= MOVED_BYTES) this.#activatedAtMs = atMs;
     if (seen !== 'resting') this.#kubepods = kubepods;
     if (seen === 'struggling') this.#struggledAtMs = atMs;
-    // The end of a stall has to be read too.
+    // The end of a stall has to be read too. So has page cache that turned active, which moves no memory.current.
+    const calm =
+      atMs - this.#activatedAtMs <= MAX_AGE_MS.activating + 2 * SCAN_EVERY_MS ? 'activating' : seen;
     const activity =
-      atMs - this.#struggledAtMs <= MAX_AGE_MS.struggling + SCAN_EVERY_MS ? 'struggling' : seen;
+      atMs - this.#struggledAtMs <= MAX_AGE_MS.struggling + SCAN_EVERY_MS ? 'struggling' : calm;
     if (activity === 'resting' && pods === this.#pods && atMs - this.#sweptAtMs < MINUTE_MS) return false;
     if (pods !== this.#pods) this.#list(node, pods);
+    const isNew = this.#sweptAtMs > Number.NEGATIVE_INFINITY;
     this.#sweptAtMs = atMs;
     for (const [key, known] of this.#watched) {
       if (atMs - (known.endedAtMs ?? atMs) > MINUTE_MS) this.#watched.delete(key);
@@ -60,8 +73,8 @@ export class ContainerWatch {
     }
     for (const [key, placed] of this.#listed) {
       const known = this.#watched.get(key);
-      const next =
-        known === undefined ? firstReading(node, placed, atMs) : followed(node, known, activity, atMs);
+      const first = known === undefined ? firstReading(node, placed, atMs) : undefined;
+      const next = known === undefined ? first && { ...first, isNew } : followed(node, known, activity, atMs);
       if (next !== undefined)
         this.#watched.set(
           key,
@@ -101,7 +114,7 @@ function followed(
   activity: Activity,
   atMs: number,
 ): WatchedContainer {
-  const { pod, container, cgroup, latest, minute } = known;
+  const { pod, container, cgroup, latest, minute, isNew, inheritedBytes = 0n } = known;
   const isCurrent = (): boolean => {
     // At a limit, memory.current stands still while anonymous memory takes the place of page cache.
     if ((latest.highEvents ?? 0n) + (latest.maxEvents ?? 0n) > 0n) return false;
@@ -112,7 +125,19 @@ function followed(
   if (isFresh && (activity === 'resting' || isCurrent())) return known;
   const sample = readSample(node, cgroup, atMs);
   if (sample === undefined) return ended(known, atMs);
-  return { pod, container, cgroup, latest: sample, minute: nextMinute(minute, sample) };
+  return {
+    pod,
+    container,
+    cgroup,
+    isNew,
+    latest: sample,
+    minute: nextMinute(minute, sample),
+    peakBytes: readPeakBytes(node, cgroup),
+    // It can only shrink. What a sibling leaves behind is inherited by that one's next run.
+    inheritedBytes: hasMoved(inheritedBytes)
+      ? least(inheritedBytes, readInheritedBytes(node, cgroup))
+      : inheritedBytes,
+  };
 }
 
 function ended(known: WatchedContainer, atMs: number): WatchedContainer {

@@ -2,6 +2,8 @@
 import * as z from 'zod';
 import { type FileTree, unreadableFile } from '../../../cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { MAX_CONTAINERS } from '../../decide/sizing/history.ts';
+import { NAME_LENGTH } from '../../decide/sizing/workload.ts';
 import type { ContainerHistory } from '../../model/sizing.ts';
 
 export const HISTORY_DIRECTORY = 'history';
@@ -16,21 +18,38 @@ const amount = z.int().nonnegative().transform(BigInt);
 const LATEST_DATE_MS = 8.64e15;
 const milliseconds = z.number().nonnegative().max(LATEST_DATE_MS);
 
+const text = z.string().max(NAME_LENGTH);
+const flag = z.literal(true).optional();
+
+/** The agent writes no day that is larger, and reading one could exceed its memory limit. */
+const MAX_FILE_BYTES = 4 * 1024 * 1024;
+
+/** A field is only ever added as an optional one, so that each release opens the files of every other. */
 const LINE: z.ZodType<ContainerHistory> = z.object({
-  namespace: z.string(),
-  kind: z.string(),
-  workload: z.string(),
-  container: z.string(),
-  pod: z.string(),
+  namespace: text,
+  kind: text,
+  workload: text,
+  container: text,
+  pod: text,
   requestBytes: amount.optional(),
   limitBytes: amount.optional(),
   isGuaranteed: z.boolean(),
-  isCritical: z.literal(true).optional(),
+  isCritical: flag,
+  ownerGroup: text.optional(),
+  isOnlyReplica: flag,
+  run: text.optional(),
   firstSeenMs: milliseconds,
   lastSeenMs: milliseconds,
   watchedMs: milliseconds,
   heldBytes: amount,
   neededBytes: amount,
+  mostBytes: amount.optional(),
+  peakBytes: amount.optional(),
+  unjudgedCacheBytes: amount.optional(),
+  hasStart: flag,
+  hasRunAgain: flag,
+  wasCutShort: flag,
+  hasOtherOomKill: flag,
   thrashedAtBytes: amount.optional(),
   isGrowing: z.boolean().optional(),
   refaultedBytes: amount.optional(),
@@ -60,6 +79,11 @@ export function historyFiles(directory: FileTree, firstDay = ''): readonly strin
   return listing.files.filter((name) => HISTORY_FILE.test(name) && name >= firstDay);
 }
 
+/** Told without reading the file. */
+export function isOversized(directory: FileTree, name: string): boolean {
+  return (directory.sizeOf?.(name) ?? 0) > MAX_FILE_BYTES;
+}
+
 /** A line that is damaged loses only itself. */
 export function readHistoryFile(directory: FileTree, name: string): StoredHistory {
   const without = (why: string): StoredHistory => ({
@@ -68,11 +92,15 @@ export function readHistoryFile(directory: FileTree, name: string): StoredHistor
   });
   if (HISTORY_FILE.exec(name)?.[2] !== '1')
     return without(`${directory.nameOf(name)} is of a newer nodeqos, and is left out`);
+  const tooLarge = without(`${directory.nameOf(name)} is larger than any day's history, and is left out`);
+  if (isOversized(directory, name)) return tooLarge;
   const read = directory.readFile(name);
   if (read.kind === 'missing') return { histories: [], warnings: [] };
   if (read.kind === 'failed')
     return without(`${unreadableFile(directory, name, '', read.code).message}; that day is left out`);
-  const lines = read.text.split('\n').filter((line) => line.trim() !== '');
+  const all = read.text.split('\n', 2 * MAX_CONTAINERS);
+  if (read.text.length > MAX_FILE_BYTES || all.length === 2 * MAX_CONTAINERS) return tooLarge;
+  const lines = all.filter((line) => line.trim() !== '');
   const histories = lines.flatMap((line) => parseLine(line) ?? []);
   const damaged = `${directory.nameOf(name)}: ${lines.length - histories.length} of ${lines.length} lines are damaged, and are left out`;
   return {

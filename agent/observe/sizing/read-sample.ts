@@ -2,7 +2,8 @@ import { parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
 import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { flatKeyedValue, parseCounter, parsePressure } from '../../../cgroup/tree/parse.ts';
-import { greatest } from '../../../config/numbers/bytes.ts';
+import { childCgroups } from '../../../cgroup/tree/placement.ts';
+import { greatest, least } from '../../../config/numbers/bytes.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Container, Pod } from '../../model/pod.ts';
@@ -52,14 +53,31 @@ export function firstReading(
 ): WatchedContainer | undefined {
   for (const cgroup of cgroups) {
     const latest = readSample(node, cgroup, atMs);
-    if (latest !== undefined && latest.currentBytes > 0n)
-      return { pod, container, cgroup, latest, minute: [latest] };
+    if (latest === undefined || latest.currentBytes === 0n) continue;
+    const [peakBytes, inheritedBytes] = [readPeakBytes(node, cgroup), readInheritedBytes(node, cgroup)];
+    return { pod, container, cgroup, latest, minute: [latest], peakBytes, inheritedBytes };
   }
   return undefined;
 }
 
 export function readCurrentBytes({ tree }: SampledNode, cgroup: string): bigint | undefined {
   return parseCounter(textOf(tree, `${cgroup}/memory.current`));
+}
+
+export function readPeakBytes({ tree }: SampledNode, cgroup: string): bigint | undefined {
+  return parseCounter(textOf(tree, `${cgroup}/memory.peak`));
+}
+
+/**
+ * Memory stays charged to the container that first touched it. When that has ended, as an init container or an earlier run
+ * has, its files in a memory emptyDir and its page cache show only in the pod.
+ */
+export function readInheritedBytes(node: SampledNode, cgroup: string): bigint {
+  const pod = cgroup.slice(0, cgroup.lastIndexOf('/'));
+  const podBytes = readCurrentBytes(node, pod);
+  if (podBytes === undefined) return 0n;
+  const ofChildren = childCgroups(node.tree, pod).map((child) => readCurrentBytes(node, child) ?? 0n);
+  return greatest(podBytes - ofChildren.reduce((sum, bytes) => sum + bytes, 0n), 0n);
 }
 
 /** undefined if the cgroup is gone, or its statistics cannot be read. */
@@ -76,11 +94,13 @@ export function readSample(
   if (anonBytes === undefined || use === undefined) return undefined;
   const { activeBytes, ...cache } = use;
   const events = text('memory.events');
+  const { lockedBytes, lazyBytes } = offTheirLists(stat, anonBytes);
   return {
     atMs,
     ...cache,
     activeCacheBytes: activeBytes,
-    anonBytes,
+    anonBytes: anonBytes - lazyBytes,
+    lockedBytes,
     sharedBytes: flatKeyedValue(stat, 'shmem') ?? 0n,
     kernelBytes: kernelBytesIn(stat),
     // Only reclaim puts pages in swap.
@@ -88,6 +108,23 @@ export function readSample(
     stalledUs: parsePressure(text('memory.pressure'))?.some?.totalUs,
     highEvents: flatKeyedValue(events, 'high'),
     maxEvents: flatKeyedValue(events, 'max'),
+    oomKills: flatKeyedValue(events, 'oom_kill'),
+  };
+}
+
+/**
+ * The kernel counts neither of these, but its lists differ from its counts by them. Locked pages of files leave the lists of
+ * files for `unevictable`. Anonymous pages that were freed lazily leave their own lists for those of files.
+ */
+function offTheirLists(stat: string, anonBytes: bigint): Record<'lockedBytes' | 'lazyBytes', bigint> {
+  const bytes = (key: string): bigint => flatKeyedValue(stat, key) ?? 0n;
+  const fileBytes = flatKeyedValue(stat, 'file');
+  if (fileBytes === undefined) return { lockedBytes: 0n, lazyBytes: 0n };
+  const unlistedFile = fileBytes - bytes('shmem') - bytes('active_file') - bytes('inactive_file');
+  const unlistedAnon = anonBytes + bytes('shmem') - bytes('active_anon') - bytes('inactive_anon');
+  return {
+    lockedBytes: greatest(least(unlistedFile, bytes('unevictable')), 0n),
+    lazyBytes: greatest(least(-unlistedFile, least(unlistedAnon, anonBytes)), 0n),
   };
 }
 

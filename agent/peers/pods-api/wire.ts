@@ -10,6 +10,7 @@ export const POD_MESSAGES: Messages = {
     name: one('string', 1),
     namespace: one('string', 3),
     uid: one('string', 5),
+    generation: one('int64', 7),
     deletionTimestamp: one('Time', 9),
     labels: mapOf('string', 11),
     annotations: mapOf('string', 12),
@@ -110,6 +111,7 @@ export const POD_MESSAGES: Messages = {
   ContainerStateTerminated: {
     exitCode: one('int32', 1),
     reason: one('string', 3),
+    message: one('string', 4),
     startedAt: one('Time', 5),
     finishedAt: one('Time', 6),
   },

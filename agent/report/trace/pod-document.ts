@@ -71,6 +71,7 @@ export function podDocument(pod: Pod): PlainRecord {
       name: pod.name,
       namespace: pod.namespace,
       uid: pod.uid,
+      generation: pod.isSpecChanged === true ? 2 : undefined,
       // The model does not keep the deletion time, and nothing depends on it.
       deletionTimestamp: pod.terminating ? '1970-01-01T00:00:00Z' : undefined,
       labels: unlessEmpty(Object.fromEntries(pod.labels)),

@@ -6,7 +6,7 @@ import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '..
 import { nodeParams, optionValue } from '../../cli/parse-params.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import type { LoadContext, NodeParams } from '../../inputs/params.ts';
+import { kubectlFlags, type LoadContext, type NodeParams } from '../../inputs/params.ts';
 import { reportWarnings } from '../../io.ts';
 import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
 import { loadHistory } from '../shared/history.ts';
@@ -15,6 +15,7 @@ import { printDocument } from '../shared/print.ts';
 import { loadNodeSizes } from './node-sizes.ts';
 import { type AdviceReport, adviceReport, MIN_WATCHED_MS } from './rules/advice.ts';
 import { nodeAdvice } from './rules/node-advice.ts';
+import { kubectlIn } from './rules/paste.ts';
 import { adviceText, basisText } from './text.ts';
 
 const ON_ONE_SCREEN = 6;
@@ -40,7 +41,8 @@ export const adviseCommand = defineCommand({
     const minWatchedMs = optionValue(`min-watched ${args.minWatched}`, parseDuration(args.minWatched));
     if (minWatchedMs <= 0)
       throw new Failure(EXIT.usage, `--min-watched ${args.minWatched}: give a duration above 0, such as 10m`);
-    const { agentPod, warnings, ...report } = await adviseNode(nodeParams(args), minWatchedMs, io);
+    const params = nodeParams(args);
+    const { agentPod, warnings, ...report } = await adviseNode(params, minWatchedMs, io);
     reportWarnings(io, warnings);
     printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'Advice', ...report, warnings }, () => {
       const entries = adviceText(
@@ -50,7 +52,7 @@ export const adviseCommand = defineCommand({
       );
       const [namespace = '', pod = ''] = agentPod?.split('/') ?? [];
       const basis = [namespace, pod].every(isDnsSubdomain)
-        ? `${basisText(report, "The node's agent has a history:", io)}    kubectl -n ${namespace} exec ${pod} -- nodeqos advise\n`
+        ? `${basisText(report, "The node's agent has a history:", io)}    ${kubectlIn(namespace, kubectlFlags(params.cluster))} exec ${pod} -- nodeqos advise\n`
         : basisText(
             report,
             'The agent keeps a week of history, in dry-run too, which advise uses on its node.',
@@ -82,7 +84,12 @@ async function adviseNode(
   const { histories, peaksBytes, warnings } = loadHistory(node, Date.now());
   const agent = node.pods.find(({ labels }) => labels.get('app.kubernetes.io/name') === 'nodeqos');
   return {
-    ...adviceReport(histories, nodeAdvice({ ...loadNodeSizes(node, context), peaksBytes }), minWatchedMs),
+    ...adviceReport(
+      histories,
+      nodeAdvice({ ...loadNodeSizes(node, context), peaksBytes }),
+      minWatchedMs,
+      kubectlFlags(params.cluster),
+    ),
     agentPod: node.root === undefined ? agent && podName(agent) : undefined,
     warnings: [...node.warnings, ...warnings],
   };

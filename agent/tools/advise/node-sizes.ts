@@ -12,6 +12,7 @@ import type { LoadContext } from '../../inputs/params.ts';
 import { readNodeFacts, thresholdsOf } from '../../inputs/thresholds.ts';
 import { readHiddenMemory } from '../../observe/node/own-memory.ts';
 import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
+import { allocatableBytesOf } from '../shared/history.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
 import { loadOutsideBytes, loadReadings, warnIfStale } from '../shared/usage.ts';
 import type { NodeSizes } from './rules/node-advice.ts';
@@ -31,10 +32,10 @@ export function loadNodeSizes(node: LoadedNode, context: LoadContext): Omit<Node
   ).filter(({ signal }) => signal === 'memory.available');
   const requests = pods.map(podMemoryRequestBytes).filter((bytes) => bytes > 0n);
   return {
-    allocatableBytes: capacityBytes && absoluteAllocatableBytes(capacityBytes, kubelet),
+    allocatableBytes:
+      allocatableBytesOf(node) ?? (capacityBytes && absoluteAllocatableBytes(capacityBytes, kubelet)),
     outsideBytes: outsideBytesOf(node),
-    kubeReservedBytes: quantityToInteger(kubelet.kubeReserved.get('memory') ?? ZERO),
-    systemReservedBytes: quantityToInteger(kubelet.systemReserved.get('memory') ?? ZERO),
+    reserved: reservedOf(node),
     headroom:
       capacityBytes === undefined
         ? undefined
@@ -49,6 +50,22 @@ export function loadNodeSizes(node: LoadedNode, context: LoadContext): Omit<Node
             thresholdBytes: amountIn(derived.value, capacityBytes ?? 0n),
           },
   };
+}
+
+/** Away from the node, a kubelet whose configuration is not known may reserve anything; the Node shows the sum. */
+function reservedOf({ root, files, kubelet, nodeObject }: LoadedNode): NodeSizes['reserved'] {
+  const bytesIn = (amounts: typeof kubelet.kubeReserved): bigint =>
+    quantityToInteger(amounts.get('memory') ?? ZERO);
+  const [kubeReservedBytes, systemReservedBytes] = [
+    bytesIn(kubelet.kubeReserved),
+    bytesIn(kubelet.systemReserved),
+  ];
+  if (root !== undefined || files.kubelet !== undefined || kubeReservedBytes + systemReservedBytes > 0n)
+    return { kubeReservedBytes, systemReservedBytes };
+  const { memoryCapacityBytes, memoryAllocatableBytes, hugepagesCapacityBytes = 0n } = nodeObject ?? {};
+  return memoryCapacityBytes === undefined || memoryAllocatableBytes === undefined
+    ? undefined
+    : { withheldBytes: memoryCapacityBytes - memoryAllocatableBytes - hugepagesCapacityBytes };
 }
 
 /** The root's statistics less those of kubepods. Where pods have processes outside it, those would count as the system's. */

@@ -4,6 +4,7 @@ import type { Advice } from '../../model/sizing.ts';
 import { counted, humanDuration } from '../../text/human.ts';
 import { visible } from '../../text/visible.ts';
 import type { AdviceReport } from './rules/advice.ts';
+import { UNPROVEN } from './rules/container-advice.ts';
 
 /** Each entry with what to paste, which is never folded. `rest` says where those after the first `most` are. */
 export function adviceText(
@@ -30,7 +31,7 @@ export function basisText({ advice, basis }: AdviceReport, withHistory: string, 
   const { containers, watched, watchedMs, tooEarly, minWatchedMs } = basis;
   const count = (howMany: number): string => counted(BigInt(howMany), 'container', 'containers');
   if (containers === 0) return 'No container was measured, so nothing is known of their sizes.\n';
-  const advised = advice.filter(({ container }) => container !== undefined).length;
+  const advised = advice.filter(({ container, code }) => container !== undefined && code !== UNPROVEN).length;
   const sentences = [
     `${advised === 0 ? 'None' : advised} of ${count(containers)} should be resized.`,
     watched === 0

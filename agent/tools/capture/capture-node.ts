@@ -22,7 +22,7 @@ import { LRU_FILE, MM_DIRECTORY } from '../../observe/node/lru.ts';
 import { cgroupMountPoint } from '../../observe/node/machine.ts';
 import { FAKE_MARKER, type NodeRoot } from '../../observe/node/root.ts';
 import { ARC_STATS } from '../../observe/node/zfs-arc.ts';
-import { historyFiles } from '../../observe/sizing/history-files.ts';
+import { historyFiles, isOversized } from '../../observe/sizing/history-files.ts';
 import { podListText } from '../../report/trace/pod-document.ts';
 import { baseName } from '../../text/paths.ts';
 import { CapturedFiles, captureCgroups } from './captured-files.ts';
@@ -115,7 +115,9 @@ export function captureNode(source: CaptureSource): Parsed<CapturedFiles> {
 function addHistory(captured: CapturedFiles, directory: FileTree): void {
   const files = historyFiles(directory);
   if ('code' in files) captured.copyDirectory(directory, '', CAPTURED_HISTORY);
-  else for (const name of files) captured.copyFile(directory, name, `${CAPTURED_HISTORY}/${name}`);
+  else
+    for (const name of files.filter((one) => !isOversized(directory, one)))
+      captured.copyFile(directory, name, `${CAPTURED_HISTORY}/${name}`);
 }
 
 /** Those of cgroups, and that of lxcfs over /proc/meminfo. Other mounts reveal volumes and secrets, and no command needs them. */

@@ -67,6 +67,7 @@ export const CAPTURED_CGROUP_FILES = [
   'memory.max',
   'memory.min',
   'memory.oom.group',
+  'memory.peak',
   'memory.pressure',
   'memory.stat',
   'memory.swap.current',

@@ -1,4 +1,5 @@
 import { asList, asRecord, asString, type PlainRecord } from '../../../config/text/plain-value.ts';
+import { EXIT, Failure } from '../../exit.ts';
 import type { ApiClient } from '../../peers/api/api-client.ts';
 import { isDone } from '../../peers/api/api-status.ts';
 import { answerFailure } from '../../peers/api/failures.ts';
@@ -9,6 +10,8 @@ import { NodeWriter } from '../../report/cluster/node-writer.ts';
 
 /** Nodes that are listed, and then patched, at once. */
 const PAGE_SIZE = 50;
+/** Three times the pages of the largest clusters. */
+const MAX_PAGES = 1000;
 
 /** A Node that had taints or conditions of nodeqos. */
 export interface UnmarkedNode {
@@ -33,7 +36,14 @@ export async function unmarkNodes(
     (taintPatch(node, NO_CONDITIONS) ?? conditionPatch(node, NO_CONDITIONS, clock.wallMs())) !== undefined;
   const unmarked: UnmarkedNode[] = [];
   let next = '';
+  const tokens = new Set<string>();
   do {
+    if (tokens.has(next) || tokens.size === MAX_PAGES)
+      throw new Failure(
+        EXIT.unavailable,
+        `${client.name} returns an endless list of nodes; check what answers there`,
+      );
+    tokens.add(next);
     const query = { limit: String(PAGE_SIZE), ...(next === '' ? {} : { continue: next }) };
     const answer = await client.request('GET', '/api/v1/nodes', { query }, signal);
     const list = isDone(answer) ? asRecord(answer.body) : undefined;

@@ -1,8 +1,14 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import type { TextFile } from '../../../config/finding.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import type { ClusterAccess, ClusterTarget, LoadContext, NodeParams } from '../../inputs/params.ts';
-import { type KubectlError, type KubectlOptions, kubectlGet, subjectOf } from './kubectl.ts';
+import {
+  type ClusterAccess,
+  type ClusterTarget,
+  kubectlFlags,
+  type LoadContext,
+  type NodeParams,
+} from '../../inputs/params.ts';
+import { type KubectlError, type KubectlOptions, kubectlGet, subjectOf, withServerPath } from './kubectl.ts';
 
 /** Parameters, completed with what was fetched for them. */
 export interface FetchedInputs {
@@ -215,18 +221,13 @@ export async function fetchKinds(
   return await send(request, kubectlOptions(access, context));
 }
 
-function kubectlOptions(
-  { kubeconfig, context, timeoutMs = TIMEOUT_MS }: ClusterAccess,
-  io: LoadContext,
-): KubectlOptions {
-  const flags = Object.entries({ kubeconfig, context }).flatMap(([name, value]) =>
-    value === undefined ? [] : [`--${name}=${value}`],
-  );
-  return { flags, env: io.env, timeoutMs, log: (text) => io.err?.(text) };
+function kubectlOptions(access: ClusterAccess, io: LoadContext): KubectlOptions {
+  const { timeoutMs = TIMEOUT_MS } = access;
+  return { flags: kubectlFlags(access), env: io.env, timeoutMs, log: (text) => io.err?.(text) };
 }
 
 async function send(request: Request, options: KubectlOptions): Promise<TextFile | Failure> {
-  const result = await kubectlGet(request.words, options);
+  const result = await kubectlGet(await withServerPath(request.words, options), options);
   const file = subjectOf(request.words);
   if ('body' in result) return { file, text: result.body };
   return result.error === 'not-served' && request.isOptional === true

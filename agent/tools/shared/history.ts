@@ -1,20 +1,25 @@
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
+import { absoluteAllocatableBytes } from '../../../cgroup/memory-qos/allocatable.ts';
 import { type FileTree, subtree } from '../../../cgroup/tree/file-tree.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import { greatest } from '../../../config/numbers/bytes.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
-import { byContainer, dayOf, KEPT_DAYS, killedByStatus, seenOnce } from '../../decide/sizing/history.ts';
+import { byContainer, dayOf, KEPT_DAYS, seenOnce } from '../../decide/sizing/history.ts';
 import { type ContainerNeed, needOf } from '../../decide/sizing/need.ts';
 import { workloadContainer, workloadKey } from '../../decide/sizing/workload.ts';
 import type { Container, Pod } from '../../model/pod.ts';
 import type { ContainerHistory } from '../../model/sizing.ts';
 import { CAPTURED_HISTORY } from '../../observe/captured/manifest.ts';
+import { readLru } from '../../observe/node/lru.ts';
 import { HISTORY_DIRECTORY, historyFiles, readHistoryFile } from '../../observe/sizing/history-files.ts';
 import { readContainers } from '../../observe/sizing/read-sample.ts';
-import { byText } from '../../text/ordered-by.ts';
+import { killedByStatus, oldestFirst, withListedPods } from '../advise/rules/listed-pods.ts';
 import { stateDirectoryOf } from './first-tick.ts';
 import type { LoadedNode } from './load-node.ts';
 import { loadReportedMemory } from './usage.ts';
+
+/** Twice what the agent keeps: a capture can hold any number. */
+const MAX_FILES = 2 * KEPT_DAYS;
 
 /** All that is known of the sizes of a node's containers. */
 export interface NodeHistory {
@@ -39,26 +44,39 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   const files =
     directory === undefined ? [] : historyFiles(directory, isCapture ? '' : dayOf(wallMs, KEPT_DAYS - 1));
   const days =
-    directory === undefined || 'code' in files ? [] : files.map((name) => readHistoryFile(directory, name));
+    directory === undefined || 'code' in files
+      ? []
+      : files.slice(-MAX_FILES).map((name) => readHistoryFile(directory, name));
   const stored = days.flatMap(({ histories }) => histories);
   const nowMs = isCapture ? stored.reduce((last, { lastSeenMs }) => Math.max(last, lastSeenMs), 0) : wallMs;
   const present = presentNeeds(node).map(({ pod, container, need }) => seenOnce(pod, container, need, nowMs));
+  // A capture without a history does not say when it was made.
+  const todayMs = nowMs === 0 ? wallMs : nowMs;
   // The agent knows more of a kill than the status does.
-  const seenKilled = new Set(stored.filter(({ oomKills }) => oomKills > 0).map(workloadKey));
+  const seenKilled = new Set(
+    stored.filter((one) => one.oomKills > 0 || one.hasOtherOomKill === true).map(workloadKey),
+  );
   const killedIn = (pods: readonly Pod[]): readonly ContainerHistory[] =>
     pods
-      .flatMap((pod) => pod.containers.flatMap((container) => killedByStatus(pod, container, nowMs) ?? []))
+      .flatMap((pod) =>
+        pod.containers.flatMap((container) => killedByStatus(pod, container, nowMs, todayMs) ?? []),
+      )
       .filter((one) => !seenKilled.has(workloadKey(one)));
   const ended = newestOfEachWorkload(node.podSnapshot?.pods ?? []).filter(isFinished);
   const all = byContainer([...killedIn(ended), ...stored, ...killedIn(node.pods), ...present]);
-  const here = new Set(
-    node.pods.flatMap((pod) => pod.containers.map(({ name }) => workloadKey(workloadContainer(pod, name)))),
-  );
   return {
-    histories: [...all].map(([key, one]) => (here.has(key) ? one : { ...one, isGone: true })),
+    histories: withListedPods(all, node.pods, allocatableBytesOf(node)),
     peaksBytes: present.reduce((sum, one) => sum + (all.get(workloadKey(one))?.heldBytes ?? 0n), 0n),
     warnings: 'code' in files ? [files] : days.flatMap(({ warnings }) => warnings),
   };
+}
+
+/** What the scheduler may give to pods: as the Node says, else by the kubelet's configuration. */
+export function allocatableBytesOf({ nodeObject, machine, kubelet }: LoadedNode): bigint | undefined {
+  const capacityBytes = machine.memoryCapacityBytes;
+  return (
+    nodeObject?.memoryAllocatableBytes ?? (capacityBytes && absoluteAllocatableBytes(capacityBytes, kubelet))
+  );
 }
 
 /** A failed run of a job stays listed after its limit was raised. */
@@ -67,33 +85,33 @@ function newestOfEachWorkload(pods: readonly Pod[]): readonly Pod[] {
   return [...new Map(byWorkload).values()];
 }
 
-function oldestFirst(pods: readonly Pod[]): readonly Pod[] {
-  return pods.toSorted(byText(({ startTime = '' }) => startTime));
-}
-
 interface PresentNeed {
   readonly pod: Pod;
   readonly container: Container;
   readonly need: ContainerNeed;
 }
 
-/** From the cgroup tree, else from the kubelet's statistics. The newest pod comes last, since it has the latest sizes. */
+/** From the cgroup tree, else from the kubelet's statistics. */
 function presentNeeds(node: LoadedNode): readonly PresentNeed[] {
-  const { root, layout, machine } = node;
-  const pods = oldestFirst(node.pods);
+  const { root, layout, machine, pods } = node;
   const read =
     root === undefined
       ? []
       : readContainers({ tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes }, pods, 0);
-  const inTree = new Map(read.map((one) => [one.container, needOf(one)]));
+  const lru = root && readLru(root.files);
+  const inTree = new Map(read.map((one) => [one.container, needOf(one, lru)]));
   const reported = loadReportedMemory(node);
   return pods.flatMap((pod) =>
     pod.containers.flatMap((container) => {
       const use = reported?.get(pod.cgroupUid ?? '')?.get(container.name);
       const heldBytes = use?.neededBytes ?? 0n;
-      const need =
+      const need: ContainerNeed | undefined =
         inTree.get(container) ??
-        (use && { heldBytes, neededBytes: greatest(heldBytes, use.neededAtMostBytes ?? 0n) });
+        (use && {
+          heldBytes,
+          neededBytes: greatest(heldBytes, use.neededAtMostBytes ?? 0n),
+          isFromSummary: true,
+        });
       return need === undefined || container.type === 'ephemeral' ? [] : [{ pod, container, need }];
     }),
   );

@@ -28,13 +28,56 @@ const KEPT_STDERR_CHARACTERS = 4096;
  * credential plugin and proxy that a kubeconfig can name. Throws Failure 69 if it cannot be started or times out, and 65
  * for an oversized response.
  */
-export async function kubectlGet(
+export async function kubectlGet(words: readonly string[], options: KubectlOptions): Promise<KubectlResult> {
+  const args = [...options.flags, 'get', ...words];
+  options.log(`+ kubectl ${visible(args.map(shellWord).join(' '))}\n`);
+  return await kubectl(args, subjectOf(words), options);
+}
+
+/** The first kubectl whose `--raw` keeps the path of the server's URL. */
+const KEEPS_PATH_SINCE_MINOR = 34;
+/** By environment and flags, so that a fleet asks once. */
+const droppedPaths = new WeakMap<KubectlOptions['env'], Map<string, Promise<string>>>();
+
+/**
+ * Rancher and Lens serve a cluster below a path. An older `kubectl get --raw` drops that, and so asks the cluster at the root.
+ * For such a kubectl, the path becomes part of the request. Throws as `kubectlGet` does.
+ */
+export async function withServerPath(
   words: readonly string[],
-  { flags, env, timeoutMs, log }: KubectlOptions,
+  options: KubectlOptions,
+): Promise<readonly string[]> {
+  const [first, path = ''] = words;
+  if (first !== '--raw') return words;
+  const known = droppedPaths.get(options.env) ?? new Map<string, Promise<string>>();
+  const key = options.flags.join('\0');
+  const dropped = known.get(key) ?? droppedPath(options);
+  droppedPaths.set(options.env, known.set(key, dropped));
+  return [first, `${await dropped}${path}`];
+}
+
+/** Neither question reaches the cluster. What fails here, such as an unknown context, fails the request too, which says why. */
+async function droppedPath(options: KubectlOptions): Promise<string> {
+  const ask = async (...words: readonly string[]): Promise<string> => {
+    const result = await kubectl([...options.flags, ...words], words.join(' '), {
+      ...options,
+      log: () => undefined,
+    });
+    return 'body' in result ? result.body : '';
+  };
+  const server = await ask('config', 'view', '--minify', '-o', 'jsonpath={.clusters[0].cluster.server}');
+  const path = /^https?:\/\/[^/]+(\/[^?#\s]*)/.exec(server)?.[1]?.replace(/\/+$/, '') ?? '';
+  if (path === '') return '';
+  // A path too many finds nothing, and one too few finds another cluster. So an unknown version counts as old.
+  const minor = /"gitVersion":\s*"v1\.(\d+)/.exec(await ask('version', '--client', '-o', 'json'))?.[1];
+  return Number(minor) >= KEEPS_PATH_SINCE_MINOR ? '' : path;
+}
+
+async function kubectl(
+  args: readonly string[],
+  what: string,
+  { env, timeoutMs, log }: KubectlOptions,
 ): Promise<KubectlResult> {
-  const args = [...flags, 'get', ...words];
-  const what = subjectOf(words);
-  log(`+ kubectl ${visible(args.map(shellWord).join(' '))}\n`);
   // A terminal is passed on for login prompts; a pipe may hold another input.
   const child = spawn('kubectl', args, { env, stdio: [isatty(0) ? 'inherit' : 'ignore', 'pipe', 'pipe'] });
   const stopped = new AbortController();

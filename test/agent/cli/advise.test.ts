@@ -56,7 +56,7 @@ describe('advise', () => {
       expect(ofPods(await report('advise', '--root', root))).toEqual([
         'backup-29538720-k2j4x oom-killed',
         'hungry request-too-low',
-        'idle request-too-high',
+        'idle request-unproven',
       ]);
   });
 
@@ -136,12 +136,30 @@ describe('advise', () => {
     });
     const pods = node.list([runningPod('hungry', '256Mi'), runningPod('cached', '256Mi'), agent]);
     const argv = ['advise', '--offline', '--pods', pods, '--stats', `summary:${summary}`];
-    const answer = await report(...argv);
+    const answer = await report(...argv, '--kubelet-config', node.path('kubelet.json'));
     expect(ofPods(answer)).toEqual(['hungry request-too-low', 'cached cache-not-covered']);
     expect(answer.advice.find(({ code }) => code === 'reservation-too-low')?.suggested?.paste).toBe(
       'systemReserved: {memory: 1Gi}',
     );
-    expect((await run(...argv)).stdout).toContain('kubectl -n nodeqos exec nodeqos-x -- nodeqos advise\n');
+    const { stdout } = await run(...argv);
+    expect(stdout).toContain('kubectl -n nodeqos exec nodeqos-x -- nodeqos advise\n');
+    expect(stdout).toContain('It had a working set of 700Mi');
+    // Without the kubelet's configuration, only the Node tells what is reserved.
+    expect(stdout).not.toContain('outside pods');
+    const reservation = async (memory: string) => {
+      const status = { capacity: { memory: '16Gi' }, allocatable: { memory } };
+      const file = node.json('node.json', {
+        apiVersion: 'v1',
+        kind: 'Node',
+        metadata: { name: 'n1' },
+        status,
+      });
+      return (await report(...argv, '--node', file)).advice.filter(
+        ({ code }) => code === 'reservation-too-low',
+      );
+    };
+    expect(await reservation('14Gi')).toEqual([]);
+    expect(await reservation('16000Mi')).toMatchObject([{ suggested: null }]);
   });
 
   it("names the node's own risks, and none that the profile has mended", async () => {

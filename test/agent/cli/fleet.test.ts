@@ -188,6 +188,7 @@ describe('fleet over a cluster', () => {
       'within 20 ms',
     ],
     [{ '250': listOf('../secrets') }, ['--cluster'], 65, 'not a list of Nodes'],
+    [{ '': { ...listOf('n1'), metadata: { continue: 'again' } } }, ['--cluster'], 69, 'endless list'],
     [{ '250': { items: [] } }, ['--context', 'a'], 66, 'has no nodes'],
     [{ '250': 'echo "(Forbidden)" >&2; exit 1' }, ['--cluster'], 77, 'can-i list nodes'],
     [{ '250': listOf('n1'), n1: 'echo "(Forbidden)" >&2; exit 1' }, ['--cluster'], 77, 'or give captures'],

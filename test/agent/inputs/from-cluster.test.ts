@@ -81,6 +81,30 @@ describe('--from-cluster', () => {
     expect((await run('explain', 'shop/calm', '--from-cluster', 'n1')).status).toBe(69);
   });
 
+  it.each([
+    ['v1.33.4', 'https://rancher.example/k8s/clusters/c-1/', '/k8s/clusters/c-1'],
+    ['unknown', 'https://rancher.example/k8s/clusters/c-1', '/k8s/clusters/c-1'],
+    ['v1.34.3', 'https://rancher.example/k8s/clusters/c-1', ''],
+    ['v1.33.4', 'https://cluster.example:6443', ''],
+  ])(
+    'with kubectl %s asks the cluster at %s, and names it in what to paste',
+    async (version, server, path) => {
+      const context = `--context=${version}${path}-${server.length}`;
+      const owner = '{apiVersion: apps/v1, kind: StatefulSet, name: db, controller: true}';
+      const status =
+        '{containerStatuses: [{name: app, lastState: {terminated: {exitCode: 137, reason: OOMKilled}}}]}';
+      kubectl(`[ "$1" = '${context}' ] && shift && case "$*" in
+      'config view'*) printf ${server};;
+      version*) echo '{"clientVersion": {"gitVersion": "${version}"}}';;
+      'get --raw ${path}/api/v1/nodes/n1') echo '{kind: Node, metadata: {name: n1}, status: {capacity: {memory: 8G}}}';;
+      'get --raw ${path}/api/v1/pods'*) echo '{apiVersion: v1, kind: Pod, metadata: {name: db-0, ownerReferences: [${owner}]}, spec: {nodeName: n1, containers: [{name: app, resources: {limits: {memory: 1Gi}}}]}, status: ${status}}';;
+      *) exit 1;;
+    esac`);
+      const { stdout, stderr } = await run('advise', '--from-cluster', 'n1', context);
+      expect(stdout, stderr).toContain(`kubectl ${context} -n default set resources statefulset/db`);
+    },
+  );
+
   it("takes the profile over the defaults in an older kubelet's /configz, and throttles in no script", async () => {
     kubectl(`case "$*" in
       */configz) echo '{"kubeletconfig": {"memoryThrottlingFactor": 0.9, "memoryReservationPolicy": "None"}}';;

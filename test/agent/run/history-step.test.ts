@@ -3,6 +3,7 @@ import { appendFileSync, mkdirSync, readdirSync, statSync, writeFileSync } from 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { byContainer, dayOf, KEPT_DAYS, MAX_CONTAINERS } from '../../../agent/decide/sizing/history.ts';
 import type { OomKill } from '../../../agent/model/agent-event.ts';
+import type { Lru } from '../../../agent/model/node.ts';
 import type { Pod } from '../../../agent/model/pod.ts';
 import { ContainerWatch } from '../../../agent/observe/sizing/container-watch.ts';
 import { readHistoryFile } from '../../../agent/observe/sizing/history-files.ts';
@@ -40,6 +41,7 @@ class WatchedNode {
   readonly #uses = new Map<string, Use>();
   readonly troubles: string[] = [];
   pods: readonly Pod[] = [];
+  lru: Lru = 'classic';
   reads = 0;
   nowMs = 0;
   #writes: Promise<unknown>[] = [];
@@ -103,7 +105,13 @@ class WatchedNode {
     const watch = new ContainerWatch();
     return {
       watch,
-      step: new HistoryStep({ clock, reporter: { trouble }, store: { ...files, write }, containers: watch }),
+      step: new HistoryStep({
+        clock,
+        reporter: { trouble },
+        store: { ...files, write },
+        containers: watch,
+        lru: () => this.lru,
+      }),
     };
   }
 
@@ -228,6 +236,73 @@ describe('the history of a container', () => {
     expect([stored['server']?.isGrowing, stored['job']?.isGrowing]).toEqual([true, undefined]);
   });
 
+  it('remembers a leak whose last reading was of its emptied cgroup, beside a replica that rests', async () => {
+    const node = new WatchedNode();
+    for (const name of ['loop-0', 'loop-1']) node.add(podNamed(name, 'StatefulSet', 'loop'), { anon: 10 });
+    node.add(podNamed('warming'), { anon: 10 });
+    for (let second = 1; second < 10; second += 1) {
+      node.use('loop-0', { anon: 20 * second });
+      node.use('warming', { anon: 6 * second });
+      await node.tick();
+    }
+    node.use('loop-0', { anon: 1 });
+    await node.tick();
+    for (const name of ['loop-0', 'warming']) node.remove(name);
+    await node.tick(200);
+    const stored = await node.stored();
+    expect([stored['loop']?.wasCutShort, stored['warming']?.wasCutShort]).toEqual([true, undefined]);
+  });
+
+  it('has page cache that turns active while memory.current stands still', async () => {
+    const node = new WatchedNode();
+    node.add(podNamed('nginx'), { anon: 10, inactive: 128 });
+    await node.tick(2);
+    node.use('nginx', { active: 128, inactive: 0 });
+    await node.tick(20);
+    expect((await node.stored())['nginx']?.neededBytes).toBe(mi(138));
+  });
+
+  it.each([
+    ['classic', 10],
+    ['multi-generational', 138],
+  ] as const)('under the %s LRU may need %dMi', async (lru, mostMi) => {
+    const node = new WatchedNode();
+    node.lru = lru;
+    await node.tick(12);
+    node.add(podNamed('nginx'), { anon: 10, inactive: 128 });
+    await node.tick(2);
+    expect((await node.stored())['nginx']).toMatchObject({ neededBytes: mi(10), mostBytes: mi(mostMi) });
+  });
+
+  it('knows whose start was watched, and which job has run again', async () => {
+    const node = new WatchedNode();
+    node.add(podNamed('old'), { anon: 10 });
+    node.add(podNamed('backup-a', 'Job', 'backup-29000000'), { anon: 10 });
+    await node.tick();
+    node.add(podNamed('backup-b', 'Job', 'backup-29000000'), { anon: 10 });
+    await node.tick();
+    const first = await node.stored();
+    expect([first['old']?.hasStart, first['backup']?.hasStart]).toEqual([undefined, true]);
+    expect(first['backup']?.hasRunAgain).toBeUndefined();
+    node.add(podNamed('backup-c', 'Job', 'backup-29001440'), { anon: 10 });
+    await node.tick();
+    expect((await node.stored())['backup']?.hasRunAgain).toBe(true);
+  });
+
+  it.each([
+    [{ of: 'pod', bytes: mi(175) }],
+    [{ of: 'container', bytes: mi(175) }],
+    [{ of: 'inner', bytes: mi(64) }],
+    [undefined],
+  ])('blames neither its limit nor the node for kill %#', async (limit) => {
+    const node = new WatchedNode();
+    const pod = podNamed('proxy');
+    node.add(pod, { anon: 100 });
+    await node.tick(1, 1000, [{ pod, container: 'app', limit } as unknown as OomKill]);
+    const { oomKills, oomLimitBytes, hasOtherOomKill } = (await node.stored())['proxy'] ?? {};
+    expect([oomKills, oomLimitBytes, hasOtherOomKill]).toEqual([0, undefined, true]);
+  });
+
   it('goes on across replicas and restarts of pod and agent, and counts their time once', async () => {
     const node = new WatchedNode();
     node.add(podNamed('db-0', 'StatefulSet', 'db'), { anon: 150 });
@@ -290,6 +365,25 @@ describe('the stored history', () => {
     expect(readHistoryFile(diskTree(node.directory), second).warnings).toMatchObject([
       { code: 'history-damaged' },
     ]);
+  });
+
+  it("stays small whatever an owner's name is", async () => {
+    const node = new WatchedNode();
+    node.add(podNamed('odd', '\0'.repeat(1e6), 'x'.repeat(1e6)), { anon: 100 });
+    await node.tick(2);
+    expect(Object.keys(await node.stored())).toEqual([`${'x'.repeat(252)}?`]);
+    expect(statSync(`${node.directory}/${readdirSync(node.directory).join()}`).size).toBeLessThan(1000);
+  });
+
+  it.each([
+    ['bytes', 'x'.repeat(5 * MI)],
+    ['lines', '\n'.repeat(MI)],
+  ])('leaves out a file of too many %s', (_, text) => {
+    const { directory } = new WatchedNode();
+    mkdirSync(directory);
+    writeFileSync(`${directory}/2026-03-01.v1.jsonl`, text);
+    const { warnings } = readHistoryFile(diskTree(directory), '2026-03-01.v1.jsonl');
+    expect(warnings.map(({ message }) => message).join()).toContain("larger than any day's history");
   });
 
   it('is a trouble, and nothing worse, where it cannot be written', async () => {

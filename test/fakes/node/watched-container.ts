@@ -2,7 +2,15 @@ import type { ContainerSample, WatchedContainer } from '../../../agent/model/siz
 import { container, podOf } from '../cluster/pods.ts';
 
 const EMPTY: ContainerSample = {
-  ...{ atMs: 0, currentBytes: 0n, anonBytes: 0n, sharedBytes: 0n, kernelBytes: 0n, swapBytes: 0n },
+  ...{
+    atMs: 0,
+    currentBytes: 0n,
+    anonBytes: 0n,
+    sharedBytes: 0n,
+    lockedBytes: 0n,
+    kernelBytes: 0n,
+    swapBytes: 0n,
+  },
   ...{ cacheBytes: 0n, activeCacheBytes: 0n, refaultedBytes: 0n, reclaimedBytes: 0n },
 };
 

@@ -2,7 +2,8 @@ import { greatest } from '../../../../config/numbers/bytes.ts';
 import { byContainer, joined } from '../../../decide/sizing/history.ts';
 import { type Advice, type ContainerHistory, SEVERITIES } from '../../../model/sizing.ts';
 import { byNumber, byText, orderedBy, reversed } from '../../../text/ordered-by.ts';
-import { containerAdvice, mayRequestTooMuch } from './container-advice.ts';
+import { containerAdvice, mayRequestTooMuch, UNPROVEN } from './container-advice.ts';
+import { joinedReplicas, startMs } from './listed-pods.ts';
 
 /** Most programs have a busy hour each day. */
 export const MIN_WATCHED_MS = 86_400_000;
@@ -22,15 +23,18 @@ export interface AdviceReport {
   };
 }
 
+/** `kubectlFlags` choose the cluster that was asked. */
 export function adviceReport(
   histories: readonly ContainerHistory[],
   ofNode: readonly Advice[],
   minWatchedMs: number,
+  kubectlFlags: readonly string[] = [],
 ): AdviceReport {
   return {
-    advice: [...ofNode, ...histories.flatMap((one) => containerAdvice(one, minWatchedMs) ?? [])].sort(
-      worstFirst,
-    ),
+    advice: [
+      ...ofNode,
+      ...histories.flatMap((one) => containerAdvice(one, minWatchedMs, kubectlFlags) ?? []),
+    ].sort(worstFirst),
     basis: {
       containers: histories.length,
       watched: histories.filter(({ watchedMs }) => watchedMs > 0).length,
@@ -41,10 +45,12 @@ export function adviceReport(
   };
 }
 
-/** The histories of several nodes by workload. The nodes were watched side by side, so their times do not add up. */
+/** The histories of several nodes by workload, with the size of the newest pod. The nodes were watched side by side, so their times do not add up. */
 export function acrossNodes(histories: readonly ContainerHistory[]): readonly ContainerHistory[] {
   const oldestFirst = histories.toSorted(
     orderedBy(
+      byNumber(({ listed }) => (listed === undefined ? -1 : startMs(listed))),
+      byNumber(({ listed }) => listed?.limitBytes ?? 0n),
       byNumber(({ lastSeenMs }) => lastSeenMs),
       byText(({ pod }) => pod),
     ),
@@ -52,7 +58,9 @@ export function acrossNodes(histories: readonly ContainerHistory[]): readonly Co
   const join = (a: ContainerHistory, b: ContainerHistory): ContainerHistory => ({
     ...joined(a, b),
     watchedMs: Math.max(a.watchedMs, b.watchedMs),
+    lastSeenMs: Math.max(a.lastSeenMs, b.lastSeenMs),
     isGone: a.isGone && b.isGone,
+    listed: joinedReplicas(a.listed, b.listed),
   });
   return [...byContainer(oldestFirst, join).values()];
 }
@@ -72,6 +80,7 @@ function changeBytes({ evidence, suggested }: Advice): bigint {
 const worstFirst = orderedBy<Advice>(
   byNumber(({ severity }) => SEVERITIES.indexOf(severity)),
   reversed(byNumber(({ code }) => Number(code === 'oom-killed'))),
+  byNumber(({ code }) => Number(code === UNPROVEN)),
   reversed(byNumber((one) => greatest(changeBytes(one), -changeBytes(one)))),
   byText(({ namespace, workload, container, code }) =>
     [namespace, workload?.name, workload?.kind, container, code].join('\0'),

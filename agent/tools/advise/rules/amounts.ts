@@ -1,4 +1,11 @@
 import { GIB, greatest, MIB, roundedUpTo } from '../../../../config/numbers/bytes.ts';
+import type { Size } from '../../../model/sizing.ts';
+
+/** In percent: a request of what it needed, a limit of that, and a limit of one at which it was killed. */
+export const MARGINS = { request: 115n, limit: 130n, afterOomKill: 150n } as const;
+
+/** The amounts that change. */
+export type Resize = Pick<Size, 'requestBytes' | 'limitBytes'>;
 
 const LEAST_BYTES = 16n * MIB;
 const LEAST_STEP_BYTES = 2n * MIB;

@@ -1,17 +1,24 @@
 // What a container should request and be limited to, by its history. One that is sized well gets no advice, and neither does
 // one that has followed it.
 import { greatest, least, MIB } from '../../../../config/numbers/bytes.ts';
-import { isJob } from '../../../decide/sizing/workload.ts';
 import type { Advice, ContainerHistory } from '../../../model/sizing.ts';
 import { humanDuration, preciseBytes as size } from '../../../text/human.ts';
-import { percentOf, roundedUp } from './amounts.ts';
-import { pasteOf } from './paste.ts';
+import { MARGINS, percentOf, type Resize, roundedUp } from './amounts.ts';
+import { isWatchedEnough, lowering, unjudgedCache } from './lowering.ts';
+import { isInjected, pasteOf } from './paste.ts';
 
-/** In percent: a request of what it needed, a limit of that, and a limit of one at which it was killed. */
-const MARGINS = { request: 115n, limit: 130n, afterOomKill: 150n } as const;
+/** The code of an entry that says why a request that looks too high gets no lower number. */
+export const UNPROVEN = 'request-unproven';
+
 const NEAR_LIMIT_PERCENT = 90n;
 /** Less than this is not worth a rollout. */
-const WORTH = { raisingBytes: 8n * MIB, loweringBytes: 32n * MIB, loweringToPercent: 80n } as const;
+const WORTH_RAISING_BYTES = 8n * MIB;
+
+/** The amounts to set, if any, and the sentences that go with them. */
+interface Remedy {
+  readonly resize?: Resize;
+  readonly notes: readonly string[];
+}
 
 interface Finding extends Pick<Advice, 'code' | 'severity'> {
   /** Continues "It ...". */
@@ -29,23 +36,39 @@ const CHECKS: readonly ((history: ContainerHistory) => Finding | undefined)[] = 
 ];
 
 /** Only a container that was watched for `minWatchedMs` can be said to request too much. */
-export function containerAdvice(history: ContainerHistory, minWatchedMs: number): Advice | undefined {
+export function containerAdvice(
+  history: ContainerHistory,
+  minWatchedMs: number,
+  kubectlFlags: readonly string[] = [],
+): Advice | undefined {
   for (const check of CHECKS) {
     const finding = check(history);
-    if (finding === undefined) continue;
-    // A higher limit buys a leak time, but no request fits one.
-    const isUnsettled = history.isGrowing === true && finding.limitBytes === undefined;
-    return adviceOf(history, finding, isUnsettled ? undefined : raised(history, finding));
+    if (finding !== undefined) return adviceOf(history, finding, raising(history, finding), kubectlFlags);
   }
-  const lower = isWatchedEnough(history, minWatchedMs) ? lowered(history) : undefined;
+  const lower = isWatchedEnough(history, minWatchedMs) ? lowering(history) : undefined;
   if (lower === undefined) return undefined;
-  const what = `never needed more than ${size(history.neededBytes)}, and ${requests(history)}`;
-  return adviceOf(history, { code: 'request-too-high', severity: 'low', what }, lower);
+  if ('because' in lower) {
+    const what = `${requests(history)} and was seen to need ${size(lower.forBytes)}, but ${lower.because}`;
+    return adviceOf(
+      history,
+      { code: UNPROVEN, severity: 'low', what },
+      { notes: ['So no lower size is advised.'] },
+      kubectlFlags,
+    );
+  }
+  const what = `never needed more than ${size(lower.forBytes)}, and ${requests(history)}`;
+  const notes = history.isOnlyReplica === true ? [] : ['Replicas on nodes that were not read may need more.'];
+  return adviceOf(
+    history,
+    { code: 'request-too-high', severity: 'low', what },
+    { resize: lower.resize, notes },
+    kubectlFlags,
+  );
 }
 
-/** Whether it would be told to request less, had it been watched for longer. */
+/** Whether it might be told to request less, had it been watched for longer. */
 export function mayRequestTooMuch(history: ContainerHistory, minWatchedMs: number): boolean {
-  return containerAdvice(history, minWatchedMs) === undefined && lowered(history) !== undefined;
+  return containerAdvice(history, minWatchedMs) === undefined && lowering(history) !== undefined;
 }
 
 function oomKilled(history: ContainerHistory): Finding | undefined {
@@ -94,7 +117,9 @@ function overRequest(history: ContainerHistory): Finding | undefined {
   const { heldBytes, neededBytes, requestBytes, oomKills, oomLimitBytes } = history;
   if (requestBytes === undefined || heldBytes <= requestBytes) return undefined;
   const withCache =
-    neededBytes - heldBytes < WORTH.raisingBytes ? '' : ` (${size(neededBytes)} with page cache)`;
+    neededBytes - heldBytes < WORTH_RAISING_BYTES
+      ? ''
+      : ` (${size(neededBytes)} ${history.isFromSummary === true ? 'in its working set' : 'with page cache'})`;
   const risk =
     history.isCritical === true ? 'the scheduler gives that memory to others too' : 'a shortage can evict it';
   // Kills at a limit that has been raised since say nothing of the request.
@@ -110,7 +135,13 @@ function cacheNotCovered(history: ContainerHistory): Finding | undefined {
   const { heldBytes, neededBytes, requestBytes, thrashedAtBytes, limitBytes = neededBytes } = history;
   if (requestBytes === undefined) return undefined;
   const uncoveredBytes = least(neededBytes, limitBytes) - requestBytes;
-  if (uncoveredBytes <= least(WORTH.raisingBytes, requestBytes / 8n)) return undefined;
+  if (uncoveredBytes <= least(WORTH_RAISING_BYTES, requestBytes / 8n)) return undefined;
+  if (history.isFromSummary === true && thrashedAtBytes === undefined)
+    return {
+      code: 'cache-not-covered',
+      severity: 'low',
+      what: `had a working set of ${size(neededBytes)} and ${requests(history)}; the kubelet's statistics do not say how much of that is page cache, which a neighbour can take, and how much is shared memory`,
+    };
   const uses = `held ${size(heldBytes)}, ${size(neededBytes)} with the page cache that it uses, and ${requests(history)}`;
   return thrashedAtBytes === undefined
     ? { code: 'cache-not-covered', severity: 'low', what: `${uses}, so a neighbour can take that cache` }
@@ -125,19 +156,49 @@ function requests({ requestBytes = 0n }: ContainerHistory): string {
   return requestBytes === 0n ? 'has no request' : `requests ${size(requestBytes)}`;
 }
 
-/** The amounts that change. */
-type Resize = Pick<ContainerHistory, 'requestBytes' | 'limitBytes'>;
-
-function fittingRequestBytes({ neededBytes }: ContainerHistory): bigint {
-  return roundedUp(percentOf(neededBytes, MARGINS.request));
+/** No number where it would be a guess, would lower a limit, or would leave the pod Pending. */
+function raising(history: ContainerHistory, finding: Finding): Remedy {
+  const { wasCutShort, isGrowing, listed, requestBytes, unjudgedCacheBytes = 0n } = history;
+  const leak = 'so look for a leak first: that outgrows any size.';
+  if (wasCutShort === true) {
+    const setting = finding.limitBytes === undefined ? 'request' : 'limit';
+    return {
+      notes: [
+        `It was evicted, killed or deleted while it grew, ${leak}`,
+        `If that growth is expected, raise its ${setting} to the peak that you expect.`,
+      ],
+    };
+  }
+  const notes = isGrowing === true ? [`It was still growing, ${leak}`] : [];
+  // A higher limit buys a leak time, but no request fits one.
+  if (isGrowing === true && finding.limitBytes === undefined) return { notes };
+  const resize = raised(history, finding);
+  const { limitBytes: highestBytes = 0n, roomBytes } = listed ?? {};
+  if ((resize.limitBytes ?? highestBytes) < highestBytes)
+    return {
+      notes: [
+        ...notes,
+        `Another replica has a limit of ${size(highestBytes)}, so let its rollout finish first.`,
+      ],
+    };
+  if (resize.requestBytes !== undefined && roomBytes !== undefined && resize.requestBytes > roomBytes)
+    return {
+      notes: [
+        ...notes,
+        `It should request ${size(resize.requestBytes)}, but its node has room for ${size(roomBytes)} at most, so it needs a larger node first.`,
+      ],
+    };
+  if (requestBytes === undefined && resize.limitBytes !== undefined)
+    notes.push('If the pod has a limit of its own, raise that too: none of its containers may have more.');
+  if (unjudgedCacheBytes >= greatest(WORTH_RAISING_BYTES, history.neededBytes / 8n))
+    notes.push(`It may need more still: ${unjudgedCache(unjudgedCacheBytes)}.`);
+  return { resize, notes };
 }
 
 /** A Guaranteed pod stays one, and no request is above its limit. */
 function raised(history: ContainerHistory, finding: Finding): Resize {
-  const wantedBytes = fittingRequestBytes({
-    ...history,
-    neededBytes: greatest(history.neededBytes, history.oomLimitBytes ?? 0n),
-  });
+  const neededBytes = greatest(history.neededBytes, history.oomLimitBytes ?? 0n);
+  const wantedBytes = roundedUp(percentOf(neededBytes, MARGINS.request));
   const limitBytes = finding.limitBytes && greatest(roundedUp(finding.limitBytes), wantedBytes);
   if (history.requestBytes === undefined) return { limitBytes };
   if (history.isGuaranteed && limitBytes !== undefined) return { requestBytes: limitBytes, limitBytes };
@@ -145,40 +206,19 @@ function raised(history: ContainerHistory, finding: Finding): Resize {
   return { requestBytes: requestBytes > history.requestBytes ? requestBytes : undefined, limitBytes };
 }
 
-/** A container that was killed, or still grows, has not shown its peak. Nor has the agent, whose peak is in a shortage. */
-function lowered(history: ContainerHistory): Resize | undefined {
-  const { requestBytes, neededBytes, isGuaranteed, oomKills, isGrowing } = history;
-  if (requestBytes === undefined || oomKills > 0 || isGrowing === true || history.container === 'nodeqos')
-    return undefined;
-  const bytes = isGuaranteed
-    ? roundedUp(percentOf(neededBytes, MARGINS.limit))
-    : fittingRequestBytes(history);
-  if (requestBytes - bytes < WORTH.loweringBytes || bytes > percentOf(requestBytes, WORTH.loweringToPercent))
-    return undefined;
-  return { requestBytes: bytes, limitBytes: isGuaranteed ? bytes : undefined };
-}
-
-function isWatchedEnough(history: ContainerHistory, minWatchedMs: number): boolean {
-  const { watchedMs, firstSeenMs, lastSeenMs } = history;
-  return watchedMs > 0 && (isJob(history) ? lastSeenMs - firstSeenMs : watchedMs) >= minWatchedMs;
-}
-
 function adviceOf(
   history: ContainerHistory,
   { code, severity, what }: Finding,
-  resize: Resize | undefined,
+  { resize, notes }: Remedy,
+  kubectlFlags: readonly string[],
 ): Advice {
-  const { namespace, kind, workload, container, pod, firstSeenMs, lastSeenMs, ...evidence } = history;
+  const { namespace, kind, workload, container, pod, firstSeenMs, lastSeenMs, listed, ...evidence } = history;
   const basis = history.watchedMs === 0 ? 'one reading' : `watched for ${humanDuration(history.watchedMs)}`;
   const gone = history.isGone === true ? '; it is not on the node now' : '';
-  const leak =
-    history.isGrowing === true
-      ? ' It was still growing, so look for a leak first: that outgrows any size.'
-      : '';
-  const ofPod =
-    history.requestBytes === undefined && resize?.limitBytes !== undefined
-      ? ' If the pod has a limit of its own, raise that too: none of its containers may have more.'
-      : '';
+  const where =
+    resize !== undefined && isInjected(history)
+      ? ['A webhook usually injects this container, so set this where its injector is configured.']
+      : [];
   const since = history.watchedMs === 0 ? undefined : new Date(firstSeenMs).toISOString();
   return {
     code,
@@ -187,8 +227,13 @@ function adviceOf(
     pod,
     container,
     workload: { kind, name: workload },
-    sentence: `It ${what} (${basis}${gone}).${leak}${ofPod}`,
-    evidence: { ...evidence, since, until: since && new Date(lastSeenMs).toISOString() },
-    suggested: resize === undefined ? null : { ...resize, paste: pasteOf(history, resize) },
+    sentence: [`It ${what} (${basis}${gone}).`, ...notes, ...where].join(' '),
+    evidence: {
+      ...evidence,
+      roomBytes: listed?.roomBytes,
+      since,
+      until: since && new Date(lastSeenMs).toISOString(),
+    },
+    suggested: resize === undefined ? null : { ...resize, paste: pasteOf(history, resize, kubectlFlags) },
   };
 }

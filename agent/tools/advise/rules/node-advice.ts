@@ -20,8 +20,10 @@ export interface NodeSizes {
   readonly peaksBytes: bigint;
   /** The anonymous and shared memory of all that is no pod. */
   readonly outsideBytes?: bigint;
-  readonly kubeReservedBytes: bigint;
-  readonly systemReservedBytes: bigint;
+  /** As configured; or only what the Node withholds from pods, which includes the hard threshold. */
+  readonly reserved?:
+    | { readonly kubeReservedBytes: bigint; readonly systemReservedBytes: bigint }
+    | { readonly withheldBytes: bigint };
   /** null: there is no hard memory threshold. */
   readonly headroom?: MemoryHeadroom | null;
   readonly uselessThresholds: readonly UselessThreshold[];
@@ -59,13 +61,22 @@ function overcommitted({ peaksBytes, allocatableBytes }: NodeSizes): Advice | un
   };
 }
 
-function reservation({
-  outsideBytes,
-  kubeReservedBytes,
-  systemReservedBytes,
-}: NodeSizes): Advice | undefined {
-  const bothBytes = kubeReservedBytes + systemReservedBytes;
-  if (outsideBytes === undefined || outsideBytes - bothBytes < WORTH_RESERVING_BYTES) return undefined;
+function reservation({ outsideBytes, reserved }: NodeSizes): Advice | undefined {
+  if (outsideBytes === undefined || reserved === undefined) return undefined;
+  const bothBytes =
+    'withheldBytes' in reserved
+      ? reserved.withheldBytes
+      : reserved.kubeReservedBytes + reserved.systemReservedBytes;
+  if (outsideBytes - bothBytes < WORTH_RESERVING_BYTES) return undefined;
+  if ('withheldBytes' in reserved)
+    return {
+      code: 'reservation-too-low',
+      severity: 'medium',
+      sentence: `Programs outside pods hold at least ${size(outsideBytes)}, and the Node withholds only ${size(bothBytes)} from pods, so they are promised memory that is not there (one reading). The value to set depends on the kubelet's configuration, which is not known.`,
+      evidence: { outsideBytes, ...reserved, watchedMs: 0 },
+      suggested: null,
+    };
+  const { kubeReservedBytes, systemReservedBytes } = reserved;
   const reservedBytes = roundedUp(percentOf(outsideBytes, RESERVATION_MARGIN_PERCENT) - kubeReservedBytes);
   const reserves = bothBytes === 0n ? 'nothing' : size(bothBytes);
   return {

@@ -1,23 +1,58 @@
 import type { Size, WorkloadContainer } from '../../../model/sizing.ts';
 import { isDnsSubdomain } from '../../../text/dns-subdomain.ts';
-import { quantityText } from './amounts.ts';
+import { shellWord } from '../../../text/shell-word.ts';
+import { visible } from '../../../text/visible.ts';
+import { quantityText, type Resize } from './amounts.ts';
 
 /** The kinds whose template kubectl can change. */
 const SETTABLE_KINDS: readonly string[] = ['Deployment', 'StatefulSet', 'DaemonSet', 'CronJob'];
+
+/** What well-known webhooks add to a pod. Nothing in a pod says in general which containers its template lacks. */
+const INJECTED: readonly string[] = [
+  ...[
+    'consul-connect-inject-init',
+    'consul-dataplane',
+    'daprd',
+    'datadog-init-apm-inject',
+    'gke-gcsfuse-sidecar',
+  ],
+  ...[
+    'istio-init',
+    'istio-proxy',
+    'istio-validation',
+    'kuma-init',
+    'kuma-sidecar',
+    'linkerd-init',
+    'linkerd-proxy',
+  ],
+  ...['otc-container', 'vault-agent', 'vault-agent-init'],
+];
+
+export function isInjected({ container }: WorkloadContainer): boolean {
+  return INJECTED.includes(container);
+}
+
+/** The start of a command for the cluster that `flags` choose. */
+export function kubectlIn(namespace: string, flags: readonly string[]): string {
+  return visible(['kubectl', ...flags.map(shellWord), '-n', namespace].join(' '));
+}
 
 /**
  * A command that sets the amounts, or else their YAML. A name that Kubernetes would refuse never gets into a command, where
  * it could be an option or a pattern however it is quoted.
  */
 export function pasteOf(
-  { namespace, kind, workload, container }: WorkloadContainer,
-  { requestBytes, limitBytes }: Pick<Size, 'requestBytes' | 'limitBytes'>,
+  target: WorkloadContainer & Pick<Size, 'ownerGroup'>,
+  { requestBytes, limitBytes }: Resize,
+  kubectlFlags: readonly string[] = [],
 ): string {
+  const { namespace, kind, workload, container, ownerGroup } = target;
   const amounts = Object.entries({ requests: requestBytes, limits: limitBytes }).flatMap(([key, bytes]) =>
     bytes === undefined ? [] : [{ key, text: quantityText(bytes) }],
   );
-  if (!SETTABLE_KINDS.includes(kind) || ![namespace, workload, container].every(isDnsSubdomain))
+  const isSettable = SETTABLE_KINDS.includes(kind) && ownerGroup === undefined && !isInjected(target);
+  if (!isSettable || ![namespace, workload, container].every(isDnsSubdomain))
     return `resources: {${amounts.map(({ key, text }) => `${key}: {memory: ${text}}`).join(', ')}}`;
   const options = amounts.map(({ key, text }) => `--${key}=memory=${text}`).join(' ');
-  return `kubectl -n ${namespace} set resources ${kind.toLowerCase()}/${workload} -c ${container} ${options}`;
+  return `${kubectlIn(namespace, kubectlFlags)} set resources ${kind.toLowerCase()}/${workload} -c ${container} ${options}`;
 }

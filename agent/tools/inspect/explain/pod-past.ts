@@ -67,6 +67,7 @@ function strainOf(pod: Pod | undefined, node: LoadedNode | undefined): readonly 
         highBytes !== undefined && currentBytes * 100n >= highBytes * AT_HIGH_PERCENT ? highBytes : undefined,
       stalledMs: stalledUs === undefined ? undefined : Number(stalledUs / 1000n),
       refaultedBytes,
+      oomKills: latest.oomKills === 0n ? undefined : latest.oomKills,
     };
   });
 }

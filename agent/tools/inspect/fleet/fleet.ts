@@ -7,7 +7,12 @@ import { thresholdsMet } from '../../../decide/eviction/thresholds/thresholds.ts
 import { conditionsOf } from '../../../decide/node/node-status.ts';
 import { evictionQueue, queueEntries, situationOf, verdictEntry } from '../../../decide/overview/queue.ts';
 import { EXIT, type ExitStatus, Failure } from '../../../exit.ts';
-import type { ClusterAccess, LoadContext, NodeParams } from '../../../inputs/params.ts';
+import {
+  type ClusterAccess,
+  kubectlFlags,
+  type LoadContext,
+  type NodeParams,
+} from '../../../inputs/params.ts';
 import { isDnsSubdomain } from '../../../text/dns-subdomain.ts';
 import { type AdviceReport, acrossNodes, adviceReport, MIN_WATCHED_MS } from '../../advise/rules/advice.ts';
 import { planOfNode } from '../../limits/load-plan.ts';
@@ -69,6 +74,7 @@ export async function readFleet(
     acrossNodes(answers.flatMap(({ history }) => history?.histories ?? [])),
     [],
     MIN_WATCHED_MS,
+    kubectlFlags('cluster' in params.from ? params.from.cluster : undefined),
   );
   return { nodes: answers.map(({ node }) => node), sizes, status: deciding?.status ?? EXIT.ok };
 }
@@ -166,6 +172,8 @@ async function readNode(
 
 /** A Node with its list of images can be 50 kB. */
 const PAGE_SIZE = 250;
+/** Three times the pages of the largest clusters. */
+const MAX_PAGES = 200;
 
 /** A name becomes part of a request's path. */
 const NODE_LIST = z.object({
@@ -182,7 +190,14 @@ async function listClusterNodes(
   const nodes = new Map<string, TextFile>();
   const query = new URLSearchParams({ limit: String(PAGE_SIZE) });
   if (selector !== undefined) query.set('labelSelector', selector);
+  const tokens = new Set<string | null>();
   do {
+    if (tokens.has(query.get('continue')) || tokens.size === MAX_PAGES)
+      throw new Failure(
+        EXIT.unavailable,
+        'the cluster returns an endless list of nodes; check that kubectl get nodes works',
+      );
+    tokens.add(query.get('continue'));
     const { metadata, items } = parsedList(await fetchNodeList(query, access, context));
     for (const item of items) {
       const { name } = item.metadata;

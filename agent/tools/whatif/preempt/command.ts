@@ -100,7 +100,7 @@ async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
 
 /** A pod's name may end like a file's, but then it has a namespace before it. */
 function isManifest(text: string): boolean {
-  return /\.(?:ya?ml|json)$/.test(text) && (text.split('/').length !== 2 || existsSync(text));
+  return /\.(?:ya?ml|json)$/i.test(text) && (text.split('/').length !== 2 || existsSync(text));
 }
 
 function isCluster({ cluster, context, kubeconfig }: PreemptArguments): boolean {

@@ -17,6 +17,7 @@ function history(parts: Partial<ContainerHistory>): ContainerHistory {
     ...{ namespace: 'shop', kind: 'Deployment', workload: 'api', container: 'app', pod: 'api-1' },
     ...{ firstSeenMs: 1, lastSeenMs: 2 * DAY_MS, watchedMs: 2 * DAY_MS, oomKills: 0, isGuaranteed: false },
     ...{ requestBytes: mi(512), heldBytes, neededBytes: heldBytes },
+    ...{ mostBytes: heldBytes, peakBytes: heldBytes, hasStart: true, isOnlyReplica: true },
     ...parts,
   };
 }
@@ -93,11 +94,14 @@ describe('the advice for a container', () => {
     ['requests too much for an hour', { requestBytes: mi(4096), watchedMs: 3_600_000 }, undefined],
     [
       'is a job that ran for minutes on two days',
-      { requestBytes: mi(4096), kind: 'CronJob', watchedMs: 200_000 },
+      { requestBytes: mi(4096), kind: 'CronJob', watchedMs: 200_000, hasRunAgain: true as const },
       'low request-too-high 464/-',
     ],
-    ['requests too much and still grows', { requestBytes: mi(4096), isGrowing: true }, undefined],
-    ['requests too much and was killed', { requestBytes: mi(4096), oomKills: 1 }, undefined],
+    [
+      'is a job in whose one run the clock was set',
+      { requestBytes: mi(4096), kind: 'CronJob', watchedMs: 200_000 },
+      undefined,
+    ],
     ['shares a pod-level request', { requestBytes: undefined, heldBytes: mi(600) }, undefined],
     [
       'shares one, and is close to its own limit',
@@ -106,6 +110,70 @@ describe('the advice for a container', () => {
     ],
   ])('that %s', (_, parts, expected) => {
     expect(told(parts)).toBe(expected);
+  });
+
+  const ample = { requestBytes: mi(4096) };
+  const noStart = { hasStart: undefined };
+
+  it.each<[string, Partial<ContainerHistory>, string]>([
+    ['still grows', { ...ample, isGrowing: true }, 'had not stopped growing'],
+    ['was killed', { ...ample, oomKills: 1 }, 'has had an OOM kill'],
+    ['lost a child before the agent came', { ...ample, hasOtherOomKill: true }, 'has had an OOM kill'],
+    ['has a history that does not count everything', { ...ample, mostBytes: undefined }, 'an older agent'],
+    [
+      'may use its inactive page cache',
+      { ...ample, mostBytes: mi(3400), unjudgedCacheBytes: mi(3000) },
+      'only the classic LRU',
+    ],
+    ['inherits files in tmpfs', { ...ample, mostBytes: mi(3400) }, 'earlier containers have left'],
+    [
+      'had its peak before it was watched',
+      { ...ample, ...noStart, peakBytes: mi(3400) },
+      'memory.peak is 3400Mi',
+    ],
+    ['started unwatched on an old kernel', { ...ample, ...noStart, peakBytes: undefined }, 'at its start'],
+    [
+      'is Guaranteed, with replicas elsewhere',
+      { ...guaranteed(4096), isOnlyReplica: undefined },
+      'other nodes',
+    ],
+    ['is Guaranteed and started unwatched', { ...guaranteed(4096), ...noStart }, 'start was not watched'],
+    [
+      'is Guaranteed and had a short peak',
+      { ...guaranteed(4096), peakBytes: mi(3400) },
+      'memory.peak is 3400Mi',
+    ],
+    ['is Guaranteed on an old kernel', { ...guaranteed(4096), peakBytes: undefined }, 'no memory.peak'],
+  ])('that %s has no lower number, and says why', (_, parts, why) => {
+    expect(told(parts)).toBe('low request-unproven -/-');
+    expect(containerAdvice(history(parts), DAY_MS)?.sentence).toContain(why);
+  });
+
+  it.each<[string, Partial<ContainerHistory>, string]>([
+    ['all that it may need', { ...ample, mostBytes: mi(1000) }, '1152/-'],
+    ['a peak that was not watched', { ...ample, ...noStart, peakBytes: mi(1000) }, '1152/-'],
+    ['a peak of streamed files, if its start was watched', { ...ample, peakBytes: mi(4000) }, '464/-'],
+    ['memory.peak with a limit', { ...guaranteed(4096), peakBytes: mi(1000) }, '1344/1344'],
+  ])('is lowered with regard to %s', (_, parts, expected) => {
+    expect(told(parts)).toBe(`low request-too-high ${expected}`);
+  });
+
+  it.each<[string, Partial<ContainerHistory>, string]>([
+    ['ended while it grew', { heldBytes: mi(600), wasCutShort: true, isGrowing: false }, 'look for a leak'],
+    [
+      'was killed while it grew',
+      { ...killed, limitBytes: mi(1024), wasCutShort: true },
+      'raise its limit to',
+    ],
+    ['would fit no node', { heldBytes: mi(600), listed: { roomBytes: mi(700) } }, 'room for 700Mi'],
+    [
+      'has a larger replica',
+      { ...killed, limitBytes: mi(1024), listed: { limitBytes: mi(4096) } },
+      'rollout',
+    ],
+  ])('that %s has no higher number, and says why', (_, parts, why) => {
+    const advice = containerAdvice(history(parts), DAY_MS);
+    expect([advice?.suggested, advice?.sentence]).toEqual([null, expect.stringContaining(why)]);
   });
 
   it('tells of the limit of a pod that has resources of its own', () => {
@@ -157,7 +225,7 @@ describe('the advice for a container', () => {
           after.requestBytes >= heldBytes && after.requestBytes <= (after.limitBytes ?? after.requestBytes),
         ).toBe(true);
         if (isGuaranteed) expect(after.requestBytes).toBe(after.limitBytes);
-        expect(containerAdvice(after, DAY_MS)).toBeUndefined();
+        expect([undefined, 'request-unproven']).toContain(containerAdvice(after, DAY_MS)?.code);
       },
     );
     fc.assert(property, { seed: 1, numRuns: 2000 });
@@ -227,7 +295,9 @@ describe('a workload', () => {
     expect(pasteOf(history({}), size)).toBe(
       'kubectl -n shop set resources deployment/api -c app --requests=memory=1Gi --limits=memory=1536Mi',
     );
-    expect(pasteOf(history({ kind: 'Job' }), size)).toBe(yaml);
+    for (const parts of [{ kind: 'Job' }, { ownerGroup: 'apps.kruise.io' }, { container: 'istio-proxy' }])
+      expect(pasteOf(history(parts), size)).toBe(yaml);
+    expect(pasteOf(history({}), size, ['--context=a b'])).toMatch(/^kubectl '--context=a b' -n shop set /);
     for (const name of [...Object.values(HOSTILE_NAMES).slice(0, -1), '$(reboot)', '*', '--all', 'app\n'])
       for (const key of ['namespace', 'workload', 'container'])
         expect(pasteOf(history({ [key]: name }), size)).toBe(yaml);

@@ -102,6 +102,17 @@ it.each([
   expect([node.tick(), node.tick()]).toEqual([[`2 processes of ${victim}`], []]);
 });
 
+it.each([
+  [2, '1 process'],
+  [4, '3 processes'],
+  [1, '1 process'],
+])('counts the victim of a group kill once, where the kernel counts %d', (counted, told) => {
+  const node = watched();
+  node.kill('podjob/m1', counted);
+  node.files['kubepods/memory.events'] = `oom_kill ${counted + 1}\noom_group_kill 1\n`;
+  expect(node.tick()).toEqual([`${told} of a/job, container main`]);
+});
+
 it('names a container that runs again by the next tick', () => {
   const node = watched();
   node.kill('podweb/a1');
@@ -184,6 +195,7 @@ describe('whose limit it was', () => {
     [`${TIER}/podweb`, 'podweb/a1', { of: 'pod', bytes: 4096n }],
     [TIER, undefined, { of: 'tier', bytes: 4096n }],
     ['kubepods', 'podweb', { of: 'kubepods', bytes: 4096n }],
+    [`${CONTAINER}/job`, 'podweb/a1/job', { of: 'inner' }],
     [`${TIER}/podjob/m1`, undefined, { of: 'node' }],
     [`${TIER}/podweb/p1`, 'podweb/a1', { of: 'node' }],
   ])('after a breach in %s, with %s gone', (breached, removed, limit) => {
@@ -192,6 +204,28 @@ describe('whose limit it was', () => {
     node.count('oom_kill', CONTAINER);
     if (removed !== undefined) node.remove(removed);
     expect(node.limitsAt(1000)).toEqual([limit]);
+  });
+
+  it.each([
+    ['job', 'inner'],
+    ['container', 'container'],
+  ])('in the cgroup %s below a container: %s', (name, of) => {
+    const node = new LimitedNode();
+    for (const key of ['oom', 'oom_kill']) node.count(key, `${CONTAINER}/${name}`);
+    expect(node.limitsAt(1000)).toEqual([{ of, bytes: 4096n }]);
+  });
+
+  it('with the page cache that was protected, where the node ran out', () => {
+    const node = new LimitedNode();
+    const bytes = `${700 * 2 ** 20}\n`;
+    for (const cgroup of ['kubepods', 'kubepods/poddb'])
+      Object.assign(node.files, {
+        [`${cgroup}/memory.min`]: bytes,
+        [`${cgroup}/memory.current`]: bytes,
+        [`${cgroup}/memory.stat`]: `inactive_file ${bytes}`,
+      });
+    node.count('oom_kill', CONTAINER);
+    expect(node.tick().join()).toContain('The node held protected page cache: 700Mi under memory.min');
   });
 
   it.each([

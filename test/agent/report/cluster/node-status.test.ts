@@ -375,6 +375,14 @@ describe('unmarking', () => {
     expect(await unmark()).toEqual([]);
   });
 
+  it('gives up on a list whose pages never end', async () => {
+    let page = 0;
+    const request = () =>
+      Promise.resolve({ status: 200, body: { items: [], metadata: { continue: String(page++) } } });
+    const endless = { name: 'the server', request } as unknown as ApiClient;
+    await expect(unmarkNodes(endless, clock, new AbortController().signal)).rejects.toThrow('endless list');
+  });
+
   it('names the permission that it lacks', async () => {
     await tick(['MemoryPressure']);
     server.forbidden.add('patch nodes');

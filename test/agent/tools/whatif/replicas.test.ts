@@ -23,15 +23,15 @@ function running(name: string, memory: string, parts: { labels?: object; priorit
   return { apiVersion: 'v1', kind: 'Pod', metadata: { name, labels: parts.labels }, spec };
 }
 
-function deployment(replicas: number, memory: string) {
+function deployment(replicas: number | string, memory: string) {
   const template = { metadata: { labels }, spec: { containers: containers(memory) } };
   const spec = { replicas, selector: { matchLabels: labels }, template };
   return { apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'api' }, spec };
 }
 
-async function ask(workload: object, pods: readonly object[] = [], output = 'json') {
+async function ask(workload: object, pods: readonly object[] = [], output = 'json', file = 'api.json') {
   const snapshot = place.write('cluster.json', JSON.stringify({ kind: 'List', items: [NODE, ...pods] }));
-  const manifest = place.write('api.json', JSON.stringify(workload));
+  const manifest = place.write(file, JSON.stringify(workload));
   const io = new RecordingIo();
   const status = await runProgram(['preempt', '--snapshot', snapshot, '--pod', manifest, '-o', output], io);
   return { status, stdout: io.stdout, plan: () => JSON.parse(io.stdout) as PreemptionPlan };
@@ -41,6 +41,14 @@ describe('preempt --pod FILE', () => {
   it('says that all replicas fit, without a warning', async () => {
     const { status, plan } = await ask(deployment(2, '700Mi'));
     expect([status, plan()]).toMatchObject([0, { replica: { number: 2, of: 2 }, warnings: [] }]);
+  });
+
+  it.each(['2', 'two', 2.5])('refuses %j replicas', async (replicas) => {
+    expect(await ask(deployment(replicas, '1500Mi'))).toMatchObject({ status: 65, stdout: '' });
+  });
+
+  it('reads a file whose name is in capitals', async () => {
+    expect((await ask(deployment(2, '700Mi'), [], 'json', 'API.JSON')).status).toBe(0);
   });
 
   it('names the first replica that gets no node, and does not advise it to preempt its siblings', async () => {

@@ -6,6 +6,7 @@ import {
   timesText,
 } from '../../../../decide/explain/oom-figures.ts';
 import { withStatusLimits } from '../../../../decide/memory-qos/limits-in-force.ts';
+import { oomExit } from '../../../../decide/pods/pod.ts';
 import { memoryLimitBytes, podMemoryLimitBytes } from '../../../../decide/pods/resources.ts';
 import type { Container, Pod } from '../../../../model/pod.ts';
 import type { ContainerExit, Disruption } from '../../../../model/pod-status.ts';
@@ -14,12 +15,14 @@ import type {
   RecordedOomKill,
   RecordedStall,
 } from '../../../../model/recorded-eviction.ts';
-import { humanBytes, humanDuration } from '../../../../text/human.ts';
+import { counted, humanBytes, humanDuration } from '../../../../text/human.ts';
 import { listed } from '../../../../text/sentences.ts';
 import type { ContainerStrain, PodPast } from './pod-past.ts';
 
 /** The agent sees a kill within a tick of the runtime; the rest allows for a node that is stalling. */
 const SAME_KILL_MS = 30_000;
+/** 128 and SIGKILL. A run with an OOM kill that ends otherwise has lost another process than its first. */
+const KILLED_EXIT_CODE = 137;
 /** The processes of one container that are killed together can be counted by two ticks. */
 const SAME_GROUP_MS = 1500;
 
@@ -43,6 +46,7 @@ export function happenedSentences(pod: Pod | undefined, past: PodPast): readonly
     ...(disruption === null ? [] : [disruptionSentence(disruption)]),
     ...(eviction === undefined ? [] : evictionSentences(eviction, pod)),
     ...[...killed].flatMap((name) => oomParagraph(name, pod, past)),
+    ...strain.flatMap((one) => countedKillSentence(one, pod, oomKills)),
     ...past.containers.flatMap(restartSentence),
     ...strain.flatMap(strainSentence),
     ...stallSentence(stalls),
@@ -96,20 +100,52 @@ function oomParagraph(name: string | null, pod: Pod | undefined, past: PodPast):
   const records = distinctKills(past.oomKills.filter(({ container }) => container === name));
   const record = records.at(-1);
   const container = pod?.containers.find((one) => one.name === name);
-  const exit = [container?.past?.exit, container?.past?.exitBefore].find(
-    (one) => one?.reason === 'OOMKilled',
-  );
+  const exit = container && oomExit(container);
   const gapMs = Date.parse(exit?.finishedAt ?? '') - Date.parse(record?.time ?? '');
-  const subject = name === null ? 'A process of the pod' : `Container ${name}`;
-  if (record === undefined || gapMs > SAME_KILL_MS) {
+  const hasOutlived = exit?.reason === 'OOMKilled' && exit.exitCode !== KILLED_EXIT_CODE;
+  const isOfThatRun =
+    hasOutlived &&
+    gapMs >= -SAME_KILL_MS &&
+    Date.parse(record?.time ?? '') >= Date.parse(exit.startedAt ?? '');
+  if (record === undefined || (gapMs > SAME_KILL_MS && !isOfThatRun)) {
     if (exit === undefined || container === undefined || pod === undefined) return [];
-    const opening = `${subject} was OOM-killed${exitText(exit)}.`;
-    return [[opening, limitGuess(container.name, pod), ...earlierKills(records)].join(' ')];
+    return [[...statusSentences(exit, container.name, pod), ...earlierKills(records)].join(' ')];
   }
+  const isOneProcess = isOfThatRun || record.limit?.of === 'inner';
+  const subject =
+    name === null
+      ? 'A process of the pod'
+      : `${isOneProcess ? 'A process of container' : 'Container'} ${name}`;
   const whose = isOfEarlierPod(record, pod) ? ' in an earlier pod of this name' : '';
   const ran = exit !== undefined && Math.abs(gapMs) <= SAME_KILL_MS ? ranText(exit) : '';
   const opening = `${subject} was OOM-killed${whose}${atText(record.time)}${ran}.`;
   return [[opening, ...oomFigureSentences(record), ...earlierKills(records.slice(0, -1))].join(' ')];
+}
+
+function statusSentences(exit: ContainerExit, name: string, pod: Pod): readonly string[] {
+  if (exit.reason !== 'OOMKilled')
+    return [
+      `Container ${name} could not start${atText(exit.finishedAt)}: the runtime was OOM-killed while it set the container up.`,
+      limitGuess(name, pod),
+    ];
+  const opening =
+    exit.exitCode === KILLED_EXIT_CODE
+      ? `Container ${name} was OOM-killed${exitText(exit)}.`
+      : `A process of container ${name} was OOM-killed at some time before the container ended with exit code ${exit.exitCode}${exitText(exit)}.`;
+  return [opening, limitGuess(name, pod)];
+}
+
+/** The kills in a container that still runs, unless the audit log tells of any. */
+function countedKillSentence(
+  { container, oomKills = 0n }: ContainerStrain,
+  pod: Pod | undefined,
+  records: readonly RecordedOomKill[],
+): readonly string[] {
+  if (oomKills === 0n || records.some((one) => one.container === container && !isOfEarlierPod(one, pod)))
+    return [];
+  return [
+    `Since container ${container} started, the kernel has OOM-killed ${counted(oomKills, 'process', 'processes')} in it; its memory.events says neither when nor at which limit.`,
+  ];
 }
 
 function distinctKills(records: readonly RecordedOomKill[]): readonly RecordedOomKill[] {
@@ -165,7 +201,7 @@ function restartSentence({
 }
 
 function reasonText({ exitCode, reason }: ContainerExit): string {
-  if (exitCode === 137) return ' (SIGKILL, not reported as an OOM kill)';
+  if (exitCode === KILLED_EXIT_CODE) return ' (SIGKILL, not reported as an OOM kill)';
   return reason === undefined || reason === 'Error' ? '' : ` (${reason})`;
 }
 

@@ -22,6 +22,8 @@ export interface ContainerStrain {
   readonly atHighBytes?: bigint;
   readonly stalledMs?: number;
   readonly refaultedBytes?: bigint;
+  /** As the kernel counts them, also from before the agent came. */
+  readonly oomKills?: bigint;
 }
 
 /** What the audit log has under one pod name, oldest first. */

@@ -1,0 +1,82 @@
+// What the pods that exist now add to the history: their OOM kills, the size that counts, and the room for another.
+import { greatest } from '../../../../config/numbers/bytes.ts';
+import { isStaticOrMirror, oomExit } from '../../../decide/pods/pod.ts';
+import { memoryRequestBytes, podMemoryRequestBytes } from '../../../decide/pods/resources.ts';
+import { dayOf, KEPT_DAYS, seenOnce } from '../../../decide/sizing/history.ts';
+import { NO_NEED } from '../../../decide/sizing/need.ts';
+import { sizeOf, workloadContainer, workloadKey } from '../../../decide/sizing/workload.ts';
+import type { Container, Pod } from '../../../model/pod.ts';
+import type { ContainerHistory, ListedReplicas } from '../../../model/sizing.ts';
+import { byNumber } from '../../../text/ordered-by.ts';
+
+/** A pod that has yet to start is the newest. */
+export function startMs({ startTime = '' }: Pick<Pod, 'startTime'>): number {
+  const ms = Date.parse(startTime);
+  return Number.isNaN(ms) ? Number.MAX_SAFE_INTEGER : ms;
+}
+
+export function oldestFirst(pods: readonly Pod[]): readonly Pod[] {
+  return pods.toSorted(byNumber(startMs));
+}
+
+/**
+ * The history of a container whose status tells of an OOM kill; undefined if it does not. A status keeps that for months, and
+ * through a resize in place. So the present limit is blamed only if the container is still down, or the kill is of this week
+ * and the pod has not changed.
+ */
+export function killedByStatus(
+  pod: Pod,
+  container: Container,
+  seenMs: number,
+  todayMs: number,
+): ContainerHistory | undefined {
+  const exit = oomExit(container);
+  if (exit === undefined) return undefined;
+  const seen = seenOnce(pod, container, NO_NEED, seenMs);
+  const isDown = exit === container.past?.exit || container.past?.isBackingOff === true;
+  const isOld = Date.parse(exit.finishedAt ?? '') < Date.parse(dayOf(todayMs, KEPT_DAYS - 1));
+  return isDown || (!isOld && pod.isSpecChanged === undefined)
+    ? { ...seen, oomKills: 1, oomLimitBytes: seen.limitBytes, isOomLimitAssumed: true }
+    : { ...seen, hasOtherOomKill: true };
+}
+
+/** Each history with the size of its newest pod, which has the template that a command would change; or as gone. */
+export function withListedPods(
+  histories: ReadonlyMap<string, ContainerHistory>,
+  pods: readonly Pod[],
+  allocatableBytes: bigint | undefined,
+): readonly ContainerHistory[] {
+  const isOnEveryNode = (pod: Pod): boolean => pod.controllerKind === 'DaemonSet' || isStaticOrMirror(pod);
+  const daemonBytes = pods.filter(isOnEveryNode).reduce((sum, pod) => sum + podMemoryRequestBytes(pod), 0n);
+  const newest = new Map<string, ContainerHistory>();
+  for (const pod of oldestFirst(pods))
+    for (const container of pod.containers) {
+      const key = workloadKey(workloadContainer(pod, container.name));
+      const history = histories.get(key);
+      if (history === undefined) continue;
+      const size = sizeOf(pod, container);
+      const podBytes = podMemoryRequestBytes(pod);
+      // An init container runs before the others.
+      const siblingBytes = container.type === 'init' ? 0n : podBytes - memoryRequestBytes(container);
+      const takenBytes = siblingBytes + daemonBytes - (isOnEveryNode(pod) ? podBytes : 0n);
+      const listed = joinedReplicas(newest.get(key)?.listed, {
+        startTime: pod.startTime,
+        limitBytes: size.limitBytes,
+        roomBytes: allocatableBytes && greatest(allocatableBytes - takenBytes, 0n),
+      });
+      newest.set(key, { ...history, ...size, listed });
+    }
+  return [...histories].map(([key, one]) => newest.get(key) ?? { ...one, isGone: true });
+}
+
+export function joinedReplicas(
+  older: ListedReplicas | undefined,
+  newer: ListedReplicas | undefined,
+): ListedReplicas | undefined {
+  if (older === undefined || newer === undefined) return older ?? newer;
+  const most = (key: 'limitBytes' | 'roomBytes'): bigint | undefined => {
+    const [a, b] = [older[key], newer[key]];
+    return a === undefined || b === undefined ? (a ?? b) : greatest(a, b);
+  };
+  return { startTime: newer.startTime, limitBytes: most('limitBytes'), roomBytes: most('roomBytes') };
+}

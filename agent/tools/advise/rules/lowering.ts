@@ -1,0 +1,72 @@
+// A size that is too high wastes memory, and one that is too low kills. So a size is lowered only as far as the evidence reaches.
+import { greatest, MIB } from '../../../../config/numbers/bytes.ts';
+import { isJob } from '../../../decide/sizing/workload.ts';
+import type { ContainerHistory } from '../../../model/sizing.ts';
+import { preciseBytes as size } from '../../../text/human.ts';
+import { MARGINS, percentOf, type Resize, roundedUp } from './amounts.ts';
+
+/** Less than this is not worth a rollout. */
+const WORTH = { bytes: 32n * MIB, toPercent: 80n } as const;
+
+/** The amount that it was seen to need, with the lower size for that; or with why there is none, as a clause that follows "but". */
+export type Lowering = { readonly forBytes: bigint } & (
+  | { readonly resize: Resize }
+  | { readonly because: string }
+);
+
+/** undefined unless it requests far more than it was seen to need. */
+export function lowering(history: ContainerHistory): Lowering | undefined {
+  const { neededBytes, mostBytes, peakBytes, hasStart, isGuaranteed } = history;
+  // The agent's own peak is in a shortage.
+  if (history.container === 'nodeqos' || sizeFor(neededBytes, history) === undefined) return undefined;
+  // memory.peak has the start that was not watched, and the peaks between two readings.
+  const floorBytes = isGuaranteed || hasStart === undefined ? peakBytes : undefined;
+  const forBytes = greatest(neededBytes, mostBytes ?? 0n, floorBytes ?? 0n);
+  const resize = sizeFor(forBytes, history);
+  if (resize === undefined) return { forBytes: neededBytes, because: largestDoubt(forBytes, history) };
+  const because = missingEvidence(history);
+  return because === undefined ? { forBytes, resize } : { forBytes, because };
+}
+
+/** A Guaranteed pod stays one, so its limit goes with its request. */
+function sizeFor(neededBytes: bigint, { requestBytes, isGuaranteed }: ContainerHistory): Resize | undefined {
+  const bytes = roundedUp(percentOf(neededBytes, isGuaranteed ? MARGINS.limit : MARGINS.request));
+  if (requestBytes === undefined || requestBytes - bytes < WORTH.bytes) return undefined;
+  if (bytes > percentOf(requestBytes, WORTH.toPercent)) return undefined;
+  return { requestBytes: bytes, limitBytes: isGuaranteed ? bytes : undefined };
+}
+
+function missingEvidence(history: ContainerHistory): string | undefined {
+  const { oomKills, hasOtherOomKill, isGrowing, wasCutShort, mostBytes, peakBytes, hasStart } = history;
+  if (oomKills > 0 || hasOtherOomKill === true)
+    return 'it has had an OOM kill, so its real peak is not known';
+  if (isGrowing === true || wasCutShort === true) return 'it had not stopped growing';
+  if (mostBytes === undefined)
+    return "some of its history is from an older agent or the kubelet's statistics, which do not count all memory";
+  if (peakBytes === undefined && (hasStart === undefined || history.isGuaranteed))
+    return `this kernel has no memory.peak to show ${hasStart === undefined ? 'what it took at its start' : 'its shortest peaks'}`;
+  if (!history.isGuaranteed) return undefined;
+  const limit = 'the limit of a Guaranteed pod would have to fall too, and';
+  if (history.isOnlyReplica === undefined) return `${limit} replicas on other nodes may need more`;
+  return hasStart === undefined ? `${limit} its start was not watched` : undefined;
+}
+
+function largestDoubt(forBytes: bigint, history: ContainerHistory): string {
+  const { mostBytes = 0n, neededBytes, unjudgedCacheBytes = 0n } = history;
+  if (sizeFor(mostBytes, history) !== undefined)
+    return `its memory.peak is ${size(forBytes)}${history.hasStart === true ? '' : ', and its start was not watched'}`;
+  return unjudgedCacheBytes * 2n >= mostBytes - neededBytes
+    ? unjudgedCache(unjudgedCacheBytes)
+    : `it took up to ${size(mostBytes)} with memory that may be in use, such as what earlier containers have left in its pod`;
+}
+
+export function unjudgedCache(bytes: bigint): string {
+  return `it had up to ${size(bytes)} more of page cache, and only the classic LRU shows whether that is in use`;
+}
+
+/** A job has to run twice, which no step of the wall clock can feign. */
+export function isWatchedEnough(history: ContainerHistory, minWatchedMs: number): boolean {
+  const { watchedMs, firstSeenMs, lastSeenMs, hasRunAgain } = history;
+  const spanMs = isJob(history) && hasRunAgain === true ? lastSeenMs - firstSeenMs : 0;
+  return watchedMs > 0 && Math.max(watchedMs, spanMs) >= minWatchedMs;
+}
