@@ -150,6 +150,24 @@ describe('under the profile protect', () => {
       'one large allocation',
       { left: 900, pods: { ...IDLE, job: { holds: (second) => (second < 2 ? 20 : 770) } } },
     ],
+    [
+      'a start that stops short of a request which would not fit',
+      { left: 400, pods: { ...IDLE, ...LARGE, web: { holds: rising(50, 0, 270), request: 700 } } },
+    ],
+    [
+      'a slow burst that stops above the floor, beside a pod that could go in its place',
+      { left: 220, pods: { ...LARGE, job: { holds: rising(10, 0, 100), priority: 9 } } },
+    ],
+    [
+      'a burst that has ended, when a leak under a budget follows',
+      {
+        left: 500,
+        pods: {
+          job: { holds: rising(150, 0, 150) },
+          leaker: { holds: (second) => rising(200, 0)(second - 2), hasBudget: true },
+        },
+      },
+    ],
     ['a node that rests below its floor', { left: 40, pods: { ...IDLE, ...LARGE } }],
     [
       'growth that another pod makes room for',
@@ -266,6 +284,17 @@ describe('under the profile protect', () => {
       pods: { ...LARGE, db: { holds: rising(200, 0, 1000), request: 1000 } },
     });
     expect(evicted[0]?.order).toMatchObject({ isSteady: true, candidates: [{ firstBy: 'stand-in' }, {}] });
+  });
+
+  it('nor is one that stopped growing two seconds ago', () => {
+    const { evicted } = live({
+      left: 500,
+      pods: {
+        job: { holds: rising(150, 0, 150) },
+        db: { holds: (second) => rising(300, 0, 400)(second - 2), request: 400 },
+      },
+    });
+    expect(evicted).toMatchObject([{ name: 'job', order: { isSteady: true } }]);
   });
 
   it('a leak goes before it takes the page cache that a database keeps reading within its request', () => {

@@ -5,7 +5,7 @@ import type { Pod } from '../../model/pod.ts';
 import { type Comparator, orderedBy, whereFirst } from '../../text/ordered-by.ts';
 import { podName } from '../pods/pod.ts';
 import { graceSeconds } from './grace.ts';
-import { recentlyGrownBytes } from './growth/rise.ts';
+import { isGrowing } from './growth/rise.ts';
 import { cacheInUseBytes } from './growth/samples.ts';
 import { evictionMessage } from './message.ts';
 import { type RankedPod, rankingEntries } from './ranking/entries.ts';
@@ -134,7 +134,7 @@ function thresholdOrder(
     ...amountsOf(reading),
     cacheInUseBytes: inUseBytes > 0n && !isMet(threshold, reading) ? inUseBytes : undefined,
   };
-  const isSteady = policy.evictsCause === true && recentlyGrownBytes(pod, state.growthSamples) === 0n;
+  const isSteady = policy.evictsCause === true && !isGrowing(pod, state.growthSamples);
   return {
     pod,
     cause: { kind: 'threshold', threshold, ...amounts },

@@ -57,6 +57,13 @@ export function recentlyGrownBytes({ cgroupUid }: Pod, samples: readonly GrowthS
   return bytes > NOISE_BYTES ? bytes : 0n;
 }
 
+/** Whether a pod is taking memory right now. */
+export function isGrowing({ cgroupUid }: Pod, samples: readonly GrowthSample[]): boolean {
+  if (cgroupUid === undefined) return false;
+  const inWindow = lastOf(samples, GROWTH_WINDOWS_MS[0]).length;
+  return riseOf(heldBy(cgroupUid, samples), inWindow, 0n).bytesPerMs > 0;
+}
+
 function growthWithin(samples: readonly GrowthSample[], signal: Signal, windowMs: number): Growth {
   const window = lastOf(samples, windowMs);
   const [first, now] = [window[0], window.at(-1)];

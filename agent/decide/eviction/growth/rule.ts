@@ -10,6 +10,8 @@ import type { Cause, Causes, Grower, Headroom } from './causes.ts';
 const LAST_MOMENT_MS = 2000;
 /** A slow pod goes this early, so that there is time for its SIGTERM. */
 const WITH_SIGTERM = { withinMs: 10_000, withinBytes: 150n * MIB } as const;
+/** Growth may stop at any time, and only its cause pays for that guess. Any other pod goes at the floor, less a tick and a kill. */
+const AT_FLOOR_MS = 250;
 /** How long a pod's memory has to put the shortage off: if it is less entitled than the cause, and if it only ranks before it. */
 const WORTH_MS = { lessEntitled: MINUTE_MS, otherwise: 15 * MINUTE_MS } as const;
 
@@ -56,14 +58,16 @@ export type Victim = { readonly candidate: Candidate } & (
   | { readonly ground: 'stand-in'; readonly cause: Pod }
 );
 
-/** Who: undefined if the shortage is left to the kubelet, or to the evictions under way. */
+/** Who: undefined if the shortage may yet pass, or is left to the kubelet or to the evictions under way. */
 export function victimOf(plight: Plight): Victim | undefined {
   const { causes, headroom, evictable, isStalled, isLastResort } = plight;
   const isAtFloor = headroom.aboveFloorBytes < 0n;
+  const mayOthersGo = isAtFloor || Number(headroom.aboveFloorBytes) <= paceOf(causes) * AT_FLOOR_MS;
   const due = overrun(causes, headroom);
   const overRequest = evictable.filter(({ exceeds }) => exceeds);
-  // Growth that has ended is answered for only once the harm is there.
-  const culprits = isAtFloor || isStalled ? causes.beyondRequest : causes.beyondRequest.filter(isGoingOn);
+  // Growth that has ended is answered for only once the harm is there, and no other goes on.
+  const growing = causes.beyondRequest.filter(isGoingOn);
+  const culprits = growing.length === 0 && (isAtFloor || isStalled) ? causes.beyondRequest : growing;
   const causeOf = ({ pod }: Candidate): Cause | undefined => culprits.find((one) => one.pod === pod);
 
   // A cause beyond its request goes,
@@ -76,15 +80,16 @@ export function victimOf(plight: Plight): Victim | undefined {
     const standIn = overRequest
       .slice(0, overRequest.indexOf(first))
       .find((one) => plight.mayStandIn(one.pod, first.pod) && isEnough(one, first, plight));
-    return standIn === undefined
-      ? { candidate: first, ground: 'cause' }
-      : { candidate: standIn, ground: 'stand-in', cause: first.pod };
+    if (standIn === undefined) return { candidate: first, ground: 'cause' };
+    return mayOthersGo || isStalled
+      ? { candidate: standIn, ground: 'stand-in', cause: first.pod }
+      : undefined;
   }
 
   // Another pod over its request goes to make room for a request,
   const [next] = overRequest;
   const isForRequest = due === 'within-request' || (isAtFloor && causes.withinRequest.length > 0);
-  if (next !== undefined && isForRequest && culprits.length === 0)
+  if (next !== undefined && isForRequest && mayOthersGo && culprits.length === 0)
     return { candidate: next, ground: 'room-for-request' };
 
   // or if the whole node stalls and that helps.

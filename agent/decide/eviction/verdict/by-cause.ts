@@ -86,6 +86,8 @@ export function whyNoVictim(queue: readonly Place[], { withinRequest, outside }:
     return { kind: 'cause-stays', pod: podName(candidate.pod), behind: hold };
   }
   if (outside.length > 0) return { kind: 'outside-pods' };
+  const cause = queue.find((one) => isCause(one.candidate));
+  if (cause !== undefined) return { kind: 'may-fit', pod: podName(cause.candidate.pod) };
   const [entitled] = withinRequest;
   return entitled === undefined
     ? { kind: 'no-cause' }

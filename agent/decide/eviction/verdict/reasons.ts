@@ -22,6 +22,8 @@ type NodeHold =
   | { readonly kind: 'no-statistics' | 'page-cache' | 'host-short' }
   /** No pod grows beyond its request: none grows at all, or memory goes to something else. */
   | { readonly kind: 'no-cause' | 'outside-pods' }
+  /** `pod` is taking the memory, and may stop above the floor. */
+  | { readonly kind: 'may-fit'; readonly pod: string }
   /** `pod` is taking the memory, and has the hold `behind`. */
   | { readonly kind: 'cause-stays'; readonly pod: string; readonly behind: Hold }
   /** Each pod has a reason of its own. */
@@ -113,6 +115,9 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
   }),
   'no-cause': () => ({
     why: 'no pod is seen growing beyond its request; one that did would go first, and the others are left to the kubelet',
+  }),
+  'may-fit': ({ pod }) => ({
+    why: `${pod} is taking the memory, but may stop in time, so no pod is evicted yet`,
   }),
   'outside-pods': () => ({
     why: 'the memory is being taken outside the pods, so evicting one would not stop it; look at the system services',
