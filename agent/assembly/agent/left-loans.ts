@@ -4,7 +4,7 @@ import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
 import { openLoans } from '../../../cgroup/write/loans.ts';
 import { takeBack } from '../../act/memory-qos/take-back.ts';
 import { Failure } from '../../exit.ts';
-import { loadSettingsLeniently } from '../../inputs/configuration.ts';
+import { salvagedForUndo } from '../../inputs/configuration.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import { withWriteSession, writablePaths } from '../limits/write-session.ts';
 import type { AgentEnvironment } from './setup.ts';
@@ -19,17 +19,20 @@ const DANGER = 'the kernel kills rather than take the page cache under it';
 export async function takeBackLeftLoans({ params, root, io }: AgentEnvironment): Promise<void> {
   let isLeft = false;
   try {
-    const { settings } = loadSettingsLeniently(params.files, root);
+    const settings = salvagedForUndo(params.files, root);
     const paths = writablePaths(root, settings.stateDir);
     const read = readJournalFile(paths.stateDirectory);
     if (read.kind !== 'read' || read.reading.journal.bootId !== (readBootId(root.files) ?? null)) return;
-    isLeft = openLoans(read.reading.journal, root.cgroups).length > 0;
+    const left = openLoans(read.reading.journal, root.cgroups);
+    isLeft = left.length > 0;
     if (!isLeft || readLockStatus(paths.stateDirectory).kind === 'held') return;
     if ((params.mode ?? settings.mode) !== 'enforce') {
       io.warn(`${LEFT}, and ${DANGER}; enforce again, or run nodeqos reset`);
       return;
     }
-    const writer = { command: 'run', io: { signal: io.signal }, limitWriter: settings.memoryQos.writer };
+    // By the way that they came: what systemd has stored, it writes again at its next reload.
+    const limitWriter = left.some((loan) => loan.writer === 'systemd') ? 'auto' : 'cgroupfs';
+    const writer = { command: 'run', io: { signal: io.signal }, limitWriter } as const;
     const failed = await withWriteSession(
       root,
       paths,

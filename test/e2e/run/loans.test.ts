@@ -32,12 +32,9 @@ async function lending(on: AgentOnNode): Promise<RunningNodeqos> {
 
 describe.concurrent('loans of memory.min', () => {
   it(
-    'are no matter for plan --check, end at the threshold, and end at a stop',
+    'end at the threshold, come back, and end at a stop',
     onCalmNode(async (on) => {
       const agent = await lending(on);
-      const check = () => beside(['plan', '--root', on.node.root, '--check']);
-      // It waits only a second for the agent's answer.
-      await agent.until(async () => (await check()).status === 0, 'a plan with nothing to write');
       setAvailable(on, 100);
       await agent.until(() => !isLent(on).slice(0, 3).includes(true), 'the end of the loans');
       setAvailable(on, 2000);

@@ -340,6 +340,19 @@ describe('the profile protect', () => {
     expect(mins(databases(true))).toEqual([746, 271, 900, 500]);
   });
 
+  it('has loans that a plan keeps while the agent runs, and takes back without it', () => {
+    const { tree, pods } = databases(true).use('db', { inactive: 400 }).run(120);
+    const machine = { ...planInputs([]).machine, lru: 'multi-generational' } as const;
+    const written = (hasAgent: boolean) =>
+      planOn(tree, pods, { policy: PROTECT, machine, hasAgent }).entries.filter(
+        ({ action }) => action === 'write',
+      );
+    expect(written(true)).toEqual([]);
+    expect(
+      written(false).filter(({ file, desired }) => file === 'memory.min' && desired === '0'),
+    ).toHaveLength(6);
+  });
+
   it('follows a switch of the LRU both ways', () => {
     const node = databases(false);
     node.isMultiGenerational = true;
