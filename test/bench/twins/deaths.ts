@@ -15,7 +15,7 @@ export interface Death {
   readonly by: Ender;
 }
 
-export interface Outcome extends Pick<Measurement, 'lowestMib' | 'records'> {
+interface Outcome extends Pick<Measurement, 'lowestMib' | 'records'> {
   readonly deaths: readonly Death[];
 }
 

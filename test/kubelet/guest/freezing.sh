@@ -53,7 +53,7 @@ until_full() {
 squeeze() {
   read -r used <$pods/memory.current
   limit=$((used + ($1 << 20)))
-  echo $limit >$pods/memory.max
+  echo "$limit" >$pods/memory.max
 }
 
 fall() {
@@ -82,7 +82,7 @@ until_frozen() {
     frozen >$notes/.frozen
     [[ ! -s $notes/.frozen ]] || return 0
     # The fall is repeated, since an agent that has just started or been refused may miss one, and the kubelet restores its limit.
-    if ((polls % 80 < 50)); then echo $limit >$pods/memory.max; else unsqueeze; fi
+    if ((polls % 80 < 50)); then echo "$limit" >$pods/memory.max; else unsqueeze; fi
     ((polls % 80 != 50)) || swell
     nap 0.05
   done

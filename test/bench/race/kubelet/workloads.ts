@@ -14,7 +14,7 @@ export const BUDGETS = '/apis/policy/v1/namespaces/default/poddisruptionbudgets'
 export const PRIORITIES = { low: -1000, high: 1000 } as const;
 
 /** How a pod is deployed. */
-export interface Setting {
+interface Setting {
   readonly priority?: keyof typeof PRIORITIES | 'system-cluster-critical';
   readonly owner?: 'Deployment' | 'Job';
   readonly replicas?: number;
