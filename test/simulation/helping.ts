@@ -37,6 +37,8 @@ const NOTICED_MS = 3000;
 const AT_REST_MS = 10_000;
 /** A pod that holds less than a leak takes in this time puts off nothing. */
 const USELESS_MS = 1000;
+/** After this long, a pod that nobody ends holds no other back. */
+const LONGEST_HOLD_MS = 600_000;
 /** A pod that still runs this long after its grace period is being ended by nobody. */
 const UNENDED_MS = 20_000;
 /** No leaker may run the node to zero after the agent has had this long to evict it. */
@@ -157,12 +159,18 @@ export class Helping {
     return (spares ? truth.unprotected : truth.obtainable) < needed;
   }
 
-  #endedByNobody({ pod }: EvictionOrder, evictor: string, { seen }: Moment): string | undefined {
+  #endedByNobody({ pod, cause }: EvictionOrder, evictor: string, { seen }: Moment): string | undefined {
     const { kubelet, node, time } = this.#parts;
     if (evictor !== 'api' || !kubelet.isAway || pod.terminating) return undefined;
+    // A pod that takes memory goes all the same. The reference judges the others.
+    if (cause.kind === 'threshold' && resourceOf(cause.threshold.signal) === 'memory.available')
+      return undefined;
     const unended = seen.pods?.pods?.find((one) => {
       const deletion = kubelet.deletions.get(one.name);
-      const isLate = deletion?.isEviction === true && time.nowMs - deletion.dueAtMs > UNENDED_MS;
+      const isLate =
+        deletion?.isEviction === true &&
+        time.nowMs - deletion.dueAtMs > UNENDED_MS &&
+        time.nowMs - deletion.dueAtMs < LONGEST_HOLD_MS;
       return (
         isLate && one.terminating && this.#toldIn.get(nameOf(one))?.containerRuns === true && node.of(one)
       );

@@ -1,6 +1,7 @@
 // What spares a pod whatever the other pods do. verdict.ts has their order.
 
 import { MINUTE_MS } from '../../../../config/numbers/duration.ts';
+import type { Signal } from '../../../../config/signal.ts';
 import type { Pod, PodUsage } from '../../../model/pod.ts';
 import { overrideOf } from '../../overrides/resolve.ts';
 import { effectiveGroup, rankingPriority } from '../../pods/group-priority.ts';
@@ -91,14 +92,15 @@ const LONGEST_HOLD_MS = 10 * MINUTE_MS;
 
 /**
  * An eviction through the API server needs a kubelet. Without one it frees nothing, and neither would the next. But it may be
- * this one pod that cannot exit, so a pod that grows is not spared for it.
+ * this one pod that cannot exit, so a pod that takes the memory that is short is not spared for it.
  */
 export function notCarriedOut(
   pod: Pod,
-  { backlog: { keys, running, growing } }: PodContext,
+  { backlog: { keys, running, growing }, signal }: PodContext & { readonly signal?: Signal },
 ): Hold | undefined {
   if (running === undefined || (pod.terminating && keys.has(podKey(pod)))) return undefined;
-  if (growing?.has(pod.cgroupUid ?? '') === true) return undefined;
+  const isForMemory = MEMORY_SIGNALS.some((one) => one === signal);
+  if (isForMemory && growing?.has(pod.cgroupUid ?? '') === true) return undefined;
   return { kind: 'not-carried-out', pod: podName(running) };
 }
 
