@@ -1,5 +1,5 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { MIB, MOUNT, writeCgroup } from '../../../kernel/guest/machine.ts';
+import { counter, MIB, MOUNT, sleep, writeCgroup } from '../../../kernel/guest/machine.ts';
 import { tiers } from '../../../kernel/guest/pod.ts';
 import { removeCgroup } from '../../../kernel/guest/test-node.ts';
 import { succeed } from '../../../kernel/systemd/commands.ts';
@@ -67,10 +67,18 @@ export async function onFreshNode<Result>(swapMib: number, act: () => Promise<Re
   try {
     return await act();
   } finally {
+    await freezePods();
     for (const cgroup of [KUBEPODS, SERVICES]) await removeCgroup(cgroup);
     const leftovers = `${swap} ${IMAGE}/dev/shm/* ${IMAGE}/tmp/* ${IMAGE}/tmp/.s.* ${IMAGE}/data/*/postmaster.pid`;
     await succeed('sh', '-ec', `${swapMib > 0 ? `swapoff ${swap};` : ''} rm -rf ${leftovers}; sync`);
   }
+}
+
+/** User-mode Linux can panic in a fork that fails, as one does whose process is killed. PostgreSQL forks for each probe. */
+async function freezePods(): Promise<void> {
+  writeCgroup(KUBEPODS, 'cgroup.freeze', '1');
+  for (let tries = 0; tries < 100 && counter(KUBEPODS, 'cgroup.events', 'frozen') === 0; tries += 1)
+    await sleep(50);
 }
 
 export function makeGroup(cgroup: string): void {
