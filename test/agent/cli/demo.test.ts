@@ -48,7 +48,7 @@ describe('the demo', () => {
     expect(scenes).toEqual(
       [
         /HIGH .*shop\/catalog.* would be OOM-killed at 1Gi/,
-        /catalog high max -> 947Mi .* postgres low 0 -> \d+Mi .* shop\/catalog-4mzxk \(catalog\) would stall/,
+        /catalog high max -> 947Mi .* postgres low 0 -> 1Gi .* shop\/catalog-4mzxk \(catalog\) would stall/,
         /(?=.*wrote memory\.low of shop\/postgres-0).* max -> 1Gi \(relieved: /,
         /Conditions: none Memory available: 3\d\d\.\dMi as the kubelet counts.* Honest availability: 3\.\dGi/,
         / 1\. data\/nightly-report-q7d2x .*-q7d2x is evicted first/,
