@@ -8,7 +8,7 @@ import { counted, humanBytes } from '../../text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '../../text/limit-change.ts';
 import { orderedBy, whereFirst } from '../../text/ordered-by.ts';
 import { visible } from '../../text/visible.ts';
-import { lruConsequence } from '../shared/lru-text.ts';
+import { lruConsequence } from '../shared/lru-text.rules.ts';
 import { usageCell } from './outlook-text.rules.ts';
 
 /** About a screenful. */

@@ -1,6 +1,6 @@
 import { EXPOSED, isExposed } from '../../../decide/node/exposed-node.ts';
 import { humanBytes } from '../../../text/human.ts';
-import { lruConsequence } from '../../shared/lru-text.ts';
+import { lruConsequence } from '../../shared/lru-text.rules.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KernelFacts, NodeqosFacts } from './facts.ts';
 

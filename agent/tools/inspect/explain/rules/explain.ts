@@ -15,7 +15,7 @@ import { listed } from '../../../../text/sentences.ts';
 import { assumptionLines, verdictSentence } from '../../../../text/verdict.ts';
 import { verdictSentences } from '../../../limits/outlook-text.rules.ts';
 import type { PodEntry } from '../../../limits/pod-entry.rules.ts';
-import { lruConsequence } from '../../../shared/lru-text.ts';
+import { lruConsequence } from '../../../shared/lru-text.rules.ts';
 import { taintSentences } from '../../../whatif/rules/taints/taint-report.ts';
 
 type Protection = Pick<EffectiveProtection, 'min' | 'low'>;
