@@ -10,24 +10,25 @@ const POLL_MS = 250;
 export const THRESHOLD_MIB = 500;
 /** The step that takes memory below the threshold at once. */
 export const SQUEEZE = `squeeze ${THRESHOLD_MIB - 60}`;
-/** The same just after the hog has grown, since a pod that does not grow is never frozen. */
-export const FALL = `fall ${THRESHOLD_MIB - 60}`;
+/** The step in which the hog grows through the threshold, since a pod that does not grow is never frozen. */
+export const FALL = `fall ${THRESHOLD_MIB}`;
 /** Leaks stop here, so that no story depends on winning a race against the kernel. */
 const LEAKS_STOP_AT_MIB = 150;
 
 /**
  * Ignores SIGTERM, but notes it. Its memory is an unlinked file, which is quick to fill in these machines and is freed when the
- * process ends. A freeze interrupts fallocate.
+ * process ends. A freeze interrupts fallocate. At each further order it starts from what the first made it take.
  */
 const LEAKER = `
 trap 'echo SIGTERM >>${NOTES}/$POD' TERM
 exec 3>/held/file
 rm /held/file
-taken=0 goal=0
+taken=0 goal=0 kept=0
 while :; do
   if [ -s ${NOTES}/$POD.go ]; then
     read step pause more <${NOTES}/$POD.go
     rm ${NOTES}/$POD.go
+    if [ $kept = 0 ]; then kept=$more; else truncate -s $((kept << 20)) /proc/1/fd/3; taken=$kept; fi
     goal=$((taken + more))
   fi
   [ $taken -lt $goal ] || { sleep 0.2; continue; }

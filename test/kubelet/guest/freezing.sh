@@ -31,22 +31,11 @@ leak() {
   for pod in "${@:4}"; do echo "$1 $2 $3" >"$notes/$pod.go"; done
 }
 
-# make_hog POD MIB: this is the pod that grows before each fall.
+# make_hog POD MIB: this is the pod that grows in each fall.
 make_hog() {
   echo "$1" >$notes/.hog
-  swell "$2"
-  until_full
-}
-
-# swell [MIB]: the hog takes so much more.
-swell() {
-  read -r hog <$notes/.hog
-  rm -f "$notes/$hog.full"
-  leak "${1:-24}" 0 "${1:-24}" "$hog"
-}
-
-until_full() {
-  until [[ -e $notes/$hog.full ]]; do nap 0.05; done
+  leak "$2" 0 "$2" "$1"
+  until [[ -e $notes/$1.full ]]; do nap 0.1; done
 }
 
 # squeeze MIB: leaves the pods this much. To the agent that is a fall of memory whose speed does not depend on the host's load.
@@ -56,10 +45,15 @@ squeeze() {
   echo "$limit" >$pods/memory.max
 }
 
+# fall THRESHOLD_MIB: the agent finds the pods a little above the threshold, and then sees the hog grow through it.
 fall() {
-  swell
-  until_full
-  squeeze "$1"
+  threshold=$1
+  read -r hog <$notes/.hog
+  leak 8 0 0 "$hog"
+  nap 0.5
+  squeeze $((threshold + 120))
+  nap 2
+  leak 8 0.05 240 "$hog"
 }
 
 unsqueeze() {
@@ -76,14 +70,15 @@ frozen() {
   done
 }
 
-# After fall.
+# After fall. Once the hog is well past the threshold, memory drops at a speed that does not depend on the host's load.
 until_frozen() {
-  for ((polls = 0; polls < 2400; polls++)); do
+  for ((polls = 1; polls <= 2400; polls++)); do
     frozen >$notes/.frozen
     [[ ! -s $notes/.frozen ]] || return 0
+    read -r used <$pods/memory.current
+    if (((limit - used) >> 20 < threshold - 90)); then echo $((used + ((threshold - 300) << 20))) >$pods/memory.max; fi
     # The fall is repeated, since an agent that has just started or been refused may miss one, and the kubelet restores its limit.
-    if ((polls % 80 < 50)); then echo "$limit" >$pods/memory.max; else unsqueeze; fi
-    ((polls % 80 != 50)) || swell
+    if ((polls % 300 == 0)); then unsqueeze && fall "$threshold"; fi
     nap 0.05
   done
   echo "no pod was frozen" >&2
