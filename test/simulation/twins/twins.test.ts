@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest';
+import { accountOf, bystandersOfLeak, type Comparison, compareTwins, isWrong } from './compare.ts';
+import { lifeOf } from './life.ts';
+import { sumOf } from './workload.ts';
+
+const STORIES = 40;
+
+it(`only a cause pays, in ${STORIES} stories that are played twice`, { timeout: 600_000 }, async () => {
+  const comparisons: Comparison[] = [];
+  for (let seed = 1; seed <= STORIES; seed += 1) comparisons.push(await compareTwins(lifeOf(seed)));
+  expect(comparisons.filter(({ losses }) => losses.some(isWrong)).map(accountOf)).toEqual([]);
+  const bystanders = (twin: 'alone' | 'protect') => sumOf(comparisons, (one) => bystandersOfLeak(one[twin]));
+  expect(bystanders('protect')).toBeLessThan(bystanders('alone'));
+});
