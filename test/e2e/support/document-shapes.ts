@@ -72,7 +72,7 @@ const CONFIG_REPORT = fields({
     evictionPressureTransitionPeriodMs: z.number().nonnegative(),
     evictionMaxPodGracePeriodSeconds: z.int(),
     memoryThrottlingFactor: z.number().positive().max(1).nullable(),
-    memoryReservationPolicy: z.enum(['None', 'TieredReservation']),
+    memoryReservationPolicy: z.enum(['None', 'TieredReservation', 'Soft', 'Hard']),
     memoryQosGate: z.boolean(),
     cgroupDriver: z.enum(['systemd', 'cgroupfs']),
     cgroupRoot: text,
@@ -183,7 +183,7 @@ const MEMORY_QOS_PLAN = fields({
   }),
   policy: fields({
     memoryThrottlingFactor: z.number().nullable(),
-    memoryReservationPolicy: z.enum(['None', 'TieredReservation']),
+    memoryReservationPolicy: z.enum(['None', 'TieredReservation', 'Soft', 'Hard']),
     protection: z.enum(['kubelet', 'safe']),
     kubeletVersion: text.optional(),
     protectsByDefault: z.literal(true).optional(),
