@@ -29,7 +29,7 @@ module.exports = {
       comment: 'Deciding code has no files, no clock, no logger: what it needs is an argument.',
       severity: 'error',
       from: {
-        path: '^(config/|cgroup/|agent/(model|text|decide)/)|/rules/|\\.rules\\.ts$',
+        path: '^(config/|cgroup/|agent/(model|text|decide)/)|^agent/.*(/rules/|\\.rules\\.ts$)',
         pathNot: '^(config/watch\\.ts|cgroup/disk/)',
       },
       to: { dependencyTypes: ['core'] },
@@ -38,7 +38,7 @@ module.exports = {
       name: 'pure-core-no-shell-libraries',
       severity: 'error',
       from: {
-        path: '^(config/|cgroup/|agent/(model|text|decide)/)|/rules/|\\.rules\\.ts$',
+        path: '^(config/|cgroup/|agent/(model|text|decide)/)|^agent/.*(/rules/|\\.rules\\.ts$)',
         pathNot: '^(config/watch\\.ts|cgroup/disk/)',
       },
       to: { path: 'node_modules/(winston|chokidar|systeminformation|yargs|tar-stream|cli-table3)/' },
@@ -52,7 +52,7 @@ module.exports = {
     {
       name: 'deciding-knows-nouns-only',
       severity: 'error',
-      from: { path: '^agent/decide/|/rules/|\\.rules\\.ts$' },
+      from: { path: '^agent/decide/|^agent/.*(/rules/|\\.rules\\.ts$)' },
       to: {
         path: '^agent/(run|observe|peers|act|native|report|inputs|assembly|cli|tools)/|^agent/ports',
         pathNot: '/rules/|\\.rules\\.ts$',
