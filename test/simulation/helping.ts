@@ -171,9 +171,9 @@ export class Helping {
         deletion?.isEviction === true &&
         time.nowMs - deletion.dueAtMs > UNENDED_MS &&
         time.nowMs - deletion.dueAtMs < LONGEST_HOLD_MS;
-      return (
-        isLate && one.terminating && this.#toldIn.get(nameOf(one))?.containerRuns === true && node.of(one)
-      );
+      // The agent knows that a pod runs only from its statistics.
+      const isSeen = one.terminating && seen.usage?.has(one.cgroupUid ?? '') === true;
+      return isLate && isSeen && this.#toldIn.get(nameOf(one))?.containerRuns === true && node.of(one);
     });
     return unended && `nobody has ended ${nameOf(unended)}`;
   }
