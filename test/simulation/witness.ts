@@ -52,9 +52,12 @@ export class Witness {
     if (cause.kind !== 'threshold') return undefined;
     const { value, signal } = cause.threshold;
     const reading = seen.signals.at(-1)?.look.readings.get(signal);
-    // The memory of a pod without processes may have been taken by others already; the reference judges that.
-    const holds = ({ cgroupUid = '' }: PendingEviction): boolean =>
-      !/memory/i.test(signal) || seen.usage?.has(cgroupUid) !== false;
+    // The memory that a pod has given back may have been taken by others already; the reference judges that.
+    const holds = ({ cgroupUid = '', usage }: PendingEviction): boolean => {
+      if (!/memory/i.test(signal) || seen.usage === undefined) return true;
+      const nowBytes = seen.usage.get(cgroupUid)?.memoryWorkingSetBytes ?? 0n;
+      return seen.usage.has(cgroupUid) && nowBytes * 10n >= (usage?.memoryWorkingSetBytes ?? 0n);
+    };
     const going = [...this.told].filter(
       ([name, release]) =>
         this.isGoing(name, seen, nowMs) &&
