@@ -12,7 +12,9 @@ import { isEmptied, isMemoryBack } from '../pending/emptied.ts';
 import { graceLeftMs } from '../pending/in-time.ts';
 import { isSuccessor, ownerOf, within } from '../pending/limits.ts';
 import { isRefusalOld } from '../pending/retry.ts';
+import { countedMemoryBytes } from '../signals/accounting.ts';
 import { MEMORY_SIGNALS } from '../signals/memory-trend.ts';
+import { requestFor } from '../signals/usage.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { podKey, usageOf } from '../state/state.ts';
 import type { Backlog, Context, PodContext } from './case.ts';
@@ -92,15 +94,18 @@ const LONGEST_HOLD_MS = 10 * MINUTE_MS;
 
 /**
  * An eviction through the API server needs a kubelet. Without one it frees nothing, and neither would the next. But it may be
- * this one pod that cannot exit, so a pod that takes the memory that is short is not spared for it.
+ * this one pod that cannot exit, so a pod that takes the memory that is short, beyond its request, is not spared for it.
  */
 export function notCarriedOut(
   pod: Pod,
-  { backlog: { keys, running, growing }, signal }: PodContext & { readonly signal?: Signal },
+  context: PodContext & { readonly signal?: Signal },
 ): Hold | undefined {
+  const { keys, running, growing } = context.backlog;
   if (running === undefined || (pod.terminating && keys.has(podKey(pod)))) return undefined;
-  const isForMemory = MEMORY_SIGNALS.some((one) => one === signal);
-  if (isForMemory && growing?.has(pod.cgroupUid ?? '') === true) return undefined;
+  const isForMemory = MEMORY_SIGNALS.some((one) => one === context.signal);
+  const usedBytes = countedMemoryBytes(usageIn(context, pod) ?? {}, context.policy.accounting) ?? 0n;
+  const exceeds = usedBytes > (requestFor(pod, 'memory.available', 'nodeqos') ?? 0n);
+  if (isForMemory && exceeds && growing?.has(pod.cgroupUid ?? '') === true) return undefined;
   return { kind: 'not-carried-out', pod: podName(running) };
 }
 
