@@ -145,8 +145,8 @@ export class Agent {
     };
     const samples = this.#before === undefined ? { now } : { before: this.#before, now };
     this.#before = now;
-    const { usageSamples, memory } = evictions.state;
-    const untilSampleMs = nextSampleInMs(usageSamples, memory.trend, now, eviction.policy);
+    const { growthSamples, memory } = evictions.state;
+    const untilSampleMs = nextSampleInMs(growthSamples, memory.trend, now, eviction.policy);
     const untilTaintMs = evictions.taints.nextAtMs - atMs;
     const nextInMs = Math.min(
       nextTickInMs(samples, decision.thresholds, intervals),

@@ -140,6 +140,10 @@ export class ChartOnNode {
         ({ name, outcome = 'refused' }) => !name.startsWith('replica-') || outcome !== 'refused',
       ),
     ).toEqual([]);
+    await node.until("the Deployment's description has the refusal", async () => {
+      const { stdout } = await this.#plane.kubectl('describe', 'deployment/replica');
+      return /EvictionRefused .* Pod replica-/.test(stdout);
+    });
     await this.#untilNoneFrozen();
     await node.machine.succeed('rm /var/data/leak /var/data/leaked /ballast/taken');
     await this.#plane.kubectl(

@@ -187,7 +187,10 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
     ['dry-run', READS_PODS],
     ['reset', READS_PODS],
     ['enforce', ['events create', 'events patch', ...READS_PODS]],
-    ['protect', ['events create', 'events patch', 'pods get', 'pods/eviction create', ...READS_PODS]],
+    [
+      'protect',
+      ['events create', 'events patch', 'pods get', 'pods/eviction create', 'replicasets get', ...READS_PODS],
+    ],
     ['podmonitor', []],
     [
       'everything',
@@ -200,7 +203,14 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
           'nodes/stats get',
           'nodes/status patch',
         ],
-        ...['pods delete', 'pods get', 'pods/eviction create', 'pods/status patch', ...READS_PODS],
+        ...[
+          'pods delete',
+          'pods get',
+          'pods/eviction create',
+          'pods/status patch',
+          'replicasets get',
+          ...READS_PODS,
+        ],
       ],
     ],
   ])('give the account these rights and no others: %s', (name, wanted) => {

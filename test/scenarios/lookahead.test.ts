@@ -169,7 +169,7 @@ describe('eviction.lookahead of 2 s', () => {
   });
 
   it('reads all that a ranking needs only once an eviction can follow', () => {
-    expect(run().ranked).toEqual([8.25]);
+    expect(run().ranked).toEqual([8, 8.25]);
   });
 
   it('makes the agent tick for its samples, and soon after a sudden fall', async () => {

@@ -8,7 +8,7 @@ import { chooseEvictions } from './choose.ts';
 import { causesOf, headroomOf } from './growth/causes.ts';
 import { overrun } from './growth/rule.ts';
 import { cacheInUseBytes, needsGrowthSample, withGrowthSample } from './growth/samples.ts';
-import { earlyEviction, usageToSample, withUsageSample } from './lookahead.ts';
+import { aboutToBeCrossed, earlyEviction, nextSampleInMs } from './lookahead.ts';
 import { listedKeys, updatePending } from './pending/pending.ts';
 import { currentFailures } from './pending/retry.ts';
 import { countedReadings } from './signals/accounting.ts';
@@ -67,7 +67,6 @@ export function decideEviction(
     layout: observation.layout,
     storage,
     memory: seen.memory,
-    usageSamples: withUsageSample(state.usageSamples, seen.memory.trend, observation, policy),
     growthSamples,
     overruns,
     standIns: state.standIns,
@@ -142,8 +141,13 @@ export function neededUsage(
   if (past.some(({ signal }) => signal === 'pid.available')) return 'full';
   if (past.length > 0) return 'totals';
   const isAnyTerminating = state.pending.some(({ goneAtMs }) => goneAtMs === undefined);
-  const forLookahead = usageToSample(state.usageSamples, memory.trend, { readings, atMs }, policy);
-  const isNear = needsGrowthSample(state.growthSamples, memory.trend, { readings, atMs }, policy);
-  if (isNear && withinMargin(state.growthSamples, readings, policy).length > 0) return 'totals';
-  return forLookahead ?? (isAnyTerminating || isNear ? 'memory' : undefined);
+  const { growthSamples } = state;
+  const isDue =
+    needsGrowthSample(growthSamples, memory.trend, { readings, atMs }, policy) ||
+    nextSampleInMs(growthSamples, memory.trend, { readings, atMs }, policy) === 0;
+  if (!isDue && !isAnyTerminating) return undefined;
+  const mayEvict =
+    (isDue && withinMargin(growthSamples, readings, policy).length > 0) ||
+    aboutToBeCrossed(memory.trend, readings, policy).length > 0;
+  return mayEvict ? 'totals' : 'memory';
 }

@@ -1,25 +1,23 @@
 // eviction.lookahead: evicts a leaking pod shortly before it takes the node below a hard threshold. The threshold is not met,
 // so there is no node condition and no minimum reclaim, and no other pod pays for the prediction.
-import { greatest, least } from '../../../config/numbers/bytes.ts';
-import type { Signal, Threshold } from '../../../config/signal.ts';
+import { least } from '../../../config/numbers/bytes.ts';
+import type { Threshold } from '../../../config/signal.ts';
 import type { PressureOrder } from '../../model/eviction.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
-import type { Pod, UsageDetail } from '../../model/pod.ts';
+import type { Pod } from '../../model/pod.ts';
 import { chooseEvictions } from './choose.ts';
-import { MAX_SLOWER } from './growth/rise.ts';
-import { podUnreclaimableBytes, roomToLimitBytes } from './growth/samples.ts';
+import { growthOf } from './growth/rise.ts';
+import { roomToLimitBytes } from './growth/samples.ts';
 import {
   isFalling,
   type MemoryTrend,
   suddenFallBytes,
   timeLeftMs,
   timeToFallMs,
-  withSample,
 } from './signals/memory-trend.ts';
-import { usableWithReserve } from './signals/own-pages.ts';
 import type { EvictionPolicy } from './state/policy.ts';
-import { podKey, type UsageSample, usageOf } from './state/state.ts';
+import { type GrowthSample, podKey, usageOf } from './state/state.ts';
 import { RUNNING_OUT_MS } from './thresholds/confirmation.ts';
 import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds/thresholds.ts';
 import type { Context } from './verdict/case.ts';
@@ -35,7 +33,7 @@ const SAMPLES_BEFORE_CROSSING = 4;
 
 /** When the usage of pods is next due for the lookahead: 0 at this tick, Infinity while no threshold is near. */
 export function nextSampleInMs(
-  samples: readonly UsageSample[],
+  samples: readonly GrowthSample[],
   trend: MemoryTrend,
   { readings, atMs }: Pick<Observation, 'readings' | 'atMs'>,
   policy: EvictionPolicy,
@@ -45,41 +43,16 @@ export function nextSampleInMs(
   return Math.max(0, (samples.at(-1)?.atMs ?? -Infinity) + intervalMs - atMs);
 }
 
-/** What to read of pods for this tick's sample, if one is due: all that a ranking needs only if an eviction can follow. */
-export function usageToSample(
-  samples: readonly UsageSample[],
-  trend: MemoryTrend,
-  now: Pick<Observation, 'readings' | 'atMs'>,
-  policy: EvictionPolicy,
-): UsageDetail | undefined {
-  if (nextSampleInMs(samples, trend, now, policy) > 0) return undefined;
-  const mayEvict = thresholdsAhead(policy.thresholds, now.readings).some(
-    ({ threshold, headroomBytes }) => recentFallBytes(threshold.signal, [...samples, now]) > headroomBytes,
-  );
-  return mayEvict ? 'totals' : 'memory';
-}
-
-/** The samples of the last lookahead; none while no threshold is near. */
-export function withUsageSample(
-  samples: readonly UsageSample[],
-  trend: MemoryTrend,
-  { atMs, readings, usage }: Observation,
-  policy: EvictionPolicy,
-): readonly UsageSample[] {
-  const dueInMs = nextSampleInMs(samples, trend, { readings, atMs }, policy);
-  if (dueInMs === Infinity) return [];
-  return usage !== undefined && dueInMs === 0
-    ? withSample(samples, { atMs, readings, usage }, policy.lookaheadMs)
-    : samples;
+/** Whether a threshold is near enough for pods to be sampled. */
+export function isLookingAhead(trend: MemoryTrend, readings: Readings, policy: EvictionPolicy): boolean {
+  return sampleIntervalMs(trend, readings, policy) !== undefined;
 }
 
 /** Whether observations come too rarely for the three samples that a leak takes to show. */
-export function areSamplesTooRare(
-  samples: readonly UsageSample[],
-  { lookaheadMs = Infinity }: EvictionPolicy,
-): boolean {
-  const [before, now] = samples.slice(-2);
-  return before !== undefined && now !== undefined && 2 * (now.atMs - before.atMs) > lookaheadMs;
+export function areSamplesTooRare(trend: MemoryTrend, readings: Readings, policy: EvictionPolicy): boolean {
+  const [before, now] = [...trend.values()][0]?.slice(-2) ?? [];
+  if (before === undefined || now === undefined || !isLookingAhead(trend, readings, policy)) return false;
+  return 2 * (now.atMs - before.atMs) > (policy.lookaheadMs ?? Infinity);
 }
 
 /** undefined while no threshold is near. */
@@ -112,42 +85,58 @@ function thresholdsAhead(
   );
 }
 
+/** The thresholds that their signals would cross within the lookahead. A slow leak leaves time enough after the crossing. */
+export function aboutToBeCrossed(
+  trend: MemoryTrend,
+  readings: Readings,
+  { lookaheadMs, thresholds }: EvictionPolicy,
+): readonly HardMemoryThreshold[] {
+  if (lookaheadMs === undefined) return [];
+  return thresholdsAhead(thresholds, readings).filter(
+    ({ threshold: { signal }, headroomBytes }) =>
+      timeToFallMs(trend, signal, Number(headroomBytes)) < lookaheadMs &&
+      timeLeftMs(trend, signal) < RUNNING_OUT_MS,
+  );
+}
+
 /** The eviction of the pod that is first in line, if it is among those that are about to use up the headroom. */
 export function earlyEviction(context: Context): PressureOrder | undefined {
   const { state, observation, policy } = context;
-  if (state.usageSamples.at(-1)?.atMs !== observation.atMs) return undefined;
-  for (const { threshold, reading, headroomBytes } of thresholdsAhead(
-    policy.thresholds,
-    observation.readings,
-  )) {
-    // A slower leak leaves time enough after the crossing.
-    if (timeLeftMs(state.memory.trend, threshold.signal) >= RUNNING_OUT_MS) continue;
-    const fallenBytes = recentFallBytes(threshold.signal, state.usageSamples);
-    const leak = fallenBytes > headroomBytes ? leakOfFirstInLine(threshold, context) : undefined;
-    const expectedGrowthBytes = least(leak?.growthBytes ?? 0n, fallenBytes);
+  if (state.growthSamples.at(-1)?.atMs !== observation.atMs) return undefined;
+  const near = aboutToBeCrossed(state.memory.trend, observation.readings, policy);
+  for (const { threshold, reading, headroomBytes } of near) {
+    const { pod, expectedGrowthBytes = 0n } = leakOfFirstInLine(threshold, context) ?? {};
     if (expectedGrowthBytes <= headroomBytes) continue;
     const order = evictionAt(threshold, { ...reading, expectedGrowthBytes }, context);
-    if (order?.pod === leak?.pod) return order;
+    if (order?.pod === pod) return order;
   }
   return undefined;
 }
 
-/** The pod that is first in line, if it is one of the leakers, and the growth of all pods above their requests. */
+/**
+ * The pod that is first in line, if it is growing, and what all pods above their requests will take within the lookahead. None is
+ * expected to take more than it has in this rise, or than its limit allows, nor all of them more than the signal loses.
+ */
 function leakOfFirstInLine(
   threshold: Threshold,
   context: Context,
-): { readonly pod: Pod; readonly growthBytes: bigint } | undefined {
-  const { state } = context;
+): { readonly pod: Pod; readonly expectedGrowthBytes: bigint } | undefined {
+  const { state, observation, policy } = context;
   const { queue, next } = verdict(threshold.signal, threshold, context);
-  if (next?.exceeds !== true) return undefined;
-  const { pod } = next;
+  const { pods, fallBytesPerMs } = growthOf(state.growthSamples, threshold.signal);
+  const withinLookahead = (bytesPerMs: number): bigint =>
+    BigInt(Math.round(bytesPerMs * (policy.lookaheadMs ?? 0)));
+  const expectedOf = (pod: Pod): bigint => {
+    const { bytesPerMs = 0, takenBytes = 0n } = pods.get(pod.cgroupUid ?? '') ?? {};
+    const roomBytes = roomToLimitBytes(pod, observation.usage && usageOf(pod, observation.usage));
+    return least(withinLookahead(bytesPerMs), takenBytes, roomBytes ?? takenBytes);
+  };
+  if (next?.exceeds !== true || expectedOf(next.pod) === 0n) return undefined;
   const evicted = new Set(state.pending.map(podKey));
-  const overRequest = queue
-    .map(({ candidate }) => candidate)
-    .filter((one) => one.exceeds && !evicted.has(podKey(one.pod)));
-  const growth = overRequest.map((one) => recentGrowthBytes(one.pod, state.usageSamples));
-  const isLeaking = recentGrowthBytes(pod, state.usageSamples) * MAX_SLOWER >= greatest(0n, ...growth);
-  return isLeaking ? { pod, growthBytes: growth.reduce((sum, bytes) => sum + bytes, 0n) } : undefined;
+  const ofPodsBytes = queue
+    .filter(({ candidate }) => candidate.exceeds && !evicted.has(podKey(candidate.pod)))
+    .reduce((sum, { candidate }) => sum + expectedOf(candidate.pod), 0n);
+  return { pod: next.pod, expectedGrowthBytes: least(ofPodsBytes, withinLookahead(fallBytesPerMs)) };
 }
 
 /** What the threshold would lead to with this reading, under all of its safeguards, unless that is a stand-in for another pod. */
@@ -168,29 +157,4 @@ function evictionAt(
     order.candidates.findIndex(({ uid }) => uid === order.pod.uid),
   );
   return ahead.some(({ uid }) => uid !== null && context.state.failures.has(uid)) ? undefined : order;
-}
-
-/** How far a signal has fallen over the samples. Growth that other pods made room for does not show in it. */
-function recentFallBytes(signal: Signal, samples: readonly Pick<UsageSample, 'readings'>[]): bigint {
-  const left = samples.flatMap(({ readings }) => readings.get(signal) ?? []).map(usableWithReserve);
-  return greatest(0n, ...left) - (left.at(-1) ?? 0n);
-}
-
-/**
- * What a pod has taken over the samples. The lookahead expects as much again at most: less if the pod has slowed down, if
- * most of it was one allocation, or if its limit is near.
- */
-function recentGrowthBytes(pod: Pod, samples: readonly UsageSample[]): bigint {
-  // Statistics that do not tell page cache from the rest show no growth.
-  const held = samples
-    .map(({ usage }) => usageOf(pod, usage))
-    .filter((usage) => usage?.memoryWorkingSetBytes !== undefined && usage.activeFileBytes !== undefined)
-    .map(podUnreclaimableBytes);
-  const steps = held.slice(1).map((bytes, index) => bytes - (held[index] ?? bytes));
-  const atLatestPaceBytes = (steps.at(-1) ?? 0n) * BigInt(steps.length);
-  const grownBytes = steps.reduce((sum, step) => sum + step, 0n);
-  const withoutLargestBytes = grownBytes - greatest(0n, ...steps);
-  const latest = samples.at(-1);
-  const roomBytes = roomToLimitBytes(pod, latest && usageOf(pod, latest.usage)) ?? grownBytes;
-  return greatest(0n, least(grownBytes, roomBytes, 2n * atLatestPaceBytes, 2n * withoutLargestBytes));
 }

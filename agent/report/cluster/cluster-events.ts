@@ -24,6 +24,7 @@ import {
   thresholdEvents,
 } from './event-content.ts';
 import { eventDocument, eventName, eventNamespace, type KnownEvent, repetition } from './event-document.ts';
+import { ownerOfReplicaSet } from './replica-set-owner.ts';
 
 /** A repeat for the same object within this time increments the existing Event's count (client-go: aggregation). */
 const SAME_EVENT_MS = 600_000;
@@ -128,6 +129,9 @@ class ClusterEvents implements ClosableSink {
     for (let content = this.#queue.shift(); content !== undefined; content = this.#queue.shift()) {
       if (this.#closing.signal.aborted) return;
       await this.#send(content);
+      // People look at the Deployment, which also outlives its ReplicaSets.
+      const owner = await ownerOfReplicaSet(content.involved, this.#deps.client, this.#closing.signal);
+      if (owner !== undefined) await this.#send({ ...content, involved: owner });
     }
   }
 

@@ -2,6 +2,7 @@ import { finishesWithin } from '../../deadline.ts';
 import { signalOf } from '../../decide/eviction/choose.ts';
 import { decideEviction, neededUsage } from '../../decide/eviction/decide.ts';
 import { isHardMemory, wouldNotLast } from '../../decide/eviction/grace.ts';
+import { isLookingAhead } from '../../decide/eviction/lookahead.ts';
 import { withContainerUsage } from '../../decide/eviction/message.ts';
 import {
   evictionEnded,
@@ -173,7 +174,11 @@ export class EvictionStep {
     mitigations?.review(result, observation, policy);
 
     // 6. Report what was not evicted, and why.
-    await this.#notices.decided(result, rules, state.usageSamples.length > 0);
+    await this.#notices.decided(
+      result,
+      rules,
+      isLookingAhead(state.memory.trend, observation.readings, policy),
+    );
     await this.#notices.obstacles(this.#state, stopFile);
 
     // 7. Evict for a taint, unless node pressure has used this tick's eviction.

@@ -31,12 +31,12 @@ const CROSSING_INTERVAL_MS = 1000;
 export function withGrowthSample(
   samples: readonly GrowthSample[],
   observation: Observation,
-  { evictsCause }: EvictionPolicy,
+  { evictsCause, lookaheadMs = 0 }: EvictionPolicy,
 ): readonly GrowthSample[] {
   const { atMs } = observation;
   const sample = sampleOf(observation);
   if (sample === undefined && evictsCause === true) return samples;
-  const keptMs = evictsCause === true ? LONG_WINDOW_MS : SHORT_WINDOW_MS;
+  const keptMs = evictsCause === true ? LONG_WINDOW_MS : Math.max(SHORT_WINDOW_MS, lookaheadMs);
   const recent = samples.filter((one) => one.atMs < atMs && atMs - one.atMs <= keptMs);
   const kept: GrowthSample[] = [];
   for (const [index, one] of recent.entries()) {
@@ -123,6 +123,6 @@ export function roomToLimitBytes(pod: Pod, usage: PodUsage | undefined): bigint 
 }
 
 /** A pod's memory without what the kernel can reclaim of it. */
-export function podUnreclaimableBytes(usage: PodUsage = {}): bigint {
+function podUnreclaimableBytes(usage: PodUsage = {}): bigint {
   return countedMemoryBytes(usage, { availability: 'honest', swap: 'ignore' }) ?? 0n;
 }

@@ -1,7 +1,7 @@
 import type { Quantity } from '../../../../config/numbers/quantity.ts';
 import type { NodeCondition, Signal } from '../../../../config/signal.ts';
 import type { PendingEviction, RecentEviction } from '../../../model/eviction.ts';
-import type { FilesystemLayout, Readings } from '../../../model/node.ts';
+import type { FilesystemLayout } from '../../../model/node.ts';
 import type { Pod, PodUsage, UsageByUid } from '../../../model/pod.ts';
 import type { StarvedResource } from '../signals/usage.ts';
 import { type MemoryHistory, NO_MEMORY_HISTORY } from '../thresholds/confirmation.ts';
@@ -62,13 +62,6 @@ export interface Outage {
   readonly fallbacksTried: number;
 }
 
-/** The signals and the usage of pods at one tick. */
-export interface UsageSample {
-  readonly atMs: number;
-  readonly readings: Readings;
-  readonly usage: UsageByUid;
-}
-
 /** What growth is measured from. */
 export interface GrowthSample {
   readonly atMs: number;
@@ -103,8 +96,6 @@ export interface EvictionState {
   readonly layout: FilesystemLayout;
   readonly storage: StorageHistory;
   readonly memory: MemoryHistory;
-  /** For the lookahead, oldest first. */
-  readonly usageSamples: readonly UsageSample[];
   /** For telling which pods grow, oldest first. */
   readonly growthSamples: readonly GrowthSample[];
   /** The signals whose floor growth was about to reach at the last tick. */
@@ -127,7 +118,6 @@ export const INITIAL_EVICTION_STATE: EvictionState = {
   layout: 'single',
   storage: { listed: [], limited: [] },
   memory: NO_MEMORY_HISTORY,
-  usageSamples: [],
   growthSamples: [],
   overruns: [],
   standIns: new Map(),

@@ -86,9 +86,10 @@ export class Replay {
     this.#policy = policy;
   }
 
-  /** Whether the lookahead would have needed more observations just now. */
-  get isTooCoarse(): boolean {
-    return areSamplesTooRare(this.#state.usageSamples, this.#policy);
+  /** Whether the lookahead would have needed more observations before this one, which was the last tick's. */
+  isTooCoarse({ readings }: Observation): boolean {
+    const counted = countedReadings(readings, this.#policy.accounting);
+    return areSamplesTooRare(this.#state.memory.trend, counted, this.#policy);
   }
 
   /** Observations must be passed in chronological order. `onDecided` gets the state in which no new eviction has started yet. */

@@ -104,7 +104,7 @@ function replayer(files: ConfigurationFiles, { compare, compat }: ReplayParams, 
     const tick = replay.tick(observation, onDecided);
     const memory = policy.accounting && observation.readings.get('memory.available');
     if (memory !== undefined && memory.honestBytes === undefined) io.warn(NO_HONEST_NUMBERS);
-    if (replay.isTooCoarse) io.warn(TOO_COARSE);
+    if (replay.isTooCoarse(observation)) io.warn(TOO_COARSE);
     if (isDiskThresholdMet(tick)) io.warn(NO_GARBAGE_COLLECTION);
     return tick;
   };

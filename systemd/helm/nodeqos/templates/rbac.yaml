@@ -40,6 +40,9 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get]
+  - apiGroups: [apps]
+    resources: [replicasets]
+    verbs: [get]
   {{- end }}
   - apiGroups: [""]
     resources: [events]

@@ -10,6 +10,10 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get]
+  # To find the Deployment of an evicted pod, which gets its Events too.
+  - apiGroups: [apps]
+    resources: [replicasets]
+    verbs: [get]
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch]

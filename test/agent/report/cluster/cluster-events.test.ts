@@ -3,6 +3,7 @@ import type { EvictionOrder, EvictionOutcome } from '../../../../agent/model/evi
 import type { ApiClient } from '../../../../agent/peers/api/api-client.ts';
 import { type ClosableSink, clusterEvents } from '../../../../agent/report/cluster/cluster-events.ts';
 import { ApiServer } from '../../../fakes/api-server/api-server.ts';
+import { sendJson } from '../../../fakes/api-server/calls.ts';
 import { AGENT, clientOf, SECRET_TOKEN } from '../../../fakes/api-server/client-of.ts';
 import { EventWrites } from '../../../fakes/api-server/events.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
@@ -93,6 +94,27 @@ describe('an eviction that begins', () => {
       involvedObject: { apiVersion: 'batch/v1', namespace: 'shop', name: 'import', uid: 'uid-import' },
       message: 'Pod cache: nodeqos is evicting this pod. The node was low on resource: memory.',
     });
+  });
+
+  it.each([
+    [200, ['Pod', 'ReplicaSet', undefined, 'Deployment']],
+    [403, ['Pod', 'ReplicaSet', undefined]],
+  ])('is told to the Deployment of a ReplicaSet, if that may be read: %i', async (status, kinds) => {
+    const owner = { apiVersion: 'apps/v1', kind: 'Deployment', name: 'cache', uid: 'uid-deployment' };
+    server.route(({ response, info }) => {
+      if (info.resource !== 'replicasets') return false;
+      sendJson(response, status, { metadata: { ownerReferences: [{ ...owner, controller: true }] } });
+      return true;
+    });
+    const replicaSet = { ...job, controllerApiVersion: 'apps/v1', controllerKind: 'ReplicaSet' };
+    begin({ ...ORDER, pod: { ...ORDER.pod, ...replicaSet } });
+    sink.tick?.(tickRecord({ agent: { ...tickRecord().agent, evictions: 'dry' } }));
+    await expect.poll(() => server.requests.length).toBe(kinds.length);
+    await sink.close();
+    const objects = server.requests.map(({ body }) => body?.involvedObject);
+    expect(objects.map((one) => one?.kind)).toEqual(kinds);
+    expect(objects[3]).toEqual(status === 200 ? { ...owner, namespace: 'shop' } : undefined);
+    expect(troubles.filter(Boolean)).toEqual([]);
   });
 
   it('is told before its outcome, but not for a retry, in dry-run or to a Node', async () => {
