@@ -8,7 +8,7 @@ import { lackOf } from './machine/run-tool.ts';
 import { type Batch, batchesOf } from './runner/batches.ts';
 import { Pool } from './runner/pool.ts';
 import { prepareApp, withSourcePositions } from './runner/prepare.ts';
-import { hasPreviousRelease } from './runner/previous-release.ts';
+import { hasPreviousReleases } from './runner/previous-release.ts';
 
 /** A test waits for its turn in the pool, which has timeouts of its own. */
 const NO_TIMEOUT = 0;
@@ -31,9 +31,9 @@ const unavailableReasons = {
   busybox: lackOf([...emulator, 'busybox']),
   systemd: lackOf([...emulator, 'mmdebstrap']),
 };
-const hasHistory = await hasPreviousRelease();
+const hasHistory = await hasPreviousReleases();
 const lacksHistory = ({ cases }: Batch): boolean =>
-  !hasHistory && cases.some(({ name }) => name.startsWith('downgrade:'));
+  !hasHistory && cases.some(({ name }) => /^(up|down)grade:/.test(name));
 const batches = wanted.filter(
   (batch) => unavailableReasons[batch.system] === undefined && !lacksHistory(batch),
 );
@@ -42,7 +42,8 @@ const maySkip = process.env['CI'] !== 'true';
 for (const [system, whyUnavailable] of Object.entries(unavailableReasons))
   if (whyUnavailable !== undefined && maySkip)
     console.log(`skipped: the machines with ${system}; ${whyUnavailable}`);
-if (wanted.some(lacksHistory)) console.log('skipped: the downgrade; git fetch --unshallow to run it');
+if (wanted.some(lacksHistory))
+  console.log('skipped: the upgrade and the downgrade; git fetch --unshallow to run them');
 
 let folder: string;
 let pool: Pool | undefined;

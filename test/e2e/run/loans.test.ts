@@ -32,9 +32,10 @@ async function lending(on: AgentOnNode): Promise<RunningNodeqos> {
 
 describe.concurrent('loans of memory.min', () => {
   it(
-    'end at the threshold, come back, and end at a stop',
+    'pass plan --check, end at the threshold, come back, and end at a stop',
     onCalmNode(async (on) => {
       const agent = await lending(on);
+      expect((await beside(['plan', '--check', '--root', on.node.root])).status).toBe(0);
       setAvailable(on, 100);
       await agent.until(() => !isLent(on).slice(0, 3).includes(true), 'the end of the loans');
       setAvailable(on, 2000);

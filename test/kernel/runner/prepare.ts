@@ -5,8 +5,9 @@ import { build } from 'esbuild';
 import { builtImage, builtPackage } from '../../package/support/built.ts';
 import { kustomized } from '../../package/support/kubectl.ts';
 import { makeAppDisk } from '../machine/app-disk.ts';
+import { RELEASES } from '../systemd/releases.ts';
 import type { Batch } from './batches.ts';
-import { hasPreviousRelease, OLDER_VERSION, previousPackage } from './previous-release.ts';
+import { hasPreviousReleases, previousPackage } from './previous-release.ts';
 
 /** Makes `app.img` in a folder: the cases, and all that these batches test. */
 export async function prepareApp(folder: string, batches: readonly Batch[]): Promise<void> {
@@ -19,14 +20,15 @@ export async function prepareApp(folder: string, batches: readonly Batch[]): Pro
     ...['busybox.mjs', 'systemd.mjs'].map((name) => join(folder, name)),
     ...(names.length > 0 ? [builtPackage({ compression: 'none' })] : []),
     ...(has('package:') || has('downgrade:') ? [await olderPackage()] : []),
+    ...(has('upgrade:') ? [await previousPackage('0.2.0')] : []),
     ...(has('image:') ? [builtImage(), renderManifests(folder)] : []),
   ]);
 }
 
 async function olderPackage(): Promise<string> {
-  if (await hasPreviousRelease()) return await previousPackage();
+  if (await hasPreviousReleases()) return await previousPackage('0.1.0');
   console.log('the previous release is not in this clone, so the upgrade starts from the present sources');
-  return builtPackage({ version: OLDER_VERSION, compression: 'none' });
+  return builtPackage({ version: RELEASES['0.1.0'].version, compression: 'none' });
 }
 
 function renderManifests(folder: string): string {

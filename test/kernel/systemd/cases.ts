@@ -11,6 +11,7 @@ import { RELIEF_CASES } from './cases/relief.ts';
 import { RESET_CASES } from './cases/reset.ts';
 import { RUNTIME_CONTRACT_CASES } from './cases/runtime-contracts.ts';
 import { SERVICE_CASES } from './cases/service.ts';
+import { UPGRADE_CASES } from './cases/upgrade.ts';
 import { WRITER_CASES } from './cases/writer.ts';
 
 /** The cases under systemd. Each group runs in this order on a new machine. */
@@ -21,4 +22,5 @@ export const SYSTEMD_GROUPS: readonly (readonly KernelCase[])[] = [
   [...MACHINE_CASES, ...RESET_CASES, ...PACKAGE_CASES],
   HOST_CONTRACT_CASES,
   DOWNGRADE_CASES,
+  UPGRADE_CASES,
 ];

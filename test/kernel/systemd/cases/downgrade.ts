@@ -23,10 +23,10 @@ function stored(name: string): string {
   return existsSync(`${STATE}/${name}`) ? readFileSync(`${STATE}/${name}`, 'utf8') : '';
 }
 
-/** dpkg keeps an edited configuration, and with it settings that the previous release does not know. */
+/** dpkg keeps an edited configuration, and with it settings that 0.1.0 does not know. */
 async function downgrade(service: Service, notes: Notes): Promise<void> {
   appendFileSync(CONFIGURATION, 'profile: protect\n');
-  await install('older', notes);
+  await install('0.1.0', notes);
   assert.deepEqual(await service.show('ActiveState', 'ExecMainStatus'), {
     ActiveState: 'failed',
     ExecMainStatus: '78',
@@ -77,7 +77,7 @@ async function previousReleaseTakesOver(service: Service, notes: Notes): Promise
 
 export const DOWNGRADE_CASES: readonly KernelCase[] = [
   {
-    name: 'downgrade: the previous release names the settings to remove, then takes over journal, pending eviction, audit log and trace',
+    name: 'downgrade: 0.1.0 names the settings to remove, then takes over journal, pending eviction, audit log and trace',
     run: (notes) => onService((service) => previousReleaseTakesOver(service, notes)),
   },
 ];

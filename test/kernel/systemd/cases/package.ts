@@ -6,6 +6,7 @@ import type { KernelCase, Notes } from '../../guest/result.ts';
 import { type AgentState, isSettled } from '../../guest/running-agent.ts';
 import { makeParent, makePod, removeCgroup } from '../../guest/test-node.ts';
 import { run, succeed } from '../commands.ts';
+import { RELEASES, type Release } from '../releases.ts';
 import { askService } from '../service.ts';
 
 const UNIT = 'nodeqos.service';
@@ -20,17 +21,11 @@ const LONGEST_WAIT_MS = 180_000;
 /** A look comes once a second. */
 const SOME_LOOKS_MS = 3000;
 
-/** The package of the lowest or of the highest version that lies beside the cases. */
-function packageOf(which: 'older' | 'newer'): { readonly path: string; readonly version: string } {
-  const names = readdirSync('/app').filter((name) => name.endsWith('.deb'));
-  const sorted = names.sort();
-  const name = which === 'older' ? sorted[0] : sorted.at(-1);
-  assert.ok(name !== undefined && sorted.length > 1, 'two packages lie beside the cases');
-  return { path: `/app/${name}`, version: name.split('_')[1] ?? '' };
-}
-
-export async function install(which: 'older' | 'newer', notes: Notes): Promise<void> {
-  const { path, version } = packageOf(which);
+/** Installs one of the packages that lie beside the cases. The present one has the highest version. */
+export async function install(release: Release | 'present', notes: Notes): Promise<void> {
+  const versions = readdirSync('/app').flatMap((name) => /^nodeqos_(.*)_amd64\.deb$/.exec(name)?.[1] ?? []);
+  const version = release === 'present' ? (versions.sort().at(-1) ?? '') : RELEASES[release].version;
+  const path = `/app/nodeqos_${version}_amd64.deb`;
   const startMs = performance.now();
   // Nobody pulls the plug of this machine.
   await succeed('dpkg', '--force-unsafe-io', '--force-confold', '--install', path);
@@ -109,7 +104,7 @@ async function firstInstallation(notes: Notes): Promise<void> {
   await node();
   const before = limits();
   writeFileSync(ORIGINAL, JSON.stringify(before));
-  await install('older', notes);
+  await install('0.1.0', notes);
   assert.equal(await isWhat('is-enabled', UNIT), 'enabled');
   assert.equal(await isWhat('is-active', UNIT), 'active');
   assert.equal(await isWhat('is-enabled', 'nodeqos-apply.service'), 'disabled');
@@ -135,7 +130,7 @@ async function upgrade(notes: Notes): Promise<void> {
   const written = limits();
   assert.notDeepEqual(written, before);
   const [pid, count] = [await mainPid(), writes()];
-  await install('newer', notes);
+  await install('present', notes);
   assert.notEqual(await mainPid(), pid);
   assert.equal(await isWhat('is-active', UNIT), 'active');
   assert.equal(readFileSync(CONFIGURATION, 'utf8'), changed);
