@@ -168,6 +168,7 @@ describe('under the profile protect', () => {
         },
       },
     ],
+    ['a stall that small pods could not end', { left: 200, isStalled: true, pods: IDLE }],
     ['a node that rests below its floor', { left: 40, pods: { ...IDLE, ...LARGE } }],
     [
       'growth that another pod makes room for',

@@ -10,7 +10,7 @@ export interface PodPlan {
   readonly limitMib?: number;
   /** It sets the scene: only its end is judged. */
   readonly isExtra?: true;
-  /** It grows beyond its request until the node is short, and so may be ended. */
+  /** It takes memory beyond its request until the node is short, and so may be ended. */
   readonly isCause?: true;
   /** No pod, but a service of the node outside kubepods. */
   readonly isService?: true;
@@ -150,6 +150,13 @@ const STORIES = {
     ...shortage(guaranteed('unpacker', 640), { name: 'ballast', requestMib: 256, isExtra: true }, bystander),
     reservedMib: 400,
   },
+  stall: shortage(
+    guaranteed('reader', 416),
+    { name: 'large', requestMib: 64, isCause: true },
+    systemBallast,
+    bystander,
+  ),
+  'stall-small': shortage(guaranteed('reader', 416), systemBallast, bystander),
   'fast-pod': shortage(guaranteed('starter', 896), guaranteed('reader', 416), systemBallast, bystander),
   'fast-service': shortage(service, guaranteed('reader', 416), systemBallast, bystander),
 } as const satisfies Record<string, Story>;

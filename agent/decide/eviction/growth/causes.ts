@@ -34,6 +34,7 @@ export interface Causes {
 
 /** What a signal has left. */
 export interface Headroom {
+  readonly leftBytes: bigint;
   /** Both are negative once the signal is below. */
   readonly aboveThresholdBytes: bigint;
   readonly aboveFloorBytes: bigint;
@@ -74,6 +75,7 @@ export function headroomOf(
 ): Headroom {
   const leftBytes = usableWithReserve(reading) + greatest(0n, freedBytes);
   return {
+    leftBytes,
     aboveThresholdBytes: leftBytes - amountIn(threshold.value, reading.capacity),
     aboveFloorBytes: leftBytes - amountIn(atRest(threshold).value, reading.capacity),
     cacheInUseBytes: cacheInUseBytes(samples, reading),

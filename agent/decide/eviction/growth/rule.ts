@@ -92,8 +92,10 @@ export function victimOf(plight: Plight): Victim | undefined {
   if (next !== undefined && isForRequest && mayOthersGo && culprits.length === 0)
     return { candidate: next, ground: 'room-for-request' };
 
-  // or if the whole node stalls and that helps.
-  const helping = overRequest.find((one) => lastsMs(one, causes) >= WORTH_MS.lessEntitled);
+  // or if the whole node stalls and that helps: its memory doubles what is left for page cache, and lasts.
+  const helping = overRequest.find(
+    (one) => (one.usage ?? 0n) >= headroom.leftBytes && lastsMs(one, causes) >= WORTH_MS.lessEntitled,
+  );
   if (isStalled && helping !== undefined) return { candidate: helping, ground: 'stall' };
 
   const [any] = evictable;

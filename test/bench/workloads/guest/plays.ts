@@ -4,7 +4,7 @@ import { plannedHighMib, type StoryName } from '../stories.ts';
 import { ask, httpGet, probe, type Request, serve, workOf } from './clients.ts';
 import { type Container, outputOf, spawnInImage } from './container.ts';
 import { besideNeighbour, dump, startReading } from './databases.ts';
-import { growingService, pastSlab, takeSpare, withBystanders } from './shortages.ts';
+import { growingService, pastSlab, takeSpare, thrash, withBystanders } from './shortages.ts';
 import { type Play, podOf, whileRunning } from './stage.ts';
 
 const PORT = 8080;
@@ -129,6 +129,8 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'read-once': withBystanders('python3 scripts/load.py once 600 200'),
   unpack: withBystanders(UNPACK),
   'unpack-pods': withBystanders(UNPACK),
+  stall: thrash,
+  'stall-small': thrash,
   'fast-pod': takeSpare,
   'fast-service': takeSpare,
 };

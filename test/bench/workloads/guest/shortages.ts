@@ -54,6 +54,11 @@ export const SCENES: Readonly<Partial<Record<StoryName, Play>>> = {
   unpack: ballast(500),
   // About 400Mi are left below the limit of kubepods.
   'unpack-pods': ballast(700),
+  stall: async (stage) => {
+    await grow(podOf(stage, 'large'), 400, 2000);
+    await ballast(200)(stage);
+  },
+  'stall-small': ballast(200),
   // Without memory outside the pods, requests that fit the node could not make it short.
   'fast-pod': ballast(1100),
   'fast-service': ballast(1100),
@@ -89,6 +94,12 @@ export function pastSlab(grower: 'service' | 'leaker'): Play {
     await sleep(REST_MS);
   };
 }
+
+/** A pod keeps reading twice as much as the node has left, for longer than it takes to count as a stall. */
+export const thrash: Play = async ({ subject }) => {
+  void subject.start('exec python3 scripts/load.py hot 400');
+  await sleep(5 * REST_MS);
+};
 
 /** The spare memory goes at 500 MiB/s, and with it much of the page cache that a pod keeps reading. */
 export const takeSpare: Play = async (stage) => {
