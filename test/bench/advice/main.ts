@@ -5,6 +5,7 @@ import { PSI_KERNEL_TOOLS, psiKernelFolder } from '../../kernel/machine/psi-kern
 import { lackOf } from '../../kernel/machine/run-tool.ts';
 import { markdownTable, median } from '../support/figures.ts';
 import { appendResult, readResults, scratchFolder } from '../support/results-file.ts';
+import { LRUS, type Lru } from '../workloads/entries.ts';
 import { ALL_PROGRAMS } from '../workloads/programs.ts';
 import { workloadMachine } from '../workloads/workload-machine.ts';
 import { LIMITS_MIB, type Outcome, PROGRAMS, type Program, type Size, type Trial } from './trials.ts';
@@ -12,9 +13,8 @@ import { LIMITS_MIB, type Outcome, PROGRAMS, type Program, type Size, type Trial
 const MIB = 1024 * 1024;
 const PAGES_PER_MIB = 256;
 const FAR_TOO_LOW_MIB = 4;
-const FAR_TOO_HIGH = { requestMib: 1000, limitMib: 1100 } as const;
-const SHORT_DIVISOR = 1.3;
-const TIMED_PAIRS = 3;
+/** A Guaranteed pod, so that its limit is lowered too. */
+const FAR_TOO_HIGH = { requestMib: 1000, limitMib: 1000 } as const;
 /** A program thrashes if it reads this share of its request again. */
 const THRASHING_SHARE = 0.25;
 
@@ -26,11 +26,16 @@ type Run = (trial: Trial) => Promise<Result>;
 
 /** `npm run bench:advice -- [options]`; gives the exit status. */
 export async function main(args: readonly string[]): Promise<number> {
-  const { programs = PROGRAMS, results } = yargs([...args])
+  const {
+    programs = PROGRAMS,
+    lrus = LRUS,
+    results,
+  } = yargs([...args])
     .scriptName('npm run bench:advice --')
     .version(false)
     .options({
       programs: { array: true, choices: PROGRAMS, describe: '[default: all]' },
+      lrus: { array: true, choices: LRUS, describe: '[default: both]' },
       results: {
         type: 'string',
         default: 'reports/advice.jsonl',
@@ -66,7 +71,7 @@ export async function main(args: readonly string[]): Promise<number> {
     return result;
   };
   const rows: (readonly string[])[] = [];
-  for (const program of programs) rows.push(await rowOf(program, run));
+  for (const program of programs) for (const lru of lrus) rows.push(await rowOf(program, lru, run));
   await machine.stop();
   console.log(markdownTable(HEAD, rows));
   return EXIT.ok;
@@ -74,54 +79,43 @@ export async function main(args: readonly string[]): Promise<number> {
 
 const HEAD = [
   'Program',
+  'LRU',
   'Holds, Mi',
-  'Advised from too low, too high',
+  'Request from too low, too high',
+  'Limit',
   'With the lower',
-  'With that ÷ 1.3',
   'A sample + 15%: median, highest',
 ];
 
-async function rowOf(program: Program, run: Run): Promise<readonly string[]> {
-  const low = await run({
-    program,
-    aim: 'watch',
-    requestMib: FAR_TOO_LOW_MIB,
-    limitMib: LIMITS_MIB[program],
-  });
-  const high = await run({ program, aim: 'watch', ...FAR_TOO_HIGH });
+async function rowOf(program: Program, lru: Lru, run: Run): Promise<readonly string[]> {
+  const tooLow = { requestMib: FAR_TOO_LOW_MIB, limitMib: LIMITS_MIB[program] };
+  const low = await run({ program, lru, aim: 'watch', ...tooLow });
+  const high = await run({ program, lru, aim: 'watch', ...FAR_TOO_HIGH });
   const [fromLow, fromHigh] = [advised(low), advised(high)];
   // The lower of each is the harder test of both.
   const limitMib = Math.min(fromLow.limitMib, fromHigh.limitMib);
   const requestMib = Math.min(fromLow.requestMib, fromHigh.requestMib);
-  const checked = await run({ program, aim: 'check', requestMib, limitMib });
-  const heldMib = Math.max(low.heldMib, high.heldMib);
-  const shortMib = Math.floor(requestMib / SHORT_DIVISOR);
-  const short =
-    shortMib < heldMib
-      ? 'below what it holds'
-      : fateOf(await run({ program, aim: 'check', requestMib: shortMib, limitMib }));
+  const checked = await run({ program, lru, aim: 'check', requestMib, limitMib });
   const sampled = [median(high.workingSetsMib), Math.max(...high.workingSetsMib)].map((mib) =>
     Math.round(mib * 1.15),
   );
   return [
     program,
-    String(heldMib),
+    lru,
+    String(Math.max(low.heldMib, high.heldMib)),
     `${fromLow.requestMib}, ${fromHigh.requestMib}`,
-    `${fateOf(checked)}${isThrashing(checked) ? await costOfRereading(checked, run) : ''}`,
-    short,
+    String(limitMib),
+    `${fateOf(checked)}${isThrashing(checked) ? await nextAdvice(checked, run) : ''}`,
     sampled.join(', '),
   ];
 }
 
-/** Its time, to that with a request that is far too high. The two take turns, since the host's load changes. */
-async function costOfRereading({ program, requestMib, limitMib }: Result, run: Run): Promise<string> {
-  const ratios: number[] = [];
-  for (let pair = 1; pair <= TIMED_PAIRS; pair += 1) {
-    const tight = await run({ program, aim: 'check', requestMib, limitMib, pair });
-    const ample = await run({ program, aim: 'check', ...FAR_TOO_HIGH, pair });
-    ratios.push(tight.tookMs / ample.tookMs);
-  }
-  return `; ${median(ratios).toFixed(2)} times as long as with ${FAR_TOO_HIGH.requestMib}`;
+/** What it had to read again is evidence that a quiet node did not give. */
+async function nextAdvice(checked: Result, run: Run): Promise<string> {
+  const size = advised(checked);
+  if (size.requestMib <= checked.requestMib) return '';
+  const again = await run({ program: checked.program, lru: checked.lru, aim: 'check', ...size });
+  return `; then advised ${size.requestMib}: ${fateOf(again)}`;
 }
 
 function advised({ advice, requestMib, limitMib }: Result): Size {

@@ -1,7 +1,13 @@
-import type { Measurement } from '../workloads/entries.ts';
+import type { Lru, Measurement } from '../workloads/entries.ts';
 
-/** The programs of `bench:workloads`, each with a limit that it fits in. `spike` holds 200Mi for two seconds. */
+/**
+ * The programs of `bench:workloads` and three more, each with a limit that it fits in. `spike` holds 200Mi for two seconds,
+ * `start-peak` only for an instant at its start, and `locked` keeps 150Mi of a file locked in memory.
+ */
 export const LIMITS_MIB = {
+  nginx: 256,
+  locked: 256,
+  'start-peak': 256,
   jvm: 512,
   node: 256,
   redis: 128,
@@ -27,8 +33,7 @@ export interface Size {
 export interface Trial extends Size {
   readonly program: Program;
   readonly aim: 'watch' | 'check';
-  /** Tells the repeats of a timed run apart. */
-  readonly pair?: number;
+  readonly lru: Lru;
 }
 
 export interface Outcome extends Omit<Measurement, 'lowestAvailableMib'> {
@@ -38,6 +43,7 @@ export interface Outcome extends Omit<Measurement, 'lowestAvailableMib'> {
   /** What `nodeqos advise` said of it afterwards. */
   readonly advice?: {
     readonly code: string;
-    readonly suggested: { readonly requestBytes?: number; readonly limitBytes?: number };
+    readonly sentence: string;
+    readonly suggested: { readonly requestBytes?: number; readonly limitBytes?: number } | null;
   };
 }

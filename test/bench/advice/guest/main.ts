@@ -4,9 +4,10 @@ import { counter, MIB, numberIn, sleep } from '../../../kernel/guest/machine.ts'
 import { succeed } from '../../../kernel/systemd/commands.ts';
 import { listPods, serveEntries } from '../../support/guest.ts';
 import { Agent } from '../../workloads/guest/agent.ts';
-import { Container } from '../../workloads/guest/container.ts';
+import { httpGet, probe } from '../../workloads/guest/clients.ts';
+import { Container, outputOf, spawnInImage } from '../../workloads/guest/container.ts';
 import { queries, startReading } from '../../workloads/guest/databases.ts';
-import { onFreshNode, setUpNode } from '../../workloads/guest/node.ts';
+import { onFreshNode, setUpNode, switchLru } from '../../workloads/guest/node.ts';
 import { job, PLAYS } from '../../workloads/guest/plays.ts';
 import type { Play } from '../../workloads/guest/stage.ts';
 import type { Outcome, Program, Trial } from '../trials.ts';
@@ -14,26 +15,51 @@ import type { Outcome, Program, Trial } from '../trials.ts';
 const SAMPLE_MS = 100;
 const LONGEST_MS = 300_000;
 
+const PORT = 8080;
+const MAP_LOCKED = 0x2000;
+
+/** It serves all its files again and again, with pauses in which a neighbour can take them. */
+const nginx: Play = async ({ subject }) => {
+  void subject.start('exec nginx -e stderr -c /data/scripts/nginx.conf');
+  await probe(subject, httpGet(PORT, '/'));
+  for (let round = 0; round < 4; round += 1)
+    await outputOf(spawnInImage(`python3 scripts/download.py ${PORT}; sleep 3`));
+};
+
+function python(...statements: readonly string[]): Play {
+  return job(`exec python3 -c 'from mmap import *; import os, time; ${statements.join('; ')}'`);
+}
+
+const anonymous = (mib: number): string => `mmap(-1, ${mib * MIB}, MAP_PRIVATE | MAP_POPULATE)`;
+
 const PROGRAM_PLAYS: Readonly<Record<Program, Play>> = {
   ...PLAYS,
+  nginx,
+  locked: python(
+    `held = mmap(os.open("archive", 0), ${150 * MIB}, MAP_SHARED | ${MAP_LOCKED}, PROT_READ, offset=${4096 * MIB})`,
+    'time.sleep(4)',
+  ),
+  'start-peak': python(`${anonymous(200)}.close()`, `held = ${anonymous(40)}`, 'time.sleep(5)'),
   postgres: queries,
   // Beyond the part that the neighbour reads. It stays, so that the agent is sure to see its page cache.
   stream: job('dd if=archive of=/dev/null bs=1M skip=4096 count=2000; sleep 3'),
   spike: job('exec python3 scripts/load.py spike 200'),
 };
 
-async function measure({ program, aim, requestMib, limitMib }: Trial): Promise<Outcome> {
+async function measure({ program, aim, lru, requestMib, limitMib }: Trial): Promise<Outcome> {
+  switchLru(lru);
   let played: Promise<string | null> | undefined;
   const outcome = await onFreshNode(0, async () => {
     const subject = new Container({ name: program, requestMib, limitMib }, 0);
     const neighbour = new Container({ name: 'neighbour', isExtra: true }, 0);
     const pods = [subject, neighbour];
-    listPods(pods);
+    listPods(aim === 'check' ? pods : [neighbour]);
     const agent = await Agent.start(
       { profile: 'protect', mode: aim === 'check' ? 'enforce' : 'dry-run' },
       {},
     );
     if (aim === 'check') await startReading(neighbour, 'reread');
+    else await showStart(pods);
     played = PROGRAM_PLAYS[program]({ subject, pods, agent, isAlone: false }).then(() => null, String);
     const seen = await watch(subject, played);
     // A real service stays up, and so shows that it has stopped growing.
@@ -43,6 +69,13 @@ async function measure({ program, aim, requestMib, limitMib }: Trial): Promise<O
   });
   await played;
   return outcome;
+}
+
+/** Only a container that appears while the agent runs has a start that was watched. */
+async function showStart(pods: readonly Container[]): Promise<void> {
+  await sleep(1000);
+  listPods(pods);
+  await sleep(1000);
 }
 
 async function watch(
@@ -60,7 +93,7 @@ async function watch(
       return { isCut: failure === undefined, failure: failure ?? null, tookMs, workingSetsMib, heldMib };
     subject.sample();
     workingSetsMib.push(Math.round(numberIn(subject.cgroup, 'memory.current') / MIB - stat('inactive_file')));
-    heldMib = Math.max(heldMib, Math.round(stat('anon') + stat('shmem')));
+    heldMib = Math.max(heldMib, Math.round(stat('anon') + stat('shmem') + stat('unevictable')));
   }
 }
 
