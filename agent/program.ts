@@ -21,6 +21,7 @@ const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
   ['top', async () => (await import('./tools/top/command.ts')).topCommand],
   ['explain', async () => (await import('./tools/inspect/explain/command.ts')).explainCommand],
   ['advise', async () => (await import('./tools/advise/command.ts')).adviseCommand],
+  ['trial', async () => (await import('./tools/trial/command.ts')).trialCommand],
   ['fleet', async () => (await import('./tools/inspect/fleet/command.ts')).fleetCommand],
   ['record', async () => (await import('./tools/capture/record/command.ts')).recordCommand],
   ['replay', async () => (await import('./tools/capture/replay/command.ts')).replayCommand],
@@ -38,7 +39,7 @@ const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
 /** These have no single answer for their warnings to follow. */
 const ONGOING: readonly string[] = ['run', 'top', 'record', 'view', 'demo'];
 /** These may compute for seconds. */
-const CPU_BOUND: readonly string[] = ['replay', 'preempt', 'fleet'];
+const CPU_BOUND: readonly string[] = ['replay', 'preempt', 'fleet', 'advise'];
 
 /**
  * Runs one command line and returns its exit status (exit.ts). A Failure is printed as one line on stderr; any other

@@ -74,6 +74,10 @@ export interface Size {
   readonly isOnlyReplica?: true;
   /** For a job: what tells its latest run from the others. */
   readonly run?: string;
+  /** When that pod started, wall clock. */
+  readonly podStartMs?: number;
+  /** It is among the pod's `initContainers`, as a sidecar is too. */
+  readonly isInit?: true;
 }
 
 /** What all the replicas of a container have needed in some time. A line of the stored history. */
@@ -124,10 +128,14 @@ export interface ContainerHistory extends WorkloadContainer, Size {
   readonly isFromSummary?: true;
   /** Absent if it is gone. Never stored. */
   readonly listed?: ListedReplicas;
+  /** Only from Prometheus: the nodes that it was seen on, and whether the agents see all its replicas. */
+  readonly nodes?: number;
+  readonly coverage?: 'all' | 'partial' | 'unknown';
 }
 
 /** What the pods that exist now say of a container. */
 export interface ListedReplicas {
+  readonly replicas: number;
   /** The start of the newest, whose size counts. RFC 3339; absent if it has yet to start. */
   readonly startTime?: string;
   /** The highest of their limits, which differ during a rollout. */

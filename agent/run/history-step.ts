@@ -1,10 +1,11 @@
 import { finishesWithin } from '../deadline.ts';
 import { dayOf } from '../decide/sizing/history.ts';
+import { LINGER_MS, recentHistories } from '../decide/sizing/recent.ts';
 import { type Moment, Today } from '../decide/sizing/today.ts';
 import type { OomKill } from '../model/agent-event.ts';
 import type { Lru } from '../model/node.ts';
 import type { Pod } from '../model/pod.ts';
-import type { WatchedContainer } from '../model/sizing.ts';
+import type { ContainerHistory, WatchedContainer } from '../model/sizing.ts';
 import type { Clock, HistoryStore } from '../ports.ts';
 import type { EventReporter } from './event-reporter.ts';
 
@@ -29,6 +30,9 @@ export class HistoryStep {
   #day: string;
   #storedAtMs: number;
   #writing: Promise<void> | undefined;
+  #pods: readonly Pod[] = [];
+  /** The day before, for as long as its last peaks may not have been scraped. */
+  #ended: { readonly histories: readonly ContainerHistory[]; readonly atMs: number } | undefined;
 
   constructor(deps: HistoryDependencies) {
     this.#deps = deps;
@@ -42,6 +46,8 @@ export class HistoryStep {
   /** `hasLooked`: the containers may have changed since the last call. */
   run(pods: readonly Pod[], hasLooked: boolean, oomKills: readonly OomKill[]): void {
     const now = this.#now();
+    this.#pods = pods;
+    if (now.atMs - (this.#ended?.atMs ?? now.atMs) >= LINGER_MS) this.#ended = undefined;
     if (hasLooked) this.#today.note(this.#deps.containers.all, now);
     for (const kill of oomKills) this.#noteOomKill(kill, pods, now);
     const { least, most } = STORE_EVERY_MS;
@@ -49,6 +55,12 @@ export class HistoryStep {
       ? least
       : Math.min(Math.max((now.atMs - this.#startedAtMs) / 4, least), most);
     if (now.atMs - this.#storedAtMs >= everyMs) this.#writing ??= this.#store(now);
+  }
+
+  /** For the metrics. */
+  recent(allocatableBytes: bigint | undefined): readonly ContainerHistory[] {
+    const histories = [...(this.#ended?.histories ?? []), ...this.#today.histories];
+    return recentHistories(histories, this.#pods, allocatableBytes, this.#deps.clock.wallMs());
   }
 
   /** Stores the day a last time. */
@@ -80,7 +92,10 @@ export class HistoryStep {
     this.#today.note(containers.all, now, true);
     const [day, histories] = [this.#day, this.#today.take()];
     this.#day = dayOf(now.wallMs);
-    if (this.#day !== day) this.#today.startOver(store.read(this.#day));
+    if (this.#day !== day) {
+      this.#ended = { histories, atMs: now.atMs };
+      this.#today.startOver(store.read(this.#day));
+    }
     const failure = await (histories.length === 0 ? undefined : store.write(day, histories));
     this.#writing = undefined;
     await reporter.trouble('history', failure && `${failure}; the sizes of containers are not stored`);

@@ -46,8 +46,9 @@ export function processCpuMs(args: readonly string[], env: NodeJS.ProcessEnv): n
 
 /** Runs the built program, and returns what it has used by its exit, as the system accounts it. */
 export function commandUsage(args: readonly string[]): { readonly cpuMs: number; readonly peakMb: number } {
-  const report =
-    'process.on("exit",()=>process.stderr.write("USAGE "+JSON.stringify(process.resourceUsage())))';
+  // The maxRSS of a child starts at that of its parent.
+  const peak = 'maxRSS:+/VmHWM:\\s*(\\d+)/.exec(fs.readFileSync("/proc/self/status","utf8"))[1]';
+  const report = `import fs from "node:fs";process.on("exit",()=>process.stderr.write("USAGE "+JSON.stringify({...process.resourceUsage(),${peak}})))`;
   const run = spawnSync(
     process.execPath,
     ['--import', `data:text/javascript,${encodeURIComponent(report)}`, 'dist/nodeqos.mjs', ...args],

@@ -13,7 +13,7 @@ function transcript(args: readonly string[], root: string, run = nodeqos(args)):
 }
 
 const COMMANDS =
-  'doctor check qos plan apply reset unmark rank status top run explain fleet record replay view preempt taints admit capture fake-tree demo completion'.split(
+  'doctor check qos plan apply reset unmark rank status top run explain advise trial fleet record replay view preempt taints admit capture fake-tree demo completion'.split(
     ' ',
   );
 

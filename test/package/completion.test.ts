@@ -99,7 +99,7 @@ describe('the command line as data', () => {
 
   it('has every command and, for one of them, every option', () => {
     expect(NAMES).toEqual(
-      'doctor check qos plan apply reset unmark rank run status top explain advise fleet record replay view preempt taints admit capture fake-tree demo completion'.split(
+      'doctor check qos plan apply reset unmark rank run status top explain advise trial fleet record replay view preempt taints admit capture fake-tree demo completion'.split(
         ' ',
       ),
     );

@@ -1,4 +1,5 @@
 import { API_VERSION } from '../../../config/api-version.ts';
+import { allocatableBytesOf } from '../../decide/sizing/allocatable.ts';
 import { type HealthInput, health, readiness } from '../../report/http/health.ts';
 import { type HttpEndpoint, type RouteHandlers, type Server, startServer } from '../../report/http/server.ts';
 import type { Heartbeat, ServerThread } from '../../report/http/server-thread.ts';
@@ -42,7 +43,10 @@ async function attachHttp(
   readOverview: OverviewReader,
 ): Promise<HttpEndpoint> {
   const { agent, reporter, containers, stateDirectory: stateDir } = daemon;
-  const metrics = await createMetrics(VERSION, { containers: () => containers.all });
+  const metrics = await createMetrics(VERSION, {
+    containers: () => containers.all,
+    workloads: () => daemon.history?.recent(allocatableBytesOf(daemon.inputs.node)),
+  });
   const overviewTexts = new WeakMap<object, string>();
   const handlers: RouteHandlers = {
     metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }),

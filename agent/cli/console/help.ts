@@ -16,6 +16,7 @@ const COMMAND_GROUPS: Groups = {
     'check',
     'doctor',
     'fleet',
+    'trial',
   ],
   'Change a node:': ['apply', 'reset', 'run', 'unmark'],
   'Predict:': ['preempt', 'admit', 'taints', 'replay'],
@@ -31,6 +32,7 @@ const OPTION_GROUPS: Groups = {
     'selector',
     'timeout',
   ],
+  'From Prometheus:': ['prometheus', 'prometheus-token-file', 'prometheus-cluster'],
   'Memory QoS overrides:': ['throttling-factor', 'reservation-policy', 'protection'],
   'Inputs:': ['pods', 'node', 'node-name', 'stats', 'offline', 'root', 'cgroup-root'],
   'Configuration:': ['profile', 'config', 'kubelet-config', 'kubelet-config-dir', 'kubelet-version'],
@@ -63,7 +65,14 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'The same as a page, from a copy of the audit log':
       'shop/db-0 --audit-log audit.jsonl -o html > db-0.html',
   },
+  trial: {
+    'Through kubectl port-forward to your Prometheus': '--prometheus http://localhost:9090',
+    'One namespace, behind a proxy':
+      '--prometheus https://example.com/prometheus \\\n      --prometheus-token-file token -n shop',
+  },
   advise: {
+    "Every workload, by the agents' week in Prometheus": '--prometheus http://localhost:9090',
+    'A patch for kustomize': '--prometheus http://localhost:9090 -n shop -o patch > sizes.yaml',
     'A node of your cluster, by one reading': '--from-cluster worker-3',
     "On the node, by the agent's history": '--all',
     'After a load test of ten minutes': '--min-watched 10m',

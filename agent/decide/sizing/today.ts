@@ -55,6 +55,10 @@ export class Today {
     return this.#hasNews;
   }
 
+  get histories(): readonly ContainerHistory[] {
+    return [...this.#histories.values()];
+  }
+
   /** Notes the containers that have changed or ended, or with `isComplete` all. */
   note(containers: readonly WatchedContainer[], now: Moment, isComplete = false): void {
     const noted = new Map<string, Noted>();
@@ -93,7 +97,7 @@ export class Today {
     this.#prune();
     this.#taken = new Map(this.#histories);
     this.#hasNews = false;
-    return [...this.#histories.values()];
+    return this.histories;
   }
 
   /** Begins another day. The running containers are followed on. */

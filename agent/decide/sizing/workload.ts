@@ -75,6 +75,7 @@ export function sizeOf(pod: Pod, container: Container): Size {
   const group = controllerApiVersion.slice(0, Math.max(0, controllerApiVersion.indexOf('/')));
   const isReplica =
     controllerKind !== undefined || isStaticOrMirror(pod) || CONTROLLER_LABELS.some((key) => labels.has(key));
+  const startMs = Date.parse(pod.startTime ?? '');
   return {
     pod: bounded(pod.name),
     requestBytes: hasClaim || isShared ? undefined : memoryRequestBytes(container),
@@ -83,6 +84,8 @@ export function sizeOf(pod: Pod, container: Container): Size {
     isCritical: isCritical(pod) || undefined,
     ownerGroup: BUILT_IN_GROUPS.includes(group) ? undefined : bounded(group, LABEL_LENGTH),
     isOnlyReplica: !isReplica || undefined,
+    podStartMs: startMs > 0 ? startMs : undefined,
+    isInit: container.type === 'init' || container.type === 'sidecar' || undefined,
     run:
       controllerKind === 'Job'
         ? bounded(controllerUid ?? controllerName?.slice(-LABEL_LENGTH) ?? '', LABEL_LENGTH)

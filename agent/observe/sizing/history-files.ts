@@ -38,6 +38,8 @@ const LINE: z.ZodType<ContainerHistory> = z.object({
   ownerGroup: text.optional(),
   isOnlyReplica: flag,
   run: text.optional(),
+  podStartMs: milliseconds.optional(),
+  isInit: flag,
   firstSeenMs: milliseconds,
   lastSeenMs: milliseconds,
   watchedMs: milliseconds,

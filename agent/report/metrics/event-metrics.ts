@@ -61,7 +61,7 @@ function evictionMetrics(metrics: MetricSet): void {
   });
 }
 
-function signalOf(cause: EvictionCause): string {
+export function signalOf(cause: EvictionCause): string {
   if (cause.kind === 'taint') return TAINT;
   return cause.kind === 'threshold' ? cause.threshold.signal : cause.limit;
 }

@@ -1,9 +1,10 @@
-import type { WatchedContainer } from '../../model/sizing.ts';
+import type { ContainerHistory, WatchedContainer } from '../../model/sizing.ts';
 import type { EventSink } from '../../ports.ts';
 import { containerMetrics } from './container-metrics.ts';
 import { EVENT_METRICS } from './event-metrics.ts';
 import { type ProcessUsage, processMetrics, processUsage } from './process-metrics.ts';
 import { tickMetrics } from './tick-metrics.ts';
+import { sizeMetrics, trialMetrics } from './workload-metrics.ts';
 
 /** Metrics of the agent, for Prometheus. */
 export interface Metrics extends EventSink {
@@ -16,18 +17,20 @@ export interface Metrics extends EventSink {
 interface MetricSources {
   readonly stats?: () => ProcessUsage;
   readonly containers?: () => readonly WatchedContainer[];
+  readonly workloads?: () => readonly ContainerHistory[] | undefined;
 }
 
-/** Cardinality is bounded by signals, thresholds, QoS classes, components, the latest OOM victims and a cap on containers. */
+/** Cardinality is bounded by signals, thresholds, QoS classes, components, the latest victims, and caps on containers and workloads. */
 export async function createMetrics(
   version: string,
-  { stats = processUsage, containers = () => [] }: MetricSources = {},
+  { stats = processUsage, containers = () => [], workloads }: MetricSources = {},
 ): Promise<Metrics> {
   // prom-client is loaded only where metrics are wanted.
   const { MetricSet } = await import('./metric-set.ts');
   const metrics = new MetricSet();
   metrics.gauge('nodeqos_build_info', 'The version that runs; always 1.', ['version']).set({ version }, 1);
-  for (const declare of [tickMetrics, ...EVENT_METRICS]) declare(metrics);
+  for (const declare of [tickMetrics, ...EVENT_METRICS, trialMetrics]) declare(metrics);
+  const showSizes = sizeMetrics(metrics);
   const sampleProcess = processMetrics(metrics);
   const containerText = containerMetrics(new MetricSet());
   return {
@@ -36,6 +39,7 @@ export async function createMetrics(
     tick: metrics.tick,
     text: async () => {
       sampleProcess(stats());
+      showSizes(workloads?.());
       return `${await metrics.registry.metrics()}\n${await containerText(containers(), metrics.lastTick?.atMs)}`;
     },
     contentType: metrics.registry.contentType,

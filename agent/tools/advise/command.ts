@@ -3,20 +3,26 @@ import { API_VERSION } from '../../../config/api-version.ts';
 import { parseDuration } from '../../../config/numbers/duration.ts';
 import { defineCommand } from '../../cli/console/command.ts';
 import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../../cli/options.ts';
-import { nodeParams, optionValue } from '../../cli/parse-params.ts';
+import { type NodeArguments, nodeParams, optionValue } from '../../cli/parse-params.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { kubectlFlags, type LoadContext, type NodeParams } from '../../inputs/params.ts';
-import { reportWarnings } from '../../io.ts';
+import { kubectlFlags } from '../../inputs/params.ts';
+import { type Io, reportWarnings } from '../../io.ts';
+import type { Advice, ContainerHistory } from '../../model/sizing.ts';
 import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
+import { counted } from '../../text/human.ts';
 import { loadHistory } from '../shared/history.ts';
 import { loadNode } from '../shared/load-node.ts';
 import { printDocument } from '../shared/print.ts';
+import { PROMETHEUS_OPTIONS, type PrometheusArguments } from '../shared/prometheus/agents.ts';
+import { WORKLOAD_OPTIONS, type WorkloadFilter, workloadFilter } from '../shared/workload-filter.ts';
+import { loadClusterHistory } from './from-prometheus.ts';
 import { loadNodeSizes } from './node-sizes.ts';
 import { type AdviceReport, adviceReport, MIN_WATCHED_MS } from './rules/advice.ts';
 import { nodeAdvice } from './rules/node-advice.ts';
 import { kubectlIn } from './rules/paste.ts';
-import { adviceText, basisText } from './text.ts';
+import { type Patches, patchesOf } from './rules/patch.ts';
+import { adviceText, basisText, patchText } from './text.ts';
 
 const ON_ONE_SCREEN = 6;
 
@@ -28,7 +34,17 @@ export const adviseCommand = defineCommand({
     ...NODE_OPTIONS,
     ...CLUSTER_OPTIONS,
     ...STATS_OPTIONS,
-    ...OUTPUT_OPTIONS,
+    context: {
+      ...CLUSTER_OPTIONS.context,
+      describe: "Context for --from-cluster, and in the commands to paste [default: kubectl's current one]",
+    },
+    ...PROMETHEUS_OPTIONS,
+    ...WORKLOAD_OPTIONS,
+    output: {
+      ...OUTPUT_OPTIONS.output,
+      choices: [...OUTPUT_OPTIONS.output.choices, 'patch'],
+      describe: 'Output format; patch is for kustomize',
+    },
     all: { type: 'boolean', default: false, describe: 'List all advice, not only the worst' },
     'min-watched': {
       type: 'string',
@@ -41,55 +57,108 @@ export const adviseCommand = defineCommand({
     const minWatchedMs = optionValue(`min-watched ${args.minWatched}`, parseDuration(args.minWatched));
     if (minWatchedMs <= 0)
       throw new Failure(EXIT.usage, `--min-watched ${args.minWatched}: give a duration above 0, such as 10m`);
-    const params = nodeParams(args);
-    const { agentPod, warnings, ...report } = await adviseNode(params, minWatchedMs, io);
+    const filter = workloadFilter(args);
+    const source =
+      args.prometheus === undefined
+        ? await fromNode(args, filter, io)
+        : await fromPrometheus({ ...args, prometheus: args.prometheus }, filter, io);
+    const { histories, ofNode, nodes, warnings } = source;
+    const flags = kubectlFlags(args);
+    const { basis, ...advised } = adviceReport(histories, ofNode, minWatchedMs, flags);
+    const report = { ...advised, basis: { ...basis, nodes } };
     reportWarnings(io, warnings);
+    if (histories.length === 0 && filter.words !== '')
+      io.warn(`no workload that was measured matches ${filter.words}`);
+    if (args.output === 'patch') {
+      printPatches(patchesOf(histories, report.advice), io);
+      return EXIT.ok;
+    }
     printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'Advice', ...report, warnings }, () => {
-      const entries = adviceText(
-        report,
-        { most: args.all ? Infinity : ON_ONE_SCREEN, rest: '--all lists them' },
-        io,
-      );
-      const [namespace = '', pod = ''] = agentPod?.split('/') ?? [];
-      const basis = [namespace, pod].every(isDnsSubdomain)
-        ? `${basisText(report, "The node's agent has a history:", io)}    ${kubectlIn(namespace, kubectlFlags(params.cluster))} exec ${pod} -- nodeqos advise\n`
-        : basisText(
-            report,
-            'The agent keeps a week of history, in dry-run too, which advise uses on its node.',
-            io,
-          );
-      return entries === '' ? basis : `${entries}\n${basis}`;
+      const most = args.all ? Infinity : ON_ONE_SCREEN;
+      const entries = adviceText(report, { most, rest: '--all lists them' }, io);
+      return `${entries}${entries === '' ? '' : '\n'}${closingText(report, source.agentPod, flags, io)}`;
     });
     return EXIT.ok;
   },
 });
 
-interface NodeAdvice extends AdviceReport {
+function printPatches(patches: Patches, io: Io): void {
+  io.out(patchText(patches));
+  if (patches.patches.length === 0) io.warn('there is nothing to patch; without -o patch, advise says why');
+  else if (patches.others.length > 0)
+    io.warn(
+      `the patch leaves out ${counted(BigInt(patches.others.length), 'entry', 'entries')}; its comments say why`,
+    );
+}
+
+function closingText(
+  report: AdviceReport,
+  agentPod: string | undefined,
+  flags: readonly string[],
+  io: Io,
+): string {
+  const [namespace = '', pod = ''] = agentPod?.split('/') ?? [];
+  return [namespace, pod].every(isDnsSubdomain)
+    ? `${basisText(report, "The node's agent has a history:", io)}    ${kubectlIn(namespace, flags)} exec ${pod} -- nodeqos advise\n`
+    : basisText(
+        report,
+        'The agent keeps a week of history, in dry-run too, which advise uses on its node.',
+        io,
+      );
+}
+
+/** What the advice rests on. */
+interface Source {
+  readonly histories: readonly ContainerHistory[];
+  /** The advice about the node itself, which no filter asks for. */
+  readonly ofNode: readonly Advice[];
+  readonly nodes?: number;
   /** Seen from afar: `namespace/name` of the pod in which the node's agent runs, which has the history. */
   readonly agentPod?: string;
   readonly warnings: readonly Warning[];
 }
 
-/** `nodeqos advise`. Throws Failure. */
-async function adviseNode(
-  params: NodeParams,
-  minWatchedMs: number,
-  context: LoadContext,
-): Promise<NodeAdvice> {
+/** Throws Failure. */
+async function fromPrometheus(
+  args: NodeArguments & PrometheusArguments,
+  filter: WorkloadFilter,
+  io: Io,
+): Promise<Source> {
+  const ofOneNode = {
+    '--from-cluster': args.fromCluster,
+    '--root': args.root === '/' ? undefined : args.root,
+    '--pods': args.pods,
+    '--node': args.node,
+    '--node-name': args.nodeName,
+    '--offline': args.offline === true || undefined,
+  };
+  const [conflict] = Object.entries(ofOneNode).find(([, value]) => value !== undefined) ?? [];
+  if (conflict !== undefined)
+    throw new Failure(
+      EXIT.usage,
+      `--prometheus answers for all nodes, and cannot be combined with ${conflict}; leave one of them out`,
+    );
+  return { ...(await loadClusterHistory(args, filter, io.env)), ofNode: [] };
+}
+
+/** Throws Failure. */
+async function fromNode(
+  args: NodeArguments & Omit<PrometheusArguments, 'prometheus'>,
+  filter: WorkloadFilter,
+  io: Io,
+): Promise<Source> {
+  if ((args.prometheusTokenFile ?? args.prometheusCluster) !== undefined)
+    throw new Failure(EXIT.usage, '--prometheus-token-file and --prometheus-cluster need --prometheus URL');
   const node = await loadNode(
-    params,
+    nodeParams(args),
     { pods: 'required', cgroups: 'unless-summary', statistics: 'optional' },
-    context,
+    io,
   );
   const { histories, peaksBytes, warnings } = loadHistory(node, Date.now());
   const agent = node.pods.find(({ labels }) => labels.get('app.kubernetes.io/name') === 'nodeqos');
   return {
-    ...adviceReport(
-      histories,
-      nodeAdvice({ ...loadNodeSizes(node, context), peaksBytes }),
-      minWatchedMs,
-      kubectlFlags(params.cluster),
-    ),
+    histories: histories.filter(filter.passes),
+    ofNode: filter.words === '' ? nodeAdvice({ ...loadNodeSizes(node, io), peaksBytes }) : [],
     agentPod: node.root === undefined ? agent && podName(agent) : undefined,
     warnings: [...node.warnings, ...warnings],
   };

@@ -1,10 +1,12 @@
 import { wrapText } from '../../cli/console/wrap.ts';
 import type { Screen } from '../../io.ts';
 import type { Advice } from '../../model/sizing.ts';
-import { counted, humanDuration } from '../../text/human.ts';
+import { counted, humanBytes, humanDuration } from '../../text/human.ts';
 import { visible } from '../../text/visible.ts';
+import { yamlText } from '../shared/yaml-text.ts';
 import type { AdviceReport } from './rules/advice.ts';
 import { UNPROVEN } from './rules/container-advice.ts';
+import type { Patches } from './rules/patch.ts';
 
 /** Each entry with what to paste, which is never folded. `rest` says where those after the first `most` are. */
 export function adviceText(
@@ -27,16 +29,22 @@ function subjectOf({ namespace = '', workload, container = '' }: Advice): string
 }
 
 /** How many containers need no change, and how much is known. `withHistory` says how to get more. */
-export function basisText({ advice, basis }: AdviceReport, withHistory: string, screen: Screen): string {
-  const { containers, watched, watchedMs, tooEarly, minWatchedMs } = basis;
+export function basisText(
+  { advice, totals, basis }: AdviceReport,
+  withHistory: string,
+  screen: Screen,
+): string {
+  const { containers, watched, watchedMs, tooEarly, minWatchedMs, replicas, nodes } = basis;
   const count = (howMany: number): string => counted(BigInt(howMany), 'container', 'containers');
   if (containers === 0) return 'No container was measured, so nothing is known of their sizes.\n';
   const advised = advice.filter(({ container, code }) => container !== undefined && code !== UNPROVEN).length;
   const sentences = [
-    `${advised === 0 ? 'None' : advised} of ${count(containers)} should be resized.`,
-    watched === 0
-      ? `That rests on one reading, which misses peaks and cannot show that a request is too high. ${withHistory}`
-      : `The agent has watched ${watched === containers ? 'them' : `${watched} of them`} for up to ${humanDuration(watchedMs)}.`,
+    `${advised === 0 ? 'None' : advised} of ${count(containers)} should be resized${totalsText(totals)}.`,
+    nodes !== undefined
+      ? `They have ${counted(BigInt(Math.trunc(replicas)), 'replica', 'replicas')} now, and were watched on ${counted(BigInt(nodes), 'node', 'nodes')} for up to ${humanDuration(watchedMs)}.`
+      : watched === 0
+        ? `That rests on one reading, which misses peaks and cannot show that a request is too high. ${withHistory}`
+        : `The agent has watched ${watched === containers ? 'them' : `${watched} of them`} for up to ${humanDuration(watchedMs)}.`,
     ...(watched === 0 || tooEarly === 0
       ? []
       : [
@@ -44,6 +52,31 @@ export function basisText({ advice, basis }: AdviceReport, withHistory: string, 
         ]),
   ];
   return paragraph(sentences.join(' '), screen, 0);
+}
+
+function totalsText({ addBytes, freeBytes }: AdviceReport['totals']): string {
+  const parts = [
+    ...(addBytes > 0n ? [`adds ${humanBytes(addBytes)}`] : []),
+    ...(freeBytes > 0n ? [`frees ${humanBytes(freeBytes)}`] : []),
+  ];
+  return parts.length === 0 ? '' : `, which ${parts.join(' and ')} of requests`;
+}
+
+const PATCH_HEAD = `# Memory sizes from nodeqos advise. List this file under patches: in a kustomization that has these workloads.
+# If that same kustomization sets their namespace, delete the lines with namespace: here.
+# A workload that is sized well has no patch, so add a later file to this one and do not replace it.
+`;
+
+/** Each patch follows the sentences that it rests on, as comments. */
+export function patchText({ patches, others }: Patches): string {
+  const comment = (one: Advice): string => `# ${visible(`${subjectOf(one)}: ${one.sentence}`)}\n`;
+  const documents = patches.map(
+    ({ document, entries }) => `${entries.map(comment).join('')}${yamlText(document)}`,
+  );
+  const rest = others.map(
+    (one) => `${comment(one)}${one.suggested === null ? '' : `#   ${one.suggested.paste}\n`}`,
+  );
+  return `${PATCH_HEAD}${rest.length === 0 ? '' : `#\n# Without a patch:\n${rest.join('')}`}\n${documents.join('---\n')}`;
 }
 
 function paragraph(text: string, { columns }: Screen, indent = 2): string {

@@ -1,10 +1,11 @@
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
-import { absoluteAllocatableBytes } from '../../../cgroup/memory-qos/allocatable.ts';
 import { type FileTree, subtree } from '../../../cgroup/tree/file-tree.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import { greatest } from '../../../config/numbers/bytes.ts';
 import { isFinished } from '../../decide/pods/pod.ts';
+import { allocatableBytesOf } from '../../decide/sizing/allocatable.ts';
 import { byContainer, dayOf, KEPT_DAYS, seenOnce } from '../../decide/sizing/history.ts';
+import { oldestFirst, statusKills, withListedPods } from '../../decide/sizing/listed-pods.ts';
 import { type ContainerNeed, needOf } from '../../decide/sizing/need.ts';
 import { workloadContainer, workloadKey } from '../../decide/sizing/workload.ts';
 import type { Container, Pod } from '../../model/pod.ts';
@@ -13,7 +14,6 @@ import { CAPTURED_HISTORY } from '../../observe/captured/manifest.ts';
 import { readLru } from '../../observe/node/lru.ts';
 import { HISTORY_DIRECTORY, historyFiles, readHistoryFile } from '../../observe/sizing/history-files.ts';
 import { readContainers } from '../../observe/sizing/read-sample.ts';
-import { killedByStatus, oldestFirst, withListedPods } from '../advise/rules/listed-pods.ts';
 import { stateDirectoryOf } from './first-tick.ts';
 import type { LoadedNode } from './load-node.ts';
 import { loadReportedMemory } from './usage.ts';
@@ -52,16 +52,8 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   const present = presentNeeds(node).map(({ pod, container, need }) => seenOnce(pod, container, need, nowMs));
   // A capture without a history does not say when it was made.
   const todayMs = nowMs === 0 ? wallMs : nowMs;
-  // The agent knows more of a kill than the status does.
-  const seenKilled = new Set(
-    stored.filter((one) => one.oomKills > 0 || one.hasOtherOomKill === true).map(workloadKey),
-  );
   const killedIn = (pods: readonly Pod[]): readonly ContainerHistory[] =>
-    pods
-      .flatMap((pod) =>
-        pod.containers.flatMap((container) => killedByStatus(pod, container, nowMs, todayMs) ?? []),
-      )
-      .filter((one) => !seenKilled.has(workloadKey(one)));
+    statusKills(pods, stored, nowMs, todayMs);
   const ended = newestOfEachWorkload(node.podSnapshot?.pods ?? []).filter(isFinished);
   const all = byContainer([...killedIn(ended), ...stored, ...killedIn(node.pods), ...present]);
   return {
@@ -69,14 +61,6 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
     peaksBytes: present.reduce((sum, one) => sum + (all.get(workloadKey(one))?.heldBytes ?? 0n), 0n),
     warnings: 'code' in files ? [files] : days.flatMap(({ warnings }) => warnings),
   };
-}
-
-/** What the scheduler may give to pods: as the Node says, else by the kubelet's configuration. */
-export function allocatableBytesOf({ nodeObject, machine, kubelet }: LoadedNode): bigint | undefined {
-  const capacityBytes = machine.memoryCapacityBytes;
-  return (
-    nodeObject?.memoryAllocatableBytes ?? (capacityBytes && absoluteAllocatableBytes(capacityBytes, kubelet))
-  );
 }
 
 /** A failed run of a job stays listed after its limit was raised. */

@@ -190,3 +190,15 @@ it('has YAML for a StatefulSet of another API group', async () => {
   const node = await nodeOf('400Mi', { request: '100Mi', apiVersion: 'apps.kruise.io/v1beta1' });
   expect(await advised(node)).toMatch(/ resources: \{requests: \{memory: 464Mi\}\}$/);
 });
+
+it("takes a node's advice by namespace and name, with a total and as a patch", async () => {
+  const { root } = await nodeOf('7Gi');
+  const advise = (...args: string[]) => run('advise', '--root', root, ...args);
+  const { stdout } = await advise('-n', 'default', '--workload', 'web,d*');
+  expect(stdout).toContain('1 of 1 container should be resized, which adds 2Gi of requests.');
+  expect(stdout).not.toContain('the node\n');
+  expect((await advise('-o', 'patch')).stdout).toMatch(
+    /^kind: StatefulSet\n.*name: app\n.*memory: "8Gi"\n$/ms,
+  );
+  expect((await advise('-n', 'shop')).warnings).toContain('no workload that was measured matches -n shop');
+});

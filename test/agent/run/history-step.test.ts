@@ -76,6 +76,14 @@ class WatchedNode {
     }
   }
 
+  /** What the metrics get: the peak in Mi and the replicas, by workload. */
+  get recent() {
+    const all = this.#agent.step.recent(undefined);
+    return Object.fromEntries(
+      all.map((one) => [one.workload, [Number(one.heldBytes) / MI, one.listed?.replicas]]),
+    );
+  }
+
   /** Restarts the agent, and gives what is stored by workload. */
   async stored() {
     await this.#agent.step.close();
@@ -437,3 +445,29 @@ function oneOff(name: string): Partial<Pod> {
   }));
   return { name, cgroupUid: name, controllerName: name, containers };
 }
+
+describe('the metrics get', () => {
+  it('a workload with all its replicas, and for an hour after the last has gone', async () => {
+    const node = new WatchedNode();
+    node.add(podNamed('db-0', 'StatefulSet', 'db'), { anon: 20 });
+    node.add(podNamed('db-1', 'StatefulSet', 'db'), { anon: 90 });
+    await node.tick();
+    expect(node.recent).toEqual({ db: [90, 2] });
+    for (const name of ['db-0', 'db-1']) node.remove(name);
+    await node.tick(55, 60_000);
+    expect(node.recent).toEqual({ db: [90, undefined] });
+    await node.tick(10, 60_000);
+    expect(node.recent).toEqual({});
+  });
+
+  it('the last peak of a day for an hour of the next', async () => {
+    const node = new WatchedNode();
+    node.add(podNamed('db'), { anon: 200 });
+    await node.tick(1, DAY_MS - 2000);
+    node.use('db', { anon: 20 });
+    await node.tick(55, 60_000);
+    expect(node.recent).toEqual({ db: [200, 1] });
+    await node.tick(25, 60_000);
+    expect(node.recent).toEqual({ db: [20, 1] });
+  });
+});

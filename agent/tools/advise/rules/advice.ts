@@ -1,9 +1,11 @@
 import { greatest } from '../../../../config/numbers/bytes.ts';
 import { byContainer, joined } from '../../../decide/sizing/history.ts';
+import { joinedReplicas, startMs } from '../../../decide/sizing/listed-pods.ts';
+import { workloadKey } from '../../../decide/sizing/workload.ts';
 import { type Advice, type ContainerHistory, SEVERITIES } from '../../../model/sizing.ts';
+import { groupedBy } from '../../../text/grouped-by.ts';
 import { byNumber, byText, orderedBy, reversed } from '../../../text/ordered-by.ts';
 import { containerAdvice, mayRequestTooMuch, UNPROVEN } from './container-advice.ts';
-import { joinedReplicas, startMs } from './listed-pods.ts';
 
 /** Most programs have a busy hour each day. */
 export const MIN_WATCHED_MS = 86_400_000;
@@ -12,8 +14,14 @@ export const MIN_WATCHED_MS = 86_400_000;
 export interface AdviceReport {
   /** Worst first. */
   readonly advice: readonly Advice[];
+  /** By how much the requests of the replicas that run would rise and fall. */
+  readonly totals: { readonly addBytes: bigint; readonly freeBytes: bigint };
   readonly basis: {
     readonly containers: number;
+    /** The pods that have them now. */
+    readonly replicas: number;
+    /** Only from Prometheus: those that they were seen on. */
+    readonly nodes?: number;
     /** Those of them that an agent has watched, and the longest time. */
     readonly watched: number;
     readonly watchedMs: number;
@@ -30,19 +38,32 @@ export function adviceReport(
   minWatchedMs: number,
   kubectlFlags: readonly string[] = [],
 ): AdviceReport {
+  const advised = histories.flatMap((one) => containerAdvice(one, minWatchedMs, kubectlFlags) ?? []);
+  const changes = advised.map(requestChangeBytes);
+  const sum = (all: readonly bigint[]): bigint => all.reduce((total, bytes) => total + bytes, 0n);
+  const workloads = groupedBy(histories, (one) => workloadKey({ ...one, container: '' }));
   return {
-    advice: [
-      ...ofNode,
-      ...histories.flatMap((one) => containerAdvice(one, minWatchedMs, kubectlFlags) ?? []),
-    ].sort(worstFirst),
+    advice: [...ofNode, ...advised].sort(worstFirst),
+    totals: {
+      addBytes: sum(changes.filter((bytes) => bytes > 0n)),
+      freeBytes: -sum(changes.filter((bytes) => bytes < 0n)),
+    },
     basis: {
       containers: histories.length,
+      replicas: [...workloads.values()]
+        .map((containers) => Math.max(...containers.map(({ listed }) => listed?.replicas ?? 0)))
+        .reduce((total, replicas) => total + replicas, 0),
       watched: histories.filter(({ watchedMs }) => watchedMs > 0).length,
       watchedMs: histories.reduce((longest, { watchedMs }) => Math.max(longest, watchedMs), 0),
       tooEarly: histories.filter((one) => mayRequestTooMuch(one, minWatchedMs)).length,
       minWatchedMs,
     },
   };
+}
+
+function requestChangeBytes({ suggested, evidence: { requestBytes, replicas = 0 } }: Advice): bigint {
+  if (suggested?.requestBytes === undefined || typeof requestBytes !== 'bigint') return 0n;
+  return (suggested.requestBytes - requestBytes) * BigInt(Math.trunc(Number(replicas)));
 }
 
 /** The histories of several nodes by workload, with the size of the newest pod. The nodes were watched side by side, so their times do not add up. */

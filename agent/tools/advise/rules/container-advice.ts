@@ -2,9 +2,9 @@
 // one that has followed it.
 import { greatest, least, MIB } from '../../../../config/numbers/bytes.ts';
 import type { Advice, ContainerHistory } from '../../../model/sizing.ts';
-import { humanDuration, preciseBytes as size } from '../../../text/human.ts';
+import { counted, humanDuration, preciseBytes as size } from '../../../text/human.ts';
 import { MARGINS, percentOf, type Resize, roundedUp } from './amounts.ts';
-import { isWatchedEnough, lowering, unjudgedCache } from './lowering.ts';
+import { hasAllReplicas, isWatchedEnough, lowering, unjudgedCache } from './lowering.ts';
 import { isInjected, pasteOf } from './paste.ts';
 
 /** The code of an entry that says why a request that looks too high gets no lower number. */
@@ -57,7 +57,7 @@ export function containerAdvice(
     );
   }
   const what = `never needed more than ${size(lower.forBytes)}, and ${requests(history)}`;
-  const notes = history.isOnlyReplica === true ? [] : ['Replicas on nodes that were not read may need more.'];
+  const notes = hasAllReplicas(history) ? [] : ['Replicas on nodes that were not read may need more.'];
   return adviceOf(
     history,
     { code: 'request-too-high', severity: 'low', what },
@@ -214,7 +214,6 @@ function adviceOf(
 ): Advice {
   const { namespace, kind, workload, container, pod, firstSeenMs, lastSeenMs, listed, ...evidence } = history;
   const basis = history.watchedMs === 0 ? 'one reading' : `watched for ${humanDuration(history.watchedMs)}`;
-  const gone = history.isGone === true ? '; it is not on the node now' : '';
   const where =
     resize !== undefined && isInjected(history)
       ? ['A webhook usually injects this container, so set this where its injector is configured.']
@@ -224,16 +223,24 @@ function adviceOf(
     code,
     severity,
     namespace,
-    pod,
+    // Prometheus is told no pod's name.
+    pod: pod === '' ? undefined : pod,
     container,
     workload: { kind, name: workload },
-    sentence: [`It ${what} (${basis}${gone}).`, ...notes, ...where].join(' '),
+    sentence: [`It ${what} (${basis}${whereSeen(history)}).`, ...notes, ...where].join(' '),
     evidence: {
       ...evidence,
       roomBytes: listed?.roomBytes,
+      replicas: listed?.replicas,
       since,
       until: since && new Date(lastSeenMs).toISOString(),
     },
     suggested: resize === undefined ? null : { ...resize, paste: pasteOf(history, resize, kubectlFlags) },
   };
+}
+
+function whereSeen({ nodes, listed, isGone }: ContainerHistory): string {
+  if (nodes === undefined) return isGone === true ? '; it is not on the node now' : '';
+  const replicas = counted(BigInt(Math.trunc(listed?.replicas ?? 0)), 'replica', 'replicas');
+  return ` on ${counted(BigInt(nodes), 'node', 'nodes')}; ${replicas} now`;
 }

@@ -45,10 +45,18 @@ function missingEvidence(history: ContainerHistory): string | undefined {
     return "some of its history is from an older agent or the kubelet's statistics, which do not count all memory";
   if (peakBytes === undefined && (hasStart === undefined || history.isGuaranteed))
     return `this kernel has no memory.peak to show ${hasStart === undefined ? 'what it took at its start' : 'its shortest peaks'}`;
+  if (history.coverage === 'partial') return 'some of its replicas run where no agent is scraped';
   if (!history.isGuaranteed) return undefined;
   const limit = 'the limit of a Guaranteed pod would have to fall too, and';
-  if (history.isOnlyReplica === undefined) return `${limit} replicas on other nodes may need more`;
+  if (!hasAllReplicas(history))
+    return history.coverage === undefined
+      ? `${limit} replicas on other nodes may need more; advise --prometheus sees them`
+      : `${limit} no series of kube-state-metrics shows that the agents see all its replicas`;
   return hasStart === undefined ? `${limit} its start was not watched` : undefined;
+}
+
+export function hasAllReplicas({ isOnlyReplica, coverage }: ContainerHistory): boolean {
+  return isOnlyReplica === true || coverage === 'all';
 }
 
 function largestDoubt(forBytes: bigint, history: ContainerHistory): string {

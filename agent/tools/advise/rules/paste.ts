@@ -37,21 +37,26 @@ export function kubectlIn(namespace: string, flags: readonly string[]): string {
   return visible(['kubectl', ...flags.map(shellWord), '-n', namespace].join(' '));
 }
 
-/**
- * A command that sets the amounts, or else their YAML. A name that Kubernetes would refuse never gets into a command, where
- * it could be an option or a pattern however it is quoted.
- */
+type Target = WorkloadContainer & Pick<Size, 'ownerGroup'>;
+
+/** A name that Kubernetes would refuse never gets into a command, where it could be an option or a pattern however it is quoted. */
+export function isSettable(target: Target): boolean {
+  const { namespace, kind, workload, container, ownerGroup } = target;
+  const hasTemplate = SETTABLE_KINDS.includes(kind) && ownerGroup === undefined && !isInjected(target);
+  return hasTemplate && [namespace, workload, container].every(isDnsSubdomain);
+}
+
+/** A command that sets the amounts, or else their YAML. */
 export function pasteOf(
-  target: WorkloadContainer & Pick<Size, 'ownerGroup'>,
+  target: Target,
   { requestBytes, limitBytes }: Resize,
   kubectlFlags: readonly string[] = [],
 ): string {
-  const { namespace, kind, workload, container, ownerGroup } = target;
+  const { namespace, kind, workload, container } = target;
   const amounts = Object.entries({ requests: requestBytes, limits: limitBytes }).flatMap(([key, bytes]) =>
     bytes === undefined ? [] : [{ key, text: quantityText(bytes) }],
   );
-  const isSettable = SETTABLE_KINDS.includes(kind) && ownerGroup === undefined && !isInjected(target);
-  if (!isSettable || ![namespace, workload, container].every(isDnsSubdomain))
+  if (!isSettable(target))
     return `resources: {${amounts.map(({ key, text }) => `${key}: {memory: ${text}}`).join(', ')}}`;
   const options = amounts.map(({ key, text }) => `--${key}=memory=${text}`).join(' ');
   return `${kubectlIn(namespace, kubectlFlags)} set resources ${kind.toLowerCase()}/${workload} -c ${container} ${options}`;

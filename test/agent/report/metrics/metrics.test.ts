@@ -3,6 +3,7 @@ import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
 import { createMetrics, type Metrics } from '../../../../agent/report/metrics/metrics.ts';
 import { processUsage } from '../../../../agent/report/metrics/process-metrics.ts';
 import { expectGolden } from '../../../e2e/support/golden-file.ts';
+import { exported } from '../../../fakes/cluster/sizes.ts';
 import { watchedContainer } from '../../../fakes/node/watched-container.ts';
 import {
   evictionOrder,
@@ -112,10 +113,13 @@ function eviction(
 }
 
 let metrics: Metrics;
+let workloads: ReturnType<typeof exported>[] | undefined;
 
 beforeEach(async () => {
+  workloads = undefined;
   metrics = await createMetrics('1.2.3', {
     stats: () => FIGURES,
+    workloads: () => workloads,
     containers: () => [
       watchedContainer('web', [{ stalledUs: 1_500_000n, refaultedBytes: 4096n, highEvents: 7n }]),
     ],
@@ -136,6 +140,7 @@ async function samples(prefix: string): Promise<Record<string, string>> {
 
 describe('metrics', () => {
   it('are these, after events and ticks', async () => {
+    workloads = [exported('web', 100)];
     await tell(EVENTS);
     metrics.tick?.(tickRecord());
     metrics.tick?.(

@@ -1,13 +1,13 @@
 // What the pods that exist now add to the history: their OOM kills, the size that counts, and the room for another.
-import { greatest } from '../../../../config/numbers/bytes.ts';
-import { isStaticOrMirror, oomExit } from '../../../decide/pods/pod.ts';
-import { memoryRequestBytes, podMemoryRequestBytes } from '../../../decide/pods/resources.ts';
-import { dayOf, KEPT_DAYS, seenOnce } from '../../../decide/sizing/history.ts';
-import { NO_NEED } from '../../../decide/sizing/need.ts';
-import { sizeOf, workloadContainer, workloadKey } from '../../../decide/sizing/workload.ts';
-import type { Container, Pod } from '../../../model/pod.ts';
-import type { ContainerHistory, ListedReplicas } from '../../../model/sizing.ts';
-import { byNumber } from '../../../text/ordered-by.ts';
+import { greatest } from '../../../config/numbers/bytes.ts';
+import type { Container, Pod } from '../../model/pod.ts';
+import type { ContainerHistory, ListedReplicas } from '../../model/sizing.ts';
+import { byNumber } from '../../text/ordered-by.ts';
+import { isStaticOrMirror, oomExit } from '../pods/pod.ts';
+import { memoryRequestBytes, podMemoryRequestBytes } from '../pods/resources.ts';
+import { dayOf, KEPT_DAYS, seenOnce } from './history.ts';
+import { NO_NEED } from './need.ts';
+import { sizeOf, workloadContainer, workloadKey } from './workload.ts';
 
 /** A pod that has yet to start is the newest. */
 export function startMs({ startTime = '' }: Pick<Pod, 'startTime'>): number {
@@ -19,12 +19,29 @@ export function oldestFirst(pods: readonly Pod[]): readonly Pod[] {
   return pods.toSorted(byNumber(startMs));
 }
 
+/** The kills that only the statuses of these pods tell of: the agent knows more of one than the status does. */
+export function statusKills(
+  pods: readonly Pod[],
+  stored: readonly ContainerHistory[],
+  seenMs: number,
+  todayMs: number,
+): readonly ContainerHistory[] {
+  const known = new Set(
+    stored.filter((one) => one.oomKills > 0 || one.hasOtherOomKill === true).map(workloadKey),
+  );
+  return pods
+    .flatMap((pod) =>
+      pod.containers.flatMap((container) => killedByStatus(pod, container, seenMs, todayMs) ?? []),
+    )
+    .filter((one) => !known.has(workloadKey(one)));
+}
+
 /**
  * The history of a container whose status tells of an OOM kill; undefined if it does not. A status keeps that for months, and
  * through a resize in place. So the present limit is blamed only if the container is still down, or the kill is of this week
  * and the pod has not changed.
  */
-export function killedByStatus(
+function killedByStatus(
   pod: Pod,
   container: Container,
   seenMs: number,
@@ -61,6 +78,7 @@ export function withListedPods(
       const takenBytes = siblingBytes + daemonBytes - (isOnEveryNode(pod) ? podBytes : 0n);
       const listed = joinedReplicas(newest.get(key)?.listed, {
         startTime: pod.startTime,
+        replicas: 1,
         limitBytes: size.limitBytes,
         roomBytes: allocatableBytes && greatest(allocatableBytes - takenBytes, 0n),
       });
@@ -78,5 +96,10 @@ export function joinedReplicas(
     const [a, b] = [older[key], newer[key]];
     return a === undefined || b === undefined ? (a ?? b) : greatest(a, b);
   };
-  return { startTime: newer.startTime, limitBytes: most('limitBytes'), roomBytes: most('roomBytes') };
+  return {
+    startTime: newer.startTime,
+    replicas: older.replicas + newer.replicas,
+    limitBytes: most('limitBytes'),
+    roomBytes: most('roomBytes'),
+  };
 }

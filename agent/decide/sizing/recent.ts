@@ -1,0 +1,32 @@
+// The part of a node's history that Prometheus gets. It keeps the week, so a value only has to stand until it was scraped.
+import { MINUTE_MS } from '../../../config/numbers/duration.ts';
+import type { Pod } from '../../model/pod.ts';
+import type { ContainerHistory } from '../../model/sizing.ts';
+import { byNumber, byText, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
+import { isFinished } from '../pods/pod.ts';
+import { byContainer } from './history.ts';
+import { statusKills, withListedPods } from './listed-pods.ts';
+import { workloadKey } from './workload.ts';
+
+/** For how long a workload that has left the node, or a day that is over, is still shown. */
+export const LINGER_MS = 60 * MINUTE_MS;
+
+/** Those that run come first, then the latest. `histories` are given oldest first. */
+export function recentHistories(
+  histories: readonly ContainerHistory[],
+  pods: readonly Pod[],
+  allocatableBytes: bigint | undefined,
+  wallMs: number,
+): readonly ContainerHistory[] {
+  const listed = pods.filter((pod) => !isFinished(pod));
+  const all = byContainer([...histories, ...statusKills(listed, histories, wallMs, wallMs)]);
+  return withListedPods(all, listed, allocatableBytes)
+    .filter(({ isGone, lastSeenMs }) => isGone === undefined || wallMs - lastSeenMs < LINGER_MS)
+    .sort(
+      orderedBy(
+        whereFirst(({ isGone }) => isGone === undefined),
+        reversed(byNumber(({ isGone, lastSeenMs }) => (isGone === undefined ? 0 : lastSeenMs))),
+        byText(workloadKey),
+      ),
+    );
+}

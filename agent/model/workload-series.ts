@@ -1,0 +1,53 @@
+// The series by workload: what the agent exports, and what `advise` and `trial` read back from Prometheus.
+
+export const WORKLOAD_SERIES = {
+  peak: 'nodeqos_workload_memory_peak_bytes',
+  size: 'nodeqos_workload_memory_size_bytes',
+  seen: 'nodeqos_workload_seen',
+  replicas: 'nodeqos_workload_replicas',
+  watched: 'nodeqos_workload_watched_seconds',
+  podStart: 'nodeqos_workload_pod_start_timestamp_seconds',
+  omitted: 'nodeqos_workloads_omitted',
+  trial: 'nodeqos_workload_last_dry_run_eviction_timestamp_seconds',
+} as const;
+
+/** Not `namespace` and `container`, which most scrape configurations give to the agent's own pod. */
+export const WORKLOAD_LABELS = ['workload_namespace', 'workload_kind', 'workload_name'] as const;
+export const CONTAINER_LABELS = [...WORKLOAD_LABELS, 'workload_container'] as const;
+
+/** The label `of` of a peak, with its field of a ContainerHistory. */
+export const PEAKS = {
+  held: 'heldBytes',
+  needed: 'neededBytes',
+  most: 'mostBytes',
+  kernel: 'peakBytes',
+  'unjudged-cache': 'unjudgedCacheBytes',
+  thrashing: 'thrashedAtBytes',
+  'oom-limit': 'oomLimitBytes',
+} as const;
+
+export type SizeName = 'request' | 'limit' | 'highest-limit' | 'room';
+
+/** The label `what`. They share a metric, so a server that lacks a doubt also lacks the start that a lower limit takes. */
+export type Sighting =
+  | 'start'
+  | 'growing'
+  | 'cut-short'
+  | 'oom-kill'
+  | 'oom-kill-by-status'
+  | 'other-oom-kill'
+  | 'uncounted-memory'
+  | 'no-kernel-peak';
+
+/** The label `reason` of an eviction in dry-run, with its words. */
+export const TRIAL_REASONS = {
+  growth: 'it grew beyond its request',
+  'stand-in': "it exceeded its request, and had to make room for another pod's growth",
+  stuck: 'it exceeded its request, and was stuck at memory.high',
+  'marked-first': 'it exceeded its request, and is marked to go first',
+  'over-request': 'it ranked first among the pods that exceeded their requests',
+  ranking: 'it ranked first',
+  'storage-limit': 'it exceeded its own storage limit',
+  taint: 'it did not tolerate a taint of the node',
+} as const;
+export type TrialReason = keyof typeof TRIAL_REASONS;

@@ -1,0 +1,156 @@
+// What `advise --prometheus` and `trial` rest on. No label names a pod or a revision, so a rollout replaces no series.
+import { MINUTE_MS } from '../../../config/numbers/duration.ts';
+import { podKey } from '../../decide/eviction/state/state.ts';
+import { isJob, workloadContainer } from '../../decide/sizing/workload.ts';
+import type { EvictionOrder } from '../../model/eviction.ts';
+import type { ContainerHistory, WorkloadContainer } from '../../model/sizing.ts';
+import {
+  CONTAINER_LABELS,
+  PEAKS,
+  type Sighting,
+  type SizeName,
+  type TrialReason,
+  WORKLOAD_LABELS,
+  WORKLOAD_SERIES,
+} from '../../model/workload-series.ts';
+import { signalOf } from './event-metrics.ts';
+import type { MetricSet, Series, Value } from './metric-set.ts';
+
+/** A node of 250 pods with a sidecar each, all of different workloads. */
+const MAX_CONTAINERS = 500;
+const MAX_VICTIMS = 100;
+/** Dry-run leaves its victim running, and so decides on it again. That is one eviction until it has paused for this long. */
+const SAME_EVICTION_MS = 10 * MINUTE_MS;
+
+/** Returns the function that sets the histories for a scrape; undefined if the agent keeps none. */
+export function sizeMetrics(
+  metrics: MetricSet,
+): (histories: readonly ContainerHistory[] | undefined) => void {
+  let all: readonly ContainerHistory[] | undefined;
+  const declare = (
+    name: string,
+    help: string,
+    labelNames: readonly string[],
+    read: (history: ContainerHistory) => readonly Series[],
+  ): void => {
+    metrics.scraped(name, help, [...CONTAINER_LABELS, ...labelNames], () =>
+      (all ?? []).slice(0, MAX_CONTAINERS).flatMap((one) => {
+        const names = { ...workloadLabels(one), workload_container: one.container };
+        return read(one).map(([labels, value]): Series => [{ ...names, ...labels }, value]);
+      }),
+    );
+  };
+  declare(
+    WORKLOAD_SERIES.peak,
+    "Today's peaks of a workload's container over its replicas on the node, in bytes.",
+    ['of'],
+    (one) => Object.entries(PEAKS).map(([of, key]) => [{ of }, one[key]]),
+  );
+  declare(
+    WORKLOAD_SERIES.size,
+    "The request and limit of that container in its newest pod, and the node's room for it, in bytes.",
+    ['of'],
+    (one) => Object.entries(sizesOf(one)).map(([of, bytes]) => [{ of }, bytes]),
+  );
+  declare(
+    WORKLOAD_SERIES.seen,
+    'What else was seen of it today, such as a start; 1, or the number of OOM kills. No series for what was not.',
+    ['what'],
+    (one) => Object.entries(sightingsOf(one)).map(([what, seen]) => [{ what }, Number(seen) || undefined]),
+  );
+  declare(WORKLOAD_SERIES.replicas, 'Its replicas on the node.', [], ({ listed }) => [
+    [{}, listed?.replicas ?? 0],
+  ]);
+  declare(WORKLOAD_SERIES.watched, 'For how long it was watched today, in seconds.', [], ({ watchedMs }) => [
+    [{}, watchedMs / 1000],
+  ]);
+  declare(
+    WORKLOAD_SERIES.podStart,
+    'When its newest pod started, in seconds since the epoch; the labels are those traits of that pod that hold.',
+    ['guaranteed', 'critical', 'init', 'standalone', 'owner_group'],
+    (one) => [[traitsOf(one), (one.podStartMs ?? one.firstSeenMs) / 1000]],
+  );
+  metrics.scraped(
+    WORKLOAD_SERIES.omitted,
+    `Containers of workloads without series: only ${MAX_CONTAINERS} have them, first those that run.`,
+    [],
+    () => [[{}, all && Math.max(0, all.length - MAX_CONTAINERS)]],
+  );
+  return (histories) => {
+    all = histories;
+  };
+}
+
+/** The names are bounded and plain already. */
+function workloadLabels({ namespace, kind, workload }: WorkloadContainer): Record<string, string> {
+  return { workload_namespace: namespace, workload_kind: kind, workload_name: workload };
+}
+
+function sizesOf({ requestBytes, limitBytes, listed }: ContainerHistory): Record<SizeName, Value> {
+  return {
+    request: requestBytes,
+    // A series that is lost must not read as "no limit".
+    limit: limitBytes ?? Number.POSITIVE_INFINITY,
+    'highest-limit': listed?.limitBytes === limitBytes ? undefined : listed?.limitBytes,
+    room: listed?.roomBytes,
+  };
+}
+
+function sightingsOf(one: ContainerHistory): Record<Sighting, boolean | number | undefined> {
+  return {
+    start: one.hasStart,
+    growing: one.isGrowing === true && (one.isGone === undefined || isJob(one)),
+    'cut-short': one.wasCutShort,
+    'oom-kill': one.oomKills,
+    'oom-kill-by-status': one.isOomLimitAssumed,
+    'other-oom-kill': one.hasOtherOomKill,
+    'uncounted-memory': one.mostBytes === undefined,
+    'no-kernel-peak': one.peakBytes === undefined,
+  };
+}
+
+function traitsOf(one: ContainerHistory): Record<string, string> {
+  const traits = {
+    guaranteed: one.isGuaranteed || undefined,
+    critical: one.isCritical,
+    init: one.isInit,
+    standalone: one.isOnlyReplica,
+    owner_group: one.ownerGroup,
+  };
+  return Object.fromEntries(
+    Object.entries(traits).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]])),
+  );
+}
+
+/** A time and not a counter: Prometheus would miss the first increase of a series that did not exist at 0. */
+export function trialMetrics(metrics: MetricSet): void {
+  /** The latest is last. */
+  const victims = new Map<string, { series: Series; pod: string; wallMs: number }>();
+  metrics.scraped(
+    WORKLOAD_SERIES.trial,
+    `When dry-run would last have evicted a pod of a workload, in seconds since the epoch; the latest ${MAX_VICTIMS} series.`,
+    [...WORKLOAD_LABELS, 'signal', 'reason'],
+    () => [...victims.values()].map(({ series }) => series),
+  );
+  metrics.on('eviction', ({ order, outcome }, wallMs) => {
+    if (outcome.kind !== 'dry-run') return;
+    const labels = {
+      ...workloadLabels(workloadContainer(order.pod, '')),
+      signal: signalOf(order.cause),
+      reason: reasonOf(order),
+    };
+    const [key, pod] = [JSON.stringify(labels), podKey(order.pod)];
+    const known = victims.get(key);
+    const isSame = known?.pod === pod && wallMs - known.wallMs < SAME_EVICTION_MS;
+    victims.delete(key);
+    victims.set(key, { series: isSame ? known.series : [labels, wallMs / 1000], pod, wallMs });
+    for (const old of [...victims.keys()].slice(0, -MAX_VICTIMS)) victims.delete(old);
+  });
+}
+
+function reasonOf({ pod, cause, candidates }: EvictionOrder): TrialReason {
+  if (cause.kind !== 'threshold') return cause.kind;
+  const own = candidates.find(({ namespace, name }) => namespace === pod.namespace && name === pod.name);
+  if (own?.firstBy === undefined) return (own?.overRequest ?? 0n) > 0n ? 'over-request' : 'ranking';
+  return own.firstBy === 'annotation' || own.firstBy === 'rule' ? 'marked-first' : own.firstBy;
+}

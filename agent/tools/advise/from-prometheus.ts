@@ -1,0 +1,21 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import type { Io } from '../../io.ts';
+import { truncatedList } from '../../text/sentences.ts';
+import { type PrometheusArguments, scrapedAgents } from '../shared/prometheus/agents.ts';
+import type { WorkloadFilter } from '../shared/workload-filter.ts';
+import { type ClusterHistory, clusterHistory, historyQueries } from './rules/cluster-history.ts';
+
+/** The week of every workload that passes the filter, on all its nodes. Throws Failure. */
+export async function loadClusterHistory(
+  args: PrometheusArguments,
+  { namespace, passes }: WorkloadFilter,
+  env: Io['env'],
+): Promise<Omit<ClusterHistory, 'incomplete'> & { readonly warnings: readonly Warning[] }> {
+  const { server, cluster, isEveryNode, warnings } = await scrapedAgents(args, env);
+  const answers = await server.askAll(historyQueries(cluster, namespace));
+  const { incomplete, ...history } = clusterHistory(answers, passes, isEveryNode);
+  if (incomplete.length === 0) return { ...history, warnings };
+  const names = new Set(incomplete.map((one) => `${one.namespace}/${one.workload}`));
+  const lacking = `${server.name} lacks some series of ${truncatedList([...names].sort())}, which get no advice; let it keep all of nodeqos_workload*`;
+  return { ...history, warnings: [...warnings, warning('series-missing', lacking)] };
+}

@@ -1,0 +1,166 @@
+import { Agent as HttpAgent } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
+import * as z from 'zod';
+import { EXIT, Failure } from '../../../exit.ts';
+import type { Io } from '../../../io.ts';
+import { systemClock } from '../../../observe/node/system-clock.ts';
+import { contextTrusting, readSystemAuthorities } from '../../../peers/api/system-authorities.ts';
+import { connectionFailure, type Peer } from '../../../peers/connection-failure.ts';
+import { notPermitted, unavailable } from '../../../peers/https.ts';
+import { readBody, send, withTimeout } from '../../../peers/transport.ts';
+import { humanDuration } from '../../../text/human.ts';
+import type { Row } from './queries.rules.ts';
+
+export interface PrometheusAccess {
+  readonly url: URL;
+  readonly token: string | undefined;
+  /** For each query. */
+  readonly timeoutMs: number;
+}
+
+const ANSWER = z.discriminatedUnion('status', [
+  z.object({ status: z.literal('error'), error: z.string() }),
+  z.object({
+    status: z.literal('success'),
+    data: z.object({
+      resultType: z.literal('vector'),
+      result: z.array(
+        z.object({ metric: z.record(z.string(), z.string()), value: z.tuple([z.number(), z.string()]) }),
+      ),
+    }),
+    // How Prometheus, Thanos and Mimir tell of a partial answer, and how VictoriaMetrics does.
+    warnings: z.array(z.string()).optional(),
+    isPartial: z.boolean().optional(),
+  }),
+]);
+
+const CHECK_URL = 'give the URL of its web page, with any path prefix';
+const QUOTED_CHARACTERS = 300;
+
+/** Asks instant queries, all for the moment of the first answer by the server's own clock. */
+export class Prometheus {
+  readonly name: string;
+  readonly #access: PrometheusAccess;
+  readonly #peer: Peer;
+  readonly #agent: HttpAgent;
+  #atSeconds: number | undefined;
+
+  constructor(access: PrometheusAccess, env: Io['env']) {
+    const { origin, pathname, protocol } = access.url;
+    this.name = `Prometheus at ${origin}${pathname.replace(/\/+$/, '')}`;
+    this.#access = access;
+    this.#peer = {
+      name: this.name,
+      url: origin,
+      checkEndpoint: 'ask for one namespace with -n',
+      noTls: 'does not speak TLS; use http://',
+      otherName: 'has a certificate for another name; use that name',
+      untrusted: 'has a certificate that is not trusted; name its authority in SSL_CERT_FILE',
+      clientCertificate: 'wants a client certificate; reach it through kubectl port-forward',
+    };
+    this.#agent =
+      protocol === 'https:'
+        ? new HttpsAgent({ secureContext: contextTrusting(readSystemAuthorities(env), {}) })
+        : new HttpAgent();
+  }
+
+  /** Asks them side by side. Throws Failure unless every answer is whole. */
+  async askAll<Name extends string>(queries: Record<Name, string>): Promise<Record<Name, readonly Row[]>> {
+    const answers = Object.entries<string>(queries).map(async ([name, query]) => [
+      name,
+      await this.#ask(query),
+    ]);
+    try {
+      return Object.fromEntries(await Promise.all(answers)) as Record<Name, readonly Row[]>;
+    } finally {
+      // After a failure, the others are not waited for.
+      this.#agent.destroy();
+    }
+  }
+
+  async #ask(query: string): Promise<readonly Row[]> {
+    const { status, location, text } = await this.#get(query);
+    if (status === 401 || status === 403)
+      throw notPermitted(
+        `${this.name} refuses with status ${status}; give a token that may query it with --prometheus-token-file`,
+      );
+    const answer = ANSWER.safeParse(jsonOrUndefined(text)).data;
+    if (answer === undefined) throw unavailable(`${this.name} ${strangeAnswer(status, location)}`);
+    if (answer.status === 'error')
+      throw unavailable(
+        `${this.name} cannot answer: ${answer.error.slice(0, QUOTED_CHARACTERS)}; if that is a limit of its own, ask for one namespace with -n`,
+      );
+    const [partial = answer.isPartial === true ? 'isPartial' : undefined] = answer.warnings ?? [];
+    if (partial !== undefined)
+      throw unavailable(
+        `${this.name} warns that its answer may be incomplete (${partial.slice(0, QUOTED_CHARACTERS)}), so nothing is concluded from it; try again when it has all its data`,
+      );
+    this.#atSeconds ??= answer.data.result[0]?.value[0];
+    const rows = answer.data.result.map(({ metric, value: [, value] }) => ({
+      labels: metric,
+      value: value === '+Inf' ? Number.POSITIVE_INFINITY : Number(value),
+    }));
+    if (rows.every(({ value }) => value >= 0)) return rows;
+    throw unavailable(
+      `${this.name} has values that no agent exports; check what else writes the series nodeqos_*`,
+    );
+  }
+
+  async #get(query: string): Promise<{ status: number; location: string | undefined; text: string }> {
+    const { url, token, timeoutMs: ms } = this.#access;
+    const parameters = new URLSearchParams(url.search);
+    parameters.set('query', query);
+    if (this.#atSeconds !== undefined) parameters.set('time', String(this.#atSeconds));
+    const request = new AbortController();
+    const timedOut = (): Failure =>
+      unavailable(
+        `${this.name} has not answered within ${humanDuration(ms)}; check its load, or ask for one namespace with -n`,
+      );
+    return await withTimeout(request, { clock: systemClock, ms, timedOut }, async () => {
+      try {
+        const response = await send(url.protocol === 'https:' ? 'https' : 'http', {
+          host: url.hostname.replace(/^\[|\]$/g, ''),
+          port: url.port,
+          path: `${url.pathname.replace(/\/+$/, '')}/api/v1/query?${parameters.toString()}`,
+          headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
+          agent: this.#agent,
+          signal: request.signal,
+        });
+        const text = (await readBody(response)).toString('utf8');
+        return { status: response.statusCode ?? 0, location: response.headers.location, text };
+      } catch (error) {
+        throw connectionFailure(this.#peer, error);
+      }
+    });
+  }
+}
+
+function jsonOrUndefined(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function strangeAnswer(status: number, location: string | undefined): string {
+  if (location !== undefined)
+    return `redirects to ${location.split('?')[0]?.slice(0, QUOTED_CHARACTERS) ?? ''}, which is not followed; ${CHECK_URL}`;
+  if (status >= 500 || status === 429) return `answers with status ${status}; try again when it is ready`;
+  return status === 200
+    ? `answers with something that is not the whole result of a query; ${CHECK_URL}`
+    : `answers with status ${status}; ${CHECK_URL}`;
+}
+
+/** Throws Failure 64. */
+export function prometheusUrl(text: string, hasToken: boolean): URL {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  const refuse = (why: string): Failure => new Failure(EXIT.usage, `--prometheus: ${why}`);
+  if (url === undefined || !['http:', 'https:'].includes(url.protocol))
+    throw refuse('give a URL such as http://localhost:9090');
+  if (url.username !== '' || url.password !== '')
+    throw refuse('a password in the URL is not used; give a bearer token with --prometheus-token-file');
+  if (hasToken && url.protocol === 'http:' && !/^(?:localhost|127(?:\.\d+){3}|\[::1\])$/.test(url.hostname))
+    throw refuse('a token would cross the network unencrypted; use https://, or kubectl port-forward');
+  return url;
+}

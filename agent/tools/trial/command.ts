@@ -1,0 +1,94 @@
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { API_VERSION } from '../../../config/api-version.ts';
+import { defineCommand } from '../../cli/console/command.ts';
+import { wrapText } from '../../cli/console/wrap.ts';
+import { OUTPUT_OPTIONS } from '../../cli/options.ts';
+import { EXIT } from '../../exit.ts';
+import { reportWarnings, type Screen } from '../../io.ts';
+import { unavailable } from '../../peers/https.ts';
+import { counted, humanDuration } from '../../text/human.ts';
+import { truncatedList } from '../../text/sentences.ts';
+import { visible } from '../../text/visible.ts';
+import { printDocument } from '../shared/print.ts';
+import { PROMETHEUS_OPTIONS, scrapedAgents } from '../shared/prometheus/agents.ts';
+import type { Row } from '../shared/prometheus/queries.rules.ts';
+import { WORKLOAD_OPTIONS, workloadFilter } from '../shared/workload-filter.ts';
+import { type TrialEviction, type TrialResult, trialQueries, trialResult } from './trial.rules.ts';
+
+export const trialCommand = defineCommand({
+  signature: 'trial',
+  summary: 'List the workloads that agents in dry-run would have evicted',
+  positionals: {},
+  options: {
+    ...PROMETHEUS_OPTIONS,
+    prometheus: { ...PROMETHEUS_OPTIONS.prometheus, demandOption: true },
+    ...WORKLOAD_OPTIONS,
+    ...OUTPUT_OPTIONS,
+  },
+  run: async (args, io) => {
+    const filter = workloadFilter(args);
+    const { server, cluster, agents, ...scraped } = await scrapedAgents(args, io.env);
+    const answers = await server.askAll(trialQueries(cluster, filter.namespace));
+    const result = trialResult(answers, filter.passes);
+    if (result.basis.nodes === 0 && result.evictions.length === 0)
+      throw unavailable(
+        `${server.name} has seen no trial in the last week: its agents enforce, or have evictions off; a trial is profile: protect with mode: dry-run`,
+      );
+    const having = (mode: string): readonly Row[] =>
+      agents.filter(({ labels }) => labels['evictions'] === mode);
+    const warnings = [
+      ...scraped.warnings,
+      ...about(having('on'), 'evictions-on', 'enforce now, and what they really evict is not listed'),
+      ...about(
+        having('off'),
+        'evictions-off',
+        'have evictions off, so they decide on none; give them profile: protect',
+      ),
+      ...about(
+        answers.blind,
+        'agents-blind',
+        'could not observe their nodes at some time, and may have missed a shortage',
+      ),
+    ];
+    reportWarnings(io, warnings);
+    printDocument(
+      io,
+      args.output,
+      { apiVersion: API_VERSION, kind: 'TrialResult', ...result, warnings },
+      () => trialText(result, filter.words, io),
+    );
+    return EXIT.ok;
+  },
+});
+
+function about(agents: readonly Row[], code: string, what: string): readonly Warning[] {
+  const nodes = agents.map(({ labels }) => labels['node'] ?? '').sort();
+  return nodes.length === 0 ? [] : [warning(code, `the agents on ${truncatedList(nodes)} ${what}`)];
+}
+
+function trialText({ evictions, basis }: TrialResult, filter: string, { columns }: Screen): string {
+  const paragraph = (text: string, indent = 0): string => `${wrapText(visible(text), columns, indent)}\n`;
+  const time = basis.watchedMs === 0 ? 'less than 10 min' : humanDuration(basis.watchedMs);
+  const trial = `In a trial of ${time} on ${counted(BigInt(basis.nodes), 'node', 'nodes')}`;
+  const among = filter === '' ? '' : ` among those of ${filter}`;
+  if (evictions.length === 0) return paragraph(`${trial}, no pod would have been evicted${among}.`);
+  const workloads = new Set(evictions.map(subjectOf)).size;
+  const entries = evictions.map(
+    (one) => `${visible(subjectOf(one))}\n${paragraph(`  ${accountOf(one)}`, 2)}`,
+  );
+  return `${entries.join('')}\n${paragraph(
+    `${trial}, pods of ${counted(BigInt(workloads), 'workload', 'workloads')}${among} would have been evicted. Unless that is a leak, raise the request before you enforce: nodeqos advise, with the same options, says to what.`,
+  )}`;
+}
+
+function subjectOf({ namespace, workload }: TrialEviction): string {
+  return `${workload.kind} ${namespace}/${workload.name}`;
+}
+
+function accountOf({ times, nodes, signal, why, last }: TrialEviction): string {
+  const often = times === 1 ? 'Once' : `${times} times`;
+  const where = nodes.map((node) =>
+    nodes.length > 1 && node.times > 1 ? `${node.name} (${node.times})` : node.name,
+  );
+  return `${often} for ${signal}: ${why}. On ${truncatedList(where)}; ${times === 1 ? '' : 'last '}at ${last.replace('.000', '')}.`;
+}

@@ -1,0 +1,97 @@
+// The result of a trial: what the agents in dry-run would have evicted in the last week.
+import { WORKLOAD_SERIES as SERIES, TRIAL_REASONS, WORKLOAD_LABELS } from '../../model/workload-series.ts';
+import { groupedBy } from '../../text/grouped-by.ts';
+import { byNumber, byText, orderedBy, reversed } from '../../text/ordered-by.ts';
+import { type Row, selector, WEEK, withNode, workloadOf } from '../shared/prometheus/queries.rules.ts';
+
+const STEP_MINUTES = 5;
+const WEEK_SECONDS = 7 * 86_400;
+
+type Query = 'times' | 'last' | 'nodes' | 'steps' | 'blind';
+
+export function trialQueries(
+  cluster: string | undefined,
+  namespace: string | undefined,
+): Record<Query, string> {
+  const evicted = `${selector(SERIES.trial, { cluster, workload_namespace: namespace })}[${WEEK}]`;
+  const each = `by (${WORKLOAD_LABELS.join(', ')}, node, signal, reason)`;
+  const dry = selector('nodeqos_agent_info', { cluster, evictions: 'dry' });
+  // An agent of 0.2.0 was in dry-run too, but did not say whom it would have evicted.
+  const exporting = selector(SERIES.omitted, { cluster });
+  const blind = selector('nodeqos_trouble', { cluster, part: 'blindness' });
+  // An agent shows its last eviction for ever, so the first value of a series can be from before the week.
+  const times = `changes(${evicted}) + (min_over_time(${evicted}) > bool time() - ${WEEK_SECONDS})`;
+  return {
+    times: `sum ${each} (${withNode(times)})`,
+    last: `max ${each} (${withNode(`max_over_time(${evicted})`)})`,
+    nodes: `max by (node) (${withNode(`max_over_time(${dry}[${WEEK}]) and ignoring (mode, evictions) max_over_time(${exporting}[${WEEK}])`)})`,
+    steps: `count_over_time(max(${dry} and ignoring (mode, evictions) ${exporting})[${WEEK}:${STEP_MINUTES}m])`,
+    blind: `max by (node) (${withNode(`max_over_time(${blind}[${WEEK}])`)}) > 0`,
+  };
+}
+
+/** The evictions of a workload for one reason. */
+export interface TrialEviction {
+  readonly namespace: string;
+  readonly workload: { readonly kind: string; readonly name: string };
+  readonly signal: string;
+  readonly reason: string;
+  readonly why: string;
+  readonly times: number;
+  /** RFC 3339. */
+  readonly last: string;
+  /** Most often first. */
+  readonly nodes: readonly { readonly name: string; readonly times: number }[];
+}
+
+export interface TrialResult {
+  /** Most often first. */
+  readonly evictions: readonly TrialEviction[];
+  readonly basis: {
+    /** Those that were in the trial at some time of the week. */
+    readonly nodes: number;
+    /** For how long any was, rounded down to five minutes. */
+    readonly watchedMs: number;
+  };
+}
+
+export function trialResult(
+  { times, last, nodes, steps }: Record<Query, readonly Row[]>,
+  passes: (one: ReturnType<typeof workloadOf>) => boolean,
+): TrialResult {
+  const keyOf = (row: Row): string =>
+    [...Object.values(workloadOf(row)), row.labels['signal'], row.labels['reason']].join('\0');
+  const lastOf = groupedBy(last, keyOf);
+  const counted = times.filter((row) => row.value > 0 && passes(workloadOf(row)));
+  const evictions = [...groupedBy(counted.toSorted(byText(keyOf)), keyOf)].flatMap(([key, rows]) =>
+    rows[0] === undefined ? [] : [evictionOf(rows[0], rows, lastOf.get(key) ?? [])],
+  );
+  const watchedMs = Math.max(0, (steps[0]?.value ?? 0) - 1) * STEP_MINUTES * 60_000;
+  return {
+    evictions: evictions.toSorted(reversed(byNumber((one) => one.times))),
+    basis: { nodes: nodes.length, watchedMs },
+  };
+}
+
+function evictionOf(first: Row, rows: readonly Row[], last: readonly Row[]): TrialEviction {
+  const { namespace, kind, workload: name } = workloadOf(first);
+  const { signal = '', reason = '' } = first.labels;
+  const nodes = rows.map(({ labels, value }) => ({ name: labels['node'] ?? '', times: value }));
+  const lastSeconds = last.reduce((latest, { value }) => Math.max(latest, value), 0);
+  return {
+    namespace,
+    workload: { kind, name },
+    signal,
+    reason,
+    // A newer agent may have a reason that is not known here.
+    why: Object.entries(TRIAL_REASONS).find(([known]) => known === reason)?.[1] ?? reason,
+    times: nodes.reduce((sum, node) => sum + node.times, 0),
+    last: new Date(Math.floor(lastSeconds) * 1000).toJSON(),
+    nodes: nodes.toSorted(
+      orderedBy(
+        reversed(byNumber((node) => node.times)),
+        byText((node) => node.name),
+      ),
+    ),
+  };
+}

@@ -1,0 +1,149 @@
+// A server that is missing, slow, without our series or cutting its answer short never leads to advice.
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, it, onTestFinished } from 'vitest';
+import { Prometheus } from '../../../agent/tools/shared/prometheus/client.ts';
+import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
+
+type Answer = (response: ServerResponse, query: string, request: IncomingMessage) => unknown;
+
+async function serving(answer: Answer) {
+  const server = createServer((request, response) => {
+    answer(response, new URL(request.url ?? '', 'http://localhost').searchParams.get('query') ?? '', request);
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  onTestFinished(() => {
+    server.close().closeAllConnections();
+  });
+  return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
+}
+
+function vector(labels: readonly object[], more: object = {}, value = '0'): string {
+  const result = labels.map((metric) => ({ metric, value: [1700, value] }));
+  return JSON.stringify({ status: 'success', data: { resultType: 'vector', result }, ...more });
+}
+
+/** It scrapes one agent, and gives every query over the week to `answer`. */
+const overTheWeek =
+  (answer: Answer): Answer =>
+  (response, query, request) =>
+    query.includes('7d')
+      ? answer(response, query, request)
+      : response.end(vector(/agent_info|omitted/.test(query) ? [{ node: 'a', evictions: 'on' }] : []));
+
+const FAULTS: [string, Answer, number, string][] = [
+  ['scrapes no agent', (r) => r.end(vector([])), 69, 'monitoring.podMonitor=true'],
+  ['has only agents of 0.2.0', (r, q) => r.end(vector(q.includes('agent_info') ? [{}] : [])), 69, 'upgrade'],
+  [
+    'holds two clusters',
+    (r) => r.end(vector([{ cluster: 'a' }, { cluster: 'b' }])),
+    64,
+    'cluster a, b; choose',
+  ],
+  ['is another program', (r) => r.end('<html>'), 69, 'path prefix'],
+  ['has a prefix', (r) => r.writeHead(404).end(), 69, 'path prefix'],
+  [
+    'redirects',
+    (r) => r.writeHead(302, { location: '/login?secret' }).end(),
+    69,
+    'to /login, which is not followed',
+  ],
+  ['wants a token', (r) => r.writeHead(401).end(), 77, '--prometheus-token-file'],
+  ['is starting', (r) => r.writeHead(503).end(), 69, 'when it is ready'],
+  [
+    'meets a limit',
+    overTheWeek((r) => r.writeHead(422).end('{"status":"error","error":"too many samples"}')),
+    69,
+    'too many samples',
+  ],
+  [
+    'lacks a store',
+    overTheWeek((r) => r.end(vector([], { warnings: ['store down'] }))),
+    69,
+    'incomplete (store down)',
+  ],
+  [
+    'marks its answer as partial',
+    overTheWeek((r) => r.end(vector([], { isPartial: true }))),
+    69,
+    'incomplete',
+  ],
+  ['ends its answer early', overTheWeek((r) => r.end(vector([{}]).slice(0, -9))), 69, 'not the whole result'],
+  ['breaks off', overTheWeek((r) => r.write('{"status":', () => r.destroy())), 69, 'broke off'],
+  ['has no numbers', overTheWeek((r) => r.end(vector([{}], {}, 'NaN'))), 69, 'no agent exports'],
+];
+
+it.each(FAULTS)('says nothing of workloads if the server %s', async (_, answer, status, said) => {
+  const { url } = await serving(answer);
+  for (const command of ['advise', 'trial'])
+    expect(await run(command, '--prometheus', url)).toMatchObject({
+      status,
+      stdout: '',
+      stderr: expect.stringContaining(said) as string,
+    });
+});
+
+it('gives up on a server that is silent, or gone', async () => {
+  const { server, url } = await serving(() => undefined);
+  const client = new Prometheus({ url: new URL(url), token: undefined, timeoutMs: 1 }, {});
+  await expect(client.askAll({ up: 'up' })).rejects.toThrow('has not answered within 1 ms');
+  server.close().closeAllConnections();
+  expect((await run('advise', '--prometheus', url)).stderr).toContain('does not listen there');
+});
+
+it('does not call a week without a trial a success', async () => {
+  const { url } = await serving(overTheWeek((response) => response.end(vector([]))));
+  expect(await run('trial', '--prometheus', url)).toMatchObject({
+    status: 69,
+    stderr: expect.stringContaining('has seen no trial') as string,
+  });
+});
+
+it("sends the token below the prefix, and asks for one cluster and namespace at the server's own time", async () => {
+  const asked: { url: URL; token?: string }[] = [];
+  const { url } = await serving((response, query, request) => {
+    asked.push({ url: new URL(request.url ?? '', 'http://localhost'), token: request.headers.authorization });
+    response.end(vector(/agent_info|omitted/.test(query) ? [{ cluster: 'a' }, { cluster: 'b' }] : []));
+  });
+  const place = new Workplace();
+  onTestFinished(() => {
+    place.remove();
+  });
+  const token = ['--prometheus-token-file', place.write('token', 's3cret\n')];
+  const result = await run(
+    'advise',
+    '--prometheus',
+    `${url}/p/`,
+    ...token,
+    '--prometheus-cluster',
+    'b',
+    '-n',
+    'shop',
+  );
+  expect(result.status).toBe(0);
+  expect(new Set(asked.map((one) => `${one.url.pathname} ${one.token}`))).toEqual(
+    new Set(['/p/api/v1/query Bearer s3cret']),
+  );
+  expect(asked).toHaveLength(18);
+  for (const { searchParams } of asked.slice(3).map((one) => one.url)) {
+    expect(searchParams.get('time')).toBe('1700');
+    for (const matchers of searchParams.get('query')?.match(/\{.*?\}/g) ?? [])
+      expect(matchers).toMatch(/cluster="b",(workload_)?namespace="shop"/);
+  }
+});
+
+it.each([
+  [['--prometheus', 'localhost:9090'], 'give a URL'],
+  [['--prometheus', 'http://me:secret@localhost'], 'password'],
+  [['--prometheus', 'http://prometheus.invalid', '--prometheus-token-file', 'absent'], 'unencrypted'],
+  [['--prometheus', 'http://localhost', '--from-cluster', 'a'], 'cannot be combined'],
+  [['--prometheus-cluster', 'a'], 'need --prometheus'],
+  [['-n', 'a"}'], 'one namespace'],
+  [['--workload', 'deployment/api'], 'without a kind'],
+])('refuses advise %j before it asks anything', async (args, said) => {
+  expect(await run('advise', ...args)).toMatchObject({
+    status: 64,
+    stderr: expect.stringContaining(said) as string,
+  });
+});
