@@ -69,8 +69,7 @@ tell() {
 
 # service MIB_PER_SECOND GOAL_MIB: grows outside the pods, until `finish`.
 service() {
-  systemd-run --quiet --collect --slice=system-growing.slice --property=StandardInput=data --property=StandardInputText=go \
-    /app/loads container leak 0 "$1" "$2"
+  systemd-run --quiet --collect --slice=system-growing.slice sh -c "echo | /app/loads container leak 0 $1 $2"
 }
 
 # trace TIMEOUT_MS CONTAINER_ID...: lets the story take its course.
