@@ -15,6 +15,8 @@ export interface BuildCommand<Compression extends string> {
   readonly compressions: readonly [Compression, ...Compression[]];
   /** Builds one artifact and returns its path. */
   build(architecture: Architecture, request: BuildRequest<Compression>): Promise<string> | string;
+  /** For a command with `--push`: what pushes the built artifacts there and gives the exit status, or an error message. */
+  pusher?(target: string): ((request: BuildRequest<Compression>) => Promise<number>) | string;
 }
 
 export interface BuildRequest<Compression extends string> {
@@ -23,6 +25,7 @@ export interface BuildRequest<Compression extends string> {
   /** Overrides the version in package.json. */
   readonly version: string | undefined;
   readonly out: string;
+  readonly push: ((request: BuildRequest<Compression>) => Promise<number>) | undefined;
 }
 
 /**
@@ -54,7 +57,7 @@ export async function runBuild<Compression extends string>(
     const seconds = ((Date.now() - startedAt) / 1000).toFixed(0);
     process.stdout.write(`${path}: ${megabytes} MB, built in ${seconds} s\n`);
   }
-  return 0;
+  return (await request.push?.(request)) ?? 0;
 }
 
 /** Creates the output directory before the slow build starts. Returns an error message on failure. */
@@ -69,20 +72,27 @@ function createOutDirectory(out: string): string | undefined {
 
 /** The parsed request, undefined for --help, or an error message. */
 function requestOf<Compression extends string>(
-  { compressions }: BuildCommand<Compression>,
+  command: BuildCommand<Compression>,
   argv: readonly string[],
 ): BuildRequest<Compression> | string | undefined {
+  const { compressions } = command;
   const values = valuesOf(argv, compressions[0]);
   if (typeof values === 'string') return values;
   if (values.help) return undefined;
-  const architectures = ARCHITECTURES.filter((name) => values.arch === 'all' || values.arch === name);
+  const { arch = values.push === undefined ? 'amd64' : 'all' } = values;
+  const architectures = ARCHITECTURES.filter((name) => arch === 'all' || arch === name);
   const compression = compressions.find((name) => name === values.compression);
-  if (architectures.length === 0) return `--arch ${values.arch}: give amd64, arm64 or all`;
+  if (architectures.length === 0) return `--arch ${arch}: give amd64, arm64 or all`;
   if (compression === undefined)
     return `--compression ${values.compression}: give one of ${compressions.join(', ')}`;
   const { version, out } = values;
   const fault = version === undefined ? undefined : versionError(version);
-  return fault ?? { architectures, compression, version, out };
+  const push =
+    values.push === undefined
+      ? undefined
+      : (command.pusher?.(values.push) ?? '--push: only an image can be pushed');
+  if (typeof push === 'string') return push;
+  return fault ?? { architectures, compression, version, out, push };
 }
 
 function valuesOf(argv: readonly string[], compression: string): ReturnType<typeof parsedArguments> | string {
@@ -97,7 +107,8 @@ function parsedArguments(argv: readonly string[], compression: string) {
   return parseArgs({
     args: [...argv],
     options: {
-      arch: { type: 'string', default: 'amd64' },
+      arch: { type: 'string' },
+      push: { type: 'string' },
       compression: { type: 'string', default: compression },
       version: { type: 'string' },
       out: { type: 'string', default: 'dist' },

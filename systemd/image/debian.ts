@@ -16,7 +16,7 @@ import type { Architecture } from '../deb/architecture.ts';
 import { fileEntry, type LayerEntry, linkEntry } from './layer.ts';
 import { debianSource, securitySource } from './mirror.ts';
 
-const SUITE = 'bookworm';
+export const SUITE = 'bookworm';
 
 /** The Debian release files, the CA certificates, and the libraries that Node.js and the native addon link against. */
 const PACKAGES = ['base-files', 'ca-certificates', 'libc6', 'libgcc-s1', 'libstdc++6'] as const;

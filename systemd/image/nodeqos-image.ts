@@ -1,14 +1,15 @@
 import { readFileSync } from 'node:fs';
-import type { Architecture } from '../deb/architecture.ts';
+import { type Architecture, NODE_ARCHITECTURE } from '../deb/architecture.ts';
 import { builtBundle, bundledLibraries, libraryAt } from '../deb/bundle.ts';
 import { copyrightText, NODE_NOTICES } from '../deb/copyright.ts';
 import { documentationFiles } from '../deb/files.ts';
 import type { PackagedFile } from '../deb/packaged-file.ts';
 import { nodeRuntime, runtimeFiles } from '../deb/runtime.ts';
 import { newestEntry } from '../deb/version.ts';
-import { debianFiles } from './debian.ts';
+import { debianFiles, SUITE } from './debian.ts';
 import { directoryEntry, fileEntry, type LayerEntry, linkEntry } from './layer.ts';
-import type { Image } from './oci.ts';
+import { type Image, tagOf } from './oci.ts';
+import { SBOM_PATH, sbomText } from './sbom.ts';
 
 const PROGRAM = 'usr/lib/nodeqos';
 
@@ -26,16 +27,25 @@ const DIRECTORIES = ['dev', 'etc/nodeqos/nodeqos.yaml.d', 'host', 'proc', 'run',
  * The image in three layers: Debian's libraries, Node.js with the native addon, and the program, so that a new version
  * changes only a small layer. It has no shell or package manager.
  */
-export function nodeqosImage(architecture: Architecture, version: string): Image {
+export function nodeqosImage(architecture: Architecture, version: string): Image & { readonly sbom: string } {
   const { epochSeconds } = newestEntry(readFileSync('systemd/deb/changelog', 'utf8'));
   const debian = debianFiles(architecture);
   const node = nodeRuntime(architecture);
   const { files: bundle, meta } = builtBundle(version);
-  const libraries = [...bundledLibraries(meta), libraryAt('node_modules/koffi')];
+  const koffi = libraryAt('node_modules/koffi');
+  const libraries = [...bundledLibraries(meta), koffi];
   const base = [...debian.packages].map(([name, of]) => `${name} ${of}`).join(', ');
+  const sbom = sbomText({
+    version,
+    architecture,
+    nodeVersion: node.version,
+    libraries: [...libraries, { ...koffi, name: `@koromix/koffi-linux-${NODE_ARCHITECTURE[architecture]}` }],
+    debianPackages: debian.packages,
+    debianSuite: SUITE,
+  });
   return {
-    // A tag allows fewer characters than a version.
-    name: `localhost/nodeqos:${version.replaceAll(/[^\w.-]/g, '-')}`,
+    sbom,
+    name: `localhost/nodeqos:${tagOf(version)}`,
     architecture,
     epochSeconds,
     entrypoint: ['/usr/bin/nodeqos'],
@@ -75,6 +85,7 @@ export function nodeqosImage(architecture: Architecture, version: string): Image
           ...programEntries(bundle),
           fileEntry('etc/nodeqos/nodeqos.yaml', readFileSync('config/nodeqos/nodeqos.yaml')),
           fileEntry('usr/share/doc/nodeqos/copyright', copyrightText(node.version, libraries)),
+          fileEntry(SBOM_PATH, sbom),
         ],
       },
     ],

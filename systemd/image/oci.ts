@@ -30,11 +30,18 @@ const LAYER_TYPE = {
   none: 'application/vnd.oci.image.layer.v1.tar',
 } as const satisfies Record<LayerCompression, string>;
 
-/**
- * The image as an archive of an image layout (`oci-layout`, `index.json`, `blobs/`), which containerd, podman and skopeo
- * read. The same image gives the same bytes.
- */
-export async function ociArchive(image: Image, compression: LayerCompression): Promise<Uint8Array> {
+const INDEX_TYPE = 'application/vnd.oci.image.index.v1+json';
+const TAG = 'org.opencontainers.image.ref.name';
+
+/** An image as blobs. */
+export interface PackedImage extends Pick<Image, 'name' | 'epochSeconds'> {
+  /** Its entry in an index. */
+  readonly manifest: object;
+  readonly blobs: readonly Blob[];
+}
+
+/** The same image gives the same bytes. */
+export async function packedImage(image: Image, compression: LayerCompression): Promise<PackedImage> {
   const created = new Date(image.epochSeconds * 1000).toISOString().replace('.000Z', 'Z');
   const layers: Blob[] = [];
   const unpackedDigests: string[] = [];
@@ -64,32 +71,58 @@ export async function ociArchive(image: Image, compression: LayerCompression): P
     layers: layers.map(({ descriptor }) => descriptor),
     annotations: image.labels,
   });
-  const files = [
-    fileEntry('oci-layout', JSON.stringify({ imageLayoutVersion: '1.0.0' })),
-    fileEntry('index.json', JSON.stringify(indexOf(image, manifest))),
-    ...[config, manifest, ...layers].map(({ descriptor, content }) =>
-      fileEntry(`blobs/sha256/${descriptor.digest.slice('sha256:'.length)}`, content),
-    ),
-  ];
-  return await tarOf(files, image.epochSeconds);
+  const { name, architecture, epochSeconds } = image;
+  return {
+    name,
+    epochSeconds,
+    manifest: { ...manifest.descriptor, platform: { architecture, os: 'linux' } },
+    blobs: [config, manifest, ...layers],
+  };
 }
 
-function indexOf({ name, architecture }: Image, manifest: Blob): object {
-  return {
-    schemaVersion: 2,
-    mediaType: 'application/vnd.oci.image.index.v1+json',
-    manifests: [
-      {
-        ...manifest.descriptor,
-        platform: { architecture, os: 'linux' },
-        annotations: {
-          // containerd uses the first, non-standard annotation; the second is only the tag.
-          'io.containerd.image.name': name,
-          'org.opencontainers.image.ref.name': name.slice(name.lastIndexOf(':') + 1),
-        },
-      },
-    ],
-  };
+/** A tag allows fewer characters than a version. */
+export function tagOf(version: string): string {
+  return version.replaceAll(/[^\w.-]/g, '-');
+}
+
+/** The image as an archive of an image layout (`oci-layout`, `index.json`, `blobs/`), which containerd, podman and skopeo read. */
+export async function archiveOfOne({
+  name,
+  epochSeconds,
+  manifest,
+  blobs,
+}: PackedImage): Promise<Uint8Array> {
+  // containerd uses the first, non-standard annotation; the second is only the tag.
+  const annotations = { 'io.containerd.image.name': name, [TAG]: name.slice(name.lastIndexOf(':') + 1) };
+  return await layoutArchive({ ...manifest, annotations }, blobs, epochSeconds);
+}
+
+/** The same for several architectures under one tag. `digest` is that of their index, by which a node pulls its own. */
+export async function archiveOfAll(
+  images: readonly PackedImage[],
+  tag: string,
+): Promise<{ readonly archive: Uint8Array; readonly digest: string }> {
+  const index = jsonBlob(INDEX_TYPE, indexOf(images.map(({ manifest }) => manifest)));
+  const archive = await layoutArchive(
+    { ...index.descriptor, annotations: { [TAG]: tag } },
+    [index, ...images.flatMap(({ blobs }) => blobs)],
+    Math.max(...images.map(({ epochSeconds }) => epochSeconds)),
+  );
+  return { archive, digest: index.descriptor.digest };
+}
+
+async function layoutArchive(top: object, blobs: readonly Blob[], epochSeconds: number): Promise<Uint8Array> {
+  const byDigest = new Map(blobs.map(({ descriptor, content }) => [descriptor.digest, content]));
+  const files = [
+    fileEntry('oci-layout', JSON.stringify({ imageLayoutVersion: '1.0.0' })),
+    fileEntry('index.json', JSON.stringify(indexOf([top]))),
+    ...[...byDigest].map(([digest, content]) => fileEntry(`blobs/${digest.replace(':', '/')}`, content)),
+  ];
+  return await tarOf(files, epochSeconds);
+}
+
+function indexOf(manifests: readonly object[]): object {
+  return { schemaVersion: 2, mediaType: INDEX_TYPE, manifests };
 }
 
 function jsonBlob(mediaType: string, value: object): Blob {

@@ -4,7 +4,11 @@ import { gunzipSync } from 'node:zlib';
 import { extract } from 'tar-stream';
 import { describe, expect, it } from 'vitest';
 import { directoryEntry, fileEntry, type LayerEntry, linkEntry, tarOf } from '../../systemd/image/layer.ts';
-import { type Image, ociArchive } from '../../systemd/image/oci.ts';
+import { archiveOfOne, type Image, type LayerCompression, packedImage } from '../../systemd/image/oci.ts';
+import { pushTarget } from '../../systemd/image/push.ts';
+
+const ociArchive = async (image: Image, compression: LayerCompression) =>
+  archiveOfOne(await packedImage(image, compression));
 
 const EPOCH = Date.UTC(2026, 10, 30, 9) / 1000;
 
@@ -182,5 +186,26 @@ describe('an image as an archive', () => {
 
   it('is the same, byte for byte, made again', async () => {
     expect(Buffer.compare(await ociArchive(IMAGE, 'gzip'), await ociArchive(IMAGE, 'gzip'))).toBe(0);
+  });
+});
+
+describe('the target of a push', () => {
+  it.each([
+    ['registry.example/nodeqos', 'registry.example/nodeqos', undefined],
+    ['127.0.0.1:5000/a/b-c:0.2.0-rc1', '127.0.0.1:5000/a/b-c', '0.2.0-rc1'],
+    ['registry:5000/nodeqos', 'registry:5000/nodeqos', undefined],
+    ['localhost/nodeqos:own', 'localhost/nodeqos', 'own'],
+  ])('may be %s', (text, repository, tag) => {
+    expect(pushTarget(text)).toEqual({ repository, tag });
+  });
+
+  it.each([
+    'nodeqos',
+    'team/nodeqos',
+    'registry.example',
+    'https://registry.example/a',
+    'registry.example/a@sha256:0',
+  ])('may not be %s', (text) => {
+    expect(pushTarget(text)).toContain('give a repository with its registry');
   });
 });

@@ -75,9 +75,37 @@ describe.skipIf(lackingPackage('what is in the image', TOOLS))('the image for am
     expect(readdirSync(documents)).toEqual(
       expect.arrayContaining(['base-files', 'ca-certificates', 'libc6']),
     );
-    expect(readdirSync(join(documents, 'nodeqos'))).toEqual(['copyright', 'nodejs-notices.gz']);
+    expect(readdirSync(join(documents, 'nodeqos'))).toEqual([
+      'copyright',
+      'nodejs-notices.gz',
+      'sbom.cdx.json',
+    ]);
     const authorities = readFileSync(join(image.root, 'etc/ssl/certs/ca-certificates.crt'), 'utf8');
     expect(authorities.match(/^-----BEGIN CERTIFICATE-----$/gm)?.length).toBeGreaterThan(100);
+  });
+
+  it('holds an SBOM of its packages and of every library that the copyright names, which is also beside it', () => {
+    const documents = join(image.root, 'usr/share/doc/nodeqos');
+    const text = readFileSync(join(documents, 'sbom.cdx.json'), 'utf8');
+    expect(readFileSync(path.replace('.oci.tar', '.cdx.json'), 'utf8')).toBe(text);
+    const { components } = JSON.parse(text) as { components: Record<'name' | 'version' | 'purl', string>[] };
+    const listed = (type: string) =>
+      components
+        .filter(({ purl }) => purl.startsWith(`pkg:${type}/`))
+        .map(({ name, version }) => `${name} ${version}`);
+    expect(listed('deb').join(', ')).toBe(image.config.config.Labels['dev.nodeqos.image.debian']);
+    expect(listed('generic')).toEqual([`node ${pinned.version}`]);
+    const addon = JSON.parse(
+      readFileSync(
+        join(image.root, 'usr/lib/nodeqos/node_modules/@koromix/koffi-linux-x64/package.json'),
+        'utf8',
+      ),
+    ) as Record<'name' | 'version', string>;
+    const notices = readFileSync(join(documents, 'copyright'), 'utf8').matchAll(/^-{78}\n(\S+ \d\S*) \(/gm);
+    expect(listed('npm')).toEqual([
+      ...[...notices].map(([, library]) => library),
+      `${addon.name} ${addon.version}`,
+    ]);
   });
 
   it.skipIf(!isRoot)('runs with what is in it alone, without a shell', () => {
