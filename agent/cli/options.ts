@@ -211,11 +211,18 @@ export const OUTPUT_OPTIONS = {
 /** The variables by which a DaemonSet tells every command in its pod where the node is, with the option of each. */
 const NODE_VARIABLES = [
   ['NODEQOS_CGROUP_ROOT', 'cgroup-root', 'cgroupRoot'],
-  ['NODEQOS_KUBELET_CONFIG', 'kubelet-config', 'kubeletConfig'],
   ['NODEQOS_STATS', 'stats', 'stats'],
 ] as const;
+/** These count together or not at all: the node's drop-ins do not belong on another file. */
+const KUBELET_VARIABLES = [
+  ['NODEQOS_KUBELET_CONFIG', 'kubelet-config', 'kubeletConfig'],
+  ['NODEQOS_KUBELET_CONFIG_DIR', 'kubelet-config-dir', 'kubeletConfigDir'],
+] as const;
 
-/** `args` with the environment's values for the options that are not given. They describe this node, and no other. */
+/**
+ * `args` with the environment's values for the options that are not given. They describe this node, and no other. `areMounted`
+ * is added if the kubelet's files are those of the variables.
+ */
 export function withNodeVariables(
   args: Readonly<Record<string, unknown>>,
   options: Readonly<Record<string, Options>>,
@@ -223,9 +230,16 @@ export function withNodeVariables(
 ): Readonly<Record<string, unknown>> {
   const isAboutThisNode =
     args['root'] === '/' && args['offline'] !== true && (args['fromCluster'] ?? args['file']) === undefined;
-  if (!isAboutThisNode) return args;
-  const defaults = NODE_VARIABLES.filter(
-    ([variable, option, key]) => option in options && args[key] === undefined && (env[variable] ?? '') !== '',
-  ).map(([variable, , key]) => [key, env[variable]] as const);
-  return { ...args, ...Object.fromEntries(defaults) };
+  const namesOtherFiles = KUBELET_VARIABLES.some(
+    ([variable, , key]) => args[key] !== undefined && args[key] !== env[variable],
+  );
+  const defaults = (isAboutThisNode ? [...NODE_VARIABLES, ...(namesOtherFiles ? [] : KUBELET_VARIABLES)] : [])
+    .filter(
+      ([variable, option, key]) =>
+        option in options && args[key] === undefined && (env[variable] ?? '') !== '',
+    )
+    .map(([variable, , key]) => [key, env[variable]] as const);
+  const all = { ...args, ...Object.fromEntries(defaults) };
+  const areMounted = !namesOtherFiles && KUBELET_VARIABLES.some(([, , key]) => all[key] !== undefined);
+  return areMounted ? { ...all, areMounted } : all;
 }

@@ -27,6 +27,8 @@ export interface NodeArguments {
   readonly profile?: Profile;
   readonly kubeletConfig?: string;
   readonly kubeletConfigDir?: string;
+  /** No option: see `withNodeVariables`. */
+  readonly areMounted?: boolean;
   readonly kubeletVersion?: string;
   readonly node?: string;
   readonly memoryCapacity?: string;
@@ -117,6 +119,7 @@ export function configurationFiles(args: NodeArguments): ConfigurationFiles {
     profile: args.profile,
     kubelet: args.kubeletConfig,
     kubeletDropIns: args.kubeletConfigDir,
+    areMounted: args.areMounted,
     kubeletMinor: ifGiven(args.kubeletVersion, kubeletMinorOf),
   };
 }

@@ -55,9 +55,13 @@ export function loadConfiguration(
   for (const note of kubeletReading.notes ?? []) {
     if (announced === undefined || !note.startsWith(announced)) context.warn(note);
   }
-  for (const finding of [...nodeqosReading.warnings, ...kubeletReading.warnings])
+  // The flags of k3s come later, with its Node, and may override whatever its drop-ins lack.
+  const awaitsFlags = files.areMounted === true && (kubeletTexts.flags ?? kubeletTexts.main) === undefined;
+  for (const finding of [...nodeqosReading.warnings, ...(awaitsFlags ? [] : kubeletReading.warnings)])
     context.warn(formatFinding(finding));
-  warnWithoutKubelet(kubeletTexts, context);
+  // Otherwise the Node may stand in, and `withPublishedKubelet` says so.
+  if (files.areMounted !== true && (root?.capture !== undefined || nodeqos.pods.source !== 'api'))
+    warnWithoutKubelet(kubeletTexts, context);
   return {
     kubelet,
     nodeqos,
@@ -136,12 +140,13 @@ function validSettings<T>(settings: T | undefined, errors: readonly Finding[]): 
   );
 }
 
+export const NO_KUBELET_CONFIGURATION =
+  "no KubeletConfiguration was found, so the kubelet's defaults are used; give --kubelet-config FILE";
+
 /** Warns if no kubelet configuration was found. */
 export function warnWithoutKubelet({ main, dropIns, flags }: KubeletInputs, context: LoadContext): void {
   if (main === undefined && dropIns.length === 0 && (flags === undefined || flags.config !== undefined)) {
-    context.warn(
-      "no KubeletConfiguration was found, so the kubelet's defaults are used; give --kubelet-config FILE",
-    );
+    context.warn(NO_KUBELET_CONFIGURATION);
   }
 }
 

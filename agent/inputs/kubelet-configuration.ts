@@ -1,6 +1,8 @@
+import { type Stats, statSync } from 'node:fs';
 import { posix } from 'node:path';
 import type { FileTree } from '../../cgroup/tree/file-tree.ts';
 import { CONFIGZ_REMEDY } from '../../config/kubelet/nested.ts';
+import { PLATFORMS } from '../../config/kubelet/platforms.ts';
 import {
   type KubeletReading,
   type KubeletReadOptions,
@@ -30,9 +32,9 @@ export interface KubeletInputs extends KubeletFiles, KubeletReadOptions {
 
 type Location = Pick<KubeletInputs, 'paths' | 'notes' | 'flags'>;
 
-const DEFAULT_FILE = '/var/lib/kubelet/config.yaml';
+const DEFAULT_FILE = PLATFORMS.kubeadm.file;
 /** k3s and RKE2 have no main file, and k3s has no kubelet process either. */
-const RANCHER_DROP_INS = ['k3s', 'rke2'].map((name) => `/var/lib/rancher/${name}/agent/etc/kubelet.conf.d`);
+const RANCHER_DROP_INS = [PLATFORMS.k3s.dropInDir, PLATFORMS.rke2.dropInDir];
 
 /**
  * Finds the kubelet's files, flags and version. Files are those of the command line, else the capture's, else those that
@@ -53,6 +55,11 @@ export function kubeletInputs(
     const texts = { ...defined({ main: captured.kubeletMain }), dropIns: captured.kubeletDropIns };
     return { ...configured, ...texts, ...captured.kubeletStartup, version, isRedacted: true };
   }
+  const hasKubelet = running !== undefined || isClusterSource(nodeqos.pods.source);
+  if (files.areMounted === true) {
+    const flags = running?.flags;
+    return { ...configured, ...mountedFiles(files, flags), flags, version, hasKubelet };
+  }
   const location = tree === undefined || isNamed ? configured : locate(tree, configured.paths, running);
   const texts = readKubeletFiles(
     {
@@ -67,9 +74,48 @@ export function kubeletInputs(
     ...texts,
     ...defined({ main: files.kubeletText }),
     version,
-    hasKubelet: running !== undefined || isClusterSource(nodeqos.pods.source),
+    hasKubelet,
     isRedacted: captured !== undefined && !isNamed,
   };
+}
+
+/**
+ * The mounted files that the kubelet reads, as far as its flags tell. Where the node lacks a path, the mount is an empty file or
+ * directory.
+ */
+function mountedFiles(
+  { kubelet, kubeletDropIns }: ConfigurationFiles,
+  flags: KubeletReadOptions['flags'],
+): KubeletFiles {
+  const found = (path: string | undefined): Stats | undefined =>
+    path === undefined ? undefined : statSync(path, { throwIfNoEntry: false });
+  const file = found(kubelet);
+  const readsFiles = flags === undefined || (flags.config ?? flags.configDir) !== undefined;
+  const readsDropIns = flags === undefined || flags.configDir !== undefined;
+  return readKubeletFiles(
+    {
+      kubeletConfig: readsFiles && file?.isFile() === true && file.size > 0 ? kubelet : undefined,
+      kubeletConfigDir: readsDropIns && found(kubeletDropIns) !== undefined ? kubeletDropIns : undefined,
+    },
+    { file: undefined },
+  );
+}
+
+/** What the kubelet reads and nodeqos has not; `path` is undefined if the kubelet's flags are out of sight too. */
+export function unreadFiles({
+  main,
+  dropIns,
+  hasDropInDirectory,
+  flags,
+}: KubeletInputs): { readonly path: string | undefined; readonly isDirectory: boolean } | undefined {
+  if (flags === undefined)
+    return main === undefined && dropIns.length === 0 ? { path: undefined, isDirectory: false } : undefined;
+  if (flags.config !== undefined && main === undefined) return { path: flags.config, isDirectory: false };
+  // A directory may well be empty, unless it is all that the kubelet has.
+  const hasDropIns = dropIns.length > 0 || (hasDropInDirectory === true && flags.config !== undefined);
+  return flags.configDir === undefined || hasDropIns
+    ? undefined
+    : { path: flags.configDir, isDirectory: true };
 }
 
 function versionOf(

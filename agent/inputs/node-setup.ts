@@ -29,6 +29,8 @@ export interface NodeSetup extends PodSetup {
   readonly stats: StatsSource;
   readonly machineWarnings: readonly Warning[];
   readonly driverWarnings: readonly Warning[];
+  /** Set by `withPublishedKubelet` if the kubelet's files are out of sight, or its Node contradicts them. */
+  readonly kubeletWarning?: Warning;
 }
 
 /** The answer to OnNodeParams always has a root. */

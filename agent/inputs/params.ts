@@ -64,6 +64,8 @@ export interface ConfigurationFiles {
   /** A fetched /configz, in place of `kubelet`. */
   readonly kubeletText?: TextFile;
   readonly kubeletDropIns?: string;
+  /** Those two are the node's own, as the DaemonSet mounts them: the kubelet's flags count, and either may be missing. */
+  readonly areMounted?: boolean;
   /** The kubelet release that the files are for, 34 for 1.34; overrides the detected one. */
   readonly kubeletMinor?: number;
 }

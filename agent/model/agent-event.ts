@@ -31,6 +31,7 @@ export type AgentComponent =
   | 'freezer'
   | 'history'
   | 'journal'
+  | 'kubelet'
   | 'listen'
   | 'lock'
   | 'mount'

@@ -193,3 +193,18 @@ export interface MemoryTotals {
 
 /** How the kernel ages pages. */
 export type Lru = 'classic' | 'multi-generational';
+
+/** What a kubelet publishes of its own configuration on its Node. It holds nothing that changes while the kubelet stays the same. */
+export interface PublishedKubelet {
+  readonly minor: number | undefined;
+  /** undefined until the kubelet has reported it. */
+  readonly memory: PublishedMemory | undefined;
+  /** The command line of k3s; undefined on any other node. */
+  readonly k3sArguments: readonly string[] | undefined;
+}
+
+export interface PublishedMemory {
+  readonly capacityBytes: bigint;
+  readonly allocatableBytes: bigint;
+  readonly hugepagesBytes: bigint;
+}

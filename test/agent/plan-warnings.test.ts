@@ -14,14 +14,6 @@ function snapshotOf(tree: FakeTree) {
   return readCgroupSnapshot(tree, { layout: cgroupLayout('systemd', '/'), reserved: [], workingSets: false });
 }
 
-const GATE = {
-  code: 'memory-qos-gate',
-  message:
-    'kubelet 1.37 may write the same files, since its MemoryQoS feature gate is on; set featureGates.MemoryQoS: false to leave them to nodeqos',
-  cgroup: null,
-  pod: null,
-};
-
 describe('planWarnings', () => {
   it('pods that run here and are not in the list, counted; a listed one and a slice of somebody else are none', () => {
     const listed = podOf({
@@ -83,14 +75,39 @@ describe('planWarnings', () => {
     expect(warned({ machine: { pageSizeBytes: 4096 } })).toEqual([]);
   });
 
-  it('a gate that is not stated as false', () => {
-    expect(warned({ kubelet: kubeletSettings({ memoryQosGateStatedFalse: false }) })).toEqual([GATE]);
+  const GATE_ON = {
+    memoryQosGateStatedFalse: false,
+    memoryThrottlingFactor: null,
+    memoryReservationPolicy: 'None',
+  } as const;
+  const release = (minor: number) => ({ version: { minor, source: 'node' } }) as const;
+
+  it.each([
+    {},
+    release(34),
+    release(37),
+    { ...release(37), memoryQosGateStatedTrue: true },
+    { ...release(34), memoryThrottlingFactor: 0.9 },
+    { memoryQosGateStatedFalse: true, memoryThrottlingFactor: 0.9 },
+  ] as const)('a kubelet with %j writes no value of its own', (stated) => {
+    expect(warned({ kubelet: kubeletSettings({ ...GATE_ON, ...stated }) })).toEqual([]);
   });
 
-  it('the gate of a kubelet that is newer than every known one, by its own release', () => {
-    const version = { minor: 99, source: 'node' } as const;
-    const [gate] = warned({ kubelet: kubeletSettings({ memoryQosGateStatedFalse: false, version }) });
-    expect(gate?.message).toMatch(/^kubelet 1\.99 may write/);
+  it.each([
+    [
+      { ...release(36), memoryQosGateStatedTrue: true },
+      /^kubelet 1\.36 .* set featureGates.MemoryQoS: false/,
+    ],
+    [{ memoryQosGateStatedTrue: true }, /^the kubelet .* set featureGates.MemoryQoS: false/],
+    [
+      { ...release(37), memoryThrottlingFactor: 0.9 },
+      /has memoryThrottlingFactor; state that under memoryQos/,
+    ],
+    [{ ...release(99), unmodelled: ['protection'] }, /^kubelet 1\.99 .* has memoryReservationPolicy;/],
+    [{ memoryThrottlingFactor: 0.9, memoryReservationPolicy: 'Soft' }, /Factor and memoryReservationPolicy;/],
+  ] as const)('a kubelet with %j does, and the remedy fits', (stated, message) => {
+    const [gate] = warned({ kubelet: kubeletSettings({ ...GATE_ON, ...stated }) });
+    expect([gate?.code, gate?.message]).toEqual(['memory-qos-gate', expect.stringMatching(message)]);
   });
 
   it('protection safe, where it protects anything', () => {
@@ -140,7 +157,7 @@ describe('planWarnings', () => {
     const first = { code: 'first', message: 'm', cgroup: null, pod: null };
     const pod = podOf({ metadata: { name: 'x', uid: 'x' }, spec: { containers: [{ name: 'c' }] } });
     const { warnings } = planOn(tree, [pod], {
-      kubelet: kubeletSettings({ memoryQosGateStatedFalse: false }),
+      kubelet: kubeletSettings({ memoryQosGateStatedFalse: false, memoryThrottlingFactor: 0.9 }),
       policy: { ...POLICY, protection: 'safe' },
       machine: { pageSizeBytes: 4096, kernelRelease: '5.4' },
       warnings: [first],

@@ -42,6 +42,7 @@ export function betweenTicks(daemon: Daemon): () => Promise<boolean> {
   return async () => {
     await checkMachine();
     const isReloaded = await reload.applyIfRequested();
+    if (isReloaded) await daemon.reportKubelet();
     if (evictions.pending.length === 0) daemon.closeFormerClients();
     await readChangedFiles(daemon);
     checkEvictionMode();

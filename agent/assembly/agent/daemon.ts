@@ -7,6 +7,7 @@ import { PendingFile } from '../../act/eviction/pending-file.ts';
 import { grownPods } from '../../decide/node/last-minute.ts';
 import { runningPodsOnly } from '../../decide/pods/list-coverage.ts';
 import { Failure } from '../../exit.ts';
+import { KUBELET_DIFFERS } from '../../inputs/published-kubelet.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';
 import { statsSource } from '../../inputs/stats-source.ts';
 import { interruptibly } from '../../io.ts';
@@ -35,6 +36,7 @@ import { settingsDiff } from '../../text/settings-diff.ts';
 import { VERSION } from '../../version.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
+import type { NodeWatch } from './node-watch.ts';
 import {
   type AgentEnvironment,
   type AgentInputs,
@@ -70,16 +72,18 @@ export class Daemon {
   readonly history: HistoryStep | undefined;
   readonly agent: Agent;
   readonly reload: Reload;
+  readonly nodeWatch: NodeWatch;
   /** Clients of replaced configurations, kept open while an eviction may still need them. */
   readonly #formerClients: RemoteClients[] = [];
 
   /** Takes the lock. Throws Failure if the agent cannot start. */
-  constructor(env: AgentEnvironment, inputs: AgentInputs) {
+  constructor(env: AgentEnvironment, inputs: AgentInputs, nodeWatch: NodeWatch) {
     const { root, io, clock, params, native } = env;
     const { settings } = inputs;
     const paths = writablePaths(root, settings.stateDir);
     this.env = env;
     this.inputs = inputs;
+    this.nodeWatch = nodeWatch;
     this.createdAtMs = clock.nowMs();
     this.stateDirectory = paths.stateDirectory;
     this.sinks = openSinks(settings, this.stateDirectory, io, ({ sentence, over }) => {
@@ -128,6 +132,15 @@ export class Daemon {
     this.memoryQos.use(memoryQosRules(inputs, this.env));
     this.inputs = inputs;
     return config;
+  }
+
+  /** Begins or ends the trouble of a kubelet that is not what was read of it. */
+  async reportKubelet(): Promise<void> {
+    const { kubeletWarning } = this.inputs.node;
+    await this.reporter.trouble(
+      'kubelet',
+      kubeletWarning?.code === KUBELET_DIFFERS ? kubeletWarning.message : undefined,
+    );
   }
 
   closeFormerClients(): void {
@@ -258,7 +271,7 @@ export class Daemon {
    */
   #load(): LoadResult {
     try {
-      const [before, inputs] = [this.inputs, readAgentInputs(this.env)];
+      const [before, inputs] = [this.inputs, readAgentInputs(this.env, this.nodeWatch.published)];
       const gone = goneFile(before, inputs);
       if (gone !== undefined) {
         const sentence = `${gone} is gone; the settings in force stay until it is back, or until a restart takes the defaults`;

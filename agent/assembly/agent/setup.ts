@@ -14,12 +14,13 @@ import {
   fallbackEvictors,
 } from '../../decide/eviction/mode.ts';
 import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
-import { isMemoryQosOn, likelyWriter } from '../../decide/memory-qos/likely-writer.ts';
+import { likelyWriter, writesMemoryQos } from '../../decide/memory-qos/likely-writer.ts';
 import { type TaintEvictionMode, taintEvictionMode } from '../../decide/taints/mode.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadSetup, type NodeSetup } from '../../inputs/node-setup.ts';
 import { type RunParams } from '../../inputs/params.ts';
 import { createClients } from '../../inputs/pods.ts';
+import { withPublishedKubelet } from '../../inputs/published-kubelet.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { type WatchedSummary, watchedSummary } from '../../inputs/stats-source.ts';
@@ -29,6 +30,7 @@ import { WatchedTaints } from '../../inputs/watched-taints.ts';
 import type { Io } from '../../io.ts';
 import { ladderInForce } from '../../mitigation/ladder.rules.ts';
 import type { MitigationRules } from '../../mitigation/mitigations.ts';
+import type { PublishedKubelet } from '../../model/node.ts';
 import type { Native, NativeUnavailable } from '../../native/native.ts';
 import { withHonestMemory } from '../../observe/node/honest-memory.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
@@ -111,9 +113,10 @@ const MAX_SAMPLE_AGE_INTERVALS = 3;
  * Reads the configuration and the machine. Throws Failure: 78 for a configuration that `check` rejects, that must not run
  * alongside a kubelet, or that puts nodeqos' own files in the cgroup filesystem; 64, 66 and 77 like every command.
  */
-export function readAgentInputs(env: AgentEnvironment): AgentInputs {
+export function readAgentInputs(env: AgentEnvironment, published?: PublishedKubelet): AgentInputs {
   const { params, root, io, clock } = env;
-  const node = loadSetup(params, root, (object) => loadRunConfiguration(params, root, io, object));
+  const read = loadSetup(params, root, (object) => loadRunConfiguration(params, root, io, object));
+  const node = withPublishedKubelet(read, published, params);
   const statistics = node.stats;
   const settings = settingsInForce(node.nodeqos, params);
   rejectPathsInCgroupfs(settings, params, writablePaths(root, settings.stateDir), node.files.nodeqos);
@@ -183,7 +186,7 @@ export function memoryQosRules(
     ),
     likelyWriter: (cgroup) =>
       likelyWriter(cgroup, {
-        kubeletWrites: isMemoryQosOn(kubelet) && liveKubelet(root) !== undefined,
+        kubeletWrites: writesMemoryQos(kubelet) && liveKubelet(root) !== undefined,
         driver: layout.driver,
       }),
   };

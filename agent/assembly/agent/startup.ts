@@ -20,6 +20,7 @@ import { salvagedForUndo } from '../../inputs/configuration.ts';
 import { type NodeSetup, profileWarnings } from '../../inputs/node-setup.ts';
 import type { RunParams } from '../../inputs/params.ts';
 import { namedPodFile } from '../../inputs/pod-files.ts';
+import { KUBELET_DIFFERS, withPublishedKubelet } from '../../inputs/published-kubelet.ts';
 import type { InputRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { loadNative } from '../../native/load-native.ts';
@@ -37,6 +38,7 @@ import { writablePaths } from '../limits/write-session.ts';
 import { Daemon } from './daemon.ts';
 import { reportedEvictionMode } from './eviction-mode.ts';
 import { takeBackLeftLoans } from './left-loans.ts';
+import { NodeWatch } from './node-watch.ts';
 import {
   type AgentEnvironment,
   type AgentEvictionMode,
@@ -70,15 +72,21 @@ export async function createDaemon(params: RunParams, root: InputRoot, io: Io): 
   try {
     // Before any peer is waited for: a frozen pod neither terminates nor serves.
     await thawLeftFrozen(env, read.settings);
-    const [failure] = await Promise.all([read.pods.first(), read.summary?.first()]);
+    const nodeWatch = new NodeWatch(env);
+    const [failure] = await Promise.all([
+      read.pods.first(),
+      read.summary?.first(),
+      nodeWatch.ask(read, io.signal),
+    ]);
     if (failure !== undefined && (params.once || !read.pods.isRemote)) throw failure;
     const { pods, whyUnavailable } = read.pods.list.read(clock.nowMs());
     if (params.once && pods === undefined && whyUnavailable !== undefined)
       throw new Failure(EXIT.badData, whyUnavailable);
     read.taints.first(clock.nowMs());
-    const resolvedMode = currentEvictionMode(read, env);
+    const inputs = { ...read, node: withPublishedKubelet(read.node, nodeWatch.published, params) };
+    const resolvedMode = currentEvictionMode(inputs, env);
     if (resolvedMode.refusal !== undefined) throw new Failure(EXIT.badConfiguration, resolvedMode.refusal);
-    return new Daemon(env, { ...read, resolvedMode });
+    return new Daemon(env, { ...inputs, resolvedMode }, nodeWatch);
   } catch (error) {
     // An open watch would keep the process from exiting, for example when another run holds the lock.
     closeClients(read);
@@ -120,6 +128,7 @@ export async function reportStart(daemon: Daemon): Promise<void> {
   daemon.evictions.adopt(left.pending, left.recent);
   await daemon.access.ensure(agent.config.mode);
   await reporter.trouble('pending', left.trouble);
+  await daemon.reportKubelet();
 }
 
 /** The warnings beyond those that loading the configuration has printed. */
@@ -128,7 +137,8 @@ function startWarnings(
   { params }: AgentEnvironment,
   reader: NodeReader,
 ): readonly Warning[] {
-  const { kubelet, policy, machine, nodeObject, layout, machineWarnings, driverWarnings } = node;
+  const { kubelet, policy, machine, nodeObject, layout, machineWarnings, driverWarnings, kubeletWarning } =
+    node;
   const inputs = {
     pods: pods.list.read(clock.nowMs()).pods ?? [],
     kubelet,
@@ -155,6 +165,7 @@ function startWarnings(
     readings.get(signal)?.capacity ??
     (signal === 'memory.available' ? machine.memoryCapacityBytes : undefined);
   return [
+    ...(kubeletWarning === undefined || kubeletWarning.code === KUBELET_DIFFERS ? [] : [kubeletWarning]),
     ...machineWarnings,
     ...pods.warnings(),
     ...oldPodsWarning(node, settings.pods.maxAgeMs, clock.wallMs()),

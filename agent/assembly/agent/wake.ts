@@ -8,7 +8,7 @@ import { filesWake, hangupWake } from '../../observe/wake/reload.ts';
 import { watchReplacedMounts } from '../../observe/wake/replaced-mounts.ts';
 import type { Daemon } from './daemon.ts';
 
-/** Starts everything that can trigger an early tick: memory pressure, created and removed cgroups, changed files, SIGHUP. */
+/** Starts everything that can trigger an early tick: memory pressure, created and removed cgroups, changed files, SIGHUP, a changed Node. */
 export async function startWakeSources(daemon: Daemon): Promise<void> {
   const { agent, reporter, reload, mitigations } = daemon;
   const { params, root, native, wakeup } = daemon.env;
@@ -27,6 +27,8 @@ export async function startWakeSources(daemon: Daemon): Promise<void> {
   const stale = (sentence: string | undefined): void => void reporter.trouble('stale-mount', sentence);
   watchReplacedMounts([...configuration, ...pods, ...taints.paths], stale, signal);
   hangupWake.start(requestReload, signal);
+  // A kubelet that publishes other amounts has restarted, perhaps with other flags.
+  void daemon.nodeWatch.follow(() => daemon.inputs, requestReload, signal);
 
   const onChurn = (): void => {
     agent.noteCgroupChurn();

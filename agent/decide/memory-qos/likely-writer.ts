@@ -1,18 +1,41 @@
 import { isGateOn } from '../../../config/kubelet/gates.ts';
 import type { CgroupDriver, KubeletSettings } from '../../../config/kubelet/settings.ts';
-import { rulesMinor } from '../../../config/kubelet/version.ts';
+import { DEFAULT_MINOR, rulesMinor } from '../../../config/kubelet/version.ts';
 
 type GateSettings = Pick<KubeletSettings, 'version' | 'memoryQosGateStatedTrue' | 'memoryQosGateStatedFalse'>;
 
 /** The kubelet's MemoryQoS gate: as stated, or else by its release's default. An unknown release counts as 1.37. */
-export function isMemoryQosOn(kubelet: GateSettings): boolean {
+function isMemoryQosOn(kubelet: GateSettings): boolean {
   if (kubelet.memoryQosGateStatedFalse) return false;
   return kubelet.memoryQosGateStatedTrue ?? isGateOn({}, 'MemoryQoS', rulesMinor(kubelet.version));
 }
 
+/**
+ * Whether the kubelet writes values of its own. From 1.37 that takes a throttling factor or a reservation policy: without them it
+ * only clears the files, at its start and when it creates or resizes a container. A gate that is stated may be an older release's.
+ */
+export function writesMemoryQos(kubelet: KubeletSettings): boolean {
+  return isMemoryQosOn(kubelet) && (mayBeOlder(kubelet) || memoryQosFields(kubelet).length > 0);
+}
+
+function mayBeOlder({ version, memoryQosGateStatedTrue }: GateSettings): boolean {
+  return version === undefined ? memoryQosGateStatedTrue === true : version.minor < DEFAULT_MINOR;
+}
+
+/** The fields of its configuration that make a kubelet of 1.37 write; none for one that may write without them. */
+export function memoryQosFields(kubelet: KubeletSettings): readonly string[] {
+  if (mayBeOlder(kubelet)) return [];
+  const hasPolicy =
+    kubelet.memoryReservationPolicy !== 'None' || kubelet.unmodelled?.includes('protection') === true;
+  return [
+    ...(kubelet.memoryThrottlingFactor === null ? [] : ['memoryThrottlingFactor']),
+    ...(hasPolicy ? ['memoryReservationPolicy'] : []),
+  ];
+}
+
 /** What else on the node could be writing limits. */
 export interface OtherWriters {
-  /** A kubelet is running and its Memory QoS is not disabled. */
+  /** A kubelet is running and writes values of its own. */
   readonly kubeletWrites: boolean;
   readonly driver: CgroupDriver;
 }

@@ -4,12 +4,11 @@ import { tierSumKeys } from '../../../cgroup/plan/postponed-lowerings.ts';
 import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.ts';
 import { isPopulated } from '../../../cgroup/tree/populated.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { DEFAULT_MINOR } from '../../../config/kubelet/version.ts';
 import { followsUsage, protectsRequests, type Reservation } from '../../../config/policy.ts';
 import { humanBytes } from '../../text/human.ts';
 import { baseName } from '../../text/paths.ts';
 import { exposedWarnings } from '../node/exposed-node.ts';
-import { isMemoryQosOn } from './likely-writer.ts';
+import { memoryQosFields, writesMemoryQos } from './likely-writer.ts';
 import { SAFE_REMEDY } from './oom-risk.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
@@ -48,9 +47,14 @@ function kernelWarning(release: string | undefined): readonly Warning[] {
 }
 
 function gateWarning({ kubelet }: PlanInputs): readonly Warning[] {
-  const minor = kubelet.version?.minor ?? DEFAULT_MINOR;
-  const message = `kubelet 1.${minor} may write the same files, since its MemoryQoS feature gate is on; set featureGates.MemoryQoS: false to leave them to nodeqos`;
-  return isMemoryQosOn(kubelet) ? [warning('memory-qos-gate', message)] : [];
+  if (!writesMemoryQos(kubelet)) return [];
+  const name = kubelet.version === undefined ? 'the kubelet' : `kubelet 1.${kubelet.version.minor}`;
+  const fields = memoryQosFields(kubelet).join(' and ');
+  const message =
+    fields === ''
+      ? `${name} may write the same files, since its MemoryQoS feature gate is on; set featureGates.MemoryQoS: false to leave them to nodeqos`
+      : `${name} may write the same files, since its configuration has ${fields}; state that under memoryQos in nodeqos.yaml instead, or leave the files to the kubelet with memoryQos.enabled: false`;
+  return [warning('memory-qos-gate', message)];
 }
 
 /** By the rules of older releases, TieredReservation does not give Burstable pods the soft protection that it promises. */

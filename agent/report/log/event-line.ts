@@ -405,6 +405,7 @@ const SEVERITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
   // Each paused repair has been logged already.
   ['drift', 'debug'],
   ['events', 'warning'],
+  ['kubelet', 'warning'],
   ['native', 'warning'],
   ['node', 'warning'],
   ['notify', 'warning'],
@@ -420,6 +421,7 @@ const RECOVERY: ReadonlyMap<AgentComponent, string> = new Map([
   ['blindness', 'no longer blind'],
   ['drift', 'no repair is paused any more'],
   ['evictor', 'no eviction is waiting for its peer any more'],
+  ['kubelet', "the kubelet's configuration agrees with its Node"],
   ['plan', 'the planned limits have no warning any more'],
   ['protection', 'no planned protection is missing any more'],
   ['refusals', 'no eviction is being refused any more'],

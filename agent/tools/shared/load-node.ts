@@ -9,6 +9,11 @@ import { loadSetup, type NodeSetup, profileWarnings, type WithRoot } from '../..
 import { type LoadContext, type NodeParams, type OnNodeParams } from '../../inputs/params.ts';
 import { podsInText, podsNotKnown } from '../../inputs/pod-files.ts';
 import { countedPods, listPodsOnce, withClients } from '../../inputs/pods.ts';
+import {
+  askPublishedKubelet,
+  hasPublishedKubelet,
+  withPublishedKubelet,
+} from '../../inputs/published-kubelet.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import type { Pod, PodSnapshot, UsageByUid } from '../../model/pod.ts';
 import { readInputFile } from '../../observe/files/input-file.ts';
@@ -84,11 +89,14 @@ async function readNode(
 ): Promise<LoadedNode> {
   const root = params.location && (await loadRoot(params.location));
   if (root !== undefined && needs.cgroups === 'required') requireCgroups(root, params);
-  const setup = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
-  if (root !== undefined && needs.cgroups === 'unless-summary' && setup.stats.kind === 'cgroup')
+  const read = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
+  if (root !== undefined && needs.cgroups === 'unless-summary' && read.stats.kind === 'cgroup')
     requireCgroups(root, params);
 
-  const listed = await listPods(params.pods, setup, needs, context);
+  const [setup, listed] = await Promise.all([
+    heldAgainstNode(read, params, context),
+    listPods(params.pods, read, needs, context),
+  ]);
   const podSnapshot = listed instanceof Failure ? undefined : listed;
   if (podSnapshot === undefined && needs.pods === 'required') throw podsNotKnown();
   const { pods = [], warnings = [] } = podSnapshot === undefined ? {} : countedPods(setup, podSnapshot);
@@ -102,6 +110,7 @@ async function readNode(
     pods,
     summary,
     warnings: [
+      ...(setup.kubeletWarning === undefined ? [] : [setup.kubeletWarning]),
       ...profileWarnings(setup, params.policy),
       ...setup.machineWarnings,
       ...warnings,
@@ -109,6 +118,19 @@ async function readNode(
       ...setup.driverWarnings,
     ],
   };
+}
+
+/** The kubelet as the agent takes it. Files that an option names may be a what-if, and stand as they are. */
+async function heldAgainstNode(
+  setup: NodeSetup,
+  params: NodeParams,
+  context: LoadContext,
+): Promise<NodeSetup> {
+  const { areMounted = false, kubelet, kubeletText, kubeletDropIns } = params.files;
+  if (!areMounted && (kubelet ?? kubeletText ?? kubeletDropIns) !== undefined) return setup;
+  if (!hasPublishedKubelet(setup)) return areMounted ? withPublishedKubelet(setup, undefined, params) : setup;
+  const answer = await withClients(setup, context, (clients) => askPublishedKubelet(clients, context.signal));
+  return withPublishedKubelet(setup, answer instanceof Failure ? undefined : answer, params);
 }
 
 /** Where no option names a location, this machine may be a laptop that was never meant. */

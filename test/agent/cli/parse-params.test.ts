@@ -79,6 +79,19 @@ describe("the variables of the agent's pod", () => {
   });
 
   it.each([
+    ['status', ['/host/k.yaml', '/host/k.d', true]],
+    ['run --kubelet-config /host/k.yaml', ['/host/k.yaml', '/host/k.d', true]],
+    ['status --kubelet-config own.yaml', ['own.yaml', undefined, undefined]],
+    ['status --kubelet-config-dir own.d', [undefined, 'own.d', undefined]],
+  ])("name the kubelet's files together or not at all for %s", async (line, values) => {
+    const io = Object.assign(new RecordingIo(), { env: { ...env, NODEQOS_KUBELET_CONFIG_DIR: '/host/k.d' } });
+    const args: Record<string, unknown> = {
+      ...(await parseArguments(line.split(' '), await allCommands(), io))?.args,
+    };
+    expect([args['kubeletConfig'], args['kubeletConfigDir'], args['areMounted']]).toEqual(values);
+  });
+
+  it.each([
     'status --root node.tar.gz',
     'rank --offline',
     'rank --from-cluster other',

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { ApiServer } from '../../fakes/api-server/api-server.ts';
+import { AGENT, kubeconfigOf, SECRET_TOKEN } from '../../fakes/api-server/client-of.ts';
 import { EventWrites } from '../../fakes/api-server/events.ts';
 import { Evictions } from '../../fakes/api-server/eviction.ts';
 import { BURSTABLE, RECIPES_POD } from '../../fakes/node/fixture-node.ts';
@@ -185,25 +186,13 @@ function besideApi(test: (on: AgentOnNode, server: ApiServer, evictions: Evictio
       const evictions = new Evictions(server);
       new EventWrites(server);
       for (const pod of PODS) server.store.put('pods', pod);
-      server.tokens.set('secret-of-the-agent', 'system:serviceaccount:nodeqos:nodeqos');
+      server.tokens.set(SECRET_TOKEN, AGENT);
       on.node.write('etc/nodeqos/kubeconfig', JSON.stringify(kubeconfigOf(server)));
       await test(on, server, evictions);
     } finally {
       await server.stop();
     }
   });
-}
-
-function kubeconfigOf(server: ApiServer): object {
-  const authority = Buffer.from(server.authority.certificate).toString('base64');
-  return {
-    apiVersion: 'v1',
-    kind: 'Config',
-    'current-context': 'a',
-    contexts: [{ name: 'a', context: { cluster: 'a', user: 'a' } }],
-    clusters: [{ name: 'a', cluster: { server: server.url, 'certificate-authority-data': authority } }],
-    users: [{ name: 'a', user: { token: 'secret-of-the-agent' } }],
-  };
 }
 
 const FROM_API = ['pods: {source: api}', 'api: {kubeconfig: /etc/nodeqos/kubeconfig, deadline: 20s}'];
@@ -300,7 +289,7 @@ describe.concurrent('run with the pods of an API server', () => {
       expect(server.requests.every(({ user }) => user === 'system:serviceaccount:nodeqos:nodeqos')).toBe(
         true,
       );
-      expect(`${agent.stdout}${agent.stderr}`).not.toContain('secret-of-the-agent');
+      expect(`${agent.stdout}${agent.stderr}`).not.toContain(SECRET_TOKEN);
     }),
   );
 });

@@ -154,11 +154,10 @@ export function replacesInputs(
   { files, machine, pods, stats }: NodeParams,
   env: LoadContext['env'],
 ): boolean {
-  const { NODEQOS_KUBELET_CONFIG: podsKubelet, NODEQOS_STATS: podsStats = '' } = env;
+  const { NODEQOS_STATS: podsStats = '' } = env;
   const isPodsStats = podsStats !== '' && isDeepStrictEqual(stats, parseStatsSource(podsStats, '--stats'));
   const given = [
-    files.kubelet === podsKubelet ? undefined : files.kubelet,
-    files.kubeletDropIns,
+    files.areMounted === true ? undefined : (files.kubelet ?? files.kubeletDropIns),
     files.kubeletMinor,
     machine.nodeFile,
     machine.memoryCapacityBytes,

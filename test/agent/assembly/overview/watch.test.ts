@@ -102,7 +102,7 @@ it("shows the agent's view where the variables of its pod name the inputs", asyn
   await serve(OF_AGENT);
   const kubelet = node.path('var/lib/kubelet/config.yaml');
   const env = { NODEQOS_KUBELET_CONFIG: kubelet, NODEQOS_STATS: 'cgroup' };
-  const inPod = watch({ files: { kubelet }, stats: parseStatsSource('cgroup', '--stats') });
+  const inPod = watch({ files: { kubelet, areMounted: true }, stats: parseStatsSource('cgroup', '--stats') });
   expect((await inPod.next({ ...CONTEXT, env })).next.pod).toBe('default/theirs');
 });
 

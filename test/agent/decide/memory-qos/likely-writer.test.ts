@@ -1,9 +1,5 @@
 import { expect, it } from 'vitest';
-import {
-  isMemoryQosOn,
-  likelyResetter,
-  likelyWriter,
-} from '../../../../agent/decide/memory-qos/likely-writer.ts';
+import { likelyResetter, likelyWriter } from '../../../../agent/decide/memory-qos/likely-writer.ts';
 
 it.each([
   {
@@ -55,14 +51,4 @@ it.each([
   ['kubepods/burstable', undefined],
 ])('a reset of %s is put down to %s', (cgroup, writer) => {
   expect(likelyResetter(cgroup)?.split(',')[0]).toBe(writer);
-});
-
-it.each([
-  [34, {}, false],
-  [34, { memoryQosGateStatedTrue: true }, true],
-  [37, {}, true],
-  [37, { memoryQosGateStatedFalse: true }, false],
-] as const)('the gate of a kubelet 1.%d with %j is on: %s', (minor, stated, isOn) => {
-  const version = { minor, source: 'option' } as const;
-  expect(isMemoryQosOn({ version, memoryQosGateStatedFalse: false, ...stated })).toBe(isOn);
 });

@@ -102,7 +102,9 @@ describe('--kubelet-version', () => {
     ['1.35', GATE_ON, [], ['memory-qos-gate']],
     ['1.35', '', TIERED, ['older-kubelet-rules']],
     ['1.36', '', TIERED, ['older-kubelet-rules']],
-    ['1.37', '', TIERED, ['memory-qos-gate']],
+    ['1.37', '', TIERED, []],
+    ['1.37', GATE_ON, [], []],
+    ['1.37', 'memoryReservationPolicy: TieredReservation', [], ['memory-qos-gate']],
   ])('%s with "%s" and %j warns of %j', async (version, kubelet, args, expected) => {
     const found = codes(await plan(kubelet, '--kubelet-version', version, ...args));
     expect(found.filter((code) => code !== 'min-equals-limit')).toEqual(expected);

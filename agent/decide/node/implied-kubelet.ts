@@ -1,0 +1,101 @@
+// A kubelet's configuration, held against its Node: allocatable is capacity less huge pages, reservations and the hard threshold.
+import { absoluteAllocatableBytes, statusAllocatableBytes } from '../../../cgroup/memory-qos/allocatable.ts';
+import { allocatableCopies, readThresholds, sortThresholds } from '../../../config/eviction/thresholds.ts';
+import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
+import { greatest, MIB, roundedUpTo } from '../../../config/numbers/bytes.ts';
+import { quantityOf } from '../../../config/numbers/quantity.ts';
+import type { Threshold } from '../../../config/signal.ts';
+import type { PublishedMemory } from '../../model/node.ts';
+
+/** The memory that a kubelet keeps from pods. */
+export interface Withheld {
+  /** kubeReserved and systemReserved together. */
+  readonly reservedBytes: bigint;
+  /** The hard threshold of memory.available; 0 if there is none. */
+  readonly thresholdBytes: bigint;
+}
+
+export interface Disagreement {
+  readonly configured: Withheld;
+  readonly implied: Withheld;
+}
+
+/** Limits are rounded to pages, and percentages are computed in floating point. */
+const TOLERANCE_BYTES = MIB;
+
+/** How the Node contradicts the settings; undefined if it does not. `podsLimitBytes` is the memory.max of kubepods. */
+export function disagreement(
+  kubelet: KubeletSettings,
+  node: PublishedMemory,
+  podsLimitBytes: bigint | undefined,
+): Disagreement | undefined {
+  const { capacityBytes, allocatableBytes, hugepagesBytes } = node;
+  const absoluteBytes = absoluteAllocatableBytes(capacityBytes, kubelet);
+  const leftBytes = statusAllocatableBytes(capacityBytes, kubelet, kubelet.evictionThresholds, 0n);
+  const configured = {
+    reservedBytes: capacityBytes - absoluteBytes,
+    thresholdBytes: absoluteBytes - leftBytes,
+  };
+  // The limit of kubepods is capacity less the reservations alone, so it tells them from the threshold. One that is below
+  // allocatable is somebody else's.
+  const usableBytes = allocatableBytes + hugepagesBytes;
+  const limitBytes =
+    kubelet.enforceNodeAllocatable.includes('pods') &&
+    podsLimitBytes !== undefined &&
+    podsLimitBytes + TOLERANCE_BYTES > usableBytes &&
+    podsLimitBytes <= capacityBytes
+      ? podsLimitBytes
+      : absoluteBytes;
+  const thresholdBytes = roundedUpTo(greatest(0n, limitBytes - usableBytes), MIB);
+  const implied = {
+    reservedBytes: greatest(0n, capacityBytes - usableBytes - thresholdBytes),
+    thresholdBytes,
+  };
+  const gapBytes = greatest(leftBytes - usableBytes, usableBytes - leftBytes);
+  const agrees = gapBytes < TOLERANCE_BYTES && thresholdBytes <= configured.thresholdBytes + TOLERANCE_BYTES;
+  return agrees ? undefined : { configured, implied };
+}
+
+/** The settings with at least the implied threshold. Either side may be the stale one, and the lower threshold comes too late. */
+export function withHigherThreshold(
+  kubelet: KubeletSettings,
+  { configured, implied }: Disagreement,
+): KubeletSettings {
+  return implied.thresholdBytes > configured.thresholdBytes
+    ? withThreshold(kubelet, implied.thresholdBytes)
+    : kubelet;
+}
+
+/** The settings with the Node's amounts in place of the defaults that stand in for files out of sight. */
+export function withImpliedAmounts(kubelet: KubeletSettings, { implied }: Disagreement): KubeletSettings {
+  const systemReserved = new Map(kubelet.systemReserved);
+  systemReserved.delete('memory');
+  return {
+    ...withThreshold(kubelet, implied.thresholdBytes),
+    // The Node shows only the sum, which must not become the protection of either cgroup.
+    kubeReserved: new Map(kubelet.kubeReserved).set('memory', quantityOf(implied.reservedBytes)),
+    kubeReservedCgroup: undefined,
+    systemReserved,
+  };
+}
+
+const NO_PATHS = { hard: [], soft: [], softGracePeriod: [], minimumReclaim: [] };
+
+function withThreshold(kubelet: KubeletSettings, bytes: bigint): KubeletSettings {
+  const isReplaced = ({ signal, type }: Threshold): boolean =>
+    type === 'hard' && (signal === 'memory.available' || signal === 'allocatableMemory.available');
+  const minReclaim = kubelet.evictionThresholds.find(isReplaced)?.minReclaim ?? null;
+  const hard = bytes === 0n ? undefined : { 'memory.available': `${bytes / MIB}Mi` };
+  const own = readThresholds(
+    { hard, soft: undefined, softGracePeriod: undefined, minimumReclaim: undefined },
+    NO_PATHS,
+  ).thresholds.map((threshold) => ({ ...threshold, minReclaim }));
+  return {
+    ...kubelet,
+    evictionThresholds: sortThresholds([
+      ...kubelet.evictionThresholds.filter((threshold) => !isReplaced(threshold)),
+      ...own,
+      ...(kubelet.enforceNodeAllocatable.includes('pods') ? allocatableCopies(own) : []),
+    ]),
+  };
+}

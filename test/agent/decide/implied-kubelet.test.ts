@@ -1,0 +1,88 @@
+import { expect, it } from 'vitest';
+import {
+  disagreement,
+  withHigherThreshold,
+  withImpliedAmounts,
+} from '../../../agent/decide/node/implied-kubelet.ts';
+import { absoluteAllocatableBytes } from '../../../cgroup/memory-qos/allocatable.ts';
+import { readKubeletConfiguration } from '../../../config/kubelet/read.ts';
+import { MIB } from '../../../config/numbers/bytes.ts';
+
+const CAPACITY_MIB = 8192;
+const bytes = (mib: number) => BigInt(Math.round(mib * 1024)) * 1024n;
+
+function kubeletOf(fields: object) {
+  const text = JSON.stringify({
+    apiVersion: 'kubelet.config.k8s.io/v1beta1',
+    kind: 'KubeletConfiguration',
+    ...fields,
+  });
+  const { settings } = readKubeletConfiguration({ file: 'config.yaml', text }, []);
+  if (settings === undefined) throw new Error(`${text} is invalid`);
+  return settings;
+}
+
+/** The Node and the limit of kubepods of a kubelet that really has these amounts. */
+function real(reservedMib: number, thresholdMib: number, hugepagesMib = 0) {
+  const node = {
+    capacityBytes: bytes(CAPACITY_MIB),
+    allocatableBytes: bytes(CAPACITY_MIB - reservedMib - thresholdMib - hugepagesMib),
+    hugepagesBytes: bytes(hugepagesMib),
+  };
+  return [node, bytes(CAPACITY_MIB - reservedMib)] as const;
+}
+
+const stating = (reserved: string, threshold: string) => ({
+  kubeReserved: { memory: reserved },
+  evictionHard: { 'memory.available': threshold, 'nodefs.available': '10%' },
+});
+
+it.each([
+  ['the defaults', {}, real(0, 100)],
+  ['amounts', stating('1Gi', '500Mi'), real(1024, 500)],
+  ['a percentage', stating('1Gi', '5%'), real(1024, 409.6)],
+  ['decimal units', stating('1G', '500M'), real(953.675, 476.837)],
+  ['huge pages', stating('1Gi', '500Mi'), real(1024, 500, 2048)],
+  ['no memory threshold', { evictionHard: { 'nodefs.available': '5%' } }, real(0, 0)],
+  ['no limit of kubepods', stating('1Gi', '500Mi'), [real(1024, 500)[0], undefined]],
+  ['a limit that somebody has lowered', stating('1Gi', '500Mi'), [real(1024, 500)[0], bytes(2000)]],
+  [
+    'a limit that is the capacity, since allocatable is not enforced',
+    { ...stating('1Gi', '500Mi'), enforceNodeAllocatable: ['none'] },
+    [real(1024, 500)[0], bytes(CAPACITY_MIB)],
+  ],
+] as const)('a Node agrees with %s', (_, fields, [node, limitBytes]) => {
+  expect(disagreement(kubeletOf(fields), node, limitBytes)).toBeUndefined();
+});
+
+it.each([
+  ['a higher threshold', real(1024, 750), 750],
+  ['the same sum, divided otherwise', real(524, 1000), 1000],
+  ['a lower threshold', real(1024, 100), 500],
+  ['a larger reservation, which is no threshold', real(3000, 500), 500],
+  ['a larger sum, where no limit divides it', [real(1024, 900)[0], undefined], 900],
+] as const)('a Node with %s disagrees, and the higher threshold counts', (_, [node, limitBytes], mib) => {
+  const kubelet = kubeletOf({
+    ...stating('1Gi', '500Mi'),
+    evictionMinimumReclaim: { 'memory.available': '50Mi' },
+  });
+  const found = disagreement(kubelet, node, limitBytes);
+  const threshold = { value: { quantity: bytes(mib) }, minReclaim: { quantity: 50n * MIB } };
+  expect(found && withHigherThreshold(kubelet, found).evictionThresholds).toMatchObject([
+    { signal: 'allocatableMemory.available', ...threshold },
+    { signal: 'memory.available', ...threshold },
+    { signal: 'nodefs.available' },
+  ]);
+});
+
+it.each([
+  [1500, 750],
+  [0, 50],
+  [300, 0],
+])('without files, %dMi reserved and a threshold of %dMi come from the Node', (reservedMib, thresholdMib) => {
+  const found = disagreement(kubeletOf({}), ...real(reservedMib, thresholdMib));
+  const kubelet = withImpliedAmounts(kubeletOf({}), found ?? expect.unreachable());
+  const own = kubelet.evictionThresholds.find(({ signal }) => signal === 'memory.available');
+  expect(own?.value).toEqual(thresholdMib === 0 ? undefined : { quantity: bytes(thresholdMib) });
+  expect(absoluteAllocatableBytes(bytes(CAPACITY_MIB), kubelet)).toBe(bytes(CAPACITY_MIB - reservedMib));
+});
