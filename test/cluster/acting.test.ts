@@ -124,6 +124,15 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
       { spec: { template: { spec } } },
     ]);
 
+    // Pool by pool: only the new account may evict, and the policies bind it too.
+    const pools = 'reset=false,mode=dry-run,enforceOn.label=zone,enforceOn.values={a}';
+    await run('upgrade', 'nodeqos', CHART, '--reuse-values', '--set', pools);
+    await createPod('tools', 'enforcer', { nodeName: 'mine', serviceAccountName: 'nodeqos-enforce' });
+    const enforcer = await tokenOfPod('enforcer', '/api/v1/namespaces/tools/serviceaccounts/nodeqos-enforce');
+    await policiesLoaded(enforcer);
+    expect(await verdict(enforcer, evict('mine'))).toBe('allowed');
+    expect(await verdict(token, evict('mine'))).toContain('cannot create resource');
+
     // The hook needs a kubelet: test/kubelet runs it.
     await run('uninstall', 'nodeqos', '--no-hooks');
     const kinds = 'daemonsets,configmaps,clusterroles,clusterrolebindings,validatingadmissionpolicies';

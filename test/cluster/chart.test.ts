@@ -34,14 +34,14 @@ const EQUIVALENTS: readonly (readonly [readonly string[], readonly string[], str
     'monitoring.podMonitor=true,evict.enabled=true,kubeletStats=true,seLinuxOptions.type=spc_t',
   ],
   [
-    ['dry-run', 'alerts'],
+    ['enforce', 'alerts'],
     ['conditions', 'own-node', 'apparmor'],
-    'monitoring.alerts=true,conditions=true,appArmorProfile.type=Unconfined',
+    'mode=enforce,monitoring.alerts=true,conditions=true,appArmorProfile.type=Unconfined',
   ],
   [
     ['enforce'],
-    ['override-budgets', 'own-node', 'network-policy', 'reset'],
-    'mode=enforce,evict.overrideBudgets=true,networkPolicy=true,reset=true',
+    ['evict', 'override-budgets', 'own-node', 'network-policy', 'reset'],
+    'mode=enforce,evict.enabled=true,evict.overrideBudgets=true,networkPolicy=true,reset=true',
   ],
 ];
 
@@ -229,6 +229,11 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     ['config.profile=protect', 'set profile instead'],
     ['config.listen=none', 'the probes need'],
     ['config.stateDir=/var/lib/nodeqos2', 'can write only in /var/lib/nodeqos'],
+    ['platform=eke', 'eks'],
+    ['image.digest=abc', 'digest'],
+    ['enforceOn.values={batch}', 'needs enforceOn.label'],
+    ['updateStrategy.rollingUpdate.maxSurge=1', 'cannot start before'],
+    ['enforceOn.label=pool,enforceOn.values={batch}', 'ownNode needs Kubernetes 1.30'],
     ['mode=enforce', 'ownNode needs Kubernetes 1.30'],
   ])('rejects %s on Kubernetes 1.29', async (values, message) => {
     const stderr: unknown = expect.stringContaining(message);

@@ -80,7 +80,7 @@ export class Cluster {
     this.#installation = {
       folder,
       dropIns: items.find(({ kind }) => kind === 'ConfigMap')?.data ?? {},
-      permissions: items.flatMap(permissionsOf).toSorted(),
+      permissions: [...new Set(items.flatMap(permissionsOf))].toSorted(),
       token: await this.#newToken(),
       warnings: stderr,
     };

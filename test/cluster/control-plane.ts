@@ -322,7 +322,7 @@ function hasEnded(child: ChildProcess): boolean {
 }
 
 /** Below the kernel's ephemeral range, so that no other socket is handed the port while its server is down. */
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   const port = randomInt(12_000, 30_000);
   const server = createServer().listen(port, '127.0.0.1');
   try {

@@ -101,7 +101,7 @@ describe('an agent beside a real API server', () => {
     'names the component where api.conditions lacks its role',
     onNode(async (story) => {
       await story.start({ api: { conditions: true } });
-      await story.until('the refusal is logged', () => story.node.log.includes('get nodes'));
+      await story.until('the refusal is logged', () => story.node.log.includes('patch nodes/status'));
       expect(story.node.log).toContain('components/conditions');
     }),
   );

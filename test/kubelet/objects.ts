@@ -35,6 +35,7 @@ export interface Workload {
 interface ContainerStatus {
   readonly name: string;
   readonly containerID?: string;
+  readonly restartCount?: number;
   readonly state: { readonly running?: object };
   readonly resources?: Resources;
 }

@@ -76,7 +76,7 @@ function configurationOf(objects: readonly RenderedObject[]): Readonly<Record<st
   return (map?.['data'] ?? {}) as Readonly<Record<string, string>>;
 }
 
-const READS_PODS = ['pods list', 'pods watch'];
+const READS_PODS = ['nodes get', 'pods list', 'pods watch'];
 
 describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
   let folder = '';
@@ -177,7 +177,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
     );
     expect(paths).toEqual([
       '/sys/fs/cgroup Directory',
-      '/var/lib/kubelet/config.yaml File',
+      '/var/lib/kubelet/config.yaml undefined',
       '/var/lib/kubelet/plugins/nodeqos.dev DirectoryOrCreate',
       '/var/lib/nodeqos DirectoryOrCreate',
     ]);
@@ -236,7 +236,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
       rollingUpdate: { maxSurge: 0, maxUnavailable: '10%' },
     });
     expect(onlyContainer(daemonSet).resources).toEqual({
-      requests: { cpu: '50m', memory: '256Mi' },
+      requests: { cpu: '50m', memory: '128Mi' },
       limits: { memory: '256Mi' },
     });
   });

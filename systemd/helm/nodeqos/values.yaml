@@ -4,13 +4,26 @@
 
 # dry-run only logs what enforce would do.
 mode: dry-run
+# In dry-run, the nodes that enforce all the same: those whose label has one of these values.
+enforceOn:
+  label: ""
+  values: []
+
+# Where the kubelet's configuration is: kubeadm, eks, gke, aks, k3s or rke2. With other, the agent goes by the kubelet's flags
+# and its Node. Empty: the platform that the cluster's version names, as all do but AKS, or else kubeadm.
+platform: ""
 
 image:
   repository: localhost/nodeqos
   # Defaults to the chart's appVersion.
   tag: ""
+  # Such as sha256:…; it wins over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+global:
+  # Replaces the registry of image.repository.
+  imageRegistry: ""
 
 evict:
   # Whether to evict; unset, it does under profile protect. With false it has no role for it, and evicts nothing even while
@@ -43,8 +56,9 @@ monitoring:
 # Any other setting of nodeqos.yaml, such as {eviction: {protected: {namespaces: [monitoring]}}}. It wins over the profile.
 config: {}
 
-# Paths on the node.
-kubeletConfig: /var/lib/kubelet/config.yaml
+# Paths on the node, which have to exist: the kubelet's --config and --config-dir in place of the platform's, and its --root-dir.
+kubeletConfig: ""
+kubeletConfigDir: ""
 kubeletRoot: /var/lib/kubelet
 
 # With AppArmor, the runtime's default profile denies the PSI trigger: set {type: Unconfined}, or a Localhost profile.
@@ -52,11 +66,12 @@ appArmorProfile: {}
 # With SELinux enforcing, container_t may write neither the state directory nor cgroups: set {type: spc_t}.
 seLinuxOptions: {}
 
-# No CPU limit: a throttled agent reacts late under pressure. For hundreds of pods, use 512Mi and a heap of 320.
+# No CPU limit: a throttled agent reacts late under pressure. The request covers the agent, and the limit also the commands that
+# are run in its pod. For hundreds of pods, use 256Mi, 512Mi and a heap of 320.
 resources:
   requests:
     cpu: 50m
-    memory: 256Mi
+    memory: 128Mi
   limits:
     memory: 256Mi
 heapMib: 128
@@ -66,3 +81,16 @@ nodeSelector:
 tolerations:
   - operator: Exists
 affinity: {}
+priorityClassName: system-node-critical
+# Or type: OnDelete. There is no surge, since a node has a single writer.
+updateStrategy:
+  type: RollingUpdate
+  rollingUpdate:
+    maxUnavailable: 10%
+
+# For every object, and for the agents' pods alone.
+commonLabels: {}
+podLabels: {}
+podAnnotations: {}
+extraVolumes: []
+extraVolumeMounts: []

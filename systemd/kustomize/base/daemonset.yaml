@@ -78,7 +78,8 @@ spec:
             # No CPU limit: a throttled agent reacts late under pressure.
             requests:
               cpu: 50m
-              memory: 256Mi
+              memory: 128Mi
+            # With room for the commands that are run in the pod.
             limits:
               memory: 256Mi
           readinessProbe:
@@ -120,11 +121,10 @@ spec:
           hostPath:
             path: /sys/fs/cgroup
             type: Directory
-        # The kubeadm location; other distributions use another path, or only flags.
+        # The kubeadm location. It has no type, so that on another platform the agent starts and says what to change.
         - name: kubelet-configuration
           hostPath:
             path: /var/lib/kubelet/config.yaml
-            type: File
         # An empty directory on the kubelet's filesystem: it exposes disk usage but no pod secrets.
         - name: kubelet-filesystem
           hostPath:

@@ -16,15 +16,16 @@
   {{- end }}
 {{- end }}
 
-{{/* Drop-ins of nodeqos.yaml; later names win. */}}
+{{/* Drop-ins of nodeqos.yaml for the DaemonSet .name; later names win. */}}
 {{- define "nodeqos.dropIns" }}
+  {{- $enforces := eq .name (include "nodeqos.enforcer" .) }}
   10-cluster.yaml: |
     pods:
       source: api
     listen: 0.0.0.0:9477
     page:
       listen: 127.0.0.1:9478
-  {{- if and (not (include "nodeqos.evicts" .)) (or (eq .Values.mode "enforce") (eq (toString .Values.profile) "protect")) }}
+  {{- if and (not (include "nodeqos.evicts" .)) (or $enforces (eq (toString .Values.profile) "protect")) }}
   15-no-evictions.yaml: |
     eviction:
       evictor: dry
@@ -33,7 +34,7 @@
   20-profile.yaml: |
     profile: {{ . }}
   {{- end }}
-  {{- if eq .Values.mode "enforce" }}
+  {{- if $enforces }}
   50-enforce.yaml: |
     mode: enforce
   {{- end }}
@@ -67,5 +68,5 @@
 
 {{/* Agents reload a changed ConfigMap all at once. A new name makes the change a rolling update instead. */}}
 {{- define "nodeqos.configMapName" -}}
-nodeqos-{{ include "nodeqos.dropIns" . | sha256sum | trunc 10 }}
+{{ .name }}-{{ include "nodeqos.dropIns" . | sha256sum | trunc 10 }}
 {{- end }}

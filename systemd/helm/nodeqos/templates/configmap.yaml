@@ -10,10 +10,16 @@
 {{- if not (hasPrefix "/var/lib/nodeqos/" (printf "%v/" (.Values.config.stateDir | default "/var/lib/nodeqos"))) }}
 {{- fail "remove config.stateDir: the agent can write only in /var/lib/nodeqos" }}
 {{- end }}
+{{- range include "nodeqos.agents" . | fromJsonArray }}
+{{- with set (omit $ "name") "name" . }}
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "nodeqos.configMapName" . }}
   namespace: {{ .Release.Namespace | quote }}
+  {{- include "nodeqos.labels" (list .) }}
 data:
   {{- include "nodeqos.dropIns" . }}
+{{- end }}
+{{- end }}

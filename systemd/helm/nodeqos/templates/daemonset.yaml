@@ -1,34 +1,67 @@
 {{- /* systemd/kustomize/base/daemonset.yaml gives the reason for each field. Names are fixed: a node has a single writer. */}}
-{{- $image := printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) }}
+{{- $image := include "nodeqos.image" . }}
+{{- $kubelet := include "nodeqos.kubeletPaths" . | fromJson }}
+{{- $strategy := .Values.updateStrategy | default dict }}
+{{- $rolling := $strategy.rollingUpdate | default dict }}
+{{- if not (has (toString ($rolling.maxSurge | default 0)) (list "0" "0%")) }}
+{{- fail "remove updateStrategy.rollingUpdate.maxSurge: a new agent cannot start before the node's old one has stopped" }}
+{{- end }}
+{{- define "nodeqos.kubeletVariables" }}
+            {{- if .file }}
+            - name: NODEQOS_KUBELET_CONFIG
+              value: {{ print "/host" .file.path | quote }}
+            {{- end }}
+            {{- if .dropIns }}
+            - name: NODEQOS_KUBELET_CONFIG_DIR
+              value: {{ print "/host" .dropIns.path | quote }}
+            {{- end }}
+{{- end }}
+{{- define "nodeqos.kubeletMounts" }}
+            {{- if .file }}
+            - name: kubelet-configuration
+              mountPath: {{ print "/host" .file.path | quote }}
+              readOnly: true
+            {{- end }}
+            {{- if .dropIns }}
+            - name: kubelet-drop-ins
+              mountPath: {{ print "/host" .dropIns.path | quote }}
+              readOnly: true
+            {{- end }}
+{{- end }}
+{{- range include "nodeqos.agents" . | fromJsonArray }}
+{{- with set (omit $ "name") "name" . }}
+{{- $own := dict "app.kubernetes.io/name" .name }}
+---
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
-  name: nodeqos
+  name: {{ .name }}
   namespace: {{ .Release.Namespace | quote }}
-  labels:
-    app.kubernetes.io/name: nodeqos
+  {{- include "nodeqos.labels" (list . $own) }}
 spec:
   selector:
     matchLabels:
-      app.kubernetes.io/name: nodeqos
+      app.kubernetes.io/name: {{ .name }}
   updateStrategy:
+    {{- if and (eq (toString $strategy.type) "OnDelete") (not .Values.reset) }}
+    type: OnDelete
+    {{- else }}
     type: RollingUpdate
     rollingUpdate:
-      maxUnavailable: {{ ternary "100%" "10%" .Values.reset }}
+      maxUnavailable: {{ ternary "100%" ($rolling.maxUnavailable | default "10%") .Values.reset }}
       maxSurge: 0
+    {{- end }}
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: nodeqos
+      {{- include "nodeqos.labels" (list . .Values.podLabels $own) | trimPrefix "\n" | nindent 4 }}
       annotations:
-        prometheus.io/scrape: "true"
-        prometheus.io/port: "9477"
-        prometheus.io/path: /metrics
+        {{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9477" "prometheus.io/path" "/metrics" }}
+        {{- mergeOverwrite $scrape (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
-      serviceAccountName: nodeqos
+      serviceAccountName: {{ .name }}
       automountServiceAccountToken: true
       enableServiceLinks: false
-      priorityClassName: system-node-critical
+      priorityClassName: {{ include "nodeqos.priorityClassName" . | quote }}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
@@ -41,9 +74,9 @@ spec:
       tolerations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.affinity }}
+      {{- with include "nodeqos.affinity" . }}
       affinity:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
       {{- end }}
       hostPID: true
       terminationGracePeriodSeconds: 30
@@ -66,7 +99,13 @@ spec:
           args:
             - reset
             - --cgroup-root=/host/sys/fs/cgroup
-            - --kubelet-config=/host/var/lib/kubelet/config.yaml
+            {{- if $kubelet.file }}
+            - {{ print "--kubelet-config=/host" $kubelet.file.path | quote }}
+            {{- end }}
+          {{- if $kubelet }}
+          env:
+            {{- include "nodeqos.kubeletVariables" $kubelet }}
+          {{- end }}
           securityContext:
             privileged: false
             allowPrivilegeEscalation: false
@@ -82,9 +121,7 @@ spec:
           volumeMounts:
             - name: cgroups
               mountPath: /host/sys/fs/cgroup
-            - name: kubelet-configuration
-              mountPath: /host/var/lib/kubelet/config.yaml
-              readOnly: true
+            {{- include "nodeqos.kubeletMounts" $kubelet }}
             - name: state
               mountPath: /var/lib/nodeqos
       {{- end }}
@@ -96,7 +133,9 @@ spec:
             - run
             - --node-name=$(NODE_NAME)
             - --cgroup-root=$(NODEQOS_CGROUP_ROOT)
+            {{- if $kubelet.file }}
             - --kubelet-config=$(NODEQOS_KUBELET_CONFIG)
+            {{- end }}
             {{- if .Values.kubeletStats }}
             - --stats=$(NODEQOS_STATS)
             {{- end }}
@@ -107,8 +146,7 @@ spec:
                   fieldPath: spec.nodeName
             - name: NODEQOS_CGROUP_ROOT
               value: /host/sys/fs/cgroup
-            - name: NODEQOS_KUBELET_CONFIG
-              value: /host/var/lib/kubelet/config.yaml
+            {{- include "nodeqos.kubeletVariables" $kubelet }}
             - name: NODE_OPTIONS
               value: --max-old-space-size={{ .Values.heapMib }}
             {{- if .Values.kubeletStats }}
@@ -155,15 +193,16 @@ spec:
               readOnly: true
             - name: cgroups
               mountPath: /host/sys/fs/cgroup
-              readOnly: {{ ne .Values.mode "enforce" }}
-            - name: kubelet-configuration
-              mountPath: /host/var/lib/kubelet/config.yaml
-              readOnly: true
+              readOnly: {{ ne .name (include "nodeqos.enforcer" .) }}
+            {{- include "nodeqos.kubeletMounts" $kubelet }}
             - name: kubelet-filesystem
               mountPath: /var/lib/kubelet
               readOnly: true
             - name: state
               mountPath: /var/lib/nodeqos
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - name: configuration
           configMap:
@@ -172,10 +211,16 @@ spec:
           hostPath:
             path: /sys/fs/cgroup
             type: Directory
+        {{- with $kubelet.file }}
         - name: kubelet-configuration
           hostPath:
-            path: {{ .Values.kubeletConfig | quote }}
-            type: File
+            {{- toYaml . | nindent 12 }}
+        {{- end }}
+        {{- with $kubelet.dropIns }}
+        - name: kubelet-drop-ins
+          hostPath:
+            {{- toYaml . | nindent 12 }}
+        {{- end }}
         - name: kubelet-filesystem
           hostPath:
             path: {{ printf "%s/plugins/nodeqos.dev" .Values.kubeletRoot | quote }}
@@ -184,3 +229,8 @@ spec:
           hostPath:
             path: /var/lib/nodeqos
             type: DirectoryOrCreate
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+{{- end }}
+{{- end }}

@@ -5,15 +5,10 @@ kind: PodMonitor
 metadata:
   name: nodeqos
   namespace: {{ .Release.Namespace | quote }}
-  labels:
-    app.kubernetes.io/name: nodeqos
-    {{- with .Values.monitoring.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "nodeqos.labels" (list . (dict "app.kubernetes.io/name" "nodeqos") .Values.monitoring.labels) }}
 spec:
   selector:
-    matchLabels:
-      app.kubernetes.io/name: nodeqos
+    {{- include "nodeqos.agentSelector" . | nindent 4 }}
   podMetricsEndpoints:
     - port: metrics
       path: /metrics
@@ -40,11 +35,7 @@ kind: PrometheusRule
 metadata:
   name: nodeqos
   namespace: {{ .Release.Namespace | quote }}
-  labels:
-    app.kubernetes.io/name: nodeqos
-    {{- with .Values.monitoring.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "nodeqos.labels" (list . (dict "app.kubernetes.io/name" "nodeqos") .Values.monitoring.labels) }}
 spec:
   groups:
     - name: nodeqos

@@ -5,10 +5,10 @@ kind: NetworkPolicy
 metadata:
   name: nodeqos
   namespace: {{ .Release.Namespace | quote }}
+  {{- include "nodeqos.labels" (list .) }}
 spec:
   podSelector:
-    matchLabels:
-      app.kubernetes.io/name: nodeqos
+    {{- include "nodeqos.agentSelector" . | nindent 4 }}
   policyTypes: [Ingress]
   ingress:
     - from:

@@ -1,4 +1,4 @@
-{{- if and .Values.ownNode (or (eq .Values.mode "enforce") .Values.conditions .Values.evict.overrideBudgets) }}
+{{- if and .Values.ownNode (include "nodeqos.enforcer" .) }}
 {{- if semverCompare "<1.30.0-0" .Capabilities.KubeVersion.Version }}
 {{- fail "ownNode needs Kubernetes 1.30; with ownNode=false, each agent's permissions are cluster-wide" }}
 {{- end }}
@@ -7,6 +7,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: nodeqos-own-node
+  {{- include "nodeqos.labels" (list .) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -29,7 +30,7 @@ spec:
         resources: [events]
   matchConditions:
     - name: is-agent
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos$')
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos(-enforce)?$')
   variables:
     - name: node
       expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
@@ -60,6 +61,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: nodeqos-own-node
+  {{- include "nodeqos.labels" (list .) }}
 spec:
   policyName: nodeqos-own-node
   validationActions: [Deny]
@@ -70,6 +72,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: nodeqos-own-pods
+  {{- include "nodeqos.labels" (list .) }}
 spec:
   failurePolicy: Fail
   paramKind:
@@ -86,7 +89,7 @@ spec:
         resources: [pods/eviction]
   matchConditions:
     - name: is-agent
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos$')
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos(-enforce)?$')
   variables:
     - name: node
       expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
@@ -99,6 +102,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: nodeqos-own-pods
+  {{- include "nodeqos.labels" (list .) }}
 spec:
   policyName: nodeqos-own-pods
   validationActions: [Deny]
@@ -112,6 +116,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: nodeqos-own-fields
+  {{- include "nodeqos.labels" (list .) }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -122,7 +127,7 @@ spec:
         resources: [nodes, nodes/status, pods/status]
   matchConditions:
     - name: is-agent
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos$')
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos(-enforce)?$')
   variables:
     # Comparing in both directions catches additions and removals.
     - name: pairs
@@ -151,6 +156,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: nodeqos-own-fields
+  {{- include "nodeqos.labels" (list .) }}
 spec:
   policyName: nodeqos-own-fields
   validationActions: [Deny]

@@ -1,8 +1,11 @@
+{{- $class := include "nodeqos.priorityClassName" . }}
+{{- if hasPrefix "system-" $class }}
 apiVersion: v1
 kind: ResourceQuota
 metadata:
   name: nodeqos-critical-pods
   namespace: {{ .Release.Namespace | quote }}
+  {{- include "nodeqos.labels" (list .) }}
 spec:
   hard:
     pods: 1M
@@ -10,4 +13,5 @@ spec:
     matchExpressions:
       - scopeName: PriorityClass
         operator: In
-        values: [system-node-critical]
+        values: [{{ $class }}]
+{{- end }}

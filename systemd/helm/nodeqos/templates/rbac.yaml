@@ -1,141 +1,61 @@
+{{- $agents := include "nodeqos.agents" . | fromJsonArray }}
+{{- $enforcers := compact (list (include "nodeqos.enforcer" .)) }}
+{{- $evicts := include "nodeqos.evicts" . }}
+{{- /* Takes the context, the role's name, the accounts that get it, and its verbs by resource.group, in pairs. */}}
+{{- define "nodeqos.role" }}
+{{- $ := index . 0 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ index . 1 }}
+  {{- include "nodeqos.labels" (list $) }}
+rules:
+  {{- range chunk 2 (index . 3) }}
+  {{- $resource := splitList "." (first .) }}
+  - apiGroups: [{{ rest $resource | join "." | quote }}]
+    resources: [{{ first $resource }}]
+    verbs: [{{ last . }}]
+  {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ index . 1 }}
+  {{- include "nodeqos.labels" (list $) }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ index . 1 }}
+subjects:
+  {{- range index . 2 }}
+  - kind: ServiceAccount
+    name: {{ . }}
+    namespace: {{ $.Release.Namespace | quote }}
+  {{- end }}
+{{- end }}
+{{- range $agents }}
+---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: nodeqos
-  namespace: {{ .Release.Namespace | quote }}
+  name: {{ . }}
+  namespace: {{ $.Release.Namespace | quote }}
+  {{- include "nodeqos.labels" (list $) }}
 automountServiceAccountToken: false
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: nodeqos-pods-reader
-rules:
-  - apiGroups: [""]
-    resources: [pods]
-    verbs: [list, watch]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: nodeqos-pods-reader
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: nodeqos-pods-reader
-subjects:
-  - kind: ServiceAccount
-    name: nodeqos
-    namespace: {{ .Release.Namespace | quote }}
-{{- if eq .Values.mode "enforce" }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: nodeqos-evictor
-rules:
-  {{- if include "nodeqos.evicts" . }}
-  - apiGroups: [""]
-    resources: [pods/eviction]
-    verbs: [create]
-  - apiGroups: [""]
-    resources: [pods]
-    verbs: [get]
-  - apiGroups: [apps]
-    resources: [replicasets]
-    verbs: [get]
-  {{- end }}
-  - apiGroups: [""]
-    resources: [events]
-    verbs: [create, patch]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: nodeqos-evictor
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: nodeqos-evictor
-subjects:
-  - kind: ServiceAccount
-    name: nodeqos
-    namespace: {{ .Release.Namespace | quote }}
 {{- end }}
-{{- if .Values.conditions }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: nodeqos-node-marker
-rules:
-  - apiGroups: [""]
-    resources: [nodes]
-    verbs: [get, patch]
-  - apiGroups: [""]
-    resources: [nodes/status]
-    verbs: [patch]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: nodeqos-node-marker
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: nodeqos-node-marker
-subjects:
-  - kind: ServiceAccount
-    name: nodeqos
-    namespace: {{ .Release.Namespace | quote }}
-{{- end }}
-{{- if .Values.evict.overrideBudgets }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: nodeqos-pods-deleter
-rules:
-  - apiGroups: [""]
-    resources: [pods]
-    verbs: [delete]
-  - apiGroups: [""]
-    resources: [pods/status]
-    verbs: [patch]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: nodeqos-pods-deleter
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: nodeqos-pods-deleter
-subjects:
-  - kind: ServiceAccount
-    name: nodeqos
-    namespace: {{ .Release.Namespace | quote }}
-{{- end }}
+{{- include "nodeqos.role" (list . "nodeqos-pods-reader" $agents (list "pods" "list, watch" "nodes" "get")) }}
 {{- if .Values.kubeletStats }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: nodeqos-kubelet-reader
-rules:
-  - apiGroups: [""]
-    resources: [nodes/stats]
-    verbs: [get]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: nodeqos-kubelet-reader
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: nodeqos-kubelet-reader
-subjects:
-  - kind: ServiceAccount
-    name: nodeqos
-    namespace: {{ .Release.Namespace | quote }}
+  {{- include "nodeqos.role" (list . "nodeqos-kubelet-reader" $agents (list "nodes/stats" "get")) }}
+{{- end }}
+{{- /* Only agents that enforce may write anything. */}}
+{{- if $enforcers }}
+  {{- $evictions := ternary (list) (list "pods/eviction" "create" "pods" "get" "replicasets.apps" "get") (empty $evicts) }}
+  {{- include "nodeqos.role" (list . "nodeqos-evictor" $enforcers (concat $evictions (list "events" "create, patch"))) }}
+  {{- if .Values.conditions }}
+    {{- include "nodeqos.role" (list . "nodeqos-node-marker" $enforcers (list "nodes" "get, patch" "nodes/status" "patch")) }}
+  {{- end }}
+  {{- if and .Values.evict.overrideBudgets $evicts }}
+    {{- include "nodeqos.role" (list . "nodeqos-pods-deleter" $enforcers (list "pods" "delete" "pods/status" "patch")) }}
+  {{- end }}
 {{- end }}

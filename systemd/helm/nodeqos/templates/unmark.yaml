@@ -3,7 +3,7 @@ Helm takes the agents' role away before they have stopped, and a dead agent remo
 mark their Nodes, a Job removes what is left.
 */}}
 {{- $hook := "" }}
-{{- if .Values.conditions }}
+{{- if and .Values.conditions (include "nodeqos.enforcer" .) }}
   {{- $hook = "post-delete" }}
 {{- else if and .Release.IsUpgrade (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" "nodeqos-node-marker") }}
   {{- $hook = "post-upgrade" }}
@@ -19,12 +19,14 @@ kind: ServiceAccount
 metadata:
   name: nodeqos-unmark
   namespace: {{ .Release.Namespace | quote }}
+  {{- include "nodeqos.labels" (list .) }}
   {{- include "nodeqos.hookAnnotations" $hook }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: nodeqos-unmark
+  {{- include "nodeqos.labels" (list .) }}
   {{- include "nodeqos.hookAnnotations" $hook }}
 rules:
   - apiGroups: [""]
@@ -38,6 +40,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: nodeqos-unmark
+  {{- include "nodeqos.labels" (list .) }}
   {{- include "nodeqos.hookAnnotations" $hook }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -53,6 +56,7 @@ kind: Job
 metadata:
   name: nodeqos-unmark
   namespace: {{ .Release.Namespace | quote }}
+  {{- include "nodeqos.labels" (list .) }}
   {{- include "nodeqos.hookAnnotations" $hook }}
     helm.sh/hook-weight: "1"
 spec:
@@ -60,6 +64,10 @@ spec:
   # Less than Helm's own timeout, so that Helm still removes the role if the image cannot be pulled.
   activeDeadlineSeconds: 240
   template:
+    {{- with include "nodeqos.labels" (list .) }}
+    metadata:
+      {{- trimPrefix "\n" . | nindent 4 }}
+    {{- end }}
     spec:
       serviceAccountName: nodeqos-unmark
       restartPolicy: Never
@@ -95,7 +103,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: unmark
-          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+          image: {{ include "nodeqos.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [unmark]
           securityContext:

@@ -25,7 +25,7 @@ spec:
         resources: [events]
   matchConditions:
     - name: is-agent
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos$')
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos(-enforce)?$')
   variables:
     - name: node
       expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
@@ -82,7 +82,7 @@ spec:
         resources: [pods/eviction]
   matchConditions:
     - name: is-agent
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos$')
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos(-enforce)?$')
   variables:
     - name: node
       expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
@@ -118,7 +118,7 @@ spec:
         resources: [nodes, nodes/status, pods/status]
   matchConditions:
     - name: is-agent
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos$')
+      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos(-enforce)?$')
   variables:
     # Comparing in both directions catches additions and removals.
     - name: pairs

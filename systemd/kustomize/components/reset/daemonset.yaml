@@ -16,6 +16,9 @@ spec:
             - reset
             - --cgroup-root=/host/sys/fs/cgroup
             - --kubelet-config=/host/var/lib/kubelet/config.yaml
+          env:
+            - name: NODEQOS_KUBELET_CONFIG
+              value: /host/var/lib/kubelet/config.yaml
           securityContext:
             privileged: false
             allowPrivilegeEscalation: false
@@ -27,7 +30,7 @@ spec:
           resources:
             requests:
               cpu: 50m
-              memory: 256Mi
+              memory: 128Mi
             limits:
               memory: 256Mi
           volumeMounts:

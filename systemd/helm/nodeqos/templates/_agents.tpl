@@ -1,0 +1,77 @@
+{{/* A value that 0.2.0 lacked is nil after helm upgrade --reuse-values, so none of those is read without a default. */}}
+
+{{/* Not empty if some nodes enforce while the others stay on trial. A reset is for all nodes, so it ends that. */}}
+{{- define "nodeqos.hasPools" }}
+  {{- $on := .Values.enforceOn | default dict }}
+  {{- if and $on.values (not $on.label) }}
+    {{- fail "enforceOn.values needs enforceOn.label, the node label that names the pool" }}
+  {{- end }}
+  {{- if and $on.values (ne .Values.mode "enforce") (not .Values.reset) }}true{{ end }}
+{{- end }}
+
+{{/* The name of the DaemonSet and service account whose agents enforce; empty if none does. */}}
+{{- define "nodeqos.enforcer" }}
+  {{- if include "nodeqos.hasPools" . }}nodeqos-enforce{{ else if eq .Values.mode "enforce" }}nodeqos{{ end }}
+{{- end }}
+
+{{/* The names of all DaemonSets and their service accounts, as a JSON list. */}}
+{{- define "nodeqos.agents" }}
+  {{- ternary (list "nodeqos") (list "nodeqos" "nodeqos-enforce") (empty (include "nodeqos.hasPools" .)) | toJson }}
+{{- end }}
+
+{{/* Selects the pods of all DaemonSets. */}}
+{{- define "nodeqos.agentSelector" }}
+  {{- if include "nodeqos.hasPools" . -}}
+matchExpressions:
+  - key: app.kubernetes.io/name
+    operator: In
+    values: {{ include "nodeqos.agents" . }}
+  {{- else -}}
+matchLabels:
+  app.kubernetes.io/name: nodeqos
+  {{- end }}
+{{- end }}
+
+{{/* The affinity of the DaemonSet .name: that of the values, with the pools added to each of its alternatives. */}}
+{{- define "nodeqos.affinity" }}
+  {{- $affinity := deepCopy (.Values.affinity | default dict) }}
+  {{- if include "nodeqos.hasPools" . }}
+    {{- $on := .Values.enforceOn }}
+    {{- $pools := dict "key" $on.label "operator" (ternary "NotIn" "In" (eq .name "nodeqos")) "values" (toStrings $on.values) }}
+    {{- $ofNodes := $affinity.nodeAffinity | default dict }}
+    {{- $terms := ($ofNodes.requiredDuringSchedulingIgnoredDuringExecution | default dict).nodeSelectorTerms | default (list (dict)) }}
+    {{- range $terms }}
+      {{- $_ := set . "matchExpressions" (append (.matchExpressions | default list) $pools) }}
+    {{- end }}
+    {{- $_ := set $ofNodes "requiredDuringSchedulingIgnoredDuringExecution" (dict "nodeSelectorTerms" $terms) }}
+    {{- $_ := set $affinity "nodeAffinity" $ofNodes }}
+  {{- end }}
+  {{- with $affinity }}{{ toYaml . }}{{ end }}
+{{- end }}
+
+{{/*
+The labels of an object, as a key of its metadata. Takes the context and further maps, of which the later win. A label of the
+values cannot displace the one that the selectors rest on.
+*/}}
+{{- define "nodeqos.labels" }}
+  {{- $labels := omit ((first .).Values.commonLabels | default dict) "app.kubernetes.io/name" }}
+  {{- range rest . }}{{ $labels = mergeOverwrite $labels (. | default dict) }}{{ end }}
+  {{- with $labels }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+{{- end }}
+
+{{- define "nodeqos.image" }}
+  {{- $image := .Values.image }}
+  {{- $repository := $image.repository }}
+  {{- with (.Values.global | default dict).imageRegistry }}
+    {{- /* The first part of a repository is a registry if it looks like a host. */}}
+    {{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" $repository "") }}
+  {{- end }}
+  {{- printf "%s:%s" $repository ($image.tag | default .Chart.AppVersion) }}{{ with $image.digest }}@{{ . }}{{ end }}
+{{- end }}
+
+{{- define "nodeqos.priorityClassName" }}
+  {{- .Values.priorityClassName | default "system-node-critical" }}
+{{- end }}

@@ -1,0 +1,159 @@
+// The values that no overlay has.
+import { readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { describe, expect, it } from 'vitest';
+import { parse, parseAllDocuments } from 'yaml';
+import { PLATFORMS } from '../../config/kubelet/platforms.ts';
+import type { DaemonSetObject } from '../package/support/daemonset.ts';
+import type { RenderedObject } from '../package/support/kubectl.ts';
+import { CHART, helm, lacksHelm } from './helm.ts';
+
+const POOLS = 'profile=protect,enforceOn.label=example.com/pool,enforceOn.values={batch,web}';
+const NAME = 'app.kubernetes.io/name';
+
+async function rendered(values: string, ...options: string[]) {
+  const text = await helm(tmpdir(), 'template', 'nodeqos', CHART, '--set', values, ...options);
+  const objects = parseAllDocuments(text).flatMap((one) => (one.toJS() as RenderedObject | null) ?? []);
+  const all = (kind: string) => objects.filter((object) => object.kind === kind);
+  const daemonSets = all('DaemonSet') as unknown as DaemonSetObject[];
+  return { text, objects, all, pods: daemonSets.map(({ spec }) => spec.template.spec) };
+}
+
+async function kubeletPaths(values: string, version = 'v1.34.3') {
+  const { pods } = await rendered(values, '--kube-version', version);
+  const pathOf = (name: string) => pods[0]?.volumes.find((volume) => volume.name === name)?.hostPath?.path;
+  return { file: pathOf('kubelet-configuration'), dropInDir: pathOf('kubelet-drop-ins') };
+}
+
+describe.skipIf(lacksHelm())('the Helm chart', () => {
+  it.each(Object.entries({ ...PLATFORMS, other: {} }))(
+    'mounts what the agent knows of %s',
+    async (name, paths) => {
+      expect(await kubeletPaths(`platform=${name}`)).toEqual(paths);
+    },
+  );
+
+  it.each([
+    ['v1.34.1-eks-113cf36', '', PLATFORMS.eks],
+    ['v1.34.1-gke.1829001', '', PLATFORMS.gke],
+    ['v1.34.1+k3s1', '', PLATFORMS.k3s],
+    ['v1.34.1+rke2r1', '', PLATFORMS.rke2],
+    ['v1.34.1', '', PLATFORMS.kubeadm],
+    ['v1.34.1-eks-113cf36', 'platform=kubeadm', PLATFORMS.kubeadm],
+    // As after --reuse-values from 0.2.0.
+    ['v1.34.1-eks-113cf36', `kubeletConfig=${PLATFORMS.kubeadm.file}`, PLATFORMS.kubeadm],
+    ['v1.34.1', `kubeletConfig=${PLATFORMS.kubeadm.file},platform=eks`, PLATFORMS.eks],
+    ['v1.34.1', 'kubeletConfig=/a.yaml,kubeletConfigDir=/a.d', { file: '/a.yaml', dropInDir: '/a.d' }],
+  ])('on %s with "%s" mounts %j', async (version, values, paths) => {
+    expect(await kubeletPaths(values, version)).toEqual(paths);
+  });
+
+  it('divides the nodes between two DaemonSets, within each alternative of the affinity', async () => {
+    const zone = (name: string) => ({ key: 'zone', operator: 'In', values: [name] });
+    const affinity = (...more: object[]) => ({
+      nodeAffinity: {
+        requiredDuringSchedulingIgnoredDuringExecution: {
+          nodeSelectorTerms: ['a', 'b'].map((name) => ({ matchExpressions: [zone(name), ...more] })),
+        },
+      },
+    });
+    const { pods } = await rendered(POOLS, '--set-json', `affinity=${JSON.stringify(affinity())}`);
+    const pools = (operator: string) => ({ key: 'example.com/pool', operator, values: ['batch', 'web'] });
+    const cgroups = (readOnly: boolean) => [
+      {
+        volumeMounts: expect.arrayContaining([
+          { name: 'cgroups', mountPath: '/host/sys/fs/cgroup', readOnly },
+        ]) as unknown,
+      },
+    ];
+    expect(pods).toMatchObject([
+      { serviceAccountName: 'nodeqos', affinity: affinity(pools('NotIn')), containers: cgroups(true) },
+      { serviceAccountName: 'nodeqos-enforce', affinity: affinity(pools('In')), containers: cgroups(false) },
+    ]);
+  });
+
+  it('has the PodMonitor and the NetworkPolicy cover both, while neither takes the pods of the other', async () => {
+    const labels = 'podLabels.app\\.kubernetes\\.io/name=x,commonLabels.app\\.kubernetes\\.io/name=y';
+    const { all } = await rendered(`${POOLS},networkPolicy=true,monitoring.podMonitor=true,${labels}`);
+    const names = ['nodeqos', 'nodeqos-enforce'];
+    const both = { matchExpressions: [{ key: NAME, operator: 'In', values: names }] };
+    expect([...all('PodMonitor'), ...all('NetworkPolicy'), ...all('DaemonSet')]).toMatchObject([
+      { spec: { selector: both } },
+      { spec: { podSelector: both } },
+      ...names.map((name) => ({
+        spec: {
+          selector: { matchLabels: { [NAME]: name } },
+          template: { metadata: { labels: { [NAME]: name } } },
+        },
+      })),
+    ]);
+  });
+
+  it.each([
+    ['profile=protect', { 'pods-reader': 'nodeqos' }],
+    ['mode=enforce', { 'pods-reader': 'nodeqos', evictor: 'nodeqos', 'node-marker': 'nodeqos' }],
+    [
+      POOLS,
+      {
+        'pods-reader': 'nodeqos nodeqos-enforce',
+        evictor: 'nodeqos-enforce',
+        'node-marker': 'nodeqos-enforce',
+        'pods-deleter': 'nodeqos-enforce',
+      },
+    ],
+    [`${POOLS},reset=true`, { 'pods-reader': 'nodeqos' }],
+  ])('with conditions and overridden budgets, binds no more than %s needs', async (values, bound) => {
+    const { all } = await rendered(`${values},conditions=true,evict.overrideBudgets=true`, '--no-hooks');
+    const bindings = all('ClusterRoleBinding').map(({ metadata, subjects }) => [
+      metadata.name.replace('nodeqos-', ''),
+      (subjects as { name: string }[]).map(({ name }) => name).join(' '),
+    ]);
+    expect(Object.fromEntries(bindings)).toEqual(bound);
+  });
+
+  it('takes the values that other charts have', async () => {
+    const digest = `sha256:${'a'.repeat(64)}`;
+    const { text, objects, all } = await rendered(
+      [
+        `${POOLS},conditions=true,networkPolicy=true,monitoring.alerts=true,monitoring.podMonitor=true`,
+        `global.imageRegistry=mirror.example:5000,image.repository=registry.example/tools/nodeqos,image.tag=own,image.digest=${digest}`,
+        'commonLabels.team=a,podLabels.tier=b,podAnnotations.note=c,priorityClassName=high',
+        'updateStrategy.rollingUpdate.maxUnavailable=3',
+        'extraVolumes[0].name=own,extraVolumes[0].secret.secretName=own',
+        'extraVolumeMounts[0].name=own,extraVolumeMounts[0].mountPath=/own',
+      ].join(','),
+    );
+    expect(new Set(text.match(/(?<=image: ).*/g))).toEqual(
+      new Set([`"mirror.example:5000/tools/nodeqos:own@${digest}"`]),
+    );
+    for (const object of objects) expect(object).toMatchObject({ metadata: { labels: { team: 'a' } } });
+    const including = (item: object): unknown => expect.arrayContaining([item]);
+    const spec = {
+      updateStrategy: { rollingUpdate: { maxUnavailable: 3, maxSurge: 0 } },
+      template: {
+        metadata: {
+          labels: { team: 'a', tier: 'b' },
+          annotations: { note: 'c', 'prometheus.io/port': '9477' },
+        },
+        spec: {
+          priorityClassName: 'high',
+          volumes: including({ name: 'own', secret: { secretName: 'own' } }),
+          containers: [{ volumeMounts: including({ name: 'own', mountPath: '/own' }) }],
+        },
+      },
+    };
+    expect(all('DaemonSet')).toMatchObject([{ spec }, { spec }]);
+    expect(all('ResourceQuota')).toEqual([]);
+  });
+
+  it('has every value in its README', () => {
+    const { properties } = parse(readFileSync(`${CHART}/values.schema.json`, 'utf8')) as {
+      properties: Record<string, { properties?: object }>;
+    };
+    const names = Object.entries(properties).flatMap(([name, { properties: inner }]) =>
+      inner === undefined ? [name] : Object.keys(inner).map((key) => `${name}.${key}`),
+    );
+    const readme = readFileSync(`${CHART}/README.md`, 'utf8');
+    expect(names.filter((name) => !new RegExp(`\`${name}[\`.]`).test(readme))).toEqual([]);
+  });
+});
