@@ -155,7 +155,9 @@ async function fromNode(
     io,
   );
   const { histories, peaksBytes, warnings } = loadHistory(node, Date.now());
-  const agent = node.pods.find(({ labels }) => labels.get('app.kubernetes.io/name') === 'nodeqos');
+  const agent = node.pods.find(({ labels }) =>
+    /^nodeqos(?:-enforce)?$/.test(labels.get('app.kubernetes.io/name') ?? ''),
+  );
   return {
     histories: histories.filter(filter.passes),
     ofNode: filter.words === '' ? nodeAdvice({ ...loadNodeSizes(node, io), peaksBytes }) : [],
