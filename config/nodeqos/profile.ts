@@ -73,6 +73,16 @@ function evictionFaults({ eviction }: NodeQosDocument): readonly Fault[] {
     return [
       { path: ['eviction', 'enabled'], message: `turns off the evictions of profile protect; ${remedy}` },
     ];
+  if (
+    eviction.thresholds !== undefined &&
+    !/memory\.available/i.test(
+      Object.keys({ ...eviction.thresholds.hard, ...eviction.thresholds.soft }).join(),
+    )
+  ) {
+    const message =
+      'turns off the evictions of profile protect for memory, since it replaces all thresholds; add one for memory.available';
+    return [{ path: ['eviction', 'thresholds'], message }];
+  }
   const message = `turns off the evictions of profile protect wherever a kubelet runs; ${remedy}`;
   return eviction.alongsideKubelet === 'observe' ? [{ path: ['eviction', 'alongsideKubelet'], message }] : [];
 }

@@ -3,10 +3,12 @@ import { neededUsage } from '../../agent/decide/eviction/decide.ts';
 import { recheckEviction } from '../../agent/decide/eviction/recheck.ts';
 import { countedReadings } from '../../agent/decide/eviction/signals/accounting.ts';
 import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import { evictionQueue, situationOf, verdictEntry } from '../../agent/decide/overview/queue.ts';
 import type { PressureOrder } from '../../agent/model/eviction.ts';
+import { verdictSentence } from '../../agent/text/verdict.ts';
 import { derivedThresholds } from '../../config/eviction/derived.ts';
 import { container } from '../fakes/cluster/pods.ts';
-import { hard, readingsOf, Story } from '../fakes/eviction/eviction.ts';
+import { hard, observationOf, readingsOf, Story } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';
 import { MI, used } from '../fakes/eviction/ranking.ts';
 
@@ -37,6 +39,8 @@ interface Life {
   readonly capacityGi?: number;
   readonly seconds?: number;
   readonly isStalled?: boolean;
+  /** Notes what `top` shows below the threshold, until the first eviction. */
+  readonly isWatched?: boolean;
   readonly policy?: Partial<EvictionPolicy>;
 }
 
@@ -74,6 +78,7 @@ function live({ left: atFirst, pods, outside = () => 0, capacityGi = 8, seconds 
   const evicted: { name: string; left: number; order: PressureOrder }[] = [];
   const asked: string[] = [];
   const reasons = new Set<string>();
+  const shown = new Set<string>();
   let reads = 0;
   for (let tick = 0; tick * TICK_SECONDS < seconds; tick += 1) {
     const second = tick * TICK_SECONDS;
@@ -91,10 +96,16 @@ function live({ left: atFirst, pods, outside = () => 0, capacityGi = 8, seconds 
     const hasUsage = neededUsage(story.state, readings, story.policy, second * 1000) !== undefined;
     if (hasUsage) reads += 1;
     const before = story.state;
-    story.look(second, available, {
-      hasUsage,
-      pods: [...alive].map(([name, one]) => podAt(name, one, second)),
-    });
+    const parts = { hasUsage, pods: [...alive].map(([name, one]) => podAt(name, one, second)) };
+    story.look(second, available, parts);
+    if (life.isWatched === true && hasUsage && second > 10 && asked.length + story.orders.length === 0) {
+      const inputs = {
+        state: story.state,
+        observation: observationOf(second, available, parts),
+        policy: story.policy,
+      };
+      shown.add(verdictSentence(verdictEntry(evictionQueue(situationOf(inputs)))));
+    }
     for (const why of Object.values(story.withheld)) reasons.add(why);
     for (const order of story.orders) {
       const observation = {
@@ -114,7 +125,14 @@ function live({ left: atFirst, pods, outside = () => 0, capacityGi = 8, seconds 
       if (!isRefused && alive.delete(name)) evicted.push({ name, left, order });
     }
   }
-  return { dead: evicted.map(({ name }) => name), evicted, asked, reasons: [...reasons].join('\n'), reads };
+  return {
+    dead: evicted.map(({ name }) => name),
+    evicted,
+    asked,
+    reasons: [...reasons].join('\n'),
+    reads,
+    shown,
+  };
 }
 
 const IDLE = { idle: { holds: 40 }, small: { holds: 30, request: 10 } };
@@ -329,6 +347,29 @@ describe('under the profile protect', () => {
     const { dead, reasons } = live(life);
     expect(dead).toEqual([]);
     expect(reasons).toContain(words);
+  });
+
+  it.each<[string, number, Partial<EvictionPolicy>, RegExp]>([
+    ['a pod that will go in its place', 9, {}, /default\/search is evicted first.*before default\/leaker/],
+    [
+      'nobody, if it may not go',
+      2_000_001_000,
+      {},
+      /no pod is evicted: default\/leaker is taking the memory/,
+    ],
+    [
+      'the last resort',
+      2_000_001_000,
+      { isLastResort: true },
+      /default\/search is evicted first.*default\/leaker is taking the memory/,
+    ],
+  ])('the views name a cause beforehand, and %s', (_, priority, policy, sentence) => {
+    const pods = { ...LARGE, leaker: { holds: rising(4), priority } };
+    const shown = [...live({ left: 300, pods, policy, isWatched: true }).shown];
+    expect(shown[0]).toMatch(sentence);
+    expect(
+      shown.filter((one) => !one.includes('default/leaker') || one.includes('leaker is evicted')),
+    ).toEqual([]);
   });
 
   it('a cause that a budget refuses is asked for again before its backoff is over', () => {

@@ -172,9 +172,12 @@ function rankingRule({ cause, rank }: RecordedEviction): string {
   if (!('threshold' in cause)) return 'No other pod: this kind of eviction does not compare pods.';
   if (rank.length === 0) return 'The ranking is not known: an earlier run of the agent began this eviction.';
   const resource = starvedResource(cause.threshold.signal);
-  const promoted = rank.some(({ firstBecause }) => firstBecause !== undefined)
-    ? 'those marked first or stuck, then '
-    : '';
+  const isMovedUpBy = (...reasons: readonly unknown[]): boolean =>
+    rank.some(({ firstBecause, firstBy }) => firstBecause !== undefined && reasons.includes(firstBy));
+  const promoted = [
+    isMovedUpBy('growth', 'stand-in') ? 'a cause of the shortage or a pod that goes in its place, then ' : '',
+    isMovedUpBy('annotation', 'rule', 'stuck', undefined) ? 'those marked first or stuck, then ' : '',
+  ].join('');
   const order =
     resource === 'pids' || resource === 'inodes'
       ? `Pods are ranked by lowest priority, then by most ${RESOURCES[resource]}.`

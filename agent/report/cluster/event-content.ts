@@ -44,7 +44,7 @@ export function evictingEvents({ event, mode, wallMs }: TimedEvent): readonly Ku
   const { order, evictor } = event;
   if (evictor === 'dry' || order.retry !== undefined) return [];
   const { firstBecause } = order.candidates.find(({ uid }) => uid === order.pod.uid) ?? {};
-  const because = firstBecause === undefined ? '' : `: ${visible(firstBecause)}`;
+  const because = firstBecause === undefined ? '' : `: ${forOwner(firstBecause, order)}`;
   const message = `nodeqos is evicting this pod${because}. ${order.message}`;
   return aboutPodAndController(order.pod, {
     reason: 'Evicting',
@@ -65,6 +65,15 @@ export function evictionEvents({ event, mode, wallMs }: TimedEvent): readonly Ku
   if (isRepeat || event.isHandedOver === true) return [];
   const [reason, message] = reasonAndMessage(event);
   return aboutPodAndController(order.pod, { reason, message, annotations: annotationsOf(event), wallMs });
+}
+
+/** Why a pod goes in place of another, without the name of that one if it is in another namespace. */
+function forOwner(text: string, { pod, candidates }: EvictionOrder): string {
+  const isStandIn = candidates.some(({ uid, firstBy }) => uid === pod.uid && firstBy === 'stand-in');
+  if (!isStandIn) return visible(text);
+  return visible(text).replaceAll(/([a-z0-9-]+)\/[a-z0-9.-]*[a-z0-9]/g, (name, namespace) =>
+    namespace === pod.namespace ? name : 'a pod of another namespace',
+  );
 }
 
 /** The API deletes an evicted pod, so its owner looks at the controller. That of a mirror pod is its Node, which has its own Events. */
@@ -244,7 +253,7 @@ function annotationsOf(event: Eviction): Readonly<Record<string, string>> {
   return {
     'nodeqos.dev/controller': pod.controllerKind ?? 'none',
     'nodeqos.dev/evictor': evictor,
-    ...defined({ 'nodeqos.dev/why': own && visible(`the pod ${own.why}`) }),
+    ...defined({ 'nodeqos.dev/why': own && forOwner(`the pod ${own.why}`, order) }),
     ...(memAvailableBytes === undefined
       ? {}
       : { 'nodeqos.dev/mem-available': amountText('memory.available', memAvailableBytes) }),

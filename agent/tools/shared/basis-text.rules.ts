@@ -23,6 +23,7 @@ export function basisSentences(
       kernelBytes === undefined || kernelBytes === 0n
         ? ''
         : `, the kernel holds up to ${humanBytes(kernelBytes)} that it does not count`;
-    return `The threshold of ${signal} is ${humanBytes(amountIn(value, capacityBytes))}: ${kubelet}${where}${kernel}, and the margin for ${humanBytes(limitBytes ?? capacityBytes)} of memory is ${humanBytes(marginBytes)}. While more than ${humanBytes(restingBytes)} is left, a pod is evicted only if memory is running out or the node stalls.`;
+    const above = `While more than ${humanBytes(restingBytes)} is left, a pod is evicted only if memory is running out or the node stalls.`;
+    return `The threshold of ${signal} is ${humanBytes(amountIn(value, capacityBytes))}: ${kubelet}${where}${kernel}, and the margin for ${humanBytes(limitBytes ?? capacityBytes)} of memory is ${humanBytes(marginBytes)}.${signal === 'memory.available' ? ` ${above}` : ''}`;
   });
 }

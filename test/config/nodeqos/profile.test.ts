@@ -72,6 +72,8 @@ describe('profile protect', () => {
     ['enabled: false', 1],
     ['evictor: dry', 0],
     ['enabled: false, evictor: dry', 0],
+    ['thresholds: {hard: {nodefs.available: "10%"}}', 1],
+    ['thresholds: {hard: {memory.available: 1Gi}}', 0],
   ])('with eviction: {%s} warns %d times that evictions are off', (keys, count) => {
     const { warnings } = protect(`eviction: {${keys}}`);
     expect(warnings.filter(({ message }) => message.includes('turns off the evictions'))).toHaveLength(count);

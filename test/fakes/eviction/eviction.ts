@@ -64,7 +64,7 @@ export interface LookParts {
 }
 
 /** An observation of one moment, in seconds. */
-function observationOf(
+export function observationOf(
   atSeconds: number,
   available: { readonly [signal in Signal]?: Available },
   parts: LookParts = {},

@@ -25,7 +25,8 @@ export function overrun(causes: Causes, headroom: Headroom): Overrun | undefined
   const reachesFloor = (growers: readonly Grower[], inUseBytes = 0n): boolean => {
     const leftBytes = headroom.aboveFloorBytes - inUseBytes;
     const own = growers.filter(isGoingOn);
-    if (own.length === 0 || headroom.aboveThresholdBytes >= inUseBytes) return false;
+    const isBelowThreshold = headroom.aboveThresholdBytes - inUseBytes < 0n;
+    if (own.length === 0 || !isBelowThreshold) return false;
     const isSmall = sum(own, ({ takenBytes }) => takenBytes) < leftBytes;
     const inMs = Number(leftBytes) / paceOf(causes);
     const isSoon =
@@ -39,13 +40,15 @@ export function overrun(causes: Causes, headroom: Headroom): Overrun | undefined
   return reachesFloor(outside) ? 'outside' : undefined;
 }
 
-/** A derived threshold that is met. */
-export interface Plight {
+/** A shortage at a derived threshold. */
+export interface MemoryShortage {
   readonly causes: Causes;
   readonly headroom: Headroom;
   /** The pods that nothing of their own spares, in the kubelet's order. */
   readonly evictable: readonly Candidate[];
   readonly isStalled: boolean;
+  /** The threshold is not met yet, and the question is who goes if the growth goes on to the floor. */
+  readonly isForecast: boolean;
   /** There is no kubelet to leave the rest to. */
   readonly isLastResort: boolean;
   /** Whether this pod may go in place of that cause: one pod at most does. */
@@ -59,9 +62,9 @@ export type Victim = { readonly candidate: Candidate } & (
 );
 
 /** Who: undefined if the shortage may yet pass, or is left to the kubelet or to the evictions under way. */
-export function victimOf(plight: Plight): Victim | undefined {
-  const { causes, headroom, evictable, isStalled, isLastResort } = plight;
-  const isAtFloor = headroom.aboveFloorBytes < 0n;
+export function victimOf(shortage: MemoryShortage): Victim | undefined {
+  const { causes, headroom, evictable, isStalled, isForecast, isLastResort } = shortage;
+  const isAtFloor = isForecast || headroom.aboveFloorBytes < 0n;
   const mayOthersGo = isAtFloor || Number(headroom.aboveFloorBytes) <= paceOf(causes) * AT_FLOOR_MS;
   const due = overrun(causes, headroom);
   const overRequest = evictable.filter(({ exceeds }) => exceeds);
@@ -79,7 +82,7 @@ export function victimOf(plight: Plight): Victim | undefined {
     // unless a pod before it holds enough to end the shortage, or to put it off for long.
     const standIn = overRequest
       .slice(0, overRequest.indexOf(first))
-      .find((one) => plight.mayStandIn(one.pod, first.pod) && isEnough(one, first, plight));
+      .find((one) => shortage.mayStandIn(one.pod, first.pod) && isEnough(one, first, shortage));
     if (standIn === undefined) return { candidate: first, ground: 'cause' };
     return mayOthersGo || isStalled
       ? { candidate: standIn, ground: 'stand-in', cause: first.pod }
@@ -104,7 +107,7 @@ export function victimOf(plight: Plight): Victim | undefined {
     : undefined;
 }
 
-function isEnough(standIn: Candidate, cause: Candidate, { causes, headroom }: Plight): boolean {
+function isEnough(standIn: Candidate, cause: Candidate, { causes, headroom }: MemoryShortage): boolean {
   const { beyondRequest, withinRequest, outside } = causes;
   const roomBytes = headroom.aboveFloorBytes - headroom.cacheInUseBytes + (standIn.usage ?? 0n);
   if (endsWithin([...beyondRequest, ...withinRequest, ...outside], roomBytes)) return true;

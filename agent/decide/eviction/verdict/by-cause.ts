@@ -28,7 +28,7 @@ export function isCause({ firstBy }: Candidate): boolean {
   return firstBy === 'growth';
 }
 
-/** The rule's victim at a derived threshold that is met. `byKubelet` is the ranking before causes were moved up. */
+/** The rule's victim at a derived threshold. `byKubelet` is the ranking before causes were moved up. */
 export function victimIn(
   queue: readonly Place[],
   byKubelet: readonly Candidate[],
@@ -44,23 +44,31 @@ export function victimIn(
     headroom: headroomOf(threshold, reading, state.growthSamples, freedBytes),
     evictable: byKubelet.filter(({ pod }) => free.has(pod)),
     isStalled: state.memory.stalled.includes(signal),
+    isForecast: !state.pastGrace.has(threshold.id),
     isLastResort: policy.isLastResort === true,
     mayStandIn: (pod, cause) => (state.standIns.get(podKey(cause)) ?? podKey(pod)) === podKey(pod),
   });
 }
 
-const GROUNDS: Partial<Record<Victim['ground'], string>> = {
-  'stand-in':
-    'it ranks before the pod that is growing, and holds enough to end the shortage or put it off for long',
-  'room-for-request': 'another pod is growing into its request, and the rest of that request does not fit',
-};
+/** Why a pod goes for the growth of another. */
+function groundText(victim: Victim, { beyondRequest, withinRequest }: Causes): string | undefined {
+  const [entitled] = withinRequest;
+  const other = beyondRequest.find(({ pod }) => pod !== victim.candidate.pod);
+  if (victim.ground === 'stand-in')
+    return `it ranks before ${podName(victim.cause)}, which is growing, and holds enough to end the shortage or put it off for long`;
+  if (victim.ground === 'room-for-request' && entitled !== undefined)
+    return `${podName(entitled.pod)} is growing into its request, and the rest of that request does not fit`;
+  if (victim.ground === 'last-resort' && other !== undefined)
+    return `${podName(other.pod)} is taking the memory but cannot be evicted, and there is no kubelet to leave the shortage to`;
+  return undefined;
+}
 
 /** The queue with the victim at its head, which says why if it is not a cause. */
-export function ledBy(queue: readonly Place[], { candidate: { pod }, ground }: Victim): readonly Place[] {
-  const place = queue.find(({ candidate }) => candidate.pod === pod);
+export function ledBy(queue: readonly Place[], victim: Victim, causes: Causes): readonly Place[] {
+  const place = queue.find(({ candidate }) => candidate.pod === victim.candidate.pod);
   if (place === undefined) return queue;
   const ahead = queue.slice(0, queue.indexOf(place));
-  const firstBecause = GROUNDS[ground];
+  const firstBecause = groundText(victim, causes);
   const candidate: Candidate =
     firstBecause === undefined ? place.candidate : { ...place.candidate, firstBecause, firstBy: 'stand-in' };
   // Pods that are spared keep their place, since they are why this one goes.

@@ -126,7 +126,7 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
     behind.kind === 'evicted' || behind.kind === 'terminating' || behind.kind === 'backoff'
       ? { why: `${pod} took the memory, and is on its way out`, waitsFor: 'release' }
       : {
-          why: `${pod} is taking the memory, and no other pod is evicted in its place, but it cannot be evicted: ${behind.kind === 'within-request' ? 'it is within its request' : causeOf(behind)}`,
+          why: `${pod} is taking the memory, but cannot be evicted: ${behind.kind === 'within-request' ? 'it is within its request' : causeOf(behind)}`,
         },
   'all-spared': (hold) => ({ why: allSpared(hold) }),
 

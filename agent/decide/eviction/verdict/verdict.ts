@@ -112,9 +112,7 @@ export function verdict(signal: Signal, threshold: Threshold | undefined, contex
     ranking: causes === undefined ? byKubelet : causesFirst(byKubelet, causes),
     ...ofNode.outlookOf(signal, threshold, context),
   };
-  const isDerivedAndMet = threshold?.basis !== undefined && state.pastGrace.has(threshold.id);
-  const choice =
-    causes !== undefined && isDerivedAndMet ? byRule(shortage, byKubelet, causes) : inOrder(shortage);
+  const choice = (causes && underProtect(shortage, byKubelet, causes)) ?? inOrder(shortage);
   const general = nodeHold('threshold', context, shortage);
   return { ...choice, hold: general ?? choice.hold, isNodeHeld: general !== undefined, rules };
 }
@@ -128,12 +126,29 @@ function inOrder(shortage: Shortage): Choice {
   return { queue, next, hold: next === undefined ? whyNobody(queue, shortage) : undefined };
 }
 
+/**
+ * The rule decides at a derived threshold that is met. Before that it says who will go if a pod keeps growing beyond its request,
+ * but that nobody will only once memory is short.
+ */
+function underProtect(
+  shortage: Shortage,
+  byKubelet: readonly Candidate[],
+  causes: Causes,
+): Choice | undefined {
+  const { threshold, state, missing = 0n } = shortage;
+  if (threshold?.basis === undefined) return undefined;
+  if (state.pastGrace.has(threshold.id)) return byRule(shortage, byKubelet, causes);
+  if (!shortage.ranking.some(isCause)) return undefined;
+  const forecast = byRule(shortage, byKubelet, causes);
+  return forecast.next !== undefined || missing > 0n ? forecast : undefined;
+}
+
 function byRule(shortage: Shortage, byKubelet: readonly Candidate[], causes: Causes): Choice {
   const first = queueOf(shortage);
   for (const queue of [first, withRetry(first, shortage)]) {
     const victim = victimIn(queue, byKubelet, causes, shortage);
     if (victim === undefined) continue;
-    const led = ledBy(queue, victim);
+    const led = ledBy(queue, victim, causes);
     const inPlaceOf = victim.ground === 'stand-in' ? victim.cause : undefined;
     return { queue: led, next: led.find(isFree)?.candidate, hold: undefined, inPlaceOf };
   }

@@ -155,7 +155,7 @@ function besideFeature({ kubelet, own }: DoctorFacts, evictor: ChosenEvictor): D
   if (kubelet.alive === undefined) {
     return partly(
       BESIDE,
-      'whether a kubelet is running is not known; beside one, evictions are dry-run only by default',
+      `whether a kubelet is running is not known; beside one, ${eviction.alongsideKubelet === 'act' ? 'nodeqos evicts through the API server' : 'evictions are dry-run only by default'}`,
     );
   }
   const mode = evictionMode({

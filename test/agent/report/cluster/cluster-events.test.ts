@@ -117,6 +117,18 @@ describe('an eviction that begins', () => {
     expect(troubles.filter(Boolean)).toEqual([]);
   });
 
+  it.each([
+    ['shop/web-1', 'shop/web-1'],
+    ['bank/ledger-0', 'a pod of another namespace'],
+  ])('in place of %s names %s', async (cause, named) => {
+    const own = { ...ORDER.candidates[0], namespace: 'shop', name: 'cache', uid: ORDER.pod.uid };
+    const firstBecause = `it ranks before ${cause}, which is growing`;
+    begin({ ...ORDER, candidates: [{ ...own, firstBy: 'stand-in', firstBecause, why: firstBecause }] });
+    sink.tick?.(tickRecord({ agent: { ...tickRecord().agent, evictions: 'dry' } }));
+    const text = JSON.stringify(await requests());
+    expect(text.match(/before [^,]*/g)).toEqual([`before ${named}`, `before ${named}`]);
+  });
+
   it('is told before its outcome, but not for a retry, in dry-run or to a Node', async () => {
     begin({ ...ORDER, retry: { attempt: 2, lastError: 'timeout' } });
     begin(ORDER, 'dry');
