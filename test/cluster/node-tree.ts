@@ -40,6 +40,8 @@ export class NodeTree {
   readonly root: string;
   /** The pods that somebody ended through `cgroup.kill`. */
   readonly killed: string[] = [];
+  /** Whether its cgroups have what advice rests on. Pods only grow then, so their usage is their peak. */
+  showsSizes = false;
   readonly #pods = new Map<string, RunningPod>();
   #systemMib = 1024;
 
@@ -125,6 +127,13 @@ export class NodeTree {
   }
 
   #writeUsage(cgroup: string, usageMib: number): void {
+    if (this.showsSizes) {
+      this.write(`sys/fs/cgroup/${cgroup}/memory.peak`, `${usageMib * MIB}\n`);
+      this.write(
+        `sys/fs/cgroup/${cgroup}/memory.stat`,
+        `anon ${usageMib * MIB}\nactive_file 0\ninactive_file 0\n`,
+      );
+    }
     this.write(`sys/fs/cgroup/${cgroup}/memory.current`, `${usageMib * MIB}\n`);
   }
 
