@@ -187,6 +187,18 @@ describe('under the profile protect', () => {
       },
     ],
     ['a stall that small pods could not end', { left: 200, isStalled: true, pods: IDLE }],
+    ...[40, 120].map((at): [string, Life] => [
+      `a start ${at} s before a service slowly takes the node to its floor`,
+      {
+        left: 940,
+        seconds: at + 15,
+        outside: (second) => rising(3, 0, 30)(second - at),
+        pods: {
+          ...IDLE,
+          web: { holds: (second) => rising(400, 0, 820)(second) + second / 100, request: 560, limit: 830 },
+        },
+      },
+    ]),
     ['a node that rests below its floor', { left: 40, pods: { ...IDLE, ...LARGE } }],
     [
       'growth that another pod makes room for',

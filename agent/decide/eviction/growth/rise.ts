@@ -38,6 +38,9 @@ const OUTSIDE_NOISE_BYTES = 4n * NOISE_BYTES;
 /** Any small step between two quick ticks would be a high pace. */
 const MIN_SPAN_MS = 100;
 
+/** Growth that has ended counts for this long. After that the node has coped with it, and the kubelet has had its turn. */
+const RECENT_MS = 10_000;
+
 const NO_GROWTH: Growth = { overMs: 0, pods: new Map(), outside: undefined, fallBytesPerMs: 0 };
 
 /** The growth behind a signal's fall, over the shortest window that shows any. */
@@ -76,19 +79,38 @@ function growthWithin(samples: readonly GrowthSample[], signal: Signal, windowMs
     return [uid, first.heldBytes.has(uid) ? bytes : least(bytes, fallBytes)] as const;
   });
   const restBytes = grown.reduce((rest, [, bytes]) => rest - bytes, fallBytes);
-  const outsideBytes = restBytes > OUTSIDE_NOISE_BYTES ? restBytes : 0n;
-  const mostBytes = greatest(outsideBytes, ...grown.map(([, bytes]) => bytes));
+  const outsideBytes =
+    restBytes > OUTSIDE_NOISE_BYTES ? liveBytes(used.slice(-window.length), restBytes) : 0n;
+  const live = grown
+    .filter(([, bytes]) => bytes > NOISE_BYTES)
+    .map(([uid, bytes]) => [uid, liveBytes(heldBy(uid, window), bytes)] as const);
+  const mostBytes = greatest(outsideBytes, ...live.map(([, bytes]) => bytes));
   const isSubstantial = (bytes: bigint): boolean => bytes > NOISE_BYTES && bytes * MAX_SLOWER >= mostBytes;
   return {
     overMs: now.atMs - first.atMs,
     pods: new Map(
-      grown
+      live
         .filter(([, bytes]) => isSubstantial(bytes))
         .map(([uid, bytes]) => [uid, riseOf(heldBy(uid, samples), window.length, bytes)]),
     ),
     outside: isSubstantial(outsideBytes) ? riseOf(used, window.length, outsideBytes) : undefined,
     fallBytesPerMs: sustainedBytesPerMs(used.slice(-window.length)),
   };
+}
+
+/** The part of a rise that is recent, or that a pace which goes on accounts for. So a pod's start is no growth for long. */
+function liveBytes(points: readonly Point[], grownBytes: bigint): bigint {
+  const [firstMs = 0, nowMs = 0] = [points[0]?.atMs, points.at(-1)?.atMs];
+  const recent = points.slice(
+    Math.max(
+      0,
+      points.findLastIndex(({ atMs }) => atMs <= nowMs - RECENT_MS),
+    ),
+  );
+  const recentBytes = netRiseBytes(recent);
+  if (recentBytes >= grownBytes) return grownBytes;
+  const pacedBytes = BigInt(Math.round(sustainedBytesPerMs(points) * (nowMs - firstMs)));
+  return least(grownBytes, greatest(recentBytes, pacedBytes));
 }
 
 /** The samples of a window, and the one that it begins with. */
