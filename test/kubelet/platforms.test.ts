@@ -9,6 +9,7 @@ import { flagsOfMachine, LAYOUTS, type Layout } from './layouts.ts';
 import { MIB, type Pod } from './objects.ts';
 import { Registry } from './registry.ts';
 import { IS_LONG, NODE_TIMEOUT_MS } from './scope.ts';
+import { useWholeCluster } from './whole-cluster.ts';
 
 type Amounts = Readonly<Record<string, string>>;
 type Configz = Partial<Record<'evictionHard' | 'evictionSoft' | 'kubeReserved' | 'systemReserved', Amounts>>;
@@ -173,6 +174,16 @@ async function withPushedImage(
   });
 }
 
+async function withImportedImage(
+  act: (platforms: Platforms, node: KubeletNode) => Promise<void>,
+): Promise<void> {
+  const plane = await ControlPlane.startWhole();
+  onTestFinished(() => plane.stop());
+  await useWholeCluster(plane, 2048, (node) =>
+    act(new Platforms(plane, node, 'image.pullPolicy=Never'), node),
+  );
+}
+
 it.runIf(IS_LONG)(
   "the chart runs a pushed image by its digest, and has the kubelet's amounts under each platform's layout",
   () =>
@@ -182,7 +193,7 @@ it.runIf(IS_LONG)(
         await platforms.restartKubelet(layout);
         await platforms.install(layout.platform);
         const configured = await platforms.configured();
-        console.log(`${name}: ${JSON.stringify(configured)}\n${await platforms.log()}`);
+        console.log(`${name}: ${JSON.stringify(configured)}`);
         expect.soft(await platforms.seen(), name).toEqual({ ...configured, troubles: [] });
       }
     }),
@@ -192,7 +203,7 @@ it.runIf(IS_LONG)(
 it.runIf(IS_LONG)(
   'an agent says when its platform is wrong or its files disagree with the Node, and runs on the Node without any',
   () =>
-    withPushedImage(async (platforms, node) => {
+    withImportedImage(async (platforms, node) => {
       const ofEks = { thresholds: { 'hard memory.available': 300 }, reservedMib: 305 };
       await platforms.restartKubelet(LAYOUTS.eks);
       await platforms.install('gke');
@@ -205,7 +216,7 @@ it.runIf(IS_LONG)(
       await platforms.uninstall();
       await platforms.install('other');
       expect(await platforms.seen()).toMatchObject({ ...ofEks, troubles: [] });
-      console.log(await platforms.log());
+      expect(await platforms.log()).toContain('the Node stands in for it: 305Mi reserved');
 
       // The drop-in is changed, and the kubelet not restarted.
       await platforms.uninstall();

@@ -1,0 +1,49 @@
+import { expect, it } from 'vitest';
+import { NodeWatch } from '../../../../agent/assembly/agent/node-watch.ts';
+import type { AgentInputs } from '../../../../agent/assembly/agent/setup.ts';
+import type { ApiAnswer } from '../../../../agent/peers/api/api-client.ts';
+import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+
+const node = (allocatable: string, heartbeat: string): ApiAnswer => ({
+  status: 200,
+  body: {
+    kind: 'Node',
+    metadata: { name: 'a', resourceVersion: heartbeat },
+    status: { capacity: { memory: '2Gi' }, allocatable: { memory: allocatable } },
+  },
+});
+
+it('reports only a change of what the kubelet publishes, keeps that through failures, and warns of a denial once', async () => {
+  const denied = { status: 403, body: undefined };
+  const answers = [
+    node('1Gi', '1'),
+    node('1Gi', '2'),
+    { status: 500, body: undefined },
+    denied,
+    denied,
+    node('1536Mi', '3'),
+  ];
+  const client = { name: 'the server', request: () => Promise.resolve(answers.shift()) };
+  const inputs = {
+    node: { root: {}, namedSource: 'api' },
+    peers: { nodeName: 'a', api: () => Promise.resolve(client) },
+  } as unknown as AgentInputs;
+  const [io, clock, stop] = [new RecordingIo(), new FakeClock(), new AbortController()];
+  const watch = new NodeWatch({ io, clock });
+  const allocatableMib = () => Number(watch.published?.memory?.allocatableBytes) / 2 ** 20;
+  const [held, changes]: [number[], number[]] = [[], []];
+  clock.sleep = () => {
+    held.push(allocatableMib());
+    if (answers.length === 0) stop.abort();
+    return Promise.resolve();
+  };
+  await watch.ask(inputs, stop.signal);
+  await watch.follow(
+    () => inputs,
+    () => changes.push(allocatableMib()),
+    stop.signal,
+  );
+  expect([held, changes]).toEqual([[1024, 1024, 1024, 1024, 1024, 1536], [1536]]);
+  expect(io.warnings).toEqual([expect.stringContaining('"get" on nodes')]);
+});
