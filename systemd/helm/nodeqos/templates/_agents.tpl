@@ -6,6 +6,14 @@
   {{- if and $on.values (not $on.label) }}
     {{- fail "enforceOn.values needs enforceOn.label, the node label that names the pool" }}
   {{- end }}
+  {{- if and $on.label (not (regexMatch "^([a-z0-9.-]+/)?[A-Za-z0-9][A-Za-z0-9_.-]*$" $on.label)) }}
+    {{- fail (printf "enforceOn.label %q is no label's name; its values go into enforceOn.values" $on.label) }}
+  {{- end }}
+  {{- range $on.values }}
+    {{- if not (regexMatch "^[A-Za-z0-9][A-Za-z0-9_.-]*$" (toString .)) }}
+      {{- fail (printf "enforceOn.values has %q, which names no pool; write --set-json 'enforceOn.values=[\"a\",\"b\"]', or [] for none" (toString .)) }}
+    {{- end }}
+  {{- end }}
   {{- if and $on.values (ne .Values.mode "enforce") (not .Values.reset) }}true{{ end }}
 {{- end }}
 
@@ -65,6 +73,9 @@ values cannot displace the one that the selectors rest on.
 {{- define "nodeqos.image" }}
   {{- $image := .Values.image }}
   {{- $repository := $image.repository }}
+  {{- if regexMatch "://|:[^/]*$" $repository }}
+    {{- fail "image.repository takes no scheme, tag or digest: write registry.example/nodeqos, and set image.tag or image.digest" }}
+  {{- end }}
   {{- with (.Values.global | default dict).imageRegistry }}
     {{- /* The first part of a repository is a registry if it looks like a host. */}}
     {{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" $repository "") }}

@@ -185,7 +185,7 @@ describe('the command', () => {
       kind: 'MemoryQosPlan',
       summary: { write: 9, keep: 0, missing: 0 },
     });
-    expect(io.warnings.join('\n')).toContain('MemoryQoS feature gate');
+    expect(io.warnings.join('\n')).toContain('no KubeletConfiguration was found');
   });
 
   it.each([
