@@ -131,6 +131,8 @@ export interface ContainerHistory extends WorkloadContainer, Size {
   /** Only from Prometheus: the nodes that it was seen on, and whether the agents see all its replicas. */
   readonly nodes?: number;
   readonly coverage?: 'all' | 'partial' | 'unknown';
+  /** Only from Prometheus: dry-run would have evicted a pod of its workload for growing. */
+  readonly wasTrialCause?: true;
 }
 
 /** What the pods that exist now say of a container. */

@@ -4,7 +4,7 @@ import { roffText, taggedParagraph } from './roff.ts';
 /** What each exit status means; the compiler names one that is missing. */
 const MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
   ok: 'Success.',
-  no: 'The answer is no: a configuration that is not valid (check), something to write (plan --check), no place for the pod (preempt, admit).',
+  no: 'The answer is no: a configuration that is not valid (check), something to write (plan --check), nothing to patch (advise -o patch), no place for the pod (preempt, admit).',
   usage: 'Invalid command line.',
   badData: 'Invalid input: a configuration, a manifest, a trace, a journal.',
   noInput: 'An input is missing.',

@@ -34,6 +34,7 @@ const NODES: Record<string, (ago: number) => ContainerHistory[] | undefined> = {
     exported('scaled-to-zero', 1900, GONE),
     exported('rolling', 500, { requestBytes: mi(512), limitBytes: mi(512) }),
     exported('lossy', 1900),
+    exported('db', 3000, { ...BURSTABLE, kind: 'StatefulSet' }),
     ...(ago < 3 ? [exported('new', 100)] : []),
     ...(ago > 36 || (ago > 9 && ago < 11)
       ? [exported('backup', 200, { kind: 'CronJob', isInit: true, podStartMs: agoMs(ago > 36 ? 40 : 11) })]
@@ -99,6 +100,8 @@ async function samplesOf(node: string): Promise<string> {
 }
 
 const OF_CLUSTER = [
+  'up{job="nodeqos",node="silent"} 0',
+  'nodeqos_profile_info{profile="kubelet"} 1',
   ...['old', 'young'].map((node) => `kube_node_info{node="${node}"} 1`),
   ...Object.entries(PODS).flatMap(([name, count]) =>
     Array.from({ length: count }, (_, index) => `namespace="shop",pod="${name}-${index}"`).flatMap((pod) => [
@@ -143,6 +146,7 @@ describe.skipIf(lacking('a week in Prometheus', { prometheus: 'prometheus' }))(
       ['never-started', /start was not watched.*no lower size/],
       ['leaking', /not stopped growing.*no lower size/],
       ['rolling', /requests 2Gi \(.*2 replicas now.*--limits=memory=672Mi .*frees 2.7Gi/],
+      ['db', /Dry-run would have evicted its pod while it grew.*For 1 of them no value/],
       ['new', /^None of 1 container.*must first be watched for 24 h/],
       ['deleted,scaled-*', /^No container was measured/],
     ])('advises on %s', async (workload, expected) => {
@@ -153,7 +157,7 @@ describe.skipIf(lacking('a week in Prometheus', { prometheus: 'prometheus' }))(
     it('leaves out a workload that has lost a series, and says so', async () => {
       const { stdout, warnings } = await ask('advise', '--all');
       expect(stdout).not.toContain('lossy');
-      expect(warnings).toEqual([expect.stringContaining('lacks some series of shop/lossy,')]);
+      expect(warnings).toContainEqual(expect.stringContaining('lacks some series of shop/lossy,'));
     });
 
     it('patches each kind where it has its containers, and no other namespace', async () => {
@@ -167,7 +171,15 @@ describe.skipIf(lacking('a week in Prometheus', { prometheus: 'prometheus' }))(
         },
       ]);
       expect(stdout).toMatch(/^# Deployment shop\/killed, container app: .*OOM kill/m);
-      expect((await ask('advise', '-n', 'other', '-o', 'patch')).stdout).not.toContain('kind:');
+      expect(await ask('advise', '-n', 'other', '-o', 'patch')).toMatchObject({ status: 1, stdout: '' });
+    });
+
+    it('says what a quiet trial may have missed', async () => {
+      expect((await ask('trial', '-n', 'shpo')).warnings).toEqual([
+        'the agents on silent do not answer Prometheus',
+        expect.stringContaining('the agents on old lack profile: protect'),
+        'no workload that runs now matches -n shpo',
+      ]);
     });
 
     it("counts a trial's evictions of the week, also the first of a series and those of a node that is gone", async () => {

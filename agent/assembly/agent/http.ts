@@ -45,6 +45,7 @@ async function attachHttp(
   const { agent, reporter, containers, stateDirectory: stateDir } = daemon;
   const metrics = await createMetrics(VERSION, {
     containers: () => containers.all,
+    profile: () => daemon.inputs.settings.profile,
     workloads: () => daemon.history?.recent(allocatableBytesOf(daemon.inputs.node)),
   });
   const overviewTexts = new WeakMap<object, string>();

@@ -17,19 +17,23 @@ export interface Metrics extends EventSink {
 interface MetricSources {
   readonly stats?: () => ProcessUsage;
   readonly containers?: () => readonly WatchedContainer[];
+  readonly profile?: () => string;
   readonly workloads?: () => readonly ContainerHistory[] | undefined;
 }
 
 /** Cardinality is bounded by signals, thresholds, QoS classes, components, the latest victims, and caps on containers and workloads. */
 export async function createMetrics(
   version: string,
-  { stats = processUsage, containers = () => [], workloads }: MetricSources = {},
+  { stats = processUsage, containers = () => [], profile, workloads }: MetricSources = {},
 ): Promise<Metrics> {
   // prom-client is loaded only where metrics are wanted.
   const { MetricSet } = await import('./metric-set.ts');
   const metrics = new MetricSet();
   metrics.gauge('nodeqos_build_info', 'The version that runs; always 1.', ['version']).set({ version }, 1);
   for (const declare of [tickMetrics, ...EVENT_METRICS, trialMetrics]) declare(metrics);
+  metrics.scraped('nodeqos_profile_info', 'The profile in force; always 1.', ['profile'], () =>
+    profile === undefined ? [] : [[{ profile: profile() }, 1]],
+  );
   const showSizes = sizeMetrics(metrics);
   const sampleProcess = processMetrics(metrics);
   const containerText = containerMetrics(new MetricSet());

@@ -5,7 +5,7 @@ import { defineCommand } from '../../cli/console/command.ts';
 import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../../cli/options.ts';
 import { type NodeArguments, nodeParams, optionValue } from '../../cli/parse-params.ts';
 import { podName } from '../../decide/pods/pod.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { kubectlFlags } from '../../inputs/params.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import type { Advice, ContainerHistory } from '../../model/sizing.ts';
@@ -69,10 +69,7 @@ export const adviseCommand = defineCommand({
     reportWarnings(io, warnings);
     if (histories.length === 0 && filter.words !== '')
       io.warn(`no workload that was measured matches ${filter.words}`);
-    if (args.output === 'patch') {
-      printPatches(patchesOf(histories, report.advice), io);
-      return EXIT.ok;
-    }
+    if (args.output === 'patch') return printPatches(patchesOf(histories, report.advice), io);
     printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'Advice', ...report, warnings }, () => {
       const most = args.all ? Infinity : ON_ONE_SCREEN;
       const entries = adviceText(report, { most, rest: '--all lists them' }, io);
@@ -82,13 +79,18 @@ export const adviseCommand = defineCommand({
   },
 });
 
-function printPatches(patches: Patches, io: Io): void {
-  io.out(patchText(patches));
-  if (patches.patches.length === 0) io.warn('there is nothing to patch; without -o patch, advise says why');
-  else if (patches.others.length > 0)
-    io.warn(
-      `the patch leaves out ${counted(BigInt(patches.others.length), 'entry', 'entries')}; its comments say why`,
+function printPatches({ patches, others }: Patches, io: Io): ExitStatus {
+  if (patches.length === 0)
+    throw new Failure(
+      EXIT.no,
+      'there is nothing to patch, and kustomize takes no empty file; without -o patch, advise says why',
     );
+  io.out(patchText({ patches, others }));
+  if (others.length > 0)
+    io.warn(
+      `the patch leaves out ${counted(BigInt(others.length), 'entry', 'entries')}; its comments say why`,
+    );
+  return EXIT.ok;
 }
 
 function closingText(

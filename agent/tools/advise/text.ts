@@ -37,9 +37,11 @@ export function basisText(
   const { containers, watched, watchedMs, tooEarly, minWatchedMs, replicas, nodes } = basis;
   const count = (howMany: number): string => counted(BigInt(howMany), 'container', 'containers');
   if (containers === 0) return 'No container was measured, so nothing is known of their sizes.\n';
-  const advised = advice.filter(({ container, code }) => container !== undefined && code !== UNPROVEN).length;
+  const advised = advice.filter(({ container, code }) => container !== undefined && code !== UNPROVEN);
+  const unsized = advised.filter(({ suggested }) => suggested === null).length;
   const sentences = [
-    `${advised === 0 ? 'None' : advised} of ${count(containers)} should be resized${totalsText(totals)}.`,
+    `${advised.length === 0 ? 'None' : advised.length} of ${count(containers)} should be resized${totalsText(totals)}.`,
+    ...(unsized === 0 ? [] : [`For ${unsized} of them no value can be given.`]),
     nodes !== undefined
       ? `They have ${counted(BigInt(Math.trunc(replicas)), 'replica', 'replicas')} now, and were watched on ${counted(BigInt(nodes), 'node', 'nodes')} for up to ${humanDuration(watchedMs)}.`
       : watched === 0

@@ -11,7 +11,7 @@ import { truncatedList } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
 import { printDocument } from '../shared/print.ts';
 import { PROMETHEUS_OPTIONS, scrapedAgents } from '../shared/prometheus/agents.ts';
-import type { Row } from '../shared/prometheus/queries.rules.ts';
+import { type Row, workloadOf } from '../shared/prometheus/queries.rules.ts';
 import { WORKLOAD_OPTIONS, workloadFilter } from '../shared/workload-filter.ts';
 import { type TrialEviction, type TrialResult, trialQueries, trialResult } from './trial.rules.ts';
 
@@ -49,8 +49,19 @@ export const trialCommand = defineCommand({
         'agents-blind',
         'could not observe their nodes at some time, and may have missed a shortage',
       ),
+      ...about(
+        answers.plain,
+        'profile-off',
+        'lack profile: protect, so this does not show what that would evict',
+      ),
     ];
     reportWarnings(io, warnings);
+    if (
+      filter.words !== '' &&
+      result.evictions.length === 0 &&
+      !answers.workloads.map(workloadOf).some(filter.passes)
+    )
+      io.warn(`no workload that runs now matches ${filter.words}`);
     printDocument(
       io,
       args.output,
@@ -68,7 +79,7 @@ function about(agents: readonly Row[], code: string, what: string): readonly War
 
 function trialText({ evictions, basis }: TrialResult, filter: string, { columns }: Screen): string {
   const paragraph = (text: string, indent = 0): string => `${wrapText(visible(text), columns, indent)}\n`;
-  const time = basis.watchedMs === 0 ? 'less than 10 min' : humanDuration(basis.watchedMs);
+  const time = humanDuration(basis.watchedMs);
   const trial = `In a trial of ${time} on ${counted(BigInt(basis.nodes), 'node', 'nodes')}`;
   const among = filter === '' ? '' : ` among those of ${filter}`;
   if (evictions.length === 0) return paragraph(`${trial}, no pod would have been evicted${among}.`);
@@ -77,7 +88,7 @@ function trialText({ evictions, basis }: TrialResult, filter: string, { columns 
     (one) => `${visible(subjectOf(one))}\n${paragraph(`  ${accountOf(one)}`, 2)}`,
   );
   return `${entries.join('')}\n${paragraph(
-    `${trial}, pods of ${counted(BigInt(workloads), 'workload', 'workloads')}${among} would have been evicted. Unless that is a leak, raise the request before you enforce: nodeqos advise, with the same options, says to what.`,
+    `${trial}, pods of ${counted(BigInt(workloads), 'workload', 'workloads')}${among} would have been evicted. Unless that is a leak, raise the request before you enforce: nodeqos advise, with the same options, shows what each needed.`,
   )}`;
 }
 

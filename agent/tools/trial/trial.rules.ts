@@ -2,12 +2,18 @@
 import { WORKLOAD_SERIES as SERIES, TRIAL_REASONS, WORKLOAD_LABELS } from '../../model/workload-series.ts';
 import { groupedBy } from '../../text/grouped-by.ts';
 import { byNumber, byText, orderedBy, reversed } from '../../text/ordered-by.ts';
-import { type Row, selector, WEEK, withNode, workloadOf } from '../shared/prometheus/queries.rules.ts';
+import {
+  type Row,
+  selector,
+  WEEK,
+  WEEK_SECONDS,
+  withNode,
+  workloadOf,
+} from '../shared/prometheus/queries.rules.ts';
 
 const STEP_MINUTES = 5;
-const WEEK_SECONDS = 7 * 86_400;
 
-type Query = 'times' | 'last' | 'nodes' | 'steps' | 'blind';
+type Query = 'times' | 'last' | 'nodes' | 'steps' | 'uptime' | 'blind' | 'plain' | 'workloads';
 
 export function trialQueries(
   cluster: string | undefined,
@@ -26,6 +32,9 @@ export function trialQueries(
     last: `max ${each} (${withNode(`max_over_time(${evicted})`)})`,
     nodes: `max by (node) (${withNode(`max_over_time(${dry}[${WEEK}]) and ignoring (mode, evictions) max_over_time(${exporting}[${WEEK}])`)})`,
     steps: `count_over_time(max(${dry} and ignoring (mode, evictions) ${exporting})[${WEEK}:${STEP_MINUTES}m])`,
+    uptime: `clamp_min(max(time() - ${selector('process_start_time_seconds', { cluster })} and ignoring (mode, evictions) ${dry}), 0)`,
+    plain: `max by (node) (${withNode(selector('nodeqos_profile_info', { cluster }, 'profile!="protect"'))})`,
+    workloads: `max by (${WORKLOAD_LABELS.join(', ')}) (${selector(SERIES.replicas, { cluster, workload_namespace: namespace })})`,
     blind: `max by (node) (${withNode(`max_over_time(${blind}[${WEEK}])`)}) > 0`,
   };
 }
@@ -50,13 +59,13 @@ export interface TrialResult {
   readonly basis: {
     /** Those that were in the trial at some time of the week. */
     readonly nodes: number;
-    /** For how long any was, rounded down to five minutes. */
+    /** For how long any was, to within ten minutes. */
     readonly watchedMs: number;
   };
 }
 
 export function trialResult(
-  { times, last, nodes, steps }: Record<Query, readonly Row[]>,
+  { times, last, nodes, steps, uptime }: Record<Query, readonly Row[]>,
   passes: (one: ReturnType<typeof workloadOf>) => boolean,
 ): TrialResult {
   const keyOf = (row: Row): string =>
@@ -66,7 +75,10 @@ export function trialResult(
   const evictions = [...groupedBy(counted.toSorted(byText(keyOf)), keyOf)].flatMap(([key, rows]) =>
     rows[0] === undefined ? [] : [evictionOf(rows[0], rows, lastOf.get(key) ?? [])],
   );
-  const watchedMs = Math.max(0, (steps[0]?.value ?? 0) - 1) * STEP_MINUTES * 60_000;
+  const stepMs = STEP_MINUTES * 60_000;
+  // The first minutes fall between the steps.
+  const youngMs = Math.min(Math.round((uptime[0]?.value ?? 0) * 1000), 2 * stepMs);
+  const watchedMs = Math.max(youngMs, ((steps[0]?.value ?? 0) - 1) * stepMs);
   return {
     evictions: evictions.toSorted(reversed(byNumber((one) => one.times))),
     basis: { nodes: nodes.length, watchedMs },

@@ -125,8 +125,8 @@ it("sends the token below the prefix, and asks for one cluster and namespace at 
   expect(new Set(asked.map((one) => `${one.url.pathname} ${one.token}`))).toEqual(
     new Set(['/p/api/v1/query Bearer s3cret']),
   );
-  expect(asked).toHaveLength(18);
-  for (const { searchParams } of asked.slice(3).map((one) => one.url)) {
+  expect(asked).toHaveLength(20);
+  for (const { searchParams } of asked.slice(4).map((one) => one.url)) {
     expect(searchParams.get('time')).toBe('1700');
     for (const matchers of searchParams.get('query')?.match(/\{.*?\}/g) ?? [])
       expect(matchers).toMatch(/cluster="b",(workload_)?namespace="shop"/);

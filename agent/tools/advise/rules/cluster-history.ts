@@ -7,9 +7,17 @@ import {
   WORKLOAD_SERIES as SERIES,
   type Sighting,
   type SizeName,
+  WORKLOAD_LABELS,
 } from '../../../model/workload-series.ts';
 import { groupedBy, increase } from '../../../text/grouped-by.ts';
-import { type Row, selector, WEEK, withNode, workloadOf } from '../../shared/prometheus/queries.rules.ts';
+import {
+  type Row,
+  selector,
+  WEEK,
+  WEEK_SECONDS,
+  withNode,
+  workloadOf,
+} from '../../shared/prometheus/queries.rules.ts';
 import { acrossNodes } from './advice.ts';
 
 const HOUR_MS = 3_600_000;
@@ -31,6 +39,7 @@ type Query =
   | 'sizes'
   | 'replicas'
   | 'owners'
+  | 'causes'
   | 'now';
 
 /** Five of them read a week of samples for each container, and take nearly all the time. */
@@ -69,6 +78,7 @@ export function historyQueries(
     sizes: byAgent(`${latest(SERIES.size, 'of!="highest-limit"')} or ${series(SERIES.size)}`, 'of'),
     replicas: byNode(series(SERIES.replicas)),
     owners: `count by (${owner}) (max by (${owner}, pod) (${pods}) and on (namespace, pod) (${phases} == 1))`,
+    causes: `max by (${WORKLOAD_LABELS.join(', ')}) (${highest(SERIES.trial, 'reason="growth"')}) > time() - ${WEEK_SECONDS}`,
     now: 'vector(time())',
   };
 }
@@ -90,11 +100,12 @@ export function clusterHistory(
   passes: (one: WorkloadContainer) => boolean,
   isEveryNode: boolean | undefined,
 ): ClusterHistory {
-  const { owners, now, ...ofContainers } = answers;
+  const { owners, causes, now, ...ofContainers } = answers;
   const groups = Object.entries(ofContainers).map(
     ([name, rows]) => [name, groupedBy(rows, (row) => workloadKey(containerOf(row)))] as const,
   );
   const pods = podsByWorkload(owners);
+  const grown = new Set(causes.map((row) => workloadKey(containerOf(row))));
   const containers = [...ofContainers.starts, ...ofContainers.replicas].map(containerOf).filter(passes);
   const histories: ContainerHistory[] = [];
   const incomplete: WorkloadContainer[] = [];
@@ -108,14 +119,18 @@ export function clusterHistory(
       incomplete.push(container);
       continue;
     }
-    const existing = pods.get(workloadKey({ ...container, container: '' }));
-    histories.push({ ...history, coverage: coverageOf(container, replicas, existing, isEveryNode) });
+    const workload = workloadKey({ ...container, container: '' });
+    histories.push({
+      ...history,
+      coverage: coverageOf(container, replicas, pods.get(workload), isEveryNode),
+      wasTrialCause: grown.has(workload) || undefined,
+    });
     for (const { labels } of own.held) nodes.add(labels['node']);
   }
   return { histories, incomplete, nodes: nodes.size };
 }
 
-type OwnAnswers = Omit<HistoryAnswers, 'owners' | 'now'>;
+type OwnAnswers = Omit<HistoryAnswers, 'owners' | 'causes' | 'now'>;
 
 function containerOf(row: Row): WorkloadContainer {
   return { ...workloadOf(row), container: row.labels['workload_container'] ?? '' };

@@ -160,11 +160,12 @@ function requests({ requestBytes = 0n }: ContainerHistory): string {
 function raising(history: ContainerHistory, finding: Finding): Remedy {
   const { wasCutShort, isGrowing, listed, requestBytes, unjudgedCacheBytes = 0n } = history;
   const leak = 'so look for a leak first: that outgrows any size.';
-  if (wasCutShort === true) {
+  // In dry-run a leak comes to rest on a full node, and its peak is only what that had left.
+  if ((wasCutShort ?? history.wasTrialCause) === true) {
     const setting = finding.limitBytes === undefined ? 'request' : 'limit';
     return {
       notes: [
-        `It was evicted, killed or deleted while it grew, ${leak}`,
+        `${wasCutShort === true ? 'It was evicted, killed or deleted' : 'Dry-run would have evicted its pod'} while it grew, ${leak}`,
         `If that growth is expected, raise its ${setting} to the peak that you expect.`,
       ],
     };

@@ -50,9 +50,11 @@ export async function scrapedAgents(args: PrometheusArguments, env: Io['env']): 
   const url = prometheusUrl(args.prometheus, tokenFile !== undefined);
   const token = tokenFile === undefined ? undefined : readToken(tokenFile);
   const server = new Prometheus({ url, token, timeoutMs: TIMEOUT_MS }, env);
-  const { all, current, nodes } = await server.askAll({
+  const up = selector('up', { cluster });
+  const { all, current, nodes, down } = await server.askAll({
     all: `max by (cluster, node, evictions) (${withNode('nodeqos_agent_info')})`,
     current: `max by (node) (${withNode(selector(WORKLOAD_SERIES.omitted, { cluster }))})`,
+    down: `max by (node) (${withNode(`${up} == 0 and on (job, instance) max_over_time(${selector('nodeqos_agent_info', { cluster })}[1d]) or ${selector('up', { cluster }, 'job=~"(.+/)?nodeqos"')} == 0`)})`,
     nodes: `count(max by (node, exported_node) (${selector('kube_node_info', { cluster })}))`,
   });
   const scraped = ofOneCluster(all, cluster, server.name);
@@ -66,6 +68,7 @@ export async function scrapedAgents(args: PrometheusArguments, env: Io['env']): 
   const full = current.filter(({ value }) => value > 0).map(nodeOf);
   const lacking = (nodeCount ?? 0) - exporting.size;
   const doubts = {
+    'agents-down': down.length > 0 && `the agents on ${namesOf(down.map(nodeOf))} do not answer Prometheus`,
     'agents-too-old': old.length > 0 && `the agents on ${namesOf(old)} export no workloads; upgrade them`,
     'workloads-omitted':
       full.length > 0 && `the agents on ${namesOf(full)} have more containers than they export`,

@@ -34,7 +34,7 @@ const ANSWER = z.discriminatedUnion('status', [
   }),
 ]);
 
-const CHECK_URL = 'give the URL of its web page, with any path prefix';
+const CHECK_URL = 'give its base URL with any path prefix, and without a page such as /graph';
 const QUOTED_CHARACTERS = 300;
 
 /** Asks instant queries, all for the moment of the first answer by the server's own clock. */

@@ -8,6 +8,7 @@ export interface Row {
 }
 
 export const WEEK = '7d';
+export const WEEK_SECONDS = 7 * 86_400;
 
 /** Label values that every series must have; an undefined one may be anything. */
 export type Scope = Readonly<Record<string, string | undefined>>;
