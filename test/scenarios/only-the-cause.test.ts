@@ -187,7 +187,7 @@ describe('under the profile protect', () => {
       },
     ],
     ['a stall that small pods could not end', { left: 200, isStalled: true, pods: IDLE }],
-    ...[40, 120].map((at): [string, Life] => [
+    ...[20, 40, 90, 120].map((at): [string, Life] => [
       `a start ${at} s before a service slowly takes the node to its floor`,
       {
         left: 940,
@@ -195,7 +195,11 @@ describe('under the profile protect', () => {
         outside: (second) => rising(3, 0, 30)(second - at),
         pods: {
           ...IDLE,
-          web: { holds: (second) => rising(400, 0, 820)(second) + second / 100, request: 560, limit: 830 },
+          web: {
+            holds: (second) => rising(400, 0, 820)(second) + (Math.round(second * 10) % 2) / 4,
+            request: 560,
+            limit: 830,
+          },
         },
       },
     ]),

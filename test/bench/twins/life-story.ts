@@ -10,7 +10,7 @@ import {
 import { NOTES, type Workload } from '../race/kubelet/workloads.ts';
 import { RESERVED_MIB, type Step, type Story } from './story.ts';
 
-/** The stories leave the chart's pod its request, so that both twins admit the same pods. */
+/** The stories leave room for the request of the chart's pod, so that both twins admit the same pods. */
 const AGENT_REQUEST_MIB = 256;
 const NODE = {
   capacityMi: 3000,

@@ -98,19 +98,24 @@ function growthWithin(samples: readonly GrowthSample[], signal: Signal, windowMs
   };
 }
 
-/** The part of a rise that is recent, or that a pace which goes on accounts for. So a pod's start is no growth for long. */
+/** The part of a rise that is recent, or that each third of the window has seen. So a pod's start is no growth for long. */
 function liveBytes(points: readonly Point[], grownBytes: bigint): bigint {
   const [firstMs = 0, nowMs = 0] = [points[0]?.atMs, points.at(-1)?.atMs];
-  const recent = points.slice(
-    Math.max(
-      0,
-      points.findLastIndex(({ atMs }) => atMs <= nowMs - RECENT_MS),
-    ),
-  );
-  const recentBytes = netRiseBytes(recent);
+  const beforeRecent = points.findLastIndex(({ atMs }) => atMs <= nowMs - RECENT_MS);
+  const recentBytes = netRiseBytes(points.slice(Math.max(0, beforeRecent)));
   if (recentBytes >= grownBytes) return grownBytes;
-  const pacedBytes = BigInt(Math.round(sustainedBytesPerMs(points) * (nowMs - firstMs)));
-  return least(grownBytes, greatest(recentBytes, pacedBytes));
+  const after = (thirds: number): bigint => bytesAt(points, firstMs + ((nowMs - firstMs) * thirds) / 3);
+  const steadyBytes = 3n * least(after(1) - after(0), after(2) - after(1), after(3) - after(2));
+  return least(grownBytes, greatest(recentBytes, steadyBytes));
+}
+
+/** Between two samples, memory is taken to have moved evenly. */
+function bytesAt(points: readonly Point[], atMs: number): bigint {
+  const from = points.findLast((point) => point.atMs <= atMs);
+  const to = points.find((point) => point.atMs > atMs);
+  if (from === undefined || to === undefined) return (from ?? to)?.bytes ?? 0n;
+  const share = (atMs - from.atMs) / (to.atMs - from.atMs);
+  return from.bytes + BigInt(Math.round(Number(to.bytes - from.bytes) * share));
 }
 
 /** The samples of a window, and the one that it begins with. */
