@@ -22,8 +22,12 @@ export class NodeWatch {
     if (!hasPublishedKubelet(node)) return false;
     const answer = await askPublishedKubelet(peers, signal);
     if (answer instanceof Failure) {
-      // An outage or bad credentials are reported for the pods; only this permission can be missing alone.
-      const isDenied = answer.status === EXIT.notPermitted && answer.message.includes('nodes');
+      // An outage or bad credentials are reported for the pods; only this permission can be missing alone. After
+      // an answer, a denial is more likely a restarted server that has not loaded its roles yet.
+      const isDenied =
+        this.published === undefined &&
+        answer.status === EXIT.notPermitted &&
+        answer.message.includes('nodes');
       if (isDenied && !this.#hasWarned)
         this.#env.io.warn(`the kubelet's configuration is not checked against its Node: ${answer.message}`);
       this.#hasWarned ||= isDenied;

@@ -14,7 +14,7 @@ const node = (allocatable: string, heartbeat: string): ApiAnswer => ({
   },
 });
 
-it('reports only a change of what the kubelet publishes, keeps that through failures, and warns of a denial once', async () => {
+it('reports only a change of what the kubelet publishes, and keeps that through an outage and the first denials after it', async () => {
   const denied = { status: 403, body: undefined };
   const answers = [
     node('1Gi', '1'),
@@ -45,5 +45,5 @@ it('reports only a change of what the kubelet publishes, keeps that through fail
     stop.signal,
   );
   expect([held, changes]).toEqual([[1024, 1024, 1024, 1024, 1024, 1536], [1536]]);
-  expect(io.warnings).toEqual([expect.stringContaining('"get" on nodes')]);
+  expect(io.warnings).toEqual([]);
 });
