@@ -32,12 +32,15 @@ const FREE_VALUES = [
   'page',
   'page-size',
   'placement',
+  'prometheus',
+  'prometheus-cluster',
   'remove',
   'scheduler-name',
   'selector',
   'stats',
   'throttling-factor',
   'timeout',
+  'workload',
 ];
 
 /** What each shell offers for a line whose last word is being written, in the order of their bytes. */

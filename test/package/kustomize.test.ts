@@ -189,7 +189,14 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
     ['enforce', ['events create', 'events patch', ...READS_PODS]],
     [
       'protect',
-      ['events create', 'events patch', 'pods get', 'pods/eviction create', 'replicasets get', ...READS_PODS],
+      [
+        'events create',
+        'events patch',
+        'pods get',
+        'pods/eviction create',
+        'apps/replicasets get',
+        ...READS_PODS,
+      ],
     ],
     ['podmonitor', []],
     [
@@ -208,7 +215,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
           'pods get',
           'pods/eviction create',
           'pods/status patch',
-          'replicasets get',
+          'apps/replicasets get',
           ...READS_PODS,
         ],
       ],

@@ -51,6 +51,7 @@ const FILES: readonly string[] = [
   'snapshot',
   'file',
   'kubeconfig',
+  'prometheus-token-file',
 ];
 const DIRECTORIES: readonly string[] = ['kubelet-config-dir', 'cgroup-root', 'dir'];
 /** A directory or archive, and a file or pod name depending on the command: both complete as files. */
