@@ -11,7 +11,7 @@ import { humanBytes, humanDuration, preciseBytes } from '../text/human.ts';
 interface Line {
   readonly level: 'error' | 'warning' | 'notice' | 'info' | 'debug';
   readonly text: string;
-  readonly isTrouble?: boolean;
+  readonly isFailure?: boolean;
 }
 
 const GIVEN_UP: Readonly<Record<Exclude<LadderOutcome, 'cleared' | 'dry-run'>, string>> = {
@@ -42,7 +42,7 @@ export function reclaimLine({ step, pod, requestedBytes, freedBytes, outcome, er
   if (outcome === 'wanted') return { level: 'info', text: `would reclaim ${requested} ${from}` };
   if (outcome === 'vanished') return { level: 'debug', text: `cannot reclaim ${from}: the cgroup is gone` };
   if (outcome === 'failed')
-    return { level: 'error', isTrouble: true, text: `cannot reclaim ${from}: ${error ?? 'unknown error'}` };
+    return { level: 'error', isFailure: true, text: `cannot reclaim ${from}: ${error ?? 'unknown error'}` };
   const freed = freedBytes === undefined ? 'an unknown amount' : humanBytes(freedBytes);
   return { level: 'info', text: `reclaimed ${freed} ${from}, ${requested} requested` };
 }

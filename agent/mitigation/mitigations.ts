@@ -12,7 +12,7 @@ import { residentOnly } from '../decide/eviction/signals/accounting.ts';
 import { type Sample, withSample } from '../decide/eviction/signals/memory-trend.ts';
 import type { EvictionPolicy } from '../decide/eviction/state/policy.ts';
 import type { EvictionState } from '../decide/eviction/state/state.ts';
-import { type Hold, withheldFor } from '../decide/eviction/verdict/reasons.ts';
+import { type SkipReason, withheldFor } from '../decide/eviction/verdict/reasons.ts';
 import { verdict } from '../decide/eviction/verdict/verdict.ts';
 import type { AgentMode } from '../model/agent-event.ts';
 import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../model/eviction.ts';
@@ -88,7 +88,7 @@ export class Mitigations {
   }
 
   /** In place of an eviction: why it has to wait for the ladder, or undefined if it goes ahead. */
-  reclaimFirst({ pod, cause, evidence }: PressureOrder, tick: EvictingTick): Hold | undefined {
+  reclaimFirst({ pod, cause, evidence }: PressureOrder, tick: EvictingTick): SkipReason | undefined {
     // A pod that is evicted early leaks too fast for the ladder.
     if (cause.kind !== 'threshold' || isEarly(cause)) return undefined;
     return this.#round(cause.threshold, { ...tick, memAvailableBytes: evidence?.memAvailableBytes }, pod);
@@ -100,12 +100,12 @@ export class Mitigations {
     return decision.withheld.map((one) => {
       if (one.reason !== 'page-cache' || observation.stopFile !== undefined) return one;
       const threshold = decision.thresholdsMet.find(({ signal }) => signal === one.signal);
-      const hold = threshold && this.#round(threshold, tick);
-      return hold === undefined ? one : { signal: one.signal, ...withheldFor(hold) };
+      const skipReason = threshold && this.#round(threshold, tick);
+      return skipReason === undefined ? one : { signal: one.signal, ...withheldFor(skipReason) };
     });
   }
 
-  #round(threshold: Threshold, tick: ReclaimingTick, chosen?: Pod): Hold | undefined {
+  #round(threshold: Threshold, tick: ReclaimingTick, chosen?: Pod): SkipReason | undefined {
     const { reclaim } = this.#settings;
     if (!isForMemory(threshold) || !hasLadder(reclaim) || this.#ladder.isSpent) return undefined;
     const { signal } = threshold;
@@ -120,7 +120,7 @@ export class Mitigations {
       memAvailableBytes: tick.memAvailableBytes,
       growthBytesPerMs: growthBytesPerMs(this.#growth),
       candidates: queue
-        .filter(({ hold }) => hold === undefined)
+        .filter(({ skipReason }) => skipReason === undefined)
         .map(({ candidate }) => candidateOf(candidate.pod, usage, resident)),
       victim,
     };

@@ -82,7 +82,7 @@ export type AgentEvent =
       readonly version: string;
       /** Facts about the host for the first record: kernel, memory, cgroup driver, root, thresholds. */
       readonly host: Readonly<Record<string, unknown>>;
-      readonly standing: ReportedEvictionMode;
+      readonly evictionMode: ReportedEvictionMode;
     }
   /** The eviction mode, when the agent's mode does not imply it: at startup and on every change. */
   | (ReportedEvictionMode & { readonly kind: 'standing' })

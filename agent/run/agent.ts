@@ -216,7 +216,7 @@ export class Agent {
     if (pods !== this.#checkedPods) this.#unlisted.noteChange(atMs);
     this.#checkedPods = pods;
     const count = (): number => (pods === undefined ? 0 : (this.#config.reader.unlistedPods?.(pods) ?? 0));
-    await this.#deps.reporter.trouble('unlisted', this.#unlisted.message(atMs, count));
+    await this.#deps.reporter.reportFailure('unlisted', this.#unlisted.message(atMs, count));
   }
 
   /** Pods that arrived during that pause do not also wait for a full interval. */

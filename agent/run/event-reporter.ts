@@ -16,7 +16,7 @@ export class EventReporter {
   readonly #clock: Clock;
   #mode: AgentMode;
   #sinks: readonly EventSink[];
-  readonly #troubles = new Map<AgentComponent, string>();
+  readonly #failures = new Map<AgentComponent, string>();
   /** Events that some sink has not taken yet. */
   #undelivered = 0;
   #isBehind = false;
@@ -90,26 +90,29 @@ export class EventReporter {
   }
 
   /** Reports a component's problem, once per change of the message; undefined reports recovery. */
-  async trouble(part: AgentComponent, sentence: string | undefined): Promise<void> {
-    const before = this.#troubles.get(part);
-    if (before === sentence) return;
-    if (sentence === undefined) this.#troubles.delete(part);
-    else this.#troubles.set(part, sentence);
+  async reportFailure(component: AgentComponent, message: string | undefined): Promise<void> {
+    const before = this.#failures.get(component);
+    if (before === message) return;
+    if (message === undefined) this.#failures.delete(component);
+    else this.#failures.set(component, message);
     await this.event({
       kind: 'trouble',
-      part,
-      sentence: sentence ?? before ?? part,
-      over: sentence === undefined,
+      part: component,
+      sentence: message ?? before ?? component,
+      over: message === undefined,
     });
   }
 
   /** The current problems, sorted by component. */
   get troubles(): readonly string[] {
     const behind =
-      this.#isBehind && !this.#troubles.has('audit')
+      this.#isBehind && !this.#failures.has('audit')
         ? [`audit: ${this.#undelivered} records wait for a slow disk`]
         : [];
-    return [...[...this.#troubles].map(([part, sentence]) => `${part}: ${sentence}`), ...behind].sort();
+    return [
+      ...[...this.#failures].map(([component, message]) => `${component}: ${message}`),
+      ...behind,
+    ].sort();
   }
 
   async #guarded(sink: EventSink, deliver: () => Promise<void> | void): Promise<void> {

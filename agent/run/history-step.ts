@@ -15,7 +15,7 @@ const LAST_WRITE_MS = 500;
 
 export interface HistoryDependencies {
   readonly clock: Clock;
-  readonly reporter: Pick<EventReporter, 'trouble'>;
+  readonly reporter: Pick<EventReporter, 'reportFailure'>;
   readonly store: HistoryStore;
   readonly containers: { readonly all: readonly WatchedContainer[] };
   /** It can be switched while the node runs. */
@@ -98,6 +98,6 @@ export class HistoryStep {
     }
     const failure = await (histories.length === 0 ? undefined : store.write(day, histories));
     this.#writing = undefined;
-    await reporter.trouble('history', failure && `${failure}; the sizes of containers are not stored`);
+    await reporter.reportFailure('history', failure && `${failure}; the sizes of containers are not stored`);
   }
 }

@@ -14,7 +14,7 @@ interface LoadedConfiguration {
 /** A reloaded configuration, or the message with which it was rejected. */
 export type LoadResult =
   | { readonly kind: 'loaded'; readonly loaded: LoadedConfiguration }
-  | { readonly kind: 'refused'; readonly sentence: string };
+  | { readonly kind: 'refused'; readonly message: string };
 
 export interface ReloadDependencies {
   readonly agent: Pick<Agent, 'use'>;
@@ -71,9 +71,9 @@ export class Reload {
     manager.reloading(BigInt(Math.round(clock.nowMs() * 1000)));
     const result = await this.#deps.load();
     if (result.kind === 'refused') {
-      const isNew = this.#error !== result.sentence;
-      this.#error = result.sentence;
-      if (isNew) await reporter.event({ kind: 'reload', ok: false, changes: [], error: result.sentence });
+      const isNew = this.#error !== result.message;
+      this.#error = result.message;
+      if (isNew) await reporter.event({ kind: 'reload', ok: false, changes: [], error: result.message });
     } else {
       const { config, settings, later } = result.loaded;
       const changes = settingsDiff(this.#settings, settings).map((line) =>

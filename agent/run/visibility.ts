@@ -21,7 +21,7 @@ export class Visibility {
   /** The pod source's latest status: a reload does not end an outage. */
   #source: Pick<CachedPods, 'whyUnavailable' | 'notice'> = {};
   /** Kept while it lasts: a source that is always late has another time in every sample. */
-  #stale: { readonly signal: Signal; readonly sentence: string } | undefined;
+  #stale: { readonly signal: Signal; readonly message: string } | undefined;
 
   constructor(reporter: EventReporter, clock: Clock) {
     this.#reporter = reporter;
@@ -45,9 +45,9 @@ export class Visibility {
       pods: whyUnavailable !== undefined && isListUseless,
     };
     this.#count(missing, isRemote);
-    await this.#reporter.trouble('statistics', problems.length === 0 ? undefined : problems.join('; '));
-    await this.#reporter.trouble('pods', whyUnavailable ?? notice);
-    await this.#reporter.trouble('blindness', blindnessText(missing));
+    await this.#reporter.reportFailure('statistics', problems.length === 0 ? undefined : problems.join('; '));
+    await this.#reporter.reportFailure('pods', whyUnavailable ?? notice);
+    await this.#reporter.reportFailure('blindness', blindnessText(missing));
   }
 
   #count(missing: PerInput, isRemote: PerInput): void {
@@ -79,10 +79,10 @@ export class Visibility {
       const time = new Date(Math.round((this.#clock.wallMs() - ageMs) / 1000) * 1000)
         .toISOString()
         .replace('.000', '');
-      const sentence = `the sample of ${signal} from ${time} is older than ${humanDuration(rules.maxSampleAgeMs)}, and no pod is evicted on a stale sample; check what writes the statistics, and its clock`;
-      this.#stale = { signal, sentence };
+      const message = `the sample of ${signal} from ${time} is older than ${humanDuration(rules.maxSampleAgeMs)}, and no pod is evicted on a stale sample; check what writes the statistics, and its clock`;
+      this.#stale = { signal, message };
     }
-    return [this.#stale.sentence];
+    return [this.#stale.message];
   }
 }
 

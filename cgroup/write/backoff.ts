@@ -23,7 +23,7 @@ interface FailedTarget extends Delay {
 /** A failure that blocks all writes. */
 interface Blocker extends Delay {
   readonly part: 'cgroups' | 'journal';
-  readonly sentence: string;
+  readonly message: string;
 }
 
 /** Recent write failures, so that they are neither retried nor logged at every tick. */
@@ -102,8 +102,8 @@ function afterJournal(
   if (journal === 'kept') {
     return earlier === undefined ? blocker : undefined;
   }
-  const sentence = `nothing is written, since the old values cannot be journalled: ${journal.message}`;
-  return { part: 'journal', sentence, ...nextDelay(earlier, nowMs) };
+  const message = `nothing is written, since the old values cannot be journalled: ${journal.message}`;
+  return { part: 'journal', message, ...nextDelay(earlier, nowMs) };
 }
 
 /** A vanished cgroup needs no backoff, but does not prove that the tree is writable. */
@@ -133,7 +133,7 @@ function recordFailure<W extends LimitWrite>(draft: Draft<W>, result: WriteResul
 
 function recordRefusal(
   draft: Pick<Draft<unknown>, 'consecutiveRefusals' | 'blocker'>,
-  sentence: string,
+  message: string,
   nowMs: number,
 ): void {
   draft.consecutiveRefusals += 1;
@@ -141,8 +141,8 @@ function recordRefusal(
   const isWaiting = blocker !== undefined && blocker.untilMs > nowMs;
   if (draft.consecutiveRefusals >= REFUSALS_TO_BLOCK && !isWaiting) {
     // The message names one file of many; keep it stable while the blocker lasts.
-    const same = blocker?.sentence ?? sentence;
-    draft.blocker = { part: 'cgroups', sentence: same, ...nextDelay(blocker, nowMs) };
+    const same = blocker?.message ?? message;
+    draft.blocker = { part: 'cgroups', message: same, ...nextDelay(blocker, nowMs) };
   }
 }
 

@@ -62,7 +62,7 @@ export interface DriftResult {
   /** Each drift is reported once, until it is repaired or changes. */
   readonly drifts: readonly Drift[];
   /** Targets whose repairs are paused. */
-  readonly leftAlone: ReadonlySet<string>;
+  readonly paused: ReadonlySet<string>;
   /** Targets whose next write only undoes a reset for which no report is due. */
   readonly routine: ReadonlySet<string>;
 }
@@ -82,7 +82,7 @@ export function observeDrift(state: DriftState, observation: DriftObservation, n
   const differing = new Map(observation.differing.map((entry) => [entryKey(entry), entry]));
   const histories = activeHistories(state.histories, differing, observation, nowMs);
   const drifts: Drift[] = [];
-  const leftAlone = new Set<string>();
+  const paused = new Set<string>();
   const routine = new Set<string>();
   for (const [key, entry] of differing) {
     const before = histories.get(key);
@@ -96,13 +96,13 @@ export function observeDrift(state: DriftState, observation: DriftObservation, n
       drifts.push(recorded.drift);
     }
     const history = histories.get(key);
-    if (isPaused(entry, history, nowMs)) leftAlone.add(key);
+    if (isPaused(entry, history, nowMs)) paused.add(key);
     if (!isUnconfirmed && change?.wrote === entry.desired && isUnreported(entry, history)) routine.add(key);
   }
   return {
     state: { unconfirmed: stillUnconfirmed(state.unconfirmed, differing, observation), histories },
     drifts,
-    leftAlone,
+    paused,
     routine,
   };
 }

@@ -5,7 +5,7 @@ import { isProtectionFile } from '../tree/memory-files.ts';
 /** What prevents plan entries from being written now; targets by `targetKey`. */
 export interface ReconcileLimits {
   /** Repairs are paused: another writer keeps changing these. */
-  readonly leftAlone: ReadonlySet<string>;
+  readonly paused: ReadonlySet<string>;
   /** In backoff after a failed write. */
   readonly inBackoff: ReadonlySet<string>;
   /** Being written, or about to be. */
@@ -41,7 +41,7 @@ export function writesOfTick(
     const isProtection = isProtectionFile(entry.file);
     if (limits.inFlight.has(key)) {
       isProtecting ||= isProtection;
-    } else if (!limits.leftAlone.has(key) && !limits.inBackoff.has(key) && !(isProtection && isProtecting)) {
+    } else if (!limits.paused.has(key) && !limits.inBackoff.has(key) && !(isProtection && isProtecting)) {
       if (limits.isTakenOver?.(entry) !== true) writes.push(entry);
     }
   }

@@ -66,7 +66,7 @@ const ENDED = {
 const KINDS: Kinds = {
   start: {
     when: 'The agent starts',
-    events: [{ kind: 'start', pid: 1, version: '', host: {}, standing: MODE }],
+    events: [{ kind: 'start', pid: 1, version: '', host: {}, evictionMode: MODE }],
   },
   standing: {
     when: 'In enforce mode, evictions become `on`, `dry` or `off`',

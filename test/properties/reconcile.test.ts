@@ -58,7 +58,7 @@ async function reconcile(
       return;
     }
     const chosen = writesOfTick(differing, {
-      leftAlone: NONE,
+      paused: NONE,
       inBackoff: NONE,
       inFlight,
       budget: pace.budget,

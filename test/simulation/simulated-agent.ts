@@ -218,7 +218,7 @@ export class SimulatedAgent {
   #load(): LoadResult {
     this.#evictions.thaw();
     const settings = this.#parts.configured();
-    if (settings === undefined) return { kind: 'refused', sentence: 'it is no configuration' };
+    if (settings === undefined) return { kind: 'refused', message: 'it is no configuration' };
     this.#settings = settings;
     this.#memoryQos.use(this.#memoryQosRules(settings));
     return { kind: 'loaded', loaded: { config: this.#config(settings), settings, later: [] } };

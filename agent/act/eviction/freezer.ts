@@ -13,7 +13,7 @@ export interface FreezerOptions {
   readonly processes: Processes | undefined;
   readonly clock: Clock;
   /** Called for a pod that stays frozen. */
-  onThawFailure(sentence: string): void;
+  onThawFailure(message: string): void;
 }
 
 /** A pod that is frozen, or about to be. */

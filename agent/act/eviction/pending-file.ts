@@ -6,12 +6,12 @@ import { lenient, parseAs } from '../../../config/text/json-schemas.ts';
 import type { PendingEviction, RecentEviction } from '../../model/eviction.ts';
 import { parsePending, parseRecent, printPending, printRecent } from './pending-record.ts';
 
-/** What a previous run left. `trouble`: the file was unusable, so its evictions may be unknown. */
+/** What a previous run left. `error`: the file was unusable, so its evictions may be unknown. */
 export interface PendingRead {
   readonly pending: readonly PendingEviction[];
   /** What counts towards the limits; absent if nothing does. */
   readonly recent?: readonly RecentEviction[];
-  readonly trouble?: string;
+  readonly error?: string;
 }
 
 const SCHEMA_VERSION = 1;
@@ -43,7 +43,7 @@ export class PendingFile {
     this.#bootId = bootId;
   }
 
-  /** What a previous run of this boot left. Changes nothing. A damaged file counts as none, and `trouble` says so. */
+  /** What a previous run of this boot left. Changes nothing. A damaged file counts as none, and `error` says so. */
   read(): PendingRead {
     const path = pendingPath(this.#directory);
     let text: string;
@@ -51,11 +51,11 @@ export class PendingFile {
       text = readTextFile(path);
     } catch (error) {
       const code = errorCode(error);
-      return code === 'ENOENT' ? { pending: [] } : { pending: [], trouble: systemErrorMessage(path, code) };
+      return code === 'ENOENT' ? { pending: [] } : { pending: [], error: systemErrorMessage(path, code) };
     }
     const unusable = (why: string): PendingRead => ({
       pending: [],
-      trouble: `${path} ${why}; evictions that it held are not waited for`,
+      error: `${path} ${why}; evictions that it held are not waited for`,
     });
     const content = parseAs(CONTENT, text);
     if (content === undefined) return unusable('is damaged');

@@ -179,7 +179,7 @@ export function mitigationUpdate(daemon: Daemon): () => Promise<void> {
     if (inputs.settings.mode === 'dry-run' && mayHaveThrottles) warnOfThrottles(inputs, env);
     seen = inputs;
     const isLadderBlind = hasLadder(inputs.settings.reclaim) && inputs.node.stats.kind !== 'cgroup';
-    await reporter.trouble('reclaim', isLadderBlind ? NEEDS_CGROUP_STATS : undefined);
+    await reporter.reportFailure('reclaim', isLadderBlind ? NEEDS_CGROUP_STATS : undefined);
     mitigations.use(mitigationRules(inputs, env));
   };
 }

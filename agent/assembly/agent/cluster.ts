@@ -20,7 +20,7 @@ export function attachCluster(daemon: Daemon): () => Promise<void> {
   if (events) {
     const sink = clusterEvents({
       ...common,
-      trouble: (sentence) => void reporter.trouble('events', sentence),
+      reportFailure: (message) => void reporter.reportFailure('events', message),
     });
     sinks.push(sink);
     reporter.add({
@@ -40,7 +40,7 @@ export function attachCluster(daemon: Daemon): () => Promise<void> {
       stateDirectory,
       transitionPeriodMs: () =>
         pressureTransitionPeriodMs(daemon.inputs.node.kubelet, daemon.inputs.settings),
-      trouble: (sentence) => reporter.trouble('node', sentence),
+      reportFailure: (message) => reporter.reportFailure('node', message),
     });
     sinks.push(sink);
     reporter.add(sink);

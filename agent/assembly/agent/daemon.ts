@@ -86,8 +86,8 @@ export class Daemon {
     this.nodeWatch = nodeWatch;
     this.createdAtMs = clock.nowMs();
     this.stateDirectory = paths.stateDirectory;
-    this.sinks = openSinks(settings, this.stateDirectory, io, ({ sentence, over }) => {
-      void reporter.trouble('audit', over ? undefined : sentence);
+    this.sinks = openSinks(settings, this.stateDirectory, io, ({ message, over }) => {
+      void reporter.reportFailure('audit', over ? undefined : message);
     });
     const reporter = new EventReporter(this.sinks.sinks, clock, settings.mode);
     this.reporter = reporter;
@@ -137,7 +137,7 @@ export class Daemon {
   /** Begins or ends the trouble of a kubelet that is not what was read of it. */
   async reportKubelet(): Promise<void> {
     const { kubeletWarning } = this.inputs.node;
-    await this.reporter.trouble(
+    await this.reporter.reportFailure(
       'kubelet',
       kubeletWarning?.code === KUBELET_DIFFERS ? kubeletWarning.message : undefined,
     );
@@ -175,7 +175,10 @@ export class Daemon {
       processes,
       clock,
       onThawFailure: (why) =>
-        void this.reporter.trouble('freezer', `a pod stays frozen (${why}); run nodeqos reset --thaw-only`),
+        void this.reporter.reportFailure(
+          'freezer',
+          `a pod stays frozen (${why}); run nodeqos reset --thaw-only`,
+        ),
     });
     return new EvictionStep({
       mitigations: this.mitigations,
@@ -274,8 +277,8 @@ export class Daemon {
       const [before, inputs] = [this.inputs, readAgentInputs(this.env, this.nodeWatch.published)];
       const gone = goneFile(before, inputs);
       if (gone !== undefined) {
-        const sentence = `${gone} is gone; the settings in force stay until it is back, or until a restart takes the defaults`;
-        return { kind: 'refused', sentence };
+        const message = `${gone} is gone; the settings in force stay until it is back, or until a restart takes the defaults`;
+        return { kind: 'refused', message };
       }
       const config = this.use(inputs);
       const { lastGood } = before.pods.list;
@@ -293,7 +296,7 @@ export class Daemon {
       return { kind: 'loaded', loaded: { config, settings: comparable(inputs), later } };
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
-      return { kind: 'refused', sentence: error.message };
+      return { kind: 'refused', message: error.message };
     }
   }
 }

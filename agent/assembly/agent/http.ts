@@ -76,7 +76,7 @@ async function attachHttp(
     open: async () => {
       const use = async (started: Server, drawback?: string): Promise<void> => {
         server = started;
-        await reporter.trouble('listen', started.kind === 'failed' ? started.sentence : drawback);
+        await reporter.reportFailure('listen', started.kind === 'failed' ? started.message : drawback);
       };
       const fallBack = async (error: unknown): Promise<undefined> => {
         const why = error instanceof Error ? error.message : String(error);

@@ -49,7 +49,7 @@ export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {
     await readChangedFiles(daemon);
     if (isDaemon) discardStartupCode();
     await reportStart(daemon);
-    await reporter.trouble('notify', manager.whyUnavailable);
+    await reporter.reportFailure('notify', manager.whyUnavailable);
     for (const endpoint of endpoints) await endpoint.open();
 
     // 4. Tick.

@@ -33,8 +33,8 @@ import type { MitigationRules } from '../../mitigation/mitigations.ts';
 import type { PublishedKubelet } from '../../model/node.ts';
 import type { Native, NativeUnavailable } from '../../native/native.ts';
 import { withHonestMemory } from '../../observe/node/honest-memory.ts';
+import type { KubeletDetector } from '../../observe/node/kubelet-detector.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
-import type { KubeletSighting } from '../../observe/node/kubelet-sighting.ts';
 import { readLru } from '../../observe/node/lru.ts';
 import { nodeReader } from '../../observe/node/node-reader.ts';
 import { countingOwnPages } from '../../observe/node/own-memory.ts';
@@ -69,7 +69,7 @@ export interface AgentEnvironment {
   readonly clock: Clock;
   /** When the samples of a summary were taken. */
   readonly times: SampleTimes;
-  readonly kubelet: KubeletSighting;
+  readonly kubelet: KubeletDetector;
   /** undefined on a fake tree, whose PIDs are not processes of this machine. */
   readonly processes: Processes | undefined;
   readonly native: Native | NativeUnavailable;
@@ -145,9 +145,9 @@ export function closeClients({
 /** The eviction mode for these settings, the current pod source, and the kubelet if the node has one. */
 export function currentEvictionMode(
   { node, settings, peers, pods }: Pick<AgentInputs, 'node' | 'settings' | 'peers' | 'pods'>,
-  { params, clock, kubelet: sighting }: AgentEnvironment,
+  { params, clock, kubelet: detector }: AgentEnvironment,
 ): AgentEvictionMode {
-  const kubelet = sighting.look();
+  const kubelet = detector.scanProcesses();
   const named = params.pods.source ?? node.nodeqos.pods.source;
   const { from } = pods.list.read(clock.nowMs());
   const podSource = from ?? named;
@@ -294,7 +294,7 @@ export function evictionRules(
     mayKill: evictions === 'on' && evictor === 'api' && settings.eviction.evictor === 'auto',
     evictions,
     ...defined({ because }),
-    ...(evictions === 'on' && kubelet === undefined && { newKubelet: () => env.kubelet.glance() }),
+    ...(evictions === 'on' && kubelet === undefined && { newKubelet: () => env.kubelet.checkSockets() }),
     isTraced: settings.trace.enabled,
     node: facts,
     maxSampleAgeMs: Math.max(

@@ -59,7 +59,7 @@ export async function restoreLimits({ access: { limits }, reporter, env }: Daemo
     const owner = { pod: null, container: null, from: result.write.current };
     await reporter.event(writeEvent({ ...result, write: { ...result.write, ...owner } }));
   }
-  await reporter.trouble('journal', notForgotten?.message);
+  await reporter.reportFailure('journal', notForgotten?.message);
 }
 
 /** The deadline for `closeCluster`, to be started when the shutdown begins. */

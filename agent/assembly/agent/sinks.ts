@@ -2,7 +2,7 @@ import { Writable } from 'node:stream';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import type { Io } from '../../io.ts';
 import type { EventSink } from '../../ports.ts';
-import { type AuditTrouble, openAuditFile } from '../../report/audit/audit-file.ts';
+import { type AuditFailure, openAuditFile } from '../../report/audit/audit-file.ts';
 import { isJournalStream } from '../../report/log/journal-stream.ts';
 import { createLogSink, type LogTarget, syslogLevel } from '../../report/log/log.ts';
 
@@ -18,12 +18,12 @@ export function openSinks(
   { audit, log }: NodeQosSettings,
   stateDirectory: string,
   io: Io,
-  onTrouble: (trouble: AuditTrouble) => void,
+  onFailure: (failure: AuditFailure) => void,
 ): RunSinks {
   const file = audit.file ?? `${stateDirectory}/audit.jsonl`;
   const auditFile = openAuditFile(
     { file, maxBytes: audit.maxBytes, keep: audit.keep },
-    onTrouble,
+    onFailure,
     `${stateDirectory}/unwritten-records`,
   );
   const level = syslogLevel(log.level);

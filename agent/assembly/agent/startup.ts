@@ -25,7 +25,7 @@ import type { InputRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { loadNative } from '../../native/load-native.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
-import { KubeletSighting } from '../../observe/node/kubelet-sighting.ts';
+import { KubeletDetector } from '../../observe/node/kubelet-detector.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import { systemClock as clock } from '../../observe/node/system-clock.ts';
 import type { NodeReader } from '../../ports.ts';
@@ -64,7 +64,7 @@ export async function createDaemon(params: RunParams, root: InputRoot, io: Io): 
     native,
     wakeup: new Wakeup(clock),
     times: new SampleTimes(),
-    kubelet: new KubeletSighting(root, clock),
+    kubelet: new KubeletDetector(root, clock),
     processes: root.kind === 'host' && !root.isFake ? hostProcesses(native) : undefined,
   };
   await takeBackLeftLoans(env);
@@ -121,13 +121,13 @@ export async function reportStart(daemon: Daemon): Promise<void> {
   const { env, inputs, reporter, agent } = daemon;
   reportWarnings(env.io, startWarnings(inputs, env, agent.config.reader));
   const host = await startFacts(inputs, env);
-  const standing = reportedEvictionMode(agent.config);
-  await reporter.event({ kind: 'start', pid: process.pid, version: VERSION, host, standing });
+  const evictionMode = reportedEvictionMode(agent.config);
+  await reporter.event({ kind: 'start', pid: process.pid, version: VERSION, host, evictionMode });
   await daemon.modeReporter.report(agent.config);
   const left = daemon.pending.read();
   daemon.evictions.adopt(left.pending, left.recent);
   await daemon.access.ensure(agent.config.mode);
-  await reporter.trouble('pending', left.trouble);
+  await reporter.reportFailure('pending', left.error);
   await daemon.reportKubelet();
 }
 

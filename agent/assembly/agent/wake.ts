@@ -18,13 +18,13 @@ export async function startWakeSources(daemon: Daemon): Promise<void> {
     reload.request();
     wakeup.wake();
   };
-  const failed = (sentence: string): void => void reporter.trouble('native', sentence);
+  const failed = (message: string): void => void reporter.reportFailure('native', message);
   // Only the files named at startup are watched. Changes to files that a reload adds need a SIGHUP.
   const [configuration, pods] = [configurationPaths(params, node.texts.kubelet.paths), podPaths(node)];
   filesWake('configuration', configuration, failed).start(requestReload, signal);
   filesWake('pods', pods, failed).start(wakeup.wakeSoon, signal);
   filesWake('taints', taints.paths, failed).start(wakeup.wake, signal);
-  const stale = (sentence: string | undefined): void => void reporter.trouble('stale-mount', sentence);
+  const stale = (message: string | undefined): void => void reporter.reportFailure('stale-mount', message);
   watchReplacedMounts([...configuration, ...pods, ...taints.paths], stale, signal);
   hangupWake.start(requestReload, signal);
   // A kubelet that publishes other amounts has restarted, perhaps with other flags.
@@ -48,6 +48,6 @@ export async function startWakeSources(daemon: Daemon): Promise<void> {
       ? pressureWake(native, '/proc/pressure/memory', readConfinement(root.files))
       : undefined;
   const [ofCgroups, ofPressure] = [cgroups?.start(wakeup.wake, signal), pressure?.start(wakeup.wake, signal)];
-  await reporter.trouble('native', [ofCgroups, ofPressure].filter(Boolean).join('; ') || undefined);
+  await reporter.reportFailure('native', [ofCgroups, ofPressure].filter(Boolean).join('; ') || undefined);
   daemon.isPressureTriggerArmed = pressure !== undefined && ofPressure === undefined;
 }

@@ -117,7 +117,7 @@ export class NodeWriteAccess {
     this.#lock = undefined;
     this.#limits = undefined;
     this.#triedAtMs = undefined;
-    await this.#deps.reporter.trouble(
+    await this.#deps.reporter.reportFailure(
       'lock',
       `the lock was removed by another process; ${this.#withoutLock()}`,
     );
@@ -138,9 +138,9 @@ export class NodeWriteAccess {
     const lock = this.#acquireLock();
     if (lock.kind === 'held') this.#lock = lock;
     this.#isNotPermitted = lock.kind === 'failed' && isPermission(lock.code);
-    const sentence =
+    const message =
       lock.kind === 'held' ? undefined : `${lock.message}${this.#denialHint()}; ${this.#withoutLock()}`;
-    await this.#deps.reporter.trouble('lock', sentence);
+    await this.#deps.reporter.reportFailure('lock', message);
   }
 
   #denialHint(): string {
@@ -153,10 +153,10 @@ export class NodeWriteAccess {
     try {
       this.#mount = mountOf(this.#deps.root, this.#deps.paths);
       this.#control = controlFiles(this.#mount);
-      await this.#deps.reporter.trouble('mount', undefined);
+      await this.#deps.reporter.reportFailure('mount', undefined);
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
-      await this.#deps.reporter.trouble('mount', error.message);
+      await this.#deps.reporter.reportFailure('mount', error.message);
     }
   }
 
@@ -166,11 +166,11 @@ export class NodeWriteAccess {
       const journal = openJournal(this.#deps.root, this.#deps.paths);
       this.#nodeLimits ??= this.#limitsOf(this.#mount);
       this.#limits = { files: this.#nodeLimits.files, journal };
-      await this.#deps.reporter.trouble('journal', undefined);
+      await this.#deps.reporter.reportFailure('journal', undefined);
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
       this.#isNotPermitted = error.status === EXIT.notPermitted;
-      await this.#deps.reporter.trouble(
+      await this.#deps.reporter.reportFailure(
         'journal',
         `${error.message}${this.#denialHint()}; no limit is written`,
       );
@@ -182,7 +182,10 @@ export class NodeWriteAccess {
     const onAvailability = (whyUnavailable: string | undefined): void => {
       const how =
         limitWriter() === 'systemd' ? 'no limit of a unit is written' : 'limits are written directly';
-      void reporter.trouble('writer', whyUnavailable === undefined ? undefined : `${whyUnavailable}; ${how}`);
+      void reporter.reportFailure(
+        'writer',
+        whyUnavailable === undefined ? undefined : `${whyUnavailable}; ${how}`,
+      );
     };
     return nodeLimits({ root, mount, writer: limitWriter, onAvailability });
   }

@@ -37,7 +37,7 @@ export function attachPage(listen: string, daemon: Daemon, readOverview: Overvie
   return {
     open: async () => {
       server = await startListener(listen, 'page.listen or --page', onRequest);
-      await daemon.reporter.trouble('page', server.kind === 'failed' ? server.sentence : undefined);
+      await daemon.reporter.reportFailure('page', server.kind === 'failed' ? server.message : undefined);
     },
     close: async () => {
       if (server?.kind === 'listening') await server.close();

@@ -14,10 +14,10 @@ import { usageOf } from './state/state.ts';
 import { isNewSample } from './thresholds/evaluate.ts';
 import { isMet, urgencyOrder } from './thresholds/thresholds.ts';
 import { isCause } from './verdict/by-cause.ts';
-import type { Context } from './verdict/case.ts';
-import type { Hold } from './verdict/reasons.ts';
+import type { Context } from './verdict/context.ts';
+import type { SkipReason } from './verdict/reasons.ts';
 import { withheldFor } from './verdict/reasons.ts';
-import { holdOf, type Verdict, verdict } from './verdict/verdict.ts';
+import { skipReasonOf, type Verdict, verdict } from './verdict/verdict.ts';
 
 /** How many ranked pods an eviction record lists. */
 const SHOWN_CANDIDATES = 10;
@@ -81,10 +81,10 @@ function oncePerSignal(reasons: readonly Withheld[]): readonly Withheld[] {
 
 /** A pod that is exempt or on its way out is passed over without a word. */
 function chooseForStorageLimit(order: PressureOrder, context: Context): Choice {
-  const hold = holdOf(order.pod, 'storage-limit', context);
-  if (hold === undefined) return { evictions: [order], withheld: [] };
-  const reason = withheld(signalOf(order), hold, order.pod);
-  const isTold = (reason.limit ?? reason.waitsFor) !== undefined || hold.kind === 'not-carried-out';
+  const skipReason = skipReasonOf(order.pod, 'storage-limit', context);
+  if (skipReason === undefined) return { evictions: [order], withheld: [] };
+  const reason = withheld(signalOf(order), skipReason, order.pod);
+  const isTold = (reason.limit ?? reason.waitsFor) !== undefined || skipReason.kind === 'not-carried-out';
   return { evictions: [], withheld: isTold ? [reason] : [] };
 }
 
@@ -94,26 +94,31 @@ function chooseForThreshold(threshold: Threshold, context: Context): Choice {
   if (reading === undefined || !isNewSample(reading, context.state.lastSampleMs.get(signal)))
     return { evictions: [], withheld: [withheld(signal, { kind: 'same-sample' })] };
   const judged = verdict(signal, threshold, context);
-  const { queue, next, hold } = judged;
-  if (hold !== undefined && judged.isNodeHeld) return { evictions: [], withheld: [withheld(signal, hold)] };
-  const turn = queue.findIndex(({ candidate }) => candidate === next);
-  const limited = (turn < 0 ? queue : queue.slice(0, turn)).flatMap((place) =>
-    place.hold?.kind === 'owner-limit' ? [withheld(signal, place.hold, place.candidate.pod)] : [],
+  const { queue, next, skipReason } = judged;
+  if (skipReason !== undefined && judged.isNodeBlocked)
+    return { evictions: [], withheld: [withheld(signal, skipReason)] };
+  const position = queue.findIndex(({ candidate }) => candidate === next);
+  const limited = (position < 0 ? queue : queue.slice(0, position)).flatMap((entry) =>
+    entry.skipReason?.kind === 'owner-limit' ? [withheld(signal, entry.skipReason, entry.candidate.pod)] : [],
   );
   if (next !== undefined)
     return {
       evictions: [thresholdOrder(next.pod, { threshold, reading }, judged, context)],
       withheld: limited,
     };
-  const reason = hold && withheld(signal, hold);
+  const reason = skipReason && withheld(signal, skipReason);
   return {
     evictions: [],
     withheld: reason === undefined || reason.limit === 'perOwner' ? limited : [reason, ...limited],
   };
 }
 
-function withheld(signal: Withheld['signal'], hold: Hold, pod?: Pod): Withheld {
-  return { signal, ...withheldFor(hold), pod: hold.kind === 'owner-limit' ? pod && podName(pod) : undefined };
+function withheld(signal: Withheld['signal'], skipReason: SkipReason, pod?: Pod): Withheld {
+  return {
+    signal,
+    ...withheldFor(skipReason),
+    pod: skipReason.kind === 'owner-limit' ? pod && podName(pod) : undefined,
+  };
 }
 
 function thresholdOrder(
@@ -123,9 +128,9 @@ function thresholdOrder(
   { state, observation: { usage: podUsage = new Map() }, policy }: Context,
 ): PressureOrder {
   const usage = usageOf(pod, podUsage);
-  const turn = queue.findIndex(({ candidate }) => candidate.pod === pod);
-  const shown = rankingEntries(queue.slice(0, Math.max(SHOWN_CANDIDATES, turn + 1)), rules).filter(
-    (_, index) => index < SHOWN_CANDIDATES || index === turn,
+  const position = queue.findIndex(({ candidate }) => candidate.pod === pod);
+  const shown = rankingEntries(queue.slice(0, Math.max(SHOWN_CANDIDATES, position + 1)), rules).filter(
+    (_, index) => index < SHOWN_CANDIDATES || index === position,
   );
   const isOfCause = next !== undefined && (isCause(next) || inPlaceOf !== undefined);
   const inUseBytes =

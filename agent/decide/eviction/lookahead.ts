@@ -20,7 +20,7 @@ import type { EvictionPolicy } from './state/policy.ts';
 import { type GrowthSample, podKey, usageOf } from './state/state.ts';
 import { RUNNING_OUT_MS } from './thresholds/confirmation.ts';
 import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds/thresholds.ts';
-import type { Context } from './verdict/case.ts';
+import type { Context } from './verdict/context.ts';
 import { verdict } from './verdict/verdict.ts';
 
 /** Pods are sampled once a threshold is this many lookaheads away, so that their growth is known in time. */

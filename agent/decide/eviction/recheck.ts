@@ -1,9 +1,9 @@
 import type { PressureOrder } from '../../model/eviction.ts';
 import { isOverdue } from './pending/pending.ts';
 import { isMet } from './thresholds/thresholds.ts';
-import type { Context } from './verdict/case.ts';
+import type { Context } from './verdict/context.ts';
 import { beingFreed, outlookOf } from './verdict/node-checks.ts';
-import type { Hold } from './verdict/reasons.ts';
+import type { SkipReason } from './verdict/reasons.ts';
 
 /**
  * Rechecks an eviction against fresh readings right before it starts; undefined if it stands. It does if the threshold is still
@@ -13,7 +13,7 @@ import type { Hold } from './verdict/reasons.ts';
 export function recheckEviction(
   { cause }: PressureOrder,
   { state, observation, policy }: Context,
-): Hold | undefined {
+): SkipReason | undefined {
   if (cause.kind === 'storage-limit') return undefined;
   const { threshold, expectedGrowthBytes = 0n, cacheInUseBytes } = cause;
   const { signal } = threshold;

@@ -18,8 +18,8 @@ import { countedMemoryBytes, type MemoryAccounting } from '../eviction/signals/a
 import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
 import { podKey } from '../eviction/state/state.ts';
-import type { Place } from '../eviction/verdict/case.ts';
-import { holdLabel } from '../eviction/verdict/reasons.ts';
+import type { QueueEntry } from '../eviction/verdict/context.ts';
+import { skipLabel } from '../eviction/verdict/reasons.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { type MemoryTree, numberOrNull, overviewCgroups, overviewTiers } from './cgroups.ts';
 import { overviewContainers } from './containers.ts';
@@ -88,9 +88,9 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
 
 /** A full disk for which no pod can be evicted may last for days, and must not hide who is next for memory. */
 function shownQueue(served: EvictionQueue, situation: Situation): EvictionQueue {
-  if (served.hold === undefined || starvedResource(served.rules.signal) === 'memory') return served;
+  if (served.skipReason === undefined || starvedResource(served.rules.signal) === 'memory') return served;
   const memory = evictionQueue(situation, 'memory.available');
-  return memory.hold === undefined && memory.outlook !== undefined ? memory : served;
+  return memory.skipReason === undefined && memory.outlook !== undefined ? memory : served;
 }
 
 function givenFields(
@@ -112,12 +112,15 @@ function givenFields(
   };
 }
 
-function caveatOf({ rules, hold }: EvictionQueue, { agent, withheld = [] }: OverviewInputs): string | null {
+function caveatOf(
+  { rules, skipReason }: EvictionQueue,
+  { agent, withheld = [] }: OverviewInputs,
+): string | null {
   if (agent !== undefined && agent.evictions !== 'on') {
     const mode = agent.evictions === 'dry' ? 'nodeqos only logs it' : 'nodeqos evicts no pod';
     return agent.evictionsBecause === null ? mode : `${mode}: ${agent.evictionsBecause}`;
   }
-  if (hold !== undefined) return null;
+  if (skipReason !== undefined) return null;
   const obstacle = withheld.find(
     (one) => one.signal === rules.signal && one.pod === undefined && one.waitsFor !== 'sample',
   );
@@ -131,9 +134,9 @@ function overviewPods(
 ): readonly OverviewPod[] {
   const { queue, next, rules } = judged;
   const ranking = queue.toSorted(
-    orderedBy<Place>(
+    orderedBy<QueueEntry>(
       whereFirst(({ candidate }) => candidate === next),
-      whereFirst(({ hold }) => hold === undefined),
+      whereFirst(({ skipReason }) => skipReason === undefined),
     ),
   );
   const reasons = queueEntries({ ...judged, queue: ranking }).map(({ why }) => why);
@@ -142,8 +145,8 @@ function overviewPods(
       ? undefined
       : ({ ...rules, signal: 'memory.available' } as const);
   const containersByPod = overviewContainers(containers, atMs);
-  const inLine = ranking.flatMap(({ candidate, hold }) => (hold === undefined ? candidate : []));
-  return ranking.map(({ candidate, hold }, index) => {
+  const inLine = ranking.flatMap(({ candidate, skipReason }) => (skipReason === undefined ? candidate : []));
+  return ranking.map(({ candidate, skipReason }, index) => {
     const { pod, priority } = candidate;
     const memory = memoryRules === undefined ? candidate : candidateOf(pod, usage, memoryRules);
     return {
@@ -152,15 +155,15 @@ function overviewPods(
       uid: pod.uid ?? null,
       qosClass: qosClassInForce(pod),
       priority,
-      turn: hold === undefined ? index + 1 : null,
-      exemption: hold === undefined ? null : holdLabel(hold),
-      reason: hold?.kind ?? null,
+      turn: skipReason === undefined ? index + 1 : null,
+      exemption: skipReason === undefined ? null : skipLabel(skipReason),
+      reason: skipReason?.kind ?? null,
       why: reasons[index] ?? '',
-      grounds: groundsOf({ candidate, hold }, rules),
+      grounds: groundsOf({ candidate, skipReason }, rules),
       decidedBy:
-        hold === undefined
+        skipReason === undefined
           ? whyBefore(candidate, inLine[index + 1], index + 1, rules.signal)
-          : holdLabel(hold),
+          : skipLabel(skipReason),
       workingSetBytes: numberOrNull(memory.usage),
       requestBytes: Number(memory.request ?? 0n),
       overRequestBytes: memory.usage === undefined ? null : Number(memory.over),

@@ -9,7 +9,7 @@ import { amountText, isInBytes, starvedResource } from '../eviction/signals/usag
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE } from '../eviction/state/state.ts';
 import { evaluateThresholds } from '../eviction/thresholds/evaluate.ts';
-import type { Context } from '../eviction/verdict/case.ts';
+import type { Context } from '../eviction/verdict/context.ts';
 import { withheldFor } from '../eviction/verdict/reasons.ts';
 import { type Verdict, verdict } from '../eviction/verdict/verdict.ts';
 import { podName } from '../pods/pod.ts';
@@ -64,10 +64,10 @@ export function evictionQueue(situation: Situation, signal?: Signal): EvictionQu
     outlook,
   });
   const first = queueAt(mostUrgent);
-  if (first.hold === undefined) return first;
+  if (first.skipReason === undefined) return first;
   for (const outlook of others.filter((one) => isRival(one, stateOf(mostUrgent)))) {
     const queue = queueAt(outlook);
-    if (queue.hold === undefined) return queue;
+    if (queue.skipReason === undefined) return queue;
   }
   return first;
 }
@@ -83,19 +83,19 @@ function stateOf(outlook: ThresholdOutlook | undefined): VerdictEntry['state'] {
   return outlook.evictsInMs === 0 ? 'due' : 'grace';
 }
 
-export function verdictEntry({ queue, next, hold, rules, outlook }: EvictionQueue): VerdictEntry {
+export function verdictEntry({ queue, next, skipReason, rules, outlook }: EvictionQueue): VerdictEntry {
   const state = stateOf(outlook);
   const deferred = state === 'ahead' && outlook?.type === 'hard' && outlook.distance < 0 ? true : undefined;
   const occasion = { signal: rules.signal, threshold: outlook?.type ?? null, state, deferred } as const;
-  if (hold !== undefined || next === undefined)
+  if (skipReason !== undefined || next === undefined)
     return {
       ...occasion,
       pod: null,
-      reason: hold?.kind ?? null,
-      why: hold === undefined ? '' : withheldFor(hold).why,
+      reason: skipReason?.kind ?? null,
+      why: skipReason === undefined ? '' : withheldFor(skipReason).why,
     };
   const others = queue.flatMap((one) =>
-    one.hold === undefined && one.candidate !== next ? one.candidate : [],
+    one.skipReason === undefined && one.candidate !== next ? one.candidate : [],
   );
   const isPlainOrder =
     rules.evictsCause === true &&
@@ -107,8 +107,8 @@ export function verdictEntry({ queue, next, hold, rules, outlook }: EvictionQueu
 }
 
 /** The queue's entries. While no pod is evicted, none of them says that it will be. */
-export function queueEntries({ queue, rules, hold }: Verdict): readonly RankedPod[] {
-  return rankingEntries(queue, rules, hold !== undefined);
+export function queueEntries({ queue, rules, skipReason }: Verdict): readonly RankedPod[] {
+  return rankingEntries(queue, rules, skipReason !== undefined);
 }
 
 /** Names what sets the victim apart from the other evictable pods. Where no single number does, it is the sentence of `rank`. */
@@ -117,7 +117,7 @@ function whyFirst(victim: Candidate, others: readonly Candidate[], rules: Rankin
   const distinction =
     victim.firstBecause === undefined ? distinctionOf(victim, others) : `; ${victim.firstBecause}`;
   if (usage === undefined || !isInBytes(rules.signal) || distinction === undefined)
-    return groundsOf({ candidate: victim, hold: undefined }, rules);
+    return groundsOf({ candidate: victim, skipReason: undefined }, rules);
   const text = (amount: bigint): string => amountText(rules.signal, amount);
   const isPartial = rules.accounting?.availability === 'honest' && starvedResource(rules.signal) === 'memory';
   const ending = `${isPartial ? cacheText(usage, victim, rules) : ''}${distinction}`;

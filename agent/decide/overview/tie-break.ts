@@ -15,11 +15,11 @@ const PROMOTIONS = {
 export function whyBefore(
   own: Candidate,
   after: Candidate | undefined,
-  turn: number,
+  position: number,
   signal: Signal,
 ): string {
-  if (after === undefined) return turn === 1 ? 'the only one in line' : 'last in line';
-  const other = `#${turn + 1}`;
+  if (after === undefined) return position === 1 ? 'the only one in line' : 'last in line';
+  const other = `#${position + 1}`;
   if (own.firstBy === 'growth' && after.firstBy !== 'growth') return PROMOTIONS.growth;
   if (evictionOrder(signal)(own, after) > 0) return `chosen ahead of ${other}`;
   const isUnmeasured = own.usage === undefined && after.usage !== undefined;

@@ -6,10 +6,10 @@ import type { WaitingForTaint } from '../../model/tick.ts';
 import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
 import { deletionGraceSeconds } from '../eviction/grace.ts';
 import { podKey } from '../eviction/state/state.ts';
-import type { Context } from '../eviction/verdict/case.ts';
-import type { Hold } from '../eviction/verdict/reasons.ts';
+import type { Context } from '../eviction/verdict/context.ts';
+import type { SkipReason } from '../eviction/verdict/reasons.ts';
 import { withheldFor } from '../eviction/verdict/reasons.ts';
-import { holdOf } from '../eviction/verdict/verdict.ts';
+import { skipReasonOf } from '../eviction/verdict/verdict.ts';
 import { isFinished, podName } from '../pods/pod.ts';
 import { taintText } from './taint.ts';
 import { noExecuteOutcome } from './tolerations.ts';
@@ -123,7 +123,7 @@ export interface TaintChoice {
 }
 
 /** What the eviction's own records have told. */
-const SILENT: readonly Hold['kind'][] = ['evicted', 'backoff', 'refused', 'retrying', 'still-there'];
+const SILENT: readonly SkipReason['kind'][] = ['evicted', 'backoff', 'refused', 'retrying', 'still-there'];
 
 /** Picks the first due pod that nothing spares. */
 export function chooseForTaints(due: readonly Pod[], rules: TaintChoiceRules): TaintChoice {
@@ -132,10 +132,10 @@ export function chooseForTaints(due: readonly Pod[], rules: TaintChoiceRules): T
   for (const pod of due) {
     const order = taintOrder(pod, rules.taints);
     if (order === undefined || !rules.isWanted(order)) continue;
-    const hold = holdOf(pod, 'taint', rules.context);
-    if (hold === undefined) orders.push(order);
-    else if (!SILENT.includes(hold.kind))
-      withheld.push({ pod, taint: order.cause.taint, ...withheldFor(hold) });
+    const skipReason = skipReasonOf(pod, 'taint', rules.context);
+    if (skipReason === undefined) orders.push(order);
+    else if (!SILENT.includes(skipReason.kind))
+      withheld.push({ pod, taint: order.cause.taint, ...withheldFor(skipReason) });
   }
   return { order: orders[0], withheld, isMoreDue: orders.length > 1 };
 }
@@ -173,7 +173,7 @@ export interface FreshTaints {
 export function recheckTaintEviction(
   { pod }: EvictionOrder<TaintCause>,
   fresh: FreshTaints,
-): Hold | undefined {
+): SkipReason | undefined {
   const { taints, pods } = fresh;
   const kind = 'taint-lapsed';
   if (taints === undefined || pods === undefined) return { kind, found: 'nothing' };

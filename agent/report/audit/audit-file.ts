@@ -8,8 +8,8 @@ import { type Appended, appendLines, type RotatedFile } from './append-lines.ts'
 import { auditRecord, lostRecord } from './audit-record.ts';
 
 /** Why records cannot be written, reported once per change; `over` on recovery. */
-export interface AuditTrouble {
-  readonly sentence: string;
+export interface AuditFailure {
+  readonly message: string;
   readonly over: boolean;
 }
 
@@ -21,14 +21,14 @@ const MAX_WAITING_BYTES = 4 << 20;
  * The audit log: one JSON object per line, handed to the kernel before event() resolves. Records that cannot be written are
  * queued and retried on every event and tick. Those that overflow the queue are counted in a record of kind `lost`, and so,
  * at the next start, are those still queued at exit (`countFile` keeps their number). It never throws: problems are
- * reported through `onTrouble`.
+ * reported through `onFailure`.
  */
 export function openAuditFile(
   target: RotatedFile,
-  onTrouble: (trouble: AuditTrouble) => void,
+  onFailure: (failure: AuditFailure) => void,
   countFile?: string,
 ): EventSink & { close(): Promise<void> } {
-  const file = new AuditFile(target, onTrouble, countFile);
+  const file = new AuditFile(target, onFailure, countFile);
   return {
     name: 'audit',
     event: (timed) => (isRoutine(timed.event) ? undefined : file.add(timed)),
@@ -41,7 +41,7 @@ export function openAuditFile(
 
 class AuditFile {
   readonly #target: RotatedFile;
-  readonly #onTrouble: (trouble: AuditTrouble) => void;
+  readonly #onFailure: (failure: AuditFailure) => void;
   readonly #unwritten: UnwrittenCount | undefined;
   #isStarted = false;
   /** Set once the loss is reported at the end; that report comes back as an event, and must not change the count. */
@@ -52,16 +52,16 @@ class AuditFile {
   #lost = 0;
   #lastLost: TimedEvent | undefined;
   #flushing: Promise<void> = Promise.resolve();
-  #trouble: string | undefined;
+  #failure: string | undefined;
 
   constructor(
     target: RotatedFile,
-    onTrouble: (trouble: AuditTrouble) => void,
+    onFailure: (failure: AuditFailure) => void,
     countFile: string | undefined,
   ) {
     this.#unwritten = countFile === undefined ? undefined : new UnwrittenCount(countFile);
     this.#target = target;
-    this.#onTrouble = onTrouble;
+    this.#onFailure = onFailure;
   }
 
   add(timed: TimedEvent): Promise<void> {
@@ -147,12 +147,12 @@ class AuditFile {
     this.#report(sentenceOf(this.#target.file, done));
   }
 
-  #report(sentence: string | undefined): void {
-    const before = this.#trouble;
-    if (sentence === before) return;
-    this.#trouble = sentence;
-    if (sentence !== undefined) this.#onTrouble({ sentence, over: false });
-    else if (before !== undefined) this.#onTrouble({ sentence: before, over: true });
+  #report(message: string | undefined): void {
+    const before = this.#failure;
+    if (message === before) return;
+    this.#failure = message;
+    if (message !== undefined) this.#onFailure({ message, over: false });
+    else if (before !== undefined) this.#onFailure({ message: before, over: true });
   }
 }
 

@@ -51,7 +51,7 @@ function fieldsOf(event: AgentEvent): object {
       return {
         pid: event.pid,
         version: event.version,
-        ...evictionModeFields(event.standing),
+        ...evictionModeFields(event.evictionMode),
         host: event.host,
       };
     case 'standing':

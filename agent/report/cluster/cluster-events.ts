@@ -42,7 +42,7 @@ export interface ClusterEventsDependencies {
   readonly nodeName: string;
   readonly clock: Clock;
   /** Reports why Events cannot be sent; undefined on recovery. */
-  readonly trouble: (sentence: string | undefined) => void;
+  readonly reportFailure: (message: string | undefined) => void;
 }
 
 /** A sink with background work that has to be stopped. */
@@ -53,7 +53,7 @@ export interface ClosableSink extends EventSink {
 
 /** Why an Event was not sent. */
 interface SendFailure {
-  readonly sentence: string;
+  readonly message: string;
   readonly isRetryable: boolean;
   readonly retryAfterMs?: number;
 }
@@ -136,13 +136,13 @@ class ClusterEvents implements ClosableSink {
   }
 
   async #send(content: KubernetesEvent): Promise<void> {
-    const { clock, trouble } = this.#deps;
+    const { clock, reportFailure } = this.#deps;
     let backoffMs = INITIAL_BACKOFF_MS;
     for (let tries = 1; ; tries += 1) {
       const failure = await this.#sendOnce(content);
       // A refusal that follows an outage may be that of a server that is starting.
       const isOver = failure === undefined || (!failure.isRetryable && tries === 1) || tries === MAX_TRIES;
-      if (isOver) trouble(failure?.sentence);
+      if (isOver) reportFailure(failure?.message);
       if (isOver || this.#closing.signal.aborted) return;
       await clock.sleep(
         Math.min(MAX_BACKOFF_MS, Math.max(backoffMs, failure.retryAfterMs ?? 0)),
@@ -187,7 +187,7 @@ class ClusterEvents implements ClosableSink {
   }
 
   #failureOf(answer: ApiAnswer | string, verb: string): SendFailure | undefined {
-    if (typeof answer === 'string') return { sentence: answer, isRetryable: true };
+    if (typeof answer === 'string') return { message: answer, isRetryable: true };
     if (isDone(answer) || isNamespaceGone(answer)) return undefined;
     const { status } = answer;
     const asking = {
@@ -197,9 +197,9 @@ class ClusterEvents implements ClosableSink {
       needs: 'api.events needs create and patch',
     };
     if (status === 401 || status === 403)
-      return { sentence: forbiddenText(answer, asking), isRetryable: false };
+      return { message: forbiddenText(answer, asking), isRetryable: false };
     const isRetryable = status === 409 || status === 429 || status >= 500;
-    return { sentence: answerFailure(answer, asking).message, isRetryable, ...retryAfter(answer) };
+    return { message: answerFailure(answer, asking).message, isRetryable, ...retryAfter(answer) };
   }
 
   #knownOf(content: KubernetesEvent): KnownEvent | undefined {

@@ -24,7 +24,7 @@ export interface NodeStatusDependencies extends NodeWriterDependencies {
   /** As configured now. */
   readonly transitionPeriodMs: () => number;
   /** Reports why the Node is out of date; undefined on recovery. */
-  readonly trouble: (sentence: string | undefined) => Promise<void> | void;
+  readonly reportFailure: (message: string | undefined) => Promise<void> | void;
 }
 
 /**
@@ -81,7 +81,7 @@ class NodeStatusSink implements ClosableSink {
   }
 
   async close(): Promise<void> {
-    const { clock, trouble, nodeName } = this.#deps;
+    const { clock, reportFailure, nodeName } = this.#deps;
     const end: { failure: string | undefined } = {
       failure: `${this.#deps.client.name} does not answer in time`,
     };
@@ -99,17 +99,17 @@ class NodeStatusSink implements ClosableSink {
     if (this.#desired === undefined || left === undefined) return;
     const { node } = this.#writer;
     const marks = node === undefined ? undefined : marksText(node, nodeName);
-    if (marks !== undefined) await trouble(`${marks} (${left})`);
+    if (marks !== undefined) await reportFailure(`${marks} (${left})`);
   }
 
   /** Reports, but does not remove, what a run left behind that did not shut down cleanly. */
   async #inspect(): Promise<void> {
     const read = await this.#writer.get();
     if (this.#closing.signal.aborted) return;
-    const { clock, nodeName, trouble } = this.#deps;
+    const { clock, nodeName, reportFailure } = this.#deps;
     this.#hasInspected = read.kind === 'node';
     this.#nextAtMs = this.#hasInspected ? 0 : clock.nowMs() + MAX_BACKOFF_MS;
-    await trouble(read.kind === 'failed' ? read.sentence : marksText(read.node, nodeName));
+    await reportFailure(read.kind === 'failed' ? read.message : marksText(read.node, nodeName));
   }
 
   #isDue(): boolean {
@@ -134,6 +134,6 @@ class NodeStatusSink implements ClosableSink {
     if (failure === undefined) this.#synced = desired;
     const backoffMs = Math.min(MAX_BACKOFF_MS, INITIAL_BACKOFF_MS * 2 ** (this.#failures - 1));
     this.#nextAtMs = this.#deps.clock.nowMs() + (failure === undefined ? HEARTBEAT_MS : backoffMs);
-    await this.#deps.trouble(failure);
+    await this.#deps.reportFailure(failure);
   }
 }

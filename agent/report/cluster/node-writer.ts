@@ -11,12 +11,12 @@ const MAX_CONFLICTS = 5;
 
 type NodeAnswer =
   | { readonly kind: 'node'; readonly node: PlainRecord }
-  | { readonly kind: 'failed'; readonly sentence: string };
+  | { readonly kind: 'failed'; readonly message: string };
 
 /** The result of one attempt. */
 type SyncResult =
   | { readonly kind: 'synced' | 'conflict' }
-  | { readonly kind: 'failed'; readonly sentence: string };
+  | { readonly kind: 'failed'; readonly message: string };
 
 export interface NodeWriterDependencies {
   readonly client: ApiClient;
@@ -50,7 +50,7 @@ export class NodeWriter {
   async sync(desired: DesiredConditions): Promise<string | undefined> {
     for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
       const result = await this.#syncOnce(desired);
-      if (result.kind !== 'conflict') return result.kind === 'failed' ? result.sentence : undefined;
+      if (result.kind !== 'conflict') return result.kind === 'failed' ? result.message : undefined;
     }
     return `the taints of the Node ${this.#deps.nodeName} keep conflicting with other updates; the patch is retried later`;
   }
@@ -88,7 +88,7 @@ export class NodeWriter {
   #read(answer: ApiAnswer | string, verb: string, resource: string): NodeAnswer {
     if (typeof answer === 'string') {
       this.refusals = 0;
-      return { kind: 'failed', sentence: answer };
+      return { kind: 'failed', message: answer };
     }
     const node = asRecord(answer.body);
     if (isDone(answer) && node !== undefined) {
@@ -99,13 +99,13 @@ export class NodeWriter {
     const asking = { client, verb, resource, needs: neededVerbs(this.#deps) };
     if (answer.status === 401 || answer.status === 403) {
       this.refusals += 1;
-      return { kind: 'failed', sentence: forbiddenText(answer, asking) };
+      return { kind: 'failed', message: forbiddenText(answer, asking) };
     }
-    const sentence =
+    const message =
       missingKind(answer) === 'nodes'
         ? `${client.name} has no Node ${nodeName}; --node-name says which one this is`
         : answerFailure(answer, asking).message;
-    return { kind: 'failed', sentence };
+    return { kind: 'failed', message };
   }
 }
 

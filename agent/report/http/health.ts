@@ -54,6 +54,6 @@ export function readiness(input: HealthInput): Health {
 }
 
 function blindness(record: TickHealth | undefined): string {
-  const troubles = (record?.agent.troubles ?? []).filter((trouble) => !trouble.startsWith('blindness: '));
+  const troubles = (record?.agent.troubles ?? []).filter((failure) => !failure.startsWith('blindness: '));
   return troubles.length === 0 ? 'memory.available or the list of pods is missing' : troubles.join('; ');
 }

@@ -30,7 +30,7 @@ export type Server =
   | { readonly kind: 'listening'; readonly address: string; close(): Promise<void> }
   /** Configured with `listen: none`. */
   | { readonly kind: 'none' }
-  | { readonly kind: 'failed'; readonly sentence: string };
+  | { readonly kind: 'failed'; readonly message: string };
 
 /** Bounds the time and memory that a client can take. */
 const LIMITS = {
@@ -61,7 +61,7 @@ export async function startListener(
   onRequest: RequestListener,
 ): Promise<Server> {
   const address = parseListen(listen);
-  if (!address.ok) return { kind: 'failed', sentence: address.message };
+  if (!address.ok) return { kind: 'failed', message: address.message };
   if (address.value.kind === 'none') return { kind: 'none' };
   const server = createServer(LIMITS, limitPipelining(onRequest, MAX_PIPELINED));
   limitRequestsPerRead(server, MAX_PIPELINED + 1);
@@ -71,9 +71,9 @@ export async function startListener(
   server.setTimeout(IDLE_MS);
   try {
     const blocked = await open(server, address.value);
-    if (blocked !== undefined) return { kind: 'failed', sentence: blocked };
+    if (blocked !== undefined) return { kind: 'failed', message: blocked };
   } catch (error) {
-    return { kind: 'failed', sentence: cannotListen(listen, setting, errorCode(error)) };
+    return { kind: 'failed', message: cannotListen(listen, setting, errorCode(error)) };
   }
   // Once it listens, an error such as EMFILE ends one connection and not the agent.
   server.on('error', () => undefined);

@@ -29,19 +29,19 @@ export interface EventLine {
   readonly level: LineLevel;
   readonly line: string;
   /** Something that could not be done, as opposed to something that was decided. */
-  readonly isTrouble: boolean;
+  readonly isFailure: boolean;
 }
 
 /** The log line of an event. Names in it are untrusted, so control characters are escaped. */
 export function eventLine({ event, mode }: TimedEvent): EventLine {
-  const { level, text, isTrouble = false } = lineOf(event, mode);
-  return { level: isRoutine(event) ? 'debug' : level, line: visible(text), isTrouble };
+  const { level, text, isFailure = false } = lineOf(event, mode);
+  return { level: isRoutine(event) ? 'debug' : level, line: visible(text), isFailure };
 }
 
 interface Line {
   readonly level: LineLevel;
   readonly text: string;
-  readonly isTrouble?: boolean;
+  readonly isFailure?: boolean;
 }
 
 /** A new kind of event does not compile until it has its line here. */
@@ -83,7 +83,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
         text: `the machine has changed: ${event.changes.map(changeText).join('; ')}`,
       };
     case 'trouble':
-      return troubleLine(event);
+      return failureLine(event);
     case 'stop':
       return { level: 'info', text: `nodeqos stops: ${event.reason}` };
   }
@@ -135,7 +135,7 @@ function reloadLine({ ok, changes, error }: EventOf<'reload'>): Line {
     const why = error ?? changes.join('; ');
     return {
       level: 'error',
-      isTrouble: true,
+      isFailure: true,
       text: `configuration rejected, the previous one stays in force: ${why}`,
     };
   }
@@ -181,7 +181,7 @@ function writeLine(event: EventOf<'write'>): Line {
     case 'vanished':
       return { level: 'debug', text: `${change} skipped: the cgroup is gone` };
     case 'failed':
-      return { level: 'error', isTrouble: true, text: `${change} failed: ${error ?? 'unknown error'}` };
+      return { level: 'error', isFailure: true, text: `${change} failed: ${error ?? 'unknown error'}` };
   }
 }
 
@@ -389,12 +389,12 @@ function causeText(cause: EvictionCause): string {
   return `${signal} is ${amountText(signal, available)}${own}, ${where}`;
 }
 
-function troubleLine({ part, sentence, over }: EventOf<'trouble'>): Line {
+function failureLine({ part, sentence, over }: EventOf<'trouble'>): Line {
   if (over) {
     const now = RECOVERY.get(part) ?? `${part}: recovered`;
-    return { level: 'notice', isTrouble: true, text: `${now} (was: ${sentence})` };
+    return { level: 'notice', isFailure: true, text: `${now} (was: ${sentence})` };
   }
-  return { level: SEVERITY.get(part) ?? 'error', isTrouble: true, text: `${part}: ${sentence}` };
+  return { level: SEVERITY.get(part) ?? 'error', isFailure: true, text: `${part}: ${sentence}` };
 }
 
 /** Without statistics or pods the agent is blind; without the native module or the service manager it is only degraded. */

@@ -67,8 +67,8 @@ export function createLogSink(targets: LogSinkTargets): EventSink & { close(): v
   return {
     name: 'log',
     event: (timed: TimedEvent) => {
-      const { level, line, isTrouble } = eventLine(timed);
-      (isTrouble ? troubles : decisions).log({ level, message: line, wallMs: timed.wallMs });
+      const { level, line, isFailure } = eventLine(timed);
+      (isFailure ? troubles : decisions).log({ level, message: line, wallMs: timed.wallMs });
     },
     close: () => {
       decisions.end();

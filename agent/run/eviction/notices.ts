@@ -51,12 +51,12 @@ export class EvictionNotices {
   async overdue(failed: readonly PendingEviction[], { backOffUntilMs }: EvictionState): Promise<void> {
     for (const eviction of failed) {
       this.#overdue = podKey(eviction);
-      const sentence = `${podName(eviction)} was evicted and is still there after its deadline; it is skipped during a backoff`;
-      await this.#reporter.trouble('eviction', sentence);
+      const message = `${podName(eviction)} was evicted and is still there after its deadline; it is skipped during a backoff`;
+      await this.#reporter.reportFailure('eviction', message);
     }
     if (this.#overdue !== undefined && !backOffUntilMs.has(this.#overdue)) {
       this.#overdue = undefined;
-      await this.#reporter.trouble('eviction', undefined);
+      await this.#reporter.reportFailure('eviction', undefined);
     }
   }
 
@@ -65,11 +65,11 @@ export class EvictionNotices {
     { outage, failures, backOffUntilMs, pending, pastGrace }: EvictionState,
     stopFile: string | undefined,
   ): Promise<void> {
-    await this.#reporter.trouble(
+    await this.#reporter.reportFailure(
       'stop-file',
       stopFile === undefined ? undefined : withheldFor({ kind: 'stop-file', path: stopFile }).why,
     );
-    await this.#reporter.trouble(
+    await this.#reporter.reportFailure(
       'evictor',
       outage &&
         `the request to evict ${outage.pod} failed: ${withoutFullStop(outage.why)}; it is repeated while the pod still has to be evicted, and no other pod is evicted in its place`,
@@ -83,7 +83,10 @@ export class EvictionNotices {
     if (isStillRefused || isRetried) return;
     const [key, failure] = refused[0] ?? [];
     this.#refused = key;
-    await this.#reporter.trouble('refusals', failure && `${failure.pod} was not evicted: ${failure.why}`);
+    await this.#reporter.reportFailure(
+      'refusals',
+      failure && `${failure.pod} was not evicted: ${failure.why}`,
+    );
   }
 
   /** Reports node conditions that changed. */

@@ -6,7 +6,7 @@ import { isOverdue } from '../../decide/eviction/pending/pending.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { type EvictionState, podKey } from '../../decide/eviction/state/state.ts';
 import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
-import { holdOf } from '../../decide/eviction/verdict/verdict.ts';
+import { skipReasonOf } from '../../decide/eviction/verdict/verdict.ts';
 import type { EvictionOutcome, PendingEviction } from '../../model/eviction.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
@@ -119,6 +119,6 @@ function refusalReason(
 ): string | undefined {
   // The API server is deleting it already, so resuming only means waiting.
   if (evictor.name === 'api' && pod.terminating && pod.uid !== undefined) return undefined;
-  const hold = holdOf(pod, 'resumed', { state, observation, policy });
-  return hold && withheldFor(hold).why;
+  const skipReason = skipReasonOf(pod, 'resumed', { state, observation, policy });
+  return skipReason && withheldFor(skipReason).why;
 }

@@ -109,7 +109,7 @@ export class RunningEvictions {
         run.isAnswered = true;
       },
       onDeleted: () => enforcement?.accepted(),
-      onWarning: (sentence) => warnings.push(sentence),
+      onWarning: (message) => warnings.push(message),
     };
     const outcome = await evictor
       .evict(target, over.signal)

@@ -150,7 +150,7 @@ export class EvictionStep {
     const { mitigations } = this.#deps;
     mitigations?.beginTick(input.atMs, input.signals);
     const observation = { ...this.#observe(input, reader, rules), stopFile };
-    if (rules.isTraced) await reporter.trouble('trace', this.#trace.add(observation, isUrgent));
+    if (rules.isTraced) await reporter.reportFailure('trace', this.#trace.add(observation, isUrgent));
 
     // 4. Decide, and report overdue pods and changed conditions.
     const { state, decision, failed } = decideEviction(this.#state, observation, policy);
@@ -317,11 +317,11 @@ export class EvictionStep {
         observation: { ...observation, readings, atMs },
         policy: rules.policy,
       };
-      const hold =
+      const skipReason =
         recheckEviction(order, fresh) ??
         this.#deps.mitigations?.reclaimFirst(order, { ...fresh, decision, reader });
-      if (hold !== undefined) {
-        withheld.push({ signal: signalOf(order), ...withheldFor(hold) });
+      if (skipReason !== undefined) {
+        withheld.push({ signal: signalOf(order), ...withheldFor(skipReason) });
         continue;
       }
       if (rules.newKubelet?.() !== undefined) continue;
@@ -385,9 +385,9 @@ export class EvictionStep {
     const { pending, reporter, clock } = this.#deps;
     const saving = pending
       .save(this.#state.pending, this.#state.recent)
-      .then((error) => reporter.trouble('pending', error));
+      .then((error) => reporter.reportFailure('pending', error));
     if (!(await finishesWithin(saving, SAVE_TIMEOUT_MS, clock))) {
-      await reporter.trouble('pending', 'pending evictions are not saved yet: the disk is slow');
+      await reporter.reportFailure('pending', 'pending evictions are not saved yet: the disk is slow');
     }
   }
 }

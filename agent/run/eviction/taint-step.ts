@@ -1,5 +1,5 @@
 import { podKey } from '../../decide/eviction/state/state.ts';
-import type { Context } from '../../decide/eviction/verdict/case.ts';
+import type { Context } from '../../decide/eviction/verdict/context.ts';
 import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
 import { type KnownTaints, knownTaints } from '../../decide/taints/known-taints.ts';
 import type { TaintEvictionMode } from '../../decide/taints/mode.ts';
@@ -74,7 +74,7 @@ export class TaintEvictionStep {
     }
     const { pods } = input.pods;
     const { taints, ageMs, whyUnavailable } = taintsHere(rules.read(input.atMs), pods, input.rules);
-    await this.#deps.reporter.trouble('taints', whyUnavailable);
+    await this.#deps.reporter.reportFailure('taints', whyUnavailable);
     // While pods or taints are unknown, no pod counts as gone or as tolerating: keep the deadlines.
     if (pods === undefined || taints === undefined) {
       this.#nextAtMs = Number.POSITIVE_INFINITY;
@@ -100,7 +100,7 @@ export class TaintEvictionStep {
     this.#nextAtMs = Number.POSITIVE_INFINITY;
     this.#reported = new Map();
     this.#withheld = new Map();
-    await this.#deps.reporter.trouble('taints', undefined);
+    await this.#deps.reporter.reportFailure('taints', undefined);
   }
 
   /** A pod that is no longer due is reported again when it next is. */
@@ -144,11 +144,13 @@ export class TaintEvictionStep {
     const fresh = rules.read(nowMs);
     const { pods } = input.reader.pods(nowMs);
     const { taints } = taintsHere(fresh, pods, input.rules);
-    const hold = recheckTaintEviction(order, { taints, pods });
+    const skipReason = recheckTaintEviction(order, { taints, pods });
     const cancelled =
-      hold === undefined ? [] : [{ pod: order.pod, taint: order.cause.taint, ...withheldFor(hold) }];
+      skipReason === undefined
+        ? []
+        : [{ pod: order.pod, taint: order.cause.taint, ...withheldFor(skipReason) }];
     await this.#reportWithheld([...withheld, ...cancelled]);
-    return hold === undefined ? order : undefined;
+    return skipReason === undefined ? order : undefined;
   }
 
   async #wouldEvict(order: TaintOrder, because: string | undefined): Promise<void> {

@@ -162,26 +162,26 @@ export class MemoryQosReconciler {
     this.#desired = wanted;
     this.#differences = differences;
     await recorded;
-    await this.#deps.reporter.trouble('cgroups', this.#obstacleOr(differences));
+    await this.#deps.reporter.reportFailure('cgroups', this.#obstacleOr(differences));
     await this.#reportUnlisted(wanted, atMs);
     await this.#reportWarnings(wanted.warnings);
     this.#totals.lacksAccess =
       this.#rules.mode === 'enforce' && writes === undefined && differences.summary.write > 0;
     if (this.#rules.mode === 'dry-run') {
       await this.#dryRunWrites.report(differences.differing);
-      await this.#endRepairTroubles(atMs);
+      await this.#clearRepairFailures(atMs);
       return { ...differences.summary, leftAlone: 0, notInForce: 0, inFlight: 0 };
     }
     const planned = differences.differing.filter(({ loan }) => loan !== 'lent');
-    const { leftAlone, routine } = await this.#reportDrift(planned, { wanted, held, inFlight }, atMs);
+    const { paused, routine } = await this.#reportDrift(planned, { wanted, held, inFlight }, atMs);
     if (writes !== undefined) {
-      this.#start(writes, others, { leftAlone, routine, inFlight, atMs });
+      this.#start(writes, others, { paused, routine, inFlight, atMs });
       this.#alarm.expect(this.#notInBackoff(lasting.differing, atMs));
     }
-    const notInForce = await this.#reportShortfalls(planned, leftAlone, atMs);
+    const notInForce = await this.#reportShortfalls(planned, paused, atMs);
     return {
       ...differences.summary,
-      leftAlone: leftAlone.size,
+      leftAlone: paused.size,
       notInForce,
       inFlight: this.#inFlight().size,
     };
@@ -225,7 +225,7 @@ export class MemoryQosReconciler {
     this.halt('Memory QoS is turned off');
     await this.#recordResults(atMs);
     this.#alarm.clear();
-    await this.#endRepairTroubles(atMs);
+    await this.#clearRepairFailures(atMs);
     await this.#reportWarnings([]);
   }
 
@@ -251,11 +251,11 @@ export class MemoryQosReconciler {
   async #reportUnlisted({ unlisted }: CachedDesired, atMs: number): Promise<void> {
     this.#unlistedDueMs =
       unlisted === undefined ? undefined : (this.#unlistedDueMs ?? atMs + UNLISTED_GRACE_MS);
-    if (atMs >= (this.#unlistedDueMs ?? atMs)) await this.#deps.reporter.trouble('unlisted', unlisted);
+    if (atMs >= (this.#unlistedDueMs ?? atMs)) await this.#deps.reporter.reportFailure('unlisted', unlisted);
   }
 
   async #reportWarnings(warnings: readonly string[] = []): Promise<void> {
-    await this.#deps.reporter.trouble('plan', warnings.length === 0 ? undefined : warnings.join('; '));
+    await this.#deps.reporter.reportFailure('plan', warnings.length === 0 ? undefined : warnings.join('; '));
   }
 
   #opened(): LimitWrites | undefined {
@@ -289,7 +289,7 @@ export class MemoryQosReconciler {
 
   #obstacleOr({ warnings }: Differences): string | undefined {
     const { blocker } = this.#backoff;
-    if (blocker?.part === 'cgroups') return blocker.sentence;
+    if (blocker?.part === 'cgroups') return blocker.message;
     const [first, ...others] = warnings;
     const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
     return first === undefined ? undefined : `${first.message}${more}`;
@@ -322,14 +322,14 @@ export class MemoryQosReconciler {
     );
     this.#drift = seen.state;
     await this.#deps.reporter.events(seen.drifts.map((drift) => driftEvent(drift, differing)));
-    await this.#reportPausedRepairs(seen.leftAlone.size);
+    await this.#reportPausedRepairs(seen.paused.size);
     return seen;
   }
 
   /** Returns how many values have not been in force for a minute. */
   async #reportShortfalls(
     differing: readonly PlanEntry[],
-    leftAlone: ReadonlySet<string>,
+    paused: ReadonlySet<string>,
     atMs: number,
   ): Promise<number> {
     this.#shortfalls.update(differing, atMs);
@@ -338,13 +338,13 @@ export class MemoryQosReconciler {
       lacksAccess: this.#totals.lacksAccess,
       backoff: this.#backoff,
       drift: this.#drift,
-      leftAlone,
+      paused,
     };
-    await this.#deps.reporter.trouble('protection', overdue[0] && shortfallText(overdue[0], obstacles));
+    await this.#deps.reporter.reportFailure('protection', overdue[0] && shortfallText(overdue[0], obstacles));
     return overdue.length;
   }
 
-  async #endRepairTroubles(atMs: number): Promise<void> {
+  async #clearRepairFailures(atMs: number): Promise<void> {
     await this.#reportPausedRepairs(0);
     await this.#reportShortfalls([], new Set(), atMs);
   }
@@ -356,26 +356,26 @@ export class MemoryQosReconciler {
   }
 
   async #reportPausedRepairs(count: number): Promise<void> {
-    const sentence = `another writer keeps changing limits, so repairs of ${count} are paused; nodeqos plan shows which, and the log the likely writer`;
-    await this.#deps.reporter.trouble('drift', count === 0 ? undefined : sentence);
+    const message = `another writer keeps changing limits, so repairs of ${count} are paused; nodeqos plan shows which, and the log the likely writer`;
+    await this.#deps.reporter.reportFailure('drift', count === 0 ? undefined : message);
   }
 
   #start(
     writes: LimitWrites,
     differing: readonly PlanEntry[],
     held: {
-      readonly leftAlone: ReadonlySet<string>;
+      readonly paused: ReadonlySet<string>;
       readonly routine: ReadonlySet<string>;
       readonly inFlight: ReadonlySet<string>;
       readonly atMs: number;
     },
   ): void {
-    const { leftAlone, routine, inFlight, atMs } = held;
+    const { paused, routine, inFlight, atMs } = held;
     const budget = allowance(this.#backoff, this.#rules.maxWritesPerTick, atMs);
     const inBackoff = targetsInBackoff(this.#backoff, atMs);
     const isTakenOver = (entry: PlanEntry): boolean =>
       entry.file === 'memory.high' && this.#deps.startsRelieved?.(entry) === true;
-    const chosen = writesOfTick(differing, { leftAlone, inBackoff, inFlight, budget, isTakenOver });
+    const chosen = writesOfTick(differing, { paused, inBackoff, inFlight, budget, isTakenOver });
     const orders = chosen
       .flatMap((entry) => requestedWrite(entry, this.#deps.tree))
       .map((write) => ({ ...write, isRoutine: routine.has(targetKey(write)) }));
@@ -400,7 +400,7 @@ export class MemoryQosReconciler {
     this.#backoff = backoff;
     const { blocker } = backoff;
     if (journal !== undefined) {
-      await reporter.trouble('journal', blocker?.part === 'journal' ? blocker.sentence : undefined);
+      await reporter.reportFailure('journal', blocker?.part === 'journal' ? blocker.message : undefined);
     }
     const counts = this.#totals.add(taken);
     await reporter.events(writeEvents(toReport, counts));

@@ -53,7 +53,7 @@ interface Obstacles {
   readonly lacksAccess: boolean;
   readonly backoff: WriteBackoff;
   readonly drift: DriftState;
-  readonly leftAlone: ReadonlySet<string>;
+  readonly paused: ReadonlySet<string>;
 }
 
 /** The trouble's message. It has no number in it, since every change is logged. */
@@ -63,9 +63,9 @@ export function shortfallText({ entry, key }: Shortfall, obstacles: Obstacles): 
   return `not in force for over a minute, beginning with ${file} of ${name}: ${causeOf(key, obstacles)}; nodeqos plan shows all that is missing`;
 }
 
-function causeOf(key: string, { lacksAccess, backoff, drift, leftAlone }: Obstacles): string {
+function causeOf(key: string, { lacksAccess, backoff, drift, paused }: Obstacles): string {
   if (lacksAccess) return 'the lock, the journal or a writable cgroup mount is not available';
-  if (leftAlone.has(key)) return 'another writer keeps lowering it, so its repairs are paused';
+  if (paused.has(key)) return 'another writer keeps lowering it, so its repairs are paused';
   if (backoff.blocker !== undefined || backoff.targets.has(key)) return 'it cannot be written';
   return drift.histories.has(key)
     ? 'another writer undoes every repair at once'

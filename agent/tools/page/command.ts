@@ -75,7 +75,7 @@ async function openView(
     ? await captureSource(file, params, io)
     : await traceSource(file, params, io, onProgress);
   const server = await startListener(listen, '--listen', pageRoutes(source));
-  if (server.kind === 'failed') throw new Failure(EXIT.unavailable, server.sentence);
+  if (server.kind === 'failed') throw new Failure(EXIT.unavailable, server.message);
   if (server.kind === 'none')
     throw new Failure(EXIT.usage, '--listen none would serve nothing; write 127.0.0.1:PORT or unix:PATH');
   return server;

@@ -73,13 +73,13 @@ it('drops a sink that throws, reports that to the others, and continues', async 
 it('says a trouble once per change of its sentence, and when it is over', async () => {
   const heard: string[] = [];
   const reporter = new EventReporter([recording('a', heard)], new FakeClock(), 'dry-run');
-  await reporter.trouble('pods', undefined);
-  await reporter.trouble('pods', 'the file is gone');
-  await reporter.trouble('pods', 'the file is gone');
+  await reporter.reportFailure('pods', undefined);
+  await reporter.reportFailure('pods', 'the file is gone');
+  await reporter.reportFailure('pods', 'the file is gone');
   expect(reporter.troubles).toEqual(['pods: the file is gone']);
-  await reporter.trouble('pods', 'the file is bad');
-  await reporter.trouble('pods', undefined);
-  await reporter.trouble('pods', undefined);
+  await reporter.reportFailure('pods', 'the file is bad');
+  await reporter.reportFailure('pods', undefined);
+  await reporter.reportFailure('pods', undefined);
   expect(reporter.troubles).toEqual([]);
   expect(heard).toEqual([
     'a trouble the file is gone false',

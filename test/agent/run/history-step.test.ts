@@ -106,7 +106,7 @@ class WatchedNode {
       this.#writes.push(written);
       return written;
     };
-    const trouble = (_: string, sentence?: string) => {
+    const reportFailure = (_: string, sentence?: string) => {
       if (sentence !== undefined) this.troubles.push(sentence);
       return Promise.resolve();
     };
@@ -115,7 +115,7 @@ class WatchedNode {
       watch,
       step: new HistoryStep({
         clock,
-        reporter: { trouble },
+        reporter: { reportFailure },
         store: { ...files, write },
         containers: watch,
         lru: () => this.lru,

@@ -63,7 +63,7 @@ it('takes a good configuration, says what changed, and counts from then on as of
 });
 
 it('keeps what is in force when the new one is refused, says so once, and stays visible until a good one comes', async () => {
-  const refused: LoadResult = { kind: 'refused', sentence: 'nodeqos.yaml:1:1: no' };
+  const refused: LoadResult = { kind: 'refused', message: 'nodeqos.yaml:1:1: no' };
   const { reload, events, used, clock } = reloading(refused, refused, good({ mode: 'dry-run', a: 1 }));
   reload.request();
   await reload.applyIfRequested();

@@ -97,7 +97,7 @@ describe('a tree that cannot be written', () => {
     Array.from({ length: count }, (_, index) => failed(`k${from + index}`, 'EROFS'));
 
   it('is what three refusals in a row mean, in one batch or in several', () => {
-    const blocker = { part: 'cgroups', sentence: 'k2 says EROFS', untilMs: 5007, forMs: 5000 };
+    const blocker = { part: 'cgroups', message: 'k2 says EROFS', untilMs: 5007, forMs: 5000 };
     expect(after([7, refused(2)]).backoff.blocker).toBeUndefined();
     expect(after([7, refused(3)]).backoff.blocker).toEqual(blocker);
     const several = after([1, refused(1)], [2, refused(1, 1)], [7, refused(1, 2)]);
@@ -135,7 +135,7 @@ describe('a tree that cannot be written', () => {
     expect(second.toReport).toEqual([3, 0]);
     expect(second.backoff.blocker).toEqual({
       part: 'cgroups',
-      sentence: 'k2 says EROFS',
+      message: 'k2 says EROFS',
       untilMs: 15_000,
       forMs: 10_000,
     });
@@ -143,7 +143,7 @@ describe('a tree that cannot be written', () => {
 
   it('does not wait longer for refusals that come while it waits', () => {
     const { backoff } = after([0, refused(9)], [4999, refused(2, 9)]);
-    expect(backoff.blocker).toMatchObject({ sentence: 'k2 says EROFS', untilMs: 5000, forMs: 5000 });
+    expect(backoff.blocker).toMatchObject({ message: 'k2 says EROFS', untilMs: 5000, forMs: 5000 });
   });
 
   it('can be written again with the first write that works', () => {
@@ -157,7 +157,7 @@ describe('a tree that cannot be written', () => {
 describe('a journal that cannot be kept', () => {
   it('waits, and says why', () => {
     const { backoff } = after([0, [], NO_SPACE]);
-    expect(backoff.blocker).toEqual({ part: 'journal', sentence: NOT_KEPT, untilMs: 5000, forMs: 5000 });
+    expect(backoff.blocker).toEqual({ part: 'journal', message: NOT_KEPT, untilMs: 5000, forMs: 5000 });
     expect(allowance(backoff, 64, 4999)).toBe(0);
     expect(allowance(backoff, 64, 5000)).toBe(1);
   });
@@ -166,7 +166,7 @@ describe('a journal that cannot be kept', () => {
     const readOnly = { code: 'EROFS', message: 'read-only' };
     expect(after([0, [], NO_SPACE], [5000, [], readOnly]).backoff.blocker).toEqual({
       part: 'journal',
-      sentence: 'nothing is written, since the old values cannot be journalled: read-only',
+      message: 'nothing is written, since the old values cannot be journalled: read-only',
       untilMs: 15_000,
       forMs: 10_000,
     });
@@ -180,7 +180,7 @@ describe('a journal that cannot be kept', () => {
   it('is a different blocker from an unwritable tree, which a journal that is kept does not take away', () => {
     const refusals = ['a', 'b', 'c'].map((cgroup) => failed(cgroup, 'EROFS'));
     const both = after([0, refusals], [5000, [], NO_SPACE]).backoff.blocker;
-    expect(both).toEqual({ part: 'journal', sentence: NOT_KEPT, untilMs: 10_000, forMs: 5000 });
+    expect(both).toEqual({ part: 'journal', message: NOT_KEPT, untilMs: 10_000, forMs: 5000 });
     expect(after([0, refusals], [5000, [], 'kept']).backoff.blocker).toMatchObject({ part: 'cgroups' });
   });
 });

@@ -110,7 +110,7 @@ describe('what is drift', () => {
   ])('%s', (_, state, seen, drifts) => {
     const found = observeDrift(state, seen, 0);
     expect(found.drifts).toEqual(drifts);
-    expect(found.leftAlone).toEqual(new Set());
+    expect(found.paused).toEqual(new Set());
   });
 
   it('is reported once while it lasts, and again when it is another value', () => {
@@ -202,7 +202,7 @@ function fight(minutes: readonly number[]): { truces: readonly (number | undefin
   let state = NOTHING;
   const truces = minutes.map((minute) => {
     const seen = observeDrift(state, tick('8192'), minute * MINUTE);
-    state = seen.leftAlone.size === 0 ? updateDrift(seen.state, [result('written')], []) : seen.state;
+    state = seen.paused.size === 0 ? updateDrift(seen.state, [result('written')], []) : seen.state;
     const [drift] = seen.drifts;
     return drift === undefined ? undefined : (drift.leftAlone?.forMs ?? 0) / MINUTE;
   });
@@ -215,15 +215,15 @@ describe('a conflict with another writer', () => {
     const seen = observeDrift(state, tick('8192'), 3 * MINUTE);
     const likelyWriter = `the writer of ${CGROUP}`;
     expect(seen.drifts).toEqual([{ ...DRIFT, leftAlone: { likelyWriter, forMs: 10 * MINUTE } }]);
-    expect(seen.leftAlone).toEqual(new Set([KEY]));
+    expect(seen.paused).toEqual(new Set([KEY]));
     for (const current of ['8192', '12288', null]) {
       const later = observeDrift(seen.state, tick(current), 13 * MINUTE - 1);
       expect(later.drifts).toEqual([]);
-      expect(later.leftAlone).toEqual(new Set([KEY]));
+      expect(later.paused).toEqual(new Set([KEY]));
     }
     const over = observeDrift(seen.state, tick('8192'), 13 * MINUTE);
     expect(over.drifts).toEqual([]);
-    expect(over.leftAlone).toEqual(new Set());
+    expect(over.paused).toEqual(new Set());
   });
 
   it.each<[string, readonly number[], readonly (number | undefined)[]]>([
@@ -264,13 +264,13 @@ describe('a conflict with another writer', () => {
   it('remains a conflict when something else is wanted, and not when the cgroup is another one', () => {
     const { state } = fight([0, 1, 2, 3]);
     const wanted = tick('8192', { differing: [entry('8192', '12288')], desiredAt: () => '12288' });
-    expect(observeDrift(state, wanted, 4 * MINUTE).leftAlone).toEqual(new Set([KEY]));
+    expect(observeDrift(state, wanted, 4 * MINUTE).paused).toEqual(new Set([KEY]));
     const anew = tick('8192', { inodeOf: () => 8n });
     expect(observeDrift(state, anew, 4 * MINUTE)).toEqual({
       state: NOTHING,
       drifts: [],
       routine: new Set(),
-      leftAlone: new Set(),
+      paused: new Set(),
     });
   });
 
@@ -293,6 +293,6 @@ describe('a conflict with another writer', () => {
     });
     const seen = observeDrift(state, both, 4 * MINUTE);
     expect(seen.drifts).toEqual([{ ...DRIFT, file: 'memory.high' }]);
-    expect(seen.leftAlone).toEqual(new Set([KEY]));
+    expect(seen.paused).toEqual(new Set([KEY]));
   });
 });

@@ -27,7 +27,7 @@ const NONE: ReadonlySet<string> = new Set();
 
 function chosen(limits: Partial<ReconcileLimits>): readonly string[] {
   return writesOfTick(DIFFERING, {
-    leftAlone: NONE,
+    paused: NONE,
     inBackoff: NONE,
     inFlight: NONE,
     budget: 64,
@@ -45,7 +45,7 @@ describe('what is written in one tick', () => {
     ['all of them at once where nothing bounds it', { budget: Number.POSITIVE_INFINITY }, ALL],
     [
       'not what is left alone',
-      { leftAlone: new Set(['k/a/memory.min', 'k/memory.low']) },
+      { paused: new Set(['k/a/memory.min', 'k/memory.low']) },
       ['k min', ...ALL.slice(2, 5)],
     ],
     [
@@ -65,7 +65,7 @@ describe('what is written in one tick', () => {
     ],
     [
       'what is passed over does not count as written',
-      { budget: 1, leftAlone: new Set(['k/memory.min']), inBackoff: new Set(['k/a/memory.min']) },
+      { budget: 1, paused: new Set(['k/memory.min']), inBackoff: new Set(['k/a/memory.min']) },
       ['k/a high'],
     ],
     ['a lowering waits for the one before it', { inFlight: new Set(['k/b/memory.low']) }, ALL.slice(0, 4)],
@@ -74,7 +74,7 @@ describe('what is written in one tick', () => {
   });
 
   it('gives the entries themselves', () => {
-    const [first] = writesOfTick(DIFFERING, { leftAlone: NONE, inBackoff: NONE, inFlight: NONE, budget: 1 });
+    const [first] = writesOfTick(DIFFERING, { paused: NONE, inBackoff: NONE, inFlight: NONE, budget: 1 });
     expect(first).toBe(DIFFERING[0]);
   });
 });

@@ -8,8 +8,8 @@ import { isCritical } from '../../pods/pod.ts';
 import { priorityOf } from '../../pods/priority.ts';
 import { qosClassInForce } from '../../pods/qos-class.ts';
 import { type StarvedResource, starvedResource } from '../signals/usage.ts';
-import type { Place } from '../verdict/case.ts';
-import type { Hold } from '../verdict/reasons.ts';
+import type { QueueEntry } from '../verdict/context.ts';
+import type { SkipReason } from '../verdict/reasons.ts';
 import { skipText } from '../verdict/reasons.ts';
 import type { Candidate, RankingRules } from './candidate.ts';
 
@@ -20,35 +20,40 @@ export interface RankedPod extends EvictionCandidate {
   readonly qosClass: QosClass;
   readonly exceedsRequest: boolean | null;
   readonly critical: boolean;
-  readonly reason: Hold['kind'] | null;
+  readonly reason: SkipReason['kind'] | null;
 }
 
-/** Report entries, with reasons, for a queue or a prefix of one. `isHeld`: no pod is evicted, whatever its turn. */
+/** Report entries, with reasons, for a queue or a prefix of one. `isBlocked`: no pod is evicted, whatever its position. */
 export function rankingEntries(
-  queue: readonly Place[],
+  queue: readonly QueueEntry[],
   rules: RankingRules,
-  isHeld = false,
+  isBlocked = false,
 ): readonly RankedPod[] {
-  let turn = 0;
-  return queue.map((place, index) => {
-    const grounds = groundsOf(place, rules);
-    if (place.hold !== undefined) return rankedPod(place, index + 1, rules, grounds);
-    turn += 1;
+  let position = 0;
+  return queue.map((entry, index) => {
+    const grounds = groundsOf(entry, rules);
+    if (entry.skipReason !== undefined) return rankedPod(entry, index + 1, rules, grounds);
+    position += 1;
     return rankedPod(
-      place,
+      entry,
       index + 1,
       rules,
-      `${grounds}; ${ordinal(turn)} ${isHeld ? 'in line' : 'to be evicted'}`,
+      `${grounds}; ${ordinal(position)} ${isBlocked ? 'in line' : 'to be evicted'}`,
     );
   });
 }
 
-/** An entry's `why` without the pod's turn. */
-export function groundsOf({ candidate, hold }: Place, rules: RankingRules): string {
-  return hold === undefined ? rankReason(candidate, rules) : skipReason(candidate, rules, hold);
+/** An entry's `why` without the pod's position. */
+export function groundsOf({ candidate, skipReason }: QueueEntry, rules: RankingRules): string {
+  return skipReason === undefined ? rankReason(candidate, rules) : skippedText(candidate, rules, skipReason);
 }
 
-function rankedPod({ candidate, hold }: Place, rank: number, rules: RankingRules, why: string): RankedPod {
+function rankedPod(
+  { candidate, skipReason }: QueueEntry,
+  rank: number,
+  rules: RankingRules,
+  why: string,
+): RankedPod {
   const { pod, usage, request, firstBecause, firstBy, isPriorityUnknown } = candidate;
   const pageCacheBytes =
     rules.accounting?.availability === 'honest'
@@ -72,8 +77,8 @@ function rankedPod({ candidate, hold }: Place, rank: number, rules: RankingRules
     isPriorityUnknown,
     pageCacheBytes,
     critical: isCritical(pod),
-    evictable: hold === undefined,
-    reason: hold?.kind ?? null,
+    evictable: skipReason === undefined,
+    reason: skipReason?.kind ?? null,
     why,
   };
 }
@@ -88,11 +93,11 @@ function rankReason(candidate: Candidate, rules: RankingRules): string {
 }
 
 /** Explains why a pod is skipped, with its usage. "unmeasured" is not repeated when it is the reason itself. */
-function skipReason(candidate: Candidate, rules: RankingRules, hold: Hold): string {
+function skippedText(candidate: Candidate, rules: RankingRules, skipReason: SkipReason): string {
   const isUnmeasured = candidate.usage === undefined;
   const numbers = isUnmeasured ? 'unmeasured' : consumption(candidate, rules);
-  const known = hold.kind === 'unmeasured' ? [] : [numbers];
-  return [`skipped: ${skipText(hold)}`, ...known, priorityText(candidate)].join('; ');
+  const known = skipReason.kind === 'unmeasured' ? [] : [numbers];
+  return [`skipped: ${skipText(skipReason)}`, ...known, priorityText(candidate)].join('; ');
 }
 
 /** Shows both priorities for a pod in a group, since its spec shows only its own. */

@@ -7,8 +7,8 @@ import { type Victim, victimOf } from '../growth/rule.ts';
 import type { Candidate } from '../ranking/candidate.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';
 import { podKey } from '../state/state.ts';
-import type { Place, Shortage } from './case.ts';
-import type { Hold } from './reasons.ts';
+import type { QueueEntry, Shortage } from './context.ts';
+import type { SkipReason } from './reasons.ts';
 
 /** The kubelet's order, led by the causes beyond their requests. */
 export function causesFirst(
@@ -30,7 +30,7 @@ export function isCause({ firstBy }: Candidate): boolean {
 
 /** The rule's victim at a derived threshold. `byKubelet` is the ranking before causes were moved up. */
 export function victimIn(
-  queue: readonly Place[],
+  queue: readonly QueueEntry[],
   byKubelet: readonly Candidate[],
   causes: Causes,
   { signal, threshold, missing = 0n, state, observation, policy }: Shortage,
@@ -38,7 +38,9 @@ export function victimIn(
   const reading = observation.readings.get(signal);
   if (threshold === undefined || reading === undefined) return undefined;
   const freedBytes = amountIn(threshold.value, reading.capacity) - usableWithReserve(reading) - missing;
-  const free = new Set(queue.flatMap(({ candidate, hold }) => (hold === undefined ? [candidate.pod] : [])));
+  const free = new Set(
+    queue.flatMap(({ candidate, skipReason }) => (skipReason === undefined ? [candidate.pod] : [])),
+  );
   return victimOf({
     causes,
     headroom: headroomOf(threshold, reading, state.growthSamples, freedBytes),
@@ -64,21 +66,21 @@ function groundText(victim: Victim, { beyondRequest, withinRequest }: Causes): s
 }
 
 /** The queue with the victim at its head, which says why if it is not a cause. */
-export function ledBy(queue: readonly Place[], victim: Victim, causes: Causes): readonly Place[] {
-  const place = queue.find(({ candidate }) => candidate.pod === victim.candidate.pod);
-  if (place === undefined) return queue;
-  const ahead = queue.slice(0, queue.indexOf(place));
+export function ledBy(queue: readonly QueueEntry[], victim: Victim, causes: Causes): readonly QueueEntry[] {
+  const entry = queue.find(({ candidate }) => candidate.pod === victim.candidate.pod);
+  if (entry === undefined) return queue;
+  const ahead = queue.slice(0, queue.indexOf(entry));
   const firstBecause = groundText(victim, causes);
   const candidate: Candidate =
-    firstBecause === undefined ? place.candidate : { ...place.candidate, firstBecause, firstBy: 'stand-in' };
+    firstBecause === undefined ? entry.candidate : { ...entry.candidate, firstBecause, firstBy: 'stand-in' };
   // Pods that are spared keep their place, since they are why this one goes.
-  const spared = ahead.filter(({ hold }) => hold !== undefined);
-  const rest = queue.filter((one) => one !== place && !spared.includes(one));
-  return [...spared, { candidate, hold: undefined }, ...rest];
+  const spared = ahead.filter(({ skipReason }) => skipReason !== undefined);
+  const rest = queue.filter((one) => one !== entry && !spared.includes(one));
+  return [...spared, { candidate, skipReason: undefined }, ...rest];
 }
 
 /** These name the pod and the remedy already. */
-const TOLD_AS_THEY_ARE: readonly Hold['kind'][] = [
+const TOLD_AS_THEY_ARE: readonly SkipReason['kind'][] = [
   'refused',
   'retrying',
   'still-there',
@@ -87,11 +89,12 @@ const TOLD_AS_THEY_ARE: readonly Hold['kind'][] = [
 ];
 
 /** Why the rule evicts nobody, with the cause if there is one. */
-export function whyNoVictim(queue: readonly Place[], { withinRequest, outside }: Causes): Hold {
-  const { candidate, hold } = queue.find((one) => isCause(one.candidate) && one.hold !== undefined) ?? {};
-  if (candidate !== undefined && hold !== undefined) {
-    if (TOLD_AS_THEY_ARE.includes(hold.kind)) return hold;
-    return { kind: 'cause-stays', pod: podName(candidate.pod), behind: hold };
+export function whyNoVictim(queue: readonly QueueEntry[], { withinRequest, outside }: Causes): SkipReason {
+  const { candidate, skipReason } =
+    queue.find((one) => isCause(one.candidate) && one.skipReason !== undefined) ?? {};
+  if (candidate !== undefined && skipReason !== undefined) {
+    if (TOLD_AS_THEY_ARE.includes(skipReason.kind)) return skipReason;
+    return { kind: 'cause-stays', pod: podName(candidate.pod), behind: skipReason };
   }
   if (outside.length > 0) return { kind: 'outside-pods' };
   const cause = queue.find((one) => isCause(one.candidate));

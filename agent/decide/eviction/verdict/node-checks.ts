@@ -7,17 +7,17 @@ import { comesInTime } from '../pending/in-time.ts';
 import { HOUR_MS, within } from '../pending/limits.ts';
 import { shortfall } from '../pending/pending.ts';
 import { isMet } from '../thresholds/thresholds.ts';
-import type { Context, Outlook, Shortage } from './case.ts';
-import type { Hold } from './reasons.ts';
+import type { Context, Outlook, Shortage } from './context.ts';
+import type { SkipReason } from './reasons.ts';
 
 /** A request is in flight, or the backoff after a failed one has not expired. */
-export function unanswered({ state: { outage }, observation }: Context): Hold | undefined {
+export function unanswered({ state: { outage }, observation }: Context): SkipReason | undefined {
   const isBackingOff = outage !== undefined && observation.atMs < outage.retryAtMs;
   const pod = observation.unanswered ?? (isBackingOff ? outage.pod : undefined);
   return pod === undefined ? undefined : { kind: 'unanswered', pod };
 }
 
-export function beingFreed({ awaited, missing }: Outlook): Hold | undefined {
+export function beingFreed({ awaited, missing }: Outlook): SkipReason | undefined {
   if (awaited.length === 0 || missing === undefined || missing > 0n) return undefined;
   const areGone = awaited.every(({ goneAtMs }) => goneAtMs !== undefined);
   return { kind: 'being-freed', pods: awaited.map(podName), areGone };
@@ -40,7 +40,13 @@ export function outlookOf(
 }
 
 /** The kubelet's number counts active page cache as used. It stays after its pod, so pod after pod would go for it. */
-export function pageCache({ signal, threshold, state, observation, policy }: Shortage): Hold | undefined {
+export function pageCache({
+  signal,
+  threshold,
+  state,
+  observation,
+  policy,
+}: Shortage): SkipReason | undefined {
   const reading = observation.readings.get(signal);
   if (policy.hasOwnThresholds !== true || threshold === undefined || reading?.activeCacheBytes === undefined)
     return undefined;
@@ -51,7 +57,7 @@ export function pageCache({ signal, threshold, state, observation, policy }: Sho
 }
 
 /** The node is a container, and others have taken the memory of its host. Pod after pod would go for them. */
-export function hostShort({ signal, threshold, observation }: Shortage): Hold | undefined {
+export function hostShort({ signal, threshold, observation }: Shortage): SkipReason | undefined {
   const reading = observation.readings.get(signal);
   if (threshold === undefined || reading?.honestAloneBytes === undefined) return undefined;
   const alone = { ...reading, honestBytes: reading.honestAloneBytes };
@@ -60,24 +66,28 @@ export function hostShort({ signal, threshold, observation }: Shortage): Hold | 
     : undefined;
 }
 
-export function stalePodList({ observation, policy: { maxPodListAgeMs } }: Context): Hold | undefined {
+export function stalePodList({ observation, policy: { maxPodListAgeMs } }: Context): SkipReason | undefined {
   const { podsAgeMs = 0, podsError: error } = observation;
   return podsAgeMs > maxPodListAgeMs
     ? { kind: 'stale-pod-list', maxAgeMs: maxPodListAgeMs, hasList: podsAgeMs < Infinity, error }
     : undefined;
 }
 
-export function staleTaints({ observation, policy: { maxPodListAgeMs } }: Context): Hold | undefined {
+export function staleTaints({ observation, policy: { maxPodListAgeMs } }: Context): SkipReason | undefined {
   const { taintsAgeMs = 0 } = observation;
   return taintsAgeMs > maxPodListAgeMs ? { kind: 'stale-taints', maxAgeMs: maxPodListAgeMs } : undefined;
 }
 
-export function stopFile({ observation: { stopFile: path } }: Context): Hold | undefined {
+export function stopFile({ observation: { stopFile: path } }: Context): SkipReason | undefined {
   return path === undefined ? undefined : { kind: 'stop-file', path };
 }
 
 /** The windows slide. */
-export function rateLimit({ state, observation: { atMs }, policy: { limits } }: Context): Hold | undefined {
+export function rateLimit({
+  state,
+  observation: { atMs },
+  policy: { limits },
+}: Context): SkipReason | undefined {
   if (within(state.recent, HOUR_MS, atMs).length >= limits.perHour)
     return { kind: 'rate-limit', limit: 'perHour', count: limits.perHour };
   if (within(state.recent, MINUTE_MS, atMs).length >= limits.perMinute)
@@ -85,6 +95,6 @@ export function rateLimit({ state, observation: { atMs }, policy: { limits } }: 
   return undefined;
 }
 
-export function noStatistics({ observation }: Context): Hold | undefined {
+export function noStatistics({ observation }: Context): SkipReason | undefined {
   return observation.usage === undefined ? { kind: 'no-statistics' } : undefined;
 }

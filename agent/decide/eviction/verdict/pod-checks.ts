@@ -17,11 +17,11 @@ import { MEMORY_SIGNALS } from '../signals/memory-trend.ts';
 import { requestFor } from '../signals/usage.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { podKey, usageOf } from '../state/state.ts';
-import type { Backlog, Context, PodContext } from './case.ts';
-import type { Hold, Protection } from './reasons.ts';
+import type { Backlog, Context, PodContext } from './context.ts';
+import type { Protection, SkipReason } from './reasons.ts';
 
 /** If groups count, a group's priority protects a pod just as its own does. */
-export function critical(pod: Pod, { policy }: Context): Hold | undefined {
+export function critical(pod: Pod, { policy }: Context): SkipReason | undefined {
   if (pod.isMirror) return { kind: 'critical', by: { kind: 'mirror' } };
   if (pod.isStatic) return { kind: 'critical', by: { kind: 'static' } };
   if (isCritical(pod)) return { kind: 'critical', by: { kind: 'priority', priority: priorityOf(pod) } };
@@ -31,11 +31,11 @@ export function critical(pod: Pod, { policy }: Context): Hold | undefined {
     : undefined;
 }
 
-export function possiblyCritical({ mayBeCritical }: Pod): Hold | undefined {
+export function possiblyCritical({ mayBeCritical }: Pod): SkipReason | undefined {
   return mayBeCritical && { kind: 'unknown-priority' };
 }
 
-export function protectedPod(pod: Pod, { policy }: Context): Hold | undefined {
+export function protectedPod(pod: Pod, { policy }: Context): SkipReason | undefined {
   const by = protectionOf(pod, policy);
   return by && { kind: 'protected', by };
 }
@@ -56,7 +56,7 @@ function protectionOf(pod: Pod, policy: EvictionPolicy): Protection | undefined 
 export function lastAttemptFailed(
   pod: Pod,
   { state, observation, policy, isRetry = false }: Context,
-): Hold | undefined {
+): SkipReason | undefined {
   const failure = state.failures.get(podKey(pod));
   if (failure === undefined || failure.kind === 'unreachable') return undefined;
   const { kind, why, retryAtMs } = failure;
@@ -68,7 +68,7 @@ export function lastAttemptFailed(
 }
 
 /** The backoff outlasts the pod, since an older list may still name it, but not if its containers were restarted in place. */
-export function leaving(pod: Pod, context: Context): Hold | undefined {
+export function leaving(pod: Pod, context: Context): SkipReason | undefined {
   const { pending, failures, backOffUntilMs, recent } = context.state;
   const key = podKey(pod);
   const eviction = pending.find((one) => podKey(one) === key);
@@ -90,7 +90,7 @@ export function leaving(pod: Pod, context: Context): Hold | undefined {
 const KUBELET_LAG_MS = 5000;
 
 /** How long an eviction that has failed holds back others. A kubelet that is down is restarted or replaced by then. */
-const LONGEST_HOLD_MS = 10 * MINUTE_MS;
+const MAX_BLOCKED_MS = 10 * MINUTE_MS;
 
 /**
  * An eviction through the API server needs a kubelet. Without one it frees nothing, and neither would the next. But it may be
@@ -99,7 +99,7 @@ const LONGEST_HOLD_MS = 10 * MINUTE_MS;
 export function notCarriedOut(
   pod: Pod,
   context: PodContext & { readonly signal?: Signal },
-): Hold | undefined {
+): SkipReason | undefined {
   const { keys, running, growing } = context.backlog;
   if (running === undefined || (pod.terminating && keys.has(podKey(pod)))) return undefined;
   const isForMemory = MEMORY_SIGNALS.some((one) => one === context.signal);
@@ -114,7 +114,7 @@ export function backlogOf(context: Context): Backlog {
   const { state, observation } = context;
   if (observation.evictsThroughApi !== true) return { keys: new Set(), running: undefined };
   const { atMs } = observation;
-  // A failure goes before a later attempt on the same pod, so that asking again does not prolong the hold.
+  // A failure goes before a later attempt on the same pod, so that asking again does not block the others for longer.
   const late = new Map([
     ...state.pending
       .filter((one) => one.goneAtMs === undefined && graceLeftMs(one, atMs) < -KUBELET_LAG_MS)
@@ -123,7 +123,7 @@ export function backlogOf(context: Context): Backlog {
   ]);
   const running = observation.pods.find((pod) => {
     const eviction = pod.terminating ? late.get(podKey(pod)) : undefined;
-    if (eviction === undefined || atMs - eviction.sinceMs >= LONGEST_HOLD_MS) return false;
+    if (eviction === undefined || atMs - eviction.sinceMs >= MAX_BLOCKED_MS) return false;
     return hasTasks(pod, context) && !isMemoryBack(eviction.usage, usageNowIn(context, pod));
   });
   const growing =
@@ -152,7 +152,7 @@ export function usageIn({ observation: { usage } }: Context, pod: Pod): PodUsage
 }
 
 /** Replicas that were here all along never count: twenty of them leaking at once are a real shortage, not a loop. */
-export function ownerLimit(pod: Pod, { state, observation, policy }: Context): Hold | undefined {
+export function ownerLimit(pod: Pod, { state, observation, policy }: Context): SkipReason | undefined {
   const { perOwner: count, ownerWindowMs: windowMs } = policy.limits;
   const owner = ownerOf(pod);
   if (owner === undefined) return undefined;

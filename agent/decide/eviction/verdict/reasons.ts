@@ -5,9 +5,9 @@ import type { Withheld } from '../../../model/eviction.ts';
 import { withoutFullStop } from '../../../text/sentences.ts';
 
 /** Why a pod is spared, or every pod. A `pod` is `namespace/name`. */
-export type Hold = NodeHold | PodHold | LateHold;
+export type SkipReason = NodeSkipReason | PodSkipReason | LateSkipReason;
 
-type NodeHold =
+type NodeSkipReason =
   | { readonly kind: 'unanswered'; readonly pod: string }
   | { readonly kind: 'being-freed'; readonly pods: readonly string[]; readonly areGone: boolean }
   | {
@@ -24,12 +24,16 @@ type NodeHold =
   | { readonly kind: 'no-cause' | 'outside-pods' }
   /** `pod` is taking the memory, and may stop above the floor. */
   | { readonly kind: 'may-fit'; readonly pod: string }
-  /** `pod` is taking the memory, and has the hold `behind`. */
-  | { readonly kind: 'cause-stays'; readonly pod: string; readonly behind: Hold }
+  /** `pod` is taking the memory, and is skipped for the reason `behind`. */
+  | { readonly kind: 'cause-stays'; readonly pod: string; readonly behind: SkipReason }
   /** Each pod has a reason of its own. */
-  | { readonly kind: 'all-spared'; readonly holds: readonly Hold[]; readonly unlistedPods: number };
+  | {
+      readonly kind: 'all-spared';
+      readonly skipReasons: readonly SkipReason[];
+      readonly unlistedPods: number;
+    };
 
-type PodHold =
+type PodSkipReason =
   | { readonly kind: 'critical'; readonly by: Criticality }
   | { readonly kind: 'unknown-priority' }
   | { readonly kind: 'protected'; readonly by: Protection }
@@ -42,16 +46,16 @@ type PodHold =
       readonly count: number;
       readonly windowMs: number;
     }
-  /** It would go in place of `pod`, which ranks before it and has the hold `behind`. */
-  | { readonly kind: 'stand-in'; readonly pod: string; readonly behind: Hold }
+  /** It would go in place of `pod`, which ranks before it and is skipped for the reason `behind`. */
+  | { readonly kind: 'stand-in'; readonly pod: string; readonly behind: SkipReason }
   /** It would free far less than `pod`, which cannot go now, takes or holds. */
-  | { readonly kind: 'too-small'; readonly pod: string; readonly behind: Hold }
+  | { readonly kind: 'too-small'; readonly pod: string; readonly behind: SkipReason }
   /** The API server accepted the eviction of `pod`, and nobody has ended it. */
   | { readonly kind: 'not-carried-out'; readonly pod: string }
   | { readonly kind: 'unlisted-pods' };
 
 /** Why the agent does not ask for a verdict, or does not carry one out. */
-type LateHold =
+type LateSkipReason =
   | { readonly kind: 'same-sample' | 'reclaiming' }
   | { readonly kind: 'recovered' | 'unreadable'; readonly signal: Signal }
   | { readonly kind: 'taint-lapsed'; readonly found: 'nothing' | 'gone' | 'terminating' | 'tolerated' };
@@ -74,13 +78,13 @@ interface Wording extends Pick<Withheld, 'why' | 'limit' | 'waitsFor'> {
   readonly label?: string;
 }
 
-type HoldOf<K extends Hold['kind']> = Hold & { readonly kind: K };
+type SkipReasonOf<K extends SkipReason['kind']> = SkipReason & { readonly kind: K };
 
 const JUST_EVICTED = 'evicted a moment ago';
 const IN_BACKOFF = 'it is in backoff after an eviction (eviction.backOff)';
 const NO_STAND_IN = 'it does not stand in for a pod whose eviction is held up';
 
-const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } = {
+const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<K>) => Wording } = {
   unanswered: ({ pod }) => ({
     why: `the request to evict ${pod} has not been accepted yet`,
     waitsFor: 'peer',
@@ -128,7 +132,7 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
       : {
           why: `${pod} is taking the memory, but cannot be evicted: ${behind.kind === 'within-request' ? 'it is within its request' : causeOf(behind)}`,
         },
-  'all-spared': (hold) => ({ why: allSpared(hold) }),
+  'all-spared': (skipReason) => ({ why: allSpared(skipReason) }),
 
   critical: ({ by }) => ({ why: criticalText(by), label: 'critical' }),
   'unknown-priority': () => ({
@@ -163,8 +167,8 @@ const WORDINGS: { readonly [K in Hold['kind']]: (hold: HoldOf<K>) => Wording } =
     label: 'held by eviction.limits.perOwner',
     limit: 'perOwner',
   }),
-  'stand-in': (hold) => ({
-    ...shieldedBy(hold),
+  'stand-in': (skipReason) => ({
+    ...shieldedBy(skipReason),
     ofPod: NO_STAND_IN,
     label: 'no stand-in',
   }),
@@ -202,29 +206,29 @@ const TAINT_RECHECKS = {
   tolerated: 'no taint evicts it on recheck',
 } as const;
 
-function wordingOf<K extends Hold['kind']>(hold: HoldOf<K>): Wording {
-  const kind: K = hold.kind;
-  return WORDINGS[kind](hold);
+function wordingOf<K extends SkipReason['kind']>(skipReason: SkipReasonOf<K>): Wording {
+  const kind: K = skipReason.kind;
+  return WORDINGS[kind](skipReason);
 }
 
 /** Why no pod is evicted, with the remedy, as records carry it. */
-export function withheldFor(hold: Hold): Pick<Withheld, 'reason' | 'why' | 'limit' | 'waitsFor'> {
-  const { why, limit, waitsFor } = wordingOf(hold);
-  return { reason: hold.kind, why, limit, waitsFor };
+export function withheldFor(skipReason: SkipReason): Pick<Withheld, 'reason' | 'why' | 'limit' | 'waitsFor'> {
+  const { why, limit, waitsFor } = wordingOf(skipReason);
+  return { reason: skipReason.kind, why, limit, waitsFor };
 }
 
 /** Why a pod is passed over, as the rest of a sentence that starts with "skipped: ". */
-export function skipText(hold: Hold): string {
-  const { ofPod, why } = wordingOf(hold);
+export function skipText(skipReason: SkipReason): string {
+  const { ofPod, why } = wordingOf(skipReason);
   return ofPod ?? why;
 }
 
 /** The same in a few words. */
-export function holdLabel(hold: Hold): string {
-  return wordingOf(hold).label ?? hold.kind;
+export function skipLabel(skipReason: SkipReason): string {
+  return wordingOf(skipReason).label ?? skipReason.kind;
 }
 
-function shieldedBy({ pod, behind }: HoldOf<'stand-in'>): Wording {
+function shieldedBy({ pod, behind }: SkipReasonOf<'stand-in'>): Wording {
   if (behind.kind !== 'evicted' && behind.kind !== 'backoff' && behind.kind !== 'terminating')
     return wordingOf(behind);
   const state = behind.kind === 'terminating' ? 'is terminating' : 'was evicted';
@@ -233,11 +237,11 @@ function shieldedBy({ pod, behind }: HoldOf<'stand-in'>): Wording {
   };
 }
 
-function causeOf(hold: Hold): string {
-  return 'why' in hold ? withoutFullStop(hold.why) : wordingOf(hold).why;
+function causeOf(skipReason: SkipReason): string {
+  return 'why' in skipReason ? withoutFullStop(skipReason.why) : wordingOf(skipReason).why;
 }
 
-function failure({ pod, why }: HoldOf<'refused' | 'still-there'>): Wording {
+function failure({ pod, why }: SkipReasonOf<'refused' | 'still-there'>): Wording {
   return {
     why: `${pod} is first in line, and no other pod is evicted in its place, even if the kernel has to step in: ${withoutFullStop(why)}`,
     ofPod: IN_BACKOFF,
@@ -245,12 +249,12 @@ function failure({ pod, why }: HoldOf<'refused' | 'still-there'>): Wording {
   };
 }
 
-function allSpared({ holds, unlistedPods }: HoldOf<'all-spared'>): string {
-  if (holds.length === 0)
+function allSpared({ skipReasons, unlistedPods }: SkipReasonOf<'all-spared'>): string {
+  if (skipReasons.length === 0)
     return unlistedPods === 0
       ? 'there is no pod on this node'
       : 'the list names none of the pods that run here';
-  const labels = holds.map(holdLabel);
+  const labels = skipReasons.map(skipLabel);
   const counts = [...new Set(labels)].map(
     (label) => `${labels.filter((one) => one === label).length} ${label}`,
   );

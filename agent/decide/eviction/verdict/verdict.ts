@@ -8,11 +8,11 @@ import { starvedResource } from '../signals/usage.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { podKey } from '../state/state.ts';
 import { causesFirst, isCause, ledBy, victimIn, whyNoVictim } from './by-cause.ts';
-import type { Context, PassedOver, Place, PodContext, Shortage, Turn } from './case.ts';
+import type { Context, PodContext, QueueEntry, RankingContext, Shortage, SkippedEntry } from './context.ts';
 import * as ofNode from './node-checks.ts';
 import * as ofPod from './pod-checks.ts';
-import type { Hold } from './reasons.ts';
-import * as inTurn from './turn-checks.ts';
+import * as ofRanking from './ranking-checks.ts';
+import type { SkipReason } from './reasons.ts';
 
 /** What an eviction is for: node pressure, a pod's own storage limit, a NoExecute taint, or one that a stopped agent began. */
 type Cause = 'threshold' | 'storage-limit' | 'taint' | 'resumed';
@@ -22,15 +22,18 @@ const NEW: readonly Cause[] = [...PRESSURE, 'taint'];
 const ALL: readonly Cause[] = [...NEW, 'resumed'];
 
 /**
- * A check of the `node` spares every pod, and one of a `pod` that pod, from evictions for its `causes`. `shortage` and `turn` are
+ * A check of the `node` spares every pod, and one of a `pod` that pod, from evictions for its `causes`. `shortage` and `ranking` are
  * the same for thresholds alone: they also see the signal, and the pods that rank earlier. `--compat kubelet` skips all checks
  * but those marked `kubelet`.
  */
 type Check = { readonly kubelet?: true } & (
-  | { readonly node: (context: Context) => Hold | undefined; readonly causes: readonly Cause[] }
-  | { readonly pod: (pod: Pod, context: PodContext) => Hold | undefined; readonly causes: readonly Cause[] }
-  | { readonly shortage: (shortage: Shortage) => Hold | undefined }
-  | { readonly turn: (candidate: Candidate, turn: Turn) => Hold | undefined }
+  | { readonly node: (context: Context) => SkipReason | undefined; readonly causes: readonly Cause[] }
+  | {
+      readonly pod: (pod: Pod, context: PodContext) => SkipReason | undefined;
+      readonly causes: readonly Cause[];
+    }
+  | { readonly shortage: (shortage: Shortage) => SkipReason | undefined }
+  | { readonly ranking: (candidate: Candidate, ranking: RankingContext) => SkipReason | undefined }
 );
 
 /** All that can spare a pod, in order. The first check of the node that applies is its reason, and likewise for each pod. */
@@ -65,34 +68,34 @@ const CHECKS: readonly Check[] = [
   // it is terminating or was just evicted
   { pod: ofPod.leaving, causes: ['storage-limit', 'taint'] },
   // (for thresholds too, but a hard memory threshold cuts a grace period that it cannot wait for),
-  { turn: inTurn.leavingInTime },
+  { ranking: ofRanking.leavingInTime },
   // it is unmeasured, unless eviction.unmeasured is `evict`,
-  { turn: inTurn.unmeasured },
+  { ranking: ofRanking.unmeasured },
   // it is within its request, and eviction.withinRequests is `never`,
-  { turn: inTurn.withinRequest },
+  { ranking: ofRanking.withinRequest },
   // the kubelet has not carried out the eviction of another pod,
   { pod: ofPod.notCarriedOut, causes: PRESSURE },
   // its owner keeps sending replacements here (eviction.limits.perOwner),
   { pod: ofPod.ownerLimit, causes: PRESSURE },
   // it is within its request, and would go in place of a pod before it that is refused, terminating or rate-limited,
-  { turn: inTurn.standIn },
+  { ranking: ofRanking.standIn },
   // it would free far less than a pod before it, which cannot go, is taking,
-  { turn: inTurn.tooSmall },
+  { ranking: ofRanking.tooSmall },
   // or the cause of the shortage may be a pod that the list lacks.
-  { turn: inTurn.unlistedPods },
+  { ranking: ofRanking.unlistedPods },
 ];
 
 export interface Verdict {
-  /** Every pod in eviction order, each with what spares it. */
-  readonly queue: readonly Place[];
-  /** The first pod that nothing of its own spares, unless the rule of the profile protect evicts nobody. */
+  /** Every pod in eviction order, each with the reason to skip it, if any. */
+  readonly queue: readonly QueueEntry[];
+  /** The first evictable pod, unless the rule of the profile protect evicts nobody. */
   readonly next: Candidate | undefined;
   /** The cause that `next` goes in place of. */
   readonly inPlaceOf?: Pod;
   /** Why no pod is evicted; undefined if `next` is. */
-  readonly hold: Hold | undefined;
-  /** Whether that is a reason of the node's, which holds whatever the queue. */
-  readonly isNodeHeld: boolean;
+  readonly skipReason: SkipReason | undefined;
+  /** Whether that is a reason of the node's, which blocks every eviction. */
+  readonly isNodeBlocked: boolean;
   readonly rules: RankingRules & Pick<EvictionPolicy, 'evictsCause'>;
 }
 
@@ -113,17 +116,17 @@ export function verdict(signal: Signal, threshold: Threshold | undefined, contex
     ...ofNode.outlookOf(signal, threshold, context),
   };
   const choice = (causes && underProtect(shortage, byKubelet, causes)) ?? inOrder(shortage);
-  const general = nodeHold('threshold', context, shortage);
-  return { ...choice, hold: general ?? choice.hold, isNodeHeld: general !== undefined, rules };
+  const general = nodeSkipReason('threshold', context, shortage);
+  return { ...choice, skipReason: general ?? choice.skipReason, isNodeBlocked: general !== undefined, rules };
 }
 
-type Choice = Omit<Verdict, 'isNodeHeld' | 'rules'>;
+type Choice = Omit<Verdict, 'isNodeBlocked' | 'rules'>;
 
 function inOrder(shortage: Shortage): Choice {
   const first = queueOf(shortage);
-  const queue = first.some(isFree) ? first : withRetry(first, shortage);
+  const queue = first.some(isEvictable) ? first : withRetry(first, shortage);
   const next = nextIn(queue, shortage);
-  return { queue, next, hold: next === undefined ? whyNobody(queue, shortage) : undefined };
+  return { queue, next, skipReason: next === undefined ? whyNobody(queue, shortage) : undefined };
 }
 
 /**
@@ -150,85 +153,110 @@ function byRule(shortage: Shortage, byKubelet: readonly Candidate[], causes: Cau
     if (victim === undefined) continue;
     const led = ledBy(queue, victim, causes);
     const inPlaceOf = victim.ground === 'stand-in' ? victim.cause : undefined;
-    return { queue: led, next: led.find(isFree)?.candidate, hold: undefined, inPlaceOf };
+    return { queue: led, next: led.find(isEvictable)?.candidate, skipReason: undefined, inPlaceOf };
   }
-  const isOfCauses = first.some(({ candidate, hold }) => isCause(candidate) || hold === undefined);
-  const hold =
+  const isOfCauses = first.some(
+    ({ candidate, skipReason }) => isCause(candidate) || skipReason === undefined,
+  );
+  const skipReason =
     isOfCauses || causes.outside.length > 0 ? whyNoVictim(first, causes) : whyNobody(first, shortage);
-  return { queue: first, next: undefined, hold };
+  return { queue: first, next: undefined, skipReason };
 }
 
 /** What spares a pod from an eviction that needs no ranking. Where both have a reason, the pod's is told, not the node's. */
-export function holdOf(pod: Pod, cause: Exclude<Cause, 'threshold'>, context: Context): Hold | undefined {
-  return podHold(cause, pod, { ...context, backlog: ofPod.backlogOf(context) }) ?? nodeHold(cause, context);
+export function skipReasonOf(
+  pod: Pod,
+  cause: Exclude<Cause, 'threshold'>,
+  context: Context,
+): SkipReason | undefined {
+  return (
+    podSkipReason(cause, pod, { ...context, backlog: ofPod.backlogOf(context) }) ??
+    nodeSkipReason(cause, context)
+  );
 }
 
-function nodeHold(cause: Cause, context: Context, shortage?: Shortage): Hold | undefined {
-  return firstHold(context, (check) => {
+function nodeSkipReason(cause: Cause, context: Context, shortage?: Shortage): SkipReason | undefined {
+  return firstSkipReason(context, (check) => {
     if ('node' in check) return check.causes.includes(cause) ? check.node(context) : undefined;
     return 'shortage' in check ? shortage && check.shortage(shortage) : undefined;
   });
 }
 
-function podHold(cause: Cause, pod: Pod, context: PodContext, ranked?: [Candidate, Turn]): Hold | undefined {
-  return firstHold(context, (check) => {
+function podSkipReason(
+  cause: Cause,
+  pod: Pod,
+  context: PodContext,
+  ranked?: [Candidate, RankingContext],
+): SkipReason | undefined {
+  return firstSkipReason(context, (check) => {
     if ('pod' in check) return check.causes.includes(cause) ? check.pod(pod, context) : undefined;
-    return 'turn' in check ? ranked && check.turn(...ranked) : undefined;
+    return 'ranking' in check ? ranked && check.ranking(...ranked) : undefined;
   });
 }
 
-function firstHold({ policy }: Context, apply: (check: Check) => Hold | undefined): Hold | undefined {
+function firstSkipReason(
+  { policy }: Context,
+  apply: (check: Check) => SkipReason | undefined,
+): SkipReason | undefined {
   for (const check of CHECKS) {
-    const hold = policy.compat === 'nodeqos' || check.kubelet === true ? apply(check) : undefined;
-    if (hold !== undefined) return hold;
+    const skipReason = policy.compat === 'nodeqos' || check.kubelet === true ? apply(check) : undefined;
+    if (skipReason !== undefined) return skipReason;
   }
   return undefined;
 }
 
-function queueOf(shortage: Shortage): readonly Place[] {
-  const passedOver: PassedOver[] = [];
-  const turn = { ...shortage, backlog: ofPod.backlogOf(shortage), passedOver };
+function queueOf(shortage: Shortage): readonly QueueEntry[] {
+  const skipped: SkippedEntry[] = [];
+  const ranking = { ...shortage, backlog: ofPod.backlogOf(shortage), skipped };
   return shortage.ranking.map((candidate) => {
-    const hold = podHold('threshold', candidate.pod, turn, [candidate, turn]);
+    const skipReason = podSkipReason('threshold', candidate.pod, ranking, [candidate, ranking]);
     // No check asks about pods within their requests, which are many.
-    if (hold !== undefined && hold.kind !== 'within-request') passedOver.push({ candidate, hold });
-    return { candidate, hold };
+    if (skipReason !== undefined && skipReason.kind !== 'within-request')
+      skipped.push({ candidate, skipReason });
+    return { candidate, skipReason };
   });
 }
 
-function isFree({ hold }: Place): boolean {
-  return hold === undefined;
+function isEvictable({ skipReason }: QueueEntry): boolean {
+  return skipReason === undefined;
 }
 
 /** If no pod may go, a refused one is asked for again before its backoff is over, provided that it passes all other checks. */
-function withRetry(queue: readonly Place[], shortage: Shortage): readonly Place[] {
-  const wasRefused = (index: number): boolean => queue[index]?.hold?.kind === 'refused';
+function withRetry(queue: readonly QueueEntry[], shortage: Shortage): readonly QueueEntry[] {
+  const wasRefused = (index: number): boolean => queue[index]?.skipReason?.kind === 'refused';
   if (!queue.some((_, index) => wasRefused(index))) return queue;
   const due = queueOf({ ...shortage, isRetry: true }).find(
-    (place, index) => isFree(place) && wasRefused(index),
+    (entry, index) => isEvictable(entry) && wasRefused(index),
   );
-  return queue.map((place) => (place.candidate === due?.candidate ? due : place));
+  return queue.map((entry) => (entry.candidate === due?.candidate ? due : entry));
 }
 
 /**
- * The first free pod. While the API server or the runtime is down, the pod that was asked for loses its turn only to one that is
+ * The first evictable pod. While the API server or the runtime is down, the pod that was asked for loses its turn only to one that is
  * twice as far over its request, so that two similar pods do not take turns.
  */
-function nextIn(queue: readonly Place[], { state: { outage }, signal }: Shortage): Candidate | undefined {
-  const free = queue.filter(isFree).map(({ candidate }) => candidate);
-  const [first] = free;
+function nextIn(
+  queue: readonly QueueEntry[],
+  { state: { outage }, signal }: Shortage,
+): Candidate | undefined {
+  const evictable = queue.filter(isEvictable).map(({ candidate }) => candidate);
+  const [first] = evictable;
   if (first === undefined || outage?.resource !== starvedResource(signal)) return first;
-  const asked = free.find((one) => podKey(one.pod) === outage.key) ?? first;
+  const asked = evictable.find((one) => podKey(one.pod) === outage.key) ?? first;
   return first.over > 0n && first.over > 2n * asked.over ? first : asked;
 }
 
-/** The hold that tells most: of a pod that would go but for another, then of one that should go and cannot. */
-function whyNobody(queue: readonly Place[], { observation: { unlistedPods = 0 } }: Context): Hold {
-  const holds = queue.flatMap(({ hold }) => hold ?? []);
-  const among = (...kinds: Hold['kind'][]): Hold | undefined =>
-    holds.find(({ kind }) => kinds.includes(kind));
+/** The most informative reason: of a pod that would go but for another, then of one that should go and cannot. */
+function whyNobody(queue: readonly QueueEntry[], { observation: { unlistedPods = 0 } }: Context): SkipReason {
+  const skipReasons = queue.flatMap(({ skipReason }) => skipReason ?? []);
+  const among = (...kinds: SkipReason['kind'][]): SkipReason | undefined =>
+    skipReasons.find(({ kind }) => kinds.includes(kind));
   return (
     among('not-carried-out', 'stand-in', 'too-small', 'unlisted-pods') ??
-    among('refused', 'retrying', 'still-there', 'owner-limit') ?? { kind: 'all-spared', holds, unlistedPods }
+    among('refused', 'retrying', 'still-there', 'owner-limit') ?? {
+      kind: 'all-spared',
+      skipReasons,
+      unlistedPods,
+    }
   );
 }

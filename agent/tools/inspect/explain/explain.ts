@@ -35,8 +35,8 @@ import {
   concerns,
   explanationSections,
   type PodFacts,
+  type QueuePosition,
   type Section,
-  type Standing,
 } from './rules/explain.ts';
 import { happenedSentences } from './rules/happened.ts';
 import type { PodPast } from './rules/pod-past.ts';
@@ -78,7 +78,7 @@ export async function explainPod(
   const told = happenedSentences(pod, happened);
   if (told.length === 0 && node.summaryFailure !== undefined) throw node.summaryFailure;
   const hasAgent = await hasEnforcingAgent(node);
-  const { facts, standings, warnings } = presentOf(pod, { ...node, hasAgent }, context);
+  const { facts, positions, warnings } = presentOf(pod, { ...node, hasAgent }, context);
   const past = {
     heading: 'What happened',
     sentences: told.length > 0 ? [...told, SEE_ADVICE] : [NOTHING_HAPPENED],
@@ -86,7 +86,7 @@ export async function explainPod(
   return {
     ...facts,
     happened,
-    sections: [past, ...explanationSections(facts, standings, lendsMin(node.policy))],
+    sections: [past, ...explanationSections(facts, positions, lendsMin(node.policy))],
     warnings,
   };
 }
@@ -97,7 +97,7 @@ function presentOf(
   context: LoadContext,
 ): {
   readonly facts: PodFacts;
-  readonly standings: readonly Standing[];
+  readonly positions: readonly QueuePosition[];
   readonly warnings: readonly Warning[];
 } {
   const tick = firstTickOf(node, context);
@@ -110,7 +110,7 @@ function presentOf(
     [pod],
   );
   const graceSeconds = shutdownGraceSeconds(priorityOf(pod), node.kubelet.shutdownGraceByPriority ?? []);
-  const { standings, ...rankings } = rankingsOf(pod, situationOf(tick));
+  const { positions, ...rankings } = rankingsOf(pod, situationOf(tick));
   const isProtected = plan.entries.some(
     (one) => belongsTo(pod, one) && isProtectionFile(one.file) && one.desired !== '0',
   );
@@ -124,7 +124,7 @@ function presentOf(
     taints: node.nodeObject === undefined ? null : podTaintEntry(pod, node.nodeObject.taints),
     shutdownGraceSeconds: graceSeconds,
   };
-  return { facts, standings, warnings: warnings.filter((one) => concerns(one, facts)) };
+  return { facts, positions, warnings: warnings.filter((one) => concerns(one, facts)) };
 }
 
 /** Drops warnings about files and cgroups that `others` already cover: plan and usage read the same tree. */
@@ -157,8 +157,8 @@ function unknownPod(wanted: string, { pods, podSnapshot }: LoadedNode, { cluster
 function rankingsOf(
   pod: Pod,
   situation: Situation,
-): Pick<PodFacts, 'rankings' | 'verdicts' | 'next'> & { readonly standings: readonly Standing[] } {
-  const standings: Standing[] = [];
+): Pick<PodFacts, 'rankings' | 'verdicts' | 'next'> & { readonly positions: readonly QueuePosition[] } {
+  const positions: QueuePosition[] = [];
   const rankings: Partial<Record<Signal, RankedPod>> = {};
   const verdicts: Partial<Record<Signal, VerdictEntry>> = {};
   for (const signal of EXPLAINED_SIGNALS) {
@@ -166,28 +166,29 @@ function rankingsOf(
     const own = queueEntries(queue).find((entry) => isSamePod(entry, pod));
     if (own !== undefined) rankings[signal] = own;
     verdicts[signal] = verdictEntry(queue);
-    standings.push(...standingIn(queue, pod));
+    positions.push(...positionIn(queue, pod));
   }
-  return { rankings, verdicts, next: verdictEntry(evictionQueue(situation)), standings };
+  return { rankings, verdicts, next: verdictEntry(evictionQueue(situation)), positions };
 }
 
 /** None for a signal other than memory that has no threshold, or for which the pod is not measured. */
-function standingIn(judged: EvictionQueue, pod: Pod): readonly Standing[] {
+function positionIn(judged: EvictionQueue, pod: Pod): readonly QueuePosition[] {
   const { queue, rules, outlook } = judged;
-  const place = queue.find(({ candidate }) => candidate.pod === pod);
-  if (place === undefined) return [];
+  const entry = queue.find(({ candidate }) => candidate.pod === pod);
+  if (entry === undefined) return [];
   const isRelevant =
     outlook !== undefined &&
-    (starvedResource(rules.signal) === 'memory' || place.candidate.usage !== undefined);
+    (starvedResource(rules.signal) === 'memory' || entry.candidate.usage !== undefined);
   if (!isRelevant && rules.signal !== 'memory.available') return [];
   const verdict = verdictEntry(judged);
-  if (place.hold?.kind === 'within-request') {
-    const grounds = `it ${consumption(place.candidate, rules)}, and such pods are spared (eviction.withinRequests: never)`;
-    return [{ verdict, turn: undefined, grounds }];
+  if (entry.skipReason?.kind === 'within-request') {
+    const grounds = `it ${consumption(entry.candidate, rules)}, and such pods are spared (eviction.withinRequests: never)`;
+    return [{ verdict, position: undefined, grounds }];
   }
-  if (place.hold !== undefined) return [{ verdict, turn: undefined, grounds: skipText(place.hold) }];
-  const turn = queue.filter(({ hold }) => hold === undefined).indexOf(place) + 1;
-  return [{ verdict, turn, grounds: groundsOf(place, rules) }];
+  if (entry.skipReason !== undefined)
+    return [{ verdict, position: undefined, grounds: skipText(entry.skipReason) }];
+  const position = queue.filter(({ skipReason }) => skipReason === undefined).indexOf(entry) + 1;
+  return [{ verdict, position, grounds: groundsOf(entry, rules) }];
 }
 
 function isSamePod(entry: RankedPod, pod: Pod): boolean {

@@ -161,7 +161,9 @@ async function readNode(
     closest,
     pods: node.pods.length,
     evictedFirst:
-      queue.hold === undefined ? (queueEntries(queue).find(({ evictable }) => evictable) ?? null) : null,
+      queue.skipReason === undefined
+        ? (queueEntries(queue).find(({ evictable }) => evictable) ?? null)
+        : null,
     verdict: verdictEntry(queue),
     assumes: tick.assumes,
     memoryQos: memoryQosEffect(plan),

@@ -3,7 +3,7 @@ import { type Signal } from '../../../../config/signal.ts';
 import type { RankingRules } from '../../../decide/eviction/ranking/candidate.ts';
 import type { RankedPod } from '../../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
-import { holdLabel } from '../../../decide/eviction/verdict/reasons.ts';
+import { skipLabel } from '../../../decide/eviction/verdict/reasons.ts';
 import { evictionQueue, queueEntries, situationOf, verdictEntry } from '../../../decide/overview/queue.ts';
 import { podGroupWarnings } from '../../../decide/pods/group-priority.ts';
 import { type Compatibility } from '../../../decide/pods/resources.ts';
@@ -51,7 +51,7 @@ export async function rankNodePods(params: NodeParams & RankParams, context: Loa
   const queue = evictionQueue(situation, signal);
   const ranking = {
     order: queueEntries(queue),
-    skipLabels: queue.queue.map(({ hold }) => (hold === undefined ? '' : holdLabel(hold))),
+    skipLabels: queue.queue.map(({ skipReason }) => (skipReason === undefined ? '' : skipLabel(skipReason))),
     isWithoutCache: starvedResource(signal) === 'memory' && queue.rules.accounting?.availability === 'honest',
     warnings: rankingWarnings(node, tick, queue.rules),
   };

@@ -234,7 +234,7 @@ function agentLines(agent: AgentView | null | undefined, nowMs: number): readonl
           ),
         ]
       : []),
-    ...(agent.troubles ?? []).map((trouble) => visible(`Agent: trouble with ${trouble}`)),
+    ...(agent.troubles ?? []).map((failure) => visible(`Agent: trouble with ${failure}`)),
     ...(agent.withheld ?? []).map(({ signal, why }) => visible(`Agent: no eviction for ${signal}: ${why}`)),
   ];
 }

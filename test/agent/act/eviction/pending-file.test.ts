@@ -120,7 +120,7 @@ describe('pending evictions on disk', () => {
     const file = new PendingFile(folder, 'boot-1');
     await file.save([WEB]);
     chmodSync(pendingPath(folder), 0);
-    expect(file.read().trouble).toContain('permission denied');
+    expect(file.read().error).toContain('permission denied');
   });
 
   it.each<[string, string, string]>([
@@ -137,7 +137,7 @@ describe('pending evictions on disk', () => {
     const file = new PendingFile(folder, 'boot-1');
     expect(file.read()).toEqual({
       pending: [],
-      trouble: `${pendingPath(folder)} ${why}; evictions that it held are not waited for`,
+      error: `${pendingPath(folder)} ${why}; evictions that it held are not waited for`,
     });
     expect(readFileSync(pendingPath(folder), 'utf8')).toBe(text);
   });

@@ -12,12 +12,12 @@ import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 const DRY = { evictions: 'dry', because: 'a kubelet runs here' } as const;
 const ON = { evictions: 'on' } as const;
 
-function rulesOf({ taints, ...standing }: ReportedEvictionMode): EvictionRules {
+function rulesOf({ taints, ...evictionMode }: ReportedEvictionMode): EvictionRules {
   const kubelet = readKubeletConfiguration(undefined, []).settings;
   const nodeqos = readNodeQosConfiguration(undefined, []).settings;
   if (kubelet === undefined || nodeqos === undefined) throw new Error('the defaults are refused');
   return {
-    ...standing,
+    ...evictionMode,
     policy: evictionPolicy(kubelet, nodeqos, 'nodeqos', { hasKubelet: false }),
     evictor: dryEvictor,
     maxSampleAgeMs: 1000,
@@ -33,7 +33,7 @@ async function told(
   const events: AgentEvent[] = [];
   const sink = { name: 'test', event: ({ event }: { event: AgentEvent }) => void events.push(event) };
   const news = new EvictionModeReporter(new EventReporter([sink], new FakeClock(), 'enforce'));
-  for (const [mode, standing] of steps) await news.report({ mode, eviction: rulesOf(standing) });
+  for (const [mode, evictionMode] of steps) await news.report({ mode, eviction: rulesOf(evictionMode) });
   return events;
 }
 
@@ -83,6 +83,8 @@ describe('the eviction mode', () => {
       ],
     ],
   )('%s', async (_, steps, wanted) => {
-    expect(await told(...steps)).toEqual(wanted.map((standing) => ({ kind: 'standing', ...standing })));
+    expect(await told(...steps)).toEqual(
+      wanted.map((evictionMode) => ({ kind: 'standing', ...evictionMode })),
+    );
   });
 });

@@ -5,7 +5,7 @@ import {
   type ExplainedCgroup,
   explanationSections,
   type PodFacts,
-  type Standing,
+  type QueuePosition,
 } from '../../../../agent/tools/inspect/explain/rules/explain.ts';
 import type { PodEntry } from '../../../../agent/tools/limits/pod-entry.rules.ts';
 import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
@@ -86,8 +86,8 @@ describe('the entries of a pod in a plan', () => {
 const POD_IDENTITY = { namespace: 'shop', name: 'web', uid: 'u1' };
 
 describe('a pod in sentences', () => {
-  const said = (facts: Partial<PodFacts>, standings: readonly Standing[] = []): readonly string[] =>
-    explanationSections({ ...FACTS, ...facts }, standings)
+  const said = (facts: Partial<PodFacts>, positions: readonly QueuePosition[] = []): readonly string[] =>
+    explanationSections({ ...FACTS, ...facts }, positions)
       .flatMap(({ sentences }) => sentences)
       .filter((sentence) => sentence !== NEXT_SENTENCE);
   const withoutContainers = { ...POD, containers: [] };
@@ -154,12 +154,12 @@ describe('a pod in sentences', () => {
     ]);
   });
   it('reports each distinct place in line once, and its taints', () => {
-    const standings: readonly Standing[] = [
-      { verdict: NEXT, turn: 2, grounds: 'uses 5Mi' },
-      { verdict: { ...NEXT, signal: 'allocatableMemory.available' }, turn: 2, grounds: 'uses 5Mi' },
-      { verdict: { ...NEXT, signal: 'nodefs.available' }, turn: undefined, grounds: 'it is critical' },
+    const positions: readonly QueuePosition[] = [
+      { verdict: NEXT, position: 2, grounds: 'uses 5Mi' },
+      { verdict: { ...NEXT, signal: 'allocatableMemory.available' }, position: 2, grounds: 'uses 5Mi' },
+      { verdict: { ...NEXT, signal: 'nodefs.available' }, position: undefined, grounds: 'it is critical' },
     ];
-    expect(said({ pod: withoutContainers, taints: podTaintEntry(podOf(), []) }, standings).slice(2)).toEqual([
+    expect(said({ pod: withoutContainers, taints: podTaintEntry(podOf(), []) }, positions).slice(2)).toEqual([
       'When memory runs low, it is second in line: it uses 5Mi.',
       'When nodefs.available runs low, it is not evicted: it is critical.',
       'It tolerates every taint of the node that keeps pods away.',
@@ -168,8 +168,8 @@ describe('a pod in sentences', () => {
 
   it('says so where it is first in line and the node evicts nobody, and what that assumes', () => {
     const next = { ...NEXT, state: 'due', pod: null, reason: 'stop-file', why: '/stop exists' } as const;
-    const standings = [{ verdict: next, turn: 1, grounds: 'uses 5Mi' }];
-    expect(said({ next, assumes: ['no-limit-reached'] }, standings).slice(-3)).toEqual([
+    const positions = [{ verdict: next, position: 1, grounds: 'uses 5Mi' }];
+    expect(said({ next, assumes: ['no-limit-reached'] }, positions).slice(-3)).toEqual([
       'When memory runs low, it is first in line: it uses 5Mi; but /stop exists.',
       'Now that memory.available meets its hard threshold, no pod is evicted: /stop exists.',
       'Assumed: no rate limit reached.',

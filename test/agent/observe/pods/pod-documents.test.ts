@@ -142,7 +142,7 @@ describe('groups beside pods', () => {
     metadata: { name: 'a', namespace: 'ml' },
     spec: { schedulingGroup: { podGroupName: 'w' } },
   });
-  const standings = (...items: object[]): unknown => {
+  const positions = (...items: object[]): unknown => {
     const reading = readPodDocuments({ file: 'f', text: json({ kind: 'List', items }) });
     if (!reading.ok) return reading.message;
     return [
@@ -153,22 +153,22 @@ describe('groups beside pods', () => {
 
   it('say what the pods in them count for, before or after these', () => {
     const alone = group('PodGroup', 'w', { priority: 7 });
-    expect(standings(alone, member)).toEqual([[{ name: 'ml/w', root: 'ml/w', priority: 7 }]]);
-    expect(standings(member, alone)).toEqual([[{ name: 'ml/w', root: 'ml/w', priority: 7 }]]);
-    expect(standings(podDocument(), alone)).toEqual([[undefined]]);
+    expect(positions(alone, member)).toEqual([[{ name: 'ml/w', root: 'ml/w', priority: 7 }]]);
+    expect(positions(member, alone)).toEqual([[{ name: 'ml/w', root: 'ml/w', priority: 7 }]]);
+    expect(positions(podDocument(), alone)).toEqual([[undefined]]);
   });
 
   it('go up to the group of groups at the root', () => {
     const below = group('PodGroup', 'w', { priority: 7, parentCompositePodGroupName: 'j' });
     const root = group('CompositePodGroup', 'j', { priority: 9 }, 'scheduling.k8s.io/v1alpha3');
-    expect(standings(member, below, root)).toEqual([[{ name: 'ml/w', root: 'ml/j', priority: 9 }]]);
+    expect(positions(member, below, root)).toEqual([[{ name: 'ml/w', root: 'ml/j', priority: 9 }]]);
   });
 
   it('have the number of their class, where that is there', () => {
     const high = { kind: 'PriorityClass', metadata: { name: 'high' }, value: 1000 };
     const classed = group('PodGroup', 'w', { priorityClassName: 'high' });
-    expect(standings(member, classed, high)).toEqual([[{ name: 'ml/w', root: 'ml/w', priority: 1000 }]]);
-    expect(standings(member, classed)).toEqual([
+    expect(positions(member, classed, high)).toEqual([[{ name: 'ml/w', root: 'ml/w', priority: 1000 }]]);
+    expect(positions(member, classed)).toEqual([
       [{ name: 'ml/w', root: 'ml/w', priority: 0 }],
       'PodGroup ml/w: no priority is given for its priority class high, so 0 is assumed; add the PriorityClass objects to have it resolved',
     ]);
@@ -176,17 +176,17 @@ describe('groups beside pods', () => {
 
   it('are left out where they are of another API, and need not say theirs', () => {
     expect(
-      standings(member, group('PodGroup', 'w', { priority: 7 }, 'scheduling.x-k8s.io/v1alpha1')),
+      positions(member, group('PodGroup', 'w', { priority: 7 }, 'scheduling.x-k8s.io/v1alpha1')),
     ).toEqual([[undefined], 'f: 1 object that is not a pod was left out (PodGroup)']);
     const { kind, metadata, spec } = group('PodGroup', 'w', { priority: 7 });
-    expect(standings(member, { kind, metadata, spec })).toEqual([
+    expect(positions(member, { kind, metadata, spec })).toEqual([
       [{ name: 'ml/w', root: 'ml/w', priority: 7 }],
     ]);
   });
 
   it('are no pods, and refused where they are malformed', () => {
-    expect(standings(group('PodGroup', 'w', {}))).toBe(`f: the file holds no pods; ${REMEDY}`);
-    expect(standings(member, group('PodGroup', 'w', { priority: 'x' }))).toMatch(
+    expect(positions(group('PodGroup', 'w', {}))).toBe(`f: the file holds no pods; ${REMEDY}`);
+    expect(positions(member, group('PodGroup', 'w', { priority: 'x' }))).toMatch(
       /^f:1:\d+: items\[1\]\.spec\.priority: expected a whole number of 32 bits, found a string$/,
     );
   });

@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { appendLines } from '../../../../agent/report/audit/append-lines.ts';
-import { type AuditTrouble, openAuditFile } from '../../../../agent/report/audit/audit-file.ts';
+import { type AuditFailure, openAuditFile } from '../../../../agent/report/audit/audit-file.ts';
 import { tickRecord, WALL_MS } from '../../../fakes/program/tick-records.ts';
 
 const isRoot = process.getuid?.() === 0;
@@ -26,7 +26,7 @@ if (isRoot)
 
 let folder: string;
 let file: string;
-let troubles: AuditTrouble[];
+let troubles: AuditFailure[];
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'nodeqos-audit-'));
@@ -44,8 +44,8 @@ interface Limits {
 }
 
 function open({ maxBytes = 1n << 20n, keep = 2 }: Limits = {}): ReturnType<typeof openAuditFile> {
-  return openAuditFile({ file, maxBytes, keep }, (trouble) => {
-    troubles.push(trouble);
+  return openAuditFile({ file, maxBytes, keep }, (failure) => {
+    troubles.push(failure);
   });
 }
 
@@ -150,15 +150,15 @@ describe('the audit file', () => {
     const audit = open();
     await audit.event(stop('a'));
     await audit.event(stop('b'));
-    const sentence = `${file} cannot be written (it is a directory); records wait`;
-    expect(troubles).toEqual([{ sentence, over: false }]);
+    const message = `${file} cannot be written (it is a directory); records wait`;
+    expect(troubles).toEqual([{ message, over: false }]);
     rmSync(file, { recursive: true });
     audit.tick?.(tickRecord());
     await audit.close();
     expect(read()).toBe(line('a') + line('b'));
     expect(troubles).toEqual([
-      { sentence, over: false },
-      { sentence, over: true },
+      { message, over: false },
+      { message, over: true },
     ]);
   });
 
@@ -178,7 +178,7 @@ describe('the audit file', () => {
     writeFileSync(join(folder, 'file'), '');
     file = place();
     await open().event(stop('a'));
-    expect(troubles).toEqual([{ sentence: `${file} cannot be written (${why}); records wait`, over: false }]);
+    expect(troubles).toEqual([{ message: `${file} cannot be written (${why}); records wait`, over: false }]);
   });
 
   it('counts what it could not keep in a record at the place of the gap', async () => {
@@ -204,7 +204,7 @@ describe('the audit file', () => {
     await audit.event(stop('b'));
     expect(read()).toBe(line('a') + line('b'));
     expect(troubles).toHaveLength(1);
-    expect(troubles[0]?.sentence).toMatch(/audit\.jsonl cannot be rotated \(.+\) and keeps growing$/);
+    expect(troubles[0]?.message).toMatch(/audit\.jsonl cannot be rotated \(.+\) and keeps growing$/);
   });
 
   it('can be a pipe or a device, and does not wait for a reader', async () => {
@@ -212,7 +212,7 @@ describe('the audit file', () => {
     expect(spawnSync('mkfifo', [file]).status).toBe(0);
     await open().event(stop('a'));
     expect(troubles).toEqual([
-      { sentence: `${file} cannot be written (it has no reader); records wait`, over: false },
+      { message: `${file} cannot be written (it has no reader); records wait`, over: false },
     ]);
     file = '/dev/null';
     expect(await appendLines({ file, maxBytes: 1n, keep: 1 }, ['a\n', 'b\n'])).toEqual({ written: 2 });
@@ -226,7 +226,7 @@ describe('the audit file', () => {
   it.skipIf(isRoot)('names missing permission', async () => {
     mkdirSync(join(folder, 'state'), { mode: 0o500 });
     await open().event(stop('a'));
-    expect(troubles[0]?.sentence).toContain('(permission denied)');
+    expect(troubles[0]?.message).toContain('(permission denied)');
     chmodSync(join(folder, 'state'), 0o700);
   });
 });
@@ -284,7 +284,7 @@ describe('records that still wait when a run ends', () => {
     const start = (): ReturnType<typeof openAuditFile> =>
       openAuditFile(
         { file, maxBytes: 1n << 20n, keep: 2 },
-        (trouble) => troubles.push(trouble),
+        (failure) => troubles.push(failure),
         join(folder, 'count'),
       );
     mkdirSync(file, { recursive: true });
@@ -293,7 +293,7 @@ describe('records that still wait when a run ends', () => {
     const stopped = start();
     await stopped.event(stop('c'));
     await stopped.close();
-    expect(troubles.at(-1)?.sentence).toContain('lacks 3 records');
+    expect(troubles.at(-1)?.message).toContain('lacks 3 records');
     rmSync(file, { recursive: true });
     for (const reason of ['d', 'e']) {
       const next = start();

@@ -80,7 +80,7 @@ describe('the audit record', () => {
         pid: 7,
         version: '1.2.3',
         host: { memoryCapacityBytes: 9007199254740991n, a: { b: [] } },
-        standing: DRY,
+        evictionMode: DRY,
       },
       { pid: 7, version: '1.2.3', ...DRY, host: { memoryCapacityBytes: 9007199254740991, a: { b: [] } } },
     ],

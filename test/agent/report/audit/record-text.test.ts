@@ -11,7 +11,7 @@ describe('the text of an audit record', () => {
       pid: 1,
       version: '1',
       host: { capacity: 18446744073709551615n },
-      standing: { evictions: 'on' },
+      evictionMode: { evictions: 'on' },
     };
     const line = jsonText(auditRecord({ event, wallMs: 0, mode: 'dry-run' }), 0);
     expect(line).toBe(

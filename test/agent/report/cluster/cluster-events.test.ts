@@ -30,7 +30,7 @@ beforeEach(async () => {
   troubles = own;
   sink = clusterEvents({
     ...{ client, nodeName: 'node-1', clock: new FastClock(50) },
-    trouble: (sentence) => void own.push(sentence),
+    reportFailure: (sentence) => void own.push(sentence),
   });
 });
 

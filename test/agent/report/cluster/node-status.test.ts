@@ -54,7 +54,7 @@ afterEach(async () => {
 function sinkOf(more: Partial<NodeStatusDependencies>): ClosableSink {
   // What a sink reports late must not reach the next test's list.
   const own = troubles;
-  const trouble = (sentence: string | undefined) => void own.push(sentence);
+  const reportFailure = (sentence: string | undefined) => void own.push(sentence);
   const kept = { stateDirectory, transitionPeriodMs: () => 300_000 };
   return nodeStatus({
     client,
@@ -62,7 +62,7 @@ function sinkOf(more: Partial<NodeStatusDependencies>): ClosableSink {
     conditions: true,
     taints: true,
     clock,
-    trouble,
+    reportFailure,
     ...kept,
     ...more,
   });

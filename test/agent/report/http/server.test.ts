@@ -177,7 +177,7 @@ describe('the server', () => {
     const address = await startAt('127.0.0.1:0');
     expect(await start(address)).toEqual({
       kind: 'failed',
-      sentence: `${address} is in use by another program; give another address as listen or --listen`,
+      message: `${address} is in use by another program; give another address as listen or --listen`,
     });
   });
 
@@ -190,8 +190,8 @@ describe('the server', () => {
       `unix:/${'x'.repeat(107)}`,
       `unix:/${'x'.repeat(107)} is too long for a socket, whose path has at most 107 bytes`,
     ],
-  ])('returns an error message for %s', async (listen, sentence) => {
-    expect(await start(listen)).toEqual({ kind: 'failed', sentence });
+  ])('returns an error message for %s', async (listen, message) => {
+    expect(await start(listen)).toEqual({ kind: 'failed', message });
   });
 
   it('releases its port and its connections when it is closed', async () => {
@@ -272,14 +272,14 @@ describe('the server at a unix socket', () => {
     await startAt(`unix:${path}`);
     expect(await start(`unix:${path}`)).toEqual({
       kind: 'failed',
-      sentence: `unix:${path} is in use by another program`,
+      message: `unix:${path} is in use by another program`,
     });
     expect((await ask(`unix:${path}`, '/healthz')).status).toBe(200);
     const file = join(folder, 'file');
     writeFileSync(file, 'mine');
     expect(await start(`unix:${file}`)).toEqual({
       kind: 'failed',
-      sentence: `unix:${file} is not a socket, so it is left as it is; move it away`,
+      message: `unix:${file} is not a socket, so it is left as it is; move it away`,
     });
     expect(existsSync(file)).toBe(true);
   });

@@ -57,7 +57,7 @@ describe('the line of an event', () => {
         pid: 7,
         version: '1.2.3',
         host: { kernel: '6.12', memory: 5n, fake: true, thresholds: [1], none: null, cpus: 4 },
-        standing: { evictions: 'dry', because: 'a kubelet runs here' },
+        evictionMode: { evictions: 'dry', because: 'a kubelet runs here' },
       },
       'info',
       'nodeqos 1.2.3 starts (enforce, PID 7, kernel 6.12, memory 5, fake true, cpus 4)',
@@ -322,7 +322,7 @@ describe('the line of an event', () => {
     ],
     ['a stop', { kind: 'stop', reason: 'SIGTERM' }, 'info', 'nodeqos stops: SIGTERM'],
   ])('%s', (_, event, level, line) => {
-    expect(eventLine({ event, wallMs: WALL_MS, mode: 'enforce' })).toEqual({ level, line, isTrouble: false });
+    expect(eventLine({ event, wallMs: WALL_MS, mode: 'enforce' })).toEqual({ level, line, isFailure: false });
   });
 
   it.each<[string, AgentEvent, string, string]>([
@@ -363,7 +363,7 @@ describe('the line of an event', () => {
       'every pod on the node is in the list (was: 2 are not listed)',
     ],
   ])('%s is a trouble', (_, event, level, line) => {
-    expect(eventLine({ event, wallMs: WALL_MS, mode: 'enforce' })).toEqual({ level, line, isTrouble: true });
+    expect(eventLine({ event, wallMs: WALL_MS, mode: 'enforce' })).toEqual({ level, line, isFailure: true });
   });
 
   it.each<[AgentComponent, string]>([
@@ -385,7 +385,7 @@ describe('the line of an event', () => {
     expect(eventLine({ event, wallMs: 0, mode: 'dry-run' })).toEqual({
       level,
       line: `${part}: it fails`,
-      isTrouble: true,
+      isFailure: true,
     });
   });
 

@@ -16,5 +16,5 @@ it.each<[string, { readonly writer?: LimitWriter; readonly because?: string }, s
   const owner = { pod: null, container: null, cgroup: 'kubepods/pod1', file: 'memory.high' } as const;
   const change = { from: 'max', to: '1048576', reason: 'r', outcome: 'written' } as const;
   const event = { kind: 'write', ...owner, ...change, ...way } as const;
-  expect(eventLine({ event, wallMs: 0, mode: 'enforce' })).toEqual({ level: 'info', line, isTrouble: false });
+  expect(eventLine({ event, wallMs: 0, mode: 'enforce' })).toEqual({ level: 'info', line, isFailure: false });
 });

@@ -94,18 +94,18 @@ export interface Section {
 }
 
 /** A pod's place in the eviction order for one signal. */
-export interface Standing {
+export interface QueuePosition {
   readonly verdict: VerdictEntry;
   /** 1 is evicted first; undefined: it is spared. */
-  readonly turn: number | undefined;
-  /** Why it has that turn, or why it is spared. */
+  readonly position: number | undefined;
+  /** Why it has that position, or why it is spared. */
   readonly grounds: string;
 }
 
 /** Explains a pod as it is now. `lends`: the policy lends memory.min under the multi-generational LRU. */
 export function explanationSections(
   facts: PodFacts,
-  standings: readonly Standing[],
+  positions: readonly QueuePosition[],
   lends = false,
 ): readonly Section[] {
   const { pod, cgroups, throttling, next, assumes, taints } = facts;
@@ -133,7 +133,7 @@ export function explanationSections(
     {
       heading: 'Eviction',
       sentences: [
-        ...standingSentences(standings),
+        ...positionSentences(positions),
         verdictSentence(next),
         ...assumptionLines(assumes),
         ...(taints === null ? [] : taintSentences(taints)),
@@ -239,12 +239,12 @@ function keptText({ min, low }: Protection): string {
 }
 
 /** Signals with the same answer share a sentence. */
-function standingSentences(standings: readonly Standing[]): readonly string[] {
-  const answer = ({ verdict: { pod, why }, turn, grounds }: Standing): string =>
-    turn === undefined
+function positionSentences(positions: readonly QueuePosition[]): readonly string[] {
+  const answer = ({ verdict: { pod, why }, position, grounds }: QueuePosition): string =>
+    position === undefined
       ? `it is not evicted: ${grounds}`
-      : `it is ${ordinal(turn)} in line: it ${grounds}${pod === null ? `; but ${why}` : ''}`;
-  return [...groupedBy(standings, answer)].map(([text, all]) => {
+      : `it is ${ordinal(position)} in line: it ${grounds}${pod === null ? `; but ${why}` : ''}`;
+  return [...groupedBy(positions, answer)].map(([text, all]) => {
     const names = all.map(({ verdict: { signal } }) =>
       starvedResource(signal) === 'memory' ? 'memory' : signal,
     );

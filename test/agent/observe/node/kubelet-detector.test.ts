@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { KubeletSighting } from '../../../../agent/observe/node/kubelet-sighting.ts';
+import { KubeletDetector } from '../../../../agent/observe/node/kubelet-detector.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { MI, memoryPod } from '../../../fakes/eviction/ranking.ts';
 import { ShortNode } from '../../../fakes/eviction/short-node.ts';
@@ -13,7 +13,7 @@ function node() {
   const clock = new FakeClock();
   return {
     clock,
-    sighting: new KubeletSighting({ kind: 'host', files: new LiteralTree(files) }, clock),
+    detector: new KubeletDetector({ kind: 'host', files: new LiteralTree(files) }, clock),
     runKubelet: (isRunning: boolean) => {
       files['proc/net/unix'] = isRunning ? `0: 00000002 00000000 00010000 0001 01 12345 ${SOCKET}\n` : '';
     },
@@ -21,29 +21,29 @@ function node() {
 }
 
 it('counts a kubelet for 15 minutes after it was last seen', async () => {
-  const { clock, sighting, runKubelet } = node();
-  expect(sighting.look()).toBeUndefined();
+  const { clock, detector, runKubelet } = node();
+  expect(detector.scanProcesses()).toBeUndefined();
   runKubelet(true);
-  expect(sighting.look()).toBe(`a kubelet listens on ${SOCKET}`);
+  expect(detector.scanProcesses()).toBe(`a kubelet listens on ${SOCKET}`);
   runKubelet(false);
   await clock.advance(14 * MINUTE_MS);
-  expect(sighting.look()).toBe('a kubelet ran here within the last 15 minutes');
+  expect(detector.scanProcesses()).toBe('a kubelet ran here within the last 15 minutes');
   await clock.advance(MINUTE_MS);
-  expect(sighting.look()).toBeUndefined();
+  expect(detector.scanProcesses()).toBeUndefined();
 });
 
 it.each([
   [false, ['evicting leaker']],
   [true, []],
 ])('notices a kubelet before an eviction begins; one has started: %s', async (isRunning, expected) => {
-  const { sighting, runKubelet } = node();
+  const { detector, runKubelet } = node();
   const short = new ShortNode(() => ({ name: 'cgroup', evict: () => new Promise(() => undefined) }));
   const { pod } = memoryPod('leaker', 500);
   short.pods = [pod];
   short.used = new Map([[pod.cgroupUid ?? '', 500n * MI]]);
-  short.newKubelet = () => sighting.glance();
+  short.newKubelet = () => detector.checkSockets();
   runKubelet(isRunning);
   await short.look(0);
   expect(short.told).toEqual(expected);
-  expect(sighting.isRemembered).toBe(isRunning);
+  expect(detector.isRemembered).toBe(isRunning);
 });

@@ -6,7 +6,7 @@ import type { Pod } from '../../../model/pod.ts';
 import type { Candidate } from '../ranking/candidate.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import type { EvictionState } from '../state/state.ts';
-import type { Hold } from './reasons.ts';
+import type { SkipReason } from './reasons.ts';
 
 /** The node at one moment. Without an agent's history, `state` is INITIAL_EVICTION_STATE. */
 export interface Context {
@@ -40,13 +40,13 @@ export interface Shortage extends Context, Outlook {
 }
 
 /** A pod in the queue. */
-export interface Place {
+export interface QueueEntry {
   readonly candidate: Candidate;
-  /** undefined: it goes when its turn comes. */
-  readonly hold: Hold | undefined;
+  /** undefined if the pod is evictable. */
+  readonly skipReason: SkipReason | undefined;
 }
 
-export type PassedOver = Place & { readonly hold: Hold };
+export type SkippedEntry = QueueEntry & { readonly skipReason: SkipReason };
 
 /** What the evictions under way do for a threshold. */
 export interface Outlook {
@@ -56,8 +56,8 @@ export interface Outlook {
   readonly missing: bigint | undefined;
 }
 
-/** A pod's turn in the queue. */
-export interface Turn extends Shortage, PodContext {
+/** What the checks of a pod know about the ranking. */
+export interface RankingContext extends Shortage, PodContext {
   /** The pods before it that are spared. */
-  readonly passedOver: readonly PassedOver[];
+  readonly skipped: readonly SkippedEntry[];
 }

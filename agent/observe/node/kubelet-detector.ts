@@ -6,7 +6,7 @@ import type { NodeRoot } from './root.ts';
 const REMEMBERED_MINUTES = 15;
 
 /** Whether the node has a kubelet. One that is away for a while still counts: a shortage is when kubelets crash. */
-export class KubeletSighting {
+export class KubeletDetector {
   readonly #root: Pick<NodeRoot, 'kind' | 'files'>;
   readonly #clock: Clock;
   #seenAtMs = Number.NEGATIVE_INFINITY;
@@ -22,14 +22,14 @@ export class KubeletSighting {
   }
 
   /** The evidence of a kubelet, as a sentence; undefined if there is none. It goes through every process. */
-  look(): string | undefined {
+  scanProcesses(): string | undefined {
     const evidence = this.#note(liveKubelet(this.#root));
     const lately = `a kubelet ran here within the last ${REMEMBERED_MINUTES} minutes`;
     return evidence ?? (this.isRemembered ? lately : undefined);
   }
 
   /** The same by its sockets alone, which is quick enough to precede an eviction. A kubelet opens them before it runs pods. */
-  glance(): string | undefined {
+  checkSockets(): string | undefined {
     return this.#note(listeningKubelet(this.#root));
   }
 

@@ -12,54 +12,57 @@ import { timeToFallMs } from '../signals/memory-trend.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { podKey, usageOf } from '../state/state.ts';
 import { isCause } from './by-cause.ts';
-import type { PassedOver, Shortage, Turn } from './case.ts';
+import type { RankingContext, Shortage, SkippedEntry } from './context.ts';
 import { critical, isRunning, leaving, possiblyCritical, protectedPod, usageIn } from './pod-checks.ts';
-import type { Hold } from './reasons.ts';
+import type { SkipReason } from './reasons.ts';
 
 /** A stand-in has to put the shortage off this long: time for a budget to recover, or for a pod to finish terminating. */
 const USEFUL_MS = 60_000;
 
 /** A hard memory threshold cuts a grace period that it cannot wait for, where nodeqos may end the pod itself. */
-export function leavingInTime(candidate: Candidate, turn: Turn): Hold | undefined {
+export function leavingInTime(candidate: Candidate, context: RankingContext): SkipReason | undefined {
   const { pod } = candidate;
-  const hold = leaving(pod, turn);
-  if (hold === undefined || hold.kind === 'backoff') return hold;
-  const { signal, threshold, state, observation, policy, awaited } = turn;
+  const skipReason = leaving(pod, context);
+  if (skipReason === undefined || skipReason.kind === 'backoff') return skipReason;
+  const { signal, threshold, state, observation, policy, awaited } = context;
   const eviction = state.pending.find((one) => podKey(one) === podKey(pod));
   const isTooLong =
     eviction === undefined || (hasLongGrace(eviction, observation.atMs) && !awaited.includes(eviction));
   const isUrgent = isHardMemory(threshold ?? { signal, type: 'hard' });
-  const wouldHelp = isRunning(pod, turn) && !hasGivenBack(candidate, turn);
-  return isUrgent && isTooLong && policy.neverKills !== true && wouldHelp ? undefined : hold;
+  const wouldHelp = isRunning(pod, context) && !hasGivenBack(candidate, context);
+  return isUrgent && isTooLong && policy.neverKills !== true && wouldHelp ? undefined : skipReason;
 }
 
 /** It ranks by what it once used, and is within its request by now. */
-function hasGivenBack({ pod, exceeds, request = 0n }: Candidate, { observation, policy }: Turn): boolean {
+function hasGivenBack(
+  { pod, exceeds, request = 0n }: Candidate,
+  { observation, policy }: RankingContext,
+): boolean {
   const usage = observation.usageNow && usageOf(pod, observation.usageNow);
   const bytes = usage && countedMemoryBytes(usage, policy.accounting);
   return exceeds && bytes !== undefined && bytes <= request;
 }
 
-export function unmeasured({ usage }: Candidate, { policy }: Turn): Hold | undefined {
+export function unmeasured({ usage }: Candidate, { policy }: RankingContext): SkipReason | undefined {
   return usage === undefined && policy.unmeasured === 'skip' ? { kind: 'unmeasured' } : undefined;
 }
 
-export function withinRequest(candidate: Candidate, { policy }: Turn): Hold | undefined {
+export function withinRequest(candidate: Candidate, { policy }: RankingContext): SkipReason | undefined {
   return policy.withinRequests === 'never' && isWithinRequest(candidate)
     ? { kind: 'within-request' }
     : undefined;
 }
 
 /** While a pod that exceeds its request could be evicted, no pod within its request is, whatever went wrong with the first. */
-export function standIn(next: Candidate, turn: Turn): Hold | undefined {
-  const ahead = turn.passedOver.find(
-    (one) => unmeasured(one.candidate, turn) === undefined && shields(one, next),
+export function standIn(next: Candidate, context: RankingContext): SkipReason | undefined {
+  const ahead = context.skipped.find(
+    (one) => unmeasured(one.candidate, context) === undefined && shields(one, next),
   );
-  return ahead && { kind: 'stand-in', pod: podName(ahead.candidate.pod), behind: ahead.hold };
+  return ahead && { kind: 'stand-in', pod: podName(ahead.candidate.pod), behind: ahead.skipReason };
 }
 
 /** Pods that are never evicted shield nobody. */
-function shields({ candidate: ahead, hold: { kind } }: PassedOver, next: Candidate): boolean {
+function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next: Candidate): boolean {
   const isWorse = next.over > ahead.over;
   switch (kind) {
     case 'retrying':
@@ -82,50 +85,54 @@ function shields({ candidate: ahead, hold: { kind } }: PassedOver, next: Candida
 }
 
 /** Behind a pod that exceeds its request and cannot go now, a pod goes only if it leaks too, or frees enough to matter. */
-export function tooSmall(next: Candidate, turn: Turn): Hold | undefined {
-  if (starvedResource(turn.signal) !== 'memory' || next.usage === undefined || isCause(next))
+export function tooSmall(next: Candidate, context: RankingContext): SkipReason | undefined {
+  if (starvedResource(context.signal) !== 'memory' || next.usage === undefined || isCause(next))
     return undefined;
-  const grown = (pod: Pod): bigint => recentlyGrownBytes(pod, turn.state.growthSamples);
-  const ahead = turn.passedOver.find((one) => {
-    if (!one.candidate.exceeds || one.hold.kind === 'too-small') return false;
+  const grown = (pod: Pod): bigint => recentlyGrownBytes(pod, context.state.growthSamples);
+  const ahead = context.skipped.find((one) => {
+    if (!one.candidate.exceeds || one.skipReason.kind === 'too-small') return false;
     const [own, its] = [grown(next.pod), grown(one.candidate.pod)];
     if (own > 0n && own * MAX_SLOWER >= its) return false;
     // A pod that is never evicted is always there, so it has to be seen growing.
-    if (isExempt(one.candidate.pod, turn)) return its > 0n && isOutgrown(next, one, turn);
-    return !isAwaited(one, turn) && (isOutgrown(next, one, turn) || isBeyondStandIns(next, turn));
+    if (isExempt(one.candidate.pod, context)) return its > 0n && isOutgrown(next, one, context);
+    return !isAwaited(one, context) && (isOutgrown(next, one, context) || isBeyondStandIns(next, context));
   });
-  return ahead && { kind: 'too-small', pod: podName(ahead.candidate.pod), behind: ahead.hold };
+  return ahead && { kind: 'too-small', pod: podName(ahead.candidate.pod), behind: ahead.skipReason };
 }
 
-function isExempt(pod: Pod, turn: Turn): boolean {
-  return [critical, possiblyCritical, protectedPod].some((check) => check(pod, turn) !== undefined);
+function isExempt(pod: Pod, context: RankingContext): boolean {
+  return [critical, possiblyCritical, protectedPod].some((check) => check(pod, context) !== undefined);
 }
 
-function isAwaited({ candidate: { pod } }: PassedOver, { awaited }: Turn): boolean {
+function isAwaited({ candidate: { pod } }: SkippedEntry, { awaited }: RankingContext): boolean {
   return awaited.some((one) => podKey(one) === podKey(pod));
 }
 
 /** Whether what `next` frees would be used up again too soon. Growth ends at the limit of the pod that is ahead. */
-function isOutgrown({ usage = 0n }: Candidate, { candidate: { pod } }: PassedOver, turn: Turn): boolean {
-  if (timeToFallMs(turn.state.memory.trend, turn.signal, Number(usage)) >= USEFUL_MS) return false;
-  const roomBytes = roomToLimitBytes(pod, usageIn(turn, pod));
+function isOutgrown(
+  { usage = 0n }: Candidate,
+  { candidate: { pod } }: SkippedEntry,
+  context: RankingContext,
+): boolean {
+  if (timeToFallMs(context.state.memory.trend, context.signal, Number(usage)) >= USEFUL_MS) return false;
+  const roomBytes = roomToLimitBytes(pod, usageIn(context, pod));
   return roomBytes === undefined || roomBytes > usage;
 }
 
 /** Whether `next` and the pods that could follow it would together free less than half of what is missing. */
-function isBeyondStandIns(next: Candidate, turn: Turn): boolean {
-  let missing = (turn.missing ?? 0n) / 2n;
-  for (const { pod, usage = 0n, exceeds } of turn.ranking.slice(turn.ranking.indexOf(next))) {
+function isBeyondStandIns(next: Candidate, context: RankingContext): boolean {
+  let missing = (context.missing ?? 0n) / 2n;
+  for (const { pod, usage = 0n, exceeds } of context.ranking.slice(context.ranking.indexOf(next))) {
     if (missing <= 0n || !exceeds) break;
-    if (!isExempt(pod, turn)) missing -= usage;
+    if (!isExempt(pod, context)) missing -= usage;
   }
   return missing > 0n;
 }
 
 /** The cause of the shortage may be a pod that the list lacks. */
-export function unlistedPods(candidate: Candidate, turn: Turn): Hold | undefined {
-  if ((turn.observation.unlistedPods ?? 0) === 0) return undefined;
-  return isWithinRequest(candidate) || (candidate.usage ?? 0n) < unlistedBytesInOutage(turn)
+export function unlistedPods(candidate: Candidate, context: RankingContext): SkipReason | undefined {
+  if ((context.observation.unlistedPods ?? 0) === 0) return undefined;
+  return isWithinRequest(candidate) || (candidate.usage ?? 0n) < unlistedBytesInOutage(context)
     ? { kind: 'unlisted-pods' }
     : undefined;
 }
