@@ -111,7 +111,9 @@ describe('an eviction that begins', () => {
     sink.tick?.(tickRecord({ agent: { ...tickRecord().agent, evictions: 'dry' } }));
     await expect.poll(() => server.requests.length).toBe(kinds.length);
     await sink.close();
-    const objects = server.requests.map(({ body }) => body?.involvedObject);
+    const objects = server.requests.map(
+      ({ body }) => (body as { involvedObject?: { kind: string } } | undefined)?.involvedObject,
+    );
     expect(objects.map((one) => one?.kind)).toEqual(kinds);
     expect(objects[3]).toEqual(status === 200 ? { ...owner, namespace: 'shop' } : undefined);
     expect(troubles.filter(Boolean)).toEqual([]);
