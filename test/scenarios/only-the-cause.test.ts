@@ -187,6 +187,10 @@ describe('under the profile protect', () => {
       },
     ],
     ['a stall that small pods could not end', { left: 200, isStalled: true, pods: IDLE }],
+    [
+      'a stall during which a small pod starts',
+      { left: 270, isStalled: true, pods: { ...IDLE, web: { holds: rising(10, 0, 54), request: 33 } } },
+    ],
     ...[20, 40, 90, 120].map((at): [string, Life] => [
       `a start ${at} s before a service slowly takes the node to its floor`,
       {
@@ -286,6 +290,11 @@ describe('under the profile protect', () => {
       ['search'],
     ],
     ['a stall of the whole node', { left: 200, isStalled: true, pods: { ...LARGE, ...IDLE } }, ['search']],
+    [
+      'a stall that follows a large allocation',
+      { left: 900, isStalled: true, pods: { ...LARGE, job: { holds: (second) => (second < 2 ? 20 : 720) } } },
+      ['job'],
+    ],
     [
       'a leak at a stated threshold',
       {

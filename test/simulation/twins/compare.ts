@@ -23,13 +23,19 @@ export async function compareTwins(life: Life): Promise<Comparison> {
   const [alone, protect] = [new Twin(life), new Twin(life)];
   while (!alone.isOver) alone.time.next();
   const judge = new Judge(protect);
-  const ended = new Map<string, Loss>();
+  const chosen = new Map<string, Loss>();
+  const ended = new Map<string, Loss | undefined>();
   const losses: Loss[] = [];
   await playProtected(protect, {
+    // The node can change before the API server has answered, so a choice is judged when it is made.
+    chooses: (pod) => {
+      const { name } = pod.spec;
+      chosen.set(name, { name, verdict: judge.verdictOn(pod), wouldHaveFitted: judge.wouldFit });
+    },
     ends: (pod) => {
       const { name } = pod.spec;
       if (ended.has(name)) return;
-      ended.set(name, { name, verdict: judge.verdictOn(pod), wouldHaveFitted: judge.wouldFit });
+      ended.set(name, chosen.get(name));
       protect.dies(pod, 'agent');
     },
     freezes: (pod) => {
@@ -65,10 +71,18 @@ function hasLost({ deaths }: Twin, name: string, byMs = Infinity): boolean {
   return deaths.some((death) => death.name === name && death.atMs <= byMs);
 }
 
-/** A pod that the agent has saved still takes memory, so the next shortage finds another node than its twin's. */
-function verdictOnOthers({ atMs }: Death, alone: Twin, protect: Twin): Verdict {
-  return alone.deaths.some((death) => death.atMs <= atMs && !hasLost(protect, death.name, atMs))
-    ? 'by the kubelet or the kernel, on a node that still has a pod that its twin lost'
+/** Once the twins have lost different pods, the next shortage meets two different nodes. */
+function verdictOnOthers({ name, atMs, by, leftMi }: Death, alone: Twin, protect: Twin): Verdict {
+  const hasLostMore = (one: Twin, other: Twin): boolean =>
+    one.deaths.some(
+      (death) => death.name !== name && death.atMs <= atMs && !hasLost(other, death.name, atMs),
+    );
+  if (by !== 'agent' && hasLostMore(alone, protect))
+    return 'by the kubelet or the kernel, on a node that still has a pod that its twin lost';
+  // A file that thrashes on the fuller node becomes active on this one, and the kubelet counts that as used.
+  const isForCache = by === 'kubelet' && leftMi > protect.life.node.thresholdMi;
+  return isForCache && hasLostMore(protect, alone)
+    ? 'by the kubelet, for page cache that an earlier eviction made room for'
     : 'by the kubelet or the kernel';
 }
 

@@ -9,6 +9,7 @@ export const RIGHT = [
   'case 2: it ranks before the cause and ends the shortage',
   'case 3: the node stalls',
   'by the kubelet or the kernel, on a node that still has a pod that its twin lost',
+  'by the kubelet, for page cache that an earlier eviction made room for',
 ] as const;
 
 export const WRONG = [
@@ -34,8 +35,8 @@ const LONG_SECONDS = { lowerPriority: 30, otherwise: 450 } as const;
 
 export class Judge {
   readonly #twin: Twin;
-  /** The causes for which another pod has gone. */
-  readonly #paidFor = new Set<PodWorkload>();
+  /** The pod that was chosen in place of each cause. */
+  readonly #standIns = new Map<PodWorkload, PodWorkload>();
 
   constructor(twin: Twin) {
     this.#twin = twin;
@@ -45,7 +46,7 @@ export class Judge {
     return this.#grownMi(workload, GOES_ON_MS) > 0;
   }
 
-  /** Of a pod that the agent ends now. */
+  /** Of a pod that the agent chooses now. */
   verdictOn(victim: PodWorkload): Verdict {
     const { kernel, time } = this.#twin;
     const causes = kernel.pods.filter((pod) => this.#isCause(pod));
@@ -55,9 +56,11 @@ export class Judge {
     const within = causes.filter((pod) => !beyond.includes(pod));
     const claimedMi = sumOf(within, ({ spec, heldMi }) => spec.requestMi - heldMi);
     if (within.length > 0 && claimedMi > this.#roomMi) return 'case 1: growth into a request';
-    const cause = beyond.find((one) => !this.#paidFor.has(one) && this.#endsShortage(victim, one));
+    const cause = beyond.find(
+      (one) => (this.#standIns.get(one) ?? victim) === victim && this.#endsShortage(victim, one),
+    );
     if (cause !== undefined) {
-      this.#paidFor.add(cause);
+      this.#standIns.set(cause, victim);
       return 'case 2: it ranks before the cause and ends the shortage';
     }
     if (time.nowMs - kernel.stalledAtMs < STALL_MS && !beyond.some((one) => this.#mayGo(one)))

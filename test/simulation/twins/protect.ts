@@ -27,6 +27,7 @@ import { bytesOf, type PodWorkload } from './workload.ts';
 
 /** Told of what the agent does to a pod, before it takes effect. */
 export interface Watcher {
+  chooses(pod: PodWorkload): void;
   ends(pod: PodWorkload): void;
   freezes(pod: PodWorkload): void;
 }
@@ -50,6 +51,8 @@ export async function playProtected(twin: Twin, watcher: Watcher): Promise<void>
     name: 'log',
     event: (timed: TimedEvent) => {
       tell(twin, timed);
+      const chosen = timed.event.kind === 'evicting' ? twin.podNamed(timed.event.order.pod.name) : undefined;
+      if (chosen !== undefined) watcher.chooses(chosen);
     },
   };
   const reporter = new EventReporter([log], clock, 'enforce');

@@ -8,6 +8,7 @@ import type { PodWorkload } from './workload.ts';
 export interface Death {
   readonly name: string;
   readonly atMs: number;
+  readonly leftMi: number;
   /** A shortage stands for the OOM killer. */
   readonly by: Shortage | 'kubelet' | 'agent';
 }
@@ -75,7 +76,7 @@ export class Twin {
   }
 
   dies({ spec: { name }, heldMi }: PodWorkload, by: Death['by']): void {
-    this.deaths.push({ name, atMs: this.time.nowMs, by });
+    this.deaths.push({ name, atMs: this.time.nowMs, leftMi: this.leftMi, by });
     const how = by === 'kubelet' || by === 'agent' ? `is ended by the ${by}` : `is OOM-killed (${by})`;
     this.say(`${name} ${how} with ${Math.round(heldMi)}Mi`);
   }

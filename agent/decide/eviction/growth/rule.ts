@@ -73,23 +73,22 @@ export function victimOf(shortage: MemoryShortage): Victim | undefined {
   const culprits = growing.length === 0 && (isAtFloor || isStalled) ? causes.beyondRequest : growing;
   const causeOf = ({ pod }: Candidate): Cause | undefined => culprits.find((one) => one.pod === pod);
 
-  // A cause beyond its request goes,
+  // A cause beyond its request is evicted, unless a pod ranked before it holds enough to end the shortage or delay it for long.
   const first = overRequest.find(causeOf);
-  if (
-    first !== undefined &&
-    (isAtFloor || isStalled || due === 'beyond-request' || due === 'within-request')
-  ) {
-    // unless a pod before it holds enough to end the shortage, or to put it off for long.
+  if (first !== undefined) {
     const standIn = overRequest
       .slice(0, overRequest.indexOf(first))
       .find((one) => shortage.mayStandIn(one.pod, first.pod) && isEnough(one, first, shortage));
-    if (standIn === undefined) return { candidate: first, ground: 'cause' };
-    return mayOthersGo || isStalled
+    const isDue = isAtFloor || due === 'beyond-request' || due === 'within-request';
+    // A stall brings the eviction forward, but not that of a pod which is small against what is left.
+    const easesStall = isStalled && ((standIn ?? first).usage ?? 0n) >= headroom.aboveFloorBytes;
+    if (standIn === undefined) return isDue || easesStall ? { candidate: first, ground: 'cause' } : undefined;
+    return (isDue && mayOthersGo) || easesStall
       ? { candidate: standIn, ground: 'stand-in', cause: first.pod }
       : undefined;
   }
 
-  // Another pod over its request goes to make room for a request,
+  // Another pod over its request is evicted to make room for a request,
   const [next] = overRequest;
   const isForRequest = due === 'within-request' || (isAtFloor && causes.withinRequest.length > 0);
   if (next !== undefined && isForRequest && mayOthersGo && culprits.length === 0)
