@@ -5,6 +5,7 @@ import type { Io } from '../../io.ts';
 import { isNative } from '../../native/native.ts';
 import { polledRoot } from '../../observe/node/polled-root.ts';
 import { requireCgroup2 } from '../../observe/node/root.ts';
+import type { Clock } from '../../ports.ts';
 import { health } from '../../report/http/health.ts';
 import { runLoop } from '../../run/loop.ts';
 import { statusOfFailures } from '../limits/apply-result.ts';
@@ -20,8 +21,14 @@ import { discardStartupCode, tuneV8ForDaemon } from './v8-flags.ts';
 import { startWakeSources } from './wake.ts';
 import { warmUp } from './warm-up.ts';
 
+/** Replaces the clock and the loop, so that the demo can run the agent in simulated time. */
+export interface Simulation {
+  readonly clock: Clock;
+  run(daemon: Daemon): Promise<void>;
+}
+
 /** `nodeqos run` from startup to shutdown: until SIGINT or SIGTERM, or for one tick. Throws Failure: 64, 66, 69, 75, 77, 78. */
-export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {
+export async function runAgent(params: RunParams, io: Io, simulation?: Simulation): Promise<ExitStatus> {
   // 1. Read the configuration and the pods, build the agent, take the lock.
   io.neverWait?.();
   const isDaemon = !params.once && io.signals !== undefined;
@@ -29,7 +36,7 @@ export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {
   if (isDaemon) tuneV8ForDaemon();
   const root = polledRoot(await loadRoot(params.location));
   requireCgroup2(root);
-  const daemon = await createDaemon(params, root, io);
+  const daemon = await createDaemon(params, root, io, simulation?.clock);
   const { reporter, manager, stopping } = daemon;
   const endpoints = await attachEndpoints(daemon);
   const flushCluster = attachCluster(daemon);
@@ -53,7 +60,8 @@ export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {
     for (const endpoint of endpoints) await endpoint.open();
 
     // 4. Tick.
-    await (params.once ? runOnce(daemon) : runUntilStopped(daemon, takeHangup));
+    if (simulation !== undefined) await simulation.run(daemon);
+    else await (params.once ? runOnce(daemon) : runUntilStopped(daemon, takeHangup));
   } finally {
     // 5. Stop working. Started evictions are on disk, and the next run resumes them.
     manager.stopping();

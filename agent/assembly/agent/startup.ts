@@ -27,8 +27,8 @@ import { loadNative } from '../../native/load-native.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
 import { KubeletDetector } from '../../observe/node/kubelet-detector.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
-import { systemClock as clock } from '../../observe/node/system-clock.ts';
-import type { NodeReader } from '../../ports.ts';
+import { systemClock } from '../../observe/node/system-clock.ts';
+import type { Clock, NodeReader } from '../../ports.ts';
 import { Wakeup } from '../../run/wakeup.ts';
 import { humanDuration } from '../../text/human.ts';
 import { VERSION } from '../../version.ts';
@@ -54,7 +54,12 @@ import { SampleTimes } from './summary-reader.ts';
  * cannot be read are an error. A remote source may become available later, so the agent starts without it, except with
  * `--once`. Throws Failure.
  */
-export async function createDaemon(params: RunParams, root: InputRoot, io: Io): Promise<Daemon> {
+export async function createDaemon(
+  params: RunParams,
+  root: InputRoot,
+  io: Io,
+  clock: Clock = systemClock,
+): Promise<Daemon> {
   const native = await loadNative();
   const env: AgentEnvironment = {
     params,
@@ -134,7 +139,7 @@ export async function reportStart(daemon: Daemon): Promise<void> {
 /** The warnings beyond those that loading the configuration has printed. */
 function startWarnings(
   { node, settings, pods, taints, resolvedMode }: AgentInputs,
-  { params }: AgentEnvironment,
+  { params, clock }: AgentEnvironment,
   reader: NodeReader,
 ): readonly Warning[] {
   const { kubelet, policy, machine, nodeObject, layout, machineWarnings, driverWarnings, kubeletWarning } =

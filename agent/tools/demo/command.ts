@@ -1,15 +1,21 @@
 import { existsSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, join, relative } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { runAgent } from '../../assembly/agent/run-agent.ts';
 import { type Command, defineCommand } from '../../cli/console/command.ts';
 import { foldedIo, wrapText } from '../../cli/console/wrap.ts';
+import { capacityOf, onNodeParams } from '../../cli/parse-params.ts';
 import type { ExitStatus } from '../../exit.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import type { RunParams } from '../../inputs/params.ts';
 import type { Io } from '../../io.ts';
 import { shellWord } from '../../text/shell-word.ts';
 import { visible } from '../../text/visible.ts';
-import { DEMO_MEMORY, demoFiles } from './demo-node.ts';
+import { DEMO_MEMORY, demoFiles, LEAK, LEAKING_POD } from './demo-node.ts';
+import type { FakeNodeInputs } from './fake-node.ts';
+import { buildFakeTree } from './fake-tree-command.ts';
+import { LeakSimulation } from './leak.ts';
 
 /** Runs one nodeqos command line; `argv` is what follows `nodeqos`. */
 export type RunCommand = (argv: readonly string[], io: Io) => Promise<ExitStatus>;
@@ -47,10 +53,9 @@ async function runDemo(runCommand: RunCommand, kept: string | undefined, io: Io)
   // If the process exits at once (`| head`), the finally block does not run.
   process.once('exit', cleanUp);
   try {
-    for (const [name, text] of demoFiles()) {
-      writeFileSync(join(directory, name), text);
-    }
-    const status = await playScenes({ runCommand, io: folded, directory, kept });
+    const root = kept ?? join(directory, 'node');
+    const node = buildNode(directory, root, io);
+    const status = await playScenes({ runCommand, io: folded, root, node, isKept: kept !== undefined });
     // Not folded, so that each command can be pasted.
     if (status === EXIT.ok) io.out(`\n${nextSteps(programCommand(io), kept)}`);
     return status;
@@ -60,83 +65,79 @@ async function runDemo(runCommand: RunCommand, kept: string | undefined, io: Io)
   }
 }
 
+/** Builds the fake node in `root`, from input files in `directory`. */
+function buildNode(directory: string, root: string, io: Io): FakeNodeInputs {
+  for (const [name, text] of demoFiles(LEAKING_POD)) writeFileSync(join(directory, name), text);
+  const params = {
+    dir: root,
+    pods: join(directory, 'pods.json'),
+    usage: join(directory, 'usage-calm.json'),
+    kubeletConfig: join(directory, 'kubelet.yaml'),
+    memoryCapacityBytes: capacityOf(DEMO_MEMORY),
+    kernel: '6.1.0',
+  };
+  return buildFakeTree(params, io);
+}
+
 interface Stage {
   readonly runCommand: RunCommand;
   readonly io: Io;
-  readonly directory: string;
-  /** Where the fake node is built if it is to stay. */
-  readonly kept: string | undefined;
+  /** The directory of the fake node. */
+  readonly root: string;
+  readonly node: FakeNodeInputs;
+  readonly isKept: boolean;
 }
 
 interface Scene {
   readonly title: string;
   readonly intro: string;
-  /** The file with what the pods use from this scene on. */
-  readonly usage?: string;
   /** The command line, without `--root`. */
   readonly argv: readonly string[];
   /** The parts of its output that are shown. */
   readonly shown: RegExp;
+  readonly play: (stage: Stage, scene: Scene) => Promise<void>;
 }
-
-const PROTECT = ['--profile', 'protect'];
-const THROTTLE = [...PROTECT, '--throttling-factor', '0.9'];
-const ONE_TICK = ['run', ...THROTTLE, '--once', '--listen', 'none'];
 
 const SCENES: readonly Scene[] = [
   {
-    title: 'Evening: what is at risk?',
-    intro: "The catalog's heap has grown close to its limit.",
-    usage: 'usage-evening.json',
-    argv: ['advise', ...PROTECT],
-    shown: /^HIGH .*catalog.*(?:\n .*)*/gm,
+    title: 'Preview the Memory QoS values',
+    intro:
+      "memory.low protects each container's request from reclaim. If you set a throttling factor, memory.high slows a container down before it reaches its limit. A plan writes nothing.",
+    argv: ['plan', '--profile', 'protect', '--throttling-factor', '0.9'],
+    shown: /^(?: +FILE |shop\/(?:catalog|postgres)| {2}(?:catalog|postgres) ).*/gm,
+    play: playCommand,
   },
   {
-    title: 'See what would change',
-    intro: 'Requests get protection, and with a factor memory.high throttles early. A plan writes nothing.',
-    argv: ['plan', ...THROTTLE],
-    shown:
-      /^(?: +FILE |shop\/(?:catalog|postgres)| {2}(?:catalog|postgres) |.* at once:|.* would stall:).*/gm,
+    title: 'Stop a memory leak',
+    intro: `The agent starts and protects the pods. Then ${LEAK.pod} begins to leak ${LEAK.mibPerSecond}Mi a second. Several pods with a lower priority are also over their requests, but they are not growing.`,
+    argv: ['run', '--profile', 'protect', '--enforce', '--listen', 'none'],
+    shown: /(?:wrote memory\.low of shop\/postgres-0:|evict(?:ing|ed) \S+\/).*/gm,
+    play: playLeak,
   },
   {
-    title: 'Protect, and hurt nobody',
-    intro: 'The database gets its protection. The catalog would stall, so it gets a higher memory.high.',
-    argv: [...ONE_TICK, '--enforce'],
-    shown: /wrote memory\.(?:low of shop\/postgres-0:|high of shop\/catalog.*: max ->).*/gm,
-  },
-  {
-    title: 'A build fills the page cache',
-    intro: 'The kubelet would evict below 400Mi. nodeqos knows that the kernel can reclaim the cache.',
-    argv: ['status', ...PROTECT],
-    shown: /^(?:Conditions|Memory available|Honest availability).*/gm,
-  },
-  {
-    title: 'Night: memory really runs short',
-    intro: 'Batch jobs have outgrown their requests. They go first; pods within theirs are never evicted.',
-    usage: 'usage-pressed.json',
-    argv: ['rank', ...PROTECT],
-    shown: /^(?:EVICT | +[12]\. ).*|^Now that .*(?:\n .*)*/gm,
+    title: 'Ask what happened',
+    intro: 'The pod is gone, but its owner can still find out why.',
+    argv: ['explain', LEAK.pod],
+    shown: /^(?:\S+ was evicted|What .*| {2}(?:The node|Just before|- Find|- If).*(?:\n {4}.*)*)/gm,
+    play: playCommand,
   },
   {
     title: 'Restore the old values',
-    intro: 'A journal knows what every file held before.',
+    intro: 'nodeqos records the original value of every file that it writes.',
     argv: ['reset'],
     shown: /^\d+ values restored.*/gm,
+    play: playCommand,
   },
 ];
-
-const BEGINNING =
-  'One night on a fake node with 8Gi of memory and fifteen pods. Nothing on your machine is touched. ' +
-  'These are real commands, with their output cut to the lines that matter.';
 
 /** What to try next. `kept` is the directory of a fake node that stays. */
 function nextSteps(program: string, kept: string | undefined): string {
   const node = visible(shellWord(kept ?? 'demo-node'));
   return [
-    'To ask a node of your own, from any machine with kubectl (it only reads):',
+    'To check a node of your own, from any machine with kubectl (read-only):',
     `  ${program} advise --from-cluster NODE`,
     '',
-    `To look around this one, ${kept === undefined ? 'keep it, then ' : ''}open the terminal view or the web page:`,
+    `To explore the fake node, ${kept === undefined ? 'keep it, then ' : ''}open the terminal view or the web page:`,
     ...(kept === undefined ? [`  ${program} demo --dir ${node} > /dev/null`] : []),
     `  ${program} top --profile protect --root ${node}`,
     `  ${program} view --profile protect ${node}`,
@@ -150,47 +151,57 @@ function programCommand({ env }: Io): string {
   const isInstalled = (env['PATH'] ?? '')
     .split(':')
     .some((directory) => !directory.endsWith('node_modules/.bin') && existsSync(join(directory, 'nodeqos')));
-  return isInstalled || !basename(script).startsWith('nodeqos')
-    ? 'nodeqos'
-    : `node ${visible(shellWord(script))}`;
+  if (isInstalled || !basename(script).startsWith('nodeqos')) return 'nodeqos';
+  const nearby = relative('.', script);
+  if (nearby === 'node_modules/.bin/nodeqos') return 'npx nodeqos';
+  const path = visible(shellWord(nearby.startsWith('..') ? script : `./${nearby}`));
+  // A package manager's link has no extension, and is executable.
+  return basename(script) === 'nodeqos' ? path : `node ${path}`;
 }
 
 /** Each scene is a short introduction and an excerpt from the output of one command. */
 async function playScenes(stage: Stage): Promise<ExitStatus> {
-  const { io, kept } = stage;
-  io.out(`${wrapText(BEGINNING, io.columns)}\n\n$ NODE=${visible(shellWord(nodeOf(stage)))}\n`);
+  const { io, root, node, isKept } = stage;
+  const opening =
+    `This demo runs nodeqos on a fake node with ${DEMO_MEMORY} of memory and ${node.running.length} pods. Nothing on your machine is changed. ` +
+    'The kernel and the clock are simulated. The output is real, cut to the lines that matter.';
+  io.out(`${wrapText(opening, io.columns)}\n\n$ NODE=${visible(shellWord(root))}\n`);
   for (const [index, scene] of SCENES.entries()) {
     // Lets a pending signal be delivered.
     await setImmediate();
     if (io.signal.aborted) {
-      io.err(`\nStopped.${kept === undefined ? ' The fake node is gone.' : ''}\n`);
+      io.err(`\nStopped.${isKept ? '' : ' The fake node is gone.'}\n`);
       return EXIT.no;
     }
     io.out(`\n${heading(`${index + 1}. ${scene.title}`, io)}\n${wrapText(scene.intro, io.columns)}\n\n`);
-    await play(stage, scene);
+    await scene.play(stage, scene);
   }
   return EXIT.ok;
 }
 
-function nodeOf({ kept, directory }: Stage): string {
-  return kept ?? join(directory, 'node');
+async function playCommand({ runCommand, io, root }: Stage, scene: Scene): Promise<void> {
+  await showExcerpt(io, scene, (inner) => runCommand([...scene.argv, '--root', root], inner));
 }
 
-async function play(stage: Stage, { usage, argv, shown }: Scene): Promise<void> {
-  const path = (name: string): string => join(stage.directory, name);
-  if (usage !== undefined) {
-    await outputOf(stage, [
-      ...['fake-tree', '--dir', nodeOf(stage), '--pods', path('pods.json'), '--memory-capacity', DEMO_MEMORY],
-      ...['--kubelet-config', path('kubelet.yaml'), '--usage', path(usage)],
-    ]);
-  }
-  stage.io.out(`$ nodeqos ${argv.join(' ')} --root $NODE\n`);
-  const output = await outputOf(stage, [...argv, '--root', nodeOf(stage)]);
-  for (const [part] of output.matchAll(shown)) stage.io.out(`${part}\n`);
+async function playLeak({ io, root, node }: Stage, scene: Scene): Promise<void> {
+  const leak = new LeakSimulation(root, node);
+  const params: RunParams = {
+    ...onNodeParams({ root, profile: 'protect' }),
+    mode: 'enforce',
+    listen: 'none',
+    once: false,
+  };
+  await showExcerpt(io, scene, (inner) => runAgent(params, inner, leak));
+  io.out(`\n${leak.runningPods.length} of the ${node.running.length} pods are still running.\n`);
 }
 
-/** All that a command prints. One that fails is a bug in the demo, and ends it. */
-async function outputOf({ runCommand, io }: Stage, argv: readonly string[]): Promise<string> {
+/** Runs a scene's command and prints a part of its output. A command that fails is a bug in the demo, and ends it. */
+async function showExcerpt(
+  io: Io,
+  { argv, shown }: Scene,
+  run: (io: Io) => Promise<ExitStatus>,
+): Promise<void> {
+  io.out(`$ nodeqos ${argv.join(' ')} --root $NODE\n`);
   let output = '';
   const collect = (text: string): void => {
     output += text;
@@ -198,18 +209,22 @@ async function outputOf({ runCommand, io }: Stage, argv: readonly string[]): Pro
   const warn = (message: string): void => {
     collect(`warning: ${message}\n`);
   };
-  const { columns, env, signal } = io;
-  const status = await runCommand(argv, {
+  const { columns, signal } = io;
+  const status = await run({
     out: collect,
     err: collect,
     warn,
     isTerminal: false,
     columns,
-    env,
+    // Inside a pod or a service, the real environment names a real node and its API server.
+    env: {},
     signal,
   });
   // A command that was interrupted may end with a status of its own; the story ends at the next scene then.
-  if (status === EXIT.ok || signal.aborted) return output;
+  if (status === EXIT.ok || signal.aborted) {
+    for (const [part] of output.matchAll(shown)) io.out(`${part}\n`);
+    return;
+  }
   io.err(output);
   throw new Failure(status, `the demo ended at "nodeqos ${argv.join(' ')}", which gave status ${status}`);
 }

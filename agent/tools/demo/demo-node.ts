@@ -14,6 +14,7 @@ interface DemoPod {
   readonly name: string;
   readonly priority: number;
   readonly isStatic?: boolean;
+  readonly statefulSet?: string;
   readonly containers: readonly DemoContainer[];
 }
 
@@ -83,24 +84,29 @@ evictionSoft: {memory.available: 800Mi}
 evictionSoftGracePeriod: {memory.available: 1m30s}
 `;
 
-/** A heap that has grown close to its limit, and a build that reads the same files again and again. */
-const EVENING = {
-  'shop/catalog-4mzxk/catalog': { anon: '960Mi', file: '10Mi' },
-  'ci/runner-build-4711/build': { anon: '150Mi', file: '2800Mi', inactiveFile: '20Mi' },
+/** The container that leaks in the demo. */
+export const LEAK = { pod: 'shop/recommender-0', container: 'app', mibPerSecond: 100n } as const;
+
+/** It has no memory limit, and a higher priority than other pods that are over their requests. */
+export const LEAKING_POD: DemoPod = {
+  ...pod('shop', 'recommender-0', 10_000, [
+    { name: LEAK.container, memory: '512Mi', cpu: '250m', calmMiB: 400 },
+  ]),
+  statefulSet: 'recommender',
 };
 
 /** The node's memory. */
 export const DEMO_MEMORY = '8Gi';
 
 /** The files that the demo starts from, by name. */
-export function demoFiles(): ReadonlyMap<string, string> {
-  const calm = usage(8, 0.5, ({ calmMiB }) => calmMiB);
+export function demoFiles(...extraPods: readonly DemoPod[]): ReadonlyMap<string, string> {
+  const pods = [...PODS, ...extraPods];
+  const calm = usage(pods, 8, 0.5, ({ calmMiB }) => calmMiB);
   return new Map([
-    ['pods.json', json({ apiVersion: 'v1', kind: 'PodList', items: PODS.map(document) })],
+    ['pods.json', json({ apiVersion: 'v1', kind: 'PodList', items: pods.map(document) })],
     ['kubelet.yaml', KUBELET],
     ['usage-calm.json', json(calm)],
-    ['usage-evening.json', json({ ...calm, ...EVENING })],
-    ['usage-pressed.json', json(usage(32, 1, ({ calmMiB, pressureMiB }) => pressureMiB ?? calmMiB))],
+    ['usage-pressed.json', json(usage(pods, 32, 1, ({ calmMiB, pressureMiB }) => pressureMiB ?? calmMiB))],
   ]);
 }
 
@@ -113,13 +119,16 @@ function pod(
   return { namespace, name, priority, containers };
 }
 
-function document({ namespace, name, priority, isStatic, containers }: DemoPod): object {
+function document({ namespace, name, priority, isStatic, statefulSet, containers }: DemoPod): object {
   return {
     apiVersion: 'v1',
     kind: 'Pod',
     metadata: {
       namespace,
       name,
+      ownerReferences: statefulSet && [
+        { apiVersion: 'apps/v1', kind: 'StatefulSet', name: statefulSet, uid: statefulSet, controller: true },
+      ],
       ...(isStatic === true ? { annotations: { 'kubernetes.io/config.source': 'file' } } : {}),
     },
     spec: {
@@ -141,11 +150,12 @@ function document({ namespace, name, priority, isStatic, containers }: DemoPod):
  * pressure little is left, and none of it is active.
  */
 function usage(
+  pods: readonly DemoPod[],
   fileShare: number,
   inactiveShare: number,
   mebibytes: (container: DemoContainer) => number,
 ): Readonly<Record<string, object>> {
-  const entries = PODS.flatMap(({ namespace, name, containers }) =>
+  const entries = pods.flatMap(({ namespace, name, containers }) =>
     containers.map((container) => {
       const current = mebibytes(container);
       const file = Math.floor(current / fileShare);

@@ -31,7 +31,7 @@ export interface FakeNodeInputs {
 export const KUBELET_FILE = 'var/lib/kubelet/config.yaml';
 
 /** Where the cgroup2 mount of a fake node is. */
-const FAKE_CGROUP_MOUNT = 'sys/fs/cgroup';
+export const FAKE_CGROUP_MOUNT = 'sys/fs/cgroup';
 
 const MARKER_TEXT =
   'This folder is a fake node, built by nodeqos fake-tree. No process of this machine is in it.\n';

@@ -18,7 +18,14 @@ import { withIdentities } from '../../observe/pods/fake-identities.ts';
 import { readPods } from '../../observe/pods/pod-files.ts';
 import { shellWord } from '../../text/shell-word.ts';
 import { visible } from '../../text/visible.ts';
-import { fakeNodeFiles, KUBELET_FILE, type TargetState, targetState, writeFakeNode } from './fake-node.ts';
+import {
+  type FakeNodeInputs,
+  fakeNodeFiles,
+  KUBELET_FILE,
+  type TargetState,
+  targetState,
+  writeFakeNode,
+} from './fake-node.ts';
 import { readUsage, type UsageByContainer } from './memory-usage.ts';
 
 export const fakeTreeCommand = defineCommand({
@@ -65,7 +72,9 @@ export const fakeTreeCommand = defineCommand({
   run: ({ pods, dir, driver, usage, memoryCapacity, kubeletConfig, kernel, nodeName }, io) => {
     const memoryCapacityBytes = capacityOf(memoryCapacity);
     const params = { pods, dir, driver, usage, memoryCapacityBytes, kubeletConfig, kernel, nodeName };
-    io.out(`${buildFakeTree(params, io)}\n`);
+    buildFakeTree(params, io);
+    // The IDs in this file match the cgroup names.
+    io.out(`${join(dir, PODS_FILE)}\n`);
     const root = `--root ${visible(shellWord(dir))}`;
     io.err(`The fake node is ready. Try: nodeqos plan --profile protect ${root}, or nodeqos top ${root}\n`);
     return Promise.resolve(EXIT.ok);
@@ -83,8 +92,8 @@ interface FakeTreeParams {
   readonly nodeName?: string;
 }
 
-/** `nodeqos fake-tree`. Returns the path of the pod file, whose IDs match the cgroup names. */
-function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): string {
+/** `nodeqos fake-tree`. Returns what the node was built from. */
+export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): FakeNodeInputs {
   const directory = resolve(params.dir);
   const state = stateOf(directory, params.dir);
   const read = readPods(params.pods, undefined, params.nodeName);
@@ -97,7 +106,7 @@ function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): string {
   const kubeletText = kubeletTextOf(params, directory, state);
   const kubelet = settingsOf(kubeletText);
   const driver = params.driver ?? (kubelet.cgroupDriverStated ? kubelet.cgroupDriver : 'systemd');
-  const files = fakeNodeFiles({
+  const inputs: FakeNodeInputs = {
     pods,
     running: counted.value.pods,
     layout: cgroupLayout(driver, kubelet.cgroupRoot),
@@ -106,11 +115,11 @@ function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): string {
     usage: usageOf(params, counted.value.pods),
     memoryCapacityBytes: params.memoryCapacityBytes,
     kernelRelease: params.kernel,
-  });
+  };
   attempt(params.dir, () => {
-    writeFakeNode(directory, files, state);
+    writeFakeNode(directory, fakeNodeFiles(inputs), state);
   });
-  return join(params.dir, PODS_FILE);
+  return inputs;
 }
 
 function stateOf(directory: string, name: string): TargetState {

@@ -22,22 +22,24 @@ describe('the demo', () => {
     const io = new RecordingIo();
     expect(await runProgram(['demo'], io)).toBe(0);
     const titles = [...io.stdout.matchAll(/^(\d+)\. .*\n-+$/gm)].map(([, number]) => number);
-    expect(titles).toEqual(['1', '2', '3', '4', '5', '6']);
+    expect(titles).toEqual(['1', '2', '3', '4']);
     const lines = `${io.stdout}${io.stderr}`.split('\n');
     expect(lines.filter((line) => line.length > 100 && !line.includes('NODE='))).toEqual([]);
     expect(lines.length).toBeLessThan(90);
     expect(leftovers(io.stdout)).toEqual([]);
   });
 
-  it('keeps its node on request, and ends with a command that shows it', async () => {
+  it('keeps its node on request, also a second time, and ends with a command that shows it', async () => {
     const place = new Workplace();
     onTestFinished(() => {
       place.remove();
     });
+    await run('demo', '--dir', place.path('node'));
     const { stdout } = await run('demo', '--dir', place.path('node'));
+    expect(stdout).toContain('15 of the 16 pods are still running');
     const [, ...argv] = /nodeqos top .*/.exec(stdout)?.[0].split(' ') ?? [];
     const top = await run(...argv, '--count', '1');
-    expect([top.status, top.stdout]).toEqual([0, expect.stringContaining('data/nightly-report-q7d2x')]);
+    expect([top.status, top.stdout]).toEqual([0, expect.stringContaining('team-lab/notebook-alice')]);
     expect(stdout).toContain(`nodeqos view --profile protect ${place.path('node')}\n`);
   });
 
@@ -47,11 +49,9 @@ describe('the demo', () => {
     const [, ...scenes] = io.stdout.split(/^\d\. /m).map((scene) => scene.replaceAll(/\s+/g, ' '));
     expect(scenes).toEqual(
       [
-        /HIGH .*shop\/catalog.* would be OOM-killed at 1Gi/,
-        /catalog high max -> 947Mi .* postgres low 0 -> 1Gi .* shop\/catalog-4mzxk \(catalog\) would stall/,
-        /(?=.*wrote memory\.low of shop\/postgres-0).* max -> 1Gi \(relieved: /,
-        /Conditions: none Memory available: 3\d\d\.\dMi as the kubelet counts.* Honest availability: 3\.\dGi/,
-        / 1\. data\/nightly-report-q7d2x .*-q7d2x is evicted first/,
+        /catalog high max -> 947Mi .* 256Mi \+ 0\.9 × \(1Gi − 256Mi\) .* postgres low 0 -> 1Gi/,
+        /wrote memory\.low of shop\/postgres-0.* evicted shop\/recommender-0: .* 15 of the 16 pods are still running/,
+        /shop\/recommender-0 was evicted What happened .* grew by .* Find out why its memory grew/,
         / [1-9]\d* values restored/,
       ].map((shown): unknown => expect.stringMatching(shown)),
     );
@@ -61,12 +61,12 @@ describe('the demo', () => {
     const io = new RecordingIo();
     const command = demoCommand(async (argv, inner: Io) => {
       const status = await runProgram(argv, inner);
-      if (argv[0] === 'status') io.stop.abort('SIGINT');
+      if (argv[0] === 'explain') io.stop.abort('SIGINT');
       return status;
     });
     expect(await command.run(nothing, io)).toBe(1);
-    expect(io.stdout).toContain('\n4. ');
-    expect(io.stdout).not.toContain('\n5. ');
+    expect(io.stdout).toContain('\n3. ');
+    expect(io.stdout).not.toContain('\n4. ');
     expect(io.stderr).toContain('Stopped. The fake node is gone.');
     expect(leftovers(io.stdout)).toEqual([]);
   });
@@ -74,10 +74,10 @@ describe('the demo', () => {
   it('cleans up and says where it ended if a command fails', async () => {
     const io = new RecordingIo();
     const command = demoCommand((argv, inner) =>
-      argv[0] === 'status' ? Promise.resolve(74) : runProgram(argv, inner),
+      argv[0] === 'explain' ? Promise.resolve(74) : runProgram(argv, inner),
     );
     await expect(command.run(nothing, io)).rejects.toThrow(
-      /^the demo ended at "nodeqos status .*", which gave status 74$/,
+      /^the demo ended at "nodeqos explain .*", which gave status 74$/,
     );
     expect(leftovers(io.stdout)).toEqual([]);
   });

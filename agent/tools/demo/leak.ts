@@ -1,0 +1,98 @@
+// The demo's leak: the real agent runs on a fake node, and this file plays the kernel. Time is simulated and passes only between
+// ticks, so the result is the same on a machine of any speed.
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { MIB } from '../../../config/numbers/bytes.ts';
+import { MINUTE_MS } from '../../../config/numbers/duration.ts';
+import { pendingPath } from '../../act/eviction/pending-file.ts';
+import { betweenTicks } from '../../assembly/agent/between-ticks.ts';
+import type { Daemon } from '../../assembly/agent/daemon.ts';
+import type { Simulation } from '../../assembly/agent/run-agent.ts';
+import { qosClassInForce } from '../../decide/pods/qos-class.ts';
+import type { Pod } from '../../model/pod.ts';
+import { systemClock } from '../../observe/node/system-clock.ts';
+import type { Clock } from '../../ports.ts';
+import { LEAK } from './demo-node.ts';
+import { FAKE_CGROUP_MOUNT, type FakeNodeInputs, fakeNodeFiles, writeFakeNode } from './fake-node.ts';
+import { addUsage, NO_USAGE, usageOf } from './memory-usage.ts';
+
+const STEP_MS = 1000;
+/** By then the leak has filled the node. */
+const DURATION_MS = MINUTE_MS;
+/** The agent runs on after an eviction, so that a second one would show. */
+const AFTERMATH_MS = 5000;
+
+export class LeakSimulation implements Simulation {
+  readonly #directory: string;
+  readonly #startWallMs: number = systemClock.wallMs() - DURATION_MS;
+  #node: FakeNodeInputs;
+  #files: ReadonlyMap<string, string>;
+  #elapsedMs = 0;
+  #endMs: number = DURATION_MS;
+
+  readonly clock: Clock = {
+    nowMs: () => this.#elapsedMs,
+    wallMs: () => this.#startWallMs + this.#elapsedMs,
+    sleep: (ms, signal) => {
+      // After a kill, the evictor sleeps until the pod is gone.
+      this.#removeKilledPods();
+      return systemClock.sleep(ms, signal);
+    },
+  };
+
+  /** `node` is what the fake node in `directory` was built from. */
+  constructor(directory: string, node: FakeNodeInputs) {
+    this.#directory = directory;
+    this.#node = node;
+    this.#files = fakeNodeFiles(node);
+  }
+
+  get runningPods(): readonly Pod[] {
+    return this.#node.running;
+  }
+
+  async run(daemon: Daemon): Promise<void> {
+    const { agent, env } = daemon;
+    const beforeTick = betweenTicks(daemon);
+    while (this.#elapsedMs < this.#endMs && !env.io.signal.aborted) {
+      await beforeTick();
+      await agent.tick();
+      await agent.writeAll();
+      await agent.idle();
+      // Lets a pending signal be delivered.
+      await setImmediate();
+      this.#advance();
+    }
+    // Its times are simulated, and would mislead the next agent on a node that is kept.
+    rmSync(pendingPath(daemon.stateDirectory), { force: true });
+  }
+
+  #advance(): void {
+    this.#elapsedMs += STEP_MS;
+    const key = `${LEAK.pod}/${LEAK.container}`;
+    const usage = new Map(this.#node.usage);
+    usage.set(key, addUsage(usage.get(key) ?? NO_USAGE, usageOf(LEAK.mibPerSecond * MIB, 0n, 0n)));
+    this.#node = { ...this.#node, usage };
+    const files = fakeNodeFiles(this.#node);
+    for (const [path, text] of files) {
+      if (text !== this.#files.get(path)) writeFileSync(join(this.#directory, path), text);
+    }
+    this.#files = files;
+  }
+
+  #removeKilledPods(): void {
+    const running = this.#node.running.filter((pod) => !this.#isKilled(pod));
+    if (running.length === this.#node.running.length) return;
+    this.#node = { ...this.#node, pods: running, running };
+    this.#files = fakeNodeFiles(this.#node);
+    writeFakeNode(this.#directory, this.#files, 'fake');
+    this.#endMs = this.#elapsedMs + AFTERMATH_MS;
+  }
+
+  #isKilled(pod: Pod): boolean {
+    const cgroup = pod.cgroupUid && this.#node.layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
+    if (cgroup === undefined) return false;
+    return readFileSync(join(this.#directory, FAKE_CGROUP_MOUNT, cgroup, 'cgroup.kill'), 'utf8') !== '';
+  }
+}
