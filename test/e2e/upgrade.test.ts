@@ -1,0 +1,123 @@
+// The files that each released build left when it was killed during an eviction, as test/fixtures/releases/record.sh stores them.
+import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { dayOf } from '../../agent/decide/sizing/history.ts';
+import { systemClock } from '../../agent/observe/node/system-clock.ts';
+import { run, Workplace } from '../fakes/program/fake-nodes.ts';
+import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
+
+const FIXTURES = 'test/fixtures/releases';
+const LEAK = 'kubepods/burstable/pod22222222-2222-4222-8222-222222222222';
+
+const read = (path: string): string => readFileSync(path, 'utf8');
+const linesOf = (path: string): readonly string[] => read(path).trim().split('\n');
+
+/** Rebuilds the node. In the stored files only inodes and monotonic times are replaced, which no copy can keep. */
+async function nodeLeftBy(release: string) {
+  const place = new Workplace();
+  onTestFinished(() => {
+    place.remove();
+  });
+  const root = place.folder;
+  const [mount, state] = [`${root}/sys/fs/cgroup`, `${root}/var/lib/nodeqos`];
+  await run(
+    ...['fake-tree', '--dir', root, '--memory-capacity', '4Gi', '--pods', `${FIXTURES}/pods.yaml`],
+    ...['--usage', `${FIXTURES}/usage.yaml`, '--kubelet-config', `${FIXTURES}/kubelet.yaml`],
+  );
+  const left = linesOf(`${FIXTURES}/${release}/limits.txt`).map((line) => line.split(':'));
+  const limits = (): readonly string[] => left.map(([file = '']) => read(`${mount}/${file}`).trim());
+  const originalLimits = limits();
+  for (const [file = '', value = ''] of left) writeFileSync(`${mount}/${file}`, `${value}\n`);
+
+  cpSync(`${FIXTURES}/${release}/state`, state, { recursive: true });
+  for (const name of readdirSync(state).filter((one) => /^(journal|pending|frozen)/.test(one))) {
+    const text = read(`${state}/${name}`)
+      .replaceAll(/(?<="cgroup":"([^"]+)"[^{}]*"inode":")\d+/g, (_, cgroup: string) =>
+        String(statSync(`${mount}/${cgroup}`, { bigint: true }).ino),
+      )
+      .replaceAll(/(?<="(evictedAtMs|atMs)":)[\d.]+/g, String(systemClock.nowMs()));
+    writeFileSync(`${state}/${name}`, text);
+  }
+  return { root, mount, state, limits, originalLimits };
+}
+
+describe.each([
+  ['0.1.0-first', '345df62'],
+  ['0.1.0', '820011e'],
+  ['0.2.0', 'c45d147d'],
+])('after an upgrade from %s (commit %s)', (release) => {
+  const stored = `${FIXTURES}/${release}`;
+
+  it('the agent starts with the old nodeqos.yaml and continues the eviction, and reset restores the limits', async () => {
+    const { root, state, limits, originalLimits } = await nodeLeftBy(release);
+    const [leftLimits, oldRecords] = [limits(), linesOf(`${state}/audit.jsonl`)];
+    const agent = new RunningNodeqos([
+      ...['run', '--enforce', '--root', root, '--pods', `${root}/pods.json`],
+      ...['--config', `${stored}/nodeqos.yaml`, '--listen', 'none'],
+    ]);
+    onTestFinished(async () => {
+      await agent.kill();
+    });
+    const newRecords = (): readonly string[] => linesOf(`${state}/audit.jsonl`).slice(oldRecords.length);
+    await agent.until(
+      () => newRecords().some((line) => line.includes('"kind":"no-eviction"')),
+      'it waits for the pod',
+    );
+    expect((await agent.kill('SIGTERM')).code).toBe(0);
+
+    expect(linesOf(`${state}/audit.jsonl`).slice(0, oldRecords.length)).toEqual(oldRecords);
+    const actions = newRecords()
+      .map((line) => JSON.parse(line) as { readonly kind: string })
+      .filter(({ kind }) => ['evicting', 'eviction', 'drift', 'trouble'].includes(kind));
+    expect(actions).toMatchObject([{ kind: 'eviction', name: 'leak', handedOver: true }]);
+    expect(leftLimits).not.toEqual(originalLimits);
+    expect((await run('reset', '--root', root)).status).toBe(0);
+    expect(limits()).toEqual(originalLimits);
+  });
+
+  it('explain finds the eviction in the audit log', async () => {
+    const { status, stdout, warnings } = await run(
+      'explain',
+      'shop/leak',
+      '--audit-log',
+      `${stored}/state/audit.jsonl`,
+    );
+    expect([status, warnings]).toEqual([0, []]);
+    expect(stdout).toMatch(/shop\/leak.*256Mi/s);
+  });
+
+  it('replay of the trace evicts the same pod', async () => {
+    const { stdout } = await run(
+      'replay',
+      `${stored}/state/trace.jsonl`,
+      '--kubelet-config',
+      `${FIXTURES}/kubelet.yaml`,
+    );
+    expect(new Set(stdout.match(/shop\/\w+/g))).toEqual(new Set(['shop/leak']));
+  });
+
+  it('the capture gives the same ranking, and a plan with nothing left to write', async () => {
+    const answer = async (command: string): Promise<unknown> =>
+      JSON.parse((await run(command, '--root', `${stored}/capture.tar.gz`, '-o', 'json')).stdout);
+    expect(await answer('rank')).toMatchObject({ order: [{ name: 'leak' }, { name: 'db' }] });
+    const { entries } = (await answer('plan')) as { readonly entries: readonly { action: string }[] };
+    expect(new Set(entries.map(({ action }) => action))).toEqual(new Set(['keep']));
+  });
+});
+
+describe('what only 0.2.0 stored', () => {
+  it('a frozen pod is thawed', async () => {
+    const { root, mount } = await nodeLeftBy('0.2.0');
+    writeFileSync(`${mount}/${LEAK}/cgroup.freeze`, '1\n');
+    expect((await run('reset', '--thaw-only', '--root', root)).status).toBe(0);
+    expect(read(`${mount}/${LEAK}/cgroup.freeze`).trim()).toBe('0');
+  });
+
+  it('advise counts the history', async () => {
+    const { root, state } = await nodeLeftBy('0.2.0');
+    const [day = ''] = readdirSync(`${state}/history`);
+    renameSync(`${state}/history/${day}`, `${state}/history/${dayOf(Date.now(), 1)}.v1.jsonl`);
+    const { stdout } = await run('advise', '--root', root, '-o', 'json');
+    expect(JSON.parse(stdout)).toMatchObject({ basis: { watched: 2, watchedMs: 9839 }, warnings: [] });
+  });
+});
