@@ -1,6 +1,6 @@
 /**
  * The tables of audit records. Their fields are what the program writes for events that have every optional field set. A new
- * kind, event field or outcome does not compile until it is here.
+ * kind, event field or outcome fails audit-tables.test.ts until it is here.
  */
 import type { AgentEvent, WriteOutcome } from '../../agent/model/agent-event.ts';
 import type { EvictionOrder, EvictionOutcome } from '../../agent/model/eviction.ts';
@@ -63,7 +63,7 @@ const ENDED = {
   warnings: [],
 } as const;
 
-const KINDS: Kinds = {
+export const KINDS: Kinds = {
   start: {
     when: 'The agent starts',
     events: [{ kind: 'start', pid: 1, version: '', host: {}, evictionMode: MODE }],
@@ -96,6 +96,8 @@ const KINDS: Kinds = {
         outcome: 'failed',
         error: '',
         writer: 'systemd',
+        isAdjustment: true,
+        isRoutine: true,
         because: '',
       },
     ],
@@ -242,7 +244,7 @@ const KINDS: Kinds = {
   stop: { when: 'The agent stops', events: [{ kind: 'stop', reason: '' }] },
 };
 
-const EVICTION_OUTCOMES: Readonly<Record<EvictionOutcome['kind'], string>> = {
+export const EVICTION_OUTCOMES: Readonly<Record<EvictionOutcome['kind'], string>> = {
   gone: 'The pod has terminated',
   'still-there': 'The pod had not terminated when the evictor stopped waiting',
   refused: 'This pod cannot be evicted, for example because of a PodDisruptionBudget',
@@ -250,7 +252,7 @@ const EVICTION_OUTCOMES: Readonly<Record<EvictionOutcome['kind'], string>> = {
   'dry-run': 'Nothing was done',
 };
 
-const WRITE_OUTCOMES: Readonly<Record<WriteOutcome, string>> = {
+export const WRITE_OUTCOMES: Readonly<Record<WriteOutcome, string>> = {
   written: 'The limit is set',
   failed: 'It could not be set; see `error`',
   vanished: 'The cgroup was removed or recreated first',

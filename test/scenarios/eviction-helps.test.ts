@@ -189,18 +189,19 @@ describe('page cache', () => {
 });
 
 describe('tmpfs that outlives the processes of an evicted pod', () => {
-  it('costs no bystander between the kill and the unmount by the kubelet', () => {
+  it.each([
+    ['no bystander between the kill and the unmount by the kubelet', true, true, []],
+    ['no bystander before the list shows the deletion', true, false, []],
+    ['the next pod if nothing will unmount it', false, false, ['bystander 1']],
+    ['the next pod if a deletion will not unmount it', false, true, ['bystander 1']],
+  ])('costs %s', (_, awaitsUnmount, terminating, expected) => {
     const story = storyOf();
-    const pods = [pod('leak', 1000), pod('bystander', 48)];
-    expect(tick(story, 0, 490, pods)).toEqual(['leak 1']);
-    const end = { outcome: { kind: 'gone' }, atMs: 200, awaitsUnmount: true } as const;
+    const bystander = pod('bystander', 48);
+    expect(tick(story, 0, 490, [pod('leak', 1000), bystander])).toEqual(['leak 1']);
+    const end = { outcome: { kind: 'gone' }, atMs: 200, awaitsUnmount } as const;
     for (const order of story.orders) story.state = evictionEnded(story.state, order, end, story.policy);
-    expect(
-      tick(story, 0.3, 485, [
-        pod('leak', 1000, { metadata: { deletionTimestamp: '2026-01-01T00:00:00Z' } }),
-        pod('bystander', 48),
-      ]),
-    ).toEqual([]);
+    const killed = used('leak', { terminating, usage: { memoryWorkingSetBytes: 1000n * MI, taskCount: 0n } });
+    expect(tick(story, 0.3, 485, [killed, bystander])).toEqual(expected);
   });
 
   it('does not get the pod evicted again and again', () => {

@@ -161,6 +161,14 @@ describe('honest availability', () => {
     expect(countedMemoryBytes(usage, accounting)).toBe(mi(expected));
   });
 
+  it('counts no usage for an evicted pod whose cgroup is gone before its evictor returns', () => {
+    const story = new Story(policyOf([HARD], { accounting: HONEST }));
+    story.look(0, { [SIGNAL]: { available: mi(20), honestBytes: mi(20) } }, { pods: [reader] });
+    expect(story.state.pending).toHaveLength(1);
+    const others = new Map([['uid-other', { memoryWorkingSetBytes: mi(100) }]]);
+    expect(usageWithPending(others, story.state.pending)).toEqual(others);
+  });
+
   it('does not take page cache for the memory of unlisted pods during an outage', () => {
     const readings = readingsOf({
       [SIGNAL]: { honestBytes: mi(50) },

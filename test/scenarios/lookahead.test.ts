@@ -204,6 +204,23 @@ describe('eviction.lookahead of 2 s', () => {
     expect([9.25, 9.5, 9.75, 10.25].map((second) => tick(second).evict.length)).toEqual([0, 0, 0, 1]);
   });
 
+  it('lets no other growing pod stand in early for one whose owner has reached its limit', () => {
+    const owner = 'ReplicaSet default/web';
+    const { story, tick } = run({
+      taken: (s) => 20 * s,
+      batchTaken: (s) => 80 * s,
+      lost: (s) => 100 * s,
+      batch: { priority: 10 },
+      leaker: { replicaSet: 'web' },
+      policy: { limits: { ...POLICY.limits, perOwner: 1 } },
+      seconds: [],
+    });
+    story.state = { ...story.state, recent: [{ key: 'uid-earlier', atMs: 0, owner, isSuccessor: true }] };
+    const seconds = Array.from({ length: 120 }, (_, index) => index / 8);
+    expect(seconds.find((second) => tick(second).evict.length > 0)).toBe(10.125);
+    expect(story.orders.map((one) => one.pod.name)).toEqual(['batch']);
+  });
+
   const { order, story } = run();
   if (order === undefined) throw new Error('the leaker was not evicted');
 

@@ -23,6 +23,8 @@ export interface RankedParts {
   readonly labels?: PlainRecord;
   readonly spec?: PlainRecord;
   readonly status?: PlainRecord;
+  /** The name of its controller. */
+  readonly replicaSet?: string;
   readonly terminating?: boolean;
   readonly usage?: PodUsage;
   /** What its groups make of it. */
@@ -49,6 +51,9 @@ export function used(name: string, parts: RankedParts = {}): UsedPod {
       uid: parts.uid ?? `uid-${name}`,
       annotations: parts.annotations ?? {},
       labels: parts.labels ?? {},
+      ...(parts.replicaSet === undefined
+        ? {}
+        : { ownerReferences: [{ kind: 'ReplicaSet', name: parts.replicaSet, controller: true }] }),
       ...(parts.terminating === true ? { deletionTimestamp: '2026-01-01T00:00:00Z' } : {}),
     },
     spec: {
