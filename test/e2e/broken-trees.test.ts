@@ -5,11 +5,11 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { BURSTABLE, FixtureNode, KUBEPODS, ORDERS_POD, RECIPES_POD } from '../fakes/node/fixture-node.ts';
 import { type BinaryRun, nodeqos } from './support/binary.ts';
 import { runCommand } from './support/command.ts';
+import { canMount } from './support/mounts.ts';
 
 const NOBODY = 65534;
 const isRoot = process.getuid?.() === 0;
-const canMount = isRoot && spawnSync('unshare', ['-m', 'true']).status === 0;
-if (!canMount) console.warn('skipped in part: other users need root, read-only trees need unshare -m');
+if (!canMount) console.warn('skipped in part: other users need root, read-only trees need unshare and mount');
 
 let node: FixtureNode;
 afterEach(() => {
@@ -262,7 +262,7 @@ describe.skipIf(!isRoot)('files that an unprivileged user may not read (needs ro
   });
 });
 
-describe.skipIf(!canMount)('a node that is read-only (needs unshare -m)', () => {
+describe.skipIf(!canMount)('a node that is read-only (needs unshare and mount)', () => {
   it('is looked at as ever', async () => {
     node = new FixtureNode();
     const script = 'mount --bind "$0" "$0"; mount -o remount,ro,bind "$0"; exec "$@"';

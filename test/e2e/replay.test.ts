@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FixtureNode } from '../fakes/node/fixture-node.ts';
 import { BINARY, nodeqos } from './support/binary.ts';
 import { expectCommandGolden } from './support/golden-file.ts';
+import { canMount } from './support/mounts.ts';
 
 const TRACES = resolve('test/fixtures/traces');
 
@@ -87,7 +88,6 @@ describe('a trace that the binary records', () => {
     expect(said).toMatch(new RegExp(`${out}: ${text.split('\n').length - 1} observations?\n$`));
   });
 
-  const canMount = process.getuid?.() === 0 && spawnSync('unshare', ['-m', 'true']).status === 0;
   it.skipIf(!canMount)(
     'holds whole lines where the disk is full (skipped where nothing can be mounted)',
     () => {

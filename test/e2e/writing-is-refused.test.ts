@@ -22,10 +22,10 @@ import {
   PLANNED,
 } from '../fakes/node/node-with-pods.ts';
 import { BINARY, nodeqos } from './support/binary.ts';
+import { canMount } from './support/mounts.ts';
 
 const NOBODY = 65534;
 const isRoot = process.getuid?.() === 0;
-const canMount = isRoot && spawnSync('unshare', ['-m', 'true']).status === 0;
 
 interface Result {
   readonly entries: readonly { cgroup: string; file: string; outcome: string; error: string | null }[];

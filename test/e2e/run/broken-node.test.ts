@@ -2,9 +2,10 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync }
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { stateWithAnswer } from '../support/agent-on-node.ts';
-import { canMount, withRun } from '../support/broken-run.ts';
+import { withRun } from '../support/broken-run.ts';
+import { canMount } from '../support/mounts.ts';
 
-if (!canMount) console.warn('skipped in part: mount namespaces need root and unshare -m');
+if (!canMount) console.warn('skipped in part: mount namespaces need root, unshare and mount');
 
 const FULL_STATE =
   'mkdir -p "$STATE"; mount -t tmpfs -o size=64k none "$STATE"; head -c 65536 /dev/zero > "$STATE/filler" || :';
@@ -14,7 +15,7 @@ function partsOf(troubles: readonly string[]): readonly string[] {
   return troubles.map((one) => one.replace(/:.*/s, '')).filter((part) => part !== 'protection');
 }
 
-describe.skipIf(!canMount).concurrent('run (needs root and unshare -m)', () => {
+describe.skipIf(!canMount).concurrent('run (needs root, unshare and mount)', () => {
   it(
     'on a full disk writes no limit and evicts all the same, and recovers by itself',
     withRun(async (run) => {

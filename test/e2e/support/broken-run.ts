@@ -9,10 +9,6 @@ import { SimRandom } from '../../fakes/simulation/sim-random.ts';
 import { isWritten, type State as NodeState } from './agent-on-node.ts';
 import { type Answer, answerOf } from './http-answer.ts';
 
-/** Whether a mount namespace can be made. */
-export const canMount: boolean =
-  process.getuid?.() === 0 && spawnSync('unshare', ['-m', 'true']).status === 0;
-
 /** How soon the loop looks, and with that how soon a test is done. */
 const QUICK = 'loop: {interval: 100ms, minInterval: 20ms}\n';
 

@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import type { CaptureManifest } from '../../../../agent/observe/captured/manifest.ts';
 import { cgroup2MountAt, memoryIsOnV1, parseMounts } from '../../../../agent/observe/node/cgroup2.ts';
@@ -76,8 +76,9 @@ describe('a machine', () => {
     expect(observeMachine(root)).toEqual({ memoryRecursiveProt: false, pageSizeBytes: 4096, warnings: [] });
   });
 
-  it('that is this one has the page size that getconf reports', async () => {
-    const pageSize = Number(execFileSync('getconf', ['PAGESIZE'], { encoding: 'utf8' }));
+  const getconf = spawnSync('getconf', ['PAGESIZE'], { encoding: 'utf8' });
+  it.runIf(getconf.status === 0)('that is this one has the page size that getconf reports', async () => {
+    const pageSize = Number(getconf.stdout);
     const machine = observeMachine(await openRoot({ root: '/' }));
     expect(machine.pageSizeBytes).toBe(pageSize);
     expect(machine.warnings).toEqual([]);
