@@ -8,6 +8,7 @@ import type { Api } from '../cluster/api.ts';
 import { binary } from '../cluster/binaries.ts';
 import { ControlPlane } from '../cluster/control-plane.ts';
 import { CHART, helm } from '../cluster/helm.ts';
+import { VERSION } from '../package/support/built.ts';
 import { type KubeletNode, PODS } from './kubelet-node.ts';
 import { isReady, MIB, type Pod } from './objects.ts';
 import { readValues } from './read-values.ts';
@@ -19,6 +20,8 @@ const RELEASED = 'c45d147da07587c97e5c8789306b49e2f9312cc6';
 const NAMESPACE = '/api/v1/namespaces/nodeqos';
 const STAND_IN = 'worker-2';
 const RELEASED_VALUES = [
+  // The node has no other image.
+  `image.tag=${VERSION}`,
   'profile=protect,conditions=false,networkPolicy=true,heapMib=160,resources.limits.memory=300Mi',
   'evict.memoryAvailable=400Mi,config.eviction.protected.namespaces={monitoring},nodeSelector.tier=work',
 ].join(',');

@@ -40,7 +40,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: nodeqos
-          image: localhost/nodeqos:0.2.0
+          image: localhost/nodeqos:0.3.0
           imagePullPolicy: IfNotPresent
           args:
             - run
