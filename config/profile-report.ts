@@ -1,8 +1,9 @@
 // What a profile comes to in one configuration, for `check`.
 import type { KubeletSettings } from './kubelet/settings.ts';
 import { PROTECT } from './nodeqos/profile.ts';
+import type { Profile } from './nodeqos/profile-names.ts';
 import type { StatedAt } from './nodeqos/read.ts';
-import type { NodeQosSettings, Profile } from './nodeqos/settings.ts';
+import type { NodeQosSettings } from './nodeqos/settings.ts';
 import { memoryQosPolicy } from './policy.ts';
 
 type Value = string | number | boolean;

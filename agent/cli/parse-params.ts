@@ -1,6 +1,6 @@
 import { type CgroupDriver, type MemoryReservationPolicy } from '../../config/kubelet/settings.ts';
 import { NEWEST_MINOR, OLDEST_MINOR, parseMinor } from '../../config/kubelet/version.ts';
-import { type Profile } from '../../config/nodeqos/settings.ts';
+import type { Profile } from '../../config/nodeqos/profile-names.ts';
 import { parseDuration } from '../../config/numbers/duration.ts';
 import { parseQuantity, quantityToInteger } from '../../config/numbers/quantity.ts';
 import { type Parsed } from '../../config/result.ts';

@@ -1,6 +1,7 @@
 import { type TextFile } from '../../config/finding.ts';
 import { type CgroupDriver } from '../../config/kubelet/settings.ts';
-import { type NodeQosSettings, type Profile } from '../../config/nodeqos/settings.ts';
+import type { Profile } from '../../config/nodeqos/profile-names.ts';
+import { type NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import { type WhatIf } from '../../config/policy.ts';
 import { type Io } from '../io.ts';
 import { type RootOptions } from '../observe/node/root.ts';

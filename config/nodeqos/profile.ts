@@ -3,8 +3,8 @@
 import type { Fault, TextFile } from '../finding.ts';
 import { asRecord, type PlainRecord, valueAt } from '../text/plain-value.ts';
 import { forecastHasTicks, pointlessPolling } from './consistency.ts';
+import type { Profile } from './profile-names.ts';
 import type { NodeQosDocument } from './schema.ts';
-import type { Profile } from './settings.ts';
 
 /** Thresholds above the kubelet's are met by page cache alone, and the kubelet remains for pods within their requests. */
 const BESIDE_KUBELET = { availability: 'honest', withinRequests: 'never' } as const;

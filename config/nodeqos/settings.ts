@@ -1,35 +1,28 @@
-import type { MemoryReservationPolicy } from '../kubelet/settings.ts';
 import type { Threshold } from '../signal.ts';
 import type { Taint } from '../taints/taint.ts';
 import type { MitigationSettings } from './mitigation-settings.ts';
 import type { OverrideSettings } from './overrides.ts';
+import type { NodeQosDocument } from './schema.ts';
 
-/** The sets of defaults: the kubelet's own values and rules, or those of config/nodeqos/profile.ts. */
-export const PROFILES = ['kubelet', 'protect'] as const;
-export type Profile = (typeof PROFILES)[number];
+/** A section that is used as the schema gives it. */
+type Section<Name extends keyof NodeQosDocument> = Readonly<NodeQosDocument[Name]>;
+
+/** A client's section, with the timeout of one request. Its files are local paths. */
+type Access<Name extends keyof NodeQosDocument> = Omit<Section<Name>, 'deadline'> & {
+  readonly deadlineMs: number;
+};
 
 /** nodeqos' own configuration with defaults applied. Durations in milliseconds, sizes in bytes. */
 export interface NodeQosSettings extends MitigationSettings {
-  readonly profile: Profile;
-  readonly mode: 'dry-run' | 'enforce';
-  readonly kubeletConfiguration: { readonly file: string; readonly dropInDir?: string };
+  readonly profile: NodeQosDocument['profile'];
+  readonly mode: NodeQosDocument['mode'];
+  readonly kubeletConfiguration: Section<'kubeletConfiguration'>;
   readonly pods: { readonly source: string; readonly maxAgeMs: number };
-  readonly stats: { readonly source: string };
+  readonly stats: Section<'stats'>;
   readonly kubelet: KubeletAccess;
   readonly api: ApiAccess;
   readonly runtime: RuntimeAccess;
-  readonly memoryQos: {
-    readonly enabled: boolean;
-    readonly throttlingFactor?: number;
-    readonly reservationPolicy?: MemoryReservationPolicy;
-    readonly protection: 'kubelet' | 'safe';
-    /** A share of the limit, 0 to below 1: 0.1 is 10%. */
-    readonly headroom: number;
-    readonly swap?: SwapBehavior;
-    readonly writer: 'cgroupfs' | 'systemd' | 'auto';
-    readonly maxWritesPerTick: number;
-    readonly onStop: 'keep' | 'reset';
-  };
+  readonly memoryQos: Section<'memoryQos'>;
   readonly eviction: {
     readonly enabled: boolean;
     /** If set, replaces all of the kubelet's thresholds. */
@@ -71,12 +64,12 @@ export interface NodeQosSettings extends MitigationSettings {
     readonly pollMemory: boolean;
   };
   readonly listen: string;
-  readonly page: { readonly listen: string };
+  readonly page: Section<'page'>;
   readonly stateDir: string;
   /** `file` absent: audit.jsonl in the state directory. */
-  readonly audit: { readonly file?: string; readonly maxBytes: bigint; readonly keep: number };
-  readonly trace: { readonly enabled: boolean; readonly maxBytes: bigint };
-  readonly log: { readonly level: 'error' | 'warn' | 'info' | 'debug' };
+  readonly audit: Section<'audit'>;
+  readonly trace: Section<'trace'>;
+  readonly log: Section<'log'>;
 }
 
 /** As memorySwap.swapBehavior of KubeletConfiguration. */
@@ -88,33 +81,9 @@ export interface ForecastSettings {
   readonly windowMs: number;
 }
 
-/** Kubelet client settings; files are local paths. */
-export interface KubeletAccess {
-  readonly tokenFile?: string;
-  readonly caFile?: string;
-  readonly clientCertificateFile?: string;
-  readonly clientKeyFile?: string;
-  readonly serverName?: string;
-  /** The timeout of one request. */
-  readonly deadlineMs: number;
-}
-
-/** API server client settings, and what is published there. */
-export interface ApiAccess {
-  /** Absent: the service account of the pod that nodeqos runs in. */
-  readonly kubeconfig?: string;
-  readonly events: boolean;
-  readonly conditions: boolean;
-  readonly taints: boolean;
-  readonly deadlineMs: number;
-}
-
-/** CRI client settings. */
-export interface RuntimeAccess {
-  /** A path or a unix: URL; detected if absent. */
-  readonly endpoint?: string;
-  readonly deadlineMs: number;
-}
+export type KubeletAccess = Access<'kubelet'>;
+export type ApiAccess = Access<'api'>;
+export type RuntimeAccess = Access<'runtime'>;
 
 /** Which NoExecute taints the node has, and whether they evict. */
 export interface TaintSettings {

@@ -6,7 +6,7 @@ import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/sn
 import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
 import { type Journal, pruneJournal } from '../../../cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords } from '../../../cgroup/write/temporary.ts';
-import type { Profile } from '../../../config/nodeqos/settings.ts';
+import type { Profile } from '../../../config/nodeqos/profile-names.ts';
 import { memoryQosPolicy, statedThresholds } from '../../../config/policy.ts';
 import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import { foreignListWarnings } from '../../decide/pods/list-coverage.ts';
