@@ -6,6 +6,7 @@ import {
   findCgroupRoot,
   liveDrivers,
 } from '../../cgroup/tree/driver.ts';
+import { textOf } from '../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
 import { parseCounter } from '../../cgroup/tree/parse.ts';
 import { type Warning, warning } from '../../cgroup/warning.ts';
@@ -96,8 +97,7 @@ export function withKubeletsCapacity<Observed extends Machine>(
   const { memoryCapacityBytes: totalBytes, nesting, followsMemTotal } = machine;
   const limitBytes = nesting?.limitBytes;
   if (followsMemTotal !== true || totalBytes === undefined || limitBytes === undefined) return machine;
-  const read = root?.cgroups.readFile(`${layout.kubepods}/memory.max`);
-  const podsBytes = read?.kind === 'read' ? parseCounter(read.text) : undefined;
+  const podsBytes = root && parseCounter(textOf(root.cgroups, `${layout.kubepods}/memory.max`));
   if (podsBytes === undefined) return machine;
   const capacityBytes = podsBytes + totalBytes - absoluteAllocatableBytes(totalBytes, kubelet);
   const isOwn = capacityBytes < totalBytes - BigInt(machine.pageSizeBytes);

@@ -1,7 +1,7 @@
 // Which driver has laid out the tree, and where.
 import type { CgroupDriver } from '../../config/kubelet/settings.ts';
 import { type Warning, warning } from '../warning.ts';
-import type { FileTree } from './file-tree.ts';
+import { directoriesIn, type FileTree } from './file-tree.ts';
 import { cgroupLayout } from './layout.ts';
 import { isPopulated } from './populated.ts';
 
@@ -32,9 +32,7 @@ function existingDrivers(tree: FileTree, cgroupRoot: string): readonly CgroupDri
 
 /** A cgroupRoot of at most one part under which pods run. Deeper ones may be those of a cluster in a container. */
 export function findCgroupRoot(tree: FileTree): string | undefined {
-  const top = tree.readDirectory('');
-  const names = top.kind === 'read' ? top.directories : [];
-  return ['', ...names]
+  return ['', ...directoriesIn(tree, '')]
     .map((name) => `/${name.replace(/\.slice$/, '')}`)
     .find((cgroupRoot) => liveDrivers(tree, cgroupRoot).length > 0);
 }

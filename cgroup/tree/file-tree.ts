@@ -35,6 +35,12 @@ export function textOf(tree: Pick<FileTree, 'readFile'>, path: string): string {
   return read.kind === 'read' ? read.text : '';
 }
 
+/** The names of a directory's subdirectories; none if it cannot be read. */
+export function directoriesIn(tree: Pick<FileTree, 'readDirectory'>, path: string): readonly string[] {
+  const read = tree.readDirectory(path);
+  return read.kind === 'read' ? read.directories : [];
+}
+
 /** The part of a tree below a directory, as a tree of its own. */
 export function subtree(tree: FileTree, directory: string): FileTree {
   const below = (path: string): string => (path === '' ? directory : `${directory}/${path}`);

@@ -1,6 +1,6 @@
 // Where a runtime has put the processes of a container, as far as the tree shows it.
 import { MIB } from '../../config/numbers/bytes.ts';
-import { type FileTree, textOf } from './file-tree.ts';
+import { directoriesIn, type FileTree, textOf } from './file-tree.ts';
 import { parseCgroupEvents, parseCounter } from './parse.ts';
 import { CRUN_SUBGROUP, isMonitor } from './runtimes.ts';
 
@@ -35,9 +35,7 @@ export function soleOccupiedCgroup(tree: PlacementTree, pod: string): string | u
 /** None if the cgroup cannot be listed. */
 export function childCgroups(tree: PlacementTree, cgroup: string): readonly string[] {
   if (tree.isLeaf?.(cgroup) === true) return [];
-  const read = tree.readDirectory(cgroup);
-  if (read.kind !== 'read') return [];
-  return read.directories.map((name) => (cgroup === '' ? name : `${cgroup}/${name}`));
+  return directoriesIn(tree, cgroup).map((name) => (cgroup === '' ? name : `${cgroup}/${name}`));
 }
 
 /** Whether a cgroup is known to have processes, in it or below. */

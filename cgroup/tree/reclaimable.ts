@@ -1,5 +1,5 @@
 import { effectiveOfChildren } from '../memory-qos/effective.ts';
-import { type FileTree, textOf } from './file-tree.ts';
+import { directoriesIn, type FileTree, textOf } from './file-tree.ts';
 import { parseLimit } from './memory-files.ts';
 import { flatKeyedValue, parseCounter } from './parse.ts';
 
@@ -103,8 +103,7 @@ export class ReclaimableScan {
     const known = this.#listings.get(cgroup);
     if (known !== undefined) return known;
     const isLeaf = cgroup.split('/').length >= MAX_DEPTH || this.#tree.isLeaf?.(cgroup) === true;
-    const listing = isLeaf ? undefined : this.#tree.readDirectory(cgroup);
-    const children = (listing?.kind === 'read' ? listing.directories : [])
+    const children = (isLeaf ? [] : directoriesIn(this.#tree, cgroup))
       .map((name) => (cgroup === '' ? name : `${cgroup}/${name}`))
       .filter((child) => this.#text(child, 'memory.min') !== '');
     this.#listings.set(cgroup, children);

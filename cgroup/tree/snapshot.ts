@@ -1,6 +1,5 @@
 import type { Warning } from '../warning.ts';
-import type { FileTree } from './file-tree.ts';
-import { invalidLimit, unreadableFile } from './file-tree.ts';
+import { directoriesIn, type FileTree, invalidLimit, unreadableFile } from './file-tree.ts';
 import { type CgroupLayout, parsePodCgroup } from './layout.ts';
 import { type Limit, MEMORY_FILES, type MemoryFile, parseLimit } from './memory-files.ts';
 import { workingSetInText } from './parse.ts';
@@ -179,8 +178,7 @@ function readAncestors(walk: Walk, layout: CgroupLayout): readonly CgroupReading
   const inner: Walk = { ...walk, workingSets: false, byCgroup: new Map() };
   return layout.ancestors.map((cgroup, index) => {
     const next = layout.ancestors[index + 1] ?? layout.kubepods;
-    const listing = walk.tree.readDirectory(cgroup);
-    const names = listing.kind === 'read' ? listing.directories : [];
+    const names = directoriesIn(walk.tree, cgroup);
     const others = names.map((name) => `${cgroup}/${name}`).filter((child) => child !== next);
     return readCgroup(
       inner,

@@ -58,7 +58,7 @@ import {
   withSourceErrors,
 } from './settings.ts';
 import type { SampleTimes } from './summary-reader.ts';
-import { kubeletSummaryReader, savedSummaryReader } from './summary-reader.ts';
+import { savedSummary, summaryReader } from './summary-reader.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
 /** What every configuration is built with. It lasts for the whole run. */
@@ -267,9 +267,8 @@ function createReader(
     layout,
     source: named,
   });
-  if (summary !== undefined) return kubeletSummaryReader(reader, summary, options);
-  const source = node.stats;
-  return source.kind === 'summary' ? savedSummaryReader(reader, source.path, options) : reader;
+  const feed = summary ?? (node.stats.kind === 'summary' ? savedSummary(node.stats.path, clock) : undefined);
+  return feed === undefined ? reader : summaryReader(reader, feed, options);
 }
 
 /** The eviction step's rules for these inputs and this eviction mode. */

@@ -36,28 +36,11 @@ interface LastRead {
   readonly read: SummaryStatistics | Failure;
 }
 
-/** Takes signals and usage from a saved /stats/summary that is rewritten periodically, and everything else from `reader`. */
-export function savedSummaryReader(
-  reader: NodeReader,
-  path: string,
-  { clock, times = new SampleTimes(), nodeName }: SummaryOptions,
-): NodeReader {
-  return summaryReader(reader, savedSummary(path, clock), { clock, times, nodeName });
-}
-
-/** The same with a kubelet's /stats/summary, which is polled in the background. */
-export function kubeletSummaryReader(
-  reader: NodeReader,
-  followed: SummaryFeed,
-  { clock, times = new SampleTimes(), nodeName }: SummaryOptions,
-): NodeReader {
-  return summaryReader(reader, followed, { clock, times, nodeName });
-}
-
-function summaryReader(
+/** Takes signals and usage from a /stats/summary, a kubelet's or a saved one, and everything else from `reader`. */
+export function summaryReader(
   reader: NodeReader,
   feed: SummaryFeed,
-  { clock, times, nodeName }: Required<SummaryOptions>,
+  { clock, times = new SampleTimes(), nodeName }: SummaryOptions,
 ): NodeReader {
   let pods: readonly Pod[] = [];
   let last: LastRead | undefined;

@@ -1,5 +1,6 @@
 import { controlFiles } from '../../../cgroup/disk/control-files.ts';
 import { closeMount, openMount } from '../../../cgroup/disk/mount.ts';
+import { textOf } from '../../../cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { FrozenRecords } from '../../act/eviction/frozen-records.ts';
 import { PendingFile } from '../../act/eviction/pending-file.ts';
@@ -52,8 +53,7 @@ export async function thawLeftovers(
 }
 
 function isFrozen({ cgroups }: NodeRoot, { cgroup, inode }: CgroupIdentity): boolean {
-  const frozen = cgroups.readFile(`${cgroup}/cgroup.freeze`);
-  return frozen.kind === 'read' && frozen.text.trim() === '1' && cgroups.inodeOf(cgroup) === inode;
+  return textOf(cgroups, `${cgroup}/cgroup.freeze`).trim() === '1' && cgroups.inodeOf(cgroup) === inode;
 }
 
 async function thaw(

@@ -1,5 +1,5 @@
 import { statfsSync } from 'node:fs';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { controllerRemedy } from '../../decide/node/controller-remedy.ts';
 import { EXIT, Failure } from '../../exit.ts';
 
@@ -42,8 +42,7 @@ export function cgroup2Fault(root: Cgroup2Candidate): Failure | undefined {
 }
 
 function withoutMemory(root: Cgroup2Candidate, file: string, isThere: boolean): string {
-  const read = root.files.readFile('proc/mounts');
-  if (read.kind === 'read' && memoryIsOnV1(parseMounts(read.text))) {
+  if (memoryIsOnV1(parseMounts(textOf(root.files, 'proc/mounts')))) {
     return (
       'this node is a cgroup v1 or hybrid host: its memory controller is on the old hierarchy, and nodeqos needs it on ' +
       'cgroup v2 (boot with systemd.unified_cgroup_hierarchy=1)'

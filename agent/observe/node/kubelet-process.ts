@@ -1,3 +1,4 @@
+import { directoriesIn } from '../../../cgroup/tree/file-tree.ts';
 import { parseProcs } from '../../../cgroup/tree/parse.ts';
 import type { NodeRoot } from './root.ts';
 
@@ -53,8 +54,7 @@ function listeningIn(file: string, files: NodeRoot['files']): string | undefined
 
 /** The living processes of root that are named kubelet. */
 export function kubeletPids(files: NodeRoot['files']): readonly number[] {
-  const listed = files.readDirectory('proc');
-  const pids = listed.kind === 'read' ? parseProcs(listed.directories.join('\n')) : [];
+  const pids = parseProcs(directoriesIn(files, 'proc').join('\n'));
   return pids.filter((pid) => {
     const comm = files.readFile(`proc/${pid}/comm`);
     return (

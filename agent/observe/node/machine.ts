@@ -151,8 +151,7 @@ function readWord(files: FileTree, path: string): string | undefined {
 }
 
 function readMounts(root: NodeRoot): readonly Mount[] {
-  const read = root.files.readFile('proc/mounts');
-  return read.kind === 'read' ? parseMounts(read.text) : [];
+  return parseMounts(textOf(root.files, 'proc/mounts'));
 }
 
 function observeOwnNamespaceRoot(root: NodeRoot, mount: Mount | undefined): string | undefined {

@@ -1,5 +1,5 @@
 import { readlinkSync, statSync } from 'node:fs';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { directoriesIn, type FileTree } from '../../../cgroup/tree/file-tree.ts';
 
 /** The cgroup namespace that the kernel starts with: PROC_CGROUP_INIT_INO of linux/proc_ns.h. */
 const INITIAL_NAMESPACE = 'cgroup:[4026531835]';
@@ -35,8 +35,7 @@ export function ownNamespaceRoot(
 }
 
 function pathOf(inode: bigint, cgroups: FileTree, above: string): string | undefined {
-  const read = cgroups.readDirectory(above);
-  for (const name of read.kind === 'read' ? read.directories : []) {
+  for (const name of directoriesIn(cgroups, above)) {
     const cgroup = above === '' ? name : `${above}/${name}`;
     const found = cgroups.inodeOf(cgroup) === inode ? cgroup : pathOf(inode, cgroups, cgroup);
     if (found !== undefined) return found;

@@ -48,8 +48,7 @@ function nodeReclaims({ files, cgroups }: NodeRoot, isNested: boolean): bigint |
 }
 
 function machineReclaims(files: FileTree): bigint | undefined {
-  const read = files.readFile('proc/vmstat');
-  const counts = read.kind === 'read' ? [...read.text.matchAll(NODE_RECLAIM)] : [];
+  const counts = [...textOf(files, 'proc/vmstat').matchAll(NODE_RECLAIM)];
   return counts.length === 0 ? undefined : counts.reduce((sum, [, count = '0']) => sum + BigInt(count), 0n);
 }
 

@@ -1,4 +1,4 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { directoriesIn, type FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.ts';
 import { isPopulated } from '../../../cgroup/tree/populated.ts';
 import type { ObservedPods } from '../../decide/pods/list-coverage.ts';
@@ -21,9 +21,7 @@ export function podCgroups({
   readonly layout: Pick<CgroupLayout, 'kubepods' | 'burstable' | 'besteffort'>;
 }): readonly { readonly cgroup: string; readonly cgroupUid: string }[] {
   return [kubepods, burstable, besteffort].flatMap((tier) => {
-    const read = tree.readDirectory(tier);
-    if (read.kind !== 'read') return [];
-    return read.directories.flatMap((name) => {
+    return directoriesIn(tree, tier).flatMap((name) => {
       const cgroup = `${tier}/${name}`;
       const pod = parsePodCgroup(cgroup);
       return pod === undefined ? [] : [{ cgroup, cgroupUid: pod.cgroupUid }];

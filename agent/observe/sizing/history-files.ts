@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { type FileTree, unreadableFile } from '../../../cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { parseAs } from '../../../config/text/json-schemas.ts';
 import { MAX_CONTAINERS } from '../../decide/sizing/history.ts';
 import { NAME_LENGTH } from '../../decide/sizing/workload.ts';
 import type { ContainerHistory } from '../../model/sizing.ts';
@@ -103,18 +104,10 @@ export function readHistoryFile(directory: FileTree, name: string): StoredHistor
   const all = read.text.split('\n', 2 * MAX_CONTAINERS);
   if (read.text.length > MAX_FILE_BYTES || all.length === 2 * MAX_CONTAINERS) return tooLarge;
   const lines = all.filter((line) => line.trim() !== '');
-  const histories = lines.flatMap((line) => parseLine(line) ?? []);
+  const histories = lines.flatMap((line) => parseAs(LINE, line) ?? []);
   const damaged = `${directory.nameOf(name)}: ${lines.length - histories.length} of ${lines.length} lines are damaged, and are left out`;
   return {
     histories,
     warnings: histories.length === lines.length ? [] : [warning('history-damaged', damaged)],
   };
-}
-
-function parseLine(line: string): ContainerHistory | undefined {
-  try {
-    return LINE.safeParse(JSON.parse(line)).data;
-  } catch {
-    return undefined;
-  }
 }

@@ -1,5 +1,5 @@
 import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { targetKey } from '../../../cgroup/tree/limit-port.ts';
 import { isProtectionFile, parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { isUnprotected } from '../../../cgroup/write/resets.ts';
@@ -53,7 +53,6 @@ export class DriftAlarm {
   }
 
   #isZero(path: string): boolean {
-    const read = this.#tree.readFile(path);
-    return read.kind === 'read' && parseLimit(read.text) === 0n;
+    return parseLimit(textOf(this.#tree, path)) === 0n;
   }
 }

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { type LockStatus, lockPath, readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
 import { parseListen } from '../../../config/nodeqos/listen-address.ts';
 import { isSignal, NODE_CONDITIONS, type Signal } from '../../../config/signal.ts';
+import { parseAs } from '../../../config/text/json-schemas.ts';
 import { withDeadline } from '../../deadline.ts';
 import type { AgentView, ReportedAgentState } from '../../model/agent-view.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
@@ -184,15 +185,9 @@ interface AgentStateResponse {
 
 /** Parses the response to /state; undefined if it is not an agent's. */
 function parseAgentState(text: string): AgentStateResponse | undefined {
-  let document: unknown;
-  try {
-    document = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-  const read = agentStateSchema.safeParse(document);
-  if (!read.success) return undefined;
-  const { agent, conditions, thresholds, forecasts, troubles, withheld } = read.data;
+  const state = parseAs(agentStateSchema, text);
+  if (state === undefined) return undefined;
+  const { agent, conditions, thresholds, forecasts, troubles, withheld } = state;
   const { stateDir, ...known } = agent;
   const view = { ...known, troubles, ...(withheld.length === 0 ? {} : { withheld }) };
   return { pid: agent.pid, stateDir, memory: { view, conditions, thresholds, forecasts } };

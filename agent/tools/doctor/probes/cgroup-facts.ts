@@ -1,4 +1,4 @@
-import type { FileTree } from '../../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../../cgroup/tree/layout.ts';
 import { parseLimit } from '../../../../cgroup/tree/memory-files.ts';
 import {
@@ -100,9 +100,6 @@ function limitWrite(
 }
 
 function protectionOf(tree: FileTree, cgroup: string): AncestorProtection {
-  const limit = (file: string): bigint | 'max' | undefined => {
-    const read = tree.readFile(`${cgroup}/${file}`);
-    return read.kind === 'read' ? parseLimit(read.text) : undefined;
-  };
+  const limit = (file: string): bigint | 'max' | undefined => parseLimit(textOf(tree, `${cgroup}/${file}`));
   return { cgroup, min: limit('memory.min'), low: limit('memory.low') };
 }

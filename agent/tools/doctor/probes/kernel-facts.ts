@@ -1,5 +1,5 @@
 import { closeSync } from 'node:fs';
-import type { FileTree } from '../../../../cgroup/tree/file-tree.ts';
+import { type FileTree, textOf } from '../../../../cgroup/tree/file-tree.ts';
 import { parsePressure } from '../../../../cgroup/tree/parse.ts';
 import { isNative, type Native, type NativeUnavailable } from '../../../native/native.ts';
 import type { MachineObservation } from '../../../observe/node/machine.ts';
@@ -34,8 +34,7 @@ export function kernelFacts(
 }
 
 function readSwapTotal(files: FileTree): bigint | undefined {
-  const read = files.readFile('proc/meminfo');
-  const [, kibibytes] = (read.kind === 'read' ? /^SwapTotal:\s+(\d+) kB\s*$/m.exec(read.text) : null) ?? [];
+  const [, kibibytes] = /^SwapTotal:\s+(\d+) kB\s*$/m.exec(textOf(files, 'proc/meminfo')) ?? [];
   return kibibytes === undefined ? undefined : BigInt(kibibytes) * 1024n;
 }
 
@@ -77,8 +76,7 @@ function memoryPressure(files: NodeRoot['files']): PressureFacts['memory'] {
 }
 
 function bootOption(files: NodeRoot['files']): string | undefined {
-  const read = files.readFile('proc/cmdline');
-  return read.kind === 'read' ? /(?:^|\s)psi=(\S+)/.exec(read.text)?.[1] : undefined;
+  return /(?:^|\s)psi=(\S+)/.exec(textOf(files, 'proc/cmdline'))?.[1];
 }
 
 /** Distributions put the configuration of a kernel beside it. */

@@ -1,5 +1,5 @@
 import { ownPidNamespace } from '../../../../cgroup/disk/lock-owner.ts';
-import type { FileTree } from '../../../../cgroup/tree/file-tree.ts';
+import { directoriesIn, type FileTree, textOf } from '../../../../cgroup/tree/file-tree.ts';
 import { parseProcs } from '../../../../cgroup/tree/parse.ts';
 import type { NodeRoot } from '../../../observe/node/root.ts';
 import { byText } from '../../../text/ordered-by.ts';
@@ -25,13 +25,13 @@ const FIRST_NAMESPACE = 'pid:[4026531836]';
 
 /** The processes in /proc, by ascending PID. The list is incomplete in a PID namespace or with hidepid. Throws nothing. */
 export function listProcesses(files: NodeRoot['files'], namespace = ownPidNamespace()): ProcessList {
-  const listed = files.readDirectory('proc');
-  const pids = listed.kind === 'read' ? parseProcs(listed.directories.join('\n')) : [];
+  const pids = parseProcs(directoriesIn(files, 'proc').join('\n'));
   const processes = pids.flatMap((pid) => {
     const comm = files.readFile(`proc/${pid}/comm`);
     if (comm.kind !== 'read') return [];
-    const line = files.readFile(`proc/${pid}/cmdline`);
-    const argv = line.kind === 'read' ? line.text.split('\0').filter((word) => word !== '') : [];
+    const argv = textOf(files, `proc/${pid}/cmdline`)
+      .split('\0')
+      .filter((word) => word !== '');
     return [{ pid, comm: comm.text.trim(), argv }];
   });
   return { processes, isWhole: namespace === FIRST_NAMESPACE && pids.includes(1) };

@@ -1,6 +1,7 @@
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import * as z from 'zod';
+import { parseAs } from '../../../../config/text/json-schemas.ts';
 import { EXIT, Failure } from '../../../exit.ts';
 import type { Io } from '../../../io.ts';
 import { systemClock } from '../../../observe/node/system-clock.ts';
@@ -84,7 +85,7 @@ export class Prometheus {
       throw notPermitted(
         `${this.name} refuses with status ${status}; give a token that may query it with --prometheus-token-file`,
       );
-    const answer = ANSWER.safeParse(jsonOrUndefined(text)).data;
+    const answer = parseAs(ANSWER, text);
     if (answer === undefined) throw unavailable(`${this.name} ${strangeAnswer(status, location)}`);
     if (answer.status === 'error')
       throw unavailable(
@@ -132,14 +133,6 @@ export class Prometheus {
         throw connectionFailure(this.#peer, error);
       }
     });
-  }
-}
-
-function jsonOrUndefined(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
   }
 }
 

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
-  kubeletSummaryReader,
   type SummaryOptions,
-  savedSummaryReader,
+  savedSummary,
+  summaryReader,
 } from '../../../../agent/assembly/agent/summary-reader.ts';
 import type { CachedSummary } from '../../../../agent/peers/kubelet/kubelet-summary.ts';
 import type { NodeReader } from '../../../../agent/ports.ts';
@@ -37,7 +37,11 @@ function memory(availableBytes: string, workingSetBytes: string) {
     path,
     `{"node": {"memory": {"time": "${time}", "availableBytes": ${availableBytes}, "workingSetBytes": ${workingSetBytes}}}, "pods": []}`,
   );
-  const { readings, unavailableReasons } = savedSummaryReader(SEEN, path, here()).signals(0);
+  const { readings, unavailableReasons } = summaryReader(
+    SEEN,
+    savedSummary(path, new FakeClock()),
+    here(),
+  ).signals(0);
   const reading = readings.get('memory.available');
   return { available: reading?.available, capacity: reading?.capacity, unavailableReasons };
 }
@@ -64,7 +68,7 @@ it('sees a working set of twice the capacity, and none of more', () => {
 
 it('reports why a summary cannot be read, and uses it once it exists', () => {
   const path = join(folder, 'later.json');
-  const reader = savedSummaryReader(SEEN, path, here());
+  const reader = summaryReader(SEEN, savedSummary(path, new FakeClock()), here());
   const unavailableReasons = [`${path}: there is no such file; check the path`];
   expect(reader.signals(0)).toMatchObject({ readings: new Map(), unavailableReasons });
   expect(reader.usage([])).toEqual(new Map());
@@ -93,7 +97,7 @@ describe('the summary of a kubelet', () => {
     let now: CachedSummary = { summary: undefined, whyUnavailable: 'nothing was told yet' };
     const hands = { nowMs: 0, wallMs: 0 };
     const clock = Object.assign(new FakeClock(), { wallMs: () => STARTED_MS + hands.wallMs });
-    const reader = kubeletSummaryReader(SEEN, { now: () => now }, here(clock));
+    const reader = summaryReader(SEEN, { now: () => now }, here(clock));
     const report = (sampleMs: number, whyUnavailable?: string): void => {
       const summary = { file: 'the kubelet', text: summaryText(sampleMs) };
       now = { summary, ...(whyUnavailable === undefined ? {} : { whyUnavailable }) };
@@ -148,7 +152,7 @@ it('is blind by the statistics of another node, and takes those of its own', () 
     writeFileSync(path, JSON.stringify({ node: { nodeName, memory }, pods }));
   };
   write('shelf-10');
-  const reader = savedSummaryReader(SEEN, path, here(new FakeClock(), 'shelf-1'));
+  const reader = summaryReader(SEEN, savedSummary(path, new FakeClock()), here(new FakeClock(), 'shelf-1'));
   expect(reader.signals(0)).toMatchObject({
     readings: new Map(),
     unavailableReasons: [
@@ -164,7 +168,7 @@ it('is blind by the statistics of another node, and takes those of its own', () 
 it('reports implausible values in a summary', () => {
   const path = join(folder, 'summary.json');
   writeFileSync(path, '{"node": {}, "pods": "y"}');
-  expect(savedSummaryReader(SEEN, path, here()).signals(0).unavailableReasons).toEqual([
-    'pods is a string, not a list, so it is ignored; check who writes this summary',
-  ]);
+  expect(
+    summaryReader(SEEN, savedSummary(path, new FakeClock()), here()).signals(0).unavailableReasons,
+  ).toEqual(['pods is a string, not a list, so it is ignored; check who writes this summary']);
 });
