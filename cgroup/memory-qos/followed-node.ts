@@ -92,13 +92,16 @@ export function followNode(
 ): FollowedNode {
   const { atMs, spareBytes } = reading;
   const moment = { atMs, isRunningOut: before !== undefined && isRunningOut(before, reading) };
+  const hasRoom =
+    before === undefined || spareBytes === undefined || spareBytes > protectedCacheBytes(before);
   const inForce = before === undefined ? protectionInForce(reading.pods, written) : undefined;
   const followed = reading.pods.flatMap((pod) => {
     const { cgroup, plannedBytes, use } = pod;
     if (use === undefined) return [];
     const known = before?.pods.get(cgroup);
     const shown = needOf(known, { use, plannedBytes, inForceBytes: inForce?.(cgroup) }, atMs);
-    const need = moment.isRunningOut ? { ...shown, freshBytes: 0n } : shown;
+    // New cache gets the benefit of the doubt only while that takes nothing from a system service.
+    const need = hasRoom && !moment.isRunningOut ? shown : { ...shown, freshBytes: 0n };
     const from =
       known?.plannedBytes === plannedBytes
         ? known.value
@@ -221,7 +224,8 @@ function protectionInForce(
  * Whether something that has no protection, such as a system service, is about to meet the protected page cache. It would lose
  * its own code first, so whatever is protected on the chance of being needed gives way then.
  */
-function isRunningOut({ reading: then, pods }: FollowedNode, now: NodeReading): boolean {
+function isRunningOut(before: FollowedNode, now: NodeReading): boolean {
+  const then = before.reading;
   const elapsedMs = now.atMs - then.atMs;
   if (then.spareBytes === undefined || now.spareBytes === undefined || elapsedMs <= 0) return false;
   const entitled = (reading: NodeReading): bigint =>
@@ -229,11 +233,14 @@ function isRunningOut({ reading: then, pods }: FollowedNode, now: NodeReading): 
       use === undefined ? heldBytes : least(takenBytes(use), heldBytes),
     );
   const fallBytes = then.spareBytes - now.spareBytes - greatest(entitled(now) - entitled(then), 0n);
-  const protectedCache = sum([...pods.values()], ({ need: { use }, value }) =>
+  const leftBytes = now.spareBytes - protectedCacheBytes(before);
+  return fallBytes > NOISE_BYTES && (Number(fallBytes) * RUNNING_OUT_MS) / elapsedMs > Number(leftBytes);
+}
+
+function protectedCacheBytes({ pods }: FollowedNode): bigint {
+  return sum([...pods.values()], ({ need: { use }, value }) =>
     lentBytes(least(use.currentBytes, value.bytes), takenBytes(use)),
   );
-  const leftBytes = now.spareBytes - protectedCache;
-  return fallBytes > NOISE_BYTES && (Number(fallBytes) * RUNNING_OUT_MS) / elapsedMs > Number(leftBytes);
 }
 
 function sum<T>(items: readonly T[], bytesOf: (item: T) => bigint): bigint {

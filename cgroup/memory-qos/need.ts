@@ -29,8 +29,11 @@ export interface Need {
 
 /** A page that is read again vouches for this many, so a pod that loses its cache is covered once it has read 3% of it back. */
 const PROVEN = { weight: 32n, halfLifeMs: 300_000 } as const;
-/** So does, for seconds, a page that is new or has become active: what was read once is covered for 6 s. */
-const FRESH = { weight: 8n, halfLifeMs: 2000 } as const;
+/**
+ * So does, briefly, a page that is new or has become active. What was read once is covered for 30 s, since a server that has
+ * loaded its data gets no requests until it has passed a readiness probe.
+ */
+const FRESH = { weight: 8n, halfLifeMs: 10_000 } as const;
 
 /** Cache that was there already and becomes active is read a second time. That proves half as much, since it cost the pod nothing. */
 const ACTIVATED_WEIGHT = PROVEN.weight / 2n;
@@ -103,7 +106,7 @@ export function inUseBytes(need: Need): bigint {
   return greatest(need.use.currentBytes - idleBytes(need), 0n);
 }
 
-/** How much of what it needs will turn out to be idle within seconds, unless it goes on reading. */
+/** How much of what it needs will soon turn out to be idle, unless it goes on reading. */
 export function doubtfulBytes(need: Need): bigint {
   return inUseBytes(need) - inUseBytes({ ...need, freshBytes: 0n });
 }

@@ -213,10 +213,10 @@ describe('page cache', () => {
   const loaded = (policy = SAFE) =>
     new Node([pod('db')], policy).use('db', { anon: 50 }).run(60).use('db', { inactive: 600 });
 
-  it('that was read once is protected for seconds, and then neither at kubepods nor at the pod', () => {
-    const node = loaded().run(7);
+  it('that was read once is protected for 30 s, and then neither at kubepods nor at the pod', () => {
+    const node = loaded().run(30);
     expect([node.root >= 650, node.min('db')]).toEqual([true, 900]);
-    node.run(60);
+    node.run(120);
     expectBetween(node.min('db'), 50, 130);
     expectBetween(node.run(60).root, 50, 135);
   });
@@ -324,9 +324,21 @@ describe('the profile protect', () => {
     expect([fallenTo(8000), fallenTo(1000), fallenTo(1000, 250)]).toEqual([1000, 75, 1000]);
   });
 
+  it('drops it too where the node has no room for it, although nothing else grows', () => {
+    const withSpare = (mib: number) =>
+      new Node([pod('db')], PROTECT)
+        .spare(mib)
+        .use('db', { anon: 50 })
+        .run(1)
+        .use('db', { inactive: 600 })
+        .run(6)
+        .low('db');
+    expect([withSpare(700), withSpare(500)]).toEqual([1000, 75]);
+  });
+
   it('keeps the cache of a database that begins to read it again slowly', () => {
     const node = new Node([pod('db', 128)], PROTECT).use('db', { anon: 20 }).run(1);
-    node.use('db', { inactive: 64 }).run(3);
+    node.use('db', { inactive: 64 }).run(20);
     for (let active = 0.5; active < 15; active += 0.5)
       expect(
         node
