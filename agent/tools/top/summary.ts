@@ -129,6 +129,8 @@ function thresholdsText(entry: OverviewSignal, width: number): Line {
     .toSorted((a, b) => Number(b.severity === 'met') - Number(a.severity === 'met') || dueMs(a) - dueMs(b))
     .map(({ type, amount, severity, crossedInMs }) => {
       const words = `${type} ${amountOf(entry, amount)}${crossedInMs === null ? '' : ` in ${timeLeftText(crossedInMs)}`}`;
+      if (severity !== 'met' && entry.available < amount)
+        return text(`${type} ${amountOf(entry, amount)} deferred`, 'yellow');
       // The state in front of the list is that of the worst threshold only.
       const stated =
         entry.severity === 'met' && severity !== 'met' && crossedInMs === null ? `not ${words}` : words;

@@ -9,23 +9,29 @@ const SHOWN = 6;
 export function showContainers(pods: readonly OverviewPod[]): void {
   const all = containersOf(pods);
   byId('strain', HTMLElement).hidden = all.length === 0;
-  const heads = ['Container', 'Stalled', 'Refaults', 'Throttled', 'Unreclaimable'];
+  const hasRates = all.some(
+    (one) => (one.stallPercent ?? one.refaultedBytesPerMinute ?? one.highHitsPerMinute) !== null,
+  );
+  const heads = ['Container', ...(hasRates ? ['Stalled', 'Refaults', 'Throttled'] : []), 'Unreclaimable'];
   show(
     'containers',
     h(
       'table',
       h('thead', h('tr', ...heads.map((head) => h('th', head)))),
-      h('tbody', ...all.slice(0, SHOWN).map(row)),
+      h('tbody', ...all.slice(0, SHOWN).map((one) => row(one, hasRates))),
     ),
     h(
       'p.note',
-      'Over the last minute: the share of time spent waiting for memory, page cache read back after reclaim, and hits of memory.high.',
-      all.length > SHOWN && ` The other ${all.length - SHOWN} suffer no more than these.`,
+      hasRates
+        ? 'Over the last minute: the share of time spent waiting for memory, page cache read back after reclaim, and hits of memory.high.'
+        : 'Stalls, refaults and throttling need more than one reading.',
+      all.length > SHOWN &&
+        ` The other ${all.length - SHOWN} are ${hasRates ? 'no worse off than these' : 'not shown'}.`,
     ),
   );
 }
 
-function row(one: NamedContainer): HTMLElement {
+function row(one: NamedContainer, hasRates: boolean): HTMLElement {
   const {
     stallPercent,
     refaultedBytesPerMinute: refaults,
@@ -43,9 +49,13 @@ function row(one: NamedContainer): HTMLElement {
   return h(
     'tr',
     h('td', h('strong', one.name), h('p.note', one.pod)),
-    cell('Stalled', stallPercent === null ? null : percentText(stallPercent), stall),
-    cell('Refaults', refaults === null ? null : `${bytes(refaults)}/min`, ofRefaults),
-    cell('Throttled', hits === null ? null : `${hits}/min`, throttling),
+    ...(hasRates
+      ? [
+          cell('Stalled', stallPercent === null ? null : percentText(stallPercent), stall),
+          cell('Refaults', refaults === null ? null : `${bytes(refaults)}/min`, ofRefaults),
+          cell('Throttled', hits === null ? null : `${hits}/min`, throttling),
+        ]
+      : []),
     cell(
       'Unreclaimable',
       `${bytes(heldBytes)}, ${limitBytes === null ? 'no limit' : `limit ${bytes(limitBytes)}`}`,

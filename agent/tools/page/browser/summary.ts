@@ -95,7 +95,9 @@ function signalRow(one: OverviewSignal, isDetailed: boolean): HTMLElement {
   const change = Math.round(changePerMinute ?? 0);
   const facts = [
     ...(change === 0 ? [] : [`${change < 0 ? 'falling' : 'rising'} ${text(Math.abs(change))}/min`]),
-    ...thresholds.map((threshold) => `${threshold.type} ${text(threshold.amount)}${crossing(threshold)}`),
+    ...thresholds.map(
+      (threshold) => `${threshold.type} ${text(threshold.amount)}${crossing(threshold, available)}`,
+    ),
   ];
   return h(
     `div.signal.${severity}`,
@@ -109,7 +111,8 @@ function signalRow(one: OverviewSignal, isDetailed: boolean): HTMLElement {
   );
 }
 
-function crossing({ severity, crossedInMs }: OverviewThreshold): string {
+function crossing({ severity, amount, crossedInMs }: OverviewThreshold, available: number): string {
   if (severity === 'met') return ' crossed';
+  if (available < amount) return ' crossed, eviction deferred';
   return crossedInMs === null ? '' : ` in ${humanDuration(crossedInMs)}`;
 }

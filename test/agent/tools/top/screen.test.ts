@@ -118,6 +118,14 @@ it.each([
   expect(screenOf(contentOf(['a'], available), INITIAL_VIEW, { columns: 100, rows: 24 })).toMatch(expected);
 });
 
+it('calls a threshold deferred if the signal is below it and it is not met', () => {
+  const { overview } = contentOf(['a'], '501Mi');
+  const signals = overview.signals.map((one) => ({ ...one, available: 400 * 2 ** 20 }));
+  expect(
+    screenOf({ overview: { ...overview, signals } }, INITIAL_VIEW, { columns: 120, rows: 24 }),
+  ).toContain('soft 1Gi, hard 500Mi deferred');
+});
+
 it.each([
   ['memory.oom.group', '1 -> 0'],
   ['memory.swap.max', '1B -> 0'],
