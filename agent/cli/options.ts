@@ -42,7 +42,8 @@ export const CONFIGURATION_OPTIONS = {
   profile: {
     choices: PROFILES,
     requiresArg: true,
-    describe: "Defaults of the settings; protect is recommended [default: nodeqos.yaml's, else kubelet]",
+    describe:
+      'Set of default settings; protect is recommended [default: from nodeqos.yaml, otherwise kubelet]',
   },
 } as const satisfies Record<string, Options>;
 

@@ -50,7 +50,7 @@ function remotePods(name: PodSourceName, setup: PodSetup, clients: RemoteClients
     case 'api':
       return apiPods({ client: () => clients.api(), nodeName: clients.nodeName, clock });
     default:
-      throw new Error(`${name.kind} is no source that is asked over a connection`);
+      throw new Error(`${name.kind} is not a remote pod source`);
   }
 }
 

@@ -97,7 +97,7 @@ function warningOf(
     return warning(KUBELET_DIFFERS, message);
   }
   if (unread !== undefined && inputs.main === undefined && inputs.dropIns.length === 0) {
-    const message = `no KubeletConfiguration is read, so the Node stands in for it${differs === undefined ? ", which agrees with the kubelet's defaults and flags" : `: ${amounts(differs.implied)}`}`;
+    const message = `no KubeletConfiguration is read, so the settings are inferred from the Node${differs === undefined ? ", which agrees with the kubelet's defaults and flags" : `: ${amounts(differs.implied)}`}`;
     if (hasNode) return warning('kubelet-from-node', message);
     return isFromApi ? warning('kubelet-defaults', NO_KUBELET_CONFIGURATION) : undefined;
   }

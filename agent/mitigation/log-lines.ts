@@ -26,8 +26,8 @@ const STUCK: Readonly<Record<StuckAction, string>> = {
   relax: 'the node has room for more',
   'no-room': 'the node has no room for more',
   'evict-first': 'the node has no room for more, so its pod moves up the eviction ranking',
-  'at-limit': 'memory.max allows no more; raise its memory limit',
-  release: 'it is held no longer, and the eviction thresholds decide',
+  'at-limit': 'memory.max leaves no room to raise it; raise its memory limit',
+  release: 'it is no longer throttled, and the eviction thresholds apply',
 };
 
 const CAUSES: Readonly<Record<StallCause, string>> = {

@@ -71,7 +71,7 @@ export class Mitigations {
     this.#ladder.cancel();
     this.relief.use(stuckInForce(settings));
     if (before.liftsThrottles && settings.mode === 'dry-run')
-      this.#ports.temporary.liftAll('dry-run relieves no container');
+      this.#ports.temporary.liftAll('dry-run cannot relieve a stalled container');
   }
 
   /** Before a tick's decision: restores what is owed, and samples the node's growth. */
@@ -142,7 +142,8 @@ export class Mitigations {
     const { temporary, queue } = this.#ports;
     temporary.retryRestores();
     this.isLifting = this.#settings.liftsThrottles;
-    if (this.isLifting) temporary.liftAll('nodeqos is stopping, and nobody else relieves a container');
+    if (this.isLifting)
+      temporary.liftAll('nodeqos is stopping, and nothing else would relieve a stalled container');
     await queue.idle();
     this.isLifting = false;
   }

@@ -20,7 +20,10 @@ const RETRY_MS = 10_000;
 const JOURNAL_WAIT_MS = 200;
 /** How long the writes that are queued may keep the throttles from being lifted. */
 const LIFT_WAIT_MS = 1000;
-const STALLED_DISK: StateFailure = { code: 'ETIMEDOUT', message: 'the disk of the journal does not answer' };
+const STALLED_DISK: StateFailure = {
+  code: 'ETIMEDOUT',
+  message: 'the disk that holds the journal is not responding',
+};
 const NO_JOURNAL = 'the lock or the journal is unavailable, so the value could not be restored later';
 
 export interface JournalledLimits {

@@ -20,7 +20,7 @@ export function assumptionLines(assumes: readonly Assumption[]): readonly string
 /** The first half of a verdict's sentence. */
 export function occasionText({ signal, threshold, state, deferred }: VerdictEntry): string {
   if (deferred === true)
-    return `${signal} is below its threshold, but the node copes. Once it stalls or memory runs out`;
+    return `${signal} is below its threshold, but eviction is deferred. Once the node stalls or memory runs out`;
   if (state === 'ahead' || threshold === null) return `When ${signal} falls below its threshold`;
   return state === 'due'
     ? `Now that ${signal} meets its ${threshold} threshold`

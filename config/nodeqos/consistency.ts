@@ -111,7 +111,7 @@ function crossFaults({ forecast, loop, kubelet }: NodeQosDocument): readonly Fau
     const missing = kubelet.clientKeyFile === undefined ? 'clientKeyFile' : 'clientCertificateFile';
     faults.push({
       path: ['kubelet', has],
-      message: `is of no use without kubelet.${missing}; give both or none`,
+      message: `has no effect without kubelet.${missing}; give both or none`,
     });
   }
   if (forecast.announce && !forecastHasTicks({ forecast, loop })) {

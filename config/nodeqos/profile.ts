@@ -68,7 +68,7 @@ export function halfProfileFaults(document: NodeQosDocument, stated: PlainRecord
 /** `evictor: dry` is the way to ask for that, and is what the chart states. */
 function evictionFaults({ eviction }: NodeQosDocument): readonly Fault[] {
   if (eviction.evictor === 'dry') return [];
-  const remedy = 'delete this line, or state eviction.evictor: dry if that is meant';
+  const remedy = 'delete this line, or set eviction.evictor: dry if that is what you want';
   if (!eviction.enabled)
     return [
       { path: ['eviction', 'enabled'], message: `turns off the evictions of profile protect; ${remedy}` },

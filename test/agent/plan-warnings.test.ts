@@ -56,7 +56,7 @@ describe('planWarnings', () => {
       expect(warned({ machine: { ...MACHINE, kernelRelease: release } })).toEqual([
         {
           code: 'kernel-too-old',
-          message: `kernel ${release} is older than 5.9: a process above memory.high can be stuck there for ever`,
+          message: `kernel ${release} is older than 5.9: a process above memory.high can be stuck there forever`,
           cgroup: null,
           pod: null,
         },

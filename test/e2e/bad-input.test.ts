@@ -195,9 +195,9 @@ describe('a command line that is no good', () => {
     [
       65,
       ['explain', 'bakery/recipe-0', '--root', 'ROOT', '--pods', 'PODS'],
-      /perhaps bakery\/recipes-0 is meant/,
+      /did you mean bakery\/recipes-0\?/,
     ],
-    [66, ['plan', '--root', '/nowhere/at/all'], /is not there/],
+    [66, ['plan', '--root', '/nowhere/at/all'], /does not exist/],
     [66, ['plan', '--root', 'ROOT', '--pods', 'dir:/nowhere'], /there is no such directory/],
     [
       66,

@@ -49,7 +49,7 @@ describe('doctor of the shipped binary', () => {
     expect(told(run, 'values-of-others')).toMatch(/^not-known: kubepods\.slice.*permission denied/);
     expect(told(run, 'lock')).toBe('not-known: it cannot be read');
     expect(told(run, 'memory-qos-writes')).toBe(
-      'no: this user may not write limits (EACCES); another one may, such as root',
+      'no: this user may not write limits (EACCES); try another user, such as root',
     );
   });
 

@@ -216,7 +216,7 @@ it.runIf(IS_LONG)(
       await platforms.uninstall();
       await platforms.install('other');
       expect(await platforms.seen()).toMatchObject({ ...ofEks, troubles: [] });
-      expect(await platforms.log()).toContain('the Node stands in for it: 305Mi reserved');
+      expect(await platforms.log()).toContain('the settings are inferred from the Node: 305Mi reserved');
 
       // The drop-in is changed, and the kubelet not restarted.
       await platforms.uninstall();

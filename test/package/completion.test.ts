@@ -170,7 +170,7 @@ describe.skipIf(lacking('completion in fish', { fish: 'fish' }))('fish', () => {
   it('shows what a command does', () => {
     const script = "source .functions/nodeqos.fish; complete -C 'nodeqos pl'";
     const said = spawnSync('fish', ['--no-config', '-c', script], { encoding: 'utf8', cwd: folder });
-    expect(said.stdout).toBe('plan\tShow every intended cgroup write without writing\n');
+    expect(said.stdout).toBe('plan\tShow the cgroup values that would be written, without writing them\n');
   });
 });
 

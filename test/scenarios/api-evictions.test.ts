@@ -69,7 +69,7 @@ describe('a budget that refuses the first candidate', () => {
       {
         name: 'web',
         evictable: false,
-        why: 'skipped: it is in backoff after an eviction (eviction.backOff); uses 300Mi, all of it over, since it requests none; priority 0',
+        why: 'skipped: it is in backoff after an eviction (eviction.backOff); uses 300Mi and has no request; priority 0',
       },
       { name: 'db', evictable: true },
       { name: 'job', evictable: true },
@@ -110,7 +110,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     node.used = new Map([['uid-web', 300n * MI]]);
     node.turn.adopt([left]);
     await node.look(5);
-    expect(node.told[0]).toMatch(/^refused web: .* decides anew$/);
+    expect(node.told[0]).toMatch(/^refused web: .* decides again$/);
     expect(asked).toEqual(requests);
   });
 

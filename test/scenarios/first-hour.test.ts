@@ -157,6 +157,6 @@ it('warns that apply would stall a container only where apply throttles', async 
   });
   const warned = async (...argv: readonly string[]) =>
     (await node.run('plan', '--profile', 'protect', '-o', 'json', ...argv)).warnings.join();
-  expect(await warned()).not.toContain('nobody will relieve it');
-  expect(await warned('--throttling-factor', '0.9')).toContain('nobody will relieve it');
+  expect(await warned()).not.toContain('nothing will raise its memory.high');
+  expect(await warned('--throttling-factor', '0.9')).toContain('nothing will raise its memory.high');
 });

@@ -39,7 +39,7 @@ describe("a list that is not this node's", () => {
       [runningPod('stranger', '5Gi')],
       /memory.available: there is no usable list of pods: .* it is another node's/,
     ],
-    [[], /memory.available: the list names none of the pods that run here/],
+    [[], /memory.available: the pod list contains none of the pods that run on this node/],
   ])('is the reason that the agent gives for evicting no pod: %#', async (pods, why) => {
     const node = await BuiltNode.of({
       pods: [WEB, DB],

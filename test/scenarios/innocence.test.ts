@@ -106,7 +106,7 @@ describe('trouble with the API server', () => {
         'evicting shop/hog',
         'evictor',
         'evicted shop/hog',
-        'no eviction is waiting for its peer any more',
+        'no eviction is waiting for the API server or the runtime any more',
       ]);
     },
   );
@@ -193,7 +193,7 @@ describe('a pod within its request', () => {
     shop.api.budgets.clear();
     await shop.run(7);
     expect(shop.ended).toEqual(['batch', 'hog']);
-    expect(shop.log.at(-1)).toMatch(/^no eviction is being refused/);
+    expect(shop.log.at(-1)).toMatch(/^evictions are no longer being refused/);
   });
 
   it('is spared under one standing refusal, also when the backoff ends between two requests', async () => {
@@ -329,7 +329,9 @@ describe('an eviction that the kubelet does not carry out', () => {
     };
     await shop.run(200);
     expect(shop.requests).toEqual(['a']);
-    expect(shop.log.join('\n')).toContain('the eviction of shop/a was accepted, and it still runs');
+    expect(shop.log.join('\n')).toContain(
+      'the eviction of shop/a was accepted, but the pod is still running',
+    );
     shop.node.pods = shop.node.pods.filter(({ name }) => name !== 'a');
     await shop.run(1);
     expect(shop.requests).toEqual(['a', 'b']);

@@ -318,7 +318,7 @@ describe('under the profile protect', () => {
     expect(order.isSteady).toBeUndefined();
     expect(order.candidates[0]).toMatchObject({ name: 'leaker', firstBy: 'growth' });
     expect(order.candidates[0]?.why).toMatch(
-      /it is a cause of the shortage, having taken \d+Mi in .*first to be evicted/,
+      /it is a cause of the shortage: it grew by \d+Mi in .*first to be evicted/,
     );
   });
 
@@ -349,14 +349,14 @@ describe('under the profile protect', () => {
     }).evicted;
     expect(name).toBe('leaker');
     expect(left).toBeGreaterThan(1100);
-    expect(order.message).toContain('other pods keep reading 1000Mi of page cache within their requests');
+    expect(order.message).toContain('other pods are using 1000Mi of page cache within their requests');
   });
 
   it.each<[string, Life, string]>([
     [
       'a critical pod',
       { left: 600, pods: { ...LARGE, ...IDLE, leaker: { holds: rising(20), priority: 2_000_001_000 } } },
-      'default/leaker is taking the memory',
+      'default/leaker is using up the memory',
     ],
     [
       'a pod under a budget',
@@ -366,7 +366,7 @@ describe('under the profile protect', () => {
     [
       'a system service',
       { left: 600, outside: rising(60, 0), pods: { ...LARGE, ...IDLE } },
-      'the memory is being taken outside the pods',
+      'memory usage is growing outside the pods',
     ],
   ])('the leak of %s is named, and left to the kubelet', (_, life, words) => {
     const { dead, reasons } = live(life);
@@ -380,13 +380,13 @@ describe('under the profile protect', () => {
       'nobody, if it may not go',
       2_000_001_000,
       {},
-      /no pod is evicted: default\/leaker is taking the memory/,
+      /no pod is evicted: default\/leaker is using up the memory/,
     ],
     [
       'the last resort',
       2_000_001_000,
       { isLastResort: true },
-      /default\/search is evicted first.*default\/leaker is taking the memory/,
+      /default\/search is evicted first.*default\/leaker is using up the memory/,
     ],
   ])('the views name a cause beforehand, and %s', (_, priority, policy, sentence) => {
     const pods = { ...LARGE, leaker: { holds: rising(4), priority } };

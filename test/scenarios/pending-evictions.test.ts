@@ -184,9 +184,9 @@ describe('an eviction that fails', () => {
       expect(story.orders[0]?.candidates.map(({ name, why }) => [name, why])).toEqual([
         [
           'a',
-          'skipped: it is in backoff after an eviction (eviction.backOff); uses 500Mi, all of it over, since it requests none; priority 0',
+          'skipped: it is in backoff after an eviction (eviction.backOff); uses 500Mi and has no request; priority 0',
         ],
-        ['b', 'uses 400Mi, all of it over, since it requests none; priority 0; first to be evicted'],
+        ['b', 'uses 400Mi and has no request; priority 0; first to be evicted'],
       ]);
       // Less than what comes back of the other.
       const lower = { 'memory.available': '599Mi' } as const;

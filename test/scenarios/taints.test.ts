@@ -220,7 +220,7 @@ describe('taint evictions, one per tick', () => {
     await node.look(1000);
     expect(node.evicted).toEqual([]);
     expect(node.told).toEqual([
-      'stays critical: it is critical, its priority 2000000000 being at least 2000000000',
+      'stays critical: it is critical (priority 2000000000 is at least 2000000000)',
       'stays file: it is a static pod, which the kubelet would restart',
       'stays image: it is the mirror of a static pod, which the kubelet would restart',
       'stays kept: the configuration protects the namespace vital',

@@ -69,7 +69,7 @@ describe('on a node', () => {
     expect(stdout + stderr).toContain(
       'would write memory.high of default/idle, container app: max -> 1000Mi',
     );
-    expect(warnings.join()).not.toContain('dry-run relieves none');
+    expect(warnings.join()).not.toContain('dry-run does not raise it');
   });
 
   it('a dry-run warns of the throttles that were left for it', async () => {
@@ -77,7 +77,7 @@ describe('on a node', () => {
     await node.run('apply', ...FACTOR);
     const { warnings } = await node.run('run', '--once', '--listen', 'none');
     expect(warnings.join()).toContain(
-      '7 containers have a memory.high that nodeqos wrote earlier, and dry-run relieves none',
+      '7 containers have a memory.high that nodeqos wrote earlier, and dry-run does not raise it',
     );
   });
 
@@ -153,7 +153,8 @@ Under nodeqos run none of them stalls: it gives such a container a higher memory
     const io = new RecordingIo();
     const stalls: unknown[] = [];
     io.warn = (message) => {
-      if (message.includes('nobody will relieve it')) stalls.push([message.split(' ')[0], high()]);
+      if (message.includes('nothing will raise its memory.high'))
+        stalls.push([message.split(' ')[0], high()]);
     };
     expect(await runProgram(['apply', '--root', node.root, '-o', 'json', ...FACTOR], io)).toBe(0);
     expect(stalls).toEqual(['mapped', 'over', 'tight'].map((pod) => [`default/${pod}`, Number('max')]));
@@ -167,7 +168,7 @@ Under nodeqos run none of them stalls: it gives such a container a higher memory
     const { stdout } = await node.run('plan', '-o', 'sh', ...FACTOR);
     expect(stdout.lastIndexOf('warning:')).toBeLessThan(stdout.indexOf('printf 1048576000'));
     expect(spawnSync('sh', { input: stdout, encoding: 'utf8' }).stderr).toMatch(
-      /^warning: default\/over \(app\) would stall: .* nobody will relieve it/m,
+      /^warning: default\/over \(app\) would stall: .* nothing will raise its memory.high/m,
     );
     expect(node.cgroupValue('burstable/podover/c/memory.high')).toBe(1000 * MI);
   });

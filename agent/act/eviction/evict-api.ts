@@ -58,7 +58,7 @@ async function evict(
   const { uid, namespace, name } = target.pod;
   // Encoding leaves these as they are, and in a path they would name another resource.
   if ([namespace, name].some((part) => /^\.{0,2}$/.test(part))) {
-    return { kind: 'refused', why: 'no pod of an API server can have its name or namespace' };
+    return { kind: 'refused', why: 'its name or namespace is not valid in the Kubernetes API' };
   }
   if (uid === undefined) {
     return { kind: 'refused', why: 'it has no UID, so it cannot be identified at the API server' };

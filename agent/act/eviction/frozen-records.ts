@@ -65,7 +65,7 @@ export class FrozenRecords {
       records: read.flatMap(({ record }) => record ?? []),
       problems: read.flatMap(({ path, record }) =>
         record === undefined
-          ? `${path} is unreadable or of another version of nodeqos; write 0 to cgroup.freeze of the cgroup that it names, and remove it`
+          ? `${path} is unreadable or was written by another version of nodeqos; write 0 to cgroup.freeze of the cgroup that it names, and remove it`
           : [],
       ),
     };

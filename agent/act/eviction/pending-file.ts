@@ -55,12 +55,12 @@ export class PendingFile {
     }
     const unusable = (why: string): PendingRead => ({
       pending: [],
-      error: `${path} ${why}; evictions that it held are not waited for`,
+      error: `${path} ${why}; the evictions recorded in it are ignored`,
     });
     const content = parseAs(CONTENT, text);
     if (content === undefined) return unusable('is damaged');
     const { schemaVersion, bootId, pending, recent } = content;
-    if (schemaVersion !== SCHEMA_VERSION) return unusable('is of another version of nodeqos');
+    if (schemaVersion !== SCHEMA_VERSION) return unusable('was written by another version of nodeqos');
     if (!pending.every((one) => one !== undefined)) return unusable('is damaged');
     return bootId === this.#bootId ? { pending, recent } : { pending: [] };
   }

@@ -32,7 +32,7 @@ export async function runtimeVictim(
 ): Promise<RuntimeVictimLookup> {
   const uid = pod.cgroupUid;
   if (uid === undefined) {
-    return { kind: 'refused', why: 'it has no UID by which the container runtime could know it' };
+    return { kind: 'refused', why: 'it has no UID, so the container runtime cannot identify it' };
   }
   const [sandboxes, containers] = await Promise.all([client.sandboxes(signal), client.containers(signal)]);
   const its = sandboxes.filter((sandbox) => sandbox.uid === uid);

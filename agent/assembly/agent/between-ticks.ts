@@ -195,6 +195,6 @@ function warnOfThrottles({ settings, node }: AgentInputs, { root, io }: AgentEnv
   if (inForce.length === 0) return;
   const count = counted(BigInt(inForce.length), 'container has', 'containers have');
   io.warn(
-    `${count} a memory.high that nodeqos wrote earlier, and dry-run relieves none that stalls under it; enforce again, or stop the agent and run nodeqos reset`,
+    `${count} a memory.high that nodeqos wrote earlier, and dry-run does not raise it for a container that stalls; enforce again, or stop the agent and run nodeqos reset`,
   );
 }

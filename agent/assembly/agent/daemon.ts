@@ -277,7 +277,7 @@ export class Daemon {
       const [before, inputs] = [this.inputs, readAgentInputs(this.env, this.nodeWatch.published)];
       const gone = goneFile(before, inputs);
       if (gone !== undefined) {
-        const message = `${gone} is gone; the settings in force stay until it is back, or until a restart takes the defaults`;
+        const message = `${gone} is gone; the current settings remain in effect until it is back, or until a restart loads the defaults`;
         return { kind: 'refused', message };
       }
       const config = this.use(inputs);

@@ -10,7 +10,7 @@ import { withWriteSession, writablePaths } from '../limits/write-session.ts';
 import type { AgentEnvironment } from './setup.ts';
 
 const LEFT = 'a run that was killed has left memory.min lent to pods';
-const DANGER = 'the kernel kills rather than take the page cache under it';
+const DANGER = 'the kernel will OOM-kill a process rather than reclaim the page cache that it protects';
 
 /**
  * Takes such loans back before anything that could keep the agent from starting, and reads only what it needs of the

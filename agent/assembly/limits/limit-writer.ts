@@ -70,7 +70,7 @@ export async function chooseLimitWriter(
 ): Promise<LimitWriterChoice> {
   if (writer === 'cgroupfs' || !hasSystemd(root)) return { memoryQosWriter: 'cgroupfs' };
   if (unitNameOf(kubepods) === undefined) {
-    return { memoryQosWriter: 'cgroupfs', memoryQosWriterBecause: `${kubepods} is no unit of systemd` };
+    return { memoryQosWriter: 'cgroupfs', memoryQosWriterBecause: `${kubepods} is not a systemd unit` };
   }
   const units = unitManager(new SystemBus(SYSTEM_BUS));
   const whyUnavailable = await units.probe();

@@ -64,7 +64,7 @@ export async function measuredInputs(
   const rejected =
     configurationError === undefined
       ? []
-      : [`configuration rejected, the previous one stays in force: ${configurationError}`];
+      : [`configuration rejected, the previous one remains in effect: ${configurationError}`];
   return {
     observation: {
       ...observation,

@@ -40,7 +40,7 @@ const OPTION_GROUPS: Groups = {
 };
 
 const START = `Start here:
-  nodeqos demo                        A tour on a fake node; needs nothing
+  nodeqos demo                        A tour on a fake node; no cluster needed
   nodeqos advise --from-cluster NODE  Whose requests are wrong? Needs kubectl
   nodeqos plan --from-cluster NODE    What would Memory QoS write?
   nodeqos rank --from-cluster NODE    Which pod would be evicted first?
@@ -71,10 +71,10 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
       '--prometheus https://example.com/prometheus \\\n      --prometheus-token-file token -n shop',
   },
   advise: {
-    "Every workload, by the agents' week in Prometheus": '--prometheus http://localhost:9090',
+    'Every workload, based on the last week in Prometheus': '--prometheus http://localhost:9090',
     'A patch for kustomize': '--prometheus http://localhost:9090 -n shop -o patch > sizes.yaml',
-    'A node of your cluster, by one reading': '--from-cluster worker-3',
-    "On the node, by the agent's history": '--all',
+    'A node of your cluster, based on one reading': '--from-cluster worker-3',
+    "On the node, based on the agent's history": '--all',
     'After a load test of ten minutes': '--min-watched 10m',
   },
   fleet: {
@@ -97,7 +97,7 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'Show what would be restored': '--dry-run',
     "Without a journal: write the kernel's defaults": '--neutral',
   },
-  unmark: { 'After agents were removed that could not clean up': '--api-kubeconfig admin.conf' },
+  unmark: { 'After removing agents that could not clean up': '--api-kubeconfig admin.conf' },
   run: {
     'Log what one tick would do': '--profile protect --once --dry-run',
     'Write limits and evict': '--profile protect --enforce',
@@ -141,7 +141,7 @@ export function overview(commands: readonly AnyCommand[], columns: number): stri
     ...Object.entries(groups).map(([title, names]) =>
       [title, ...names.flatMap((name) => lines.get(name) ?? [])].join('\n'),
     ),
-    'nodeqos <command> --help shows its options and examples, nodeqos --version the version.',
+    "nodeqos <command> --help shows a command's options and examples. nodeqos --version shows the version.",
   ];
   return fold(paragraphs.join('\n\n'), columns);
 }

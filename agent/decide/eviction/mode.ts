@@ -61,7 +61,7 @@ function dryRunReason({ eviction, mode, kubelet, evictor }: EvictionModeInputs):
   if (kubelet !== undefined && eviction.evictor !== 'dry') {
     const remedy = apiRemedy(eviction, evictor);
     if (remedy !== undefined)
-      return `${kubelet}, and beside it pods are evicted through the API server only; ${remedy}`;
+      return `${kubelet}, so pods can only be evicted through the API server; ${remedy}`;
   }
   return evictor.unavailable ?? (evictor.name === 'dry' ? 'eviction.evictor is dry' : undefined);
 }

@@ -22,7 +22,7 @@ export interface EvictionAdvice {
 const HEADROOM_PERCENT = 20n;
 /** A slow leak does not show in the minute before an eviction. */
 const UNLESS_LEAKING =
-  'If its usage keeps rising from day to day, look for a leak instead: that outgrows every request.';
+  'If its usage keeps rising from day to day, look for a leak instead, because no request is large enough for a leak.';
 /** Higher values are reserved for system classes. */
 const HIGHEST_USER_PRIORITY = 1_000_000_000;
 
@@ -155,7 +155,7 @@ function requestAdvice(
   const first = firstInstead(contest, keysOf({ ...contest.victim, request: mib * MIB }));
   const effect =
     first === null
-      ? 'It would still have ranked first of the recorded pods, but the scheduler would have placed it only where that much is unclaimed.'
+      ? 'It would still have ranked first of the recorded pods, but the scheduler would have placed it only on a node with that much unreserved.'
       : `With that request, ${first} would have ranked first instead.`;
   const fit = mib * MIB > capacity ? ' The pod then needs a larger node than this one.' : '';
   const basis =
@@ -239,7 +239,8 @@ const WITHIN_REQUEST_ADVICE: EvictionAdvice = {
 const UNRANKED_ADVICE: EvictionAdvice = {
   change: 'node',
   title: "Ask the node's operator",
-  detail: "The record does not have the pod's usage, so it supports no advice. The agent's log may say more.",
+  detail:
+    "The record does not include the pod's usage, so no advice can be given. The agent's log may say more.",
 };
 
 const UNMEASURED_ADVICE: EvictionAdvice = {
@@ -267,7 +268,7 @@ const USAGE_ADVICE: Readonly<Record<StarvedResource, EvictionAdvice>> = {
     change: 'usage',
     title: 'Find out why its memory grew',
     detail:
-      'A leak or an unbounded cache outgrows every request. Files in an emptyDir with medium: Memory count too.',
+      'A leak or an unbounded cache will eventually exceed any request. Files in an emptyDir with medium: Memory count too.',
   },
   disk: {
     change: 'usage',

@@ -73,7 +73,7 @@ function causeSentences(eviction: RecordedEviction): readonly string[] {
   return [
     `The node ran low on ${RESOURCES[starvedResource(signal)]}: ${signal}${counted} ${met} its ${type} threshold of ${valueText(signal, value)}.`,
     ...growthSentences(eviction),
-    ...(victim === undefined ? [] : [`Why this pod: ${victim.why}.`]),
+    ...(victim === undefined ? [] : [`Why this pod: it ${victim.why}.`]),
     message,
   ];
 }
@@ -120,7 +120,7 @@ function graceText({ gracePeriodSeconds: asked, graceGrantedMs: grantedMs }: Rec
 }
 
 function graceSentence({ gracePeriodSeconds, graceGrantedMs, oomKilled }: RecordedEviction): string {
-  if (oomKilled === true) return "The kernel's OOM killer struck the pod before its eviction could end it.";
+  if (oomKilled === true) return "The kernel's OOM killer killed the pod before its eviction completed.";
   if (graceGrantedMs === undefined || graceGrantedMs >= gracePeriodSeconds * 1000)
     return `The pod was given ${Math.max(gracePeriodSeconds, Math.floor((graceGrantedMs ?? 0) / 1000))} s to shut down, and has terminated.`;
   return graceGrantedMs === 0
@@ -131,7 +131,7 @@ function graceSentence({ gracePeriodSeconds, graceGrantedMs, oomKilled }: Record
 /** Only the API evictor deletes the Pod object, which is what a controller reacts to. */
 function replacementSentence({ evictor, controller }: RecordedEviction): string {
   if (evictor !== 'api') return ' The Pod object was not deleted, so a kubelet may restart its containers.';
-  return typeof controller === 'string' ? ` Replacing it is up to its ${controller}.` : '';
+  return typeof controller === 'string' ? ` Its ${controller} is responsible for replacing it.` : '';
 }
 
 function podRows(eviction: RecordedEviction, signal: Signal): readonly Row[] {
@@ -175,12 +175,12 @@ function rankingRule({ cause, rank }: RecordedEviction): string {
   const isMovedUpBy = (...reasons: readonly unknown[]): boolean =>
     rank.some(({ firstBecause, firstBy }) => firstBecause !== undefined && reasons.includes(firstBy));
   const promoted = [
-    isMovedUpBy('growth', 'stand-in') ? 'a cause of the shortage or a pod that goes in its place, then ' : '',
+    isMovedUpBy('growth', 'stand-in') ? 'a cause of the shortage (or a pod evicted in its place), then ' : '',
     isMovedUpBy('annotation', 'rule', 'stuck', undefined) ? 'those marked first or stuck, then ' : '',
   ].join('');
   const order =
     resource === 'pids' || resource === 'inodes'
       ? `Pods are ranked by lowest priority, then by most ${RESOURCES[resource]}.`
-      : `Pods over their requests rank first; among them ${promoted}the lowest priority, then the largest excess.`;
+      : `Pods over their requests rank first. Among them, the order is: ${promoted}the lowest priority, then the largest excess.`;
   return `${order} The top of the ranking was:`;
 }

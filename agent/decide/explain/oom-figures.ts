@@ -33,7 +33,7 @@ function limitSentence({ of, bytes }: NonNullable<OomFigures['limit']>): string 
     case 'container':
       return `The container reached its own limit${size}.`;
     case 'inner':
-      return `A cgroup inside the container reached its limit${size}, not the container its own.`;
+      return `A cgroup inside the container reached its limit${size}. The container did not reach its own limit.`;
     case 'pod':
       return `The pod as a whole reached its limit${size}.`;
     case 'container-or-pod':
@@ -41,7 +41,7 @@ function limitSentence({ of, bytes }: NonNullable<OomFigures['limit']>): string 
     case 'tier':
       return `The pods of its QoS class together reached their limit${size} (qosReserved).`;
     case 'kubepods':
-      return `All pods together reached the node's limit for pods${size} (kubepods), not this pod its own.`;
+      return `All pods together reached the node's limit for pods${size} (kubepods). This pod did not reach its own limit.`;
     case 'node':
       return 'The node ran out of memory; no limit of the pod was reached.';
   }
@@ -53,7 +53,9 @@ function protectedSentences({
 }: NonNullable<OomFigures['protectedCache']>): readonly string[] {
   const parts = [
     ...(minBytes > 0n
-      ? [`${humanBytes(minBytes)} under memory.min, which the kernel keeps even if it has to kill`]
+      ? [
+          `${humanBytes(minBytes)} under memory.min, which the kernel does not reclaim even to avoid an OOM kill`,
+        ]
       : []),
     ...(lowBytes > 0n ? [`${humanBytes(lowBytes)} under memory.low, which the kernel gives up first`] : []),
   ];
@@ -74,7 +76,7 @@ function memorySentence(memory: NonNullable<OomFigures['memory']>): string {
   const when =
     memory.ageMs < 1000
       ? 'At its last reading, a moment earlier,'
-      : `At its fullest reading, ${humanDuration(memory.ageMs)} earlier,`;
+      : `At its highest reading, ${humanDuration(memory.ageMs)} earlier,`;
   return `${when} the container held ${humanBytes(memory.currentBytes)}${named.length === 0 ? '' : `: ${listed(named)}`}.`;
 }
 

@@ -47,7 +47,7 @@ function remedyFor(cgroup: string, own: readonly Shortfall[]): string {
   const properties = foreign.map(({ file, neededBytes }) => `${PROPERTIES[file]}=${neededBytes}`).join(' ');
   const how =
     unit === undefined
-      ? 'have whatever creates it set that'
+      ? 'set it in the program that creates the cgroup'
       : `run systemctl set-property ${shellWord(unit)} ${properties}`;
   return [
     ...(foreign.length < own.length ? ['raise its reservation in the KubeletConfiguration'] : []),

@@ -42,7 +42,7 @@ function kernelWarning(release: string | undefined): readonly Warning[] {
   const isOld =
     Number(major) < FIRST_SAFE_KERNEL.major ||
     (Number(major) === FIRST_SAFE_KERNEL.major && Number(minor) < FIRST_SAFE_KERNEL.minor);
-  const message = `kernel ${release} is older than 5.9: a process above memory.high can be stuck there for ever`;
+  const message = `kernel ${release} is older than 5.9: a process above memory.high can be stuck there forever`;
   return isOld ? [warning('kernel-too-old', message)] : [];
 }
 

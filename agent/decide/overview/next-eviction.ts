@@ -13,7 +13,7 @@ export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: bool
   const { signal, gracePeriodMs } = threshold;
   const limit = signalAmountText(signal, amount);
   if (severity !== 'met' && distance < 0)
-    return `once the node stalls or runs out: ${signal} is below ${limit}`;
+    return `once the node stalls or runs out of memory: ${signal} is below ${limit}`;
   if (evictsInMs === null) {
     const grace = gracePeriodMs === 0 ? '' : ` for ${humanDuration(gracePeriodMs)}`;
     return `if ${signal} falls another ${signalAmountText(signal, distance)}, below ${limit}${grace}`;

@@ -102,7 +102,7 @@ export function verdictEntry({ queue, next, skipReason, rules, outlook }: Evicti
     starvedResource(rules.signal) === 'memory' &&
     next.firstBy !== 'growth' &&
     next.firstBy !== 'stand-in';
-  const why = `${whyFirst(next, others, rules)}${isPlainOrder ? '; a pod that grows beyond its request would go first' : ''}`;
+  const why = `${whyFirst(next, others, rules)}${isPlainOrder ? '; a pod that grows beyond its request would be evicted before it' : ''}`;
   return { ...occasion, pod: podName(next.pod), reason: null, why };
 }
 

@@ -86,7 +86,7 @@ function mistakesOf({ document, object }: PlacedObject): readonly Mistake[] {
   const twice = (isAlone ? document.duplicates : []).map(
     (one): Mistake => ({
       path: one.path,
-      message: 'this key is there twice, and only the last counts; remove one',
+      message: 'this key is defined twice, and only the last counts; remove one',
       isAccepted: true,
     }),
   );

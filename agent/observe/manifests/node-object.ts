@@ -70,9 +70,9 @@ function selectNode(value: PlainValue, name: string | undefined): Parsed<PlainVa
   const [only, second] = nodes;
   if (only === undefined) {
     const [item] = items;
-    if (item === undefined) return refused('a v1 Node is wanted here, and the list is empty');
+    if (item === undefined) return refused('expected a v1 Node, but the list is empty');
     return refused(
-      `a v1 Node is wanted here, and ${item === value ? 'this is' : 'the list holds'} ${kindText(kindOf(item))}`,
+      `expected a v1 Node, but ${item === value ? 'this is' : 'the list holds'} ${kindText(kindOf(item))}`,
     );
   }
   if (second === undefined) return parsed(only);
@@ -195,7 +195,7 @@ function rejectDuplicates(taints: readonly Taint[], spec: Fields): void {
   if (taint === undefined) return;
   throw new FieldFault(
     [...spec.path, 'taints', second],
-    `the taint ${taint.key}:${taint.effect} is there twice; a node has a key once with an effect, so remove one`,
+    `the taint ${taint.key}:${taint.effect} is defined twice; a node has a key once with an effect, so remove one`,
   );
 }
 

@@ -166,6 +166,6 @@ export function repeated(
     if (identity === undefined) return [];
     const isRepeated = seen.has(identity);
     seen.add(identity);
-    return mistake(item, key, isRepeated && `${identity} is there twice; change or remove one`);
+    return mistake(item, key, isRepeated && `${identity} is defined twice; change or remove one`);
   });
 }

@@ -179,7 +179,7 @@ function observePageSize(root: NodeRoot): { pageSizeBytes: number; warnings: rea
         warnings: [
           warning(
             'page-size-unknown',
-            `/proc/self/auxv does not tell the page size; ${DEFAULT_PAGE_SIZE_BYTES} is assumed (--page-size sets it)`,
+            `/proc/self/auxv does not report the page size; ${DEFAULT_PAGE_SIZE_BYTES} is assumed (--page-size sets it)`,
           ),
         ],
       }

@@ -202,7 +202,7 @@ async function attempt<T>(read: () => Promise<T>, name: string): Promise<T> {
       case 'ENOTDIR':
         throw new Failure(
           EXIT.noInput,
-          `${name} is not there; give the root directory of a node, or a capture`,
+          `${name} does not exist; give the root directory of a node, or a capture`,
         );
       case 'EACCES':
       case 'EPERM':

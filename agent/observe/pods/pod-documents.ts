@@ -195,7 +195,7 @@ function collectPriorityClass(object: Fields, { priorityClasses }: Collected): v
   if (priorityClasses.has(priorityClass.name)) {
     throw new FieldFault(
       [...object.path, 'metadata', 'name'],
-      `PriorityClass ${priorityClass.name} is there twice; remove one`,
+      `PriorityClass ${priorityClass.name} is defined twice; remove one`,
     );
   }
   priorityClasses.set(priorityClass.name, priorityClass);

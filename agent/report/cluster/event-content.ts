@@ -132,7 +132,9 @@ export function causeEvents(
     {
       involved: { kind: 'Node', name: nodeName, uid: nodeName },
       reason: 'EvictionWithheld',
-      message: boundedMessage(visible(`Memory is running out, and nodeqos evicts no pod: ${event.why}.`)),
+      message: boundedMessage(
+        visible(`Memory is running out, but nodeqos is not evicting any pod: ${event.why}.`),
+      ),
       annotations: { 'nodeqos.dev/signal': event.signal },
       wallMs,
     },
@@ -193,9 +195,10 @@ type Ended = Extract<AgentEvent, { kind: 'eviction' }>;
 
 /** Why the owner finds exit code 137. */
 const KILLED: Readonly<Record<Kill['because'], string>> = {
-  'running-out': 'nodeqos killed its containers, since memory would not have lasted for their grace period.',
-  'grace-cut': 'It was terminating already, and nodeqos cut its grace period short.',
-  overdue: 'nodeqos killed its containers, since the kubelet had not ended them in time.',
+  'running-out':
+    'nodeqos killed its containers, because memory would have run out during their grace period.',
+  'grace-cut': 'It was already terminating, and nodeqos cut its grace period short.',
+  overdue: 'nodeqos killed its containers, because the kubelet had not terminated them in time.',
 };
 
 function reasonAndMessage({
@@ -225,7 +228,7 @@ function reasonAndMessage({
       if (isOomKilled === true) {
         return [
           'EvictionFailed',
-          `The kernel's OOM killer struck this pod before its eviction could end it. ${order.message}`,
+          `The kernel's OOM killer killed this pod before its eviction completed. ${order.message}`,
         ];
       }
       return [

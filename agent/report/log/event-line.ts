@@ -85,7 +85,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'trouble':
       return failureLine(event);
     case 'stop':
-      return { level: 'info', text: `nodeqos stops: ${event.reason}` };
+      return { level: 'info', text: `nodeqos is stopping: ${event.reason}` };
   }
 }
 
@@ -136,7 +136,7 @@ function reloadLine({ ok, changes, error }: EventOf<'reload'>): Line {
     return {
       level: 'error',
       isFailure: true,
-      text: `configuration rejected, the previous one stays in force: ${why}`,
+      text: `configuration rejected, the previous one remains in effect: ${why}`,
     };
   }
   const text =
@@ -206,7 +206,7 @@ function driftText(event: EventOf<'drift'>): string {
   const { file, wrote, found, leftAlone } = event;
   const change = `drift in ${file} of ${nameOf(event)}: wrote ${limitValueText(file, wrote)}, found ${otherValueText(file, wrote, found)}`;
   if (leftAlone === undefined) return change;
-  return `${change}; left alone for ${humanDuration(leftAlone.forMs)}, likely written by ${leftAlone.likelyWriter}`;
+  return `${change}; repairs are paused for ${humanDuration(leftAlone.forMs)}, likely written by ${leftAlone.likelyWriter}`;
 }
 
 /** Waiting for an eviction to take effect is the normal course, and no reason to warn. */
@@ -243,9 +243,9 @@ function evictionLine(event: EventOf<'eviction'>): Line {
 }
 
 const KILLS: Readonly<Record<Kill['because'], string>> = {
-  'running-out': 'as memory would not have lasted',
+  'running-out': 'because memory would have run out',
   'grace-cut': 'to cut its longer grace period short',
-  overdue: 'as its kubelet had not ended it',
+  overdue: 'because the kubelet had not terminated it',
 };
 
 function enforcedClauses({ frozenMs, killed, alsoFrozen }: Enforced): readonly string[] {
@@ -283,7 +283,7 @@ function outcomeLine({
       return isOomKilled === true
         ? {
             level: 'warning',
-            text: `the kernel's OOM killer struck ${name} before its eviction could end it: ${gone}`,
+            text: `the kernel's OOM killer killed ${name} before its eviction completed: ${gone}`,
           }
         : { level: 'notice', text: `evicted ${name}: ${gone}` };
     }
@@ -313,8 +313,8 @@ function graceText({ cause, gracePeriodSeconds, candidates }: EvictionOrder, gra
   if (cause.kind !== 'threshold' || candidates.length === 0 || grantedMs >= gracePeriodSeconds * 1000)
     return '';
   return grantedMs === 0
-    ? ', without grace as memory was running out'
-    : `, its grace cut to ${humanDuration(grantedMs)} as memory kept falling`;
+    ? ', with no grace period because memory was running out'
+    : `, with its grace period cut to ${humanDuration(grantedMs)} because available memory kept falling`;
 }
 
 function orderText(order: EvictionOrder): string {
@@ -346,8 +346,8 @@ function memAvailableText({ cause, evidence }: EvictionOrder): string {
 const CONFIRMATIONS: Readonly<Record<Confirmation, string>> = {
   stall: 'the node keeps stalling',
   'running-out': 'memory is running out',
-  floor: 'almost no memory is left',
-  'no-psi': 'this kernel reports no stalls to wait for',
+  floor: 'memory is critically low',
+  'no-psi': 'this kernel has no PSI to confirm the shortage',
   'no-swap': 'swap cannot make up for it',
 };
 
@@ -375,7 +375,7 @@ function causeText(cause: EvictionCause): string {
     const inUse =
       cause.cacheInUseBytes === undefined
         ? ''
-        : `and without the ${amountText(signal, cause.cacheInUseBytes)} of page cache that pods keep reading it is `;
+        : `and without the ${amountText(signal, cause.cacheInUseBytes)} of page cache that pods are using, it is `;
     const soon =
       expectedGrowthBytes === undefined
         ? inUse
@@ -419,12 +419,12 @@ const SEVERITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
 /** Wording for the problems whose end "recovered" would misdescribe. */
 const RECOVERY: ReadonlyMap<AgentComponent, string> = new Map([
   ['blindness', 'no longer blind'],
-  ['drift', 'no repair is paused any more'],
-  ['evictor', 'no eviction is waiting for its peer any more'],
+  ['drift', 'all repairs have resumed'],
+  ['evictor', 'no eviction is waiting for the API server or the runtime any more'],
   ['kubelet', "the kubelet's configuration agrees with its Node"],
-  ['plan', 'the planned limits have no warning any more'],
-  ['protection', 'no planned protection is missing any more'],
-  ['refusals', 'no eviction is being refused any more'],
+  ['plan', 'the warnings about the planned limits have cleared'],
+  ['protection', 'the planned protection is no longer missing'],
+  ['refusals', 'evictions are no longer being refused'],
   ['stop-file', 'the stop file is gone'],
   ['unlisted', 'every pod on the node is in the list'],
 ]);

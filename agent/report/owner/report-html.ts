@@ -35,7 +35,7 @@ export function reportHtml(report: EvictionReport): string {
       numbers.length > 0,
       table(numbers.map(({ label, value }) => `<tr>${cells(label, value)}</tr>`)),
     ],
-    ['Who else was considered', rankingRule !== '', `<p>${escaped(rankingRule)}</p>\n${table(considered)}`],
+    ['Pods that were considered', rankingRule !== '', `<p>${escaped(rankingRule)}</p>\n${table(considered)}`],
   ];
   return `<!doctype html>
 <html lang="en">

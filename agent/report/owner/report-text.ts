@@ -17,7 +17,7 @@ export function reportText(report: EvictionReport): string {
       'The numbers',
       report.numbers.map(({ label, value }) => `${label.padEnd(labelWidth)}  ${value}`),
     ),
-    ...section('Who else was considered', [
+    ...section('Pods that were considered', [
       report.rankingRule,
       ...report.considered.map(
         ({ pod, isVictim, why }) => `- ${pod}${isVictim ? ' (this pod)' : ''}: ${why}`,

@@ -17,7 +17,7 @@ import type { StartedEviction } from './running.ts';
 /** Stands in for the original message, which like the ranking is not stored. */
 const RESUMED_MESSAGE = 'started by an earlier run of nodeqos that did not finish it';
 
-const WITHDRAWN = 'the API server did not get the request of an earlier run, so this run decides anew';
+const WITHDRAWN = 'the API server did not get the request of an earlier run, so this run decides again';
 
 /** An eviction to continue; with an `outcome`, one that has ended and only needs to be recorded. */
 interface ResumedEviction {

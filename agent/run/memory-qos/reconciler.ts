@@ -356,7 +356,7 @@ export class MemoryQosReconciler {
   }
 
   async #reportPausedRepairs(count: number): Promise<void> {
-    const message = `another writer keeps changing limits, so repairs of ${count} are paused; nodeqos plan shows which, and the log the likely writer`;
+    const message = `another writer keeps changing limits, so repairs of ${count} are paused; nodeqos plan shows which ones, and the log names the likely writer`;
     await this.#deps.reporter.reportFailure('drift', count === 0 ? undefined : message);
   }
 

@@ -28,7 +28,7 @@ const ON_ONE_SCREEN = 6;
 
 export const adviseCommand = defineCommand({
   signature: 'advise',
-  summary: 'List risks and wrong requests and limits, with the values to set',
+  summary: 'Recommend memory requests and limits, and list the risks on a node',
   positionals: {},
   options: {
     ...NODE_OPTIONS,
@@ -83,7 +83,7 @@ function printPatches({ patches, others }: Patches, io: Io): ExitStatus {
   if (patches.length === 0)
     throw new Failure(
       EXIT.no,
-      'there is nothing to patch, and kustomize takes no empty file; without -o patch, advise says why',
+      'there is nothing to patch, and kustomize rejects an empty file; run advise without -o patch to see why',
     );
   io.out(patchText({ patches, others }));
   if (others.length > 0)
@@ -104,7 +104,7 @@ function closingText(
     ? `${basisText(report, "The node's agent has a history:", io)}    ${kubectlIn(namespace, flags)} exec ${pod} -- nodeqos advise\n`
     : basisText(
         report,
-        'The agent keeps a week of history, in dry-run too, which advise uses on its node.',
+        'The agent keeps a week of history, even in dry-run, and advise uses it when run on that node.',
         io,
       );
 }

@@ -36,7 +36,7 @@ export function basisText(
 ): string {
   const { containers, watched, watchedMs, tooEarly, minWatchedMs, replicas, nodes } = basis;
   const count = (howMany: number): string => counted(BigInt(howMany), 'container', 'containers');
-  if (containers === 0) return 'No container was measured, so nothing is known of their sizes.\n';
+  if (containers === 0) return 'No container was measured, so there is no advice on sizes.\n';
   const advised = advice.filter(({ container, code }) => container !== undefined && code !== UNPROVEN);
   const unsized = advised.filter(({ suggested }) => suggested === null).length;
   const sentences = [
@@ -45,7 +45,7 @@ export function basisText(
     nodes !== undefined
       ? `They have ${counted(BigInt(Math.trunc(replicas)), 'replica', 'replicas')} now, and were watched on ${counted(BigInt(nodes), 'node', 'nodes')} for up to ${humanDuration(watchedMs)}.`
       : watched === 0
-        ? `That rests on one reading, which misses peaks and cannot show that a request is too high. ${withHistory}`
+        ? `This is based on one reading, which misses peaks and cannot show that a request is too high. ${withHistory}`
         : `The agent has watched ${watched === containers ? 'them' : `${watched} of them`} for up to ${humanDuration(watchedMs)}.`,
     ...(watched === 0 || tooEarly === 0
       ? []

@@ -140,7 +140,7 @@ function profileLines({ profile }: ConfigReport): string {
   if (profile.name === 'kubelet')
     return "\nProfile kubelet: the kubelet's own values and rules. For the recommended ones, add --profile protect.\n";
   const rows = profile.settings.map((setting) => [setting.key, String(setting.value), origin(setting)]);
-  return `\nProfile ${profile.name}:\n${drawTable(['KEY', 'VALUE', 'FROM'], rows)}\nMost nodes need no other setting than this profile. nodeqos advise tells whether the reservations fit.\n`;
+  return `\nProfile ${profile.name}:\n${drawTable(['KEY', 'VALUE', 'FROM'], rows)}\nMost nodes need no other setting than this profile. Run nodeqos advise to check the reservations.\n`;
 }
 
 function origin({ key, source, value, profileValue, file, line, needs }: ProfileSetting): string {

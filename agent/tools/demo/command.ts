@@ -33,7 +33,7 @@ const OPTIONS = {
 export function demoCommand(runCommand: RunCommand): Command<typeof OPTIONS, typeof NO_POSITIONALS> {
   return defineCommand({
     signature: 'demo',
-    summary: 'Show the profile protect at work on a fake node in a temporary directory',
+    summary: 'Show Memory QoS and the eviction of a leaking pod on a fake node',
     positionals: NO_POSITIONALS,
     options: OPTIONS,
     run: ({ dir }, io) => runDemo(runCommand, dir, io),

@@ -39,7 +39,7 @@ export const doctorCommand = defineCommand({
     if (blocker === undefined) return EXIT.ok;
     throw new Failure(
       EXIT.unavailable,
-      `nodeqos cannot do its work here: ${blocker.title}: ${blocker.found}; ${blocker.remedy ?? 'nothing helps'}`,
+      `nodeqos cannot work on this node: ${blocker.title}: ${blocker.found}; ${blocker.remedy ?? 'there is no known remedy'}`,
     );
   },
 });
@@ -58,7 +58,7 @@ const HEADINGS: Readonly<Record<CheckGroup, string>> = {
   systemd: 'Driver and systemd',
   kubelet: 'Kubelet',
   runtime: 'Container runtime',
-  writers: 'Who else writes limits or ends processes',
+  writers: 'Other programs that write limits or kill processes',
   nodeqos: 'nodeqos itself',
 };
 

@@ -131,7 +131,7 @@ function probeAccess(
     ? unavailable(`${file} is not there`, `put it there, or set ${setting} in nodeqos.yaml`)
     : unavailable(
         `${file} cannot be read (${code})`,
-        `run as a user who may read it, or set ${setting} in nodeqos.yaml`,
+        `run as a user who can read it, or set ${setting} in nodeqos.yaml`,
       );
 }
 

@@ -15,7 +15,7 @@ import { truncatedList } from '../../text/sentences.ts';
 /** A judged cgroup, with its node where several are shown. */
 type Located = ThrottledCgroup & { readonly node?: string };
 
-const REMEDY = 'raise its limit, state no throttling factor, or leave memory.high to nodeqos run';
+const REMEDY = 'raise its limit, remove the throttling factor, or leave memory.high to nodeqos run';
 
 /** The verdict on a plan's memory.high; no line if it has none. At most `maxLines` containers of a kind get a line. */
 export function verdictLines(
@@ -73,7 +73,7 @@ export function stallWarnings({
     .filter((one) => isStalling(one) && written.has(one))
     .map((one) => ({
       code: 'high-would-stall',
-      message: `${nameOf(one)} ${prospectOf(one)}; after nodeqos apply or a plan's script nobody will relieve it: ${REMEDY}`,
+      message: `${nameOf(one)} ${prospectOf(one)}; after nodeqos apply or a plan's script nothing will raise its memory.high: ${REMEDY}`,
       cgroup: one.cgroup,
       pod: ownerName(one),
     }));

@@ -14,7 +14,7 @@ import { MAX_PODS, nothingToWrite, planTable } from './plan-table.ts';
 /** `nodeqos plan`: every intended cgroup write with its formula. Nothing is written. */
 export const planCommand = defineCommand({
   signature: 'plan',
-  summary: 'Show every intended cgroup write without writing',
+  summary: 'Show the cgroup values that would be written, without writing them',
   positionals: {},
   options: {
     ...NODE_OPTIONS,
@@ -23,7 +23,7 @@ export const planCommand = defineCommand({
     stats: {
       ...STATS_OPTIONS.stats,
       describe:
-        'Usage that no cgroup tree gives: PATH or summary:PATH (a saved kubelet /stats/summary) or kubelet:URL',
+        'Source of pod usage when there is no cgroup tree: PATH or summary:PATH (a saved kubelet /stats/summary) or kubelet:URL',
     },
     output: {
       alias: 'o',

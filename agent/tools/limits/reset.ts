@@ -52,7 +52,7 @@ export async function resetLimits(params: ResetParams, io: Io): Promise<ApplyRep
   if (params.thawOnly === true && params.neutral) {
     throw new Failure(
       EXIT.usage,
-      '--thaw-only restores no limits, so it does not go with --neutral; give one of them',
+      '--thaw-only restores no limits, so it cannot be combined with --neutral; give one of them',
     );
   }
   const root = await loadRoot(params.location);

@@ -13,7 +13,7 @@ export const WORKLOAD_OPTIONS = {
   workload: {
     type: 'string',
     requiresArg: true,
-    describe: 'Only the workloads of these names, separated by commas; * stands for any text',
+    describe: 'Only the workloads with these names, separated by commas; * is a wildcard',
   },
 } as const satisfies Record<string, Options>;
 

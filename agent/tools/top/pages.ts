@@ -126,7 +126,7 @@ const KEYS: readonly Fact[] = [
 const COLUMNS: readonly Fact[] = [
   [
     '#',
-    'its turn: pods over their requests first; among them those marked "evict: first" or stuck, then by lowest priority, then by furthest over; "no" if it is exempt',
+    'its rank: pods over their requests first; among them those marked "evict: first" or stuck, then by lowest priority, then by furthest over; "no" if it is exempt',
   ],
   ['PRIO', 'its priority; "system" for the two critical classes'],
   ['USAGE', 'its working set, as evictions count it; the bar is solid beyond the request'],
@@ -136,7 +136,7 @@ const COLUMNS: readonly Fact[] = [
   ['THROTTLED', 'how often it was throttled at memory.high; yellow while that goes on'],
   ['WITH CACHE', 'usage and all page cache, which is what limits and protection count'],
   ['PROTECTED', 'how much of that it keeps when the node reclaims memory'],
-  ['WHY', 'what puts it before the next pod, or what spares it'],
+  ['WHY', 'why it ranks before the next pod, or why it is skipped'],
   ['REFAULTS', 'page cache that it read back after reclaim had taken it'],
   ['-', 'unknown'],
 ];

@@ -50,7 +50,8 @@ export class OverviewWatch {
     if (found.kind === 'none') return NO_AGENT;
     if (found.kind !== 'answers') return found.why;
     const agent = `the agent (PID ${found.memory.view.pid})`;
-    if (replacesInputs(this.#params, env)) return `this follows your options; ${agent} may decide otherwise`;
+    if (replacesInputs(this.#params, env))
+      return `this view uses your options; ${agent} may decide otherwise`;
     const overview = await fetchOverview(listen, signal);
     if (typeof overview === 'string') return `${agent} gives no overview: ${overview}`;
     return found.doubt === undefined

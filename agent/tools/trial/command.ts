@@ -38,11 +38,15 @@ export const trialCommand = defineCommand({
       agents.filter(({ labels }) => labels['evictions'] === mode);
     const warnings = [
       ...scraped.warnings,
-      ...about(having('on'), 'evictions-on', 'enforce now, and what they really evict is not listed'),
+      ...about(
+        having('on'),
+        'evictions-on',
+        'are now in enforce mode, and their actual evictions are not listed',
+      ),
       ...about(
         having('off'),
         'evictions-off',
-        'have evictions off, so they decide on none; give them profile: protect',
+        'have evictions turned off, so they report none; set profile: protect for them',
       ),
       ...about(
         answers.blind,

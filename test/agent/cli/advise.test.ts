@@ -44,7 +44,7 @@ describe('advise', () => {
       'hungry request-too-low',
     ]);
     expect((await node.run('advise')).stdout.replaceAll('\n', ' ')).toContain(
-      '1 of 3 containers should be resized, which adds 832Mi of requests. That rests on one reading',
+      '1 of 3 containers should be resized, which adds 832Mi of requests. This is based on one reading',
     );
   });
 

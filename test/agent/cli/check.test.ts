@@ -250,7 +250,7 @@ describe('check', () => {
     ];
     expect(await warned()).toEqual(told('there is no such file; check the path'));
     write('etc/node.yaml', 'kind: Pod');
-    expect(await warned()).toEqual(told('a v1 Node is wanted here, and this is a Pod'));
+    expect(await warned()).toEqual(told('expected a v1 Node, but this is a Pod'));
     write('etc/node.yaml', 'kind: Node\nmetadata: {name: n1}\n');
     expect(await warned()).toEqual([0, []]);
   });

@@ -75,11 +75,11 @@ describe('doctor', () => {
     expect(told(all, 'configuration')).toMatch(
       /^missing: NODE\/etc\/nodeqos\/nodeqos\.yaml:3:\d+: mode: .* \(and 1 more\)$/,
     );
-    expect(told(all, 'cgroup-driver')).toBe('ok: cgroupfs, by the tree');
+    expect(told(all, 'cgroup-driver')).toBe('ok: cgroupfs, according to the cgroup tree');
     expect(told(all, 'memory-qos-plan')).toMatch(/^no: nodeqos\.yaml: NODE/);
     expect([all.status, all.checks.length, all.works.length]).toEqual([69, 43, 12]);
     expect(all.stderr).toMatch(
-      /^nodeqos: nodeqos cannot do its work here: nodeqos\.yaml: NODE.*; fix the file; .*\n$/,
+      /^nodeqos: nodeqos cannot work on this node: nodeqos\.yaml: NODE.*; fix the file; .*\n$/,
     );
   });
 
@@ -91,7 +91,7 @@ describe('doctor', () => {
     expect(told(all, 'kubelet-configuration')).toMatch(
       /^missing: NODE\/var\/lib\/kubelet\/config\.yaml:3:\d+: /,
     );
-    expect(told(all, 'cgroup-driver')).toBe('ok: cgroupfs, by the tree');
+    expect(told(all, 'cgroup-driver')).toBe('ok: cgroupfs, according to the cgroup tree');
     expect(all.status).toBe(69);
   });
 
@@ -125,7 +125,7 @@ describe('doctor', () => {
     );
     expect([all.status, all.checks.length, all.works.length]).toEqual([69, 43, 12]);
     expect(all.stderr).toBe(
-      'nodeqos: nodeqos cannot do its work here: cgroup v2: a hybrid host: the memory controller is on the v1 hierarchy, beside a cgroup2 mount without it; boot with systemd.unified_cgroup_hierarchy=1\n',
+      'nodeqos: nodeqos cannot work on this node: cgroup v2: a hybrid host: the memory controller is on the v1 hierarchy, beside a cgroup2 mount without it; boot with systemd.unified_cgroup_hierarchy=1\n',
     );
   });
 
@@ -148,7 +148,7 @@ describe('doctor', () => {
     expect(ids.map((id) => told(all, id))).toEqual([
       'ok: enforce: nodeqos run writes and evicts',
       'warning: port 10255 answers without credentials',
-      'not-known: its gate is on, by KubeletConfiguration',
+      'not-known: its gate is enabled in the KubeletConfiguration',
       'missing: /nowhere/token is not there',
       'ok: v1.36.0',
       'no: there are no credentials: /nowhere/config',
@@ -245,7 +245,7 @@ describe('a report for people', () => {
       inColour: false,
     });
     expect(table).toContain(
-      '\n  not-known Lock                          it cannot be read\n            why: whether an agent runs is not known\n            do:  run the doctor as root\n',
+      '\n  not-known Lock                          it cannot be read\n            why: whether an agent runs is not known\n            do:  run nodeqos doctor as root\n',
     );
   });
   it('has colour on a terminal', () => {

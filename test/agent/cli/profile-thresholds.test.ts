@@ -84,7 +84,7 @@ describe('acting beside a kubelet', () => {
   ])('at %s is named as useless: %s', async (threshold, isUseless) => {
     const node = await bigKernel();
     const config = configured(node, acting(threshold));
-    const warning = `memory.available of ${threshold} is useless beside the kubelet, whose own 200Mi`;
+    const warning = `memory.available of ${threshold} has no effect alongside the kubelet, whose own 200Mi`;
     for (const argv of [['check'], ['run', '--once', '--listen', 'none']]) {
       const printed = JSON.stringify(await node.run(...argv, ...config));
       expect(printed.includes(warning), printed).toBe(isUseless);

@@ -87,7 +87,7 @@ describe('the taints of the node', () => {
     node.write({ [FILE]: nodeText([B]) });
     expect(taints.read(1000)).toEqual({ taints: [B], ageMs: 0, node: whose() });
     node.write({ [FILE]: '{"kind": "Pod"}' });
-    const whyUnavailable = `${node.path(FILE)}: a v1 Node is wanted here, and this is a Pod`;
+    const whyUnavailable = `${node.path(FILE)}: expected a v1 Node, but this is a Pod`;
     expect(taints.read(3000)).toEqual({ taints: [B], ageMs: 2000, whyUnavailable, node: whose() });
     rmSync(node.path(FILE));
     const gone = `${node.path(FILE)}: there is no such file; check the path`;
@@ -101,7 +101,7 @@ describe('the taints of the node', () => {
     node.write({ [FILE]: '[]' });
     expect(refusal(watched())).toEqual([
       65,
-      `${node.path(FILE)}: a v1 Node is wanted here, and this is something without a kind`,
+      `${node.path(FILE)}: expected a v1 Node, but this is something without a kind`,
     ]);
     node.write({ [`${FILE}/x`.replace('node.json', 'folder')]: '' });
     expect(refusal(watched({ node: '/etc/nodeqos/folder' }))).toEqual([

@@ -97,7 +97,7 @@ describe('the nodes of a cluster share one host', () => {
     expect((await memoryOf(node.ask('status'))).honest).toBe(20);
     expect(await node.eviction(...PROTECT)).toBeUndefined();
     expect((await node.run('rank', ...PROTECT)).stdout.replace(/\s+/g, ' ')).toContain(
-      'others that have taken the memory of its host',
+      "other processes have used up the host's memory",
     );
     setMemory(node, { anon: 12_000, host: 20 });
     expect(await node.eviction(...PROTECT)).toMatchObject({ name: 'web' });

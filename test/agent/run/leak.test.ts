@@ -124,7 +124,7 @@ describe('a leaker that ignores SIGTERM', () => {
       killMs: 1100,
       records: [{ outcome: 'gone', gracePeriodSeconds: 1, graceGrantedMs: 0 }],
     });
-    expect(result.lines.join('\n')).toContain('without grace as memory was running out');
+    expect(result.lines.join('\n')).toContain('with no grace period because memory was running out');
   });
 
   it('is asked first where there is room, and killed as soon as memory goes on falling', async () => {
@@ -137,7 +137,7 @@ describe('a leaker that ignores SIGTERM', () => {
       killMs: 1200,
       records: [{ gracePeriodSeconds: 1, graceGrantedMs: 100 }],
     });
-    expect(result.lines.join('\n')).toContain('its grace cut to 100');
+    expect(result.lines.join('\n')).toContain('its grace period cut to 100');
   });
 
   it.each<[string, Leak, number]>([

@@ -167,7 +167,7 @@ describe.concurrent('run on a node of which something goes away', () => {
         errors.push(agent.configurationError);
         await run.evicts();
       }
-      for (const error of errors) expect(run.agent.stderr).toContain(`stays in force: ${error ?? '?'}`);
+      for (const error of errors) expect(run.agent.stderr).toContain(`remains in effect: ${error ?? '?'}`);
       expect((await run.ask('/metrics')).text).toMatch(/^nodeqos_config_last_reload_successful 0$/m);
       rmSync(file, { recursive: true });
       run.node.setPolicy(0.5);

@@ -114,7 +114,7 @@ describe.concurrent('run with pending evictions', () => {
       mkdirSync(run.node.state, { recursive: true });
       writeFileSync(join(run.node.state, 'pending.json'), '{"schemaVersion": 1, "pending": [7');
       run.start();
-      await run.agent.says('pending.json is damaged; evictions that it held are not waited for');
+      await run.agent.says('pending.json is damaged; the evictions recorded in it are ignored');
       await run.evicts();
       expect(run.lines('pending.json is damaged')).toBeGreaterThan(0);
       await run.stop();
@@ -181,7 +181,7 @@ describe.concurrent('beside run', () => {
       await run.untilWritten();
       const wanted = node.read(place);
       let storms = 0;
-      while (!run.agent.stdout.includes('left alone')) {
+      while (!run.agent.stdout.includes('repairs are paused for')) {
         const writes = run.lines('wrote memory.high');
         node.write(place, `${1_000_000_000 + 4096 * storms}\n`);
         storms += 1;
@@ -189,7 +189,7 @@ describe.concurrent('beside run', () => {
         await run.agent.until(
           () =>
             (run.lines('wrote memory.high') > writes && node.read(place) === wanted) ||
-            run.agent.stdout.includes('left alone'),
+            run.agent.stdout.includes('repairs are paused for'),
           'it is repaired or left alone',
         );
       }

@@ -43,7 +43,7 @@ it(
     ]);
     // Without --listen: the lock names the address.
     const status = async () => (await beside(['status', '--root', on.node.root])).stdout;
-    await expect.poll(status).toMatch(/trouble with blindness: .*trouble with statistics: the sample/s);
+    await expect.poll(status).toMatch(/problem with blindness: .*problem with statistics: the sample/s);
     expect(on.records('eviction')).toEqual([]);
 
     for (let sample = 0; sample < 3; sample += 1) {

@@ -39,7 +39,7 @@ it(
 
     on.kernel.use(FLOUR.leaf, 200);
     expect(JSON.stringify(await on.recorded(agent, 'eviction'))).toContain(
-      '"firstBecause":"overrides.rules[0] says first"',
+      '"firstBecause":"overrides.rules[0] is set to first"',
     );
   }),
 );

@@ -169,7 +169,7 @@ describe.concurrent('the kubelet, held against its Node', () => {
       const { agent, ...seen } = await observed(on);
       expect(seen).toEqual({ kubeletMib: 350, troubles: [] });
       expect(agent.stderr).toContain(
-        'the Node stands in for it: 256Mi reserved and a hard threshold of 350Mi',
+        'the settings are inferred from the Node: 256Mi reserved and a hard threshold of 350Mi',
       );
     }),
   );

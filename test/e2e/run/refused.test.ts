@@ -212,9 +212,10 @@ describe.skipIf(!isRoot)('run beside a live kubelet', () => {
   it('starts under the profile without an API server, and says once why evictions stay dry', () => {
     const { status, stdout, stderr } = beside('profile: protect');
     expect(status).toBe(0);
-    expect(`${stdout}${stderr}`.match(/through the API server only;.*api\.kubeconfig/g), stdout).toHaveLength(
-      1,
-    );
+    expect(
+      `${stdout}${stderr}`.match(/only be evicted through the API server;.*api\.kubeconfig/g),
+      stdout,
+    ).toHaveLength(1);
     expect(on.records('start').at(-1)).toMatchObject({ evictions: 'dry' });
   });
 

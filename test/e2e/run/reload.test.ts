@@ -103,7 +103,7 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
       });
       expect(refused).toMatchObject({ ok: false, mode: 'enforce', changes: [] });
       expect(refused?.['error']).toContain(`${on.node.path(CONFIG)}:3:`);
-      await agent.says('error: configuration rejected, the previous one stays in force: ');
+      await agent.says('error: configuration rejected, the previous one remains in effect: ');
       await on.state(agent, (state) => state.agent['configurationValid'] === false, 'the refusal');
       expect(await everywhere(on)).toEqual({
         state: false,
@@ -155,7 +155,7 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
         rmSync(on.node.path(CONFIG));
       });
       expect(refused).toMatchObject({ ok: false, mode: 'enforce' });
-      expect(refused?.['error']).toContain(`${on.node.path(CONFIG)} is gone; the settings in force stay`);
+      expect(refused?.['error']).toContain(`${on.node.path(CONFIG)} is gone; the current settings remain`);
       expect(
         await reloaded(on, agent, true, () => {
           on.configure(NO_SOFT, 'mode: enforce');

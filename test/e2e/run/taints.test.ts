@@ -76,7 +76,7 @@ describe.concurrent('run on a node with a NoExecute taint', () => {
       const agent = await on.started(['--enforce']);
       await agent.says(/taints: .*: it is the Node other, and the pods here are on mill-1/);
       on.node.write(NODE_FILE, 'kind: Pod\n');
-      await agent.says(/taints: .*: a v1 Node is wanted here, and this is a Pod; no pod is evicted/);
+      await agent.says(/taints: .*: expected a v1 Node, but this is a Pod; no pod is evicted/);
       rmSync(file);
       await agent.says(/taints: .*: there is no such file; check the path; no pod is evicted/);
       writeNode(on, '');

@@ -121,7 +121,7 @@ export function evictionOrder(names: { namespace?: string; name?: string } = {})
         request: 0n,
         overRequest: 70n * MI,
         evictable: true,
-        why: 'uses 70Mi, all of it over, since it requests none; priority -5; first to be evicted',
+        why: 'uses 70Mi and has no request; priority -5; first to be evicted',
       },
     ],
     message: 'The node was low on resource: memory.',

@@ -86,7 +86,7 @@ function promotionOf(
   const evict = compat === 'kubelet' ? undefined : overrideOf(pod, 'evict', overrides);
   if (evict?.value !== 'first') return {};
   return {
-    firstBecause: `${evict.source} says first`,
+    firstBecause: `${evict.source} is set to first`,
     firstBy: evict.bounds === undefined ? 'rule' : 'annotation',
   };
 }

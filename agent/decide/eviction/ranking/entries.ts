@@ -137,18 +137,18 @@ function processesText(usage: bigint, { processCount = usage }: Candidate): stri
 function unmeasured(resource: StarvedResource): string {
   switch (resource) {
     case 'pids':
-      return 'is unmeasured, so it ranks first within its priority';
+      return 'has no usage statistics, so it ranks first within its priority';
     case 'memory':
     case 'disk':
     case 'inodes':
-      return 'is unmeasured, and such pods rank before all others';
+      return 'has no usage statistics, and such pods rank before all others';
   }
 }
 
 function comparison(usage: bigint, request: bigint): string {
-  if (request === 0n) return usage === 0n ? ' and requests none' : ', all of it over, since it requests none';
+  if (request === 0n) return usage === 0n ? ' and requests none' : ' and has no request';
   if (usage > request) return `, ${humanBytes(usage - request)} over its request of ${humanBytes(request)}`;
-  if (usage === request) return ', which is exactly its request and not over it';
+  if (usage === request) return ', which is exactly its request';
   return `, within its request of ${humanBytes(request)}`;
 }
 

@@ -34,7 +34,7 @@ export function thresholdsBehindKubelet(
         : 'leave this signal to the kubelet';
     return {
       path: `eviction.thresholds.${own.type}`,
-      message: `${own.signal} of ${statedText(own)} is useless beside the kubelet, whose own ${statedText(first)} is met no later; raise it, or ${remedy}`,
+      message: `${own.signal} of ${statedText(own)} has no effect alongside the kubelet, whose own ${statedText(first)} is met no later; raise it, or ${remedy}`,
     };
   });
 }

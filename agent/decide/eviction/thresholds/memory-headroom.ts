@@ -71,7 +71,7 @@ export function headroomText(headroom: MemoryHeadroom): string {
 }
 
 function hiddenParts({ kernelBytes, ownProtectedBytes, isHonest }: MemoryHeadroom): readonly string[] {
-  if (isHonest === true) return ["honest availability has the kernel's own memory taken off already"];
+  if (isHonest === true) return ["honest availability already excludes the kernel's own memory"];
   return [
     kernelBytes === undefined
       ? "the kernel's own memory is not known"

@@ -18,7 +18,7 @@ export function causesFirst(
   const marked = ranking.map((candidate): Candidate => {
     const cause = candidate.exceeds ? beyondRequest.find(({ pod }) => pod === candidate.pod) : undefined;
     if (cause === undefined) return candidate;
-    const firstBecause = `it is a cause of the shortage, having taken ${humanBytes(cause.grownBytes)} in ${humanDuration(Math.round(overMs))}`;
+    const firstBecause = `it is a cause of the shortage: it grew by ${humanBytes(cause.grownBytes)} in ${humanDuration(Math.round(overMs))}`;
     return { ...candidate, firstBecause, firstBy: 'growth' };
   });
   return [...marked.filter(isCause), ...marked.filter((one) => !isCause(one))];
@@ -57,11 +57,11 @@ function groundText(victim: Victim, { beyondRequest, withinRequest }: Causes): s
   const [entitled] = withinRequest;
   const other = beyondRequest.find(({ pod }) => pod !== victim.candidate.pod);
   if (victim.ground === 'stand-in')
-    return `it ranks before ${podName(victim.cause)}, which is growing, and holds enough to end the shortage or put it off for long`;
+    return `it ranks before ${podName(victim.cause)}, which is growing, and evicting it frees enough to end the shortage or delay it substantially`;
   if (victim.ground === 'room-for-request' && entitled !== undefined)
     return `${podName(entitled.pod)} is growing into its request, and the rest of that request does not fit`;
   if (victim.ground === 'last-resort' && other !== undefined)
-    return `${podName(other.pod)} is taking the memory but cannot be evicted, and there is no kubelet to leave the shortage to`;
+    return `${podName(other.pod)} is using up the memory but cannot be evicted, and there is no kubelet to handle the shortage`;
   return undefined;
 }
 

@@ -82,7 +82,7 @@ type SkipReasonOf<K extends SkipReason['kind']> = SkipReason & { readonly kind: 
 
 const JUST_EVICTED = 'evicted a moment ago';
 const IN_BACKOFF = 'it is in backoff after an eviction (eviction.backOff)';
-const NO_STAND_IN = 'it does not stand in for a pod whose eviction is held up';
+const NO_STAND_IN = 'it is not evicted in place of a higher-ranked pod whose eviction is blocked';
 
 const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<K>) => Wording } = {
   unanswered: ({ pod }) => ({
@@ -115,22 +115,22 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     why: 'only page cache keeps it below the threshold, and the kernel can reclaim that; eviction.availability: honest does not count it',
   }),
   'host-short': () => ({
-    why: 'this node is a container with room of its own, and it is others that have taken the memory of its host',
+    why: "this node is a container that is within its own limit; other processes have used up the host's memory",
   }),
   'no-cause': () => ({
-    why: 'no pod is seen growing beyond its request; one that did would go first, and the others are left to the kubelet',
+    why: 'no pod is seen growing beyond its request; nodeqos would evict such a pod first, and leaves the others to the kubelet',
   }),
   'may-fit': ({ pod }) => ({
-    why: `${pod} is taking the memory, but may stop in time, so no pod is evicted yet`,
+    why: `${pod} is using up the memory, but may stop in time, so no pod is evicted yet`,
   }),
   'outside-pods': () => ({
-    why: 'the memory is being taken outside the pods, so evicting one would not stop it; look at the system services',
+    why: 'memory usage is growing outside the pods, so evicting a pod would not help; check the system services',
   }),
   'cause-stays': ({ pod, behind }) =>
     behind.kind === 'evicted' || behind.kind === 'terminating' || behind.kind === 'backoff'
-      ? { why: `${pod} took the memory, and is on its way out`, waitsFor: 'release' }
+      ? { why: `${pod} caused the shortage and is already terminating`, waitsFor: 'release' }
       : {
-          why: `${pod} is taking the memory, but cannot be evicted: ${behind.kind === 'within-request' ? 'it is within its request' : causeOf(behind)}`,
+          why: `${pod} is using up the memory, but cannot be evicted: ${behind.kind === 'within-request' ? 'it is within its request' : causeOf(behind)}`,
         },
   'all-spared': (skipReason) => ({ why: allSpared(skipReason) }),
 
@@ -143,15 +143,15 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
   refused: failure,
   'still-there': failure,
   retrying: ({ pod, why }) => ({
-    why: `${pod} is first in line, and is asked for again (eviction.budgetRefused: retry): ${withoutFullStop(why)}`,
-    ofPod: 'its eviction was refused, and is asked for again in a moment',
+    why: `${pod} is first in line, and its eviction is being retried (eviction.budgetRefused: retry): ${withoutFullStop(why)}`,
+    ofPod: 'its eviction was refused and will be retried shortly',
     label: 'refused',
   }),
   evicted: () => ({ why: 'it was evicted and is still terminating', label: JUST_EVICTED }),
   backoff: () => ({ why: IN_BACKOFF, label: JUST_EVICTED }),
   terminating: () => ({ why: 'it is already terminating', label: 'terminating' }),
   unmeasured: () => ({
-    why: 'it is unmeasured (eviction.unmeasured: evict would allow it)',
+    why: 'it has no usage statistics (set eviction.unmeasured: evict to allow evicting it)',
     label: 'unmeasured',
   }),
   'within-request': () => ({
@@ -164,13 +164,13 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
       `${count} in ${formatDuration(windowMs)}); taint the node to keep them away ` +
       '(api.taints: true does so under pressure), or correct their requests',
     ofPod: 'its owner keeps replacing evicted pods here (eviction.limits.perOwner)',
-    label: 'held by eviction.limits.perOwner',
+    label: 'blocked by eviction.limits.perOwner',
     limit: 'perOwner',
   }),
   'stand-in': (skipReason) => ({
     ...shieldedBy(skipReason),
     ofPod: NO_STAND_IN,
-    label: 'no stand-in',
+    label: 'behind a blocked pod',
   }),
   'too-small': ({ pod, behind }) => ({
     why:
@@ -182,13 +182,13 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     label: 'too small to help',
   }),
   'not-carried-out': ({ pod }) => ({
-    why: `the eviction of ${pod} was accepted, and it still runs; until it has ended, only a pod that grows is evicted, so check the kubelet`,
+    why: `the eviction of ${pod} was accepted, but the pod is still running; until it terminates, only growing pods are evicted; check the kubelet`,
     ofPod: `the eviction of ${pod} has not been carried out`,
     label: 'waiting for the kubelet',
   }),
   'unlisted-pods': () => ({
-    why: 'the pod list is incomplete, and the cause may be a pod that it lacks; check pods.source',
-    ofPod: 'the cause may be a pod that the list lacks',
+    why: 'the pod list is incomplete, and the cause may be a pod that is missing from it; check pods.source',
+    ofPod: 'the cause may be a pod that is missing from the pod list',
     label: 'spared while the list is incomplete',
   }),
 
@@ -243,7 +243,7 @@ function causeOf(skipReason: SkipReason): string {
 
 function failure({ pod, why }: SkipReasonOf<'refused' | 'still-there'>): Wording {
   return {
-    why: `${pod} is first in line, and no other pod is evicted in its place, even if the kernel has to step in: ${withoutFullStop(why)}`,
+    why: `${pod} is first in line, and no other pod is evicted in its place, even if that leads to an OOM kill: ${withoutFullStop(why)}`,
     ofPod: IN_BACKOFF,
     label: JUST_EVICTED,
   };
@@ -253,7 +253,7 @@ function allSpared({ skipReasons, unlistedPods }: SkipReasonOf<'all-spared'>): s
   if (skipReasons.length === 0)
     return unlistedPods === 0
       ? 'there is no pod on this node'
-      : 'the list names none of the pods that run here';
+      : 'the pod list contains none of the pods that run on this node';
   const labels = skipReasons.map(skipLabel);
   const counts = [...new Set(labels)].map(
     (label) => `${labels.filter((one) => one === label).length} ${label}`,
@@ -268,16 +268,16 @@ function criticalText(by: Criticality): string {
     case 'static':
       return 'it is a static pod, which the kubelet would restart';
     case 'priority':
-      return `it is critical, its priority ${by.priority} being at least 2000000000`;
+      return `it is critical (priority ${by.priority} is at least 2000000000)`;
     case 'group':
-      return `its group ${by.group} is critical, its priority being ${by.priority}`;
+      return `its group ${by.group} is critical (priority ${by.priority})`;
   }
 }
 
 function protectionText({ kind, value }: Protection): string {
   switch (kind) {
     case 'override':
-      return `${value} says never`;
+      return `${value} is set to never`;
     case 'namespace':
       return `the configuration protects the namespace ${value}`;
     case 'label':

@@ -108,7 +108,7 @@ function thrashesAtLimit({
   return {
     code: 'thrashing',
     severity: 'high',
-    what: `kept reading its files again from disk at its limit of ${size(limitBytes)}, and needs about ${size(neededBytes)} with their page cache`,
+    what: `kept rereading its files from disk at its limit of ${size(limitBytes)}, and needs about ${size(neededBytes)} with their page cache`,
     limitBytes: percentOf(neededBytes, MARGINS.limit),
   };
 }
@@ -121,7 +121,9 @@ function overRequest(history: ContainerHistory): Finding | undefined {
       ? ''
       : ` (${size(neededBytes)} ${history.isFromSummary === true ? 'in its working set' : 'with page cache'})`;
   const risk =
-    history.isCritical === true ? 'the scheduler gives that memory to others too' : 'a shortage can evict it';
+    history.isCritical === true
+      ? 'the scheduler also promises that memory to other pods'
+      : 'it can be evicted when memory runs low';
   // Kills at a limit that has been raised since say nothing of the request.
   const isNodesVictim = oomKills > 0 && oomLimitBytes === undefined;
   return {
@@ -159,7 +161,7 @@ function requests({ requestBytes = 0n }: ContainerHistory): string {
 /** No number where it would be a guess, would lower a limit, or would leave the pod Pending. */
 function raising(history: ContainerHistory, finding: Finding): Remedy {
   const { wasCutShort, isGrowing, listed, requestBytes, unjudgedCacheBytes = 0n } = history;
-  const leak = 'so look for a leak first: that outgrows any size.';
+  const leak = 'so look for a leak first, because no size is large enough for a leak.';
   // In dry-run a leak comes to rest on a full node, and its peak is only what that had left.
   if ((wasCutShort ?? history.wasTrialCause) === true) {
     const setting = finding.limitBytes === undefined ? 'request' : 'limit';
@@ -192,7 +194,7 @@ function raising(history: ContainerHistory, finding: Finding): Remedy {
   if (requestBytes === undefined && resize.limitBytes !== undefined)
     notes.push('If the pod has a limit of its own, raise that too: none of its containers may have more.');
   if (unjudgedCacheBytes >= greatest(WORTH_RAISING_BYTES, history.neededBytes / 8n))
-    notes.push(`It may need more still: ${unjudgedCache(unjudgedCacheBytes)}.`);
+    notes.push(`It may need even more: ${unjudgedCache(unjudgedCacheBytes)}.`);
   return { resize, notes };
 }
 

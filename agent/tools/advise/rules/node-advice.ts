@@ -55,7 +55,7 @@ function overcommitted({ peaksBytes, allocatableBytes }: NodeSizes): Advice | un
   return {
     code: 'overcommitted',
     severity: 'high',
-    sentence: `The peaks of its containers add up to ${size(peaksBytes)}, and ${size(allocatableBytes)} is allocatable: a pod is evicted if they come together. With the advised requests the scheduler spreads them out.`,
+    sentence: `The peaks of its containers add up to ${size(peaksBytes)}, and ${size(allocatableBytes)} is allocatable: a pod will be evicted if they peak at the same time. With the advised requests the scheduler spreads them out.`,
     evidence: { peaksBytes, allocatableBytes },
     suggested: null,
   };
@@ -72,7 +72,7 @@ function reservation({ outsideBytes, reserved }: NodeSizes): Advice | undefined 
     return {
       code: 'reservation-too-low',
       severity: 'medium',
-      sentence: `Programs outside pods hold at least ${size(outsideBytes)}, and the Node withholds only ${size(bothBytes)} from pods, so they are promised memory that is not there (one reading). The value to set depends on the kubelet's configuration, which is not known.`,
+      sentence: `Programs outside pods hold at least ${size(outsideBytes)}, and the Node withholds only ${size(bothBytes)} from pods, so they are promised more memory than is available (one reading). The value to set depends on the kubelet's configuration, which is not known.`,
       evidence: { outsideBytes, ...reserved, watchedMs: 0 },
       suggested: null,
     };
@@ -82,7 +82,7 @@ function reservation({ outsideBytes, reserved }: NodeSizes): Advice | undefined 
   return {
     code: 'reservation-too-low',
     severity: 'medium',
-    sentence: `Programs outside pods hold at least ${size(outsideBytes)}, and the kubelet reserves ${reserves} for them, so pods are promised memory that is not there (one reading). In the KubeletConfiguration:`,
+    sentence: `Programs outside pods hold at least ${size(outsideBytes)}, and the kubelet reserves ${reserves} for them, so pods are promised more memory than is available (one reading). In the KubeletConfiguration:`,
     evidence: { outsideBytes, kubeReservedBytes, systemReservedBytes, watchedMs: 0 },
     suggested: { reservedBytes, paste: `systemReserved: {memory: ${quantityText(reservedBytes)}}` },
   };
@@ -121,7 +121,7 @@ function profile({ profile: protect }: NodeSizes): Advice | undefined {
   return {
     code: 'profile-off',
     severity: 'low',
-    sentence: `The profile protect would ${protection}evict a leaking pod once less than ${size(thresholdBytes)} is available. nodeqos plan --profile protect shows each value. In nodeqos.yaml or the chart's values:`,
+    sentence: `The protect profile would ${protection}evict a leaking pod once less than ${size(thresholdBytes)} is available. nodeqos plan --profile protect shows each value. In nodeqos.yaml or the chart's values:`,
     evidence: protect,
     suggested: PROFILE,
   };

@@ -42,7 +42,7 @@ export interface ReplayOutput {
 const NO_MITIGATIONS =
   'reclaim and stuckContainers are not replayed: the agent may avoid an eviction that is shown here, or choose a stuck pod';
 const NO_GARBAGE_COLLECTION =
-  'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod';
+  'nodeqos does not garbage-collect: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod';
 
 const TOO_COARSE =
   'the observations are too far apart for eviction.lookahead, so the agent may evict earlier or more than is shown; record with an --interval of at most a quarter of it';

@@ -180,7 +180,7 @@ function wallMsOf(time: PlainValue | undefined): number | undefined {
 }
 
 function stepBack(last: number, atMs: number): string {
-  return `time steps back from ${last} to ${atMs}; a trace is of one boot of one machine, in order`;
+  return `time steps back from ${last} to ${atMs}; a trace must come from one boot of one machine, in time order`;
 }
 
 function podOf(item: PlainValue, index: number, amounts: SharedAmounts): Pod {

@@ -33,13 +33,13 @@ const ON_V1: Readonly<Record<'hybrid' | 'v1', string>> = {
 function mountCheck(cgroup: CgroupFacts, isDryRun: boolean): DoctorCheck {
   const { hierarchy, fault, mountPoint, options, rootRead } = cgroup;
   const consequence =
-    'memory.high, memory.min and memory.low are files of cgroup v2: nothing can be planned or written';
+    'memory.high, memory.min and memory.low exist only in cgroup v2: nothing can be planned or written';
   if (isOnV1(hierarchy))
     return problem(MOUNT, 'missing', ON_V1[hierarchy], { consequence, remedy: UNIFIED_REMEDY });
   if (fault !== undefined && typeof rootRead !== 'string') {
     return problem(MOUNT, 'not-known', fault, {
       consequence,
-      remedy: 'run the doctor as a user who may read it',
+      remedy: 'run nodeqos doctor as a user who can read it',
     });
   }
   if (fault !== undefined && !isWithoutController(cgroup)) {
@@ -96,7 +96,7 @@ function controllerCheck({ hierarchy, levels, isNested }: CgroupFacts): DoctorCh
 function subtreeControlCheck({ levels, kubepods, hierarchy }: CgroupFacts): DoctorCheck {
   if (isOnV1(hierarchy)) {
     return problem(SUBTREE_CONTROL, 'missing', 'on the v1 hierarchy', {
-      consequence: 'the cgroups of pods have no memory file of cgroup v2',
+      consequence: 'the pod cgroups have no memory file of cgroup v2',
       remedy: UNIFIED_REMEDY,
     });
   }
@@ -104,7 +104,7 @@ function subtreeControlCheck({ levels, kubepods, hierarchy }: CgroupFacts): Doct
   if (cut !== undefined) {
     const above = parentPath(cut.cgroup);
     return problem(SUBTREE_CONTROL, 'missing', `${cut.cgroup} has no memory controller`, {
-      consequence: 'the cgroups of pods below it have no memory file: nothing can be written there',
+      consequence: 'the pod cgroups below it have no memory file: nothing can be written there',
       remedy: `write +memory to cgroup.subtree_control of ${above === '' ? 'the root cgroup' : above}, which the kubelet and systemd do by themselves`,
     });
   }
@@ -121,7 +121,7 @@ function subtreeControlCheck({ levels, kubepods, hierarchy }: CgroupFacts): Doct
     ? ok(SUBTREE_CONTROL, existing.map(({ cgroup }) => baseName(cgroup)).join(', '))
     : problem(SUBTREE_CONTROL, 'not-known', `cgroup.controllers below ${kubepods} cannot be read`, {
         consequence: 'where memory is not enabled, cgroups of pods have no memory file',
-        remedy: 'run the doctor as a user who may read the cgroup tree',
+        remedy: 'run nodeqos doctor as a user who can read the cgroup tree',
       });
 }
 

@@ -61,9 +61,9 @@ export function notObservable(isHost: boolean): Pick<DoctorCheck, 'found'> & { r
   return isHost
     ? {
         found: 'the processes of the node are not visible from here',
-        remedy: 'run the doctor as root, in a container with the PIDs of the host (hostPID)',
+        remedy: 'run nodeqos doctor as root, in a container with the PIDs of the host (hostPID)',
       }
-    : { found: 'can only be checked on the node', remedy: 'run the doctor on the node' };
+    : { found: 'can only be checked on the node', remedy: 'run nodeqos doctor on the node' };
 }
 
 /** A feature of nodeqos, and whether it will work on the node. */
@@ -110,7 +110,7 @@ export function configurationCheck(
         ? ok(subject, `${facts.file} is valid`)
         : problem(subject, 'warning', `${facts.file} is accepted, with ${warnings(facts.warnings)}`, {
             consequence: 'a setting probably does not do what was intended',
-            remedy: 'nodeqos check says what, with line and column',
+            remedy: 'run nodeqos check for details, with line and column',
           });
     case 'absent':
       return messages.absent === undefined

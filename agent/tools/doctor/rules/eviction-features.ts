@@ -113,8 +113,14 @@ function freezingFeature({ cgroup, own }: DoctorFacts, { name, unavailable }: Ch
   if (state !== 'writable' && state !== 'to-be-made')
     return no(FREEZING, `each freeze is recorded first, and ${path} may not be written`);
   return name === 'api' && unavailable === undefined
-    ? yes(FREEZING, 'cgroups may be written, so a fast leak is frozen while the API server is asked')
-    : no(FREEZING, 'it bridges an eviction through the API server, and pods are not evicted that way here');
+    ? yes(
+        FREEZING,
+        'cgroups may be written, so a pod that leaks fast is frozen while its eviction is requested',
+      )
+    : no(
+        FREEZING,
+        'it is only used for evictions through the API server, and pods are not evicted that way here',
+      );
 }
 
 function runtimeFeature({ runtime, own }: DoctorFacts): DoctorFeature {
@@ -169,7 +175,9 @@ function besideFeature({ kubelet, own }: DoctorFacts, evictor: ChosenEvictor): D
     case 'on':
       return yes(
         BESIDE,
-        kubelet.alive === null ? 'there is none: nodeqos evicts' : `${kubelet.alive}, and both evict`,
+        kubelet.alive === null
+          ? 'no kubelet is running, so nodeqos evicts pods itself'
+          : `${kubelet.alive}, and both evict`,
       );
     case 'dry':
       return partly(BESIDE, `Memory QoS runs and evictions are dry-run only: ${mode.because ?? ''}`);

@@ -110,7 +110,7 @@ function pageSizeCheck({ pageSizeBytes }: KernelFacts): DoctorCheck {
     ? problem(PAGE_SIZE, 'not-known', '4096 bytes are assumed', {
         consequence:
           'the kernel keeps limits in whole pages, so a wrong size plans the same writes again and again',
-        remedy: 'give --page-size N if the node has others (getconf PAGESIZE)',
+        remedy: 'give --page-size N if the node has a different page size (getconf PAGESIZE)',
       })
     : ok(PAGE_SIZE, `${pageSizeBytes} bytes`);
 }
@@ -145,11 +145,11 @@ function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolea
   return hasNoNative && isHost
     ? problem(PIDFD, 'missing', 'unavailable without the native module', {
         consequence,
-        remedy: 'install the package of nodeqos, or the library koffi beside it',
+        remedy: 'install the nodeqos package, or install the koffi library next to nodeqos',
       })
     : problem(PIDFD, 'not-known', 'can only be checked on the node', {
         consequence,
-        remedy: 'run the doctor on the node',
+        remedy: 'run nodeqos doctor on the node',
       });
 }
 

@@ -36,7 +36,7 @@ function writesFeature(facts: DoctorFacts, blocker: string | undefined): DoctorF
   if (cgroup.options?.includes('ro') === true) return no(WRITES, `${cgroup.mountPoint} is mounted read-only`);
   const { limitWrite } = cgroup;
   if (typeof limitWrite === 'object') {
-    const remedy = writeDenial(own.confinement) ?? 'another one may, such as root';
+    const remedy = writeDenial(own.confinement) ?? 'try another user, such as root';
     return no(WRITES, `this user may not write limits (${limitWrite.code}); ${remedy}`);
   }
   const { stateDirectory } = own;

@@ -40,11 +40,11 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
 }
 
 function stateCheck({ stateDirectory, confinement }: NodeqosFacts): DoctorCheck {
-  const consequence = 'without its journal no limit is written, since nothing could put it back';
+  const consequence = 'without its journal no limit is written, because it could not be restored';
   if (stateDirectory === undefined) {
     return problem(STATE, 'not-known', 'not part of a capture', {
       consequence,
-      remedy: 'run the doctor on the node',
+      remedy: 'run nodeqos doctor on the node',
     });
   }
   const { path, state, risk } = stateDirectory;
@@ -78,16 +78,16 @@ function lockCheck({ lock }: NodeqosFacts): DoctorCheck {
     case undefined:
       return problem(LOCK, 'not-known', 'not part of a capture', {
         consequence: 'whether an agent runs there is not known',
-        remedy: 'run the doctor on the node',
+        remedy: 'run nodeqos doctor on the node',
       });
     case 'free':
       return ok(LOCK, 'free: no writer is running');
     case 'held':
-      return ok(LOCK, `nodeqos ${lock.command} (PID ${lock.pid}) holds it since ${lock.since}`);
+      return ok(LOCK, `nodeqos ${lock.command} (PID ${lock.pid}) has held it since ${lock.since}`);
     case 'unknown':
       return problem(LOCK, 'not-known', 'it cannot be read', {
         consequence: 'whether an agent runs is not known',
-        remedy: 'run the doctor as root',
+        remedy: 'run nodeqos doctor as root',
       });
   }
 }
@@ -97,7 +97,7 @@ function userCheck({ user }: NodeqosFacts): DoctorCheck {
   if (user === undefined) {
     return problem(USER, 'not-known', 'can only be checked on the node', {
       consequence: 'only root, or a user with CAP_DAC_OVERRIDE, may write limits',
-      remedy: 'run the doctor on the node, as the user that nodeqos will have',
+      remedy: 'run nodeqos doctor on the node, as the user that nodeqos will have',
     });
   }
   const missing = NEEDED.filter((capability) => !user.capabilities.includes(capability));
@@ -112,7 +112,7 @@ function userCheck({ user }: NodeqosFacts): DoctorCheck {
   return problem(USER, 'warning', `${who}, without ${missing.join(' and ')}`, {
     consequence: 'this user can read and plan, but neither write limits nor evict pods',
     remedy:
-      'run as root, or as nodeqos.service does, which has these capabilities; the doctor then sees more as well',
+      'run as root, or as nodeqos.service does, which has these capabilities; nodeqos doctor can then check more, too',
   });
 }
 
@@ -121,7 +121,8 @@ function nativeCheck({ nativeError }: NodeqosFacts): DoctorCheck {
     ? ok(NATIVE, 'loads')
     : problem(NATIVE, 'missing', nativeError, {
         consequence: 'no pidfds, no PSI triggers, no sd_notify',
-        remedy: 'install the package of nodeqos, or the library koffi beside it; all else works without it',
+        remedy:
+          'install the nodeqos package, or install the koffi library next to nodeqos; everything else works without it',
       });
 }
 
@@ -144,7 +145,7 @@ function listenCheck({ settings, listen, lock }: NodeqosFacts, isHost: boolean):
       `${address}: ${isHost ? 'sockets cannot be seen' : 'can only be checked on the node'}`,
       {
         consequence: 'without it there are no metrics and no health checks',
-        remedy: 'run the doctor on the node',
+        remedy: 'run nodeqos doctor on the node',
       },
     );
   }

@@ -30,7 +30,7 @@ function psiCheck({ memory, file, bootOption, built }: PressureFacts): DoctorChe
   if (typeof memory !== 'string' && memory.code !== 'EOPNOTSUPP') {
     return problem(PSI, 'not-known', `${file} cannot be read (${memory.code})`, {
       consequence,
-      remedy: 'run the doctor as a user who may read it',
+      remedy: 'run nodeqos doctor as a user who can read it',
     });
   }
   if (built === 'no') {
@@ -70,7 +70,7 @@ function triggerCheck(
       : ok(TRIGGER, `150 ms of stall within ${windowSeconds} s wake the agent (1 s with CAP_SYS_RESOURCE)`);
   }
   if (memory === 'missing' || (typeof memory !== 'string' && memory.code === 'EOPNOTSUPP')) {
-    return problem(TRIGGER, 'missing', 'there is no PSI to set one on', {
+    return problem(TRIGGER, 'missing', 'triggers need PSI, which is unavailable', {
       consequence: NO_WAKEUP,
       remedy: 'boot with psi=1',
     });
@@ -84,11 +84,11 @@ function triggerCheck(
   return isHost && nativeError !== undefined
     ? problem(TRIGGER, 'missing', 'unavailable without the native module', {
         consequence: NO_WAKEUP,
-        remedy: 'install the package of nodeqos, or the library koffi beside it',
+        remedy: 'install the nodeqos package, or install the koffi library next to nodeqos',
       })
     : problem(TRIGGER, 'not-known', 'can only be checked on the node', {
         consequence: NO_WAKEUP,
-        remedy: 'run the doctor on the node',
+        remedy: 'run nodeqos doctor on the node',
       });
 }
 
@@ -112,7 +112,7 @@ export function headroomCheck(headroom: MemoryHeadroom | null | undefined): Doct
   if (headroom === undefined) {
     return problem(HEADROOM, 'not-known', 'proc/meminfo has no MemTotal', {
       consequence,
-      remedy: 'run the doctor on the node',
+      remedy: 'run nodeqos doctor on the node',
     });
   }
   if (headroom === null) {

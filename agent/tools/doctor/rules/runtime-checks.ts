@@ -32,7 +32,7 @@ function placementChecks({ cgroup: { placements } }: DoctorFacts): readonly Doct
 function socketChecks({ runtime, own }: DoctorFacts): readonly DoctorCheck[] {
   const { sockets } = runtime;
   if (sockets === undefined) {
-    const advice = { consequence: NO_RUNTIME, remedy: 'run the doctor on the node' };
+    const advice = { consequence: NO_RUNTIME, remedy: 'run nodeqos doctor on the node' };
     return [SOCKET, ACCESS].map((subject) =>
       problem(subject, 'not-known', 'can only be checked on the node', advice),
     );
@@ -61,7 +61,8 @@ function socketCheck(chosen: SocketFacts | undefined, sockets: readonly SocketFa
   if (chosen === undefined) {
     return problem(SOCKET, 'missing', `no socket at the default paths of ${SOCKET_OWNERS.join(', ')}`, {
       consequence: NO_RUNTIME,
-      remedy: 'start the runtime, or set runtime.endpoint in nodeqos.yaml; without a runtime nothing is lost',
+      remedy:
+        'start the runtime, or set runtime.endpoint in nodeqos.yaml; ignore this if the node has no runtime',
     });
   }
   const { path, state, from } = chosen;

@@ -50,7 +50,8 @@ function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
       `the tree is laid out by ${found}, KubeletConfiguration says ${configured}`,
       {
         consequence: `nodeqos uses ${used}; pods of the other one are not seen`,
-        remedy: 'set cgroupDriver of the kubelet and of the runtime to the same, or give --cgroup-driver',
+        remedy:
+          'set cgroupDriver of the kubelet and of the runtime to the same value, or give --cgroup-driver',
       },
     );
   }
@@ -60,12 +61,17 @@ function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
       'not-known',
       `${used} by ${isStated ? 'KubeletConfiguration' : 'default'}; the tree has no pods to confirm it`,
       {
-        consequence: 'under another driver the cgroups of pods have other names, and none would be found',
+        consequence: 'under another driver the pod cgroups have other names, and none would be found',
         remedy: 'start the kubelet, or give --cgroup-driver',
       },
     );
   }
-  return ok(DRIVER, isStated ? `${found}, by the tree and KubeletConfiguration` : `${found}, by the tree`);
+  return ok(
+    DRIVER,
+    isStated
+      ? `${found}, according to the cgroup tree and KubeletConfiguration`
+      : `${found}, according to the cgroup tree`,
+  );
 }
 
 function busCheck({ systemd, own, cgroup, root }: DoctorFacts): DoctorCheck {
@@ -75,7 +81,7 @@ function busCheck({ systemd, own, cgroup, root }: DoctorFacts): DoctorCheck {
   if (bus === undefined && root.kind !== 'host') {
     return problem(BUS, 'not-known', 'can only be checked on the node', {
       consequence: 'whether limits can be set through systemd is not known',
-      remedy: 'run the doctor on the node',
+      remedy: 'run nodeqos doctor on the node',
     });
   }
   if (unitNameOf(cgroup.kubepods) === undefined) {

@@ -66,8 +66,8 @@ function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
   }
   const found =
     gate === true
-      ? 'its gate is on, by KubeletConfiguration'
-      : 'its gate is not set to false, and from 1.37 on it is on';
+      ? 'its gate is enabled in the KubeletConfiguration'
+      : 'its gate is not set to false, and it is enabled by default since 1.37';
   return problem(KUBELET, alive === undefined ? 'not-known' : 'warning', found, {
     consequence: 'it may write the same files each minute, and values are then changed back and forth',
     remedy:
@@ -81,7 +81,7 @@ function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
   if (units === undefined) {
     return problem(UNITS, 'not-known', 'can only be checked on the node', {
       consequence,
-      remedy: 'run the doctor on the node',
+      remedy: 'run nodeqos doctor on the node',
     });
   }
   if (units.length > 0) {
@@ -92,7 +92,7 @@ function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
     ? ok(UNITS, 'none sets a memory limit')
     : problem(UNITS, 'not-known', `${hiddenUnits.join(', ')} cannot be read`, {
         consequence,
-        remedy: 'run the doctor as root',
+        remedy: 'run nodeqos doctor as root',
       });
 }
 
@@ -119,19 +119,17 @@ function agentsCheck({ agents }: WriterFacts, isHost: boolean): DoctorCheck {
       remedy,
     });
   }
-  if (agents.length === 0) return ok(AGENTS, 'none that is known by name');
+  if (agents.length === 0) return ok(AGENTS, 'no known agent was found');
   return problem(AGENTS, 'warning', agents.map(({ name, where }) => `${name} (${where})`).join(', '), {
     consequence: whatAgentsDo(agents),
-    remedy: 'let one of them do it: stop the other, or keep nodeqos in dry-run for its part',
+    remedy: 'use only one of them: stop the other agent, or keep nodeqos in dry-run',
   });
 }
 
 function whatAgentsDo(agents: readonly OtherAgent[]): string {
   const kills = agents.some(({ does }) => does === 'kills');
   const limits = agents.some(({ does }) => does === 'limits');
-  const first = kills
-    ? ['it kills processes under memory pressure, so one shortage can cost two victims']
-    : [];
+  const first = kills ? ['it kills processes under memory pressure, so one shortage can kill two pods'] : [];
   const second = limits ? ['it writes limits of pods, so values are changed back and forth'] : [];
   return [...first, ...second].join('; ');
 }
@@ -162,7 +160,7 @@ function valuesCheck(facts: DoctorFacts): DoctorCheck {
   const consequence =
     'another writer set them: nodeqos takes them over with apply and run, and reset puts them back';
   if (found === undefined) {
-    return problem(VALUES, 'not-known', 'the cgroups of pods were not read', {
+    return problem(VALUES, 'not-known', 'the pod cgroups were not read', {
       consequence,
       remedy: 'enable cgroup v2 first',
     });
@@ -173,7 +171,7 @@ function valuesCheck(facts: DoctorFacts): DoctorCheck {
   if (journalError !== undefined) {
     return problem(VALUES, 'not-known', `${list}; ${journalError}`, {
       consequence: 'whether nodeqos or another writer set them is not known',
-      remedy: 'run the doctor as root on the node',
+      remedy: 'run nodeqos doctor as root on the node',
     });
   }
   const { driver } = facts.systemd;

@@ -159,8 +159,8 @@ function othersHint(pod: string, others: readonly string[]): string {
   if (others.length === 0) return "it has none at all, so check that it is the audit log of the pod's node";
   const near = nearNames(pod, others);
   return near.length > 0
-    ? `perhaps ${near.join(' or ')} is meant`
-    : `the latest are of ${truncatedList(others)}`;
+    ? `did you mean ${near.join(' or ')}?`
+    : `the most recently evicted pods are ${truncatedList(others)}`;
 }
 
 async function configuredLog({ location, files }: NodeParams): Promise<string> {

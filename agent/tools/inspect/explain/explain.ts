@@ -52,7 +52,7 @@ const EXPLAINED_SIGNALS = [
   'imagefs.inodesFree',
 ] as const satisfies readonly Signal[];
 
-const SEE_ADVICE = 'nodeqos advise tells whether its request and limit fit.';
+const SEE_ADVICE = 'Run nodeqos advise to check its request and limit.';
 const NOTHING_HAPPENED = 'No OOM kill, restart, throttling or eviction is on record.';
 
 interface PodExplanation extends PodFacts {
@@ -145,9 +145,9 @@ function unknownPod(wanted: string, { pods, podSnapshot }: LoadedNode, { cluster
   const near = nearNames(wanted, listed.map(podName));
   const hint =
     near.length === 0
-      ? `there are ${listed.length} pods here, none with a name like it`
-      : `perhaps ${near.join(' or ')} is meant`;
-  const pending = cluster === undefined ? '' : '. For a pending pod, ask nodeqos preempt --cluster';
+      ? `there are ${listed.length} pods here, and none has a similar name`
+      : `did you mean ${near.join(' or ')}?`;
+  const pending = cluster === undefined ? '' : ' (for a pending pod, run nodeqos preempt --cluster)';
   throw new Failure(
     EXIT.badData,
     `no pod ${visible(wanted)} is on this node or on record; ${visible(hint)}${pending}`,

@@ -135,10 +135,10 @@ export async function podHistory(
 
 function whereToLook(pod: Pod | undefined, { cluster }: NodeParams): readonly string[] {
   if (pod !== undefined)
-    return pod.containers.some(wasOomKilled) ? ['nodeqos advise tells which limit to set.'] : [];
+    return pod.containers.some(wasOomKilled) ? ['Run nodeqos advise to find out which limit to set.'] : [];
   return cluster === undefined
     ? []
-    : ["If nodeqos evicted it, explain in the pod of this node's agent has the whole report."];
+    : ["If nodeqos evicted it, run explain in this node's agent pod for the full report."];
 }
 
 /** Those of the kubelet, the scheduler, the taint controller and nodeqos that tell how a pod or container ended. */

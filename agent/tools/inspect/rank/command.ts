@@ -45,7 +45,7 @@ export const rankCommand = defineCommand({
     if (args.groups === 'count' && args.compat === 'kubelet') {
       throw new Failure(
         EXIT.usage,
-        '--groups count cannot be combined with --compat kubelet, which knows no groups',
+        '--groups count cannot be combined with --compat kubelet, which does not support pod groups',
       );
     }
     const { signal, compat, groups } = args;
@@ -78,7 +78,8 @@ const POD_COLUMN = 1;
 const NON_CACHE =
   'NON-CACHE is the working set less what the kernel can reclaim (eviction.availability: honest).\n';
 /** The kubelet knows all its pods. */
-const INCOMPLETE = 'The pod list is incomplete: a running pod that it lacks may be evicted first.\n';
+const INCOMPLETE =
+  'The pod list is incomplete: a running pod that is missing from it may be evicted first.\n';
 
 /** The numbers of each pod, then the first victim and the pods skipped before it, with reasons. */
 function rankingTable(signal: Signal, ranking: Ranking, screen: Screen): string {

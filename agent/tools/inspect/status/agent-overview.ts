@@ -9,7 +9,7 @@ const TIMEOUT_MS = 5000;
 export async function fetchOverview(listen: string, signal: AbortSignal): Promise<NodeOverview | string> {
   const answer = await askAgent(listen, '/overview', TIMEOUT_MS, signal);
   if (typeof answer === 'string') return answer;
-  if (answer.status === 404) return 'it is of an older version';
+  if (answer.status === 404) return 'it runs an older version';
   if (answer.status !== 200) return answer.text.trim().slice(0, 200);
-  return parseAs(AGENT_OVERVIEW, answer.text) ?? 'its answer cannot be read; it may be of another version';
+  return parseAs(AGENT_OVERVIEW, answer.text) ?? 'its answer cannot be read; it may run another version';
 }

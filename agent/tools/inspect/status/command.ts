@@ -203,7 +203,7 @@ function honestNotes(memory: SignalEntry, isNested: boolean): readonly string[] 
 
 function pressureLine(status: NodeStatus): readonly string[] {
   if (status.psi === undefined) return [];
-  if (status.psi === null) return ['Memory pressure (PSI): none offered by this kernel'];
+  if (status.psi === null) return ['Memory pressure (PSI): not supported by this kernel'];
   const { some, full } = status.psi;
   const fullText = full === undefined ? '' : `; all tasks ${full.avg10}%, ${full.avg60}%, ${full.avg300}%`;
   return [
@@ -230,11 +230,11 @@ function agentLines(agent: AgentView | null | undefined, nowMs: number): readonl
     ...(configurationValid === false
       ? [
           visible(
-            `Agent: configuration rejected, the previous one stays in force: ${configurationError ?? ''}`,
+            `Agent: configuration rejected, the previous one remains in effect: ${configurationError ?? ''}`,
           ),
         ]
       : []),
-    ...(agent.troubles ?? []).map((failure) => visible(`Agent: trouble with ${failure}`)),
+    ...(agent.troubles ?? []).map((failure) => visible(`Agent: problem with ${failure}`)),
     ...(agent.withheld ?? []).map(({ signal, why }) => visible(`Agent: no eviction for ${signal}: ${why}`)),
   ];
 }

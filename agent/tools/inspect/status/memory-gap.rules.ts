@@ -57,7 +57,7 @@ function causeOf(
     ? 'but so much page cache is protected that reclaim would gain nothing'
     : 'so pods may be evicted while memory could be reclaimed';
   return gapBytes > 0n
-    ? `${humanBytes(bytes)} of slab and other kernel memory are not in the kubelet's number, so memory can run out unseen`
+    ? `${humanBytes(bytes)} of slab and other kernel memory are not in the kubelet's number, so memory can run out without the kubelet noticing`
     : `the kubelet counts ${humanBytes(bytes)} of active page cache as used, ${effect}`;
 }
 

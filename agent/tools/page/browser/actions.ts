@@ -5,7 +5,7 @@ import { bytes, time } from './format.ts';
 
 const NO_DECISIONS = {
   agent: 'None so far.',
-  capture: 'A capture holds one moment, and no decisions.',
+  capture: 'A capture is a single snapshot and contains no decisions.',
   trace: 'This configuration meets no threshold in the trace.',
 } as const;
 

@@ -21,7 +21,7 @@ export const PROMETHEUS_OPTIONS = {
   'prometheus-cluster': {
     type: 'string',
     requiresArg: true,
-    describe: 'Value of the label cluster, if it holds several clusters',
+    describe: 'Value of the cluster label, if Prometheus holds several clusters',
   },
 } as const satisfies Record<string, Options>;
 
@@ -114,5 +114,8 @@ function ofOneCluster(all: readonly Row[], cluster: string | undefined, server: 
 function readToken(path: string): string {
   const token = readInputFile(path).text.trim();
   if (/^[!-~]+$/.test(token)) return token;
-  throw new Failure(EXIT.badData, `${path} does not hold a token; it must have that alone, on one line`);
+  throw new Failure(
+    EXIT.badData,
+    `${path} does not hold a token; the file must contain only the token, on one line`,
+  );
 }

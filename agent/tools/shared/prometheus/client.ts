@@ -89,7 +89,7 @@ export class Prometheus {
     if (answer === undefined) throw unavailable(`${this.name} ${strangeAnswer(status, location)}`);
     if (answer.status === 'error')
       throw unavailable(
-        `${this.name} cannot answer: ${answer.error.slice(0, QUOTED_CHARACTERS)}; if that is a limit of its own, ask for one namespace with -n`,
+        `${this.name} cannot answer: ${answer.error.slice(0, QUOTED_CHARACTERS)}; if it hit a query limit, ask for one namespace with -n`,
       );
     const [partial = answer.isPartial === true ? 'isPartial' : undefined] = answer.warnings ?? [];
     if (partial !== undefined)

@@ -180,7 +180,7 @@ function incomingPod(params: AdmitParams): {
   if (pod === undefined || pods.length > 1) {
     throw new Failure(
       EXIT.badData,
-      `${params.podFile}: the file holds ${pods.length} pods, and one is wanted; give the one that is meant`,
+      `${params.podFile}: the file holds ${pods.length} pods, but admit needs exactly one`,
     );
   }
   if (isFinished(pod)) {

@@ -148,7 +148,7 @@ export class SnapshotCollector {
     if (names.has(object.name)) {
       throw new FieldFault(
         [...fields.path, 'metadata', 'name'],
-        'it is there twice; a snapshot of one moment holds each object once',
+        'it is defined twice; a snapshot of one moment holds each object once',
       );
     }
     if (names.add(object.name).size === 1) this.#names.set(place, names);

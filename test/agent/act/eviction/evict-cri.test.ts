@@ -193,7 +193,7 @@ describe('whom an eviction through the runtime never touches', () => {
     const pod = cart({ uid: null });
     expect((await evicted({ pod, place: undefined })).outcome).toEqual({
       kind: 'refused',
-      why: 'it has no UID by which the container runtime could know it',
+      why: 'it has no UID, so the container runtime cannot identify it',
     });
     untouched();
   });

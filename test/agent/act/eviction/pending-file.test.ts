@@ -130,14 +130,18 @@ describe('pending evictions on disk', () => {
     ['is null', 'null', 'is damaged'],
     ['has no list', '{"schemaVersion":1,"pending":{}}', 'is damaged'],
     ['has junk in its list', '{"schemaVersion":1,"bootId":"boot-1","pending":[null]}', 'is damaged'],
-    ['is of another version', '{"schemaVersion":2,"pending":[]}', 'is of another version of nodeqos'],
+    [
+      'is of another version',
+      '{"schemaVersion":2,"pending":[]}',
+      'was written by another version of nodeqos',
+    ],
   ])('are none, and not silently, where the file %s', (_, text, why) => {
     mkdirSync(folder, { recursive: true });
     writeFileSync(pendingPath(folder), text);
     const file = new PendingFile(folder, 'boot-1');
     expect(file.read()).toEqual({
       pending: [],
-      error: `${pendingPath(folder)} ${why}; evictions that it held are not waited for`,
+      error: `${pendingPath(folder)} ${why}; the evictions recorded in it are ignored`,
     });
     expect(readFileSync(pendingPath(folder), 'utf8')).toBe(text);
   });

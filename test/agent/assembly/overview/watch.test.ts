@@ -95,7 +95,7 @@ it("keeps its own view where an option replaces the agent's inputs", async () =>
     CONTEXT,
   );
   expect(next.pod).toBe('shop/cache');
-  expect(next.caveat).toMatch(/^this follows your options/);
+  expect(next.caveat).toMatch(/^this view uses your options/);
 });
 
 it("shows the agent's view where the variables of its pod name the inputs", async () => {

@@ -42,7 +42,7 @@ function standing(parts: {
   });
 }
 
-const API_ONLY = `${KUBELET}, and beside it pods are evicted through the API server only`;
+const API_ONLY = `${KUBELET}, so pods can only be evicted through the API server`;
 const BY_PROFILE = { alongsideKubelet: 'act', actsByProfile: true } as const;
 const BY_CGROUP =
   `${KUBELET}, and eviction.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts ` +

@@ -155,20 +155,20 @@ describe('the advice of an eviction report', () => {
 
 describe('an eviction report', () => {
   it.each<[EvictionOutcome, object, RegExp]>([
-    [{ kind: 'gone' }, {}, /was evicted.*given 1 s.*up to its ReplicaSet/s],
+    [{ kind: 'gone' }, {}, /was evicted.*given 1 s.*Its ReplicaSet is responsible/s],
     [{ kind: 'gone' }, { controller: null }, /will not be recreated/],
     [{ kind: 'gone' }, { controller: null, evictor: 'cgroup' }, /will not be recreated/],
     [{ kind: 'dry-run' }, { controller: null }, /will not be recreated/],
     [{ kind: 'gone' }, { evictor: 'cgroup', graceGrantedMs: 0 }, /killed at once.*was not deleted/],
     [{ kind: 'gone' }, { graceGrantedMs: 250 }, /cut to 250 ms.*Grace period +250 ms, cut from 1 s/s],
     [{ kind: 'gone' }, { graceGrantedMs: 2000 }, /given 2 s.*Grace period +2 s \(nodeqos asked for 1 s,/s],
-    [{ kind: 'gone' }, { oomKilled: true }, /was OOM-killed during its eviction.*OOM killer struck/s],
+    [{ kind: 'gone' }, { oomKilled: true }, /was OOM-killed during its eviction.*OOM killer killed/s],
     [
       { kind: 'gone' },
       { isHonest: true, honestBytes: Number(MI) },
       /counted as free.*Free or reclaimable +1Mi/s,
     ],
-    [{ kind: 'gone' }, { rank: [] }, /supports no advice.*ranking is not known/s],
+    [{ kind: 'gone' }, { rank: [] }, /no advice can be given.*ranking is not known/s],
     [{ kind: 'dry-run', because: 'a kubelet runs' }, {}, /would have been evicted.*alone: a kubelet runs/s],
     [{ kind: 'refused', why: 'its budget' }, {}, /was chosen.*refused.*its budget/s],
     [{ kind: 'unreachable', why: '503' }, {}, /was chosen.*not confirmed: 503/s],

@@ -94,9 +94,9 @@ describe('a pod in sentences', () => {
 
   it('starts with class, resources and oom_score_adj', () => {
     expect(said({})).toEqual([
-      'shop/web is Burstable: it requests or limits something, but not every limit is set and equal to its request.',
+      'shop/web is Burstable: it has requests or limits, but not every limit is set and equal to its request.',
       'It requests 256Mi of memory and 250m of cpu, and may use 1Gi at most.',
-      'Its oom_score_adj is 985: the higher, up to 1000, the sooner the kernel kills it when the node runs out of memory.',
+      'Its oom_score_adj is 985. When the node runs out of memory, the kernel kills processes with higher values (up to 1000) first.',
     ]);
   });
   it.each<[Partial<PodEntry>, string]>([
@@ -106,11 +106,11 @@ describe('a pod in sentences', () => {
     ],
     [
       { qosClass: 'BestEffort', reportedQosClass: 'BestEffort' },
-      'shop/web is BestEffort: it neither requests nor limits cpu or memory.',
+      'shop/web is BestEffort: it has no requests or limits for cpu or memory.',
     ],
     [
       { qosClass: 'BestEffort', reportedQosClass: 'Burstable' },
-      'shop/web is BestEffort: it neither requests nor limits cpu or memory; its status says Burstable, and plan and ranking use that: the class is fixed when a pod is created, and the API rejects a resize that would change it.',
+      'shop/web is BestEffort: it has no requests or limits for cpu or memory; its status says Burstable, and plan and ranking use that: the class is fixed when a pod is created, and the API rejects a resize that would change it.',
     ],
   ])('%j', (more, sentence) => {
     expect(said({ pod: { ...POD, ...more } })[0]).toBe(sentence);
@@ -118,7 +118,7 @@ describe('a pod in sentences', () => {
   it('says that there is no limit, and nothing of an oom_score_adj that is not known', () => {
     const containers = POD.containers.map((one) => ({ ...one, oomScoreAdj: null }));
     expect(said({ pod: { ...POD, memoryLimitBytes: null, containers } }).slice(1)).toEqual([
-      'It requests 256Mi of memory and 250m of cpu, and has no memory limit as a whole.',
+      'It requests 256Mi of memory and 250m of cpu, and has no overall memory limit.',
     ]);
   });
   it.each<[Partial<ExplainedCgroup>, string]>([
@@ -150,7 +150,7 @@ describe('a pod in sentences', () => {
     const protection = { effective: { min: 1024n, low: 2048n }, effectiveNow: { min: 0n, low: 0n } };
     const cgroups = [ENTRY, { ...ENTRY, container: null, ...protection }];
     expect(said({ pod: withoutContainers, cgroups }).slice(4)).toEqual([
-      'When the node reclaims memory, the pod keeps nothing for certain; with the planned values it would keep 2Ki while others have memory to give, and 1Ki in any case.',
+      'When the node reclaims memory, the pod keeps nothing for certain; with the planned values it would keep 2Ki as long as memory can be reclaimed elsewhere, and 1Ki in any case.',
     ]);
   });
   it('reports each distinct place in line once, and its taints', () => {
@@ -177,8 +177,8 @@ describe('a pod in sentences', () => {
   });
 
   it.each([
-    [120, 'When the node shuts down gracefully it has 120 s to terminate, by its priority 0.'],
-    [0, 'When the node shuts down gracefully it has no time at all to terminate, by its priority 0.'],
+    [120, 'When the node shuts down gracefully it has 120 s to terminate, based on its priority 0.'],
+    [0, 'When the node shuts down gracefully it has no time at all to terminate, based on its priority 0.'],
   ])('reports how long it has at a shutdown of the node: %d s', (shutdownGraceSeconds, sentence) => {
     expect(said({ pod: { ...withoutContainers, priority: 0 }, shutdownGraceSeconds }).at(-1)).toBe(sentence);
   });

@@ -111,7 +111,10 @@ describe('the next eviction', () => {
     expect(nodeOverview({ ...inputs, policy: policyOf([HARD], { accounting }) })).toMatchObject({
       kubeletAvailableBytes: 900 << 20,
       honestAvailableBytes: 400 << 20,
-      next: { severity: 'near', when: 'once the node stalls or runs out: memory.available is below 500Mi' },
+      next: {
+        severity: 'near',
+        when: 'once the node stalls or runs out of memory: memory.available is below 500Mi',
+      },
     });
   });
 
@@ -137,7 +140,7 @@ describe('the next eviction', () => {
 
   it.each([
     [600n, 'if memory.available falls another 100Mi, below 500Mi; up to 5 s sooner if it leaks fast'],
-    [400n, 'once the node stalls or runs out: memory.available is below 500Mi'],
+    [400n, 'once the node stalls or runs out of memory: memory.available is below 500Mi'],
   ])('names the lookahead while the threshold is ahead: %s MiB', (mib, when) => {
     const stall = { share: 0.1, durationMs: 1000 };
     const accounting = { availability: 'honest', swap: 'ignore', stall } as const;

@@ -194,9 +194,9 @@ describe('a ranking of pods in groups', () => {
       ['low', 100, 'ml/workers', 1],
     ]);
     expect(order('count').map(({ why }) => why)).toEqual([
-      'uses 30Mi, all of it over, since it requests none; priority 10 of its group ml/workers (its own is 200); first to be evicted',
-      'uses 40Mi, all of it over, since it requests none; priority 50; second to be evicted',
-      'uses 50Mi, all of it over, since it requests none; priority 100 of its group ml/job (its own is 1); third to be evicted',
+      'uses 30Mi and has no request; priority 10 of its group ml/workers (its own is 200); first to be evicted',
+      'uses 40Mi and has no request; priority 50; second to be evicted',
+      'uses 50Mi and has no request; priority 100 of its group ml/job (its own is 1); third to be evicted',
     ]);
   });
   it.each([

@@ -186,7 +186,7 @@ describe('the advice for a container', () => {
   it('says what it rests on, and warns of a leak', () => {
     const leaker = history({ heldBytes: mi(600), watchedMs: 600_000, isGone: true, isGrowing: true });
     expect(containerAdvice(leaker, DAY_MS)?.sentence).toBe(
-      'It held 600Mi and requests 512Mi, so a shortage can evict it (watched for 10 min; it is not on the node now). It was still growing, so look for a leak first: that outgrows any size.',
+      'It held 600Mi and requests 512Mi, so it can be evicted when memory runs low (watched for 10 min; it is not on the node now). It was still growing, so look for a leak first, because no size is large enough for a leak.',
     );
   });
 

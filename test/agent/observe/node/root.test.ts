@@ -137,7 +137,7 @@ describe('a root that is an archive', () => {
 describe('a root that cannot be opened', () => {
   it('is not there: 66', async () => {
     const path = join(base, 'none');
-    const sentence = `${path} is not there; give the root directory of a node, or a capture`;
+    const sentence = `${path} does not exist; give the root directory of a node, or a capture`;
     expect(await failureOf(path)).toEqual([EXIT.noInput, sentence]);
     writeFileSync(join(base, 'file'), 'x');
     expect((await failureOf(join(base, 'file/below')))[0]).toBe(EXIT.noInput);

@@ -27,7 +27,7 @@ const RANK = [
     request: 0,
     overRequest: 70 * MI,
     evictable: true,
-    why: 'uses 70Mi, all of it over, since it requests none; priority -5; first to be evicted',
+    why: 'uses 70Mi and has no request; priority -5; first to be evicted',
   },
 ];
 const VICTIM = { ...WHO, controller: 'ReplicaSet' };

@@ -165,7 +165,7 @@ describe('an eviction', () => {
 
   it('does not claim a pod that the kernel killed first', async () => {
     ended({ isOomKilled: true });
-    const message: unknown = expect.stringContaining('OOM killer struck');
+    const message: unknown = expect.stringContaining('OOM killer killed');
     expect(await requests()).toMatchObject([{ body: { reason: 'EvictionFailed', message } }]);
   });
 
@@ -186,8 +186,7 @@ describe('an eviction', () => {
             annotations: {
               'nodeqos.dev/controller': 'ReplicaSet',
               'nodeqos.dev/evictor': 'api',
-              'nodeqos.dev/why':
-                'the pod uses 70Mi, all of it over, since it requests none; priority -5; first to be evicted',
+              'nodeqos.dev/why': 'the pod uses 70Mi and has no request; priority -5; first to be evicted',
               'nodeqos.dev/mem-available': '300Mi',
               'nodeqos.dev/signal': 'memory.available',
               'nodeqos.dev/threshold': 'hard 100Mi',

@@ -44,7 +44,7 @@ const DRIFT = {
   found: '0',
 } as const;
 const WHY =
-  'memory.available is 48Mi, below its hard threshold of 100Mi; the pod uses 70Mi, all of it over, since it requests none; priority -5; first to be evicted';
+  'memory.available is 48Mi, below its hard threshold of 100Mi; the pod uses 70Mi and has no request; priority -5; first to be evicted';
 
 const DRY = { evictions: 'dry', because: 'a kubelet runs here' } as const;
 
@@ -198,7 +198,7 @@ describe('the line of an event', () => {
       'a drift that is left alone',
       { ...DRIFT, leftAlone: { likelyWriter: 'the kubelet', forMs: 600_000 } },
       'warning',
-      'drift in memory.min of /: wrote 4Ki, found 0; left alone for 10 min, likely written by the kubelet',
+      'drift in memory.min of /: wrote 4Ki, found 0; repairs are paused for 10 min, likely written by the kubelet',
     ],
     [
       'an eviction that begins',
@@ -320,7 +320,7 @@ describe('the line of an event', () => {
       'warning',
       'no eviction for pid.available: nobody may go',
     ],
-    ['a stop', { kind: 'stop', reason: 'SIGTERM' }, 'info', 'nodeqos stops: SIGTERM'],
+    ['a stop', { kind: 'stop', reason: 'SIGTERM' }, 'info', 'nodeqos is stopping: SIGTERM'],
   ])('%s', (_, event, level, line) => {
     expect(eventLine({ event, wallMs: WALL_MS, mode: 'enforce' })).toEqual({ level, line, isFailure: false });
   });
@@ -330,13 +330,13 @@ describe('the line of an event', () => {
       'a reload that is refused',
       { kind: 'reload', ok: false, changes: [], error: 'nodeqos.yaml:3:1: no' },
       'error',
-      'configuration rejected, the previous one stays in force: nodeqos.yaml:3:1: no',
+      'configuration rejected, the previous one remains in effect: nodeqos.yaml:3:1: no',
     ],
     [
       'a reload that is refused, its sentence among the changes',
       { kind: 'reload', ok: false, changes: ['no', 'nor that'] },
       'error',
-      'configuration rejected, the previous one stays in force: no; nor that',
+      'configuration rejected, the previous one remains in effect: no; nor that',
     ],
     [
       'a write that failed',

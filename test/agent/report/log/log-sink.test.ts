@@ -41,13 +41,13 @@ describe('the log', () => {
 
   it('has a prefix and no time under the journal', async () => {
     expect(await logged({ underJournal: true, dated: true, coloured: true }, [STOP, TROUBLE])).toEqual({
-      decisions: '<6>nodeqos stops: SIGTERM\n',
+      decisions: '<6>nodeqos is stopping: SIGTERM\n',
       troubles: '<2>pods: no list\n',
     });
   });
   it('has time and level elsewhere', async () => {
     expect(await logged({ underJournal: false, dated: true }, [STOP, TROUBLE])).toEqual({
-      decisions: '2026-03-04T05:06:07.500Z info: nodeqos stops: SIGTERM\n',
+      decisions: '2026-03-04T05:06:07.500Z info: nodeqos is stopping: SIGTERM\n',
       troubles: '2026-03-04T05:06:07.500Z crit: pods: no list\n',
     });
   });
@@ -55,7 +55,7 @@ describe('the log', () => {
     const events: AgentEvent[] = [STOP, EVICTION, DRIFT, TROUBLE];
     expect(await logged({ underJournal: false, coloured: true }, events)).toEqual({
       decisions: [
-        'info: nodeqos stops: SIGTERM\n',
+        'info: nodeqos is stopping: SIGTERM\n',
         '\u001b[1mnotice\u001b[0m: evicted shop/cache: gone after 1.2 s (evictor cgroup)\n',
         '\u001b[33mwarning\u001b[0m: drift in memory.min of /: wrote 4Ki, found 0\n',
       ].join(''),

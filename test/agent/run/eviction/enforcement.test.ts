@@ -38,7 +38,7 @@ describe('a leak that the kubelet would end too late', () => {
     expect(node.done).toEqual([...FROZEN, ...KILLED]);
     expect(node.leastLeftMib).toBeGreaterThan(100);
     expect(node.lines.at(-1)).toContain(
-      'it was frozen for 300 ms; nodeqos killed its containers as memory would not have lasted',
+      'it was frozen for 300 ms; nodeqos killed its containers because memory would have run out',
     );
     expect([node.kernel.held, node.onRecord.size]).toEqual([0, 0]);
   });
@@ -332,7 +332,7 @@ describe('a kill by the kernel during the eviction', () => {
     expect(await untilRecorded(node)).toMatchObject({ outcome: 'gone', oomKilled: true });
     expect(node.lines.filter((line) => line.startsWith('evicted'))).toEqual([]);
     expect(node.lines.join('\n')).toContain(
-      "the kernel's OOM killer struck shop/leaker before its eviction could end it",
+      "the kernel's OOM killer killed shop/leaker before its eviction completed",
     );
   });
 });

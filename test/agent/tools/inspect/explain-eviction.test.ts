@@ -122,7 +122,7 @@ describe('explain --evicted', () => {
   });
 
   it.each([
-    [[`${POD}x`, '--audit-log', RELEASED], 65, `perhaps ${POD} is meant`],
+    [[`${POD}x`, '--audit-log', RELEASED], 65, `did you mean ${POD}?`],
     [[POD, '--audit-log', RELEASED, '--at', '2020-01-01T00:00:00Z'], 65, 'by that time, only at'],
     [[POD, '--audit-log', 'package.json'], 65, 'it has none at all'],
     [[POD, '--audit-log', '/dev/zero'], 65, 'the line is too long'],

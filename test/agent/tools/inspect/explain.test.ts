@@ -127,15 +127,15 @@ describe('explain', () => {
       '  No OOM kill, restart, throttling or eviction is on record.',
       '',
       'Class and resources',
-      '  shop/api is Burstable: it requests or limits something, but not every limit is set and equal to',
-      '    its request.',
+      '  shop/api is Burstable: it has requests or limits, but not every limit is set and equal to its',
+      '    request.',
     ]);
     expect(lines.filter((line) => line.length > 100)).toEqual([]);
   });
   it.each<[string, string]>([
-    ['shop/apo', 'perhaps shop/api is meant'],
-    ['cache', 'perhaps shop/cache is meant'],
-    ['shop/zzzzzzzzzz', 'there are 4 pods here, none with a name like it'],
+    ['shop/apo', 'did you mean shop/api?'],
+    ['cache', 'did you mean shop/cache?'],
+    ['shop/zzzzzzzzzz', 'there are 4 pods here, and none has a similar name'],
   ])('ends with 65 for %s, which is not there', async (name, hint) => {
     const { status, io } = await explain(name, '--root', node.root);
     const wanted = name.includes('/') ? name : `default/${name}`;

@@ -77,12 +77,12 @@ describe('rank', () => {
         critical: false,
         evictable: false,
         reason: 'unmeasured',
-        why: 'skipped: it is unmeasured (eviction.unmeasured: evict would allow it); priority 0',
+        why: 'skipped: it has no usage statistics (set eviction.unmeasured: evict to allow evicting it); priority 0',
       },
       expect.objectContaining({
         rank: 2,
         name: 'cache',
-        why: 'uses 60Mi, all of it over, since it requests none; priority -5; first to be evicted',
+        why: 'uses 60Mi and has no request; priority -5; first to be evicted',
       }),
       expect.objectContaining({
         rank: 3,
@@ -94,7 +94,7 @@ describe('rank', () => {
         name: 'vital',
         critical: true,
         evictable: false,
-        why: 'skipped: it is critical, its priority 2000000000 being at least 2000000000; uses 350Mi, 300Mi over its request of 50Mi; priority 2000000000',
+        why: 'skipped: it is critical (priority 2000000000 is at least 2000000000); uses 350Mi, 300Mi over its request of 50Mi; priority 2000000000',
       }),
     ]);
     expect(warnings.map(({ code }) => code)).toContain('no-cgroup');
@@ -164,7 +164,8 @@ describe('rank', () => {
         'Now that memory.available meets its hard threshold, shop/cache is evicted first: it uses 60Mi',
         '  without a request, and has the lowest priority (-5) of the 2 evictable pods over their requests.',
         'Skipped before it:',
-        '  shop/new: skipped: it is unmeasured (eviction.unmeasured: evict would allow it); priority 0',
+        '  shop/new: skipped: it has no usage statistics (set eviction.unmeasured: evict to allow evicting',
+        '    it); priority 0',
         'Assumed: no eviction under way, none refused, no rate limit reached.',
         '',
       ].join('\n'),
@@ -180,7 +181,7 @@ describe('rank', () => {
     node.write({ 'none.json': '{"apiVersion":"v1","kind":"PodList","items":[]}' });
     expect(await runProgram(['rank', '--root', node.root, '--pods', node.path('none.json')], io)).toBe(0);
     expect(io.stdout).toMatch(
-      /^Now that memory.available .*, the list names none of the pods that run\s+here\.\n/,
+      /^Now that memory.available .*, the pod list contains none of the pods\s+that\s+run\s+on this node\.\n/,
     );
   });
   it('continues where files are empty, incomplete or without a limit, and names each once', async () => {
@@ -324,7 +325,7 @@ describe('rank where groups count', () => {
     expect(await refused('--groups', 'count', '--compat', 'kubelet')).toEqual([
       64,
       expect.stringContaining(
-        '--groups count cannot be combined with --compat kubelet, which knows no groups',
+        '--groups count cannot be combined with --compat kubelet, which does not support pod groups',
       ),
     ]);
     expect((await refused('--groups', 'some'))[0]).toBe(64);

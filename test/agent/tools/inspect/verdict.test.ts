@@ -18,7 +18,8 @@ function shortNode(): Promise<BuiltNode> {
 const unwrapped = (text: string): string => text.replace(/\n +(?=\S)/g, ' ');
 
 describe('on a node whose listed pods are all within their requests', () => {
-  const why = 'the pod list is incomplete, and the cause may be a pod that it lacks; check pods.source.';
+  const why =
+    'the pod list is incomplete, and the cause may be a pod that is missing from it; check pods.source.';
 
   it.each([['rank'], ['explain', 'default/web'], ['status']])('%s names no victim', async (...command) => {
     const node = await shortNode();

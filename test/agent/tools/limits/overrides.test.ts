@@ -74,9 +74,11 @@ describe('overrides on a node', () => {
     expect((await onNode('plan')).stdout).toMatch(
       /oom.group +1 -> 0 +an OOM kill ends one process \(annotation/,
     );
-    expect((await onNode('rank', '-o', 'json')).stdout).toContain('annotation nodeqos.dev/evict says never');
+    expect((await onNode('rank', '-o', 'json')).stdout).toContain(
+      'annotation nodeqos.dev/evict is set to never',
+    );
     const { stdout } = await onNode('explain', 'shop/cart', '-o', 'json');
-    expect(stdout).toContain('annotation nodeqos.dev/evict says never');
+    expect(stdout).toContain('annotation nodeqos.dev/evict is set to never');
     expect(stdout).toContain('is planned as 1Mi (now 0): annotation nodeqos.dev/swap-max');
   });
 

@@ -140,16 +140,8 @@ describe('admit', () => {
     ]);
   });
   it.each<[string, string, string]>([
-    [
-      'two pods',
-      'two.json',
-      'NODE/two.json: the file holds 2 pods, and one is wanted; give the one that is meant',
-    ],
-    [
-      'no pod',
-      'none.json',
-      'NODE/none.json: the file holds 0 pods, and one is wanted; give the one that is meant',
-    ],
+    ['two pods', 'two.json', 'NODE/two.json: the file holds 2 pods, but admit needs exactly one'],
+    ['no pod', 'none.json', 'NODE/none.json: the file holds 0 pods, but admit needs exactly one'],
     [
       'a pod that has ended',
       'ended.json',

@@ -62,7 +62,7 @@ describe.each(Object.entries(COMMANDS))('PriorityClasses in %s', (_name, line) =
   it.each([
     ['is above 1000000000', [priorityClass('a', 1_500_000_000)]],
     ['are reserved', [priorityClass('system-mine', 5)]],
-    ['is there twice', [priorityClass('a', 1), priorityClass('a', 2)]],
+    ['is defined twice', [priorityClass('a', 1), priorityClass('a', 2)]],
   ])('are refused: %s', async (reason, classes) => {
     const { status, stderr } = await ask(line, [pod('web'), ...classes]);
     expect([status, stderr]).toEqual([65, expect.stringContaining(reason)]);

@@ -314,10 +314,10 @@ describe('what preempt refuses', () => {
       /^nodeqos: NODE\/pods\.json: the snapshot holds no Node, so nothing can be planned; .*\n$/,
     ],
     [
-      'a node that is there twice',
+      'a node that is defined twice',
       'twice.json',
       ['--pod', 'default/p'],
-      /^nodeqos: NODE\/twice\.json:.*Node n1: it is there twice; a snapshot of one moment holds each object once\n$/,
+      /^nodeqos: NODE\/twice\.json:.*Node n1: it is defined twice; a snapshot of one moment holds each object once\n$/,
     ],
     [
       'an empty file',

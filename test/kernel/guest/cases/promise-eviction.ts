@@ -104,10 +104,7 @@ async function everythingIsRecorded(node: TestNode): Promise<void> {
       ['cart', false],
     ],
   );
-  assert.match(
-    rank[0]?.why ?? '',
-    /^uses .*, all of it over, since it requests none; priority 0; first to be evicted$/,
-  );
+  assert.match(rank[0]?.why ?? '', /^uses .* and has no request; priority 0; first to be evicted$/);
   await batchProcess.ended();
   // The visitor has what it took: memory is short still, and whoever is left is protected.
   const [refusal] = await agent.recorded('no-eviction');

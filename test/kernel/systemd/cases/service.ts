@@ -126,7 +126,7 @@ async function isReloaded(service: Service): Promise<void> {
   service.breakConfiguration();
   await systemctl('reload', UNIT);
   await service.state(({ agent }) => agent['configurationValid'] === false, 'the refusal in its state');
-  await service.journalled('the previous one stays in force');
+  await service.journalled('the previous one remains in effect');
   await service.says(/the configuration on disk was rejected/);
   assert.deepEqual(await service.show('ActiveState'), { ActiveState: 'active' });
   service.configure({ mode: 'enforce' });

@@ -155,9 +155,9 @@ function classReason(qosClass: QosClass): string {
     case 'Guaranteed':
       return 'its cpu and memory limits are all set and equal the requests';
     case 'Burstable':
-      return 'it requests or limits something, but not every limit is set and equal to its request';
+      return 'it has requests or limits, but not every limit is set and equal to its request';
     case 'BestEffort':
-      return 'it neither requests nor limits cpu or memory';
+      return 'it has no requests or limits for cpu or memory';
   }
 }
 
@@ -166,7 +166,7 @@ function resourceSentence({ memoryRequestBytes, memoryLimitBytes, cpuRequestMill
   const cpu = cpuRequestMilli === 0n ? 'no cpu' : `${cpuRequestMilli}m of cpu`;
   const limit =
     memoryLimitBytes === null
-      ? 'has no memory limit as a whole'
+      ? 'has no overall memory limit'
       : `may use ${humanBytes(memoryLimitBytes)} at most`;
   return `It requests ${memory} and ${cpu}, and ${limit}.`;
 }
@@ -232,7 +232,7 @@ function protectionSentence(entries: readonly ExplainedCgroup[]): readonly strin
 /** memory.min is unconditional, so memory.low is mentioned only if it is higher. */
 function keptText({ min, low }: Protection): string {
   const parts = [
-    ...(low > min ? [`${humanBytes(low)} while others have memory to give`] : []),
+    ...(low > min ? [`${humanBytes(low)} as long as memory can be reclaimed elsewhere`] : []),
     ...(min > 0n ? [`${humanBytes(min)} in any case`] : []),
   ];
   return parts.length === 0 ? 'nothing for certain' : parts.join(', and ');
@@ -256,7 +256,7 @@ function shutdownSentence({ shutdownGraceSeconds: seconds, pod }: PodFacts): rea
   if (seconds === undefined) return [];
   const time = seconds === 0 ? 'no time at all' : `${seconds} s`;
   return [
-    `When the node shuts down gracefully it has ${time} to terminate, by its priority ${pod.priority}.`,
+    `When the node shuts down gracefully it has ${time} to terminate, based on its priority ${pod.priority}.`,
   ];
 }
 
@@ -272,6 +272,6 @@ function oomScoreSentence({ containers }: PodEntry): readonly string[] {
     scores.length === 1 ? score : `${score} for ${listed(all.map(({ name }) => name))}`,
   );
   return [
-    `Its oom_score_adj is ${values.join(', ')}: the higher, up to 1000, the sooner the kernel kills it when the node runs out of memory.`,
+    `Its oom_score_adj is ${values.join(', ')}. When the node runs out of memory, the kernel kills processes with higher values (up to 1000) first.`,
   ];
 }

@@ -70,14 +70,14 @@ function atText(time: string | undefined): string {
 const DISRUPTIONS: ReadonlyMap<string, string> = new Map([
   ['Evicted', 'The kubelet evicted it'],
   ['TerminationByKubelet', 'The kubelet ended it'],
-  ['Preempting', 'The kubelet ended it to admit a critical pod'],
+  ['Preempting', 'The kubelet terminated it to admit a critical pod'],
   ['PreemptionByScheduler', 'The scheduler preempted it'],
   ['DeletionByTaintManager', 'It was deleted for a NoExecute taint'],
   ['EvictionByEvictionAPI', 'It was evicted through the Eviction API'],
 ]);
 
 function disruptionSentence({ reason, message, time }: Disruption): string {
-  const what = DISRUPTIONS.get(reason) ?? `It was ended with the reason ${reason}`;
+  const what = DISRUPTIONS.get(reason) ?? `It was terminated with the reason ${reason}`;
   return `${what}${atText(time)}${message === undefined ? '' : `: ${quotedMessage(message)}`}.`;
 }
 

@@ -25,7 +25,7 @@ export function kubeletEvictionReport(pod: Pod, happened: readonly string[]): Ev
       value === undefined ? [] : { label, value },
     ),
     rankingRule:
-      'The kubelet does not record its ranking. It takes pods over their requests first; among them the lowest priority, then the largest excess.',
+      'The kubelet does not record its ranking. It evicts pods over their requests first, ordered by lowest priority and then by largest excess.',
     considered: [],
   };
 }
@@ -34,5 +34,5 @@ const ADVICE: EvictionAdvice = {
   change: 'usage',
   title: 'Compare what the message says it used with what it should need',
   detail:
-    "If that much is normal, request it, or raise the limit that the message names. If not, find out why it grew: a leak outgrows every request. If the pod was within its request, tell the node's operator.",
+    "If that much is normal, request it, or raise the limit that the message names. If not, find out why it grew: a leak will eventually exceed any request. If the pod was within its request, tell the node's operator.",
 };

@@ -25,7 +25,7 @@ const ROWS: readonly Row[] = [
     'a pod of the lowest critical priority',
     { priority: 2_000_000_000 },
     NODEQOS,
-    'it is critical, its priority 2000000000 being at least 2000000000',
+    'it is critical (priority 2000000000 is at least 2000000000)',
   ],
   ['a pod just below', { priority: 1_999_999_999 }, NODEQOS, undefined],
   ['a static pod', { annotations: STATIC }, NODEQOS, 'it is a static pod, which the kubelet would restart'],
@@ -113,7 +113,7 @@ const reasonOf = (one: UsedPod, more: Partial<RankingRules>) =>
 describe('eligible pods', () => {
   it.each(ROWS)('%s', (_what, parts, rules, reason) => {
     const [entry] = rankOf([memoryPod('web', 5, parts)], 'memory.available', rules);
-    const numbers = `uses 5Mi, all of it over, since it requests none; priority ${parts.priority ?? 0}`;
+    const numbers = `uses 5Mi and has no request; priority ${parts.priority ?? 0}`;
     expect([entry?.evictable, entry?.why]).toEqual(
       reason === undefined
         ? [true, `${numbers}; first to be evicted`]
@@ -154,7 +154,7 @@ describe('eligible pods of a group', () => {
       'a pod of a critical group, where groups count',
       { group: { name: 'default/w', root: 'default/j', priority: 2_000_000_000 } },
       { groups: 'count' },
-      'its group default/j is critical, its priority being 2000000000',
+      'its group default/j is critical (priority 2000000000)',
     ],
     [
       'a pod of a group just below that, where groups count',
@@ -169,7 +169,7 @@ describe('eligible pods of a group', () => {
       undefined,
     ],
     [
-      'a pod of a critical group, for the kubelet, which knows no groups',
+      'a pod of a critical group, for the kubelet, which does not support pod groups',
       { group: { name: 'default/w', root: 'default/j', priority: 2_000_000_000 } },
       { groups: 'count', compat: 'kubelet' },
       undefined,

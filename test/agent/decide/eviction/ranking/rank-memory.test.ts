@@ -171,7 +171,7 @@ describe('the entry of a ranked pod', () => {
         1,
         true,
         false,
-        'skipped: it is critical, its priority 2000000000 being at least 2000000000; uses 900Mi, all of it over, since it requests none; priority 2000000000',
+        'skipped: it is critical (priority 2000000000 is at least 2000000000); uses 900Mi and has no request; priority 2000000000',
       ],
       [2, false, true, 'uses 3Mi, within its request of 1Gi; priority 0; first to be evicted'],
     ]);
@@ -188,8 +188,8 @@ describe('the reason in words', () => {
       memoryPod('within', 50, { memory: '100Mi' }),
     ];
     expect(why(pods, 'memory.available')).toEqual([
-      'uses 9Mi, all of it over, since it requests none; priority 0; first to be evicted',
-      'uses 100Mi, which is exactly its request and not over it; priority 0; second to be evicted',
+      'uses 9Mi and has no request; priority 0; first to be evicted',
+      'uses 100Mi, which is exactly its request; priority 0; second to be evicted',
       'uses 0 bytes and requests none; priority 0; third to be evicted',
       'uses 50Mi, within its request of 100Mi; priority 0; fourth to be evicted',
     ]);
@@ -205,9 +205,9 @@ describe('the reason in words', () => {
       reader('nothing', 0n, 0n),
     ];
     expect(why(pods, 'allocatableMemory.available')).toEqual([
-      'uses 9Mi (6Mi of it active page cache, which the kernel can reclaim), all of it over, since it requests none; priority 0; first to be evicted',
-      'uses 8Mi (4Mi of it active page cache, which the kernel can reclaim), all of it over, since it requests none; priority 0; second to be evicted',
-      'uses 7Mi, all of it over, since it requests none; priority 0; third to be evicted',
+      'uses 9Mi (6Mi of it active page cache, which the kernel can reclaim) and has no request; priority 0; first to be evicted',
+      'uses 8Mi (4Mi of it active page cache, which the kernel can reclaim) and has no request; priority 0; second to be evicted',
+      'uses 7Mi and has no request; priority 0; third to be evicted',
       'uses 6Mi (6Mi of it active page cache, which the kernel can reclaim), 4Mi over its request of 2Mi; priority 0; fourth to be evicted',
       'uses 0 bytes and requests none; priority 0; fifth to be evicted',
     ]);
@@ -217,16 +217,16 @@ describe('the reason in words', () => {
   });
   it('reports that a pod was not measured, and why it is skipped', () => {
     expect(why([used('new')], 'memory.available')).toEqual([
-      'skipped: it is unmeasured (eviction.unmeasured: evict would allow it); priority 0',
+      'skipped: it has no usage statistics (set eviction.unmeasured: evict to allow evicting it); priority 0',
     ]);
     expect(why([used('new', { priority: 2_000_000_000 })], 'memory.available')).toEqual([
-      'skipped: it is critical, its priority 2000000000 being at least 2000000000; unmeasured; priority 2000000000',
+      'skipped: it is critical (priority 2000000000 is at least 2000000000); unmeasured; priority 2000000000',
     ]);
     expect(why([used('new')], 'memory.available', { unmeasured: 'evict' })).toEqual([
-      'is unmeasured, and such pods rank before all others; priority 0; first to be evicted',
+      'has no usage statistics, and such pods rank before all others; priority 0; first to be evicted',
     ]);
     expect(why([used('new')], 'pid.available', { unmeasured: 'evict' })).toEqual([
-      'is unmeasured, so it ranks first within its priority; priority 0; first to be evicted',
+      'has no usage statistics, so it ranks first within its priority; priority 0; first to be evicted',
     ]);
   });
 });

@@ -60,7 +60,7 @@ describe('disk ranking', () => {
       rankOf([used('web', { storage: '100Mi', usage: storage(200, 0, 0) })], 'nodefs.available')[0]?.why,
     ).toBe('uses 200Mi of disk, 100Mi over its request of 100Mi; priority 0; first to be evicted');
     expect(rankOf([used('new')], 'nodefs.available', { unmeasured: 'evict' })[0]?.why).toBe(
-      'is unmeasured, and such pods rank before all others; priority 0; first to be evicted',
+      'has no usage statistics, and such pods rank before all others; priority 0; first to be evicted',
     );
   });
 });

@@ -188,7 +188,7 @@ describe('replay', () => {
     const { io } = await replay(trace(lines), '--kubelet-config', join(folder, 'disk.yaml'));
     expect(new Set(io.warnings)).toEqual(
       new Set([
-        'nodeqos collects no garbage: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod',
+        'nodeqos does not garbage-collect: a kubelet under the same disk threshold first removes dead containers and unused images, and may then evict no pod',
       ]),
     );
   });
@@ -253,7 +253,7 @@ describe('replay', () => {
       'a step back',
       () => `${JSON.stringify(line(2, 1))}\n${JSON.stringify(line(1, 1))}\n`,
       65,
-      ':2:2: atMs: time steps back from 2000 to 1000; a trace is of one boot of one machine, in order',
+      ':2:2: atMs: time steps back from 2000 to 1000; a trace must come from one boot of one machine, in time order',
     ],
     [
       'a line that is no JSON, before the last',

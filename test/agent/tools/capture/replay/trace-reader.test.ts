@@ -286,7 +286,7 @@ describe('a line is refused', () => {
     expect(read([{ atMs: 5 }, { atMs: 5 }, { atMs: 4.5 }])).toMatchObject({
       observations: [{ atMs: 5 }, { atMs: 5 }],
       refused:
-        't.jsonl:3:2: atMs: time steps back from 5 to 4.5; a trace is of one boot of one machine, in order',
+        't.jsonl:3:2: atMs: time steps back from 5 to 4.5; a trace must come from one boot of one machine, in time order',
     });
   });
 

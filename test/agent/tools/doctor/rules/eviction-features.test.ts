@@ -191,7 +191,7 @@ describe('what of evictions will work', () => {
       { root: { kind: 'capture' } },
       'partly: a capture has no credentials',
     ],
-    ['alone', 'beside-kubelet', {}, 'yes: there is none: nodeqos evicts'],
+    ['alone', 'beside-kubelet', {}, 'yes: no kubelet is running, so nodeqos evicts pods itself'],
     [
       'beside a kubelet',
       'beside-kubelet',

@@ -75,7 +75,7 @@ describe('the kernel and the machine', () => {
       'pages of unknown size',
       'page-size',
       { kernel: { pageSizeBytes: undefined } },
-      'not-known: 4096 bytes are assumed | the kernel keeps limits in whole pages, so a wrong size plans the same writes again and again | give --page-size N if the node has others (getconf PAGESIZE)',
+      'not-known: 4096 bytes are assumed | the kernel keeps limits in whole pages, so a wrong size plans the same writes again and again | give --page-size N if the node has a different page size (getconf PAGESIZE)',
     ],
     [
       'no swap',
@@ -106,19 +106,19 @@ describe('the kernel and the machine', () => {
       'pidfds without the native module',
       'pidfd',
       { kernel: { pidfd: undefined }, own: { nativeError: 'koffi is not there' } },
-      'missing: unavailable without the native module | without pidfds, processes are signalled by PID, as listed in their frozen cgroup | install the package of nodeqos, or the library koffi beside it',
+      'missing: unavailable without the native module | without pidfds, processes are signalled by PID, as listed in their frozen cgroup | install the nodeqos package, or install the koffi library next to nodeqos',
     ],
     [
       'pidfds of a node elsewhere',
       'pidfd',
       { root: { kind: 'capture' }, kernel: { pidfd: undefined }, own: { nativeError: 'koffi is not there' } },
-      'not-known: can only be checked on the node | without pidfds, processes are signalled by PID, as listed in their frozen cgroup | run the doctor on the node',
+      'not-known: can only be checked on the node | without pidfds, processes are signalled by PID, as listed in their frozen cgroup | run nodeqos doctor on the node',
     ],
     [
       'pidfds that nobody tried',
       'pidfd',
       { kernel: { pidfd: undefined } },
-      'not-known: can only be checked on the node | without pidfds, processes are signalled by PID, as listed in their frozen cgroup | run the doctor on the node',
+      'not-known: can only be checked on the node | without pidfds, processes are signalled by PID, as listed in their frozen cgroup | run nodeqos doctor on the node',
     ],
   ])('%s', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);

@@ -142,7 +142,7 @@ describe('what of Memory QoS will work', () => {
       'no writes by this user',
       'memory-qos-writes',
       { cgroup: { limitWrite: { code: 'EACCES' } } },
-      'no: this user may not write limits (EACCES); another one may, such as root',
+      'no: this user may not write limits (EACCES); try another user, such as root',
     ],
     [
       'no writes without a state directory',

@@ -56,7 +56,7 @@ describe('memory pressure', () => {
       'a file that may not be read',
       'psi',
       { pressure: { memory: { code: 'EACCES' } } },
-      'not-known: /proc/pressure/memory cannot be read (EACCES) | without PSI, pressure is not shown beside decisions, and does not wake the agent | run the doctor as a user who may read it',
+      'not-known: /proc/pressure/memory cannot be read (EACCES) | without PSI, pressure is not shown beside decisions, and does not wake the agent | run nodeqos doctor as a user who can read it',
     ],
     [
       'switched off at boot by a false',
@@ -75,13 +75,13 @@ describe('memory pressure', () => {
       'a trigger without PSI',
       'psi-trigger',
       { pressure: { memory: 'missing', trigger: undefined } },
-      'missing: there is no PSI to set one on | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | boot with psi=1',
+      'missing: triggers need PSI, which is unavailable | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | boot with psi=1',
     ],
     [
       'a trigger on PSI that is off',
       'psi-trigger',
       { pressure: { memory: { code: 'EOPNOTSUPP' }, trigger: undefined } },
-      'missing: there is no PSI to set one on | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | boot with psi=1',
+      'missing: triggers need PSI, which is unavailable | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | boot with psi=1',
     ],
     [
       'a trigger that an older kernel refuses',
@@ -117,7 +117,7 @@ describe('memory pressure', () => {
       'a trigger without the native module',
       'psi-trigger',
       { pressure: { trigger: undefined }, own: { nativeError: 'koffi is not there' } },
-      'missing: unavailable without the native module | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | install the package of nodeqos, or the library koffi beside it',
+      'missing: unavailable without the native module | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | install the nodeqos package, or install the koffi library next to nodeqos',
     ],
     [
       'a trigger on a node elsewhere',
@@ -127,19 +127,19 @@ describe('memory pressure', () => {
         pressure: { trigger: undefined },
         own: { nativeError: 'koffi is not there' },
       },
-      'not-known: can only be checked on the node | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | run the doctor on the node',
+      'not-known: can only be checked on the node | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | run nodeqos doctor on the node',
     ],
     [
       'a trigger that nobody tried',
       'psi-trigger',
       { pressure: { trigger: undefined } },
-      'not-known: can only be checked on the node | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | run the doctor on the node',
+      'not-known: can only be checked on the node | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | run nodeqos doctor on the node',
     ],
     [
       'a trigger on a file that may not be read',
       'psi-trigger',
       { pressure: { memory: { code: 'EACCES' }, trigger: undefined } },
-      'not-known: can only be checked on the node | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | run the doctor on the node',
+      'not-known: can only be checked on the node | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | run nodeqos doctor on the node',
     ],
   ])('%s', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);

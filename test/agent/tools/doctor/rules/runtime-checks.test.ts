@@ -30,7 +30,7 @@ describe('the container runtime', () => {
       'none',
       'runtime-socket',
       { runtime: { sockets: [{ ...CONTAINERD, state: 'missing' }] } },
-      'missing: no socket at the default paths of containerd, CRI-O, cri-dockerd, k3s, microk8s, k0s | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml; without a runtime nothing is lost',
+      'missing: no socket at the default paths of containerd, CRI-O, cri-dockerd, k3s, microk8s, k0s | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml; ignore this if the node has no runtime',
     ],
     ...['runtime-socket', 'runtime-access'].map((id): [string, string, FactsChange, string] => [
       'none, in the pod of the chart',
@@ -48,7 +48,7 @@ describe('the container runtime', () => {
       'what is no socket is none',
       'runtime-socket',
       { runtime: { sockets: [{ ...CONTAINERD, state: 'no-socket' }] } },
-      'missing: no socket at the default paths of containerd, CRI-O, cri-dockerd, k3s, microk8s, k0s | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml; without a runtime nothing is lost',
+      'missing: no socket at the default paths of containerd, CRI-O, cri-dockerd, k3s, microk8s, k0s | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml; ignore this if the node has no runtime',
     ],
     [
       'one that the kubelet names goes before one that is there',
@@ -92,7 +92,7 @@ describe('the container runtime', () => {
       'one of a node elsewhere',
       'runtime-socket',
       { runtime: { sockets: undefined } },
-      'not-known: can only be checked on the node | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | run the doctor on the node',
+      'not-known: can only be checked on the node | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | run nodeqos doctor on the node',
     ],
     ['access', 'runtime-access', {}, 'ok: yes; no request was made'],
     [
@@ -123,7 +123,7 @@ describe('the container runtime', () => {
       'access on a node elsewhere',
       'runtime-access',
       { runtime: { sockets: undefined } },
-      'not-known: can only be checked on the node | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | run the doctor on the node',
+      'not-known: can only be checked on the node | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | run nodeqos doctor on the node',
     ],
   ])('%s', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);

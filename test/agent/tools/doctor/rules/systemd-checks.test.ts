@@ -3,30 +3,35 @@ import { type FactsChange, settings, toldOf } from '../../../../fakes/program/do
 
 describe('the driver and systemd', () => {
   it.each<[string, string, FactsChange, string]>([
-    ['the same driver everywhere', 'cgroup-driver', {}, 'ok: systemd, by the tree and KubeletConfiguration'],
+    [
+      'the same driver everywhere',
+      'cgroup-driver',
+      {},
+      'ok: systemd, according to the cgroup tree and KubeletConfiguration',
+    ],
     [
       'a driver that only the tree tells',
       'cgroup-driver',
       { systemd: { driver: { found: 'systemd', configured: 'cgroupfs', isStated: false, used: 'systemd' } } },
-      'ok: systemd, by the tree',
+      'ok: systemd, according to the cgroup tree',
     ],
     [
       'two drivers',
       'cgroup-driver',
       { systemd: { driver: { found: 'cgroupfs', configured: 'systemd', isStated: true, used: 'cgroupfs' } } },
-      'warning: the tree is laid out by cgroupfs, KubeletConfiguration says systemd | nodeqos uses cgroupfs; pods of the other one are not seen | set cgroupDriver of the kubelet and of the runtime to the same, or give --cgroup-driver',
+      'warning: the tree is laid out by cgroupfs, KubeletConfiguration says systemd | nodeqos uses cgroupfs; pods of the other one are not seen | set cgroupDriver of the kubelet and of the runtime to the same value, or give --cgroup-driver',
     ],
     [
       'no pods, and a configuration',
       'cgroup-driver',
       { systemd: { driver: { configured: 'systemd', isStated: true, used: 'systemd' } } },
-      'not-known: systemd by KubeletConfiguration; the tree has no pods to confirm it | under another driver the cgroups of pods have other names, and none would be found | start the kubelet, or give --cgroup-driver',
+      'not-known: systemd by KubeletConfiguration; the tree has no pods to confirm it | under another driver the pod cgroups have other names, and none would be found | start the kubelet, or give --cgroup-driver',
     ],
     [
       'no pods, and nothing stated',
       'cgroup-driver',
       { systemd: { driver: { configured: 'cgroupfs', isStated: false, used: 'cgroupfs' } } },
-      'not-known: cgroupfs by default; the tree has no pods to confirm it | under another driver the cgroups of pods have other names, and none would be found | start the kubelet, or give --cgroup-driver',
+      'not-known: cgroupfs by default; the tree has no pods to confirm it | under another driver the pod cgroups have other names, and none would be found | start the kubelet, or give --cgroup-driver',
     ],
     ['systemd answers', 'systemd-bus', {}, 'ok: systemd 252.39 answers'],
     [
@@ -76,7 +81,7 @@ describe('the driver and systemd', () => {
       'systemd of a node elsewhere',
       'systemd-bus',
       { root: { kind: 'capture' }, systemd: { bus: undefined }, cgroup: { kubepods: 'kubepods' } },
-      'not-known: can only be checked on the node | whether limits can be set through systemd is not known | run the doctor on the node',
+      'not-known: can only be checked on the node | whether limits can be set through systemd is not known | run nodeqos doctor on the node',
     ],
   ])('%s', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);

@@ -108,17 +108,17 @@ describe('a v1 Node', () => {
     expect(readNodeObject(value)).toEqual({ ok: true, value: NOTHING });
   });
   it.each<[PlainValue, string]>([
-    [null, 'a v1 Node is wanted here, and this is something without a kind'],
-    [{ kind: 'Pod' }, 'a v1 Node is wanted here, and this is a Pod'],
-    [{ kind: 'List' }, 'a v1 Node is wanted here, and the list is empty'],
+    [null, 'expected a v1 Node, but this is something without a kind'],
+    [{ kind: 'Pod' }, 'expected a v1 Node, but this is a Pod'],
+    [{ kind: 'List' }, 'expected a v1 Node, but the list is empty'],
     [
       { kind: 'NodeList', items: [node(), node()] },
       'it holds 2 Nodes (n1, n1); say which one with --node-name',
     ],
-    [{ kind: 'List', items: [{ kind: 'Pod' }] }, 'a v1 Node is wanted here, and the list holds a Pod'],
+    [{ kind: 'List', items: [{ kind: 'Pod' }] }, 'expected a v1 Node, but the list holds a Pod'],
     [
       { kind: 'List', items: [{ metadata: { name: 'n1' } }] },
-      'a v1 Node is wanted here, and the list holds something without a kind',
+      'expected a v1 Node, but the list holds something without a kind',
     ],
     [{ kind: 'Node' }, 'metadata.name: the node has no name'],
     [node({ spec: { taints: {} } }), 'spec.taints: expected a list, found a map'],
@@ -144,7 +144,7 @@ describe('the text of a node', () => {
       65,
       'node.yaml: the file is empty; give a v1 Node (kubectl get node NAME -o yaml)',
     ]);
-    expect(failure('kind: Pod')).toEqual([65, 'node.yaml: a v1 Node is wanted here, and this is a Pod']);
+    expect(failure('kind: Pod')).toEqual([65, 'node.yaml: expected a v1 Node, but this is a Pod']);
     expect(failure('a: [')).toEqual([65, expect.stringMatching(/^node\.yaml:1/)]);
   });
 });

@@ -22,7 +22,7 @@ describe('the taints of a Node', () => {
       'a key twice with one effect, whatever the values',
       [A, { ...A, effect: 'NoSchedule' }, { key: 'k', effect: 'NoExecute' }],
       'spec.taints.2',
-      'the taint k:NoExecute is there twice; a node has a key once with an effect, so remove one',
+      'the taint k:NoExecute is defined twice; a node has a key once with an effect, so remove one',
     ],
     [
       'an effect that nobody knows',

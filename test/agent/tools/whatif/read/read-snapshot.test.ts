@@ -202,14 +202,14 @@ describe('what is refused', () => {
     ['a pod without name', 'kind: Pod\n', 'f1:1:1: metadata.name: a pod needs a name'],
     ['a node without name', 'kind: Node\n', 'f1:1:1: metadata.name: a Node needs a name'],
     [
-      'a pod that is there twice',
+      'a pod that is defined twice',
       'kind: Pod\nmetadata: {name: a, namespace: b}\n---\nkind: Pod\nmetadata: {namespace: b, name: a}\n',
-      `${item('metadata.name', 5, 26)}: Pod b/a: it is there twice; a snapshot of one moment holds each object once`,
+      `${item('metadata.name', 5, 26)}: Pod b/a: it is defined twice; a snapshot of one moment holds each object once`,
     ],
     [
-      'a node that is there twice',
+      'a node that is defined twice',
       '{"kind":"NodeList","items":[{"metadata":{"name":"n1"}},{"metadata":{"name":"n1"}}]}',
-      `${item('items[1].metadata.name', 1, 69)}: Node n1: it is there twice; a snapshot of one moment holds each object once`,
+      `${item('items[1].metadata.name', 1, 69)}: Node n1: it is defined twice; a snapshot of one moment holds each object once`,
     ],
     [
       'two pods of one UID',
@@ -279,7 +279,7 @@ describe('what is refused', () => {
     const text = 'kind: Node\nmetadata: {name: n1}\n';
     expect(failure(() => read(text, text))).toEqual([
       65,
-      'f2:2:12: metadata.name: Node n1: it is there twice; a snapshot of one moment holds each object once',
+      'f2:2:12: metadata.name: Node n1: it is defined twice; a snapshot of one moment holds each object once',
     ]);
   });
 });
