@@ -78,6 +78,8 @@ export interface EvictionOrder<Cause extends EvictionCause = EvictionCause> {
   readonly inPlaceOf?: Pod;
   /** It is not growing, so freezing it would stop nothing. */
   readonly isSteady?: true;
+  /** The other causes of the shortage that are still growing. */
+  readonly alsoGrowing?: readonly Pod[];
   /** Already capped for the cause: 1 for hard thresholds and storage limits. */
   readonly gracePeriodSeconds: number;
   /** The pod's usage when this was decided; undefined if it was not measured. */

@@ -140,11 +140,15 @@ function thresholdOrder(
     cacheInUseBytes: inUseBytes > 0n && !isMet(threshold, reading) ? inUseBytes : undefined,
   };
   const isSteady = policy.evictsCause === true && !isGrowing(pod, state.growthSamples);
+  const alsoGrowing = queue
+    .flatMap(({ candidate }) => (isCause(candidate) ? candidate.pod : []))
+    .filter((cause) => cause !== pod && isGrowing(cause, state.growthSamples));
   return {
     pod,
     cause: { kind: 'threshold', threshold, ...amounts },
     inPlaceOf,
     isSteady: isSteady || undefined,
+    alsoGrowing: alsoGrowing.length > 0 ? alsoGrowing : undefined,
     gracePeriodSeconds: graceSeconds(threshold, pod, policy.maxPodGracePeriodSeconds),
     usage,
     candidates: shown.map(evictionCandidate),

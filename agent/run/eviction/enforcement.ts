@@ -30,6 +30,8 @@ export interface EnforcementDependencies {
 /** The pods that could be evicted next. */
 export interface NextInLine {
   readonly pods: readonly Pod[];
+  /** Those of them that were already known to be causes when the eviction was decided. */
+  readonly growing: readonly Pod[];
   /** undefined: it has no cgroup. */
   placed(pod: Pod): PlacedPod | undefined;
   /** What each of them uses now. */
@@ -145,7 +147,9 @@ export class Enforcement {
     void this.#deps.clock.sleep(ANSWER_WITHIN_MS, own.signal).then(() => {
       if (this.#killing === undefined) this.thaw();
     });
-    const failure = await this.#freezeUntil(this.#eviction, own.signal);
+    const frozen = this.#freezeUntil(this.#eviction, own.signal);
+    for (const pod of this.#eviction.next.growing) this.#freezeOther(pod, others.signal);
+    const failure = await frozen;
     if (failure === undefined) void this.#freezeOtherLeakers(others.signal);
     else this.#failures.add(`it was not frozen: ${failure}`);
   }
@@ -167,17 +171,21 @@ export class Enforcement {
     const { next, signal } = this.#eviction;
     if (next.pods.length === 0) return;
     const leftBytes = bytesLeft(this.#trend, signal) ?? 0n;
-    const before = new Map(next.usedBytes());
+    const before = new Map([...next.usedBytes()].filter(([pod]) => !next.growing.includes(pod)));
     for (;;) {
       await this.#deps.clock.sleep(WATCH_INTERVAL_MS, release);
       if (release.aborted || before.size === 0) return;
       for (const [pod, bytes] of next.usedBytes()) {
         if (!leaksAlongside(bytes - (before.get(pod) ?? bytes), leftBytes)) continue;
         before.delete(pod);
-        const target = next.placed(pod);
-        if (target !== undefined) void this.#freezeUntil(target, release);
+        this.#freezeOther(pod, release);
       }
     }
+  }
+
+  #freezeOther(pod: Pod, release: AbortSignal): void {
+    const target = this.#eviction.next.placed(pod);
+    if (target !== undefined) void this.#freezeUntil(target, release);
   }
 
   /** A timer may fire a moment early by the clock, so it says how long it has waited. */

@@ -100,7 +100,10 @@ export class Enforcements {
   }
 
   /** The other pods of the ranking that exceed their requests and may be evicted. */
-  #nextInLine({ pod: victim, candidates }: EvictionOrder, tick: EnforcementTick): NextInLine {
+  #nextInLine(
+    { pod: victim, candidates, alsoGrowing = [] }: EvictionOrder,
+    tick: EnforcementTick,
+  ): NextInLine {
     const { reader, rules } = tick;
     const keys = new Set(
       candidates.flatMap(({ uid, evictable, overRequest }) =>
@@ -110,6 +113,7 @@ export class Enforcements {
     const pods = tick.pods.filter((pod) => keys.has(podKey(pod)) && !this.#frozenOnce.has(podKey(pod)));
     return {
       pods,
+      growing: pods.filter((pod) => alsoGrowing.map(podKey).includes(podKey(pod))),
       placed: (pod) => {
         const place = reader.placeOf(pod);
         return place && { pod, place };

@@ -290,6 +290,14 @@ describe('several leakers', () => {
     },
   );
 
+  it('are frozen together under protect, which has already measured their growth', async () => {
+    const node = new RacingNode(900, [...leakers(100), { name: 'idle', usedMib: 60, mibPerSecond: 0 }]);
+    node.policy = { ...node.policy, evictsCause: true };
+    await untilRecorded(node);
+    for (const name of ['b', 'c']) expect(node.timeOf(`freeze ${name}`)).toBe(node.timeOf('freeze a'));
+    expect(node.done).not.toContain('freeze idle');
+  });
+
   it('lose only the first where that is enough', async () => {
     const node = new RacingNode(1300, leakers(500));
     await node.runUntil(() => node.done.includes('freeze c'));
