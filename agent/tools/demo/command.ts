@@ -190,6 +190,9 @@ async function playLeak({ io, root, node }: Stage, scene: Scene): Promise<void> 
     mode: 'enforce',
     listen: 'none',
     once: false,
+    intervalMs: undefined,
+    auditLog: undefined,
+    page: undefined,
   };
   await showExcerpt(io, scene, (inner) => runAgent(params, inner, leak));
   io.out(`\n${leak.runningPods.length} of the ${node.running.length} pods are still running.\n`);

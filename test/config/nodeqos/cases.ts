@@ -278,12 +278,12 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   ],
   'a client certificate without its key': [
     'kubelet: {clientCertificateFile: /c}',
-    ['f:3:11: kubelet.clientCertificateFile: is of no use without kubelet.clientKeyFile; give both or none'],
+    ['f:3:11: kubelet.clientCertificateFile: has no effect without kubelet.clientKeyFile; give both or none'],
     [],
   ],
   'a key without its client certificate': [
     'kubelet: {clientKeyFile: /k}',
-    ['f:3:11: kubelet.clientKeyFile: is of no use without kubelet.clientCertificateFile; give both or none'],
+    ['f:3:11: kubelet.clientKeyFile: has no effect without kubelet.clientCertificateFile; give both or none'],
     [],
   ],
   'a deadline that nobody should wait for': [
