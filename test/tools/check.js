@@ -2,6 +2,7 @@
 // another has failed, so one run shows all failures.
 import { Steps } from './steps.js';
 
+const IDLE = { background: true, idle: true };
 const steps = new Steps();
 
 async function inTurn(scripts, options) {
@@ -11,10 +12,9 @@ async function inTurn(scripts, options) {
 await steps.run('check:format');
 if (await steps.run('build')) {
   await Promise.all([
-    inTurn(['check:types', 'check:lint', 'check:architecture', 'check:dead-code', 'test:simulation'], {
-      background: true,
-      idle: true,
-    }),
+    // One idle step for each of two processors, so that neither is left to run alone at the end.
+    inTurn(['check:types', 'check:lint', 'check:architecture', 'check:dead-code'], IDLE),
+    steps.run('test:simulation', IDLE),
     (async () => {
       // The tests against real servers mostly wait. The machines with real kernels need the processors to themselves.
       await Promise.all([
