@@ -66,13 +66,16 @@ function basisOf(
   const kubeletBytes = greatest(0n, ...amounts.map((bytes) => bytes - beyondBytes));
   // The honest number has the kernel's memory taken off already: a large kernel is no reason to evict from a node at rest.
   const hiddenBytes = availability === 'honest' ? least(kernelBytes ?? 0n, LOW_BYTES) : (kernelBytes ?? 0n);
+  const marginBytes = marginOf(limitBytes ?? capacityBytes);
+  // Where the kubelet has no threshold, as on k3s, its default is the floor. That of a small node stays within the margin.
+  const floorBytes = replaced.length > 0 ? kubeletBytes : least(LOW_BYTES, marginBytes / 2n);
   return {
     capacityBytes,
     ...defined({ limitBytes }),
     kubeletBytes,
     kernelBytes,
-    marginBytes: marginOf(limitBytes ?? capacityBytes),
-    restingBytes: greatest(kubeletBytes, hiddenBytes),
+    marginBytes,
+    restingBytes: greatest(floorBytes, hiddenBytes),
   };
 }
 

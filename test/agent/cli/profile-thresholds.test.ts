@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ConfigReport } from '../../../agent/tools/check/check.ts';
+import { derivedThresholds } from '../../../config/eviction/derived.ts';
 import { BuiltNode, MI, runningPod } from '../../fakes/node/built-node.ts';
 
 const PROTECT = ['--profile', 'protect'];
@@ -58,6 +59,19 @@ describe('the derived threshold', () => {
     expect(JSON.parse((await node.replay(trace, ...PROTECT)).stdout)).toMatchObject({
       thresholdsMet: [{ signal: 'memory.available', value: { quantity: 840 * MI } }],
     });
+  });
+
+  it.each([
+    [8192, 100],
+    [512, 32],
+  ])('has a floor although the kubelet has no threshold: on %iMi, %iMi', (capacityMi, floorMi) => {
+    const bytes = BigInt(capacityMi * MI);
+    const thresholds = derivedThresholds(
+      [],
+      { hasKubelet: true, capacityBytes: bytes, podsLimitBytes: bytes },
+      'honest',
+    );
+    expect(thresholds.map(({ basis }) => Number(basis?.restingBytes) / MI)).toEqual([floorMi, floorMi]);
   });
 
   it('gives way to stated thresholds', async () => {
