@@ -16,7 +16,7 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, dirname, join, relative, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build, transform } from 'esbuild';
 
@@ -26,24 +26,6 @@ const MAIN = 'agent/main.ts';
 const TARGET = { platform: 'node', target: 'node20.19', legalComments: 'none', logLevel: 'warning' };
 /** Slow to initialise and often unused. The program's named imports of these are evaluated at their first use. */
 const DEFERRED = /^(?:node:(?:child_process|crypto|https?|tls|zlib)|yaml|tar-stream|chokidar)$/;
-/**
- * The same for the program's own modules that only some configurations use. The agent first uses each when it starts, reloads or
- * changes its pod source. Never list one that an eviction could be the first to use: the disk may be stalled by then.
- */
-const DEFERRED_SOURCES = [
-  'agent/act/systemd/system-bus.ts',
-  'agent/act/systemd/unit-limits.ts',
-  'agent/act/systemd/unit-manager.ts',
-  'agent/observe/manifests/manifest-check.ts',
-  'agent/observe/manifests/node-object.ts',
-  'agent/peers/api/pod-informer.ts',
-  'agent/peers/auto-pods.ts',
-  'agent/peers/cri/cri-pods.ts',
-  'agent/peers/kubelet/kubelet-client.ts',
-  'agent/peers/kubelet/kubelet-pods.ts',
-  'agent/peers/pods-api/pods-api.ts',
-  'agent/report/cluster/node-status.ts',
-];
 
 const { values } = parseArgs({
   options: {
@@ -82,10 +64,7 @@ const { metafile, outputFiles } = await build({
     'process.env.NODE_ENV': '"production"',
     ...page.constants,
   },
-  plugins: [
-    { name: 'deferred', setup: deferImports },
-    { name: 'deferred-sources', setup: deferSources },
-  ],
+  plugins: [{ name: 'deferred', setup: deferImports }],
 });
 
 const readable = readableNames();
@@ -163,31 +142,6 @@ function deferImports(plugin) {
     (importer) => /node_modules[\\/]yargs[\\/]/.test(importer),
     (real) => `export default (...args) => ${real}(...args);`,
   );
-}
-
-/**
- * Forwards the calls of a module's functions and constructors; importing anything else from it fails the build. A CommonJS
- * stand-in would make esbuild initialise all that the module imports late, after chunks have exchanged their values.
- */
-function deferSources(plugin) {
-  const namespace = 'deferred-source';
-  const filter = new RegExp(`/(?:${DEFERRED_SOURCES.map((path) => basename(path)).join('|')})$`);
-  plugin.onResolve({ filter, namespace: 'file' }, ({ path, kind, resolveDir }) => {
-    const source = relative('.', resolve(resolveDir, path));
-    return kind === 'import-statement' && DEFERRED_SOURCES.includes(source)
-      ? { path: source, namespace }
-      : undefined;
-  });
-  plugin.onLoad({ filter, namespace }, ({ path }) => {
-    const exported = readFileSync(path, 'utf8').matchAll(/^export (?:async )?(function|class) (\w+)/gm);
-    const forwarders = [...exported].map(
-      ([, kind, name]) => `export function ${name}(...args) {
-        real ??= requireNow(import('./${path}'));
-        return ${kind === 'class' ? 'new ' : ''}real.${name}(...args);
-      }`,
-    );
-    return { contents: `let real; ${forwarders.join('\n')}`, resolveDir: process.cwd() };
-  });
 }
 
 /** Puts the name of a library in place of that of its first file, which is `index.js` of `lib` or `dist` in most. */

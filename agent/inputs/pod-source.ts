@@ -3,17 +3,13 @@ import type { PodSnapshot } from '../model/pod.ts';
 import { LastGood } from '../observe/files/last-good.ts';
 import { liveKubelet } from '../observe/node/kubelet-process.ts';
 import { isSocket, socketPath } from '../observe/node/runtime-socket.ts';
-import {
-  isRemote,
-  PODS_API_SOCKET,
-  type PodSourceName,
-  parseSourceName,
-} from '../observe/pods/source-name.ts';
+import { isRemote, type PodSourceName, parseSourceName } from '../observe/pods/source-name.ts';
 import { apiPods } from '../peers/api/pod-informer.ts';
 import { type AutoSource, autoPods, lastResort } from '../peers/auto-pods.ts';
 import { criPods } from '../peers/cri/cri-pods.ts';
 import { hasKubeletCredentials } from '../peers/kubelet/credentials.ts';
 import { kubeletPods } from '../peers/kubelet/kubelet-pods.ts';
+import { PODS_API_SOCKET } from '../peers/pods-api/pods-api.ts';
 import type { Clock, PodSource } from '../ports.ts';
 import { manifestPaths, type PodSetup, podsInManifests } from './pod-files.ts';
 import type { RemoteClients } from './remote-clients.ts';

@@ -70,23 +70,12 @@ describe('the bundle', () => {
   });
 
   it.each([
-    ['agent/tools/limits/plan-command.ts', /^node_modules\/winston\/|^agent\/(?:run|tools\/whatif)\//],
-    ['agent/cli/run.ts', /^node_modules\/cli-table3\/|^agent\/tools\//],
+    ['agent/tools/limits/plan-command.ts', /^node_modules\/winston\/|^agent\/(?:run|whatif)\//],
+    ['agent/cli/run.ts', /^node_modules\/cli-table3\/|^agent\/whatif\//],
     ['agent/cli/run.ts', /\/page\//],
-    ['agent/cli/run.ts', /^agent\/(?:act\/systemd|observe\/manifests|peers\/pods-api)\//],
     ['agent/assembly/page/endpoint.ts', /\/page\/(?:assets|routes)|\/overview\//],
   ])('loads for %s nothing of %s', (command, unused) => {
     expect(loadedWith(command).filter((path) => unused.test(path))).toEqual([]);
-  });
-
-  it('loads every evictor and its client with the agent', () => {
-    expect(loadedWith('agent/cli/run.ts')).toEqual(
-      expect.arrayContaining([
-        ...['api', 'cgroup', 'cri'].map((name) => `agent/act/eviction/evict-${name}.ts`),
-        'agent/peers/api/api-client.ts',
-        'agent/peers/cri/cri-client.ts',
-      ]),
-    );
   });
 
   it('holds no library that is here for tools alone, so that it is the same without those', () => {

@@ -6,6 +6,7 @@ import { type FileTree, subtree } from '../../../cgroup/tree/file-tree.ts';
 import { formatFinding } from '../../../config/finding.ts';
 import { readDocuments } from '../../../config/text/document.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import { readArchive } from '../captured/archive-tree.ts';
 import { capturedTree } from '../captured/captured-inputs.ts';
 import { CAPTURED_CGROUPS, type CaptureManifest, MANIFEST_FILE, readManifest } from '../captured/manifest.ts';
 import { failedRead } from '../files/input-file.ts';
@@ -101,7 +102,6 @@ function openDirectory(path: string, options: RootOptions): NodeRoot {
 
 /** `--cgroup-root` is a path within an archive. */
 async function openArchive(path: string, options: RootOptions): Promise<NodeRoot> {
-  const { readArchive } = await import('../captured/archive-tree.ts');
   const archive = await readArchive(
     await readPacked(path, options.root),
     (file) => `${options.root}:${file}`,

@@ -1,6 +1,3 @@
-/** Where a kubelet with the default `--root-dir` serves its Pods API. */
-export const PODS_API_SOCKET = '/var/lib/kubelet/pods-api/pods-api.sock';
-
 /** The parsed value of `--pods` or `pods.source`. */
 export type PodSourceName =
   | { readonly kind: 'auto' }

@@ -14,6 +14,9 @@ import {
   type WatchPodsEvent,
 } from './wire.ts';
 
+/** Where a kubelet with the default `--root-dir` listens. */
+export const PODS_API_SOCKET = '/var/lib/kubelet/pods-api/pods-api.sock';
+
 export interface PodsApiOptions {
   readonly socket: string;
   /** For a list, and for the first state of a watch. */

@@ -5,17 +5,13 @@ import type { CapturedTexts } from '../../observe/captured/captured-inputs.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
 import { PODS_FILE } from '../../observe/node/root.ts';
 import { isSocket, runtimeSocket, socketPath } from '../../observe/node/runtime-socket.ts';
-import {
-  isRemote,
-  PODS_API_SOCKET,
-  type PodSourceName,
-  parseSourceName,
-} from '../../observe/pods/source-name.ts';
+import { isRemote, type PodSourceName, parseSourceName } from '../../observe/pods/source-name.ts';
 import { readApiCredentials } from '../../peers/api/credentials.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '../../peers/https.ts';
 import { kubeletAddress } from '../../peers/kubelet/address.ts';
 import { hasKubeletCredentials } from '../../peers/kubelet/credentials.ts';
 import { PODS_API_REMEDY } from '../../peers/pods-api/failures.ts';
+import { PODS_API_SOCKET } from '../../peers/pods-api/pods-api.ts';
 import type { DoctorContext } from './context.ts';
 import { type NamedSocket, readAccessError, runtimeSockets, writeAccessError } from './probes/access.ts';
 import type { CredentialFacts, SocketFacts, SourceFacts } from './rules/facts.ts';
