@@ -12,3 +12,8 @@ it(`only a cause pays, in ${STORIES} stories that are played twice`, { timeout: 
   const bystanders = (twin: 'alone' | 'protect') => sumOf(comparisons, (one) => bystandersOfLeak(one[twin]));
   expect(bystanders('protect')).toBeLessThan(bystanders('alone'));
 });
+
+it('evicts no bystander for a stall while the evicted leaker is still terminating', async () => {
+  const { protect } = await compareTwins(lifeOf(1038));
+  expect(protect.deaths.map(({ name }) => name)).toEqual(['app-1']);
+});

@@ -33,7 +33,7 @@ export function victimIn(
   queue: readonly QueueEntry[],
   byKubelet: readonly Candidate[],
   causes: Causes,
-  { signal, threshold, missing = 0n, state, observation, policy }: Shortage,
+  { signal, threshold, awaited, missing = 0n, state, observation, policy }: Shortage,
 ): Victim | undefined {
   const reading = observation.readings.get(signal);
   if (threshold === undefined || reading === undefined) return undefined;
@@ -45,7 +45,8 @@ export function victimIn(
     causes,
     headroom: headroomOf(threshold, reading, state.growthSamples, freedBytes),
     evictable: byKubelet.filter(({ pod }) => free.has(pod)),
-    isStalled: state.memory.stalled.includes(signal),
+    // Whether an eviction ends a stall shows only after it is over.
+    isStalled: state.memory.stalled.includes(signal) && awaited.length === 0,
     isForecast: !state.pastGrace.has(threshold.id),
     isLastResort: policy.isLastResort === true,
     mayStandIn: (pod, cause) => (state.standIns.get(podKey(cause)) ?? podKey(pod)) === podKey(pod),
