@@ -125,25 +125,29 @@ function traitsOf(one: ContainerHistory): Record<string, string> {
 /** A time and not a counter: Prometheus would miss the first increase of a series that did not exist at 0. */
 export function trialMetrics(metrics: MetricSet): void {
   /** The latest is last. */
-  const victims = new Map<string, { series: Series; pod: string; wallMs: number }>();
+  const victims = new Map<string, Series>();
+  /** By pod, since one shortage can meet several thresholds, and for changing reasons. */
+  const lastChosenMs = new Map<string, number>();
   metrics.scraped(
     WORKLOAD_SERIES.trial,
     `When dry-run would last have evicted a pod of a workload, in seconds since the epoch; the latest ${MAX_VICTIMS} series.`,
     [...WORKLOAD_LABELS, 'signal', 'reason'],
-    () => [...victims.values()].map(({ series }) => series),
+    () => [...victims.values()],
   );
   metrics.on('eviction', ({ order, outcome }, wallMs) => {
     if (outcome.kind !== 'dry-run') return;
+    for (const [pod, atMs] of lastChosenMs) if (wallMs - atMs >= SAME_EVICTION_MS) lastChosenMs.delete(pod);
+    const isSame = lastChosenMs.has(podKey(order.pod));
+    lastChosenMs.set(podKey(order.pod), wallMs);
+    if (isSame) return;
     const labels = {
       ...workloadLabels(workloadContainer(order.pod, '')),
       signal: signalOf(order.cause),
       reason: reasonOf(order),
     };
-    const [key, pod] = [JSON.stringify(labels), podKey(order.pod)];
-    const known = victims.get(key);
-    const isSame = known?.pod === pod && wallMs - known.wallMs < SAME_EVICTION_MS;
+    const key = JSON.stringify(labels);
     victims.delete(key);
-    victims.set(key, { series: isSame ? known.series : [labels, wallMs / 1000], pod, wallMs });
+    victims.set(key, [labels, wallMs / 1000]);
     for (const old of [...victims.keys()].slice(0, -MAX_VICTIMS)) victims.delete(old);
   });
 }

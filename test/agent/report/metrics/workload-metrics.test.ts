@@ -49,6 +49,14 @@ it('takes a pod that dry-run keeps deciding on for one eviction', async () => {
   expect(seconds).toEqual(['60', '60', '60', '1620']);
 });
 
+it('keeps the first reason of a pod that dry-run then chooses for another', async () => {
+  const metrics = await nodeOf(0);
+  await decide(metrics, 'a', 1, { firstBy: 'growth' });
+  expect(await decide(metrics, 'a', 2, { overRequest: 1n })).toEqual([
+    expect.stringContaining('reason="growth"'),
+  ]);
+});
+
 it.each([
   [{ firstBy: 'growth' }, 'growth'],
   [{ firstBy: 'stand-in' }, 'stand-in'],
