@@ -31,6 +31,7 @@ evict:
   # enabled: false
   # The hard threshold. Unset, profile protect derives it from the kubelet's and the node's size; without that profile it is
   # 300Mi. Keep it above the kubelet's (100Mi by default), or the kubelet is always first.
+  # Leave it unset under protect: at a fixed threshold, pods that are not growing can be evicted too.
   # memoryAvailable: 1Gi
   # Delete a pod whose PodDisruptionBudget refuses its eviction.
   overrideBudgets: false
