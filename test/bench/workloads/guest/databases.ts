@@ -37,10 +37,9 @@ async function startDatabase(container: Container, index: number, reads: number)
   await outputOf(spawnInImage(`exec ${client('psql', index)} -c "${read.repeat(reads)}"`));
 }
 
-/** `length` is an option of pgbench. */
-async function query(container: Container, index: number, length: string): Promise<void> {
+async function query(container: Container, index: number, transactions: number): Promise<void> {
   const log = `log-${index}`;
-  const options = `-n -S -M prepared ${length} --log --log-prefix /tmp/${log}`;
+  const options = `-n -S -M prepared --transactions ${transactions} --log --log-prefix /tmp/${log}`;
   await outputOf(spawnInImage(`exec ${client('pgbench', index)} ${options} postgres`));
   const file = readdirSync(`${IMAGE}/tmp`).find((name) => name.startsWith(log));
   const lines = readFileSync(`${IMAGE}/tmp/${file}`, 'utf8').trim().split('\n');
@@ -48,10 +47,10 @@ async function query(container: Container, index: number, length: string): Promi
   container.work = { ...container.work, ...workOf(latenciesMs) };
 }
 
-/** One database that starts cold and answers queries. */
+/** One database that starts cold, and answers enough queries to use most of its data. */
 export const queries: Play = async ({ subject }) => {
   await startDatabase(subject, 0, 1);
-  await query(subject, 0, '--time 6');
+  await query(subject, 0, 10_000);
 };
 
 /** Until it has filled the node. There is one CPU, so it then gets the same share of that in every variant; `spin` only burns it. */
@@ -92,7 +91,7 @@ export function besideNeighbour(kind: 'reread' | 'stream' | 'grow', transactions
     await sleep(500);
     await Promise.all(
       databases.map(async (pod, index) => {
-        await query(pod, index, `--transactions ${transactions}`);
+        await query(pod, index, transactions);
       }),
     );
   };
