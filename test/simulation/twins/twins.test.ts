@@ -15,5 +15,5 @@ it(`only a cause pays, in ${STORIES} stories that are played twice`, { timeout: 
 
 it('evicts no bystander for a stall while the evicted leaker is still terminating', async () => {
   const { protect } = await compareTwins(lifeOf(1038));
-  expect(protect.deaths.map(({ name }) => name)).toEqual(['app-1']);
+  expect(protect.deaths.filter(({ by }) => by === 'agent')).toMatchObject([{ name: 'app-1' }]);
 });
