@@ -9,7 +9,6 @@ export const RIGHT = [
   'case 2: it ranks before the cause and ends the shortage',
   'case 3: the node stalls',
   'by the kubelet or the kernel, on a node that still has a pod that its twin lost',
-  'by the kubelet, for page cache that an earlier eviction made room for',
 ] as const;
 
 export const WRONG = [
@@ -19,6 +18,7 @@ export const WRONG = [
   'a bystander of a cause',
   'a bystander of growth that fits its request',
   'a bystander of a service',
+  'by the kubelet, for page cache that an earlier eviction made room for',
   'by the kubelet or the kernel',
   'frozen though it was not growing',
 ] as const;
