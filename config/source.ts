@@ -48,7 +48,7 @@ export function readSource(
   if (errors.length > 0) {
     return { errors };
   }
-  const message = 'holds several documents, of which only the first one counts; remove the others';
+  const message = 'contains several documents, but only the first is read; remove the others';
   const warnings = followedAt === undefined ? [] : [{ file: input.file, ...followedAt, path: '', message }];
   return { source, warnings };
 }

@@ -76,7 +76,7 @@ export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf:
   const throttling =
     'profile protect leaves memory.high to nodeqos run: without the agent, a throttled container could hang';
   const protection =
-    "--protection kubelet: profile protect turns on no protection with the kubelet's layout, which can get a pod OOM-killed; leave the option out";
+    "--protection kubelet: the protect profile does not enable protection with the kubelet's layout, because that layout can get a pod OOM-killed; leave the option out";
   return [
     ...(isUnthrottled ? [warning('throttling-needs-agent', throttling)] : []),
     ...(whatIf.protection === 'kubelet' ? [warning('half-profile', protection)] : []),

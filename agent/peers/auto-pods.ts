@@ -186,7 +186,7 @@ async function best(options: AutoPodsOptions, count: number, signal: AbortSignal
     if (answer instanceof Failure) failures.push(answer);
     else if (answer !== undefined) {
       const skipped = failures.map(({ message }) =>
-        warning('pods-source', `${message}; the pods are taken from ${source.name}`),
+        warning('pods-source', `${message}; reading pods from ${source.name}`),
       );
       const warnings = [...skipped, ...answer.warnings];
       return { kind: 'taken', index, snapshot: { pods: answer.pods, warnings, source: source.name } };
@@ -205,5 +205,5 @@ async function askOne(
 }
 
 function gone(name: string): Failure {
-  return new Failure(EXIT.unavailable, `${name}, which the pods came from, is not there any more`);
+  return new Failure(EXIT.unavailable, `the pod source ${name} is no longer available`);
 }

@@ -29,31 +29,32 @@ const UNSENT = /^(?:ETIMEDOUT|EPERM|EAI_AGAIN)$/;
 export function connectionFailure(peer: Peer, error: unknown): Failure {
   const { name } = peer;
   if (error instanceof TooLong)
-    return unavailable(`${name} answers with more than ${MAX_BODY_MB} MB; ${peer.checkEndpoint}`);
+    return unavailable(`${name} returned more than ${MAX_BODY_MB} MB; ${peer.checkEndpoint}`);
   const code = codeOf(error) ?? '';
   const refusal = handshakeFault(peer, code);
   if (refusal !== undefined) return notPermitted(`${name} ${refusal}`);
   const blocked = UNSENT.test(code) ? blockedByUnit(peer.url) : undefined;
   if (blocked !== undefined) return unavailable(`${name} cannot be reached; ${blocked}`);
   if (code === 'ENOTFOUND' || code === 'EAI_AGAIN')
-    return unavailable(`the name of ${name} is not known here; check the URL and the name servers`);
+    return unavailable(`the host name of ${name} cannot be resolved; check the URL and DNS`);
   return unavailable(`${name} ${networkFault(peer, code)}`);
 }
 
 function handshakeFault(peer: Peer, code: string): string | undefined {
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return peer.otherName;
-  if (code === 'CERT_HAS_EXPIRED') return 'has an expired certificate; renew it, or set the clock right';
-  if (code === 'CERT_NOT_YET_VALID') return 'has a certificate that is not valid yet; set the clock right';
+  if (code === 'CERT_HAS_EXPIRED') return 'has an expired certificate; renew it, or correct the system clock';
+  if (code === 'CERT_NOT_YET_VALID')
+    return 'has a certificate that is not valid yet; correct the system clock';
   if (UNTRUSTED.test(code)) return peer.untrusted;
   return /^ERR_SSL_.*ALERT/.test(code) ? peer.clientCertificate : undefined;
 }
 
 function networkFault(peer: Peer, code: string): string {
-  if (code === 'ECONNREFUSED') return 'does not listen there; check the address, and whether it runs';
+  if (code === 'ECONNREFUSED') return 'refused the connection; check the address, and that it is running';
   if (/^(?:ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|EADDRNOTAVAIL)$/.test(code))
     return 'cannot be reached; check the address and the network';
   if (/^(?:EPROTO|ERR_SSL_WRONG_VERSION_NUMBER|ERR_SSL_PACKET_LENGTH_TOO_LONG)$/.test(code))
     return peer.noTls;
   if (code.startsWith('HPE_')) return 'does not speak HTTP; check the URL';
-  return 'broke off before it had answered; check whether it runs';
+  return 'closed the connection before completing its response; check that it is running';
 }

@@ -32,7 +32,7 @@ export function blockedByUnit(url: string, root = ''): string | undefined {
   const dropIns = `/etc/systemd/system/${unit}.d/`;
   const restart = 'then reload systemd and restart the unit';
   if (allowed.every((network) => network === 'localhost')) {
-    return `${unit} blocks all addresses but the loopback: copy ${DROP_IN} to ${dropIns}, ${restart}`;
+    return `${unit} blocks all addresses except loopback: copy ${DROP_IN} to ${dropIns}, ${restart}`;
   }
   const blocks = isIP(host) === 0 ? 'may block its address or the name server' : 'blocks its address';
   return `${unit} ${blocks}: add it to IPAddressAllow in ${dropIns}network.conf, ${restart}`;

@@ -156,13 +156,13 @@ function makeThreshold(statement: Statement, context: Context): Threshold | unde
     return undefined;
   }
   if (signal.startsWith('containerfs.')) {
-    const message = 'the kubelet sets containerfs thresholds itself and leaves this one out; remove it';
+    const message = 'the kubelet sets containerfs thresholds itself and ignores this one; remove it';
     context.warnings.push({ path, message });
     return undefined;
   }
   if (statement.kind === 'soft' && grace === 0) {
     const message =
-      'a soft threshold with a grace period of 0s acts as a hard one; write it as one or give it a grace period';
+      'a soft threshold with a grace period of 0s acts as a hard one; make it a hard threshold or give it a grace period';
     context.warnings.push({ path, message });
   }
   const type = grace === 0 ? 'hard' : 'soft';
@@ -250,7 +250,7 @@ export function readReclaim(text: string): Parsed<Amount> {
     const share = parsePercent(text);
     return share.ok && share.value <= 0
       ? refused(
-          `a minimum reclaim in percent must be above 0%, and ${text} is not; for none write "0" or remove it`,
+          `a minimum reclaim in percent must be above 0%, and ${text} is not; to disable it, write "0" or remove it`,
         )
       : withPercentage(share);
   }
@@ -259,7 +259,7 @@ export function readReclaim(text: string): Parsed<Amount> {
     return quantity;
   }
   return quantity.value.unscaled < 0n
-    ? refused(`a minimum reclaim must not be negative, and ${text} is; for none write "0"`)
+    ? refused(`a minimum reclaim must not be negative, and ${text} is; to disable it, write "0"`)
     : parsed({ quantity: quantityToInteger(quantity.value) });
 }
 

@@ -47,7 +47,7 @@ function lostDefaults(configuration: PlainRecord): readonly Fault[] {
   const hard = configuration['evictionHard'] ?? null;
   if (hard === null) {
     const message =
-      'there is no hard threshold, since the defaults apply only with a main file and null in a drop-in deletes them; state the thresholds that are wanted';
+      'no hard threshold is set, because there is no main file or a drop-in deletes the defaults with null; set the thresholds explicitly';
     return [{ path, message, cause: ['kind'] }];
   }
   const lost = Object.entries(DEFAULT_EVICTION_HARD).filter(
@@ -57,7 +57,7 @@ function lostDefaults(configuration: PlainRecord): readonly Fault[] {
     return [];
   }
   const names = lost.map(([signal, value]) => `${signal} (${value})`).join(', ');
-  const message = `without ${names}: giving evictionHard turns off the defaults that it does not name; add them, or set mergeDefaultEvictionSettings: true in the main file`;
+  const message = `setting evictionHard disables the defaults that it does not list: ${names}; add them, or set mergeDefaultEvictionSettings: true in the main file`;
   return [{ path, message }];
 }
 
@@ -72,7 +72,8 @@ function shadowedSoftThresholds(thresholds: readonly Threshold[]): readonly Faul
     )
     .map(({ signal }) => ({
       path: ['evictionSoft', signal],
-      message: 'never acts, since the hard threshold is at least as high; raise this one or lower that one',
+      message:
+        'never triggers, because the hard threshold is at least as high; raise the soft threshold or lower the hard one',
     }));
 }
 

@@ -71,10 +71,10 @@ export function unknownGates(configuration: PlainRecord, minor: number): readonl
     .map(([gate]) => {
       const path = ['featureGates', gate];
       if (minor === NEWEST_MINOR && gateInAnyCase(gate) === undefined) {
-        const message = 'is no feature gate that nodeqos knows; check its name';
+        const message = 'nodeqos does not know this feature gate; check its name';
         return { path, message, doubtfulFromMinor: NEWEST_MINOR };
       }
-      const message = `unknown feature gate, with which kubelet 1.${minor} does not start; ${unknownGateRemedy(gate, minor)}`;
+      const message = `unknown feature gate, so kubelet 1.${minor} will not start; ${unknownGateRemedy(gate, minor)}`;
       return { path, message };
     });
 }

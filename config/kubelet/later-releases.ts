@@ -29,7 +29,7 @@ export function isDoubted({ doubtfulFromMinor }: Fault, reader: Reader): boolean
 /** An error as a warning. */
 export function inDoubt<T extends Fault | Finding>(fault: T, { version }: Reader): T {
   const kubelet = version === undefined ? 'a newer kubelet' : `kubelet 1.${version.minor}`;
-  return { ...fault, message: `${fault.message} (${kubelet} may accept it, so nodeqos goes on)` };
+  return { ...fault, message: `${fault.message} (${kubelet} may accept it, so nodeqos continues)` };
 }
 
 /** A file of another API version, to be read like the known one. The same object if it has that one. */

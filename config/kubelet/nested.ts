@@ -4,7 +4,7 @@ import { isList, isRecord, type PlainRecord, type PlainValue } from '../text/pla
 import { formatPath, type KeyPath } from '../text/position.ts';
 import { KUBELET_FIELDS } from './fields.ts';
 
-export const CONFIGZ_REMEDY = 'give the output of kubectl get --raw /api/v1/nodes/NODE/proxy/configz';
+export const CONFIGZ_REMEDY = 'use the output of kubectl get --raw /api/v1/nodes/NODE/proxy/configz';
 
 /** Fields that only a kubelet has. Others, such as featureGates, count only below a key that names the kubelet. */
 const DISTINCTIVE =
@@ -73,13 +73,13 @@ export function nestedSettingsFault(record: PlainRecord): Fault | undefined {
     return (
       flags && {
         path: flags,
-        message: `holds kubelet flags, not a KubeletConfiguration; run nodeqos on the node, or ${CONFIGZ_REMEDY}`,
+        message: `contains kubelet flags, not a KubeletConfiguration; run nodeqos on the node, or ${CONFIGZ_REMEDY}`,
       }
     );
   }
   const message =
     record['kind'] === 'KubeletConfiguration'
-      ? 'the real settings are under this key, where a kubelet ignores them; move them to the top level, or give the original file with its own apiVersion and kind'
-      : `the kubelet's settings are under this key, in a form that is not read here; write them as a KubeletConfiguration of their own, or ${CONFIGZ_REMEDY}`;
+      ? 'the real settings are under this key, where a kubelet ignores them; move them to the top level, or use the original file with its own apiVersion and kind'
+      : `the kubelet's settings are under this key, in a format that nodeqos cannot read; move them to a separate KubeletConfiguration, or ${CONFIGZ_REMEDY}`;
   return { path, message };
 }

@@ -171,12 +171,14 @@ function wrapperNotes({ source, wrapper }: CheckedFile): readonly string[] {
     wrapper.holds === 'patch'
       ? "; the platform adds settings of its own, which only the node's /configz shows"
       : '';
-  return [`${source.file}: took ${wrapper.description}${caveat}`];
+  return [`${source.file}: using ${wrapper.description}${caveat}`];
 }
 
 function flagNotes(flags: KubeletFlags | undefined): readonly string[] {
   const fields = Object.keys(flags?.fields ?? {}).sort();
   return flags === undefined || fields.length === 0
     ? []
-    : [`${flags.file}: took ${fields.join(', ')} from the running kubelet's flags, which override its files`];
+    : [
+        `${flags.file}: using ${fields.join(', ')} from the running kubelet's flags, which override its files`,
+      ];
 }

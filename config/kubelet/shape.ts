@@ -83,7 +83,7 @@ function fieldOf(fields: Fields, key: string, parent: KeyPath, sink: Sink): Fiel
   if (field === undefined) {
     const spelling = spellingRemedy(key, fields, parent);
     const place = `${parent.length === 0 ? 'KubeletConfiguration' : formatPath(parent)} has no such key: remove it or move it to where it belongs`;
-    const message = `unknown field, which the kubelet drops; ${spelling ?? place}`;
+    const message = `unknown field, which the kubelet ignores; ${spelling ?? place}`;
     sink.unknown.push({
       path,
       message,
@@ -91,7 +91,7 @@ function fieldOf(fields: Fields, key: string, parent: KeyPath, sink: Sink): Fiel
     });
     return undefined;
   }
-  const message = `is read in a drop-in despite its letter case, but can lose to the main file or a default; write ${field.name}`;
+  const message = `has the wrong letter case, so the main file or a default may override it; write ${field.name}`;
   sink.unknown.push({ path, message });
   return field.type;
 }
@@ -139,7 +139,7 @@ function integerFault(
     return `expected a whole number, got ${value}; remove the fraction`;
   }
   return value < min || value > max
-    ? `${value} is out of range; give a number from ${min} to ${max}`
+    ? `${value} is out of range; use a number from ${min} to ${max}`
     : undefined;
 }
 
@@ -201,7 +201,7 @@ function remedy(wanted: string, value: PlainValue): string {
     return `put it in quotes: "${String(value)}"`;
   }
   if (value === 'nil') {
-    return 'for nothing write null or remove the key';
+    return 'to leave it unset, write null or remove the key';
   }
   return typeof value === 'string' && isUnquoted(value, wanted)
     ? 'remove the quotes'

@@ -37,7 +37,7 @@ export function checkFile(input: TextFile, role: 'main' | 'drop-in', minor: numb
   const lateSwitch = faultIf(
     !isMain && fieldAt(typed, 'mergeDefaultEvictionSettings') !== undefined,
     'mergeDefaultEvictionSettings',
-    'has no effect in a drop-in, which comes after the defaults; move it to the main file',
+    'has no effect in a drop-in, which is applied after the defaults; move it to the main file',
   );
   return {
     ...opened,
@@ -57,7 +57,7 @@ export function checkFile(input: TextFile, role: 'main' | 'drop-in', minor: numb
 
 /** The newest release has fields that the table lacks, so its kubelet may well read one. */
 function unknownField(fault: Fault, minor: number): Fault {
-  const message = 'is no field that nodeqos knows, and is ignored; check its name and place';
+  const message = 'nodeqos does not know this field and ignores it; check its name and indentation';
   return minor >= (fault.doubtfulFromMinor ?? Infinity) ? { ...fault, message } : fault;
 }
 
@@ -69,7 +69,7 @@ function laterFields(record: PlainRecord, minor: number): readonly Fault[] {
       : [
           {
             path: [field],
-            message: `is new in 1.${added}, so kubelet 1.${minor} drops it; remove it or upgrade the kubelet`,
+            message: `is new in 1.${added}, so kubelet 1.${minor} ignores it; remove it or upgrade the kubelet`,
           },
         ];
   });

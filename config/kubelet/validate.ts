@@ -30,7 +30,7 @@ export function startupFaults(layers: Layers, circumstances: Circumstances): Fau
   const warnings = faultIf(
     !isRedacted && /^[^/]/.test(textAt(layers.main, 'podLogsDir')),
     'podLogsDir',
-    "is relative, so pod logs go below this file's directory, and in a drop-in it stops the kubelet; write an absolute path",
+    "is relative, so pod logs are written under this file's directory (in a drop-in, the kubelet would fail to start); write an absolute path",
   );
   if ((isRunning || isRedacted) && version?.source !== 'option')
     return { errors: [], warnings: [...warnings, ...unknown, ...broken] };

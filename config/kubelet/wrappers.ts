@@ -84,7 +84,7 @@ function versionError({ source, wrapper }: Candidate): Opened | undefined {
 
 function unreadFlags(source: Source): readonly Finding[] {
   const path = flagListPath(source.record);
-  const message = `these flags override the configuration and are not read; for the result ${CONFIGZ_REMEDY}`;
+  const message = `these flags override the configuration, but nodeqos does not read them; for the effective settings, ${CONFIGZ_REMEDY}`;
   return path === undefined ? [] : [findingIn([source], { path, message })];
 }
 

@@ -29,7 +29,7 @@ export function ineffectiveSettings({
     ...idleSteps.map((step) => ({
       path: ['reclaim', step],
       message:
-        'has no effect with eviction.availability: honest, which evicts no pod for page cache anyway; remove it',
+        'has no effect with eviction.availability: honest, which already counts page cache as available; remove it',
     })),
     ...(hasLadder(reclaim) && reclaim.maxBytes < MIB
       ? [
@@ -49,10 +49,10 @@ export function pointlessPolling({
   stats,
 }: Pick<NodeQosDocument, 'loop' | 'stats'>): string | undefined {
   if (stats.source !== 'cgroup')
-    return 'gains nothing while an earlier tick would read the same summary; set stats.source: cgroup or remove it';
+    return 'has no effect, because an earlier tick would read the same summary; set stats.source: cgroup or remove it';
   return loop.minInterval < loop.interval
     ? undefined
-    : 'gains nothing while no tick can come sooner than loop.interval; lower loop.minInterval or remove it';
+    : 'has no effect, because no tick can come sooner than loop.interval; lower loop.minInterval or remove it';
 }
 
 /** A trend needs six ticks within its window. */
@@ -64,7 +64,7 @@ export function forecastHasTicks({ forecast, loop }: Pick<NodeQosDocument, 'fore
 function ruleNamespaceFaults(names: readonly string[] | undefined, rule: KeyPath): readonly Fault[] {
   if (names?.length !== 0) return impossibleNamespaces(names ?? [], rule);
   const message =
-    'is empty, so the rule applies in every namespace; name some, or remove the key if you mean all';
+    'is empty, so the rule applies in every namespace; list the namespaces, or remove the key if you mean all of them';
   return [{ path: [...rule, 'namespaces'], message }];
 }
 
@@ -82,12 +82,12 @@ export function actFaults({ profile, eviction }: NodeQosDocument): readonly Faul
   const path = ['eviction', 'alongsideKubelet'];
   if (eviction.thresholds === undefined && profile !== 'protect') {
     const message =
-      'act needs thresholds of its own, so that two agents do not act on the same ones; set profile: protect, give eviction.thresholds, or write observe';
+      'act needs its own thresholds, so that nodeqos and the kubelet do not both evict at the same point; set profile: protect or eviction.thresholds, or use observe';
     faults.push({ path, message });
   }
   if (eviction.evictor === 'cgroup') {
     const message =
-      'act needs an evictor other than cgroup, since a kubelet restarts pods killed that way; write api, or observe';
+      'act needs an evictor other than cgroup, since a kubelet restarts pods killed that way; set eviction.evictor: api, or use observe';
     faults.push({ path, message });
   }
   return faults;
@@ -96,9 +96,9 @@ export function actFaults({ profile, eviction }: NodeQosDocument): readonly Faul
 /** What it should not go with; released configurations have it, and keep starting. */
 export function actWarnings({ eviction, pods }: NodeQosDocument): readonly Fault[] {
   if (eviction.alongsideKubelet !== 'act') return [];
-  const harm = 'a kubelet restarts what is stopped through the runtime, so a leak comes back';
+  const harm = 'the kubelet restarts containers that are stopped through the runtime, so a leak comes back';
   if (eviction.evictor === 'cri') return [{ path: ['eviction', 'evictor'], message: `${harm}; write api` }];
-  const message = `makes the evictor cri, and ${harm}; write api`;
+  const message = `selects the cri evictor, but ${harm}; write api`;
   return eviction.evictor === 'auto' && pods.source.startsWith('cri:')
     ? [{ path: ['pods', 'source'], message }]
     : [];
@@ -111,15 +111,16 @@ function crossFaults({ forecast, loop, kubelet }: NodeQosDocument): readonly Fau
     const missing = kubelet.clientKeyFile === undefined ? 'clientKeyFile' : 'clientCertificateFile';
     faults.push({
       path: ['kubelet', has],
-      message: `has no effect without kubelet.${missing}; give both or none`,
+      message: `has no effect without kubelet.${missing}; set both or neither`,
     });
   }
   if (forecast.announce && !forecastHasTicks({ forecast, loop })) {
-    const message = 'a trend needs six ticks within forecast.window; raise that or lower loop.interval';
+    const message =
+      'a forecast needs at least six ticks within forecast.window; lengthen the window or lower loop.interval';
     faults.push({ path: ['forecast', 'announce'], message });
   }
   if (loop.minInterval > loop.interval) {
-    const message = 'must not be longer than loop.interval; lower this or raise that';
+    const message = 'must not be longer than loop.interval; adjust one of them';
     faults.push({ path: ['loop', 'minInterval'], message, cause: ['loop', 'interval'] });
   }
   return faults;
@@ -138,12 +139,12 @@ function lookaheadFaults({ eviction, loop, stats }: NodeQosDocument): readonly F
       {
         path,
         message:
-          'needs stats.source: cgroup, since a summary is too old to follow a leak; set that or write 0s',
+          "needs stats.source: cgroup, since the kubelet's summary is updated too rarely to track a leak; set that or write 0s",
       },
     ];
   }
   const message =
-    'must be at least three times loop.minInterval, since a leak takes three ticks to show; raise this or lower that';
+    'must be at least three times loop.minInterval, since it takes three ticks to detect a leak; adjust one of them';
   return eviction.lookahead < 3 * loop.minInterval ? [{ path, message }] : [];
 }
 
@@ -152,11 +153,11 @@ function taintFaults({ eviction, taints }: NodeQosDocument): readonly Fault[] {
   const path = ['taints', 'evict'];
   const faults: Fault[] = [];
   if (evict && node === undefined && extra.length === 0) {
-    const message = 'true needs to know the taints of the node; give taints.node or taints.extra';
+    const message = "needs the node's taints; set taints.node or taints.extra";
     faults.push({ path, message });
   }
   if (evict && !eviction.enabled) {
-    const message = 'true needs eviction.enabled, without which no pod is evicted; turn that on or this off';
+    const message = 'has no effect while eviction.enabled is false; enable eviction or set this to false';
     faults.push({ path, message });
   }
   extra.forEach(({ key }, index) => {

@@ -37,9 +37,10 @@ export function isLoopbackHost(host: string): boolean {
 }
 
 function unixAddress(text: string, path: string): Parsed<ListenAddress> {
-  if (!path.startsWith('/')) return refused(`${text} names no socket; write unix: and an absolute path`);
+  if (!path.startsWith('/'))
+    return refused(`${text} is not a socket address; write unix: followed by an absolute path`);
   // sockaddr_un has 108 bytes including the terminator; a longer path would be silently truncated.
   if (new TextEncoder().encode(path).length > 107)
-    return refused(`${text} is too long for a socket, whose path has at most 107 bytes`);
+    return refused(`${text} is too long; a socket path can have at most 107 bytes`);
   return parsed({ kind: 'unix', path });
 }

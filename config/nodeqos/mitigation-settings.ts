@@ -41,9 +41,7 @@ const reclaim = z.strictObject({
   throttle: mode('Third step: lower memory.high of the pod that would be evicted, until the ladder ends'),
   maxBytes: size()
     .prefault('1Gi')
-    .describe(
-      'Most memory requested from the kernel in any minute, since cache that keeps coming back is in use',
-    ),
+    .describe('Maximum amount to reclaim in any minute. Page cache that keeps coming back is in use'),
   maxDuration: duration('above-zero', { ms: 30_000, text: '30s' })
     .prefault('2s')
     .describe('Longest time that the steps may delay an eviction, at most 30s'),
@@ -54,15 +52,15 @@ const stuckContainers = z.strictObject({
     .enum(MODES)
     .optional()
     .describe(
-      'Whether a memory.high that stalls a container is raised, whoever wrote it. Unset: only those that nodeqos wrote are',
+      'Whether to raise a memory.high that stalls a container, whoever wrote it. If unset, nodeqos raises only the values that it wrote',
     ),
   after: duration('above-zero')
     .optional()
-    .describe('How long a container has to be stalled. Unset: not at all'),
+    .describe('How long a container must stall before memory.high is raised. If unset, there is no delay'),
   step: shareBelowOne()
     .optional()
     .describe(
-      "Share of the container's usage that one step adds, at least 8Mi. Unset: half of the node's room. Never beyond memory.max",
+      "Share of the container's usage that one step adds, at least 8Mi. If unset, a step adds half of the node's spare memory. The result never exceeds memory.max",
     ),
   restoreAfter: duration('above-zero')
     .prefault('5m')

@@ -12,24 +12,28 @@ const annotations = z.strictObject({
     .describe(
       `The nodeqos.dev/ annotations that pods may use, of ${PERMISSIONS.join(', ')}; none by default, since anyone who can edit a pod can set them`,
     ),
-  namespaces: NAMESPACES.default([]).describe('The namespaces whose pods may use them; empty is all'),
+  namespaces: NAMESPACES.default([]).describe(
+    'The namespaces whose pods may use them; an empty list allows all namespaces',
+  ),
   minMemoryHigh: size()
     .prefault('32Mi')
     .describe(
-      'Lowest memory.high that an annotation can cause; far below its needs, a container stalls and keeps the disk busy',
+      'Lowest memory.high that an annotation can set; far below its needs, a container stalls and keeps the disk busy',
     ),
   maxThrottlingFactor: FACTOR.default(1).describe(
-    'Highest memory.high that an annotation can cause, as a throttling factor; 1 lets a pod opt out of throttling, since its limit still holds',
+    'Highest memory.high that an annotation can set, as a throttling factor; 1 lets a pod opt out of throttling, since its limit still applies',
   ),
   maxSwap: sizeOrMax()
     .prefault('1Gi')
     .describe(
-      "Most swap that an annotation can give each container, or max; bounded because no quota covers the node's swap",
+      "Maximum swap that an annotation can give each container, or max; bounded because no quota covers the node's swap",
     ),
 });
 
 const rule = z.strictObject({
-  namespaces: NAMESPACES.optional().describe('Pods in any of these namespaces; without it, in all'),
+  namespaces: NAMESPACES.optional().describe(
+    'Pods in any of these namespaces; if unset, pods in all namespaces',
+  ),
   labels: z.record(z.string(), z.string()).default({}).describe('Pods that have all of these labels'),
   set: z
     .strictObject({

@@ -71,7 +71,7 @@ function evictionFaults({ eviction }: NodeQosDocument): readonly Fault[] {
   const remedy = 'delete this line, or set eviction.evictor: dry if that is what you want';
   if (!eviction.enabled)
     return [
-      { path: ['eviction', 'enabled'], message: `turns off the evictions of profile protect; ${remedy}` },
+      { path: ['eviction', 'enabled'], message: `disables the protect profile's evictions; ${remedy}` },
     ];
   if (
     eviction.thresholds !== undefined &&
@@ -80,17 +80,17 @@ function evictionFaults({ eviction }: NodeQosDocument): readonly Fault[] {
     )
   ) {
     const message =
-      'turns off the evictions of profile protect for memory, since it replaces all thresholds; add one for memory.available';
+      "disables the protect profile's memory evictions, since it replaces all thresholds; add one for memory.available";
     return [{ path: ['eviction', 'thresholds'], message }];
   }
-  const message = `turns off the evictions of profile protect wherever a kubelet runs; ${remedy}`;
+  const message = `disables the protect profile's evictions wherever a kubelet runs; ${remedy}`;
   return eviction.alongsideKubelet === 'observe' ? [{ path: ['eviction', 'alongsideKubelet'], message }] : [];
 }
 
 function layoutFaults({ memoryQos }: NodeQosDocument): readonly Fault[] {
   if (memoryQos.protection === 'safe' || memoryQos.reservationPolicy === 'None') return [];
   const message =
-    "profile protect turns on no protection with the kubelet's layout, which can get a pod OOM-killed; delete this line";
+    "the protect profile does not enable protection with the kubelet's layout, because that layout can get a pod OOM-killed; delete this line";
   return [{ path: ['memoryQos', 'protection'], message }];
 }
 
@@ -100,10 +100,10 @@ function reliefFaults(
 ): readonly Fault[] {
   const mode =
     memoryQos.throttlingFactor === undefined
-      ? 'turns off the relief of profile protect, so a container can hang under a memory.high; delete this line'
-      : 'memoryQos.throttlingFactor throttles, and without relief a container can hang under memory.high; delete this line';
+      ? 'stops the protect profile from raising memory.high, so a throttled container can hang; delete this line'
+      : 'stops nodeqos from raising the memory.high that memoryQos.throttlingFactor sets, so a throttled container can hang; delete this line';
   const slower =
-    'slows down the relief that profile protect relies on, so a container can stall under memory.high; delete this line';
+    'makes the protect profile raise memory.high more slowly, so a throttled container can stall; delete this line';
   return Object.entries({
     ...(stuckContainers.mode === PROTECT.stuckContainers.mode ? {} : { mode }),
     after: slower,

@@ -7,7 +7,7 @@ import { duration, noExecuteTaint, pageAddress, shareBelowOne, size, textOf } fr
 
 export const KIND = 'NodeQosConfiguration';
 
-const TEXT = z.string().min(1, { error: 'is empty; write something or remove the key' });
+const TEXT = z.string().min(1, { error: 'is empty; set a value or remove the key' });
 /** Keys and values are validated later, by the threshold rules. */
 const SIGNAL_MAP = z.record(z.string(), z.string());
 
@@ -67,17 +67,19 @@ const api = z.strictObject({
   conditions: z
     .boolean()
     .default(false)
-    .describe('Whether to set the Node conditions nodeqos.dev/MemoryPressure and so on, in enforce'),
+    .describe('Whether to set the Node conditions nodeqos.dev/MemoryPressure and so on, in enforce mode'),
   taints: z
     .boolean()
     .default(false)
-    .describe('Whether to set the Node taints nodeqos.dev/memory-pressure:NoSchedule and so on, in enforce'),
+    .describe(
+      'Whether to set the Node taints nodeqos.dev/memory-pressure:NoSchedule and so on, in enforce mode',
+    ),
   deadline: duration('above-zero', MAX_TIMEOUT).prefault('10s').describe('Timeout of one request'),
 });
 
 const runtime = z.strictObject({
   endpoint: TEXT.optional().describe(
-    "The runtime's socket; default: what the source cri:SOCKET names, else containerRuntimeEndpoint of KubeletConfiguration, else the well-known socket paths",
+    "The runtime's socket; default: the socket of the pod source cri:SOCKET, else containerRuntimeEndpoint of KubeletConfiguration, else the well-known socket paths",
   ),
   deadline: duration('above-zero', MAX_TIMEOUT)
     .prefault('10s')
@@ -89,7 +91,7 @@ const memoryQos = z.strictObject({
     .boolean()
     .default(true)
     .describe(
-      'Whether the agent plans memory.min, memory.low and memory.high and, in enforce, writes them; plan and apply do so anyway',
+      'Whether the agent plans memory.min, memory.low and memory.high and, in enforce mode, writes them; plan and apply do so anyway',
     ),
   throttlingFactor: z
     .number()
@@ -133,11 +135,17 @@ const memoryQos = z.strictObject({
 
 const thresholds = z
   .strictObject({
-    hard: SIGNAL_MAP.optional().describe('Signal to amount or percentage: evict immediately'),
-    soft: SIGNAL_MAP.optional().describe('Signal to amount or percentage: evict after the grace period'),
-    softGracePeriod: SIGNAL_MAP.optional().describe('Signal to how long a soft threshold has to be met'),
+    hard: SIGNAL_MAP.optional().describe(
+      'Amount or percentage for each signal, below which pods are evicted immediately',
+    ),
+    soft: SIGNAL_MAP.optional().describe(
+      'Amount or percentage for each signal, below which pods are evicted after the grace period',
+    ),
+    softGracePeriod: SIGNAL_MAP.optional().describe(
+      'For each signal, how long its soft threshold must be met',
+    ),
     minimumReclaim: SIGNAL_MAP.optional().describe(
-      'Signal to how much more than the threshold has to be free again',
+      'For each signal, how much must be freed beyond its threshold',
     ),
   })
   .describe(
@@ -188,13 +196,16 @@ const forecast = z.strictObject({
 });
 
 const eviction = z.strictObject({
-  enabled: z.boolean().default(true).describe('Whether thresholds are watched and, in enforce, pods evicted'),
+  enabled: z
+    .boolean()
+    .default(true)
+    .describe('Whether thresholds are watched and, in enforce mode, pods evicted'),
   thresholds: thresholds.optional(),
   availability: z
     .enum(['kubelet', 'honest'])
     .default('kubelet')
     .describe(
-      "What memory thresholds are compared with: the kubelet's number, in which active page cache is used, or what could really be freed; honest under profile protect or alongsideKubelet: act",
+      "What memory thresholds are compared with: the kubelet's value, which counts active page cache as used, or the memory that is free or reclaimable; honest under profile protect or alongsideKubelet: act",
     ),
   swap: z
     .enum(['ignore', 'count'])
@@ -208,20 +219,22 @@ const eviction = z.strictObject({
   lookahead: duration('zero-allowed', { ms: 30_000, text: '30s' })
     .prefault('0s')
     .describe(
-      'With honest availability: how long before it would cross a hard memory threshold a leaking pod is evicted, at most 30s; off by default, since the pod might have stopped in time',
+      'With honest availability: evict a leaking pod this long before a hard memory threshold would be crossed, at most 30s; off by default, since the pod might have stopped in time',
     ),
   pressureTransitionPeriod: duration('zero-allowed')
     .optional()
-    .describe("Overrides the kubelet's evictionPressureTransitionPeriod; 0s is none"),
+    .describe("Overrides the kubelet's evictionPressureTransitionPeriod; 0s disables it"),
   maxPodGracePeriodSeconds: z
     .int32()
     .optional()
-    .describe("Overrides the kubelet's evictionMaxPodGracePeriod; negative is the pod's own"),
+    .describe(
+      "Overrides the kubelet's evictionMaxPodGracePeriod; a negative value means the pod's own grace period",
+    ),
   alongsideKubelet: z
     .enum(['observe', 'act'])
     .default('observe')
     .describe(
-      'With a live kubelet on the node: observe keeps evictions dry-run only, act evicts; under profile protect act, if it can evict through the API server',
+      'With a live kubelet on the node: observe keeps evictions dry-run only, act evicts; profile protect defaults to act if nodeqos can evict through the API server',
     ),
   evictor: z
     .enum(['auto', 'dry', 'cgroup', 'cri', 'api'])
@@ -249,7 +262,7 @@ const eviction = z.strictObject({
   groups: z
     .enum(['ignore', 'count'])
     .default('ignore')
-    .describe('Whether the priority of a pod in a group is that of its group, as in the scheduler of 1.37'),
+    .describe("Whether a pod in a group gets the group's priority, as in the 1.37 scheduler"),
   protected: protectedPods.prefault({}).describe('Pods that are never evicted'),
   backOff: duration('zero-allowed')
     .prefault('60s')
@@ -310,7 +323,7 @@ export const NODEQOS_SCHEMA = z
       .enum(PROFILES)
       .default('kubelet')
       .describe(
-        "The defaults of the other keys: the kubelet's own values and rules, or protect, which protects requests and evicts for a real shortage only; a stated key wins",
+        "The defaults of the other keys: the kubelet's own values and rules, or protect, which protects requests and evicts only when memory really runs out; keys that you set take precedence",
       ),
     mode: z
       .enum(['dry-run', 'enforce'])

@@ -85,7 +85,7 @@ export function noExecuteTaint(): z.ZodType<Taint, string> {
     if (!taint.ok) return refuse(context, taint.message);
     return taint.value.effect === 'NoExecute'
       ? taint.value
-      : refuse(context, `${text} does not evict; only NoExecute does, so write that or remove it`);
+      : refuse(context, `${text} does not evict pods; use the NoExecute effect or remove the taint`);
   });
 }
 

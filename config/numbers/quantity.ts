@@ -47,7 +47,7 @@ const UNITS = 'n, u, m, k, M, G, T, P, E, Ki, Mi, Gi, Ti, Pi, Ei';
  */
 export function parseQuantity(text: string): Parsed<Quantity> {
   if (text.length > MAX_TEXT_LENGTH) {
-    return refused(`a text of ${text.length} characters is not a quantity`);
+    return refused(`a string of ${text.length} characters is not a quantity`);
   }
   const match = /^([+-]?)([0-9]*)(?:\.([0-9]*))?([^0-9.][^]*)?$/.exec(text);
   const [, sign = '', whole = '', fraction = '', suffix = ''] = match ?? [];
@@ -89,7 +89,7 @@ function scaleOf(suffix: string, text: string): Parsed<Scale> {
     return refused(`${JSON.stringify(text)} is not a quantity${unitRemedy(suffix, text)}`);
   const exponent = Number(written);
   return Math.abs(exponent) > INT32_MAX
-    ? refused(`${JSON.stringify(text)} is not a quantity: its exponent is outside 32 bits`)
+    ? refused(`${JSON.stringify(text)} is not a quantity: its exponent does not fit in 32 bits`)
     : parsed({ exponent, factor: 1n, format: 'DecimalExponent' });
 }
 

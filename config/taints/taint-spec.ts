@@ -18,17 +18,13 @@ interface TaintSpec {
 /** Parses `key[=value]:Effect`, as `kubectl taint` adds one. Rejects anything else, including a removal. */
 export function parseTaintAddition(text: string): Parsed<Taint> {
   if (text.endsWith('-')) {
-    return refused(
-      `${shown(text)} ends in a dash, which removes a taint; give it as a removal, with or without the dash`,
-    );
+    return refused(`${shown(text)} ends in a dash, which removes a taint; leave out the dash to add it`);
   }
   const spec = parseSpec(text, text);
   if (!spec.ok) return spec;
   const { key, value, effect } = spec.value;
   return effect === undefined
-    ? refused(
-        `${shown(text)} has no effect, which a taint needs; write key=value:NoSchedule or key:NoSchedule`,
-      )
+    ? refused(`${shown(text)} is missing the taint effect; write key=value:NoSchedule or key:NoSchedule`)
     : parsed({ key, value, effect });
 }
 
@@ -53,7 +49,7 @@ function parseSpec(spec: string, text: string): Parsed<TaintSpec> {
   if (effect === undefined) return validateNames(text, { key: left, value: '' });
   if (!TAINT_EFFECTS.includes(effect)) {
     return refused(
-      `${shown(text)} is not a valid taint: ${shown(effect)} is not an effect; give ${TAINT_EFFECTS.join(', ')} (case sensitive)`,
+      `${shown(text)} is not a valid taint: ${shown(effect)} is not an effect; use one of ${TAINT_EFFECTS.join(', ')} (case sensitive)`,
     );
   }
   const [key = '', value = '', ...rest] = left.split('=');

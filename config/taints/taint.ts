@@ -27,7 +27,7 @@ export function taintFault({ key, value, effect }: Taint): TaintFault | undefine
   }
   if (TAINT_EFFECTS.includes(effect)) return undefined;
   const what = effect === '' ? 'a taint needs an effect' : `${shown(effect)} is not a taint effect`;
-  return { field: 'effect', message: `${what}; give ${TAINT_EFFECTS.join(', ')} (case sensitive)` };
+  return { field: 'effect', message: `${what}; use one of ${TAINT_EFFECTS.join(', ')} (case sensitive)` };
 }
 
 function shown(text: string): string {

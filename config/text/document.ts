@@ -30,10 +30,9 @@ export type DocumentsReading =
 const MAX_LENGTH_WITH_POSITIONS = 16 * 1024 * 1024;
 /** A shorter JSON text is parsed quickly however it is nested. */
 const DEPTH_CHECK_FROM = 1024 * 1024;
-const LARGE_YAML =
-  'is YAML of more than 64 MB, which takes too long and too much memory; give the same as JSON';
+const LARGE_YAML = 'exceeds the limit of 64 MB for YAML; convert it to JSON';
 const BROKEN_LARGE_JSON =
-  'is not valid JSON, though it starts like it, and is too large to be YAML (64 MB); it may be truncated or damaged, so recreate it';
+  'looks like JSON but is not valid JSON, and exceeds the limit of 64 MB for YAML; it may be truncated or damaged, so recreate it';
 
 /**
  * Reads the documents of a file: as JSON where it is JSON, else as YAML the way the
@@ -107,7 +106,7 @@ function readJsonStream(input: TextFile): DocumentsReading | undefined {
   let readTo = 0;
   for (const [start, end] of jsonMapBounds(text)) {
     if (documents.length === MAX_STREAM_DOCUMENTS) {
-      return { finding: { file, path: '', message: 'holds more than a million documents; split it' } };
+      return { finding: { file, path: '', message: 'contains more than a million documents; split it' } };
     }
     const value = parseJson(text.slice(start, end));
     if (value === undefined) break;
@@ -225,6 +224,6 @@ function controlMessage(text: string, offset: number): string {
   const next = text.slice(offset, offset + 16);
   if (/^(?:\u0000[ -~\r\n]){6}/.test(next))
     return 'looks like UTF-16 without a byte order mark; save it as UTF-8';
-  const remedy = /^\u001b\[[\d;]+m/.test(next) ? 'save the output again without colours' : 'give a text file';
-  return `holds the control character ${codePoint(next)}, so it is neither YAML nor JSON; ${remedy}`;
+  const remedy = /^\u001b\[[\d;]+m/.test(next) ? 'save the output again without colours' : 'use a text file';
+  return `contains the control character ${codePoint(next)}, so it is neither YAML nor JSON; ${remedy}`;
 }

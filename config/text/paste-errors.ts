@@ -8,13 +8,13 @@ const WITHOUT_STDERR = 'remove it, or save the output again without 2>&1';
 
 /** Each matches at the start of an unindented line. */
 const STRAY_LINES: readonly (readonly [RegExp, string])[] = [
-  [/^[IWEF]\d{4} \d\d:\d\d:\d\d\.\d+ /m, `a log line of kubectl; ${WITHOUT_STDERR}`],
-  [/^Warning: /m, `a warning of kubectl; ${WITHOUT_STDERR}`],
+  [/^[IWEF]\d{4} \d\d:\d\d:\d\d\.\d+ /m, `a kubectl log line; ${WITHOUT_STDERR}`],
+  [/^Warning: /m, `a kubectl warning; ${WITHOUT_STDERR}`],
   [
     /^(?:Error from server|error: |Unable to connect to the server|The connection to the server)/m,
-    'an error of kubectl; fix that and save the output again',
+    'a kubectl error; fix that and save the output again',
   ],
-  [/^(?:NAMESPACE +)?NAME {2,}[A-Z]/m, "the head of kubectl's table; save the output again with -o json"],
+  [/^(?:NAMESPACE +)?NAME {2,}[A-Z]/m, 'a kubectl table header; save the output again with -o json'],
   [/^(?:```|~~~)/m, 'a Markdown code fence; remove it'],
   [
     // ❯ and ➜ are escaped: one such character doubles the memory that the text of a bundle chunk takes.
@@ -69,7 +69,7 @@ export function oddSpaceInSyntax(
   for (const { word, offset, startsLine } of plainScalars(text)) {
     const match = scope === 'all' || startsLine ? IN_SYNTAX.exec(word)?.[0] : undefined;
     if (match === undefined) continue;
-    const message = `"${showOddSpaces(match)}" has ${oddSpaceName(match) ?? ''}, which is no space to YAML or JSON; replace each one with a plain space`;
+    const message = `"${showOddSpaces(match)}" has ${oddSpaceName(match) ?? ''}, which YAML and JSON do not treat as whitespace; replace each one with a plain space`;
     return { file, ...positionAt(text, offset + match.length - 1), path: '', message };
   }
   return undefined;

@@ -62,4 +62,4 @@ export function isDeeperThan(value: PlainValue, levels: number): boolean {
 /** Deeper than any configuration or pod; the walks over values use the call stack and must not run out of it. */
 export const DEEPEST_LEVEL = 500;
 
-export const TOO_DEEP = `is nested more than ${DEEPEST_LEVEL} levels deep; no configuration or pod is, so check what wrote this file`;
+export const TOO_DEEP = `is nested more than ${DEEPEST_LEVEL} levels deep; check the program that wrote this file`;

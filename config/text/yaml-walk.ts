@@ -158,18 +158,18 @@ export class YamlWalk {
     const anchored = this.#anchors.get(alias.source);
     if (anchored === undefined) {
       return new YamlFault(
-        'this alias names no anchor above it; define the anchor first, or quote a text that starts with *',
+        'this alias refers to an undefined anchor; define the anchor first, or quote a string that starts with *',
         alias,
       );
     }
     if (anchored.value === undefined) {
-      return new YamlFault('the anchor of this alias contains itself; write out what it stands for', alias);
+      return new YamlFault('this alias is inside its own anchor; replace it with its value', alias);
     }
     this.#targets.set(alias, anchored.node);
     this.#size += anchored.size;
     this.#aliased += anchored.size;
     return this.#aliased > MAX_ALIASED_VALUES
-      ? new YamlFault('its aliases expand excessively; write out what they stand for', alias)
+      ? new YamlFault('its aliases expand excessively; replace them with their values', alias)
       : anchored.value;
   }
 }
@@ -235,7 +235,7 @@ function plainScalar(text: string): Parsed<YamlScalar> {
     return parsed(word);
   }
   if (NO_NUMBER.test(text)) {
-    return refused(`${text} is not a number that a configuration can hold`);
+    return refused(`${text} is not a finite number`);
   }
   return parsed(/^[-+.0-9]/.test(text) ? (numberIn(text) ?? text) : text);
 }
@@ -267,15 +267,13 @@ function integerIn(text: string): bigint | undefined {
 function taggedScalar(tag: string, text: string): Parsed<YamlScalar> {
   const kind = tag.startsWith(CORE_TAG) ? tag.slice(CORE_TAG.length) : '';
   if (!['int', 'float', 'bool', 'null'].includes(kind)) {
-    return kind === 'binary'
-      ? refused('!!binary is not something that a configuration can hold; write the text itself')
-      : parsed(text);
+    return kind === 'binary' ? refused('!!binary is not supported; use a plain string') : parsed(text);
   }
   const plain = plainScalar(text);
   if (plain.ok && kindsOf(plain.value).includes(kind)) {
     return plain;
   }
-  return refused(`this value is not what its tag !!${kind} says`);
+  return refused(`this value does not match its tag !!${kind}`);
 }
 
 function kindsOf(value: YamlScalar): readonly string[] {

@@ -84,7 +84,7 @@ function readPiece(file: string, { text, linesBefore }: Piece): Reading {
     const message =
       syntaxTree(text.slice(0, DEPTH_SAMPLE)) === undefined
         ? TOO_DEEP
-        : 'holds a YAML document of more than 8 MB that is not a list of items, which takes too much memory; give it as JSON';
+        : 'contains a YAML document that exceeds 8 MB and is not a List; convert it to JSON';
     return { finding: { file, line: linesBefore + 1, column: 1, path: '', message } };
   }
   const reading = readWhole({ file, text });

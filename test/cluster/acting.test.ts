@@ -266,7 +266,7 @@ describe('the API client', () => {
       { NODE_EXTRA_CA_CERTS: file },
     ]) {
       expect(await get('no-ca', env)).toMatchObject({ status: 200 });
-      await expect(get('other-ca', env)).rejects.toThrow('does not come from');
+      await expect(get('other-ca', env)).rejects.toThrow('is not signed by the CA');
     }
     await expect(get('no-ca', {})).rejects.toThrow('this system does not trust');
   });

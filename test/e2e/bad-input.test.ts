@@ -39,8 +39,8 @@ function expectRefusal({ status, stdout, stderr }: BinaryRun, expected: number):
 /** What each kind of bad file says, and how that ends, where a command needs it. */
 const KINDS: readonly (readonly [BadKind, number, RegExp])[] = [
   ['empty', 65, /empty|no map "node"/],
-  ['junk', 65, /:1:1: holds the control character U\+0000/],
-  ['noise', 65, /:\d+:\d+: holds the control character/],
+  ['junk', 65, /:1:1: contains the control character U\+0000/],
+  ['noise', 65, /:\d+:\d+: contains the control character/],
   ['bomb', 65, /:6:8: its aliases expand excessively/],
   ['deep-json', 65, /is nested more than 500 levels deep/],
   ['deep-yaml', 65, /is nested more than 500 levels deep/],
@@ -48,7 +48,7 @@ const KINDS: readonly (readonly [BadKind, number, RegExp])[] = [
   ['deployment', 65, /Deployment|apps\/v1|no map "node"/],
   ['scalar', 65, /map|v1 Node/],
   ['large-yaml', 65, /the limit is 64 MB for YAML.*JSON/],
-  ['large-junk', 65, /is not valid JSON, though it starts like it/],
+  ['large-junk', 65, /looks like JSON but is not valid JSON/],
   ['folder', 66, /this is a directory/],
   ['missing', 66, /there is no such file/],
 ];
@@ -208,15 +208,11 @@ describe('a command line that is no good', () => {
     [69, ['plan', '--root', 'BAD', '--pods', 'PODS'], /this is not a cgroup v2 node/],
     [69, ['reset', '--root', 'BAD'], /this is not a cgroup v2 node/],
     [66, ['plan', '--root', 'ROOT', '--pods', 'api'], /the address of the API server is unknown/],
-    [
-      69,
-      ['plan', '--root', 'ROOT', '--pods', 'cri:/nowhere.sock'],
-      /there is no socket of a container runtime/,
-    ],
+    [69, ['plan', '--root', 'ROOT', '--pods', 'cri:/nowhere.sock'], /there is no container runtime socket/],
     [
       69,
       ['rank', '--root', 'ROOT', '--pods', 'PODS', '--stats', 'kubelet:http://127.0.0.1:1'],
-      /does not listen there/,
+      /refused the connection/,
     ],
   ])('%i: %j', async (status, args, words) => {
     const paths: Readonly<Record<string, string>> = {

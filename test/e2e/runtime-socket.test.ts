@@ -6,7 +6,7 @@ import { FakeCriServer } from '../fakes/peers/cri-server.ts';
 import { nodeqos } from './support/binary.ts';
 
 const NOBODY = 65_534;
-const NAME_IT = 'name its socket in runtime.endpoint of nodeqos.yaml or after cri:';
+const NAME_IT = 'set the socket path with runtime.endpoint in nodeqos.yaml or with cri:SOCKET';
 
 const folder = mkdtempSync(join(tmpdir(), 'cri-'));
 let server: FakeCriServer;
@@ -33,7 +33,7 @@ describe('a command that is to ask a container runtime', () => {
     const socket = `${folder}/none.sock`;
     expect(asked(socket)).toEqual([
       69,
-      `nodeqos: there is no socket of a container runtime at ${socket}; start the runtime, or ${NAME_IT}`,
+      `nodeqos: there is no container runtime socket at ${socket}; start the runtime, or ${NAME_IT}`,
     ]);
   });
 
@@ -48,7 +48,7 @@ describe('a command that is to ask a container runtime', () => {
     chmodSync(server.socket, 0o600);
     expect(asked(server.socket, NOBODY)).toEqual([
       77,
-      `nodeqos: the container runtime's socket ${server.socket} may not be used by this user; run nodeqos as root, or give its user the group of the socket`,
+      `nodeqos: the container runtime's socket ${server.socket} is not accessible to this user; run nodeqos as root, or add its user to the socket's group`,
     ]);
   });
 });

@@ -37,7 +37,7 @@ describe('groups that preempt', () => {
       'planned',
     ]);
     const composite = snapshotOf(compositeNamed('job', { priority: 1 }), roomy('n', 1));
-    expect(() => groupPlanFor(composite, { release: '1.36' })).toThrow('1.36 has none');
+    expect(() => groupPlanFor(composite, { release: '1.36' })).toThrow('1.36 does not support');
   });
 
   it('W3: a pod of a group does not preempt for itself, and a group does only where it does not fit', () => {

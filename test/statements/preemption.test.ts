@@ -174,7 +174,7 @@ describe('pod priority and preemption', () => {
     );
     expect(plan).toEqual({
       ok: false,
-      message: 'pod default/p is not pending: it is on node n; name one that is',
+      message: 'pod default/p is not pending: it is on node n; choose a pod that is',
     });
   });
 

@@ -55,7 +55,7 @@ describe('taints and tolerations', () => {
     const tolerations = [{ key: 'a', operator: 'Exists' }];
     const free = planFor(snapshotOf(...cluster({ tolerations }, TAINTED), nodeNamed('m')));
     expect(free.reason).toBe(
-      'it fits on m (on 2 of 2 nodes); m, n are equal, and the scheduler takes any of them',
+      'it fits on m (on 2 of 2 nodes); m, n are tied, so the scheduler may pick any of them',
     );
   });
 

@@ -33,7 +33,7 @@ export function readVerdict(answer: ApiAnswer, asked: RbacRequest): Verdict {
   const why = statusText(answer);
   // A webhook chooses its own status, 429 and 500 among them.
   if (/^admission webhook .* denied the request/.test(why)) {
-    return { kind: 'refused', why: `${asked.client.name} forbids it: ${why}` };
+    return { kind: 'refused', why: `${asked.client.name} denied the request: ${why}` };
   }
   // A webhook that is down may be this pod's alone, and the server has answered.
   if (answer.status === 500 && why.includes('failed calling webhook')) {

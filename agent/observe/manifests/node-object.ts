@@ -195,7 +195,7 @@ function rejectDuplicates(taints: readonly Taint[], spec: Fields): void {
   if (taint === undefined) return;
   throw new FieldFault(
     [...spec.path, 'taints', second],
-    `the taint ${taint.key}:${taint.effect} is defined twice; a node has a key once with an effect, so remove one`,
+    `the taint ${taint.key}:${taint.effect} is defined twice; a node's taints must be unique by key and effect, so remove one`,
   );
 }
 

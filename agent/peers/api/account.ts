@@ -34,13 +34,13 @@ export function inClusterAccount(
     const variables = 'KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set';
     throw new Failure(
       EXIT.noInput,
-      `the address of the API server is unknown: ${variables}, since nodeqos is not running in a pod; name a kubeconfig as api.kubeconfig`,
+      `the address of the API server is unknown: ${variables}, since nodeqos is not running in a pod; set api.kubeconfig to a kubeconfig file`,
     );
   }
   const server = serverUrl(`https://${isIPv6(host) ? `[${host}]` : host}:${port}`);
   if (server === undefined) {
     const message =
-      'KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not a valid host and port; name a kubeconfig as api.kubeconfig';
+      'KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not a valid host and port; set api.kubeconfig to a kubeconfig file';
     throw new Failure(EXIT.badData, message);
   }
   return {

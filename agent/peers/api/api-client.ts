@@ -59,9 +59,9 @@ class HttpsApiClient implements ApiClient {
     const { account } = this.#credentials;
     // The server prefers a client certificate to a token.
     if (account.client !== undefined) {
-      return `the client certificate of ${nameOf(account.client.certificate, account)}`;
+      return `the client certificate in ${nameOf(account.client.certificate, account)}`;
     }
-    return account.token === undefined ? 'nobody' : `the token of ${nameOf(account.token, account)}`;
+    return account.token === undefined ? 'nobody' : `the token in ${nameOf(account.token, account)}`;
   }
 
   async request(

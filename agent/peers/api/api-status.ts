@@ -20,7 +20,7 @@ export function isDone({ status }: ApiAnswer): boolean {
 /** The server's error message, for the end of one of ours. */
 export function statusText({ status, body }: ApiAnswer): string {
   const message = asString(asRecord(body)?.['message']) ?? '';
-  return message === '' ? `the server answers with status ${status}` : shortened(message);
+  return message === '' ? `the server returned status ${status}` : shortened(message);
 }
 
 /** Truncates a peer's message and drops its full stop. */
@@ -57,7 +57,7 @@ export function forbiddenText(answer: ApiAnswer, asked: RbacRequest): string {
   const message = asString(asRecord(answer.body)?.['message']) ?? '';
   return isAuthFailure(answer)
     ? answerFailure(answer, asked).message
-    : `${asked.client.name} forbids it: ${shortened(message)}`;
+    : `${asked.client.name} denied the request: ${shortened(message)}`;
 }
 
 /** Whether a 401 or 403 comes from authentication or authorization, and so holds for every object alike. */

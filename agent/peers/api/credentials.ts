@@ -66,7 +66,7 @@ function tokenOf(source: FileOrText, account: ApiAccount): string {
   const place = nameOf(source, account);
   throw new Failure(
     EXIT.badData,
-    `${place} holds no token, which is one word; put the token of an account there`,
+    `${place} does not contain a valid bearer token; replace it with a service account token`,
   );
 }
 
@@ -85,7 +85,10 @@ function requireUsable(account: ApiAccount, tls: ApiCredentials['tls']): void {
   } catch {
     const { certificate, key } = client;
     const places = [...new Set([nameOf(certificate, account), nameOf(key, account)])].join(' and ');
-    throw unusable(places, 'no client certificate with its own key, in PEM and without a passphrase');
+    throw unusable(
+      places,
+      'the client certificate or its key is missing or invalid; provide a matching pair in PEM format, without a passphrase',
+    );
   }
 }
 
@@ -98,8 +101,8 @@ function areCertificates(pem: string): boolean {
   }
 }
 
-const NO_AUTHORITY = 'no certificate of an authority, in PEM';
+const NO_AUTHORITY = 'the CA certificate is missing or invalid; provide one in PEM format';
 
 function unusable(place: string, what: string): Failure {
-  return new Failure(EXIT.badData, `${place}: there is ${what}, or it is damaged; put one there`);
+  return new Failure(EXIT.badData, `${place}: ${what}`);
 }

@@ -24,29 +24,27 @@ export function answerFailure(answer: ApiAnswer, { client, verb, resource, needs
   switch (status) {
     case 401:
       return notPermitted(
-        `${who} does not accept ${client.identity}; give nodeqos a service account, or one that its cluster has issued as api.kubeconfig`,
+        `${who} does not accept ${client.identity}; run nodeqos with a service account, or set api.kubeconfig to credentials for this cluster`,
       );
     case 403: {
-      const remedy = `allow it the verb "${verb}" on ${resource} in a ClusterRole${needs === undefined ? '' : ` (${needs})`}`;
+      const remedy = `grant it the verb "${verb}" on ${resource} in a ClusterRole${needs === undefined ? '' : ` (${needs})`}`;
       return notPermitted(`${who} does not let nodeqos${knownAs(answer)} ${verb} ${resource}; ${remedy}`);
     }
     case 404:
-      return unavailable(
-        `${who} does not know the ${resource} that it was asked for; check that it is an API server`,
-      );
+      return unavailable(`${who} returned 404 Not Found for ${resource}; check that it is an API server`);
     case 429:
       return unavailable(`${who} is too busy to ${verb} ${resource}; retry later`);
     default:
       if (status >= 500) {
-        return unavailable(`${who} failed to ${verb} ${resource} (status ${status}); its log says why`);
+        return unavailable(`${who} failed to ${verb} ${resource} (status ${status}); check its log`);
       }
       return status < 300 && body === undefined
-        ? unavailable(`${who} answers with something other than JSON; ${CHECK_ENDPOINT}`)
-        : unavailable(`${who} does not ${verb} ${resource} (status ${status}); ${CHECK_ENDPOINT}`);
+        ? unavailable(`${who} returned a response that is not JSON; ${CHECK_ENDPOINT}`)
+        : unavailable(`${who} refused to ${verb} ${resource} (status ${status}); ${CHECK_ENDPOINT}`);
   }
 }
 
-const CHECK_ENDPOINT = 'check that an API server listens there, and not something in front of it';
+const CHECK_ENDPOINT = 'check that the address points to the API server and not to a proxy';
 
 /** ` (as NAME)`: the authenticated user, if the server's message names one. */
 function knownAs({ body }: ApiAnswer): string {
@@ -63,16 +61,18 @@ export interface RequestContext {
 
 /** Redirects are not followed: their target was never configured. */
 export function redirectFailure({ name }: RequestContext): Failure {
-  return unavailable(`${name} answers with a redirect, which is not followed; name the API server itself`);
+  return unavailable(
+    `${name} returned a redirect, which nodeqos does not follow; use the API server's direct address`,
+  );
 }
 
 /** A line of a watch that is not an event. */
 export function noEventFailure({ name }: RequestContext): Failure {
-  return unavailable(`${name} sends something other than events; ${CHECK_ENDPOINT}`);
+  return unavailable(`${name} sent data that is not a watch event; ${CHECK_ENDPOINT}`);
 }
 
 export function timeoutFailure(name: string, deadlineMs: number, { account }: ApiCredentials): Failure {
-  const remedy = blockedByUnit(account.server) ?? 'check the network, and its load';
+  const remedy = blockedByUnit(account.server) ?? "check the network and the server's load";
   return unavailable(`${name} did not answer within ${deadlineMs / 1000} s; ${remedy}`);
 }
 
@@ -84,15 +84,15 @@ export function requestFailure({ name, credentials: { account } }: RequestContex
     url,
     checkEndpoint: CHECK_ENDPOINT,
     noTls: 'does not speak TLS; check the URL',
-    otherName: `has a certificate of another name; name the server as its certificate does, or give tls-server-name in ${from}`,
+    otherName: `has a certificate for a different host name; use a name from the certificate, or set tls-server-name in ${from}`,
     untrusted:
       ca === undefined
         ? `has a certificate from an authority that this system does not trust; set certificate-authority in ${from}, or add it to the system's store or SSL_CERT_FILE`
-        : `has a certificate that does not come from ${nameOf(ca, account)}; name the authority of the cluster there`,
+        : `has a certificate that is not signed by the CA in ${nameOf(ca, account)}; use the cluster's CA certificate`,
     clientCertificate:
       client === undefined
         ? `requires a client certificate; add one to ${from}`
-        : `does not accept the client certificate of ${nameOf(client.certificate, account)}; put one there that its cluster has issued`,
+        : `does not accept the client certificate in ${nameOf(client.certificate, account)}; use one that was issued by this cluster`,
   };
   return connectionFailure(peer, error);
 }

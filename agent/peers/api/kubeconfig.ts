@@ -36,7 +36,7 @@ interface KubeconfigRoot {
   readonly root: Fields;
 }
 
-const HINT = 'name a kubeconfig, as kubectl writes it, as api.kubeconfig';
+const HINT = 'set api.kubeconfig to a valid kubeconfig file';
 
 function rootOf(input: TextFile): KubeconfigRoot {
   const reading = readFirstDocument(input);
@@ -69,17 +69,20 @@ function at(file: string, document: StructuredDocument, fault: FieldFault, statu
 
 /** Unsupported authentication methods, with the reasons. */
 const REFUSED_OF_USER: readonly (readonly [string, string])[] = [
+  ['exec', 'nodeqos does not run exec credential plugins; use a token file or a client certificate'],
+  ['auth-provider', 'nodeqos does not support auth providers; use a token file or a client certificate'],
   [
-    'exec',
-    'gets credentials from a command, and nodeqos runs none; use a token file or a client certificate',
+    'username',
+    'Kubernetes no longer supports basic authentication; use a token file or a client certificate',
   ],
-  ['auth-provider', 'gets credentials from another host; use a token file or a client certificate'],
-  ['username', 'is a password, which no API server takes; use a token file or a client certificate'],
-  ['password', 'is a password, which no API server takes; use a token file or a client certificate'],
-  ['as', 'is impersonation, which nodeqos does not support; give this user what it needs'],
-  ['as-uid', 'is impersonation, which nodeqos does not support; give this user what it needs'],
-  ['as-groups', 'is impersonation, which nodeqos does not support; give this user what it needs'],
-  ['as-user-extra', 'is impersonation, which nodeqos does not support; give this user what it needs'],
+  [
+    'password',
+    'Kubernetes no longer supports basic authentication; use a token file or a client certificate',
+  ],
+  ['as', 'nodeqos does not support impersonation; grant the permissions to this user directly'],
+  ['as-uid', 'nodeqos does not support impersonation; grant the permissions to this user directly'],
+  ['as-groups', 'nodeqos does not support impersonation; grant the permissions to this user directly'],
+  ['as-user-extra', 'nodeqos does not support impersonation; grant the permissions to this user directly'],
 ];
 
 /** A kubeconfig with its contexts, clusters and users. */
@@ -97,7 +100,7 @@ class Kubeconfig {
     if (current === undefined) {
       throw new FieldFault(
         ['current-context'],
-        'no context is current; choose one with kubectl config use-context',
+        'no current context is set; choose one with kubectl config use-context',
       );
     }
     const context = this.#named('contexts', 'context', current);
@@ -114,22 +117,21 @@ class Kubeconfig {
 
   #clusterParts(cluster: Fields): Pick<ApiAccount, 'server' | 'ca' | 'serverName'> {
     if (cluster.flag('insecure-skip-tls-verify') === true) {
-      const message =
-        'leaves the certificate of the server unchecked; name its authority as certificate-authority';
+      const message = "nodeqos always verifies the server's certificate; set certificate-authority instead";
       throw new Unusable(EXIT.notPermitted, [...cluster.path, 'insecure-skip-tls-verify'], message);
     }
     if (cluster.text('proxy-url') !== undefined) {
-      const message = 'goes through a proxy, and nodeqos asks the API server itself; name the server alone';
+      const message = 'nodeqos connects to the API server directly; remove the proxy';
       throw new Unusable(EXIT.notPermitted, [...cluster.path, 'proxy-url'], message);
     }
     const stated = required(cluster, 'server');
     if (/^http:/i.test(stated)) {
-      const message = 'is not https, so that credentials would go out in the clear; name the https port';
+      const message = 'is not an https URL, so credentials would be sent unencrypted; use https';
       throw new Unusable(EXIT.notPermitted, [...cluster.path, 'server'], message);
     }
     const server = serverUrl(stated);
     if (server === undefined) {
-      throw new FieldFault([...cluster.path, 'server'], 'is not a server URL; give https://HOST:PORT');
+      throw new FieldFault([...cluster.path, 'server'], 'is not a server URL; use https://HOST:PORT');
     }
     const ca = this.#fileOrData(cluster, 'certificate-authority');
     const serverName = cluster.text('tls-server-name');
@@ -151,7 +153,7 @@ class Kubeconfig {
     const token = named ?? (text === undefined ? undefined : { text });
     const client = this.#clientOf(user);
     if (token === undefined && client === undefined) {
-      throw new FieldFault(user.path, 'has neither a token nor a client certificate; give it one of them');
+      throw new FieldFault(user.path, 'has neither a token nor a client certificate; add one of them');
     }
     return { token, client };
   }
@@ -162,7 +164,10 @@ class Kubeconfig {
     if (certificate !== undefined && key !== undefined) return { certificate, key };
     if (certificate === key) return undefined;
     const lacking = certificate === undefined ? 'client-certificate' : 'client-key';
-    throw new FieldFault([...user.path, lacking], 'is not there, and certificate and key go together');
+    throw new FieldFault(
+      [...user.path, lacking],
+      'is missing; a client certificate and its key must be set together',
+    );
   }
 
   /** As in kubectl, inline data wins over a file path. */

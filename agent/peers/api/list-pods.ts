@@ -87,7 +87,7 @@ class ListReader {
     }
     throw new Failure(
       EXIT.unavailable,
-      `${this.#client.name} returns an endless pod list; check what answers there`,
+      `${this.#client.name} returns an endless pod list; check that it is an API server`,
     );
   }
 }

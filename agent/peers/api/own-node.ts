@@ -18,7 +18,7 @@ export async function getPublishedKubelet(
   const answer = await client.request('GET', path, { query: { resourceVersion: '0' } }, signal);
   if (!isDone(answer)) throw answerFailure(answer, { client, verb: 'get', resource: 'nodes' });
   const node = readNodeObject(answer.body ?? null);
-  if (!node.ok) throw new Failure(EXIT.badData, `${client.name} sent no valid Node: ${node.message}`);
+  if (!node.ok) throw new Failure(EXIT.badData, `${client.name} returned an invalid Node: ${node.message}`);
   const { memoryCapacityBytes: capacityBytes, memoryAllocatableBytes: allocatableBytes = 0n } = node.value;
   return {
     minor: parseMinor(node.value.kubeletVersion ?? ''),

@@ -35,7 +35,7 @@ export interface InformerOptions {
 export function apiPods(options: InformerOptions): PodSource<SourcedSnapshot> {
   if (!isDnsSubdomain(options.nodeName)) {
     const name = JSON.stringify(options.nodeName);
-    const remedy = 'give its name in the cluster with --node-name or NODE_NAME';
+    const remedy = 'set the name of the Node object with --node-name or NODE_NAME';
     throw new Failure(
       EXIT.usage,
       `${name} is not a valid node name (lower-case letters, digits, "-" and "."); ${remedy}`,
@@ -225,7 +225,7 @@ function snapshotOf(store: PodStore, nodeName: string): SourcedSnapshot {
 
 /** An unknown node name is not an error to the server: the list is just empty. */
 function noPods(nodeName: string): Warning {
-  const message = `the API server knows no pod of a node ${JSON.stringify(nodeName)}; if this node has another name in its cluster, say it with --node-name or NODE_NAME`;
+  const message = `the API server has no pods for node ${JSON.stringify(nodeName)}; if the Node object has a different name, set it with --node-name or NODE_NAME`;
   return warning('no-pods-of-node', message);
 }
 

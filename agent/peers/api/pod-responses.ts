@@ -30,7 +30,7 @@ export function readPodPage(name: string, body: PlainValue | undefined): PodPage
   const items = asList(valueAt(list, 'items') ?? []);
   const metadata = asRecord(valueAt(list, 'metadata'));
   if (asString(valueAt(list, 'kind')) !== 'PodList' || items === undefined) {
-    throw new Failure(EXIT.badData, `${name} answers with no list of pods; check that it is an API server`);
+    throw new Failure(EXIT.badData, `${name} did not return a pod list; check that it is an API server`);
   }
   const amounts = new SharedAmounts();
   return {

@@ -12,7 +12,7 @@ const MAX_RETRY_AFTER_MS = 60_000;
 const STARTUP_MS = 15_000;
 
 const MAY_BE_STARTING =
-  'the API server refuses requests for pods, as it does for a moment while it starts; asking again every second';
+  'the API server refuses requests for pods, which is normal while it starts; retrying every second';
 
 /** A list or a watch that failed. Monotonic milliseconds. */
 interface FailedAttempt {

@@ -118,9 +118,7 @@ function snapshotOf(
       running.push({ pod: reading.value, qosClass: qosClassOf(one), isOfKubelet });
     } else {
       const { id } = one.sandbox;
-      warnings.push(
-        warning('pod-left-out', `${name}: the sandbox ${id} was left out, since ${reading.message}`),
-      );
+      warnings.push(warning('pod-left-out', `${name}: sandbox ${id} is ignored, because ${reading.message}`));
     }
   }
   const stated = manifestsRead(manifests);
@@ -157,14 +155,14 @@ function warningsOf(name: string, pods: readonly RunningCriPod[]): readonly Warn
   const warnings = [
     warning(
       'priority-not-known',
-      `${name} knows no priorities and no controllers: pods known only from it rank with priority 0, and those that a kubelet made or that are in ${SYSTEM_NAMESPACE} are not evicted, since they may be critical`,
+      `${name} does not report priorities or owners, so pods without a manifest are ranked with priority 0; those that a kubelet created or that are in ${SYSTEM_NAMESPACE} are not evicted, since they may be critical`,
     ),
   ];
   if (pods.some(({ qosClass, pod }) => qosClass !== 'Guaranteed' && pod.containers.length > 0)) {
     warnings.push(
       warning(
         'requests-not-known',
-        `${name} knows no memory requests: those of pods known only from it count as 0, unless they are Guaranteed; a kubelet, the API server or a file as pods.source knows them`,
+        `${name} does not report memory requests, so they count as 0 unless a pod is Guaranteed or has a manifest; to get them, set pods.source to a kubelet, the API server or a file`,
       ),
     );
   }

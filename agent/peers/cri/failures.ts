@@ -3,7 +3,7 @@ import type { FailedCall } from '../grpc/connection.ts';
 import { MAX_RESPONSE_MIB, STATUS, socketFault, statusOf } from '../grpc/status.ts';
 import type { CriCall } from './wire.ts';
 
-const SOCKET_HINT = 'name its socket in runtime.endpoint of nodeqos.yaml or after cri:';
+const SOCKET_HINT = 'set the socket path with runtime.endpoint in nodeqos.yaml or with cri:SOCKET';
 
 /** The runtime is down, hangs or refuses nodeqos, as opposed to failing with one container. */
 export class RuntimeUnreachable extends Failure {}
@@ -31,7 +31,7 @@ export function failedCall(context: RequestContext, error: unknown): FailedCall 
       return unreachable(
         new Failure(
           EXIT.unavailable,
-          `${name} does not offer CRI runtime.v1: its CRI part is off, or it is older than containerd 1.6; turn it on or update it`,
+          `${name} does not serve CRI runtime.v1; enable its CRI plugin, or upgrade it if it is older than containerd 1.6`,
         ),
       );
     case STATUS.permissionDenied:
@@ -46,7 +46,7 @@ export function failedCall(context: RequestContext, error: unknown): FailedCall 
       return unreachable(
         new Failure(
           EXIT.unavailable,
-          `${name} did not answer ${call} in ${MAX_RESPONSE_MIB} MiB; remove dead containers from it`,
+          `${name} answered ${call} with more than ${MAX_RESPONSE_MIB} MiB; remove its exited containers`,
         ),
       );
     default:
@@ -75,12 +75,12 @@ function unreachableSocket(socket: string, error: unknown): Failure {
     case 'missing':
       return new Failure(
         EXIT.unavailable,
-        `there is no socket of a container runtime at ${socket}; start the runtime, or ${SOCKET_HINT}`,
+        `there is no container runtime socket at ${socket}; start the runtime, or ${SOCKET_HINT}`,
       );
     case 'not-permitted':
       return new Failure(
         EXIT.notPermitted,
-        `the container runtime's socket ${socket} may not be used by this user; run nodeqos as root, or give its user the group of the socket`,
+        `the container runtime's socket ${socket} is not accessible to this user; run nodeqos as root, or add its user to the socket's group`,
       );
     case 'silent':
       return new Failure(

@@ -16,7 +16,7 @@ export interface KubeletAddress {
 /** The kubelet's own ports: the authenticated one, and the read-only one (KubeletConfiguration port and readOnlyPort). */
 const PORTS = { https: 10_250, http: 10_255 } as const;
 
-const HINT = 'give https://HOST:10250, or http://HOST:10255 for a read-only port';
+const HINT = 'use https://HOST:10250, or http://HOST:10255 for a read-only port';
 
 /**
  * Parses a kubelet URL: only scheme, host and port, since anything else would be ignored or exposed to every reader of the
@@ -28,7 +28,7 @@ export function kubeletAddress(url: string): KubeletAddress {
   // URL drops the scheme's default port, which is not the kubelet's default.
   const schemesOwn = scheme === 'https' ? 443 : 80;
   const port = isPortStated ? Number(stated === '' ? schemesOwn : stated) : PORTS[scheme];
-  if (port === 0) throw refused(`has the port 0, which is not a valid port; ${HINT}`);
+  if (port === 0) throw refused(`has the invalid port 0; ${HINT}`);
   const host = hostname.replace(/^\[(.*)\]$/, '$1');
   return { scheme, host, port, text: `${scheme}://${hostname}:${port}`, isLoopback: isLoopback(host) };
 }
@@ -42,10 +42,10 @@ function partsOf(url: string): UrlParts {
   const [, scheme = '', authority = '', rest = ''] = /^(https?):\/\/([^/?#\\\s]*)(.*)$/is.exec(url) ?? [];
   if (authority === '') throw refused(`is not valid; ${HINT}`);
   if (authority.includes('@')) {
-    throw refused(`holds a user or a password; ${HINT}, and name a token as kubelet.tokenFile`);
+    throw refused(`contains a user name or password; ${HINT}, and set kubelet.tokenFile to authenticate`);
   }
   if (rest !== '' && rest !== '/') {
-    throw refused(`holds more than a host and a port; ${HINT}, without a path or a query`);
+    throw refused(`contains more than a host and a port; ${HINT}, without a path or a query`);
   }
   const bracketed = withBrackets(authority);
   const parsed = parsedUrl(`${scheme}://${bracketed}/`);
@@ -63,9 +63,7 @@ function withBrackets(authority: string): string {
   const [, address = '', port = ''] = /^(.*):(\d{1,5})$/.exec(authority) ?? [];
   if (!isBareIPv6(address)) return isWhole ? `[${authority}]` : authority;
   if (isWhole) {
-    throw refused(
-      'may end with a port or with its address; put brackets around the address: https://[HOST]:10250',
-    );
+    throw refused('has an ambiguous IPv6 address; put brackets around the address: https://[HOST]:10250');
   }
   return `[${address}]:${port}`;
 }

@@ -84,7 +84,7 @@ function bearer({ tokenFile }: KubeletAccess, files: KubeletFiles): BearerToken 
   if (!/^[\x21-\x7e]+$/.test(token)) {
     throw new Failure(
       EXIT.badData,
-      `${file} holds no token, which is one word; name the file of one as kubelet.tokenFile`,
+      `${file} does not contain a valid bearer token; set kubelet.tokenFile to a file that contains only the token`,
     );
   }
   return { token, file };
@@ -116,10 +116,10 @@ function trustedCertificates(
   });
   const trusted = found.flatMap(({ certificates }) => certificates);
   if (trusted.length > 0) return { trusted, trustedFiles: found.map(({ file }) => file) };
-  const which = found.length === 0 ? 'is there' : 'holds a certificate';
+  const which = found.length === 0 ? 'exists' : 'contains a certificate';
   throw new Failure(
     EXIT.noInput,
-    `there is no CA to verify the kubelet at ${address.text} with: ${neither(usual)} ${which}; name the CA that signed it as kubelet.caFile`,
+    `there is no CA to verify the kubelet at ${address.text} with: ${neither(usual)} ${which}; set kubelet.caFile to the CA that signed its certificate`,
   );
 }
 
@@ -134,14 +134,14 @@ function certificatesIn(text: string, file: string): readonly string[] {
     try {
       new X509Certificate(pem);
     } catch {
-      throw new Failure(EXIT.badData, `${file} holds a certificate that cannot be read; recreate the file`);
+      throw new Failure(EXIT.badData, `${file} contains an invalid certificate; recreate the file`);
     }
   }
   return found;
 }
 
 function holdsNone(file: string, setting: string): Failure {
-  return new Failure(EXIT.badData, `${file} holds no certificate in PEM; name a file with one as ${setting}`);
+  return new Failure(EXIT.badData, `${file} contains no PEM certificate; set ${setting} to a file that does`);
 }
 
 function textIfThere(file: string, { tree }: KubeletFiles): string | undefined {

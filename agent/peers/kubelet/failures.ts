@@ -30,11 +30,11 @@ export function answerFailure(
   const who = nameOf(address);
   if (status === 401) return notAuthenticated(context);
   if (status === 403) {
-    return notPermitted(`${who} does not let nodeqos read ${path}; allow it ${RIGHTS[path]}`);
+    return notPermitted(`${who} does not let nodeqos read ${path}; grant it ${RIGHTS[path]}`);
   }
   if (status >= 300 && status < 400) {
     return unavailable(
-      `${who} answers ${path} with a redirect, which is not followed; name the kubelet itself`,
+      `${who} answered ${path} with a redirect, which nodeqos does not follow; use the kubelet's direct address`,
     );
   }
   if (status !== 200) return unavailable(`${who} ${statusFault(context, status)}`);
@@ -48,34 +48,35 @@ export function answerFailure(
 
 /** The message for a status that is neither a redirect nor an authentication or authorization error. */
 function statusFault({ address, path }: RequestContext, status: number): string {
-  if (status === 404) return `has no ${path}; check that a kubelet listens there`;
+  if (status === 404) return `does not serve ${path}; check that the address points to a kubelet`;
   if (status === 429) return `is too busy to answer ${path}; retry later`;
   return status === 400 && address.scheme === 'http'
-    ? `rejects the request for ${path}; check whether it wants https`
-    : `failed to answer ${path} (status ${status}); its log says why`;
+    ? `rejects the request for ${path}; check whether it expects https`
+    : `failed to answer ${path} (status ${status}); check its log`;
 }
 
 /** The remedy for a response that a kubelet would not send. */
-export const CHECK_ENDPOINT = 'check that a kubelet listens there, and not something in front of it';
+export const CHECK_ENDPOINT = 'check that the address points to the kubelet and not to a proxy';
 
 function notAuthenticated({ address, path, credentials }: RequestContext): Failure {
   const who = nameOf(address);
   if (credentials === undefined) {
     return notPermitted(
-      `${who} requires authentication for ${path}, which is not sent over http; name its https port (10250)`,
+      `${who} requires authentication for ${path}, but nodeqos sends no credentials over http; use its https port (10250)`,
     );
   }
   const { token, client } = credentials;
   if (token !== undefined) {
-    const remedy = 'name the file of one that the API server of its cluster has issued as kubelet.tokenFile';
-    return notPermitted(`${who} does not accept the token of ${token.file}; ${remedy}`);
+    const remedy = 'set kubelet.tokenFile to a token that was issued by this cluster';
+    return notPermitted(`${who} does not accept the token in ${token.file}; ${remedy}`);
   }
   if (client !== undefined) {
-    const remedy = "name one that the kubelet's clientCAFile has signed as kubelet.clientCertificateFile";
-    return notPermitted(`${who} does not accept the client certificate of ${client.file}; ${remedy}`);
+    const remedy =
+      "set kubelet.clientCertificateFile to one that is signed by the CA in the kubelet's clientCAFile";
+    return notPermitted(`${who} does not accept the client certificate in ${client.file}; ${remedy}`);
   }
   return notPermitted(
-    `${who} requires authentication for ${path}; name a token as kubelet.tokenFile, or a client certificate as kubelet.clientCertificateFile`,
+    `${who} requires authentication for ${path}; set kubelet.tokenFile or kubelet.clientCertificateFile`,
   );
 }
 
@@ -86,13 +87,13 @@ export function requestFailure({ address, credentials }: RequestContext, error: 
     name: nameOf(address),
     url: address.text,
     checkEndpoint: CHECK_ENDPOINT,
-    noTls: 'does not speak TLS; check the URL, and whether it wants http',
-    otherName: `has a certificate of another name${namesOf(error)}; name the one that it has to bear as kubelet.serverName`,
-    untrusted: `has a certificate that does not come from ${trustedFiles.join(' or ')}; name the CA that signed it as kubelet.caFile: that of the cluster, or /var/lib/kubelet/pki/kubelet.crt of the kubelet's machine where it signs for itself`,
+    noTls: 'does not speak TLS; check the URL, and whether it expects http',
+    otherName: `has a certificate for a different host name${namesOf(error)}; set kubelet.serverName to the expected name`,
+    untrusted: `has a certificate that is not signed by the CA in ${trustedFiles.join(' or ')}; set kubelet.caFile to the cluster's CA, or to the node's /var/lib/kubelet/pki/kubelet.crt if the certificate is self-signed`,
     clientCertificate:
       client === undefined
-        ? 'requires a client certificate; name one as kubelet.clientCertificateFile'
-        : `does not accept the client certificate of ${client.file}; name one that the kubelet's clientCAFile has signed as kubelet.clientCertificateFile`,
+        ? 'requires a client certificate; set kubelet.clientCertificateFile'
+        : `does not accept the client certificate in ${client.file}; set kubelet.clientCertificateFile to one that is signed by the CA in the kubelet's clientCAFile`,
   };
   return connectionFailure(peer, error);
 }

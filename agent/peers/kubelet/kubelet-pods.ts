@@ -79,7 +79,7 @@ class PodResponses {
     const read =
       last?.digest === digest ? last.read : { ...parsePodList(body, this.#name), source: this.#source };
     if (this.#wasUnavailable && this.#isSyncing(read)) {
-      const message = `${this.#name} does not know the pods of its API server any more, as after its start; retrying, and its log says what it waits for`;
+      const message = `${this.#name} lists no pods from the API server, which is normal just after a restart; retrying (check its log if this persists)`;
       throw new Failure(EXIT.unavailable, message);
     }
     this.#wasUnavailable = false;

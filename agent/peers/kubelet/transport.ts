@@ -126,7 +126,7 @@ function secureContext({ trusted, client }: Credentials): SecureContext {
   } catch {
     // The library's error may quote the key.
     const files = client === undefined ? 'the trusted certificates' : `${client.file} and ${client.keyFile}`;
-    const remedy = 'name a certificate and its own key, in PEM and without a passphrase';
-    throw new Failure(EXIT.badData, `${files} make no client certificate; ${remedy}`);
+    const remedy = 'provide a certificate and its matching key in PEM format, without a passphrase';
+    throw new Failure(EXIT.badData, `${files} are not a valid key pair; ${remedy}`);
   }
 }

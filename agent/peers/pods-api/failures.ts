@@ -21,12 +21,12 @@ export function failedCall(socket: string, error: unknown): FailedCall {
       return { kind: 'unreachable', failure: unreachableSocket(socket, error) };
     case STATUS.failedPrecondition:
       return answered(
-        'does not know all pods yet, as after a start; retrying, and its log says what it waits for',
+        'has not synced its pods yet, which is normal just after a restart; retrying (check its log if this persists)',
       );
     case STATUS.resourceExhausted:
-      return answered(`gets too many requests, or has more than ${MAX_RESPONSE_MIB} MiB of pods; retrying`);
+      return answered(`is rate limiting requests, or its pod list exceeds ${MAX_RESPONSE_MIB} MiB; retrying`);
     case STATUS.unimplemented:
-      return answered(`does not offer v1alpha1.Pods; ${PODS_API_REMEDY}`);
+      return answered(`does not serve v1alpha1.Pods; ${PODS_API_REMEDY}`);
     default:
       return { kind: 'error', failure: brokenAnswer(socket) };
   }
@@ -35,7 +35,7 @@ export function failedCall(socket: string, error: unknown): FailedCall {
 export function brokenAnswer(socket: string): Failure {
   return new Failure(
     EXIT.unavailable,
-    `${serverName(socket)} gave no complete list of pods; see the kubelet's log`,
+    `${serverName(socket)} did not return a complete pod list; see the kubelet's log`,
   );
 }
 
@@ -50,9 +50,9 @@ function unreachableSocket(socket: string, error: unknown): Failure {
   if (fault === 'not-permitted')
     return new Failure(
       EXIT.notPermitted,
-      `${name} may not be used by this user; run nodeqos as root or with CAP_DAC_OVERRIDE`,
+      `${name} is not accessible to this user; run nodeqos as root or with CAP_DAC_OVERRIDE`,
     );
-  const state = { missing: 'is not there', 'not-a-socket': 'is not a socket', silent: 'does not respond' }[
+  const state = { missing: 'does not exist', 'not-a-socket': 'is not a socket', silent: 'does not respond' }[
     fault
   ];
   return new Failure(EXIT.unavailable, `${name} ${state}; ${PODS_API_REMEDY}`);

@@ -41,7 +41,7 @@ export async function unmarkNodes(
     if (tokens.has(next) || tokens.size === MAX_PAGES)
       throw new Failure(
         EXIT.unavailable,
-        `${client.name} returns an endless list of nodes; check what answers there`,
+        `${client.name} returns an endless list of nodes; check that it is an API server`,
       );
     tokens.add(next);
     const query = { limit: String(PAGE_SIZE), ...(next === '' ? {} : { continue: next }) };

@@ -112,7 +112,7 @@ function optionFaults(
         : faultIf(
             !/^\+?[0-9]+$/.test(text) || Number(text) < minimum,
             path,
-            `is out of range; give a number of ${minimum} or more`,
+            `is out of range; use a number of ${minimum} or more`,
           )),
     ];
   });
@@ -139,12 +139,12 @@ function cpuManagerFaults(configuration: PlainRecord, minor: number): readonly F
     ),
     ...optionFaults(configuration, minor, CPU_MANAGER),
     ...EXCLUSIVE_CPU_OPTIONS.flatMap(([one, other]) =>
-      faultIf(isOn(one) && isOn(other), [field, one], `excludes ${other}; remove one of the two`),
+      faultIf(isOn(one) && isOn(other), [field, one], `cannot be combined with ${other}; remove one of them`),
     ),
     ...faultIf(
       isOn('align-by-socket') && configuration['topologyManagerPolicy'] === 'single-numa-node',
       [field, 'align-by-socket'],
-      'excludes topologyManagerPolicy: single-numa-node; remove one of the two',
+      'cannot be combined with topologyManagerPolicy: single-numa-node; remove one of them',
     ),
   ];
 }
@@ -174,7 +174,7 @@ function reservedMemoryFaults(configuration: PlainRecord): readonly Fault[] {
         ...faultIf(
           isStatic && isHugePages,
           path,
-          'must equal what kubeReserved and systemReserved hold, which cannot reserve huge pages; remove it',
+          'must equal the sum of kubeReserved and systemReserved, which cannot reserve huge pages; remove it',
         ),
         ...faultIf(asQuantity(amount ?? 0)?.unscaled === 0n, path, 'must not be zero; remove it'),
         ...faultIf(isRepeated, path, `${what} is reserved twice; remove one`),

@@ -51,7 +51,7 @@ function unitWarnings(configuration: PlainRecord): readonly Fault[] {
     return faultIf(
       configuration['cgroupDriver'] === 'systemd' && /\.(?:service|scope)$/.test(unit),
       field,
-      `with the systemd driver the kubelet looks for ${unit}.slice, and cannot enforce the reservation without it; move ${unit} into a slice (Slice=) and name that`,
+      `with the systemd driver the kubelet looks for ${unit}.slice, and cannot enforce the reservation without it; move ${unit} into a slice (Slice=) and use that slice here`,
     );
   });
 }
@@ -63,7 +63,7 @@ function rootWarnings(configuration: PlainRecord): readonly Fault[] {
   return faultIf(
     configuration['cgroupDriver'] === 'systemd' && bare !== root,
     'cgroupRoot',
-    `with the systemd driver the kubelet adds .slice itself, and does not start since it finds no such cgroup; write ${bare}`,
+    `with the systemd driver the kubelet adds .slice itself, so it will not find this cgroup and will fail to start; write ${bare}`,
   );
 }
 
@@ -82,7 +82,7 @@ function graceWarnings(configuration: PlainRecord): readonly Fault[] {
         {
           path: ['evictionMaxPodGracePeriod'],
           message:
-            "a negative number is read as the pod's own grace period, though a kubelet may kill at once; write 0 or more",
+            "a negative number is read as the pod's own grace period, but some kubelets kill the pod immediately; write 0 or more",
         },
       ]
     : [];
@@ -128,7 +128,7 @@ function keyFault(
     return `${key} appears twice; remove one`;
   }
   if (key === 'none') {
-    return keys.length > 1 ? 'none must stand alone; remove it or the others' : undefined;
+    return keys.length > 1 ? 'none must be the only entry; remove it or the others' : undefined;
   }
   if (configuration['cgroupsPerQOS'] === false) {
     return 'needs cgroupsPerQOS: true; set that, or write ["none"] here';
@@ -138,14 +138,14 @@ function keyFault(
 
 function compressibleFault(key: string, keys: readonly string[]): string | undefined {
   return keys.includes(`${key}-compressible`)
-    ? `${key} and ${key}-compressible exclude each other; remove one`
+    ? `${key} and ${key}-compressible are mutually exclusive; remove one`
     : undefined;
 }
 
 function cgroupFault(key: string, configuration: PlainRecord): string | undefined {
   const field = key.startsWith('system') ? 'systemReservedCgroup' : 'kubeReservedCgroup';
   return key !== 'pods' && (configuration[field] ?? '') === ''
-    ? `${key} needs ${field}; name the cgroup there or remove ${key}`
+    ? `${key} needs ${field}; set that field or remove ${key}`
     : undefined;
 }
 
@@ -158,7 +158,7 @@ function cpuSetFaults(configuration: PlainRecord): readonly Fault[] {
     .filter((field) => (configuration[field] ?? '') !== '')
     .map((field) => ({
       path: ['reservedSystemCPUs'],
-      message: `excludes ${field}; remove one of the two`,
+      message: `cannot be combined with ${field}; remove one of them`,
     }));
 }
 
@@ -179,7 +179,7 @@ export function readReserved(
   for (const [resource, value] of Object.entries(asRecord(configuration[field]) ?? {})) {
     const path = [field, resource];
     if (!RESERVABLE.includes(resource)) {
-      const message = `cannot reserve ${JSON.stringify(resource)}; what can be reserved is ${RESERVABLE.join(', ')}`;
+      const message = `cannot reserve ${JSON.stringify(resource)}; the supported resources are ${RESERVABLE.join(', ')}`;
       // KEP-6252 adds huge pages, behind a gate that the tables lack.
       errors.push({
         path,

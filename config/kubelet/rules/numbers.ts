@@ -44,7 +44,7 @@ function rangeFaults(configuration: PlainRecord): readonly Fault[] {
       return [];
     }
     const range = Number.isFinite(highest) ? `from ${lowest} to ${highest}` : `of ${lowest} or more`;
-    return [{ path: [field], message: `${value} is out of range; give a number ${range}` }];
+    return [{ path: [field], message: `${value} is out of range; use a number ${range}` }];
   });
 }
 
@@ -53,7 +53,7 @@ function imageFaults(configuration: PlainRecord): readonly Fault[] {
   const low = numberAt(configuration, 'imageGCLowThresholdPercent');
   const high = numberAt(configuration, 'imageGCHighThresholdPercent');
   if (low !== undefined && high !== undefined && low >= high) {
-    const message = `${low} must be below imageGCHighThresholdPercent, which is ${high}; lower this or raise that`;
+    const message = `${low} must be below imageGCHighThresholdPercent, which is ${high}; adjust one of them`;
     faults.push({
       path: ['imageGCLowThresholdPercent'],
       message,
@@ -86,7 +86,7 @@ function shutdownFaults(configuration: PlainRecord): readonly Fault[] {
   const critical = durationMsAt(configuration, 'shutdownGracePeriodCriticalPods') ?? 0;
   const faults = [...periodFaults('shutdownGracePeriod', all)];
   if (critical > all) {
-    const message = 'must not be longer than shutdownGracePeriod; lower this or raise that';
+    const message = 'must not be longer than shutdownGracePeriod; adjust one of them';
     return [...faults, { path: ['shutdownGracePeriodCriticalPods'], message }];
   }
   return [...faults, ...periodFaults('shutdownGracePeriodCriticalPods', critical)];
@@ -111,7 +111,7 @@ function factorFaults(configuration: PlainRecord): readonly Fault[] {
     ? [
         {
           path: ['memoryThrottlingFactor'],
-          message: `${factor} must be above 0 and at most 1; for no throttling remove it`,
+          message: `${factor} must be above 0 and at most 1; remove it to disable throttling`,
         },
       ]
     : [];

@@ -27,12 +27,12 @@ export function podFaults(configuration: PlainRecord, minor: number): readonly F
     ...faultIf(
       ids < ID_BLOCK || ids % ID_BLOCK !== 0 || ids >= 2 ** 32,
       'userNamespaces.idsPerPod',
-      `${ids} is not allowed; give a positive multiple of ${ID_BLOCK} below 2^32`,
+      `${ids} is not allowed; use a positive multiple of ${ID_BLOCK} below 2^32`,
     ),
     ...faultIf(
       hasShutdownPeriod && listAt(configuration, 'shutdownGracePeriodByPodPriority').length > 0,
       'shutdownGracePeriodByPodPriority',
-      'excludes shutdownGracePeriod; remove one of the two',
+      'cannot be combined with shutdownGracePeriod; remove one of them',
     ),
     ...logFaults(configuration),
     ...imageFaults(configuration, minor),
@@ -51,12 +51,12 @@ function logFaults(configuration: PlainRecord): readonly Fault[] {
     ...faultIf(
       (numberAt(configuration, 'containerLogMaxFiles') ?? 2) < 2,
       'containerLogMaxFiles',
-      'must be greater than 1; give 2 or more',
+      'must be greater than 1; use 2 or more',
     ),
     ...faultIf(
       (numberAt(configuration, 'containerLogMaxWorkers') ?? 1) < 1,
       'containerLogMaxWorkers',
-      'must be greater than 0; give 1 or more',
+      'must be greater than 0; use 1 or more',
     ),
     ...faultIf(
       (durationMsAt(configuration, 'containerLogMonitorInterval') ?? 3000) < 3000,
@@ -66,7 +66,7 @@ function logFaults(configuration: PlainRecord): readonly Fault[] {
     ...faultIf(
       !isWhole,
       'containerLogMaxSize',
-      `${JSON.stringify(size)} is not a size without a fraction; write one such as 10Mi`,
+      `${JSON.stringify(size)} is not a whole-number size; write one such as 10Mi`,
     ),
     ...faultIf(
       !isClean,

@@ -34,7 +34,7 @@ export function serverFaults(configuration: PlainRecord, minor: number): readonl
     ...faultIf(
       (numberAt(configuration, 'nodeStatusMaxImages') ?? 0) < -1,
       'nodeStatusMaxImages',
-      'is out of range; give a number of 0 or more, or -1 for all images',
+      'is out of range; use a number of 0 or more, or -1 for all images',
     ),
     ...faultIf(
       configuration['enableSystemLogQuery'] === true && configuration['enableSystemLogHandler'] === false,
@@ -77,7 +77,7 @@ function loggingFaults(configuration: PlainRecord): readonly Fault[] {
     durationMsAt(configuration, 'logging.flushFrequency') ??
     numberAt(configuration, 'logging.flushFrequency') ??
     0;
-  const tooVerbose = `is out of range; give a number from 0 to ${MAX_VERBOSITY}`;
+  const tooVerbose = `is out of range; use a number from 0 to ${MAX_VERBOSITY}`;
   return [
     // Releases before 1.35 do not validate it, but crash on it.
     ...faultIf(flush < 0, 'logging.flushFrequency', 'must not be negative; write a period such as 5s'),
@@ -117,7 +117,7 @@ function tracingFaults(configuration: PlainRecord): readonly Fault[] {
     ...faultIf(
       rate < 0 || rate > 1_000_000,
       'tracing.samplingRatePerMillion',
-      `${rate} is out of range; give a number from 0 to 1000000`,
+      `${rate} is out of range; use a number from 0 to 1000000`,
     ),
     ...faultIf(
       !GRPC_TARGET.test(endpoint.includes('//') ? endpoint : `dns://${endpoint}`),

@@ -124,7 +124,7 @@ describe('check', () => {
             column: 1,
             path: 'evictionHard',
             message:
-              'without nodefs.available (10%), nodefs.inodesFree (5%), imagefs.available (15%), imagefs.inodesFree (5%): giving evictionHard turns off the defaults that it does not name; add them, or set mergeDefaultEvictionSettings: true in the main file',
+              'setting evictionHard disables the defaults that it does not list: nodefs.available (10%), nodefs.inodesFree (5%), imagefs.available (15%), imagefs.inodesFree (5%); add them, or set mergeDefaultEvictionSettings: true in the main file',
           },
         ],
         effective: {
@@ -382,7 +382,7 @@ Profile kubelet: the kubelet's own values and rules. For the recommended ones, a
       'evictionHard: {}\nenforceNodeAllocatable: []\nfeatureGates: {MemoryQoS: false}\nmemoryThrottlingFactor: 0.9\nstaticPodPath: /s',
     );
     expect(shown).toContain('\nNo eviction thresholds: nothing is evicted under pressure.\n');
-    expect(shown).toMatch(/^warning: k:3:1: evictionHard: without .*\n\nThe configuration is valid\.\n/);
+    expect(shown).toMatch(/^warning: k:3:1: evictionHard: setting .*\n\nThe configuration is valid\.\n/);
     expect(shown).toMatch(/MemoryQoS gate +off\n/);
     expect(shown).toMatch(/memory throttling factor +0\.9\n/);
     expect(shown).toMatch(/enforced allocatable +none\n/);
@@ -393,7 +393,7 @@ Profile kubelet: the kubelet's own values and rules. For the recommended ones, a
     expect(
       text('"a\\eb": 1\nmaxPods: x'),
     ).toBe(`error: k:4:1: maxPods: expected a whole number, got a string "x"; write a whole number or remove the key
-warning: k:3:1: a\\u001bb: unknown field, which the kubelet drops; KubeletConfiguration has no such key: remove it or move it to where it belongs
+warning: k:3:1: a\\u001bb: unknown field, which the kubelet ignores; KubeletConfiguration has no such key: remove it or move it to where it belongs
 
 The configuration is not valid.
 `);

@@ -52,10 +52,10 @@ describe('an error names', () => {
     [
       'a log line',
       `I0102 03:04:05.678 1 a.go:7] Waited\n${pod('a')}`,
-      'f:1:1: the line "I0102 03:04:05.678 1 a.go:7] Waited" is a log line of kubectl; remove it, or save the output again without 2>&1',
+      'f:1:1: the line "I0102 03:04:05.678 1 a.go:7] Waited" is a kubectl log line; remove it, or save the output again without 2>&1',
     ],
-    ['a warning', `Warning: old\n${pod('a')}`, 'f:1:1: the line "Warning: old" is a warning of kubectl'],
-    ['an error', 'Error from server (Forbidden): pods is forbidden: no\n', 'is an error of kubectl'],
+    ['a warning', `Warning: old\n${pod('a')}`, 'f:1:1: the line "Warning: old" is a kubectl warning'],
+    ['an error', 'Error from server (Forbidden): pods is forbidden: no\n', 'is a kubectl error'],
     ['a code fence', `\`\`\`yaml\n${YAML}\`\`\`\n`, 'f:1:1: the line "```yaml" is a Markdown code fence'],
     ['a last prompt', `${YAML}me@box:~$\n`, 'f:7:1: the line "me@box:~$" is a shell prompt'],
     [

@@ -152,8 +152,8 @@ describe('--from-cluster', () => {
   });
 
   it.each([
-    ['two.yaml', ['Pod', 'Pod'], 'it holds default/a0, default/a1; give it as --snapshot'],
-    ['none.yaml', ['ConfigMap'], 'it holds no pod and no workload'],
+    ['two.yaml', ['Pod', 'Pod'], 'the file contains default/a0, default/a1; pass it with --snapshot'],
+    ['none.yaml', ['ConfigMap'], 'the file contains no pod or workload'],
   ])('asks no cluster about %s, which has not one pod', async (name, kinds, message) => {
     const documents = kinds.map(
       (kind, at) =>

@@ -89,7 +89,7 @@ describe('a kubelet as the source of pods and statistics', () => {
     const { status, stderr } = await run('rank', ...asked());
     expect([status, stderr]).toEqual([
       77,
-      `nodeqos: the kubelet at ${server.url} does not accept the token of ${scene.path('token')}; name the file of one that the API server of its cluster has issued as kubelet.tokenFile\n`,
+      `nodeqos: the kubelet at ${server.url} does not accept the token in ${scene.path('token')}; set kubelet.tokenFile to a token that was issued by this cluster\n`,
     ]);
   });
 
@@ -97,7 +97,7 @@ describe('a kubelet as the source of pods and statistics', () => {
     for (const option of ['--pods', '--stats']) {
       const { status, stderr } = await run('rank', ...asked(), `${option}=kubelet:https://me:secret@node`);
       expect(status).toBe(64);
-      expect(stderr).toContain('the kubelet URL holds a user or a password; ');
+      expect(stderr).toContain('the kubelet URL contains a user name or password; ');
       expect(stderr).not.toContain('secret');
     }
   });
@@ -137,7 +137,7 @@ describe('a capture of a node whose kubelet provides the statistics', () => {
 
   it('does without them where only the configuration names it, and says so', async () => {
     server.tokens.clear();
-    const why = `the kubelet at ${server.url} does not accept the token of ${node.path('token')}; name the file of one that the API server of its cluster has issued as kubelet.tokenFile`;
+    const why = `the kubelet at ${server.url} does not accept the token in ${node.path('token')}; set kubelet.tokenFile to a token that was issued by this cluster`;
     const source = `stats: {source: "kubelet:${server.url}"}\n`;
     const config = scene.write('named.yaml', `${readFileSync(node.path('kubelet.yaml'), 'utf8')}${source}`);
     const { status, io } = await capture(config);

@@ -63,7 +63,7 @@ describe('the best source', () => {
     expect(fed?.source).toBe('cri:r');
     expect(fed?.pods.map(({ name }) => name)).toEqual(['web']);
     expect(fed?.warnings.map(({ code, message }) => [code, message])).toEqual([
-      ['pods-source', 'the kubelet says no; the pods are taken from cri:r'],
+      ['pods-source', 'the kubelet says no; reading pods from cri:r'],
     ]);
   });
 
@@ -107,9 +107,7 @@ describe('a feed of several sources', () => {
     expect(told).toEqual(['kubelet:k: web', 'lack: the kubelet is away']);
     expect(runtime.asked).toBe(0);
     await clock.advance(3000);
-    expect(told.slice(2)).toEqual([
-      'cri:r: web-of-runtime (the kubelet is away; the pods are taken from cri:r)',
-    ]);
+    expect(told.slice(2)).toEqual(['cri:r: web-of-runtime (the kubelet is away; reading pods from cri:r)']);
     stop.abort();
     await following;
   });
@@ -153,11 +151,7 @@ describe('a feed of several sources', () => {
     await clock.advance(500);
     runtime.answer = undefined;
     await clock.advance(62_000);
-    expect(told).toEqual([
-      'cri:r: web',
-      'lack: cri:r, which the pods came from, is not there any more',
-      'none',
-    ]);
+    expect(told).toEqual(['cri:r: web', 'lack: the pod source cri:r is no longer available', 'none']);
     runtime.answer = read('web');
     await clock.advance(1000);
     expect(told.slice(3)).toEqual(['cri:r: web']);
@@ -174,7 +168,7 @@ describe('a feed of several sources', () => {
     expect(told).toEqual([]);
     await clock.advance(1);
     expect(told).toEqual([
-      'auto: static (kubelet:k did not answer within 5 s; retrying; the pods are taken from auto)',
+      'auto: static (kubelet:k did not answer within 5 s; retrying; reading pods from auto)',
     ]);
     stop.abort();
     await following;

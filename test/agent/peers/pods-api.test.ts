@@ -69,10 +69,10 @@ describe('a list from the Pods API', () => {
   });
 
   it.each([
-    [status.FAILED_PRECONDITION, 'does not know all pods yet'],
-    [status.RESOURCE_EXHAUSTED, 'too many requests'],
-    [status.UNIMPLEMENTED, 'does not offer v1alpha1.Pods'],
-    [status.INTERNAL, 'no complete list'],
+    [status.FAILED_PRECONDITION, 'has not synced its pods yet'],
+    [status.RESOURCE_EXHAUSTED, 'rate limiting'],
+    [status.UNIMPLEMENTED, 'does not serve v1alpha1.Pods'],
+    [status.INTERNAL, 'did not return a complete pod list'],
   ])('fails with status %i', async (code, message) => {
     kubelet.trouble = code;
     await expect(source.list(over.signal)).rejects.toThrow(message);
@@ -80,7 +80,7 @@ describe('a list from the Pods API', () => {
 
   it.each([
     [encodedPod('a', BAD_OVERHEAD), 'the pod shop/a that cannot be read (spec.overhead.memory'],
-    [encodedPod('a').subarray(0, 7), 'no complete list'],
+    [encodedPod('a').subarray(0, 7), 'did not return a complete pod list'],
   ])('fails with a broken pod', async (pod, message) => {
     kubelet.pods = [pod];
     await expect(source.list(over.signal)).rejects.toThrow(message);
@@ -167,8 +167,8 @@ describe('a watch of the Pods API', () => {
     await until(() => updates.length >= 4);
     expect(updates).toEqual([
       'a,b',
-      expect.stringContaining('is not there'),
-      expect.stringContaining('does not know all pods yet'),
+      expect.stringContaining('does not exist'),
+      expect.stringContaining('has not synced its pods yet'),
       'a,b',
     ]);
   });
@@ -177,7 +177,7 @@ describe('a watch of the Pods API', () => {
     kubelet.trouble = 'cut';
     watch();
     await until(() => updates.length >= 1);
-    expect(updates).toEqual([expect.stringContaining('no complete list')]);
+    expect(updates).toEqual([expect.stringContaining('did not return a complete pod list')]);
   });
 
   it('notices a kubelet that hangs with its connection open', async () => {

@@ -26,7 +26,7 @@ function verdict(host: string, dropIns: readonly string[], unit = 'nodeqos.servi
 
 it.each([
   ['10.0.0.1', [], 'copy /usr/share/nodeqos/drop-ins/network.conf to /etc/systemd/system/nodeqos.service.d/'],
-  ['api.example', [], 'blocks all addresses but the loopback'],
+  ['api.example', [], 'blocks all addresses except loopback'],
   ['192.0.2.1', [NETWORK], 'nodeqos.service blocks its address'],
   ['192.0.2.1', [NETWORK, 'IPAddressAllow=192.0.2.1/99 nonsense'], 'blocks its address'],
   ['[2001:db8::1]', [NETWORK], 'blocks its address'],

@@ -89,7 +89,7 @@ it('gives up on a server that is silent, or gone', async () => {
   const client = new Prometheus({ url: new URL(url), token: undefined, timeoutMs: 1 }, {});
   await expect(client.askAll({ up: 'up' })).rejects.toThrow('has not answered within 1 ms');
   server.close().closeAllConnections();
-  expect((await run('advise', '--prometheus', url)).stderr).toContain('does not listen there');
+  expect((await run('advise', '--prometheus', url)).stderr).toContain('refused the connection');
 });
 
 it('does not call a week without a trial a success', async () => {

@@ -196,7 +196,9 @@ describe('readThresholds', () => {
     [
       'V8: a negative reclaim',
       { hard: { 'memory.available': '1Gi' }, minimumReclaim: { 'memory.available': '-300Mi' } },
-      ['reclaim.memory.available: a minimum reclaim must not be negative, and -300Mi is; for none write "0"'],
+      [
+        'reclaim.memory.available: a minimum reclaim must not be negative, and -300Mi is; to disable it, write "0"',
+      ],
     ],
     [
       'V9: one that is good and one that is unknown',
@@ -212,7 +214,7 @@ describe('readThresholds', () => {
       'V10: a reclaim of 0%',
       { hard: { 'memory.available': '1Gi' }, minimumReclaim: { 'memory.available': '0%' } },
       [
-        'reclaim.memory.available: a minimum reclaim in percent must be above 0%, and 0% is not; for none write "0" or remove it',
+        'reclaim.memory.available: a minimum reclaim in percent must be above 0%, and 0% is not; to disable it, write "0" or remove it',
       ],
     ],
     [
@@ -278,7 +280,7 @@ describe('readThresholds', () => {
       { soft: { 'memory.available': '1Gi' }, softGracePeriod: { 'memory.available': '0s' } },
       ['memory.available hard 1073741824 0 -'],
       [
-        'soft.memory.available: a soft threshold with a grace period of 0s acts as a hard one; write it as one or give it a grace period',
+        'soft.memory.available: a soft threshold with a grace period of 0s acts as a hard one; make it a hard threshold or give it a grace period',
       ],
     ],
     [
@@ -290,8 +292,8 @@ describe('readThresholds', () => {
       },
       [],
       [
-        'hard.containerfs.available: the kubelet sets containerfs thresholds itself and leaves this one out; remove it',
-        'soft.containerfs.inodesFree: the kubelet sets containerfs thresholds itself and leaves this one out; remove it',
+        'hard.containerfs.available: the kubelet sets containerfs thresholds itself and ignores this one; remove it',
+        'soft.containerfs.inodesFree: the kubelet sets containerfs thresholds itself and ignores this one; remove it',
       ],
     ],
     [

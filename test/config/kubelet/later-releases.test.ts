@@ -77,7 +77,7 @@ enforceNodeAllocatable: [new, pods]\nmemoryThrottlingFactor: 7\ncgroupDriver: au
     expect(reading.settings).toEqual(read(known, agentOf(40)).settings);
     expect(reading.warnings).toHaveLength(6);
     expect(lines(reading.warnings)).toContain(
-      'f:8:1: cgroupDriver: "auto" is not supported; write cgroupfs or systemd (kubelet 1.40 may accept it, so nodeqos goes on)',
+      'f:8:1: cgroupDriver: "auto" is not supported; write cgroupfs or systemd (kubelet 1.40 may accept it, so nodeqos continues)',
     );
   });
 

@@ -156,7 +156,7 @@ describe('defaults', () => {
 });
 
 const NO_HARD =
-  'there is no hard threshold, since the defaults apply only with a main file and null in a drop-in deletes them; state the thresholds that are wanted';
+  'no hard threshold is set, because there is no main file or a drop-in deletes the defaults with null; set the thresholds explicitly';
 
 describe('drop-ins', () => {
   it('2: merge into defaults that are there already', () => {
@@ -247,7 +247,7 @@ describe('drop-ins', () => {
     const reading = read('evictionHard: {pid.available: 5%}', 'mergeDefaultEvictionSettings: true');
     expect(thresholds(reading)).toEqual(['pid.available hard 5%']);
     expect(lines(reading.warnings)[1]).toBe(
-      '0.conf:3:1: mergeDefaultEvictionSettings: has no effect in a drop-in, which comes after the defaults; move it to the main file',
+      '0.conf:3:1: mergeDefaultEvictionSettings: has no effect in a drop-in, which is applied after the defaults; move it to the main file',
     );
     expect(lines(read('', 'mergeDefaultEvictionSettings: ~').warnings)).toEqual([]);
   });
@@ -268,10 +268,10 @@ describe('drop-ins', () => {
       'main:3:1: maxPods: expected a whole number, got a string "x"; write a whole number or remove the key',
       'main:5:3: kubeReserved.memory: "q" is not a quantity; write a number such as 512Mi, 1.5Gi, 200m or 1e9',
       '0.conf:4:3: kubeReserved.cpu: "z" is not a quantity; write a number such as 512Mi, 1.5Gi, 200m or 1e9',
-      '1.conf:3:1: maxPods: -1 is out of range; give a number of 0 or more',
+      '1.conf:3:1: maxPods: -1 is out of range; use a number of 0 or more',
     ]);
     expect(lines(reading.warnings)).toEqual([
-      '0.conf:5:1: foo: unknown field, which the kubelet drops; KubeletConfiguration has no such key: remove it or move it to where it belongs',
+      '0.conf:5:1: foo: unknown field, which the kubelet ignores; KubeletConfiguration has no such key: remove it or move it to where it belongs',
     ]);
   });
 
@@ -342,7 +342,7 @@ describe('the document itself', () => {
     [
       'junk',
       '\u0000',
-      ['f:1:1: holds the control character U+0000, so it is neither YAML nor JSON; give a text file'],
+      ['f:1:1: contains the control character U+0000, so it is neither YAML nor JSON; use a text file'],
     ],
   ])('is refused: %s', (_name, text, expected) => {
     const { errors, warnings, settings } = readKubeletConfiguration({ file: 'f', text }, []);

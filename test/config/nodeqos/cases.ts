@@ -118,21 +118,21 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
     [],
     [
       'f:3:65: eviction.protected.namespaces[1]: matches no namespace; write each name in full and in lower case, without patterns',
-      'f:4:11: reclaim.burstable: has no effect with eviction.availability: honest, which evicts no pod for page cache anyway; remove it',
+      'f:4:11: reclaim.burstable: has no effect with eviction.availability: honest, which already counts page cache as available; remove it',
     ],
   ],
   'polling memory beside a summary': [
     'loop: {pollMemory: true}\nstats: {source: "summary:a.json"}',
     [],
     [
-      'f:3:8: loop.pollMemory: gains nothing while an earlier tick would read the same summary; set stats.source: cgroup or remove it',
+      'f:3:8: loop.pollMemory: has no effect, because an earlier tick would read the same summary; set stats.source: cgroup or remove it',
     ],
   ],
   'polling without faster ticks, and millibytes to reclaim': [
     'loop: {pollMemory: true, minInterval: 1s}\nreclaim: {maxBytes: 500m, throttle: enforce}',
     [],
     [
-      'f:3:8: loop.pollMemory: gains nothing while no tick can come sooner than loop.interval; lower loop.minInterval or remove it',
+      'f:3:8: loop.pollMemory: has no effect, because no tick can come sooner than loop.interval; lower loop.minInterval or remove it',
       'f:4:11: reclaim.maxBytes: is less than 1Mi, too little to avoid any eviction; write a size such as 500Mi',
     ],
   ],
@@ -140,7 +140,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
     'overrides: {rules: [{namespaces: [], set: {evict: never}}, {set: {oom-group: true}}]}',
     [],
     [
-      'f:3:22: overrides.rules[0].namespaces: is empty, so the rule applies in every namespace; name some, or remove the key if you mean all',
+      'f:3:22: overrides.rules[0].namespaces: is empty, so the rule applies in every namespace; list the namespaces, or remove the key if you mean all of them',
     ],
   ],
   'durations of 0 where they are allowed': ['eviction: {pressureTransitionPeriod: 0s, backOff: 0s}', [], []],
@@ -178,11 +178,11 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'empty texts': [
     'stateDir: ""\nkubeletConfiguration: {file: "", dropInDir: ""}\naudit: {file: ""}\neviction: {protected: {namespaces: [""]}}',
     [
-      'f:3:1: stateDir: is empty; write something or remove the key',
-      'f:4:24: kubeletConfiguration.file: is empty; write something or remove the key',
-      'f:4:34: kubeletConfiguration.dropInDir: is empty; write something or remove the key',
-      'f:5:9: audit.file: is empty; write something or remove the key',
-      'f:6:37: eviction.protected.namespaces[0]: is empty; write something or remove the key',
+      'f:3:1: stateDir: is empty; set a value or remove the key',
+      'f:4:24: kubeletConfiguration.file: is empty; set a value or remove the key',
+      'f:4:34: kubeletConfiguration.dropInDir: is empty; set a value or remove the key',
+      'f:5:9: audit.file: is empty; set a value or remove the key',
+      'f:6:37: eviction.protected.namespaces[0]: is empty; set a value or remove the key',
     ],
     [],
   ],
@@ -211,14 +211,14 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'acting without thresholds': [
     'eviction: {alongsideKubelet: act}',
     [
-      'f:3:12: eviction.alongsideKubelet: act needs thresholds of its own, so that two agents do not act on the same ones; set profile: protect, give eviction.thresholds, or write observe',
+      'f:3:12: eviction.alongsideKubelet: act needs its own thresholds, so that nodeqos and the kubelet do not both evict at the same point; set profile: protect or eviction.thresholds, or use observe',
     ],
     [],
   ],
   'acting with the cgroup evictor': [
     'eviction: {alongsideKubelet: act, evictor: cgroup, thresholds: {hard: {memory.available: 1Gi}}}',
     [
-      'f:3:12: eviction.alongsideKubelet: act needs an evictor other than cgroup, since a kubelet restarts pods killed that way; write api, or observe',
+      'f:3:12: eviction.alongsideKubelet: act needs an evictor other than cgroup, since a kubelet restarts pods killed that way; set eviction.evictor: api, or use observe',
     ],
     [],
   ],
@@ -229,13 +229,13 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   ],
   'evicting for taints that nobody names': [
     'taints: {evict: true}',
-    ['f:3:10: taints.evict: true needs to know the taints of the node; give taints.node or taints.extra'],
+    ["f:3:10: taints.evict: needs the node's taints; set taints.node or taints.extra"],
     [],
   ],
   'evicting for taints where nobody is evicted': [
     'eviction: {enabled: false}\ntaints: {evict: true, node: /etc/node.yaml}',
     [
-      'f:4:10: taints.evict: true needs eviction.enabled, without which no pod is evicted; turn that on or this off',
+      'f:4:10: taints.evict: has no effect while eviction.enabled is false; enable eviction or set this to false',
     ],
     [],
   ],
@@ -247,10 +247,10 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'taints that are none, or evict nobody, or are there twice': [
     'taints: {node: "", extra: ["a=b:NoExecute", "a:NoSchedule", "k=v", "c:NoExecute-", 5]}',
     [
-      'f:3:10: taints.node: is empty; write something or remove the key',
-      'f:3:45: taints.extra[1]: a:NoSchedule does not evict; only NoExecute does, so write that or remove it',
+      'f:3:10: taints.node: is empty; set a value or remove the key',
+      'f:3:45: taints.extra[1]: a:NoSchedule does not evict pods; use the NoExecute effect or remove the taint',
       'f:3:61: taints.extra[2]: "k=v" is not a valid taint: "k=v" is not a valid key: a key is 1 to 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit',
-      'f:3:68: taints.extra[3]: "c:NoExecute-" ends in a dash, which removes a taint; give it as a removal, with or without the dash',
+      'f:3:68: taints.extra[3]: "c:NoExecute-" ends in a dash, which removes a taint; leave out the dash to add it',
       'f:3:84: taints.extra[4]: expected a string, got a number 5; correct it or remove the key',
     ],
     [],
@@ -278,12 +278,16 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   ],
   'a client certificate without its key': [
     'kubelet: {clientCertificateFile: /c}',
-    ['f:3:11: kubelet.clientCertificateFile: has no effect without kubelet.clientKeyFile; give both or none'],
+    [
+      'f:3:11: kubelet.clientCertificateFile: has no effect without kubelet.clientKeyFile; set both or neither',
+    ],
     [],
   ],
   'a key without its client certificate': [
     'kubelet: {clientKeyFile: /k}',
-    ['f:3:11: kubelet.clientKeyFile: has no effect without kubelet.clientCertificateFile; give both or none'],
+    [
+      'f:3:11: kubelet.clientKeyFile: has no effect without kubelet.clientCertificateFile; set both or neither',
+    ],
     [],
   ],
   'a deadline that nobody should wait for': [
@@ -300,7 +304,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'observing with the cgroup evictor': ['eviction: {alongsideKubelet: observe, evictor: cgroup}', [], []],
   'a lowest interval above the interval': [
     'loop: {interval: 1s, minInterval: 1001ms}',
-    ['f:3:22: loop.minInterval: must not be longer than loop.interval; lower this or raise that'],
+    ['f:3:22: loop.minInterval: must not be longer than loop.interval; adjust one of them'],
     [],
   ],
   'an interval of an hour': ['loop: {interval: 1h}', [], []],
@@ -325,7 +329,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
     'eviction: {thresholds: {hard: {containerfs.available: 5%}}}',
     [],
     [
-      'f:3:32: eviction.thresholds.hard.containerfs.available: the kubelet sets containerfs thresholds itself and leaves this one out; remove it',
+      'f:3:32: eviction.thresholds.hard.containerfs.available: the kubelet sets containerfs thresholds itself and ignores this one; remove it',
     ],
   ],
   'doubled keys': [
@@ -341,7 +345,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'several documents': [
     '---\na: 1',
     [],
-    ['f:3:1: holds several documents, of which only the first one counts; remove the others'],
+    ['f:3:1: contains several documents, but only the first is read; remove the others'],
   ],
   'another kind': [
     'kind: KubeletConfiguration',

@@ -28,10 +28,10 @@ describe('where the agent answers', () => {
     ['a b:1', NO_ADDRESS],
     ['x[::1]:1', NO_ADDRESS],
     ['127.0.0.1:1\n', NO_ADDRESS],
-    ['unix:', 'names no socket; write unix: and an absolute path'],
-    ['unix:a.sock', 'names no socket; write unix: and an absolute path'],
-    [`unix:/${'x'.repeat(107)}`, 'is too long for a socket, whose path has at most 107 bytes'],
-    [`unix:/${'\u00fc'.repeat(54)}`, 'is too long for a socket, whose path has at most 107 bytes'],
+    ['unix:', 'is not a socket address; write unix: followed by an absolute path'],
+    ['unix:a.sock', 'is not a socket address; write unix: followed by an absolute path'],
+    [`unix:/${'x'.repeat(107)}`, 'is too long; a socket path can have at most 107 bytes'],
+    [`unix:/${'\u00fc'.repeat(54)}`, 'is too long; a socket path can have at most 107 bytes'],
   ])('refuses %j', (text, what) => {
     expect(parseListen(text)).toEqual({ ok: false, message: `${text} ${what}` });
   });

@@ -76,7 +76,9 @@ describe('profile protect', () => {
     ['thresholds: {hard: {memory.available: 1Gi}}', 0],
   ])('with eviction: {%s} warns %d times that evictions are off', (keys, count) => {
     const { warnings } = protect(`eviction: {${keys}}`);
-    expect(warnings.filter(({ message }) => message.includes('turns off the evictions'))).toHaveLength(count);
+    expect(warnings.filter(({ message }) => message.includes("disables the protect profile's"))).toHaveLength(
+      count,
+    );
   });
 
   it('gives way to --profile', () => {

@@ -22,7 +22,7 @@ describe('findings in nodeqos.yaml', () => {
 
   it('stands at the interval where the lowest one is the default', () => {
     expect(lines(read('loop: {interval: 99ms}').errors)).toEqual([
-      'main:3:8: loop.minInterval: must not be longer than loop.interval; lower this or raise that',
+      'main:3:8: loop.minInterval: must not be longer than loop.interval; adjust one of them',
     ]);
   });
 });

@@ -89,7 +89,7 @@ const badUnit = (text: string, unit: string): string =>
   `${JSON.stringify(text)} is not a quantity: ${JSON.stringify(unit)} is not one of the units n, u, m, k, M, G, T, P, E, Ki, Mi, Gi, Ti, Pi, Ei`;
 const meant = (text: string, right: string): string => `"${text}" is not a quantity; write ${right}`;
 const badExponent = (text: string): string =>
-  `${JSON.stringify(text)} is not a quantity: its exponent is outside 32 bits`;
+  `${JSON.stringify(text)} is not a quantity: its exponent does not fit in 32 bits`;
 
 const BAD: Readonly<Record<string, string>> = {
   '': notQuantity(''),
@@ -120,7 +120,7 @@ const BAD: Readonly<Record<string, string>> = {
   '100Mi\n': badUnit('100Mi\n', 'Mi\n'),
   '1e2147483648': badExponent('1e2147483648'),
   '1e-2147483648': badExponent('1e-2147483648'),
-  ['1'.repeat(1001)]: 'a text of 1001 characters is not a quantity',
+  ['1'.repeat(1001)]: 'a string of 1001 characters is not a quantity',
 };
 
 describe('parseQuantity', () => {

@@ -6,8 +6,8 @@ const KEY =
 const VALUE =
   'a value is at most 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit';
 const PREFIX = 'a key prefix is a lowercase DNS name of at most 253 characters';
-const EFFECTS = 'give NoSchedule, PreferNoSchedule, NoExecute (case sensitive)';
-const REMOVES = 'ends in a dash, which removes a taint; give it as a removal, with or without the dash';
+const EFFECTS = 'use one of NoSchedule, PreferNoSchedule, NoExecute (case sensitive)';
+const REMOVES = 'ends in a dash, which removes a taint; leave out the dash to add it';
 const long = (length: number): string => 'a'.repeat(length);
 
 describe('a taint that is to be added', () => {
@@ -36,7 +36,7 @@ describe('a taint that is to be added', () => {
     [
       'vK4: a key alone',
       'key1',
-      '"key1" has no effect, which a taint needs; write key=value:NoSchedule or key:NoSchedule',
+      '"key1" is missing the taint effect; write key=value:NoSchedule or key:NoSchedule',
     ],
     [
       'vK4: no effect',

@@ -4,7 +4,7 @@ import { taintFault } from '../../../config/taints/taint.ts';
 const GOOD = { key: 'example.com/team', value: 'a', effect: 'NoSchedule' };
 const NAME =
   'a key is 1 to 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit';
-const EFFECTS = 'give NoSchedule, PreferNoSchedule, NoExecute (case sensitive)';
+const EFFECTS = 'use one of NoSchedule, PreferNoSchedule, NoExecute (case sensitive)';
 
 describe('a taint of a Node', () => {
   it.each(['NoSchedule', 'PreferNoSchedule', 'NoExecute'])(

@@ -3,8 +3,7 @@ import { readDocuments, readFirstDocument } from '../../../config/text/document.
 import { sized } from '../../tools/sizes.ts';
 import { documentOf, refusalOf } from './documents.ts';
 
-const TOO_DEEP =
-  'is nested more than 500 levels deep; no configuration or pod is, so check what wrote this file';
+const TOO_DEEP = 'is nested more than 500 levels deep; check the program that wrote this file';
 
 describe('readDocuments of JSON', () => {
   it('reads values as they are', () => {
@@ -107,22 +106,22 @@ describe('readDocuments of what is neither', () => {
     [
       'a NUL byte',
       'a: 1\nb: \u0000',
-      'f:2:4: holds the control character U+0000, so it is neither YAML nor JSON; give a text file',
+      'f:2:4: contains the control character U+0000, so it is neither YAML nor JSON; use a text file',
     ],
     [
       'binary junk',
       '\u007fELF\u0002',
-      'f:1:1: holds the control character U+007F, so it is neither YAML nor JSON; give a text file',
+      'f:1:1: contains the control character U+007F, so it is neither YAML nor JSON; use a text file',
     ],
     [
       'a vertical tab',
       'a\u000b',
-      'f:1:2: holds the control character U+000B, so it is neither YAML nor JSON; give a text file',
+      'f:1:2: contains the control character U+000B, so it is neither YAML nor JSON; use a text file',
     ],
     [
       'an escape',
       'ab\u001b',
-      'f:1:3: holds the control character U+001B, so it is neither YAML nor JSON; give a text file',
+      'f:1:3: contains the control character U+001B, so it is neither YAML nor JSON; use a text file',
     ],
     [
       'JSON that does not end',
@@ -135,18 +134,17 @@ describe('readDocuments of what is neither', () => {
 
   it('says of large broken JSON that it is broken, not that it is YAML', () => {
     const message =
-      'f: is not valid JSON, though it starts like it, and is too large to be YAML (64 MB); it may be truncated or damaged, so recreate it';
+      'f: looks like JSON but is not valid JSON, and exceeds the limit of 64 MB for YAML; it may be truncated or damaged, so recreate it';
     expect(refusalOf(` {"a":"${'x'.repeat(64 * 1024 * 1024)}`)).toBe(message);
     const item = '1,'.padEnd(sized(64, 2));
     expect(refusalOf(`[${item.repeat((64 * 1024 * 1024) / item.length)}`)).toBe(message);
   });
 
   it('refuses more than 64 MB of YAML by its size alone', () => {
-    const message =
-      'f: is YAML of more than 64 MB, which takes too long and too much memory; give the same as JSON';
+    const message = 'f: exceeds the limit of 64 MB for YAML; convert it to JSON';
     expect(refusalOf('a: b\n'.repeat(14 * 1024 * 1024))).toBe(message);
     expect(refusalOf(`# ${'x'.repeat(64 * 1024 * 1024 - 2)}`)).toMatch(
-      /^f:1:1: holds a YAML document of more than 8 MB/,
+      /^f:1:1: contains a YAML document that exceeds 8 MB/,
     );
     expect(refusalOf(`# ${'x'.repeat(64 * 1024 * 1024 - 1)}`)).toBe(message);
   });

@@ -62,8 +62,7 @@ describe('large YAML', () => {
   });
 
   it('is refused where one document is large and no list', () => {
-    const message =
-      'holds a YAML document of more than 8 MB that is not a list of items, which takes too much memory; give it as JSON';
+    const message = 'contains a YAML document that exceeds 8 MB and is not a List; convert it to JSON';
     expect(refusalOf(`a: 1\n---\n${filler(8 * MB)}`)).toBe(`f:2:1: ${message}`);
     expect(refusalOf(`a: 1\n---\n${filler(7 * MB)}`)).toBe('read');
   });

@@ -74,17 +74,14 @@ describe('YAML as the kubelet reads it', () => {
   });
 
   it.each([
-    ['.nan', 'f:1:4: .nan is not a number that a configuration can hold'],
-    ['-.Inf', 'f:1:4: -.Inf is not a number that a configuration can hold'],
-    ['!!int 1.5', 'f:1:10: this value is not what its tag !!int says'],
-    ['!!int x', 'f:1:10: this value is not what its tag !!int says'],
-    ['!!bool 1', 'f:1:11: this value is not what its tag !!bool says'],
-    ['!!null 1', 'f:1:11: this value is not what its tag !!null says'],
-    ['!!float x', 'f:1:12: this value is not what its tag !!float says'],
-    [
-      '!!binary aGVsbG8gd29ybGQgaGVsbG8=',
-      'f:1:13: !!binary is not something that a configuration can hold; write the text itself',
-    ],
+    ['.nan', 'f:1:4: .nan is not a finite number'],
+    ['-.Inf', 'f:1:4: -.Inf is not a finite number'],
+    ['!!int 1.5', 'f:1:10: this value does not match its tag !!int'],
+    ['!!int x', 'f:1:10: this value does not match its tag !!int'],
+    ['!!bool 1', 'f:1:11: this value does not match its tag !!bool'],
+    ['!!null 1', 'f:1:11: this value does not match its tag !!null'],
+    ['!!float x', 'f:1:12: this value does not match its tag !!float'],
+    ['!!binary aGVsbG8gd29ybGQgaGVsbG8=', 'f:1:13: !!binary is not supported; use a plain string'],
   ])('refuses %s', (text, sentence) => {
     expect(refusalOf(`a: ${text}`)).toBe(sentence);
   });
@@ -109,10 +106,10 @@ describe('YAML as the kubelet reads it', () => {
     expect(documentOf("a:\n  '<<': {k: 1}").value).toEqual({ a: { '<<': { k: 1 } } });
     expect(refusalOf('a:\n  <<: 1')).toBe('f:2:3: the merge key << needs a map, or a list of maps');
     expect(refusalOf('a: *x')).toBe(
-      'f:1:4: this alias names no anchor above it; define the anchor first, or quote a text that starts with *',
+      'f:1:4: this alias refers to an undefined anchor; define the anchor first, or quote a string that starts with *',
     );
     expect(refusalOf('a: &x [*x]')).toBe(
-      'f:1:8: the anchor of this alias contains itself; write out what it stands for',
+      'f:1:8: this alias is inside its own anchor; replace it with its value',
     );
   });
 
@@ -180,8 +177,7 @@ describe('YAML as the kubelet reads it', () => {
   });
 
   it('refuses depth without running out of stack', () => {
-    const deep =
-      'is nested more than 500 levels deep; no configuration or pod is, so check what wrote this file';
+    const deep = 'is nested more than 500 levels deep; check the program that wrote this file';
     expect(refusalOf(`a: ${'['.repeat(10_000)}${']'.repeat(10_000)}`)).toBe(`f: ${deep}`);
     expect(refusalOf(`${'- '.repeat(10_000)}a`)).toBe(`f: ${deep}`);
     expect(refusalOf(`${'- '.repeat(501)}a`)).toBe(`f:1:1003: ${deep}`);
@@ -195,7 +191,7 @@ describe('YAML as the kubelet reads it', () => {
       return `${name}: &${name} [${Array.from({ length: 9 }, () => alias).join(', ')}]`;
     });
     expect(refusalOf(['a: &a [x, x, x, x, x, x, x, x, x]', ...rows].join('\n'))).toBe(
-      'f:6:8: its aliases expand excessively; write out what they stand for',
+      'f:6:8: its aliases expand excessively; replace them with their values',
     );
   });
 

@@ -65,7 +65,7 @@ describe('run that does not start', () => {
     [
       66,
       ['--once', '--pods', 'api'],
-      'nodeqos: the address of the API server is unknown: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set, since nodeqos is not running in a pod; name a kubeconfig as api.kubeconfig',
+      'nodeqos: the address of the API server is unknown: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set, since nodeqos is not running in a pod; set api.kubeconfig to a kubeconfig file',
     ],
     [
       64,
@@ -75,7 +75,7 @@ describe('run that does not start', () => {
     [
       64,
       ['--stats', 'kubelet:ftp://localhost'],
-      'nodeqos: the kubelet URL is not valid; give https://HOST:10250, or http://HOST:10255 for a read-only port',
+      'nodeqos: the kubelet URL is not valid; use https://HOST:10250, or http://HOST:10255 for a read-only port',
     ],
     [
       64,
@@ -113,7 +113,7 @@ describe('run that does not start', () => {
       'to act beside a kubelet on its own thresholds',
       '--config',
       `${head}eviction: {alongsideKubelet: act}\n`,
-      /^nodeqos: NODE\/given\.yaml:3:12: eviction\.alongsideKubelet: act needs thresholds of its own, /,
+      /^nodeqos: NODE\/given\.yaml:3:12: eviction\.alongsideKubelet: act needs its own thresholds, /,
     ],
     ['YAML', '--config', 'mode: [\n', /^nodeqos: NODE\/given\.yaml:2:1: is not YAML: /],
   ])('78: a configuration that check refuses (%s)', async (_what, option, text, sentence) => {
@@ -121,8 +121,8 @@ describe('run that does not start', () => {
   });
 
   it.each([
-    [78, 'pods: {source: "kubelet:ftp://b"}', 'the kubelet URL is not valid; give https://HOST:10250'],
-    [78, 'stats: {source: "kubelet:b"}', 'the kubelet URL is not valid; give https://HOST:10250'],
+    [78, 'pods: {source: "kubelet:ftp://b"}', 'the kubelet URL is not valid; use https://HOST:10250'],
+    [78, 'stats: {source: "kubelet:b"}', 'the kubelet URL is not valid; use https://HOST:10250'],
     // What is missing may come: the service tries again.
     [66, 'pods: {source: "file:/none"}', 'NODE/none: there is no such file; check the path'],
     [66, 'pods: {source: "dir:/none"}', 'NODE/none: there is no such directory; check the path after dir:'],

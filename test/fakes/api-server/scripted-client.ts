@@ -14,7 +14,7 @@ export type WatchScript = (listener: WatchListener, signal: AbortSignal) => Prom
 /** An API server that does with each request what a test says, and takes no time for it; when it was asked for what is kept. */
 export class ScriptedClient implements ApiClient {
   readonly name = 'the API server';
-  readonly identity = 'the token of FILE';
+  readonly identity = 'the token in FILE';
   /** `MS list VERSION` and `MS watch VERSION`, in order. */
   readonly asked: string[] = [];
   /** Names of the pods that a list has. */

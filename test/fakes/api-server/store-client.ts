@@ -152,7 +152,7 @@ export class StoreClient implements ApiClient {
 
 function endBadly(end: (typeof BAD_ENDS)[number], listener: WatchListener): void {
   if (end === 'nonsense')
-    throw new Failure(EXIT.unavailable, 'the API server sends something other than events');
+    throw new Failure(EXIT.unavailable, 'the API server sent data that is not a watch event');
   if (end === 'expired' || end === 'failed') {
     const status = end === 'expired' ? { code: 410, ...EXPIRED } : { code: 500, ...BROKEN };
     listener.event({ type: 'ERROR', object: statusObject(status) as PlainValue });

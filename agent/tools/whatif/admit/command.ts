@@ -36,7 +36,7 @@ export const admitCommand = defineCommand({
       demandOption: true,
       requiresArg: true,
       coerce: singleValue<string>('pod'),
-      describe: 'A file with the pod; PriorityClass objects beside it give its priority',
+      describe: 'A file with the pod; its priority comes from PriorityClass objects in the same file',
     },
     node: {
       type: 'string',
@@ -90,7 +90,7 @@ function admissionText(answer: AdmissionReport, screen: Screen): string {
   const unseen =
     answer.notModelled.length === 0
       ? []
-      : [`Not modelled, though the pod uses it: ${answer.notModelled.join(', ')}`];
+      : [`The pod uses features that are not simulated: ${answer.notModelled.join(', ')}`];
   const taints = answer.untolerated.map(
     (match) => `Not tolerated: ${taintText(match.taint)} (${matchText(match)})`,
   );
@@ -168,7 +168,7 @@ function untolerated({ tolerations }: SchedulingPod, taints: readonly Taint[]): 
     .filter(({ tolerated }) => !tolerated);
 }
 
-const POD_HINT = 'a pod is what this prints: kubectl get pod NAME -o json';
+const POD_HINT = 'get the pod with: kubectl get pod NAME -o json';
 
 function incomingPod(params: AdmitParams): {
   readonly pod: SchedulingPod;
@@ -180,13 +180,13 @@ function incomingPod(params: AdmitParams): {
   if (pod === undefined || pods.length > 1) {
     throw new Failure(
       EXIT.badData,
-      `${params.podFile}: the file holds ${pods.length} pods, but admit needs exactly one`,
+      `${params.podFile}: the file contains ${pods.length} pods, but admit needs exactly one`,
     );
   }
   if (isFinished(pod)) {
     throw new Failure(
       EXIT.badData,
-      `${params.podFile}: pod ${podName(pod)} has ended; give one that is still to be admitted`,
+      `${params.podFile}: pod ${podName(pod)} has already finished; choose a pod that is waiting for admission`,
     );
   }
   if (pod.refusal !== undefined) throw new Failure(EXIT.badData, pod.refusal);

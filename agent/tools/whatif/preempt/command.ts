@@ -69,15 +69,14 @@ export const preemptCommand = defineCommand({
       type: 'string',
       requiresArg: true,
       coerce: singleValue<string | undefined>('scheduler-name'),
-      describe:
-        'The scheduler of the pods, if it has another name but the default rules [default: default-scheduler]',
+      describe: 'Name of a custom scheduler that follows the default rules [default: default-scheduler]',
     },
     placement: {
       type: 'string',
       requiresArg: true,
       coerce: singleValue<string | undefined>('placement'),
       describe:
-        'Nodes for the pods of --group: POD=NODE,POD=NODE [default: first fit in name order of nodes]',
+        'Nodes for the pods of --group: POD=NODE,POD=NODE [default: first fit, with nodes sorted by name]',
     },
     ...OUTPUT_OPTIONS,
   },
@@ -146,16 +145,16 @@ function preemptionParams(args: PreemptArguments, manifest: ListFile | undefined
 function rejectConflicts(args: PreemptArguments): void {
   const { snapshot, pod, group, kubelet, compat, placement } = args;
   if (snapshot === undefined && !isCluster(args)) {
-    throw new Failure(EXIT.usage, 'give --cluster to read the cluster through kubectl, or --snapshot FILE');
+    throw new Failure(EXIT.usage, 'use --cluster to read the cluster through kubectl, or --snapshot FILE');
   }
   if ((pod === undefined) === (group === undefined)) {
-    throw new Failure(EXIT.usage, 'give either --pod or --group: the preemptor');
+    throw new Failure(EXIT.usage, 'specify the preemptor with either --pod or --group');
   }
   if (kubelet !== undefined && pod === undefined) {
     throw new Failure(EXIT.usage, '--kubelet requires --pod: a kubelet admits pods one by one');
   }
   if (kubelet !== undefined && compat !== undefined) {
-    throw new Failure(EXIT.usage, '--compat is about the scheduler and cannot be combined with --kubelet');
+    throw new Failure(EXIT.usage, '--compat applies to the scheduler and cannot be combined with --kubelet');
   }
   if (kubelet !== undefined && args['scheduler-name'] !== undefined) {
     throw new Failure(EXIT.usage, '--scheduler-name cannot be combined with --kubelet');

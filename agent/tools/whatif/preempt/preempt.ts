@@ -34,14 +34,14 @@ export type PreemptionParams =
 
 /** The one pod or workload of a manifest. Throws Failure 65. */
 export function preemptorIn(manifest: ListFile): PodReference {
-  const { snapshot, templates } = readSnapshotTexts([manifest], 'give the manifest of a pod or a workload');
+  const { snapshot, templates } = readSnapshotTexts([manifest], 'pass the manifest of a pod or a workload');
   const pods = [...snapshot.pods, ...templates];
   const [pod] = pods;
   if (pod !== undefined && pods.length === 1) return { namespace: pod.namespace, name: pod.name };
   const remedy =
     pod === undefined
-      ? 'it holds no pod and no workload; check its apiVersion and kind'
-      : `it holds ${truncatedList(pods.map(podName))}; give it as --snapshot, and one of them as --pod`;
+      ? 'the file contains no pod or workload; check its apiVersion and kind'
+      : `the file contains ${truncatedList(pods.map(podName))}; pass it with --snapshot, and choose one of them with --pod`;
   throw new Failure(EXIT.badData, `${manifest.file}: ${remedy}`);
 }
 

@@ -42,7 +42,7 @@ export function preemptionText(
     list('Ahead in the queue:', firstOf(queue.map(queuedText))),
     podSection(`Victims, ${orderOf(params)} first:`, victims, BUDGET, screen),
     list(
-      'Why these:',
+      'Why these pods were chosen:',
       folded(victims.flatMap((pod) => (pod.why === undefined ? [] : [[podName(pod), pod.why]]))),
     ),
     podSection('Reprieved pods, in the order tried:', spared, WHY_SPARED, screen),
@@ -51,11 +51,13 @@ export function preemptionText(
     list('Scores, best first:', firstOf(scoreLines(plan))),
     ...nodeSections(params, plan, screen),
     list(
-      placesOf(plan).length > 0 ? 'Nodes that get no member:' : 'Nodes that do not help:',
+      placesOf(plan).length > 0
+        ? 'Nodes that the group does not use:'
+        : 'Nodes where preemption does not help:',
       folded(plan.candidates.filter(({ feasible }) => !feasible).map(({ node, reason }) => [node, reason])),
     ),
     list(
-      'Nodes that do not take it now:',
+      'Nodes where it does not fit now:',
       folded((plan.rejectedNodes ?? []).map(({ node, reason }) => [node, reason])),
     ),
     list('This assumes that:', [
@@ -74,16 +76,17 @@ function summaryLines({
   const lines: string[] = [];
   if (roomFreeAfterSeconds > 0)
     lines.push(
-      `The room is free after at most ${roomFreeAfterSeconds} s, the longest grace period of the pods in its way.`,
+      `The resources are freed within ${roomFreeAfterSeconds} s, the longest grace period of the pods that it waits for.`,
     );
   const best = advice?.[0];
   if (best !== undefined) lines.push(`What would help most: ${best.change}; ${best.result}.`);
   else if (advice !== undefined && outcome === 'no-candidate') {
     lines.push(
-      'No single change to its requests, tolerations, priority or constraints would help: it takes several, or a change to the cluster.',
+      'No single change to its requests, tolerations, priority or constraints would help. It needs several changes, or a change to the cluster.',
     );
   }
-  if (notModelled.length > 0) lines.push(`Not modelled, though it may matter: ${notModelled.join(', ')}`);
+  if (notModelled.length > 0)
+    lines.push(`Not simulated, but may affect the result: ${notModelled.join(', ')}`);
   return lines;
 }
 
@@ -108,7 +111,7 @@ function folded(items: readonly (readonly [name: string, text: string])[]): read
 function queuedText(pod: QueuedPod): string {
   const { outcome, node, victims, priority } = pod;
   const who = `${podName(pod)} (priority ${priority})`;
-  if (node === null) return `${who} finds no node`;
+  if (node === null) return `${who} is unschedulable`;
   if (outcome === 'not-eligible') return `${who} waits for its nominated node ${node}`;
   const preempting = victims.length === 0 ? '' : `, preempting ${truncatedList(victims)}`;
   return `${who} ${outcome === 'not-known' ? 'may take' : 'takes'} ${node}${preempting}`;
@@ -134,7 +137,7 @@ function nodeSections(
   screen: Screen,
 ): readonly string[] {
   const nodes = candidates.filter(({ feasible }) => feasible);
-  if (kind === 'group') return [section('Nodes that take members:', NODES, nodes.map(nodeRow), screen)];
+  if (kind === 'group') return [section('Nodes that the group uses:', NODES, nodes.map(nodeRow), screen)];
   if (nodes.length <= MAX_LINES) return [section('Candidate nodes:', NODES, nodes.map(nodeRow), screen)];
   const cheapest = nodes.sort(CHEAPEST_FIRST).slice(0, MAX_LINES);
   return [
@@ -146,9 +149,9 @@ function nodeSections(
 const VERDICTS: Readonly<Record<PreemptionOutcome, string>> = {
   'not-needed': 'needs no preemption',
   planned: 'preempts',
-  'no-candidate': 'finds no node by preemption',
+  'no-candidate': 'cannot be scheduled, even with preemption',
   'not-eligible': 'may not preempt',
-  'not-known': 'has an outcome that is not known',
+  'not-known': 'has an unknown outcome',
 };
 
 interface Columns {
@@ -159,7 +162,7 @@ interface Columns {
 
 const PLACES: Columns = { head: ['POD', 'NODE'], right: [] };
 const NODES: Columns = {
-  head: ['NODE', 'VICTIMS', 'AGAINST BUDGETS', 'HIGHEST PRIORITY', 'SUM', 'RUN SINCE'],
+  head: ['NODE', 'VICTIMS', 'PDB VIOLATIONS', 'HIGHEST PRIORITY', 'SUM', 'RUNNING SINCE'],
   right: [1, 2, 3, 4],
 };
 
@@ -204,10 +207,11 @@ function sparedOf(
 
 type PodColumn = readonly [head: string, cell: (pod: ListedPod) => string];
 
-const BUDGET: PodColumn = ['BUDGET', ({ violatesPdb }) => (violatesPdb ? 'broken' : '-')];
+const BUDGET: PodColumn = ['BUDGET', ({ violatesPdb }) => (violatesPdb ? 'violated' : '-')];
 const WHY_SPARED: PodColumn = [
   'WHY',
-  ({ why, violatesPdb }) => why ?? `there is room beside it${violatesPdb ? '; its budget put it first' : ''}`,
+  ({ why, violatesPdb }) =>
+    why ?? `the preemptor still fits${violatesPdb ? '; it was tried first because of its PDB' : ''}`,
 ];
 /** Shown only where some pod has a value. */
 const RANKING: readonly PodColumn[] = [
@@ -259,7 +263,7 @@ function groupLists({
       'A cheaper placement exists, but the scheduler does not search for one:',
       cheaperPlacement === undefined ? [] : cheaperLines(cheaperPlacement),
     ],
-    ['Groups that miss their minimum:', shortfalls.map(shortfallText)],
+    ['Groups that do not reach their minimum size:', shortfalls.map(shortfallText)],
   ];
 }
 

@@ -136,7 +136,7 @@ export class SnapshotCollector {
     if (this.#uids.has(pod.uid)) {
       throw new FieldFault(
         [...fields.path, 'metadata', 'uid'],
-        'its UID is that of another pod too; each pod must be there once',
+        'another pod has the same UID; each pod may appear only once',
       );
     }
     this.#uids.add(pod.uid);
@@ -148,7 +148,7 @@ export class SnapshotCollector {
     if (names.has(object.name)) {
       throw new FieldFault(
         [...fields.path, 'metadata', 'name'],
-        'it is defined twice; a snapshot of one moment holds each object once',
+        'it is defined twice; each object may appear only once in a snapshot',
       );
     }
     if (names.add(object.name).size === 1) this.#names.set(place, names);

@@ -96,12 +96,12 @@ function poolOf({ driver, pool }: SliceDevices): string {
 }
 
 function unknownSelector({ name }: DeviceTaintRule): Warning {
-  const message = `DeviceTaintRule ${name} selects by more than driver, pool and device, so it is left out`;
+  const message = `DeviceTaintRule ${name} is ignored, because its selector uses fields other than driver, pool and device`;
   return warning('device-rule-left-out', message);
 }
 
 function nothingFound(inputs: readonly TextFile[]): Warning {
   const files = inputs.map(({ file }) => file).join(', ');
-  const message = `${files}: no ResourceSlice, ResourceClaim or DeviceTaintRule found; they are printed by: kubectl get resourceslices,resourceclaims,devicetaintrules -A -o yaml`;
+  const message = `${files}: no ResourceSlice, ResourceClaim or DeviceTaintRule found; get them with: kubectl get resourceslices,resourceclaims,devicetaintrules -A -o yaml`;
   return warning('no-devices', message);
 }

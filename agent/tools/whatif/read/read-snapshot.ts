@@ -148,7 +148,7 @@ function collectFile(
   if (skipped.length === 0) return [];
   const kinds = [...new Set(skipped)].sort().join(', ');
   const objects = skipped.length === 1 ? '1 object was' : `${skipped.length} objects were`;
-  const message = `${input.file}: ${objects} left out, since plans do not use these kinds (${kinds})`;
+  const message = `${input.file}: ${objects} ignored, because the simulation does not use these kinds (${kinds})`;
   return [warning('objects-left-out', message)];
 }
 
@@ -188,7 +188,7 @@ function displayName({ value }: SnapshotObject): string | undefined {
 /** The scheduler reads only a budget's status, which a manifest does not have. */
 function budgetWarnings({ budgetsWithoutStatus: names }: SnapshotCollector): readonly Warning[] {
   if (names.length === 0) return [];
-  const message = `a PodDisruptionBudget without a status allows no disruption, whatever its spec says (${truncatedList(names)}); take it from the cluster, or add status.disruptionsAllowed`;
+  const message = `a PodDisruptionBudget without a status allows no disruption, whatever its spec says (${truncatedList(names)}); export it from the cluster, or add status.disruptionsAllowed`;
   return [warning('budget-without-status', message)];
 }
 
@@ -199,7 +199,7 @@ function unknownNodes({ nodes, pods }: SnapshotCollector): readonly Warning[] {
   if (elsewhere.length === 0) return [];
   const shown = truncatedList([...new Set(elsewhere.map(({ nodeName }) => nodeName ?? ''))].sort());
   const count = elsewhere.length === 1 ? '1 pod is' : `${elsewhere.length} pods are`;
-  const message = `${count} on nodes that the snapshot does not hold (${shown}): they count in groups and budgets only`;
+  const message = `${count} on nodes that are not in the snapshot (${shown}); such pods count only towards pod groups and disruption budgets`;
   return [warning('node-not-in-snapshot', message)];
 }
 

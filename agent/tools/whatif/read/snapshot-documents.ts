@@ -79,8 +79,7 @@ export interface SnapshotObject {
 }
 
 /** How to get a snapshot: the hint in every error here. */
-export const SNAPSHOT_HINT =
-  'a snapshot is what this prints: kubectl get nodes,pods,pdb,priorityclasses -A -o json';
+export const SNAPSHOT_HINT = 'create a snapshot with: kubectl get nodes,pods,pdb,priorityclasses -A -o json';
 
 /**
  * The objects of one document: itself, or the items of a List or typed list (PodList), where `kind` is optional. An empty

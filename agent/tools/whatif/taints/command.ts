@@ -127,7 +127,7 @@ function pluginNamed(name: string): AdmissionPlugin {
   if (plugin !== undefined) return plugin;
   throw new Failure(
     EXIT.usage,
-    `--enable-admission-plugins: ${JSON.stringify(name)} is not a plugin that adds tolerations; there are ${ADMISSION_PLUGINS.join(', ')}`,
+    `--enable-admission-plugins: ${JSON.stringify(name)} is not a plugin that adds tolerations; use one of ${ADMISSION_PLUGINS.join(', ')}`,
   );
 }
 
@@ -140,7 +140,7 @@ function editsOf(args: TaintsArguments): TaintEdits {
   if (twice !== undefined) {
     throw new Failure(
       EXIT.usage,
-      `--add: ${taintText({ ...twice, value: '' })} is given twice; a node has a key once with an effect`,
+      `--add: ${taintText({ ...twice, value: '' })} is given twice; a node's taints must be unique by key and effect`,
     );
   }
   return { add, remove: removals.map((text) => optionValue('remove', parseTaintRemoval(text))) };
@@ -157,8 +157,8 @@ function taintsTable(report: TaintReport, screen: Screen): string {
   return [
     taints.length === 0 ? `Node ${visible(node)} has no taints.\n` : `Taints of node ${visible(node)}:\n`,
     ...taints.map((taint) => `  ${visible(taintText(taint))}\n`),
-    ...driftText('Missing, by its conditions', drift.missing, screen),
-    ...driftText('Unexpected, by its conditions', drift.unexpected, screen),
+    ...driftText('Expected from its conditions, but missing', drift.missing, screen),
+    ...driftText('Present, but not expected from its conditions', drift.unexpected, screen),
     pods.length === 0
       ? ''
       : `\n${drawTable(HEAD, pods.flatMap(rows), { right: RIGHT, fit: { column: 0, screen } })}`,
@@ -207,7 +207,7 @@ function stays({ onNode, noExecute, evictAfterSeconds }: ReportedPod): string {
   if (noExecute === 'stay') return onNode ? 'yes' : 'not on the node';
   const time = `for ${evictAfterSeconds ?? 0n} s`;
   if (!onNode) return `${time} once scheduled`;
-  return noExecute === 'evict-now' ? 'no: evicted at once' : time;
+  return noExecute === 'evict-now' ? 'no: evicted immediately' : time;
 }
 
 interface TaintsParams {
@@ -232,7 +232,7 @@ async function simulateTaints(params: TaintsParams, context: LoadContext): Promi
   const { machine, files, pods: listed } = await withClusterObjects(params.of, context);
   const node = nodeObjectOf(machine, undefined);
   if (node === undefined)
-    throw new Failure(EXIT.usage, 'taints needs a Node: give --from-cluster NODE or --node FILE');
+    throw new Failure(EXIT.usage, 'taints needs a Node; use --from-cluster NODE or --node FILE');
   const podSource = listed.text ?? listed.source;
   const read =
     podSource === undefined ? { pods: [], warnings: [] } : await podsOnNode(podSource, files, node, context);
@@ -261,6 +261,6 @@ function cordonStays({ name, isUnschedulable }: NodeObject, { remove }: TaintEdi
     isCordonTaint({ key, value: '', effect }),
   );
   if (!isUnschedulable || !isRemoved) return [];
-  const message = `node ${name}: spec.unschedulable is true, which keeps pods away without the taint too; kubectl uncordon ends that`;
+  const message = `node ${name}: spec.unschedulable is true, so the node stays cordoned even without the taint; use kubectl uncordon`;
   return [warning('cordon-stays', message)];
 }

@@ -74,7 +74,7 @@ describe('a budget that refuses', () => {
   });
 
   it.each([
-    ['the role lacks the right', refusal(403), 'allow it the verb "patch" on pods/status'],
+    ['the role lacks the right', refusal(403), 'grant it the verb "patch" on pods/status'],
     ['the server does not answer that', 'hangs' as const, 'it was broken off'],
   ])('delete: deletes without the mark, and says so, where %s', async (_, mark, why) => {
     const { outcome, warnings } = await play({ tell: [BUDGET], mark: [mark], budgetRefused: 'delete' });
@@ -88,7 +88,7 @@ describe('a budget that refuses', () => {
   it('delete: names what the role lacks', async () => {
     const { outcome } = await play({ tell: [BUDGET], remove: [refusal(403)], budgetRefused: 'delete' });
     const why =
-      'the API server at https://10.0.0.1:443 does not let nodeqos delete pods; allow it the verb "delete" on pods in a ClusterRole';
+      'the API server at https://10.0.0.1:443 does not let nodeqos delete pods; grant it the verb "delete" on pods in a ClusterRole';
     expect(outcome).toEqual({ kind: 'unreachable', why });
   });
 

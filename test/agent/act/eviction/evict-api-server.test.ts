@@ -128,7 +128,7 @@ describe('over the wire, the API evictor', () => {
     const outcome = await evicted();
     expect(outcome).toEqual({
       kind: 'unreachable',
-      why: `${client.name} does not let nodeqos (as ${AGENT}) create pods/eviction; allow it the verb "create" on pods/eviction in a ClusterRole`,
+      why: `${client.name} does not let nodeqos (as ${AGENT}) create pods/eviction; grant it the verb "create" on pods/eviction in a ClusterRole`,
     });
     server.tokens.clear();
     const unknown = await evicted();
@@ -159,7 +159,7 @@ describe('over the wire, the API evictor', () => {
     await server.stop();
     expect(await evicted()).toEqual({
       kind: 'unreachable',
-      why: `${client.name} does not listen there; check the address, and whether it runs`,
+      why: `${client.name} refused the connection; check the address, and that it is running`,
     });
   });
 

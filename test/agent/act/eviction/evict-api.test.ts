@@ -144,7 +144,7 @@ describe('the API evictor', () => {
     [
       'a webhook denies it with the status of a busy server',
       refusal(429, { message: 'admission webhook "vm" denied the request: migrating' }),
-      'the API server at https://10.0.0.1:443 forbids it: admission webhook "vm" denied the request: migrating',
+      'the API server at https://10.0.0.1:443 denied the request: admission webhook "vm" denied the request: migrating',
     ],
     [
       'its webhook is down',
@@ -154,7 +154,7 @@ describe('the API evictor', () => {
     [
       'admission forbids it',
       refusal(403, { message: 'admission webhook "keep.example" denied the request: no.' }),
-      'the API server at https://10.0.0.1:443 forbids it: admission webhook "keep.example" denied the request: no',
+      'the API server at https://10.0.0.1:443 denied the request: admission webhook "keep.example" denied the request: no',
     ],
     [
       'the server does not understand',
@@ -164,7 +164,7 @@ describe('the API evictor', () => {
     [
       'it gets another answer',
       { status: 400, body: 'no' },
-      'the API server rejects it: the server answers with status 400',
+      'the API server rejects it: the server returned status 400',
     ],
   ])('is refused at once where %s', async (_, answer, why) => {
     const { outcome, asked } = await play({ tell: [answer] });
@@ -180,22 +180,22 @@ describe('a server that fails', () => {
       refusal(403, {
         message: 'pods "cache" is forbidden: User "n" cannot create resource "pods/eviction" in API group ""',
       }),
-      'the API server at https://10.0.0.1:443 does not let nodeqos (as n) create pods/eviction; allow it the verb "create" on pods/eviction in a ClusterRole',
+      'the API server at https://10.0.0.1:443 does not let nodeqos (as n) create pods/eviction; grant it the verb "create" on pods/eviction in a ClusterRole',
     ],
     [
       'nobody says why it may not',
       { status: 403, body: undefined },
-      'the API server at https://10.0.0.1:443 does not let nodeqos create pods/eviction; allow it the verb "create" on pods/eviction in a ClusterRole',
+      'the API server at https://10.0.0.1:443 does not let nodeqos create pods/eviction; grant it the verb "create" on pods/eviction in a ClusterRole',
     ],
     [
       'it is not known',
       refusal(401),
-      'the API server at https://10.0.0.1:443 does not accept a token; give nodeqos a service account, or one that its cluster has issued as api.kubeconfig',
+      'the API server at https://10.0.0.1:443 does not accept a token; run nodeqos with a service account, or set api.kubeconfig to credentials for this cluster',
     ],
-    ['a timeout of a proxy', { status: 408, body: undefined }, 'the server answers with status 408'],
+    ['a timeout of a proxy', { status: 408, body: undefined }, 'the server returned status 408'],
     ['an error', refusal(503, { message: 'etcdserver: leader changed' }), 'etcdserver: leader changed'],
     ['too many requests', BUSY, 'too many requests, please try again later'],
-    ['a page of something else', { status: 404, body: undefined }, 'the server answers with status 404'],
+    ['a page of something else', { status: 404, body: undefined }, 'the server returned status 404'],
     [
       'nothing',
       noAnswer('the API server at https://10.0.0.1:443 did not answer within 10 s'),
@@ -249,7 +249,7 @@ describe('a pod that does not go', () => {
       'a role that may not look, as after a restart of the server',
       refusal(403),
       30_000,
-      'its eviction was accepted, but its status is unknown: the API server at https://10.0.0.1:443 does not let nodeqos get pods; allow it the verb "get" on pods in a ClusterRole',
+      'its eviction was accepted, but its status is unknown: the API server at https://10.0.0.1:443 does not let nodeqos get pods; grant it the verb "get" on pods in a ClusterRole',
     ],
   ])('waits for %s', async (_, look, endedAtMs, why) => {
     const played = await play({ look: [look] });

@@ -162,7 +162,7 @@ describe('a pod in sentences', () => {
     expect(said({ pod: withoutContainers, taints: podTaintEntry(podOf(), []) }, positions).slice(2)).toEqual([
       'When memory runs low, it is second in line: it uses 5Mi.',
       'When nodefs.available runs low, it is not evicted: it is critical.',
-      'It tolerates every taint of the node that keeps pods away.',
+      "It tolerates all of the node's NoSchedule and NoExecute taints.",
     ]);
   });
 

@@ -238,11 +238,11 @@ describe('the effect of a device’s taint', () => {
   });
   it.each([
     ['PreferNoSchedule', 'PreferNoSchedule'],
-    ['', 'no effect'],
+    ['', 'an empty effect'],
   ])('vX10: %j is refused', (text, shown) => {
     expect(deviceTaintEffect(text)).toEqual({
       ok: false,
-      message: `${shown} is not for devices; there are None, NoSchedule and NoExecute`,
+      message: `${shown} is not valid for a device taint; use None, NoSchedule or NoExecute`,
     });
   });
 });

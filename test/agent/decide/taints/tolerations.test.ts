@@ -213,7 +213,7 @@ describe('what taints mean for a pod', () => {
 describe('taints in sentences', () => {
   const said = (taints: readonly Taint[], ...tolerations: readonly Toleration[]): readonly string[] =>
     taintSentences(podTaintEntry(pod(...tolerations), taints));
-  const TOLERATED = 'It tolerates every taint of the node that keeps pods away.';
+  const TOLERATED = "It tolerates all of the node's NoSchedule and NoExecute taints.";
   it.each<[string, readonly Taint[], readonly Toleration[], readonly string[]]>([
     ['none', [], [], [TOLERATED]],
     [
@@ -226,7 +226,10 @@ describe('taints in sentences', () => {
       'one that is only avoided',
       [taint('a', 'PreferNoSchedule')],
       [],
-      [TOLERATED, 'The scheduler avoids the node for it: PreferNoSchedule taints not tolerated: 1.'],
+      [
+        TOLERATED,
+        "The scheduler prefers other nodes, because the pod does not tolerate 1 of this node's PreferNoSchedule taints.",
+      ],
     ],
     [
       'one that evicts at once',
@@ -234,26 +237,26 @@ describe('taints in sentences', () => {
       [],
       [
         'It would not be scheduled here again: it does not tolerate a:NoExecute.',
-        'a:NoExecute evicts it at once: nothing tolerates it.',
+        'a:NoExecute evicts it immediately, because it has no matching toleration.',
       ],
     ],
     [
       'one that evicts at once by 0 s',
       [taint('a')],
       [tol({ tolerationSeconds: 0n })],
-      [TOLERATED, 'a:NoExecute evicts it at once, by its toleration (no key) Exists 0 s.'],
+      [TOLERATED, 'a:NoExecute evicts it immediately, because of its toleration (no key) Exists 0 s.'],
     ],
     [
       'one that evicts later',
       [taint('a')],
       [tol({ key: 'a', effect: 'NoExecute', tolerationSeconds: 300n })],
-      [TOLERATED, 'a:NoExecute evicts it after 300 s, by its toleration a Exists NoExecute 300 s.'],
+      [TOLERATED, 'a:NoExecute evicts it after 300 s, because of its toleration a Exists NoExecute 300 s.'],
     ],
     [
       'one that it may outstay',
       [taint('a', 'NoExecute', 'v')],
       [tol({ key: 'a', operator: 'Equal', value: 'v' })],
-      [TOLERATED, 'It stays in spite of a=v:NoExecute, by its toleration a Equal v.'],
+      [TOLERATED, 'It keeps running despite a=v:NoExecute, because of its toleration a Equal v.'],
     ],
   ])('%s', (_what, taints, tolerations, sentences) => {
     expect(said(taints, ...tolerations)).toEqual(sentences);

@@ -142,7 +142,7 @@ describe('a token that rotates', () => {
     const asked = { client, verb: 'list', resource: 'pods' };
     const sentence = answerFailure(answer, asked).message;
     expect(sentence).toBe(
-      `the API server at ${server.url} does not accept the token of ${pod.folder}/token; give nodeqos a service account, or one that its cluster has issued as api.kubeconfig`,
+      `the API server at ${server.url} does not accept the token in ${pod.folder}/token; run nodeqos with a service account, or set api.kubeconfig to credentials for this cluster`,
     );
   });
 });
@@ -158,7 +158,7 @@ describe('what there is no answer to', () => {
     expect(await asked()).toEqual(
       failure(
         69,
-        `the API server at ${server.url} does not listen there; check the address, and whether it runs`,
+        `the API server at ${server.url} refused the connection; check the address, and that it is running`,
       ),
     );
   });
@@ -168,7 +168,7 @@ describe('what there is no answer to', () => {
     expect(await asked(50)).toEqual(
       failure(
         69,
-        `the API server at ${server.url} did not answer within 0.05 s; check the network, and its load`,
+        `the API server at ${server.url} did not answer within 0.05 s; check the network and the server's load`,
       ),
     );
   });
@@ -181,14 +181,20 @@ describe('what there is no answer to', () => {
   it('it breaks off before it answers', async () => {
     server.misbehave({ kind: 'drop' });
     expect(await asked()).toEqual(
-      failure(69, `the API server at ${server.url} broke off before it had answered; check whether it runs`),
+      failure(
+        69,
+        `the API server at ${server.url} closed the connection before completing its response; check that it is running`,
+      ),
     );
   });
 
   it('it breaks off in the middle of its answer', async () => {
     server.misbehave({ kind: 'text', text: '{"kind":"PodList","items":[]}', cutAt: 10 });
     expect(await asked()).toEqual(
-      failure(69, `the API server at ${server.url} broke off before it had answered; check whether it runs`),
+      failure(
+        69,
+        `the API server at ${server.url} closed the connection before completing its response; check that it is running`,
+      ),
     );
   });
 
@@ -197,7 +203,7 @@ describe('what there is no answer to', () => {
     expect(await asked(60_000)).toEqual(
       failure(
         69,
-        `the API server at ${server.url} answers with more than 64 MB; check that an API server listens there, and not something in front of it`,
+        `the API server at ${server.url} returned more than 64 MB; check that the address points to the API server and not to a proxy`,
       ),
     );
   });
@@ -209,7 +215,7 @@ describe('what there is no answer to', () => {
     expect(await asked()).toEqual(
       failure(
         69,
-        `the API server at ${server.url} answers with a redirect, which is not followed; name the API server itself`,
+        `the API server at ${server.url} returned a redirect, which nodeqos does not follow; use the API server's direct address`,
       ),
     );
     expect(other.requests).toEqual([]);
@@ -221,7 +227,7 @@ describe('what there is no answer to', () => {
     expect(await asked()).toEqual(
       failure(
         77,
-        `the API server at ${server.url} has a certificate that does not come from ${pod.folder}/ca.crt; name the authority of the cluster there`,
+        `the API server at ${server.url} has a certificate that is not signed by the CA in ${pod.folder}/ca.crt; use the cluster's CA certificate`,
       ),
     );
   });
@@ -235,7 +241,7 @@ describe('what there is no answer to', () => {
     expect(await asked()).toEqual(
       failure(
         77,
-        `the API server at ${server.url} has a certificate of another name; name the server as its certificate does, or give tls-server-name in ${pod.folder}`,
+        `the API server at ${server.url} has a certificate for a different host name; use a name from the certificate, or set tls-server-name in ${pod.folder}`,
       ),
     );
     expect(server.requests).toEqual([]);

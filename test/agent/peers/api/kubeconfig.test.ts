@@ -65,49 +65,49 @@ describe('what is refused', () => {
       'a command',
       user('exec: {command: /bin/get-token}'),
       77,
-      ':14:5: users[0].user.exec: gets credentials from a command, and nodeqos runs none; use a token file or a client certificate',
+      ':14:5: users[0].user.exec: nodeqos does not run exec credential plugins; use a token file or a client certificate',
     ],
     [
       'another host for credentials',
       user('auth-provider: {name: oidc}'),
       77,
-      ':14:5: users[0].user.auth-provider: gets credentials from another host; use a token file or a client certificate',
+      ':14:5: users[0].user.auth-provider: nodeqos does not support auth providers; use a token file or a client certificate',
     ],
     [
       'a password',
       user('{username: a, password: hush}'),
       77,
-      ':14:6: users[0].user.username: is a password, which no API server takes; use a token file or a client certificate',
+      ':14:6: users[0].user.username: Kubernetes no longer supports basic authentication; use a token file or a client certificate',
     ],
     [
       'to be somebody else',
       user('{token: hush, as: root}'),
       77,
-      ':14:19: users[0].user.as: is impersonation, which nodeqos does not support; give this user what it needs',
+      ':14:19: users[0].user.as: nodeqos does not support impersonation; grant the permissions to this user directly',
     ],
     [
       'a certificate that is not checked',
       cluster('insecure-skip-tls-verify: true'),
       77,
-      ':11:5: clusters[0].cluster.insecure-skip-tls-verify: leaves the certificate of the server unchecked; name its authority as certificate-authority',
+      ":11:5: clusters[0].cluster.insecure-skip-tls-verify: nodeqos always verifies the server's certificate; set certificate-authority instead",
     ],
     [
       'a proxy',
       cluster('proxy-url: socks5://elsewhere:1080'),
       77,
-      ':11:5: clusters[0].cluster.proxy-url: goes through a proxy, and nodeqos asks the API server itself; name the server alone',
+      ':11:5: clusters[0].cluster.proxy-url: nodeqos connects to the API server directly; remove the proxy',
     ],
     [
       'a server in the clear',
       `${CONTEXT}clusters: [{name: c, cluster: {server: 'http://a:80'}}]\n${USERS}`,
       77,
-      ':7:32: clusters[0].cluster.server: is not https, so that credentials would go out in the clear; name the https port',
+      ':7:32: clusters[0].cluster.server: is not an https URL, so credentials would be sent unencrypted; use https',
     ],
     [
       'a URL with a password',
       `${CONTEXT}clusters: [{name: c, cluster: {server: 'https://a:hush@b'}}]\n${USERS}`,
       65,
-      ':7:32: clusters[0].cluster.server: is not a server URL; give https://HOST:PORT',
+      ':7:32: clusters[0].cluster.server: is not a server URL; use https://HOST:PORT',
     ],
     [
       'no server',
@@ -119,7 +119,7 @@ describe('what is refused', () => {
       'no current context',
       `${CLUSTERS}${USERS}`,
       65,
-      ': current-context: no context is current; choose one with kubectl config use-context',
+      ': current-context: no current context is set; choose one with kubectl config use-context',
     ],
     [
       'a context that is not there',
@@ -132,13 +132,13 @@ describe('what is refused', () => {
       'a user without anything',
       user('{}'),
       65,
-      ':13:3: users[0].user: has neither a token nor a client certificate; give it one of them',
+      ':13:3: users[0].user: has neither a token nor a client certificate; add one of them',
     ],
     [
       'a certificate without its key',
       user('client-certificate-data: YWJj'),
       65,
-      ': users[0].user.client-key: is not there, and certificate and key go together',
+      ': users[0].user.client-key: is missing; a client certificate and its key must be set together',
     ],
     [
       'data that is no base64',
@@ -152,23 +152,13 @@ describe('what is refused', () => {
       65,
       ':14:5: users[0].user.token: expected a string, found a number',
     ],
-    [
-      'an empty file',
-      '',
-      65,
-      ': the file is empty; name a kubeconfig, as kubectl writes it, as api.kubeconfig',
-    ],
-    [
-      'a list',
-      '- hush',
-      65,
-      ': expected a map, found a list; name a kubeconfig, as kubectl writes it, as api.kubeconfig',
-    ],
+    ['an empty file', '', 65, ': the file is empty; set api.kubeconfig to a valid kubeconfig file'],
+    ['a list', '- hush', 65, ': expected a map, found a list; set api.kubeconfig to a valid kubeconfig file'],
     [
       'no YAML',
       'token: "hush\n  - {',
       65,
-      ': this is not YAML; name a kubeconfig, as kubectl writes it, as api.kubeconfig',
+      ': this is not YAML; set api.kubeconfig to a valid kubeconfig file',
     ],
   ])('%s', (_sentence, text, status, message) => {
     const answer = read(text) as [number, string];
@@ -199,12 +189,12 @@ describe('the account of a pod', () => {
     [
       {},
       66,
-      'the address of the API server is unknown: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set, since nodeqos is not running in a pod; name a kubeconfig as api.kubeconfig',
+      'the address of the API server is unknown: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set, since nodeqos is not running in a pod; set api.kubeconfig to a kubeconfig file',
     ],
     [
       { KUBERNETES_SERVICE_HOST: 'a b', KUBERNETES_SERVICE_PORT: '1' },
       65,
-      'KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not a valid host and port; name a kubeconfig as api.kubeconfig',
+      'KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not a valid host and port; set api.kubeconfig to a kubeconfig file',
     ],
   ])('%j', (env, status, message) => {
     expect(() => inClusterAccount(env)).toThrow(expect.objectContaining({ status, message }) as Error);
@@ -263,7 +253,7 @@ describe('files', () => {
     write('both.pem', first.certificate + first.key);
     const path = kubeconfig({ 'client-certificate': 'both.pem', 'client-key': 'both.pem' });
     const api = await client(path);
-    expect(api.identity).toBe(`the client certificate of ${folder}/both.pem`);
+    expect(api.identity).toBe(`the client certificate in ${folder}/both.pem`);
     expect((await api.request('GET', '/api/v1/pods', {}, signal)).status).toBe(200);
     const second = server.authority.issue({ commonName: 'system:node:b', use: 'client' });
     write('both.pem', second.certificate + second.key);
@@ -277,7 +267,7 @@ describe('files', () => {
     const data = Buffer.from(server.authority.certificate).toString('base64');
     const api = await client(kubeconfig({ token: 'inline' }, { 'certificate-authority-data': data }));
     expect((await api.request('GET', '/api/v1/pods', {}, signal)).status).toBe(200);
-    expect(api.identity).toBe(`the token of ${folder}/config`);
+    expect(api.identity).toBe(`the token in ${folder}/config`);
   });
 
   it('the name that the certificate bears may be another', async () => {
@@ -307,7 +297,7 @@ describe('files', () => {
     write('token', 'hush hush\n');
     expect(await refusal(kubeconfig({ tokenFile: 'token' }))).toEqual([
       65,
-      `${folder}/token holds no token, which is one word; put the token of an account there`,
+      `${folder}/token does not contain a valid bearer token; replace it with a service account token`,
     ]);
   });
 
@@ -315,7 +305,7 @@ describe('files', () => {
     write('broken.crt', '-----BEGIN CERTIFICATE-----\nhush\n-----END CERTIFICATE-----\n');
     const expected = (name: string): unknown => [
       65,
-      `${folder}/${name}: there is no certificate of an authority, in PEM, or it is damaged; put one there`,
+      `${folder}/${name}: the CA certificate is missing or invalid; provide one in PEM format`,
     ];
     expect(await refusal(kubeconfig({ token: 'a' }, { 'certificate-authority': 'broken.crt' }))).toEqual(
       expected('broken.crt'),
@@ -333,7 +323,7 @@ describe('files', () => {
     write('a.key', other.key);
     expect(await refusal(kubeconfig({ 'client-certificate': 'a.crt', 'client-key': 'a.key' }))).toEqual([
       65,
-      `${folder}/a.crt and ${folder}/a.key: there is no client certificate with its own key, in PEM and without a passphrase, or it is damaged; put one there`,
+      `${folder}/a.crt and ${folder}/a.key: the client certificate or its key is missing or invalid; provide a matching pair in PEM format, without a passphrase`,
     ]);
   });
 });

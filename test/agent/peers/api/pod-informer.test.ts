@@ -163,7 +163,7 @@ describe('as it should be', () => {
         {
           code: 'no-pods-of-node',
           message:
-            'the API server knows no pod of a node "node-1"; if this node has another name in its cluster, say it with --node-name or NODE_NAME',
+            'the API server has no pods for node "node-1"; if the Node object has a different name, set it with --node-name or NODE_NAME',
           cgroup: null,
           pod: null,
         },
@@ -214,7 +214,7 @@ describe('connections that end', () => {
     follow();
     await watched();
     await server.stop();
-    await until('69 the API server at URL does not listen there; check the address, and whether it runs');
+    await until('69 the API server at URL refused the connection; check the address, and that it is running');
     await server.start();
     await until('x');
     expect(told).toHaveLength(3);
@@ -309,7 +309,7 @@ describe('a node name', () => {
     '',
     'a'.repeat(254),
   ])('that no node can have is refused with 64, before anybody is asked: %s', (nodeName) => {
-    const message = `${JSON.stringify(nodeName)} is not a valid node name (lower-case letters, digits, "-" and "."); give its name in the cluster with --node-name or NODE_NAME`;
+    const message = `${JSON.stringify(nodeName)} is not a valid node name (lower-case letters, digits, "-" and "."); set the name of the Node object with --node-name or NODE_NAME`;
     expect(() => apiPods({ client: () => pod.client(), nodeName, clock: hurriedClock(1) })).toThrow(
       new Failure(64, message),
     );
@@ -323,13 +323,13 @@ describe('refusals', () => {
       'no permission to list',
       { verb: 'list' },
       { code: 403, reason: 'Forbidden', message: 'User "me" cannot' },
-      '77 the API server at URL does not let nodeqos (as me) list pods; allow it the verb "list" on pods in a ClusterRole (the agent needs "watch" too)',
+      '77 the API server at URL does not let nodeqos (as me) list pods; grant it the verb "list" on pods in a ClusterRole (the agent needs "watch" too)',
     ],
     [
       'no permission to watch, for a moment',
       { verb: 'watch' },
       { code: 403, reason: 'Forbidden', message: '' },
-      '77 the API server refuses requests for pods, as it does for a moment while it starts; asking again every second',
+      '77 the API server refuses requests for pods, which is normal while it starts; retrying every second',
     ],
     [
       'too much to do',
@@ -341,7 +341,7 @@ describe('refusals', () => {
       'a failure of its own',
       { verb: 'list' },
       { code: 500, reason: 'InternalError', message: '' },
-      '69 the API server at URL failed to list pods (status 500); its log says why',
+      '69 the API server at URL failed to list pods (status 500); check its log',
     ],
   ])(
     '%s: reported once as unavailable, then the list on recovery',
@@ -369,7 +369,7 @@ describe('refusals', () => {
     put('x');
     server.tokens.clear();
     follow();
-    await expect.poll(() => told.at(-1)).toMatch(/^77 the API server at URL does not accept the token of /);
+    await expect.poll(() => told.at(-1)).toMatch(/^77 the API server at URL does not accept the token in /);
     expect(told.join()).not.toContain('first-token');
     pod.token = 'better-token';
     await until('x');
@@ -394,17 +394,17 @@ describe('refusals', () => {
     [
       'no list',
       '{"kind":"Status"}',
-      '65 the API server at URL answers with no list of pods; check that it is an API server',
+      '65 the API server at URL did not return a pod list; check that it is an API server',
     ],
     [
       'a list of something that is no pods',
       '{"kind":"PodList","items":"none"}',
-      '65 the API server at URL answers with no list of pods; check that it is an API server',
+      '65 the API server at URL did not return a pod list; check that it is an API server',
     ],
     [
       'no JSON',
       '<html>',
-      '65 the API server at URL answers with no list of pods; check that it is an API server',
+      '65 the API server at URL did not return a pod list; check that it is an API server',
     ],
     [
       'a pod that cannot be read',
@@ -436,7 +436,7 @@ describe('refusals', () => {
     put('y');
     await until('x y');
     expect(told[1]).toBe(
-      '69 the API server at URL sends something other than events; check that an API server listens there, and not something in front of it',
+      '69 the API server at URL sent data that is not a watch event; check that the address points to the API server and not to a proxy',
     );
   });
 });

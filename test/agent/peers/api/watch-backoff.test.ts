@@ -62,10 +62,10 @@ function status(code: number, details?: ApiAnswer['body']): ApiAnswer {
 }
 
 const FORBIDDEN =
-  'lack the API server does not let nodeqos watch pods; allow it the verb "watch" on pods in a ClusterRole';
+  'lack the API server does not let nodeqos watch pods; grant it the verb "watch" on pods in a ClusterRole';
 
 const STARTING =
-  'lack the API server refuses requests for pods, as it does for a moment while it starts; asking again every second';
+  'lack the API server refuses requests for pods, which is normal while it starts; retrying every second';
 
 it('a burst of events is passed on as its first change and then as one list', async () => {
   client.onWatch = async (listener, signal) => {

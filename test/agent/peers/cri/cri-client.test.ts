@@ -119,7 +119,7 @@ describe('a runtime that does not answer as it should', () => {
       'an older one',
       { code: status.UNIMPLEMENTED, details: 'unknown service runtime.v1.RuntimeService' },
       69,
-      'does not offer CRI runtime.v1: its CRI part is off, or it is older than containerd 1.6; turn it on or update it',
+      'does not serve CRI runtime.v1; enable its CRI plugin, or upgrade it if it is older than containerd 1.6',
     ],
     [
       'one that does not let nodeqos ask',
@@ -131,7 +131,7 @@ describe('a runtime that does not answer as it should', () => {
       'one whose answer is too large',
       { code: status.RESOURCE_EXHAUSTED, details: 'secret' },
       69,
-      'did not answer ListPodSandbox in 16 MiB; remove dead containers from it',
+      'answered ListPodSandbox with more than 16 MiB; remove its exited containers',
     ],
     [
       'one that fails',
@@ -225,13 +225,13 @@ describe('a runtime that does not answer as it should', () => {
 });
 
 describe("a runtime's socket that leads nowhere", () => {
-  const named = 'name its socket in runtime.endpoint of nodeqos.yaml or after cri:';
+  const named = 'set the socket path with runtime.endpoint in nodeqos.yaml or with cri:SOCKET';
   const cases: readonly (readonly [string, (path: string) => void, number, (path: string) => string])[] = [
     [
       'is not there',
       () => undefined,
       69,
-      (path) => `there is no socket of a container runtime at ${path}; start the runtime, or ${named}`,
+      (path) => `there is no container runtime socket at ${path}; start the runtime, or ${named}`,
     ],
     [
       'is a file',
@@ -262,7 +262,7 @@ describe("a runtime's socket that leads nowhere", () => {
     chmodSync(server.socket, 0);
     await expect(client.version(never)).rejects.toMatchObject({
       status: 77,
-      message: `the container runtime's socket ${server.socket} may not be used by this user; run nodeqos as root, or give its user the group of the socket`,
+      message: `the container runtime's socket ${server.socket} is not accessible to this user; run nodeqos as root, or add its user to the socket's group`,
     });
   });
 

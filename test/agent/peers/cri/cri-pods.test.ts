@@ -139,7 +139,7 @@ describe('a pod that a runtime runs', () => {
     expect(read.pods.map(({ name }) => name)).toEqual(['cart']);
     expect(read.warnings[0]).toMatchObject({
       code: 'pod-left-out',
-      message: `the container runtime at ${server.socket}: the sandbox ${id} was left out, since a UID cannot contain a slash or a control character`,
+      message: `the container runtime at ${server.socket}: sandbox ${id} is ignored, because a UID cannot contain a slash or a control character`,
     });
   });
 });
@@ -160,8 +160,8 @@ describe('what a runtime cannot know', () => {
     expect((await feed.list(never)).warnings).toEqual([]);
     server.pod({ name: 'till', uid: 'u-1', qosClass: 'Guaranteed' }, { name: 'app' });
     const name = `the container runtime at ${server.socket}`;
-    const priority = `${name} knows no priorities and no controllers: pods known only from it rank with priority 0, and those that a kubelet made or that are in kube-system are not evicted, since they may be critical`;
-    const requests = `${name} knows no memory requests: those of pods known only from it count as 0, unless they are Guaranteed; a kubelet, the API server or a file as pods.source knows them`;
+    const priority = `${name} does not report priorities or owners, so pods without a manifest are ranked with priority 0; those that a kubelet created or that are in kube-system are not evicted, since they may be critical`;
+    const requests = `${name} does not report memory requests, so they count as 0 unless a pod is Guaranteed or has a manifest; to get them, set pods.source to a kubelet, the API server or a file`;
     expect((await feed.list(never)).warnings.map(({ message }) => message)).toEqual([priority]);
     for (const uid of ['u-2', 'u-3']) {
       server.pod({ name: 'cart', uid, qosClass: 'Burstable' }, { name: 'app' });

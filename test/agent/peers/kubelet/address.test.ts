@@ -2,13 +2,12 @@ import { describe, expect, it } from 'vitest';
 import { Failure } from '../../../../agent/exit.ts';
 import { kubeletAddress } from '../../../../agent/peers/kubelet/address.ts';
 
-const WANTED = 'give https://HOST:10250, or http://HOST:10255 for a read-only port';
+const WANTED = 'use https://HOST:10250, or http://HOST:10255 for a read-only port';
 const NO_URL = `is not valid; ${WANTED}`;
-const USER = `holds a user or a password; ${WANTED}, and name a token as kubelet.tokenFile`;
-const MORE = `holds more than a host and a port; ${WANTED}, without a path or a query`;
+const USER = `contains a user name or password; ${WANTED}, and set kubelet.tokenFile to authenticate`;
+const MORE = `contains more than a host and a port; ${WANTED}, without a path or a query`;
 
-const BRACKETS =
-  'may end with a port or with its address; put brackets around the address: https://[HOST]:10250';
+const BRACKETS = 'has an ambiguous IPv6 address; put brackets around the address: https://[HOST]:10250';
 
 describe('the URL of a kubelet', () => {
   it.each([
@@ -75,7 +74,7 @@ describe('the URL of a kubelet', () => {
     ['https://node/?token=secret', MORE],
     ['https://node#secret', MORE],
     ['https://node\\pods', MORE],
-    ['https://node:0', `has the port 0, which is not a valid port; ${WANTED}`],
+    ['https://node:0', `has the invalid port 0; ${WANTED}`],
   ])('64, and nothing of it is repeated: %s', (url, why) => {
     expect(() => kubeletAddress(url)).toThrow(new Failure(64, `the kubelet URL ${why}`));
   });

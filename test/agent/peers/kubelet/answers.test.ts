@@ -33,14 +33,14 @@ function ask(
   return refusalOf(scene.client(server.url, access).get(path, never()));
 }
 
-const CHECK_WHO = 'check that a kubelet listens there, and not something in front of it';
+const CHECK_WHO = 'check that the address points to the kubelet and not to a proxy';
 
 describe('an answer that says no', () => {
   it('77: the token is not accepted', async () => {
     server.tokens.clear();
-    const remedy = 'name the file of one that the API server of its cluster has issued as kubelet.tokenFile';
+    const remedy = 'set kubelet.tokenFile to a token that was issued by this cluster';
     const file = scene.path('token');
-    expect(await ask()).toEqual([77, `${who} does not accept the token of ${file}; ${remedy}`]);
+    expect(await ask()).toEqual([77, `${who} does not accept the token in ${file}; ${remedy}`]);
     expect(server.asked).toHaveLength(1);
   });
 
@@ -48,7 +48,7 @@ describe('an answer that says no', () => {
     const client = scene.bareClient(server.url, { caFile: scene.path('ca.crt') });
     expect(await refusalOf(client.get('/pods', never()))).toEqual([
       77,
-      `${who} requires authentication for /pods; name a token as kubelet.tokenFile, or a client certificate as kubelet.clientCertificateFile`,
+      `${who} requires authentication for /pods; set kubelet.tokenFile or kubelet.clientCertificateFile`,
     ]);
   });
 
@@ -57,7 +57,7 @@ describe('an answer that says no', () => {
     open.instead = (response) => response.writeHead(401).end();
     expect(await refusalOf(scene.client(open.url).get('/pods', never()))).toEqual([
       77,
-      `the kubelet at ${open.url} requires authentication for /pods, which is not sent over http; name its https port (10250)`,
+      `the kubelet at ${open.url} requires authentication for /pods, but nodeqos sends no credentials over http; use its https port (10250)`,
     ]);
     scene.hangUp();
     await open.stop();
@@ -68,16 +68,16 @@ describe('an answer that says no', () => {
     ['/stats/summary', '"get" on nodes/stats'],
   ] as const)('77: %s is not allowed', async (path, right) => {
     server.instead = (response) => response.writeHead(403).end('Forbidden (user=secret)');
-    expect(await ask({}, path)).toEqual([77, `${who} does not let nodeqos read ${path}; allow it ${right}`]);
+    expect(await ask({}, path)).toEqual([77, `${who} does not let nodeqos read ${path}; grant it ${right}`]);
   });
 
   it.each([
-    [404, 'has no /pods; check that a kubelet listens there'],
+    [404, 'does not serve /pods; check that the address points to a kubelet'],
     [429, 'is too busy to answer /pods; retry later'],
-    [500, 'failed to answer /pods (status 500); its log says why'],
-    [503, 'failed to answer /pods (status 503); its log says why'],
-    [204, 'failed to answer /pods (status 204); its log says why'],
-    [400, 'failed to answer /pods (status 400); its log says why'],
+    [500, 'failed to answer /pods (status 500); check its log'],
+    [503, 'failed to answer /pods (status 503); check its log'],
+    [204, 'failed to answer /pods (status 204); check its log'],
+    [400, 'failed to answer /pods (status 400); check its log'],
   ])('69: status %i', async (status, why) => {
     server.instead = (response) => response.writeHead(status).end('secret');
     expect(await ask()).toEqual([69, `${who} ${why}`]);
@@ -90,7 +90,7 @@ describe('an answer that says no', () => {
       server.instead = (response) => response.writeHead(status, { location: `${other.url}/pods` }).end();
       expect(await ask()).toEqual([
         69,
-        `${who} answers /pods with a redirect, which is not followed; name the kubelet itself`,
+        `${who} answered /pods with a redirect, which nodeqos does not follow; use the kubelet's direct address`,
       ]);
       expect([other.asked, other.connectionCount]).toEqual([[], 0]);
       await other.stop();
@@ -132,12 +132,18 @@ describe('an answer that is none', () => {
       response.write('{"kind":"PodList","items":[]');
       setTimeout(() => response.socket?.destroy(), 50);
     };
-    expect(await ask()).toEqual([69, `${who} broke off before it had answered; check whether it runs`]);
+    expect(await ask()).toEqual([
+      69,
+      `${who} closed the connection before completing its response; check that it is running`,
+    ]);
   });
 
   it('69: a connection that is closed instead', async () => {
     server.instead = (response) => response.socket?.destroy();
-    expect(await ask()).toEqual([69, `${who} broke off before it had answered; check whether it runs`]);
+    expect(await ask()).toEqual([
+      69,
+      `${who} closed the connection before completing its response; check that it is running`,
+    ]);
     expect(server.asked).toHaveLength(1);
   });
 
@@ -147,7 +153,10 @@ describe('an answer that is none', () => {
         'HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: spdy\r\n\r\n',
       );
     };
-    expect(await ask()).toEqual([69, `${who} broke off before it had answered; check whether it runs`]);
+    expect(await ask()).toEqual([
+      69,
+      `${who} closed the connection before completing its response; check that it is running`,
+    ]);
   });
 
   it('69: a length of more than can be held, of which nothing is read', async () => {
@@ -155,7 +164,7 @@ describe('an answer that is none', () => {
       response.writeHead(200, { 'content-type': 'application/json', 'content-length': String(2 ** 40) });
       response.flushHeaders();
     };
-    expect(await ask()).toEqual([69, `${who} answers with more than 64 MB; ${CHECK_WHO}`]);
+    expect(await ask()).toEqual([69, `${who} returned more than 64 MB; ${CHECK_WHO}`]);
   });
 
   it('69: a body that does not end', async () => {
@@ -168,7 +177,7 @@ describe('an answer that is none', () => {
       response.on('drain', more);
       more();
     };
-    expect(await ask()).toEqual([69, `${who} answers with more than 64 MB; ${CHECK_WHO}`]);
+    expect(await ask()).toEqual([69, `${who} returned more than 64 MB; ${CHECK_WHO}`]);
   });
 
   it.each([
@@ -228,7 +237,7 @@ describe('a place where no kubelet answers', () => {
     await server.stop();
     expect(await refusalOf(scene.client(url).get('/pods', never()))).toEqual([
       69,
-      `${who} does not listen there; check the address, and whether it runs`,
+      `${who} refused the connection; check the address, and that it is running`,
     ]);
     server = await KubeletServer.start({});
   });
@@ -236,7 +245,7 @@ describe('a place where no kubelet answers', () => {
   it('69: the host name does not resolve', async () => {
     expect(await refusalOf(scene.client('https://no-such-node.invalid').get('/pods', never()))).toEqual([
       69,
-      'the name of the kubelet at https://no-such-node.invalid:10250 is not known here; check the URL and the name servers',
+      'the host name of the kubelet at https://no-such-node.invalid:10250 cannot be resolved; check the URL and DNS',
     ]);
   });
 
@@ -245,14 +254,14 @@ describe('a place where no kubelet answers', () => {
     const secured = open.url.replace('http:', 'https:');
     expect(await refusalOf(scene.client(secured).get('/pods', never()))).toEqual([
       69,
-      `the kubelet at ${secured} does not speak TLS; check the URL, and whether it wants http`,
+      `the kubelet at ${secured} does not speak TLS; check the URL, and whether it expects http`,
     ]);
     // As the kubelet's own server says it; what it is asked with has no token in it.
     open.instead = (response) =>
       response.writeHead(400).end('Client sent an HTTP request to an HTTPS server.');
     expect(await refusalOf(scene.client(open.url).get('/pods', never()))).toEqual([
       69,
-      `the kubelet at ${open.url} rejects the request for /pods; check whether it wants https`,
+      `the kubelet at ${open.url} rejects the request for /pods; check whether it expects https`,
     ]);
     expect(open.asked.map(({ authorization }) => authorization)).toEqual([undefined]);
     await open.stop();
@@ -275,13 +284,13 @@ describe('a place where no kubelet answers', () => {
   it.each([
     ['EHOSTUNREACH', 69, 'cannot be reached; check the address and the network'],
     ['ETIMEDOUT', 69, 'cannot be reached; check the address and the network'],
-    ['CERT_NOT_YET_VALID', 77, 'has a certificate that is not valid yet; set the clock right'],
+    ['CERT_NOT_YET_VALID', 77, 'has a certificate that is not valid yet; correct the system clock'],
     [
       'ERR_SSL_TLSV1_ALERT_UNKNOWN_CA',
       77,
-      "does not accept the client certificate of /c.pem; name one that the kubelet's clientCAFile has signed as kubelet.clientCertificateFile",
+      "does not accept the client certificate in /c.pem; set kubelet.clientCertificateFile to one that is signed by the CA in the kubelet's clientCAFile",
     ],
-    ['ERR_OTHER', 69, 'broke off before it had answered; check whether it runs'],
+    ['ERR_OTHER', 69, 'closed the connection before completing its response; check that it is running'],
   ])('%s: %i', (code, status, sentence) => {
     const client = { certificate: '', key: '', file: '/c.pem', keyFile: '/c.key' };
     const credentials = { client, trusted: [], trustedFiles: ['/ca.crt'] };

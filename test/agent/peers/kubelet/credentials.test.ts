@@ -128,19 +128,19 @@ describe('credentials that are none', () => {
     ['holds what no header can', 'secr\u00e9t'],
   ])('65: the file of a token %s', (_, text) => {
     const tokenFile = scene.write('odd-token', text);
-    const message = `${tokenFile} holds no token, which is one word; name the file of one as kubelet.tokenFile`;
+    const message = `${tokenFile} does not contain a valid bearer token; set kubelet.tokenFile to a file that contains only the token`;
     expect(() => read({ caFile: ca(), tokenFile })).toThrow(new Failure(65, message));
   });
 
   it('65: a CA file without a certificate, or with one that is damaged', () => {
     const key = scene.write('key.pem', scene.serving.key);
     expect(() => read({ caFile: key })).toThrow(
-      new Failure(65, `${key} holds no certificate in PEM; name a file with one as kubelet.caFile`),
+      new Failure(65, `${key} contains no PEM certificate; set kubelet.caFile to a file that does`),
     );
     expect(() => read({ clientCertificateFile: key, clientKeyFile: key })).toThrow(
       new Failure(
         65,
-        `${key} holds no certificate in PEM; name a file with one as kubelet.clientCertificateFile`,
+        `${key} contains no PEM certificate; set kubelet.clientCertificateFile to a file that does`,
       ),
     );
     const damaged = scene.write(
@@ -148,7 +148,7 @@ describe('credentials that are none', () => {
       scene.authority.certificate.replace(/M[A-Za-z0-9]{9}/, 'AAAAAAAAAA'),
     );
     expect(() => read({ caFile: damaged })).toThrow(
-      new Failure(65, `${damaged} holds a certificate that cannot be read; recreate the file`),
+      new Failure(65, `${damaged} contains an invalid certificate; recreate the file`),
     );
   });
 
@@ -159,7 +159,7 @@ describe('credentials that are none', () => {
     const access = { clientCertificateFile: certificate, clientKeyFile: key };
     expect(await refusalOf(scene.client('https://127.0.0.1:9', access).get('/pods', never()))).toEqual([
       65,
-      `${certificate} and ${key} make no client certificate; name a certificate and its own key, in PEM and without a passphrase`,
+      `${certificate} and ${key} are not a valid key pair; provide a certificate and its matching key in PEM format, without a passphrase`,
     ]);
   });
 
@@ -168,7 +168,7 @@ describe('credentials that are none', () => {
     const why = (address: string, files: string): Failure =>
       new Failure(
         66,
-        `there is no CA to verify the kubelet at ${address} with: ${files} is there; name the CA that signed it as kubelet.caFile`,
+        `there is no CA to verify the kubelet at ${address} with: ${files} exists; set kubelet.caFile to the CA that signed its certificate`,
       );
     expect(() => read({})).toThrow(why(HERE.text, `neither ${serviceAccountCa} nor ${ownCertificate}`));
     expect(() => read({}, ELSEWHERE)).toThrow(why(ELSEWHERE.text, `no file ${serviceAccountCa}`));
@@ -180,7 +180,7 @@ describe('credentials that are none', () => {
     expect(() => read({}, ELSEWHERE, files)).toThrow(
       new Failure(
         66,
-        `there is no CA to verify the kubelet at ${ELSEWHERE.text} with: no file ${files.serviceAccountCa} holds a certificate; name the CA that signed it as kubelet.caFile`,
+        `there is no CA to verify the kubelet at ${ELSEWHERE.text} with: no file ${files.serviceAccountCa} contains a certificate; set kubelet.caFile to the CA that signed its certificate`,
       ),
     );
   });

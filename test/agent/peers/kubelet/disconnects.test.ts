@@ -47,7 +47,7 @@ class UnsteadyKubelet implements KubeletClient {
     await Promise.resolve();
     switch (this.outage) {
       case 'refuses':
-        throw new Failure(EXIT.unavailable, `${this.name} does not listen there`);
+        throw new Failure(EXIT.unavailable, `${this.name} refused the connection`);
       case 'hangs':
         return await new Promise((_resolve, reject) => {
           signal.addEventListener('abort', () => {

@@ -123,7 +123,7 @@ describe('a kubelet that was restarted', () => {
     server.pods = first;
     const whyUnavailable = [
       69,
-      `the kubelet at ${server.url} does not know the pods of its API server any more, as after its start; retrying, and its log says what it waits for`,
+      `the kubelet at ${server.url} lists no pods from the API server, which is normal just after a restart; retrying (check its log if this persists)`,
     ];
     expect(await refusalOf(pods.list(never()))).toEqual(whyUnavailable);
     expect(await refusalOf(pods.list(never()))).toEqual(whyUnavailable);

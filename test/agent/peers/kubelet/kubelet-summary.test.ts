@@ -57,7 +57,7 @@ describe('one answer', () => {
     kubelet.answer = 'node: {}';
     expect(await refusalOf(kubeletSummaryText(kubelet, never()))).toEqual([
       65,
-      `${kubelet.name} answers /stats/summary with text that is not JSON; check that a kubelet listens there, and not something in front of it`,
+      `${kubelet.name} answers /stats/summary with text that is not JSON; check that the address points to the kubelet and not to a proxy`,
     ]);
   });
 });

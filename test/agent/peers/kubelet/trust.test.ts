@@ -84,7 +84,9 @@ describe('a kubelet whose certificate is trusted', () => {
       expect(await answered(scene.client(`https://${host}:${port}`, {}, ''))).toEqual(EMPTY_LIST);
     }
     const client = scene.client(`https://[::1]:${other.port}`, {}, '');
-    expect((await refusalOf(client.get('/pods', never())))[1]).toContain('has a certificate of another name');
+    expect((await refusalOf(client.get('/pods', never())))[1]).toContain(
+      'has a certificate for a different host name',
+    );
   });
 
   it('can be the trusted certificate itself, regardless of its issuer', async () => {
@@ -116,7 +118,7 @@ describe('a kubelet whose certificate is trusted', () => {
     const client = scene.bareClient(server.url, access);
     expect(await refusalOf(client.get('/pods', never()))).toEqual([
       77,
-      `the kubelet at ${server.url} does not accept the client certificate of ${file}; name one that the kubelet's clientCAFile has signed as kubelet.clientCertificateFile`,
+      `the kubelet at ${server.url} does not accept the client certificate in ${file}; set kubelet.clientCertificateFile to one that is signed by the CA in the kubelet's clientCAFile`,
     ]);
     scene.write('renewed.pem', `${renewed?.certificate}${renewed?.key}`);
     expect(await answered(client)).toEqual(EMPTY_LIST);
@@ -132,7 +134,7 @@ describe('a kubelet whose certificate is trusted', () => {
 describe('a kubelet whose certificate is not trusted', () => {
   const untrusted = (url: string, caFile: string): readonly [number, string] => [
     77,
-    `the kubelet at ${url} has a certificate that does not come from ${caFile}; name the CA that signed it as kubelet.caFile: that of the cluster, or /var/lib/kubelet/pki/kubelet.crt of the kubelet's machine where it signs for itself`,
+    `the kubelet at ${url} has a certificate that is not signed by the CA in ${caFile}; set kubelet.caFile to the cluster's CA, or to the node's /var/lib/kubelet/pki/kubelet.crt if the certificate is self-signed`,
   ];
 
   it('77: it comes from another authority, whatever the environment says of checking', async () => {
@@ -173,7 +175,7 @@ describe('a kubelet whose certificate is not trusted', () => {
     const server = await kubelet({ serving });
     expect(await refusalOf(scene.client(server.url).get('/pods', never()))).toEqual([
       77,
-      `the kubelet at ${server.url} has an expired certificate; renew it, or set the clock right`,
+      `the kubelet at ${server.url} has an expired certificate; renew it, or correct the system clock`,
     ]);
     expect(server.asked).toEqual([]);
   });
@@ -184,7 +186,7 @@ describe('a kubelet whose certificate is not trusted', () => {
     const server = await kubelet({ serving });
     const expected = [
       77,
-      `the kubelet at ${server.url} has a certificate of another name (shelf-2, shelf-2.example, 10.0.0.7); name the one that it has to bear as kubelet.serverName`,
+      `the kubelet at ${server.url} has a certificate for a different host name (shelf-2, shelf-2.example, 10.0.0.7); set kubelet.serverName to the expected name`,
     ];
     for (const access of [{}, { serverName: 'shelf-1' }, { serverName: '127.0.0.1' }]) {
       expect(await refusalOf(scene.client(server.url, access).get('/pods', never()))).toEqual(expected);
@@ -199,7 +201,7 @@ describe('a kubelet whose certificate is not trusted', () => {
     const server = await kubelet({ serving });
     expect(await refusalOf(scene.client(server.url).get('/pods', never()))).toEqual([
       77,
-      `the kubelet at ${server.url} has a certificate of another name; name the one that it has to bear as kubelet.serverName`,
+      `the kubelet at ${server.url} has a certificate for a different host name; set kubelet.serverName to the expected name`,
     ]);
   });
 });
@@ -210,7 +212,7 @@ describe('a kubelet that requires a client certificate', () => {
     const server = await kubelet({ serving: scene.serving, clientCa, requiresClient: true });
     expect(await refusalOf(scene.client(server.url).get('/pods', never()))).toEqual([
       77,
-      `the kubelet at ${server.url} requires a client certificate; name one as kubelet.clientCertificateFile`,
+      `the kubelet at ${server.url} requires a client certificate; set kubelet.clientCertificateFile`,
     ]);
   });
 });

@@ -350,7 +350,7 @@ describe('Events that cannot be sent', () => {
     tell({});
     await expect.poll(() => troubles.length).toBe(1);
     expect(troubles).toEqual([
-      `${client.name} does not let nodeqos (as ${AGENT}) create events; allow it the verb "create" on events in a ClusterRole (api.events needs create and patch)`,
+      `${client.name} does not let nodeqos (as ${AGENT}) create events; grant it the verb "create" on events in a ClusterRole (api.events needs create and patch)`,
     ]);
     expect(server.requests).toHaveLength(1);
     expect(JSON.stringify(troubles)).not.toContain(SECRET_TOKEN);
@@ -373,7 +373,7 @@ describe('Events that cannot be sent', () => {
     expect(server.store.all('events').map(({ reason }) => reason)).toEqual(['Evicted', 'EvictionFailed']);
     expect(troubles).toEqual([
       undefined,
-      `${client.name} failed to create events (status 503); its log says why`,
+      `${client.name} failed to create events (status 503); check its log`,
       undefined,
     ]);
   });

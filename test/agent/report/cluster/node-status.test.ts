@@ -403,7 +403,7 @@ describe('a Node that cannot be kept', () => {
     server.forbidden.add(forbidden);
     await tick(['MemoryPressure']);
     expect(troubles).toEqual([
-      `${client.name} does not let nodeqos (as ${AGENT}) ${verb} ${resource}; allow it the verb "${verb}" on ${resource} in a ClusterRole (marking the Node needs get nodes, patch nodes/status, patch nodes, which components/conditions grants)`,
+      `${client.name} does not let nodeqos (as ${AGENT}) ${verb} ${resource}; grant it the verb "${verb}" on ${resource} in a ClusterRole (marking the Node needs get nodes, patch nodes/status, patch nodes, which components/conditions grants)`,
     ]);
     expect(JSON.stringify(troubles)).not.toContain(SECRET_TOKEN);
   });
@@ -442,7 +442,7 @@ describe('a Node that cannot be kept', () => {
     expect(server.requests).toHaveLength(2);
     await clock.advance(1);
     await tick(['MemoryPressure']);
-    const whyUnavailable = `${client.name} failed to get nodes (status 500); its log says why`;
+    const whyUnavailable = `${client.name} failed to get nodes (status 500); check its log`;
     expect(troubles).toEqual([whyUnavailable, whyUnavailable, undefined]);
   });
 

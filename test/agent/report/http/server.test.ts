@@ -185,10 +185,13 @@ describe('the server', () => {
     ['192.0.2.1:9477', '192.0.2.1:9477 is not an address of this machine'],
     ['127.0.0.1:65536', '127.0.0.1:65536 is not a listen address; write ADDR:PORT, unix:PATH or none'],
     ['unix:/nowhere/at/all.sock', 'unix:/nowhere/at/all.sock: there is no such directory for the socket'],
-    ['unix:relative.sock', 'unix:relative.sock names no socket; write unix: and an absolute path'],
+    [
+      'unix:relative.sock',
+      'unix:relative.sock is not a socket address; write unix: followed by an absolute path',
+    ],
     [
       `unix:/${'x'.repeat(107)}`,
-      `unix:/${'x'.repeat(107)} is too long for a socket, whose path has at most 107 bytes`,
+      `unix:/${'x'.repeat(107)} is too long; a socket path can have at most 107 bytes`,
     ],
   ])('returns an error message for %s', async (listen, message) => {
     expect(await start(listen)).toEqual({ kind: 'failed', message });

@@ -92,7 +92,7 @@ describe('admit', () => {
     const { status, io } = await admit('large.json');
     expect([status, io.stdout]).toEqual([
       1,
-      "Pod shop/new would be rejected on node n1: OutOfmemory. Node didn't have enough resource: memory,\n  requested: 524288000, used: 629145600, capacity: 1048576000\nNot modelled, though the pod uses it: resource claims\n",
+      "Pod shop/new would be rejected on node n1: OutOfmemory. Node didn't have enough resource: memory,\n  requested: 524288000, used: 629145600, capacity: 1048576000\nThe pod uses features that are not simulated: resource claims\n",
     ]);
     expect(io.warnings).toEqual([
       'pod shop/new: its toleration of every key has no key and another operator than Exists, which the API refuses; it is treated as matching every key: write Exists or a key',
@@ -102,7 +102,7 @@ describe('admit', () => {
     const { status, io } = await admit('critical.json');
     expect([status, io.stdout]).toEqual([
       0,
-      'Pod shop/new would be admitted on node n1.\nNot modelled, though the pod uses it: resource claims\n\nIt would preempt, within its own grace period:\nPOD     CLASS      PRIORITY\nshop/a  Burstable         5\n',
+      'Pod shop/new would be admitted on node n1.\nThe pod uses features that are not simulated: resource claims\n\nIt would preempt, within its own grace period:\nPOD     CLASS      PRIORITY\nshop/a  Burstable         5\n',
     ]);
     const { io: json } = await admit('critical.json', 'node.json', '-o', 'json');
     expect(JSON.parse(json.stdout)).toMatchObject({
@@ -114,7 +114,7 @@ describe('admit', () => {
     const refused = await admit('small.json', 'tainted.json');
     expect([refused.status, refused.io.stdout]).toEqual([
       1,
-      "Pod shop/new would be rejected on node n1: TaintToleration. Predicate TaintToleration failed:\n  node(s) had taints that the pod didn't tolerate\nNot tolerated: a:NoExecute (no toleration has the key a)\nNot modelled, though the pod uses it: resource claims\n",
+      "Pod shop/new would be rejected on node n1: TaintToleration. Predicate TaintToleration failed:\n  node(s) had taints that the pod didn't tolerate\nNot tolerated: a:NoExecute (no toleration has the key a)\nThe pod uses features that are not simulated: resource claims\n",
     ]);
     expect((await admit('small.json', 'tainted.json', '--static')).status).toBe(0);
   });
@@ -140,12 +140,12 @@ describe('admit', () => {
     ]);
   });
   it.each<[string, string, string]>([
-    ['two pods', 'two.json', 'NODE/two.json: the file holds 2 pods, but admit needs exactly one'],
-    ['no pod', 'none.json', 'NODE/none.json: the file holds 0 pods, but admit needs exactly one'],
+    ['two pods', 'two.json', 'NODE/two.json: the file contains 2 pods, but admit needs exactly one'],
+    ['no pod', 'none.json', 'NODE/none.json: the file contains 0 pods, but admit needs exactly one'],
     [
       'a pod that has ended',
       'ended.json',
-      'NODE/ended.json: pod shop/new has ended; give one that is still to be admitted',
+      'NODE/ended.json: pod shop/new has already finished; choose a pod that is waiting for admission',
     ],
   ])('%s: 65', async (_what, file, sentence) => {
     const { status, stderr } = await admit(file);
@@ -162,6 +162,6 @@ it('asks for a pod, not for a snapshot, where the file holds something else', as
   const { status, stderr } = await admit('list.json');
   expect([status, stderr]).toEqual([
     65,
-    'nodeqos: NODE/list.json:1:1: expected a map, found a list; a pod is what this prints: kubectl get pod NAME -o json\n',
+    'nodeqos: NODE/list.json:1:1: expected a map, found a list; get the pod with: kubectl get pod NAME -o json\n',
   ]);
 });

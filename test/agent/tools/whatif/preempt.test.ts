@@ -74,32 +74,32 @@ describe('preempt for people', () => {
     const { status, stdout } = await preempt('all.json', '--pod', 'default/p');
     expect(status).toBe(0);
     expect(stdout).toBe(`\
-Pod default/p preempts: n1 is nominated: its most important victim is of the lowest priority.
-The room is free after at most 30 s, the longest grace period of the pods in its way.
+Pod default/p preempts: n1 is nominated: its most important victim has the lowest priority.
+The resources are freed within 30 s, the longest grace period of the pods that it waits for.
 
 Victims, most important first:
 POD            NODE  PRIORITY  STARTED               BUDGET
 default/batch  n1           5  ${timeText(120)}  -
 
-Why these:
-  default/batch: its priority 5 is below 1000, and if it stayed: cpu: 1 wanted, 0 free; default/web
-    is kept first, since a disruption budget protects it
+Why these pods were chosen:
+  default/batch: its priority 5 is below 1000, and if it stayed: cpu: 1 requested, 0 free;
+    default/web is reprieved first, because a disruption budget protects it
 
 Reprieved pods, in the order tried:
 POD          NODE  PRIORITY  STARTED               WHY
-default/web  n1           0  ${timeText(60)}  there is room beside it; its budget put it first
+default/web  n1           0  ${timeText(60)}  the preemptor still fits; it was tried first because of its PDB
 
 Candidate nodes:
-NODE  VICTIMS  AGAINST BUDGETS  HIGHEST PRIORITY  SUM  RUN SINCE
-n1          1                0                 5    5  ${timeText(120)}
-n2          1                0                 7    7  -
+NODE  VICTIMS  PDB VIOLATIONS  HIGHEST PRIORITY  SUM  RUNNING SINCE
+n1          1               0                 5    5  ${timeText(120)}
+n2          1               0                 7    7  -
 
-Nodes that do not help:
+Nodes where preemption does not help:
   n3: its taint node.kubernetes.io/unschedulable:NoSchedule is not tolerated: preemption would not
     help
 
 This assumes that:
-  it is tried before default/m1, default/m2, of the same priority and age
+  it is tried before default/m1, default/m2, whose priority and age are the same
 `);
   });
 
@@ -108,19 +108,19 @@ This assumes that:
     expect(status).toBe(0);
     expect(stdout).toBe(`\
 Group default/job preempts: room is made for 2 members of PodGroup default/job, and 2 pods are
-  preempted; placement assumed: first fit in name order of nodes.
-The room is free after at most 30 s, the longest grace period of the pods in its way.
+  preempted; the assumed placement is first fit, with nodes sorted by name.
+The resources are freed within 30 s, the longest grace period of the pods that it waits for.
 
 Victims, most important first:
 POD            NODE  PRIORITY  STARTED               BUDGET
 default/batch  n1           5  1970-01-01T00:02:00Z  -
-default/web    n1           0  1970-01-01T00:01:00Z  broken
+default/web    n1           0  1970-01-01T00:01:00Z  violated
 
-Why these:
-  default/batch: its priority 5 is below 1000, and if it stayed: cpu: 1 wanted, 0 free (for m2 on
+Why these pods were chosen:
+  default/batch: its priority 5 is below 1000, and if it stayed: cpu: 1 requested, 0 free (for m2 on
     n1)
-  default/web: its priority 0 is below 1000, and if it stayed: cpu: 1 wanted, 0 free (for m2 on n1);
-    this breaks the disruption budget default/web
+  default/web: its priority 0 is below 1000, and if it stayed: cpu: 1 requested, 0 free (for m2 on
+    n1); this violates the disruption budget default/web
 
 Placement of the members:
 POD         NODE
@@ -131,11 +131,11 @@ A cheaper placement exists, but the scheduler does not search for one:
   --placement m1=n1,m2=n2
   it preempts default/cache (priority 7), default/batch (priority 5)
 
-Nodes that take members:
-NODE  VICTIMS  AGAINST BUDGETS  HIGHEST PRIORITY  SUM  RUN SINCE
-n1          2                1                 5    5  1970-01-01T00:02:00Z
+Nodes that the group uses:
+NODE  VICTIMS  PDB VIOLATIONS  HIGHEST PRIORITY  SUM  RUNNING SINCE
+n1          2               1                 5    5  1970-01-01T00:02:00Z
 
-Nodes that get no member:
+Nodes that the group does not use:
   n2: no member is placed there, and its pods may stay
   n3: no member is placed there: its taint node.kubernetes.io/unschedulable:NoSchedule is not
     tolerated
@@ -155,10 +155,10 @@ This assumes that:
       'm1=n1,m2=n2',
     );
     expect(status).toBe(0);
-    expect(stdout).toContain('\n  preempted; placement assumed: as it was given.\n');
+    expect(stdout).toContain('\n  preempted; the placement comes from --placement.\n');
     expect(stdout).toContain('default/m1  n1\ndefault/m2  n2\n');
     expect(stdout).toContain(
-      'default/web  n1           0  1970-01-01T00:01:00Z  there is room beside it; its budget put it first',
+      'default/web  n1           0  1970-01-01T00:01:00Z  the preemptor still fits; it was tried first because of its PDB',
     );
   });
 
@@ -166,7 +166,7 @@ This assumes that:
     expect(await preempt('all.json', '--pod', 'default/m1')).toEqual({
       status: 1,
       stdout:
-        'Pod default/m1 may not preempt: it belongs to the PodGroup default/job, which preempts as a whole;\n  ask with --group default/job.\n',
+        'Pod default/m1 may not preempt: it belongs to the PodGroup default/job, which preempts as a whole;\n  use --group default/job.\n',
       stderr: '',
       warnings: [],
     });
@@ -184,8 +184,8 @@ POD            NODE  PRIORITY  BUDGET
 default/small  n1           0  -
 
 Candidate nodes:
-NODE  VICTIMS  AGAINST BUDGETS  HIGHEST PRIORITY  SUM  RUN SINCE
-n1          1                0                 0    0  -
+NODE  VICTIMS  PDB VIOLATIONS  HIGHEST PRIORITY  SUM  RUNNING SINCE
+n1          1               0                 0    0  -
 `);
   });
 
@@ -193,10 +193,10 @@ n1          1                0                 0    0  -
     const { status, stdout, warnings } = await preempt('gated.json', '--pod', 'default/p');
     expect(status).toBe(1);
     expect(stdout).toBe(
-      'Pod default/p may not preempt: its scheduling gates hold it back, and the scheduler does not try it.\nWhat would help most: remove its scheduling gates (quota); it then gets n1 without preemption,\n  subject to its volumes.\n',
+      'Pod default/p may not preempt: it has scheduling gates, so the scheduler does not consider it yet.\nWhat would help most: remove its scheduling gates (quota); it then fits on n1 without preemption,\n  subject to its volumes.\n',
     );
     expect(warnings).toEqual([
-      'NODE/gated.json: 1 object was left out, since plans do not use these kinds (Secret)',
+      'NODE/gated.json: 1 object was ignored, because the simulation does not use these kinds (Secret)',
     ]);
   });
 });
@@ -212,7 +212,7 @@ describe('preempt as a document', () => {
       kind: 'PreemptionPlan',
       outcome: 'planned',
       reason:
-        'room is made for 2 members of PodGroup default/job, and 2 pods are preempted; placement assumed: first fit in name order of nodes',
+        'room is made for 2 members of PodGroup default/job, and 2 pods are preempted; the assumed placement is first fit, with nodes sorted by name',
       nominatedNode: null,
       tiedNodes: [],
       victims: [
@@ -248,8 +248,8 @@ describe('preempt as a document', () => {
 
 describe('what preempt refuses', () => {
   it.each([
-    ['neither a pod nor a group', [], 'give either --pod or --group: the preemptor'],
-    ['both', ['--pod', 'a/b', '--group', 'a/b'], 'give either --pod or --group: the preemptor'],
+    ['neither a pod nor a group', [], 'specify the preemptor with either --pod or --group'],
+    ['both', ['--pod', 'a/b', '--group', 'a/b'], 'specify the preemptor with either --pod or --group'],
     ['a name without a namespace', ['--pod', 'p'], '--pod: "p" is not NAMESPACE/NAME'],
     ['an empty name', ['--group', 'a/'], '--group: "a/" is not NAMESPACE/NAME'],
     ['an empty namespace', ['--group', '/b'], '--group: "/b" is not NAMESPACE/NAME'],
@@ -262,7 +262,7 @@ describe('what preempt refuses', () => {
     [
       'a release for a kubelet',
       ['--pod', 'a/b', '--kubelet', 'n1', '--compat', '1.37'],
-      '--compat is about the scheduler and cannot be combined with --kubelet',
+      '--compat applies to the scheduler and cannot be combined with --kubelet',
     ],
     [
       'a placement of a pod',
@@ -293,31 +293,31 @@ describe('what preempt refuses', () => {
       'a pod that runs',
       'all.json',
       ['--pod', 'default/web'],
-      /^nodeqos: NODE\/all\.json: pod default\/web is not pending: it is on node n1; name one that is\n$/,
+      /^nodeqos: NODE\/all\.json: pod default\/web is not pending: it is on node n1; choose a pod that is\n$/,
     ],
     [
       'a group that is not there',
       'all.json',
       ['--group', 'default/x'],
-      /^nodeqos: NODE\/all\.json: the snapshot holds no PodGroup or CompositePodGroup default\/x; name one that it holds\n$/,
+      /^nodeqos: NODE\/all\.json: the snapshot contains no PodGroup or CompositePodGroup default\/x; check the name\n$/,
     ],
     [
       'a node that is not there',
       'all.json',
       ['--pod', 'default/p', '--kubelet', 'n9'],
-      /^nodeqos: NODE\/all\.json: the snapshot holds no node n9; name one that it holds\n$/,
+      /^nodeqos: NODE\/all\.json: the snapshot contains no node n9; check the name\n$/,
     ],
     [
       'a snapshot without nodes',
       'pods.json',
       ['--group', 'default/job'],
-      /^nodeqos: NODE\/pods\.json: the snapshot holds no Node, so nothing can be planned; .*\n$/,
+      /^nodeqos: NODE\/pods\.json: the snapshot contains no Node, so nothing can be planned; .*\n$/,
     ],
     [
       'a node that is defined twice',
       'twice.json',
       ['--pod', 'default/p'],
-      /^nodeqos: NODE\/twice\.json:.*Node n1: it is defined twice; a snapshot of one moment holds each object once\n$/,
+      /^nodeqos: NODE\/twice\.json:.*Node n1: it is defined twice; each object may appear only once in a snapshot\n$/,
     ],
     [
       'an empty file',

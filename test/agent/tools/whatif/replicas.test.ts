@@ -56,7 +56,7 @@ describe('preempt --pod FILE', () => {
     expect([status, plan().replica]).toEqual([1, { number: 3, of: 12 }]);
     expect(plan().advice?.map(({ kind }) => kind)).toEqual(['request']);
     expect((await ask(deployment(12, '700Mi'), [], 'table')).stdout).toMatch(
-      /^New replica 3 of 12 of default\/api finds no node/,
+      /^New replica 3 of 12 of default\/api cannot be scheduled/,
     );
   });
 

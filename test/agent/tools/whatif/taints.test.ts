@@ -206,7 +206,7 @@ describe('taints', () => {
     const none = await taints('--snapshot', files.path('pods.json'));
     expect(none.io.stdout).toContain('\nNo device has a taint.\n');
     expect(none.io.warnings).toEqual([
-      `${files.path('pods.json')}: no ResourceSlice, ResourceClaim or DeviceTaintRule found; they are printed by: kubectl get resourceslices,resourceclaims,devicetaintrules -A -o yaml`,
+      `${files.path('pods.json')}: no ResourceSlice, ResourceClaim or DeviceTaintRule found; get them with: kubectl get resourceslices,resourceclaims,devicetaintrules -A -o yaml`,
     ]);
   });
   it('leaves out pods that no node has, and names them', async () => {
@@ -227,7 +227,7 @@ describe('taints', () => {
     const { status, io } = await taints();
     expect([status, io.stdout]).toEqual([
       0,
-      `Taints of node n1:\n  team=a:NoSchedule\n  ${NOT_READY}:NoExecute\nMissing, by its conditions: ${NOT_READY}:NoSchedule\n`,
+      `Taints of node n1:\n  team=a:NoSchedule\n  ${NOT_READY}:NoExecute\nExpected from its conditions, but missing: ${NOT_READY}:NoSchedule\n`,
     ]);
   });
   it('says it to people', async () => {
@@ -236,14 +236,14 @@ describe('taints', () => {
       ['Taints of node n1:'],
       ['', 'soft:PreferNoSchedule'],
       ['', `${NOT_READY}:NoExecute`],
-      [`Missing, by its conditions: ${NOT_READY}:NoSchedule`],
+      [`Expected from its conditions, but missing: ${NOT_READY}:NoSchedule`],
       [''],
       ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'TAINT', 'BECAUSE'],
       [
         'shop/plain',
         'no',
         '1',
-        'no: evicted at once',
+        'no: evicted immediately',
         'soft:PreferNoSchedule',
         'no toleration has the key soft',
       ],
@@ -253,7 +253,7 @@ describe('taints', () => {
         'shop/daemon',
         'no',
         '1',
-        'no: evicted at once',
+        'no: evicted immediately',
         'soft:PreferNoSchedule',
         '(no key) In differs in operator',
       ],
@@ -286,13 +286,13 @@ describe('taints', () => {
       'vK4',
       ['--add', 'key1'],
       64,
-      '--add: "key1" has no effect, which a taint needs; write key=value:NoSchedule or key:NoSchedule',
+      '--add: "key1" is missing the taint effect; write key=value:NoSchedule or key:NoSchedule',
     ],
     [
       'vK10',
       ['--add', 'a:NoSchedule', '--add', 'a=v:NoSchedule'],
       64,
-      '--add: a:NoSchedule is given twice; a node has a key once with an effect',
+      "--add: a:NoSchedule is given twice; a node's taints must be unique by key and effect",
     ],
     [
       'vK6 as a removal',
@@ -319,6 +319,6 @@ describe('taints', () => {
   it('needs a node', async () => {
     const io = new RecordingIo();
     expect(await runProgram(['taints'], io)).toBe(64);
-    expect(io.stderr).toBe('nodeqos: taints needs a Node: give --from-cluster NODE or --node FILE\n');
+    expect(io.stderr).toBe('nodeqos: taints needs a Node; use --from-cluster NODE or --node FILE\n');
   });
 });

@@ -26,7 +26,10 @@ export function deviceFilters(pod: SchedulingPod, cluster: Cluster, caveats: Cav
   const claims = claimsOf(pod, devices, caveats);
   if (claims.size === 0) return [];
   if (devices.hasUnsupportedRule)
-    caveats.unknown(SUBJECT, 'a DeviceTaintRule selects by more than driver, pool and device');
+    caveats.unknown(
+      SUBJECT,
+      'the selector of a DeviceTaintRule uses fields other than driver, pool and device',
+    );
   const pool = new DevicePool(devices, caveats);
   for (const other of cluster.assumed) {
     const theirs = claimsOf(other, devices, new Caveats());
@@ -45,7 +48,7 @@ export function deviceFilters(pod: SchedulingPod, cluster: Cluster, caveats: Cav
       if (!terminating && allocation?.reservedFor.every(({ name }) => name === pod.name) === true) {
         caveats.unknown(
           SUBJECT,
-          `the scheduler would release the unused ${label} and allocate it anew`,
+          `the scheduler would release the unused ${label} and allocate it again`,
           'helps',
         );
       }
@@ -168,7 +171,7 @@ class DevicePool {
       for (let found = 0; choices !== undefined && found < request.count; found += 1) {
         if (!assignOne(choices, allocated, new Set()))
           return [
-            `devices of class ${request.className}: ${request.count} wanted, ${found} free and tolerated`,
+            `devices of class ${request.className}: ${request.count} requested, ${found} available without an untolerated taint`,
           ];
       }
     }
@@ -212,10 +215,7 @@ class DevicePool {
     }
     const test = deviceTest([...deviceClass.selectors, ...selectors]);
     if (test === undefined)
-      this.#caveats.unknown(
-        SUBJECT,
-        `a CEL selector for class ${className} does more than compare with literals`,
-      );
+      this.#caveats.unknown(SUBJECT, `a CEL selector for class ${className} is too complex to simulate`);
     return test;
   }
 }

@@ -74,7 +74,7 @@ export class Caveats {
 
   /** `object` is its kind and name; `kinds` is what to ask kubectl for. */
   missing(subject: string, object: string, kinds: string): void {
-    this.unknown(subject, `the snapshot holds no ${object} (add: kubectl get ${kinds} -A -o json)`);
+    this.unknown(subject, `the snapshot contains no ${object} (add: kubectl get ${kinds} -A -o json)`);
   }
 }
 

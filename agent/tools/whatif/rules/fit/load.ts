@@ -173,7 +173,7 @@ export function resizeWarnings(pods: readonly SchedulingPod[]): readonly Warning
     (pod) => pod.nodeName !== undefined && !isFinished(pod) && !containersAsSpecified(pod) && differs(pod),
   );
   if (affected.length === 0) return [];
-  const message = `the resize of ${podList(affected)} is counted container by container; a scheduler of 1.37 compares a pod's totals, and arrives at another amount`;
+  const message = `the resize of ${podList(affected)} is counted container by container; the 1.37 scheduler compares the pod's totals, and gets a different amount`;
   return [warning('resize-counted-per-container', message)];
 }
 

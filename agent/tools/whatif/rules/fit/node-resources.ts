@@ -133,11 +133,11 @@ export function isPortTaken(port: HostPort, taken: readonly HostPort[]): boolean
 export function insufficiencyText(shortage: InsufficientResource): string {
   switch (shortage.kind) {
     case 'resource':
-      return `${shortage.resource}: ${amountText(shortage.resource, shortage.wanted)} wanted, ${amountText(shortage.resource, roundedDown(shortage.resource, shortage.free))} free`;
+      return `${shortage.resource}: ${amountText(shortage.resource, shortage.wanted)} requested, ${amountText(shortage.resource, roundedDown(shortage.resource, shortage.free))} free`;
     case 'pods':
       return `too many pods: the limit is ${shortage.allowed}`;
     case 'port':
-      return `host port ${shortage.port.port}/${shortage.port.protocol} is taken`;
+      return `host port ${shortage.port.port}/${shortage.port.protocol} is in use`;
   }
 }
 

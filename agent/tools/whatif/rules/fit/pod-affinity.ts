@@ -67,7 +67,7 @@ export class PodAffinityFilter implements Filter {
     this.#matches = termMatcher(cluster, () => {
       caveats.unknown(
         'namespace labels',
-        'a namespaceSelector needs the labels of a Namespace that the snapshot does not hold (add: kubectl get namespaces -o json)',
+        'a namespaceSelector needs the labels of a Namespace that the snapshot does not contain (add: kubectl get namespaces -o json)',
         'either',
       );
     });
@@ -100,7 +100,7 @@ export class PodAffinityFilter implements Filter {
       failures.push(
         resolvable(
           'pod-anti-affinity',
-          () => `the pod's anti-affinity rules out ${domain.name}, which holds ${namesIn(domain)}`,
+          () => `the pod's anti-affinity rules out ${domain.name}, which runs ${namesIn(domain)}`,
         ),
       );
     }

@@ -56,5 +56,5 @@ export function resourceFailures(load: Load, resources: NodeResources | undefine
 }
 
 function beyondCapacity(shortage: InsufficientResource): FilterFailure {
-  return unresolvable('resource', () => `${insufficiencyText(shortage)} even if it were empty`);
+  return unresolvable('resource', () => `${insufficiencyText(shortage)} even if the node were empty`);
 }

@@ -128,16 +128,16 @@ function nodeRequirementFault(requirement: SelectorRequirement): string | undefi
   }
   return values.length === 1 && integerOf(values[0]) !== undefined
     ? undefined
-    : `has the operator ${operator} without one whole number`;
+    : `has the operator ${operator}, which needs exactly one integer`;
 }
 
 /** Validates a requirement on node fields: only metadata.name is supported, with exactly one value. */
 function fieldRequirementFault({ key, operator, values }: SelectorRequirement): string | undefined {
   if (key !== 'metadata.name')
-    return `asks for the field ${JSON.stringify(key)}; only metadata.name is supported`;
+    return `selects on the field ${JSON.stringify(key)}; only metadata.name is supported`;
   return (operator === 'In' || operator === 'NotIn') && values.length === 1
     ? undefined
-    : 'asks for metadata.name by more than In or NotIn with one value';
+    : 'selects on metadata.name, which supports only In or NotIn with one value';
 }
 
 /** An int64 as Go reads it in base 10. */
@@ -156,7 +156,7 @@ function setFault({ operator, values }: SelectorRequirement, known: string): str
     case 'DoesNotExist':
       return values.length === 0 ? undefined : `has the operator ${operator} with values`;
     default:
-      return `has the operator ${JSON.stringify(operator)}; there are ${known}`;
+      return `has the operator ${JSON.stringify(operator)}; the valid operators are ${known}`;
   }
 }
 

@@ -121,7 +121,7 @@ class SpreadFilter implements Filter {
         const minimum = hasTooFewDomains
           ? `0, as minDomains ${minDomains} is not reached`
           : `${least} in the emptiest domain`;
-        return `topology spread exceeds maxSkew ${maxSkew}: ${count} pods matching ${selectorText(selector)} in ${topologyKey}=${domain} against ${minimum}`;
+        return `topology spread exceeds maxSkew ${maxSkew}: ${count} pods matching ${selectorText(selector)} in ${topologyKey}=${domain}, compared with ${minimum}`;
       }),
     ];
   }

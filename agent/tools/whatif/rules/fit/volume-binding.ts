@@ -122,13 +122,13 @@ export class VolumeBinder {
     node: ClusterNode,
   ): string | undefined {
     if (provisioner === undefined)
-      return `finds no available volume here, and StorageClass ${name} provisions none`;
+      return `has no available volume on this node, and StorageClass ${name} has no provisioner`;
     if (nodeTerms !== undefined && !matchesNodeTerms(nodeTerms, node))
       return `can only be provisioned in ${nodeTermsText(nodeTerms)}`;
     const { csiDrivers, capacities } = this.#storage;
     if (csiDrivers.size === 0)
       this.#caveats.assumptions.add(
-        'there is storage capacity everywhere, since the snapshot holds no CSIDriver',
+        'there is storage capacity everywhere, since the snapshot contains no CSIDriver',
       );
     if (csiDrivers.get(provisioner)?.reportsCapacity !== true) return undefined;
     if (capacities.length === 0) {
@@ -144,7 +144,7 @@ export class VolumeBinder {
         nodeSelector !== undefined &&
         matchesLabelSelector(nodeSelector, node.labels),
     );
-    return hasCapacity ? undefined : `needs more than StorageClass ${name} has free here`;
+    return hasCapacity ? undefined : `exceeds the free capacity of StorageClass ${name} on this node`;
   }
 }
 

@@ -16,7 +16,7 @@ export function volumeFilters(pod: SchedulingPod, cluster: Cluster, caveats: Cav
   if (pod.hasClaimTemplates === true)
     caveats.unknown(
       'volumes',
-      'the claims of its volumeClaimTemplates depend on the replica (ask about one of its pods)',
+      'the claims of its volumeClaimTemplates depend on the replica (pass one of its pods with --pod)',
     );
   for (const name of pod.volumeClaims ?? []) {
     const key = `${pod.namespace}/${name}`;
@@ -66,7 +66,7 @@ function attachLimitFilter(
 ): Filter {
   const { storage } = cluster.snapshot;
   if (storage.csiNodes.size === 0) {
-    caveats.assumptions.add('no node limits its number of volumes, since the snapshot holds no CSINode');
+    caveats.assumptions.add('no node limits its number of volumes, since the snapshot contains no CSINode');
     return { check: () => [] };
   }
   const handles = (volumes: readonly CsiVolume[]): readonly string[] =>
@@ -104,7 +104,7 @@ function attachLimitFilter(
         : [
             resolvable(
               'volume-limit',
-              () => `volumes of ${driver}: ${added} more wanted, ${attached} of ${limit} attached`,
+              () => `volumes of ${driver}: ${added} more requested, ${attached} of ${limit} attached`,
             ),
           ];
     },

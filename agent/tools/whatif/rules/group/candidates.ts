@@ -42,7 +42,7 @@ export function placedCandidates(
 
 function unusedNodeReason(victims: readonly ExplainedPod[], obstacles: readonly Obstacle[]): string {
   if (victims.some(({ decidedBy }) => decidedBy !== 'whole-group')) {
-    return 'no member is placed there; its victims are in the way of members on other nodes';
+    return 'no member is placed there; its victims block members on other nodes';
   }
   if (victims.length > 0)
     return 'no member is placed there; its victims belong to groups that are preempted as a whole';
@@ -88,12 +88,12 @@ function failureReason(
   despite: string,
 ): string {
   if (obstacles.length === 0)
-    return `it would have room for ${pod.name}, but no topology domain with it takes enough members`;
+    return `it would have room for ${pod.name}, but too few members fit in its topology domain`;
   const permanent = obstacles.filter(({ resolvable }) => !resolvable);
   // Affinity can fail just because the pod that it needs is among those removed.
   if (permanent.some(({ kind }) => kind !== 'pod-affinity'))
     return `${obstaclesText(permanent)}: preemption would not help`;
-  const held = nominated.length === 0 ? '' : `; room is reserved for the nominated ${podList(nominated)}`;
+  const held = nominated.length === 0 ? '' : `; capacity is reserved for the nominated ${podList(nominated)}`;
   return `for ${pod.name}, ${obstaclesText(obstacles)}${despite}${held}`;
 }
 

@@ -30,14 +30,14 @@ export function runGroupCycle(context: GroupContext, given: GivenPlacement | und
   if (attempt.placed.length > 0) return fittingPlan(cycle, attempt);
   const { shortfalls } = attempt;
   if (attempt.verdict === 'unresolvable') {
-    const reason = `it has too few members for its minimum, whatever room is made${gatedText(context)}`;
+    const reason = `it has fewer members than its minimum size, so preemption cannot help${gatedText(context)}`;
     return { ...emptyGroupPlan('not-eligible', reason), shortfalls };
   }
   const why = groupNotEligible(context);
   if (why === undefined && context.lower.length > 0) return preempt(cycle);
   const plan =
     why === undefined
-      ? emptyGroupPlan('no-candidate', `no pod of the cluster is of lower priority; ${assumedText(cycle)}`)
+      ? emptyGroupPlan('no-candidate', `no pod in the cluster has a lower priority; ${assumedText(cycle)}`)
       : emptyGroupPlan('not-eligible', why);
   const rejectedNodes = infeasibleCandidates(context.root, cycle.placer, given, '').map(
     ({ node, reason, obstacles = [] }) => ({ node, reason, obstacles }),
@@ -60,11 +60,11 @@ function preempt(cycle: GroupCycle): GroupPlanCore {
   if (release === '1.36' && given === undefined && placer.steps > MAX_STEPS) {
     context.caveats.unknown(
       'placement of a large group',
-      'placing it anew for each reprieved pod takes too long (give --placement)',
+      'recomputing its placement for each reprieved pod takes too long (use --placement)',
     );
   }
   if (found.victims.length === 0) {
-    const reason = `${members(found.placed.length)} would fit without preemption, though not by first fit as things are; ${assumedText(cycle)}`;
+    const reason = `${members(found.placed.length)} would fit without preemption, although first fit does not find that placement; ${assumedText(cycle)}`;
     return { ...emptyGroupPlan('not-needed', reason), placement: placementOf(found.placed) };
   }
   const cheaper = release === '1.37' && given === undefined ? cheaperPlacement(context, found) : undefined;
@@ -73,7 +73,7 @@ function preempt(cycle: GroupCycle): GroupPlanCore {
 
 function fittingPlan(cycle: GroupCycle, { placed, shortfalls }: Attempt): GroupPlanCore {
   const waiting = cycle.context.pending.length;
-  const who = `${placed.length} of ${members(waiting)} that ${waiting === 1 ? 'waits' : 'wait'}`;
+  const who = `${placed.length} of ${waiting} pending ${waiting === 1 ? 'member' : 'members'}`;
   const rest = placed.length < waiting ? ' for now: the others are tried again, and may then preempt' : '';
   const reason = `${who} ${placed.length === 1 ? 'fits' : 'fit'} without preemption, and that is enough${rest}; ${assumedText(cycle)}`;
   return {
@@ -88,8 +88,8 @@ function fittingPlan(cycle: GroupCycle, { placed, shortfalls }: Attempt): GroupP
 function noCandidate(cycle: GroupCycle): GroupPlanCore {
   const { context, placer, given } = cycle;
   const { verdict, shortfalls } = tryGroup(context.root, placer);
-  const who = verdict === 'success' ? 'no more of its members' : 'too few of its members for its minimum';
-  const despite = 'even without all pods of lower priority';
+  const who = verdict === 'success' ? 'no more of its members' : 'fewer than its minimum number of members';
+  const despite = 'even if all lower-priority pods were preempted';
   return {
     ...emptyGroupPlan('no-candidate', `${who} would fit ${despite}; ${assumedText(cycle)}`),
     candidates: infeasibleCandidates(context.root, placer, given, `, ${despite}`),
@@ -137,14 +137,16 @@ function explainedVictims({ context, placer }: GroupCycle, found: ClusterVictims
 }
 
 function assumedText({ context, given }: GroupCycle): string {
-  if (given !== undefined) return 'placement assumed: as it was given';
+  if (given !== undefined) return 'the placement comes from --placement';
   const isNominated = context.pending.some(({ nominatedNodeName }) => nominatedNodeName !== undefined);
-  return `placement assumed: ${isNominated ? 'nominated nodes, then ' : ''}first fit in name order of nodes`;
+  return `the assumed placement is ${isNominated ? 'nominated nodes, then ' : ''}first fit, with nodes sorted by name`;
 }
 
 function gatedText({ gated }: GroupContext): string {
   if (gated === 0) return '';
-  return gated === 1 ? '; a scheduling gate holds one back' : `; scheduling gates hold ${gated} of them back`;
+  return gated === 1
+    ? '; one member is blocked by a scheduling gate'
+    : `; ${gated} members are blocked by scheduling gates`;
 }
 
 function members(count: number): string {

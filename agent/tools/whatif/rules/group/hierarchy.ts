@@ -130,11 +130,11 @@ export function findPreemptorGroup(
   if (group === undefined) return refused(notFoundText(snapshot, label));
   if (found.length > 1) {
     return refused(
-      `both a PodGroup and a CompositePodGroup are called ${label}; leave the one that is not meant out of the snapshot`,
+      `both a PodGroup and a CompositePodGroup are called ${label}; remove one of them from the snapshot`,
     );
   }
   if (release === '1.36' && group.kind === 'CompositePodGroup') {
-    return refused(`${label} is a CompositePodGroup, and 1.36 has none; ask with --compat 1.37`);
+    return refused(`${label} is a CompositePodGroup, which 1.36 does not support; use --compat 1.37`);
   }
   const broken = tree.brokenAbove(group);
   if (broken !== undefined) return refused(brokenText(group, broken));
@@ -157,7 +157,7 @@ export function tooDeepText(root: GroupBranch): string | undefined {
   const [first] = branchesOf(root).flatMap(({ tooDeep }) => tooDeep);
   return (
     first &&
-    `the groups below ${groupLabel(root.group)} exceed the limit of ${MAX_GROUP_DEPTH} levels, ${groupLabel(first)} being too deep; correct parentCompositePodGroupName`
+    `the groups below ${groupLabel(root.group)} exceed the limit of ${MAX_GROUP_DEPTH} levels at ${groupLabel(first)}; correct parentCompositePodGroupName`
   );
 }
 
@@ -166,6 +166,6 @@ function notFoundText(snapshot: ClusterSnapshot, label: string): string {
     ({ namespace, podGroupName }) => podGroupName !== undefined && `${namespace}/${podGroupName}` === label,
   ).length;
   return members === 0
-    ? `the snapshot holds no PodGroup or CompositePodGroup ${label}; name one that it holds`
-    : `the snapshot holds no PodGroup ${label}, though pods name it; add the output of: kubectl get podgroups -A -o yaml`;
+    ? `the snapshot contains no PodGroup or CompositePodGroup ${label}; check the name`
+    : `pods refer to PodGroup ${label}, which is not in the snapshot; add the output of: kubectl get podgroups -A -o yaml`;
 }

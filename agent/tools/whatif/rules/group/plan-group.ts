@@ -65,7 +65,7 @@ export function planGroupPreemption(
     top === wanted.value
       ? planForRoot(root, snapshot, params)
       : notTried(
-          `it belongs to the ${groupLabel(top)}, which preempts as a whole; ask with --group ${podName(top)}`,
+          `it belongs to the ${groupLabel(top)}, which preempts as a whole; use --group ${podName(top)}`,
         );
   if (!answer.ok) return answer;
   const { assumptions = [], notModelled, ...plan } = answer.value;
@@ -93,13 +93,13 @@ function planForRoot(root: GroupBranch, snapshot: ClusterSnapshot, params: Group
   const [first] = pending;
   if (first === undefined) {
     return branchesOf(root).some(({ gated }) => gated.length > 0)
-      ? notTried('the scheduling gates of its pods hold them back')
-      : refused(`no pod of ${groupLabel(root.group)} is pending; name a group that waits for nodes`);
+      ? notTried('its pods are blocked by scheduling gates')
+      : refused(`no pod of ${groupLabel(root.group)} is pending; choose a group with pending pods`);
   }
   const given = params.placement && checkPlacement(params.placement, root.group.namespace, pending, snapshot);
   if (given?.ok === false) return given;
   const odd = pending.find(({ schedulerName }) => schedulerName !== first.schedulerName);
-  if (odd !== undefined) return notTried(`its pods ${first.name} and ${odd.name} name different schedulers`);
+  if (odd !== undefined) return notTried(`its pods ${first.name} and ${odd.name} use different schedulers`);
   return parsed(planAfterQueue({ root, first, given: given?.value }, snapshot, params));
 }
 
@@ -130,7 +130,7 @@ function planAfterQueue(
     if (summaryOf(runGroupCycle(without, given)) !== summaryOf(plan)) {
       caveats.unknown(
         QUEUE,
-        `it depends on what becomes of ${podList(uncertain)}, ahead in the queue (ask about those first)`,
+        `the result depends on ${podList(uncertain)}, ahead in the queue (simulate those first)`,
         'either',
       );
     }
@@ -156,8 +156,7 @@ function withCaveats(plan: GroupPlanCore, { unknowns, assumptions }: Caveats): A
   const matters = { either: true, restricts: isPlaced, helps: plan.outcome !== 'not-needed' };
   const details = unknowns.filter(({ effect }) => matters[effect]).map(({ detail }) => detail);
   const more = details.length > MAX_DETAILS ? [`and ${details.length - MAX_DETAILS} more`] : [];
-  const ifPlaced =
-    plan.outcome === 'planned' ? 'it would have to preempt' : 'nothing is known to be in its way';
+  const ifPlaced = plan.outcome === 'planned' ? 'it would have to preempt' : 'it would fit';
   const otherwise = `apart from that, ${isPlaced ? ifPlaced : 'it would not be placed'}`;
   return {
     ...(details.length === 0

@@ -46,13 +46,13 @@ function namedBy(pods: Groups['pods']): ReadonlySet<string> {
 
 function missingGroups(names: readonly string[]): readonly Warning[] {
   if (names.length === 0) return [];
-  const message = `running pods are in groups missing from the snapshot (${sortedNameList(names)}), so that each stands alone with its own priority; add the output of: kubectl get podgroups -A -o yaml`;
+  const message = `running pods are in groups missing from the snapshot (${sortedNameList(names)}), so each is treated as a single pod with its own priority; add the output of: kubectl get podgroups -A -o yaml`;
   return [warning('group-not-in-snapshot', message)];
 }
 
 function missingParents(roots: readonly AnyGroup[]): readonly Warning[] {
   if (roots.length === 0) return [];
-  const message = `groups of running pods name parents missing from the snapshot (${sortedNameList(roots.map(groupLabel))}), so that they are taken to be roots; add the output of: kubectl get compositepodgroups -A -o yaml`;
+  const message = `groups of running pods refer to parents missing from the snapshot (${sortedNameList(roots.map(groupLabel))}), so they are treated as root groups; add the output of: kubectl get compositepodgroups -A -o yaml`;
   return [warning('parent-not-in-snapshot', message)];
 }
 
@@ -86,7 +86,7 @@ export function groupWarnings(root: GroupBranch, release: SchedulerRelease): rea
       ? [
           warning(
             'parent-not-in-snapshot',
-            `${label}: its parent ${root.group.parent} is not in the snapshot, so it is taken to be the root`,
+            `${label}: its parent ${root.group.parent} is not in the snapshot, so it is treated as the root group`,
           ),
         ]
       : []),
@@ -100,7 +100,7 @@ export function groupWarnings(root: GroupBranch, release: SchedulerRelease): rea
       ? [
           warning(
             'member-priority-differs',
-            `${label}: ${some(others)} of another priority than its ${priority}, for which a 1.37 scheduler fails the group; the plan uses the group priority`,
+            `${label}: ${some(others)} a different priority from the group (${priority}), so the 1.37 scheduler rejects the group; the plan uses the group priority`,
           ),
         ]
       : []),
@@ -108,7 +108,7 @@ export function groupWarnings(root: GroupBranch, release: SchedulerRelease): rea
       ? [
           warning(
             'member-policy-ignored',
-            `${label}: ${some(never)} of the preemption policy Never, so a 1.37 scheduler preempts nothing until the policies agree; the plan uses that of the group`,
+            `${label}: ${some(never)} the preemption policy Never, so the 1.37 scheduler preempts nothing until the policies agree; the plan uses the group's policy`,
           ),
         ]
       : []),
@@ -117,5 +117,5 @@ export function groupWarnings(root: GroupBranch, release: SchedulerRelease): rea
 
 function some(pods: readonly SchedulingPod[]): string {
   const [first] = pods;
-  return pods.length === 1 ? `its pod ${first?.name ?? ''} is` : `${pods.length} of its pods are`;
+  return pods.length === 1 ? `its pod ${first?.name ?? ''} has` : `${pods.length} of its pods have`;
 }

@@ -24,18 +24,18 @@ export function planKubeletPreemption(
   nodeName: string,
 ): Parsed<PreemptionPlan> {
   const node = snapshot.nodes.find(({ name }) => name === nodeName);
-  if (node === undefined) return refused(`the snapshot holds no node ${nodeName}; name one that it holds`);
+  if (node === undefined) return refused(`the snapshot contains no node ${nodeName}; check the name`);
   const label = podName(wanted);
   const pod = snapshot.pods.find((one) => podName(one) === label);
   if (pod === undefined) {
-    return refused(`the snapshot holds no pod ${label}; name one that awaits admission`);
+    return refused(`the snapshot contains no pod ${label}; choose a pod that is waiting for admission`);
   }
   const rejection = creationRefusal(pod);
   if (rejection !== undefined) return refused(rejection);
   const why = notIncoming(pod, nodeName);
   return why === undefined
     ? parsed(planFor(pod, node, snapshot))
-    : refused(`pod ${label} is not awaiting admission on node ${nodeName}: ${why}; name one that is`);
+    : refused(`pod ${label} is not awaiting admission on node ${nodeName}: ${why}; choose a pod that is`);
 }
 
 function notIncoming({ nodeName, phase, terminating }: SchedulingPod, wanted: string): string | undefined {
@@ -60,7 +60,7 @@ type PlanCore = Omit<PreemptionPlan, 'notModelled' | 'warnings'>;
 function planOf(preemption: KubeletPreemption<SchedulingPod>, node: string, budgets: Budgets): PlanCore {
   switch (preemption.outcome) {
     case 'not-needed':
-      return emptyPlan('not-needed', `it fits on ${node} as it is`);
+      return emptyPlan('not-needed', `it already fits on ${node}`);
     case 'not-eligible': {
       const lacks = preemption.shortages.map(({ resource, requested, used, capacity }) =>
         ofResource(resource, requested - (capacity - used)),

@@ -87,9 +87,9 @@ function tryChange(
   const open = [...new Set(decisiveUnknowns(cycle).map(({ subject }) => subject))];
   const result = [
     victims.length === 0
-      ? `it then gets ${node} without preemption`
+      ? `it then fits on ${node} without preemption`
       : `it then preempts ${podList(victims)} on ${node}`,
-    ...(pdbViolations > 0 ? ['against a disruption budget'] : []),
+    ...(pdbViolations > 0 ? ['in violation of a disruption budget'] : []),
     ...(kind === 'budget' && pdbViolations === 0 ? ['within all budgets'] : []),
     ...(open.length > 0 ? [`subject to its ${open.join(' and ')}`] : []),
   ].join(', ');

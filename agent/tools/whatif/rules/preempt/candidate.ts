@@ -60,8 +60,8 @@ function pods(count: number): string {
 
 function violationText(count: number, all: number): string {
   if (count === 0) return '';
-  if (count < all) return `, ${count} of them against a disruption budget`;
-  return `,${all === 1 ? '' : ' all of them'} against a disruption budget`;
+  if (count < all) return `, ${count} of them in violation of a disruption budget`;
+  return `,${all === 1 ? '' : ' all of them'} in violation of a disruption budget`;
 }
 
 /** The earliest startTime, verbatim. */
@@ -83,15 +83,15 @@ export interface Choice {
 /** Applied in order; each criterion keeps only the best candidates (scheduler: pickOneNodeForPreemption). */
 const CRITERIA: readonly { readonly because: string; readonly compare: Comparator<PreemptionCandidate> }[] = [
   {
-    because: 'it breaks the fewest disruption budgets',
+    because: 'it violates the fewest disruption budgets',
     compare: byNumber(({ pdbViolations }) => pdbViolations),
   },
   {
-    because: 'its most important victim is of the lowest priority',
+    because: 'its most important victim has the lowest priority',
     compare: byNumber(({ highestVictimPriority }) => highestVictimPriority ?? Number.NEGATIVE_INFINITY),
   },
   {
-    because: 'its victims have the lowest sum of priorities, each counted from the minimum',
+    because: 'its victims have the lowest sum of priorities, each measured from the lowest possible priority',
     compare: byNumber(shiftedSum),
   },
   { because: 'it has the fewest victims', compare: byNumber(({ victimCount }) => victimCount) },
@@ -109,7 +109,7 @@ export const CHEAPEST_FIRST = orderedBy(...CRITERIA.map(({ compare }) => compare
  */
 export function chooseCandidate(candidates: readonly PreemptionCandidate[]): Choice | undefined {
   let best = candidates.toSorted(byText(({ node }) => node));
-  let because = best.length === 1 ? 'it is the only candidate' : 'nothing tells them apart';
+  let because = best.length === 1 ? 'it is the only candidate' : 'the candidates tie on every criterion';
   for (const criterion of CRITERIA) {
     const kept = keepBest(best, criterion.compare);
     if (kept.length < best.length) because = criterion.because;

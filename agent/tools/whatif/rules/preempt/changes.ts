@@ -102,7 +102,7 @@ export function tolerationChanges(pod: SchedulingPod, nodes: readonly BlockedNod
       const names = truncatedList(closed.map(({ node }) => node.name));
       if (taints.every(isCordonTaint)) return { kind: 'node', change: `uncordon ${names}`, pod: tolerant };
       if (taints.some(({ key }) => key.startsWith('node.kubernetes.io/'))) {
-        return { kind: 'node', change: `clear the cause of ${text} on ${names}`, pod: tolerant };
+        return { kind: 'node', change: `fix the cause of ${text} on ${names}`, pod: tolerant };
       }
       const isDrastic = taints.some(({ key }) => key === 'node-role.kubernetes.io/control-plane');
       return { kind: 'toleration', change: `add a toleration for ${text}`, pod: tolerant, isDrastic };

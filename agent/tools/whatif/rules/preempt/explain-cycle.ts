@@ -38,11 +38,13 @@ export function explainCycle(cycle: Cycle, release: SchedulerRelease): PlanCore 
     case 'no-candidate': {
       const nodes = nodesOf(cycle);
       const wasTried = nodes.some((node) => cycle.filters.status(node) === 'unschedulable');
-      const despite = wasTried ? ' even without all pods of lower priority' : ', regardless of preemption';
+      const despite = wasTried
+        ? ' even if all lower-priority pods were preempted'
+        : ', regardless of preemption';
       return {
         ...emptyPlan(
           'no-candidate',
-          `${nodes.length === 1 ? 'the only node would not' : `none of ${nodeCount(nodes.length)} would`} take it${despite}`,
+          `it would not fit on ${nodes.length === 1 ? 'the only node' : `any of the ${nodes.length} nodes`}${despite}`,
         ),
         candidates: nodes.map((node) => infeasibleCandidate(node, cycle, cycle.search)),
       };
@@ -59,7 +61,7 @@ function nodeCount(count: number): string {
 }
 
 function tieText(nodes: readonly string[]): string {
-  return nodes.length < 2 ? '' : `; ${truncatedList(nodes)} are equal, and the scheduler takes any of them`;
+  return nodes.length < 2 ? '' : `; ${truncatedList(nodes)} are tied, so the scheduler may pick any of them`;
 }
 
 function fittingPlan(cycle: FittingCycle, release: SchedulerRelease): PlanCore {
@@ -89,8 +91,8 @@ function fittingPlan(cycle: FittingCycle, release: SchedulerRelease): PlanCore {
   const lead =
     winner &&
     next &&
-    `; it scores ${winner.total} against ${next.total} for the next best, mainly for ${advantageOver(winner, next)}`;
-  const older = legacy.length === 0 ? '' : `; a scheduler before 1.36 may take ${truncatedList(legacy)}`;
+    `; that node scores ${winner.total} and the next best ${next.total}, mainly because of ${advantageOver(winner, next)}`;
+  const older = legacy.length === 0 ? '' : `; a scheduler before 1.36 may pick ${truncatedList(legacy)}`;
   return {
     ...plan,
     reason: `${fits}${lead ?? ''}${tieText(best)}${older}`,
@@ -158,20 +160,20 @@ function infeasibleCandidate(node: ClusterNode, cycle: Cycle, search: VictimSear
   const lower = search.lowerOn(node);
   const remaining = search.without(lower, () => cycle.filters.obstacles(node));
   const verdict =
-    lower.length === 0 ? 'no pod here is of lower priority' : remainingText(remaining, obstacles);
+    lower.length === 0 ? 'no pod on this node has a lower priority' : remainingText(remaining, obstacles);
   return because(`${obstaclesText(obstacles)}, and ${verdict}${heldText(node, cycle)}`);
 }
 
 /** What is in the way with all lower-priority pods removed. */
 function remainingText(remaining: readonly Obstacle[], before: readonly Obstacle[]): string {
   if (remaining.every(({ kind }) => kind === 'port')) {
-    return `${remaining.length === 1 ? 'the port' : 'ports'} would still be taken without all pods of lower priority`;
+    return `${remaining.length === 1 ? 'the port' : 'ports'} would still be in use after preempting all lower-priority pods`;
   }
   const others = remaining.filter(({ kind }) => kind !== 'port' && kind !== 'resource' && kind !== 'pods');
-  if (others.length === 0) return 'still too little without all pods of lower priority';
+  if (others.length === 0) return 'preempting all lower-priority pods would not free enough';
   return obstaclesText(others) === obstaclesText(before)
-    ? 'preempting the pods of lower priority on this node does not change that'
-    : `without all pods of lower priority on this node, ${obstaclesText(others)}`;
+    ? 'preempting the lower-priority pods on this node does not change that'
+    : `after preempting all lower-priority pods on this node, ${obstaclesText(others)}`;
 }
 
 /** Names the pending pods that occupy a node, since no listing of the node shows them. */
@@ -183,7 +185,7 @@ function heldText(node: ClusterNode, { filters, cluster }: Cycle): string {
   ];
   const ahead = assumed.filter((one) => !nominated.includes(one));
   return [
-    nominated.length === 0 ? '' : `; room is reserved for the nominated ${podList(nominated)}`,
-    ahead.length === 0 ? '' : `; room is taken by ${podList(ahead)}, ahead in the queue`,
+    nominated.length === 0 ? '' : `; capacity is reserved for the nominated ${podList(nominated)}`,
+    ahead.length === 0 ? '' : `; capacity is taken by ${podList(ahead)}, ahead in the queue`,
   ].join('');
 }

@@ -22,6 +22,6 @@ export function newerSchedulerWarnings({ pods, podGroups }: ClusterSnapshot): re
     ...(podGroups.length > 0 ? ['pod groups'] : []),
     ...(spreadsAll ? ['spread constraints with an empty selector'] : []),
   ];
-  const message = `${changed.join(' and ')} follow the rules of 1.37 here; a scheduler of 1.38 may decide otherwise`;
+  const message = `${changed.join(' and ')} follow the rules of 1.37 here; the 1.38 scheduler may decide differently`;
   return changed.length === 0 ? [] : [warning('scheduler-partly-modelled', message)];
 }

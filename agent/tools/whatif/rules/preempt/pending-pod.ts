@@ -11,7 +11,7 @@ export interface PodReference {
 
 /** Why a snapshot without nodes is rejected. */
 export const NO_NODES =
-  'the snapshot holds no Node, so nothing can be planned; add the output of: kubectl get nodes -o yaml';
+  'the snapshot contains no Node, so nothing can be planned; add the output of: kubectl get nodes -o yaml';
 
 /** Finds the preemptor. Rejects a pod that is missing, not pending or of an unknown class, and a snapshot without nodes. */
 export function pendingPod(snapshot: ClusterSnapshot, wanted: PodReference): Parsed<SchedulingPod> {
@@ -21,10 +21,10 @@ export function pendingPod(snapshot: ClusterSnapshot, wanted: PodReference): Par
   );
   if (pod === undefined)
     return refused(
-      `the snapshot holds no pod ${label}; name one that is pending, or add its manifest to --snapshot and check its apiVersion and kind`,
+      `the snapshot contains no pod ${label}; choose a pending pod, or add its manifest to --snapshot and check its apiVersion and kind`,
     );
   const why = notPending(pod);
-  if (why !== undefined) return refused(`pod ${label} is not pending: ${why}; name one that is`);
+  if (why !== undefined) return refused(`pod ${label} is not pending: ${why}; choose a pod that is`);
   const rejection = creationRefusal(pod);
   if (rejection !== undefined) return refused(rejection);
   return snapshot.nodes.length === 0 ? refused(NO_NODES) : parsed(pod);
@@ -39,10 +39,10 @@ function notPending({ nodeName, phase, terminating }: SchedulingPod): string | u
 /** Why the scheduler would not try this pod on its own at all; undefined if it would. */
 export function whyNotAttempted(pod: SchedulingPod): string | undefined {
   if (pod.podGroupName !== undefined) {
-    return `it belongs to the PodGroup ${pod.namespace}/${pod.podGroupName}, which preempts as a whole; ask with --group ${pod.namespace}/${pod.podGroupName}`;
+    return `it belongs to the PodGroup ${pod.namespace}/${pod.podGroupName}, which preempts as a whole; use --group ${pod.namespace}/${pod.podGroupName}`;
   }
   return pod.schedulingGates !== undefined
-    ? 'its scheduling gates hold it back, and the scheduler does not try it'
+    ? 'it has scheduling gates, so the scheduler does not consider it yet'
     : undefined;
 }
 

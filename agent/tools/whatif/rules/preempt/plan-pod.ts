@@ -87,16 +87,16 @@ function knownPlan(cycle: Cycle, queue: QueueRun, { pod, start, release }: Param
   if (!isPlaced(alone) || alone.outcome === cycle.outcome) return plan;
   const takers = queue.entries.filter(({ node }) => node !== null).map(podName);
   const verbs = takers.length === 1 ? 'is ahead in the queue and takes' : 'are ahead in the queue and take';
-  return { ...plan, reason: `${plan.reason}; ${truncatedList(takers)} ${verbs} the room` };
+  return { ...plan, reason: `${plan.reason}; ${truncatedList(takers)} ${verbs} the free capacity` };
 }
 
 /** Names no node and no victim, since either could be wrong. */
 function unknownPlan(cycle: Cycle, doubts: readonly Doubt[]): PlanCore {
   const otherwise = {
-    'not-needed': 'nothing is known to be in its way on at least one node',
+    'not-needed': 'it would fit on at least one node',
     planned: 'it would have to preempt',
-    'no-candidate': 'no node would take it',
-    'not-eligible': 'no node would take it now',
+    'no-candidate': 'it would not fit on any node',
+    'not-eligible': 'it would not fit on any node now',
   }[cycle.outcome];
   const reason = `${doubts.map(({ detail }) => detail).join('; ')}; apart from that, ${otherwise}`;
   return { ...emptyPlan('not-known', reason), rejectedNodes: rejectedNodes(cycle) };
@@ -131,13 +131,13 @@ function queueDoubts(cycle: Cycle, { untried, uncertain }: QueueRun, params: Par
   return [
     {
       subject,
-      detail: `it depends on what becomes of ${podList(uncertain)}, ahead in the queue (ask about those first)`,
+      detail: `the result depends on ${podList(uncertain)}, ahead in the queue (simulate those first)`,
     },
   ];
 }
 
 export const BACKOFF_ASSUMPTION =
-  'no pod ahead is in backoff: after a failed attempt a pod waits for the cluster to change, and for 1 to 10 s, while later ones overtake it';
+  'no pod ahead is in backoff: after a failed attempt a pod waits for the cluster to change, and for 1 to 10 s, while later pods overtake it';
 
 /** Above this many nodes that fit, or candidates, the scheduler may stop searching. */
 const SAMPLE_NODES = 100;
@@ -153,12 +153,13 @@ function orderAssumptions(
   }
   if (ambiguous.length > 0)
     assumptions.push(
-      `pods ahead get the node listed; the scheduler may pick another for ${podList(ambiguous)}`,
+      `the pods ahead of it get the nodes shown; the scheduler may pick another for ${podList(ambiguous)}`,
     );
-  if (untried > 0) assumptions.push(`${untried} more pods ahead, too many to simulate, change nothing`);
+  if (untried > 0)
+    assumptions.push(`${untried} more pods ahead of it, which were not simulated, do not affect the result`);
   if (!isPlaced(cycle)) return assumptions;
   if (level.length > 0)
-    assumptions.push(`it is tried before ${podList(level)}, of the same priority and age`);
+    assumptions.push(`it is tried before ${podList(level)}, whose priority and age are the same`);
   if ((cycle.outcome === 'planned' ? cycle.candidates.size : cycle.scores.length) > SAMPLE_NODES) {
     assumptions.push(
       `all nodes are compared; the scheduler takes the best of a sample of ${SAMPLE_NODES} or more`,

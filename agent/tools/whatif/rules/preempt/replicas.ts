@@ -7,7 +7,7 @@ import type { PreemptionOutcome, PreemptionPlan } from './preemption-plan.ts';
 
 export const ONE_REPLICA = warning(
   'one-replica',
-  'the answer is for one new pod of this workload; whether further replicas fit was not tried',
+  'the result is for one new pod of this workload; further replicas were not simulated',
 );
 
 const MAX_REPLICAS = 1000;

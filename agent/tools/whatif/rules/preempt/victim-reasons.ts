@@ -48,10 +48,10 @@ export function explainVictims(found: NodeVictims, preemptor: Preemptor): readon
           ? ownReason
           : [
               'whole-group',
-              `its group ${podName(unit)} is disrupted as a whole, and ${podName(cause)} is in the way`,
+              `its group ${podName(unit)} is disrupted as a whole, and ${podName(cause)} has to be preempted`,
             ];
       const broken = facts.violatesPdb
-        ? `; this breaks the disruption budget ${facts.budgets.join(', ')}`
+        ? `; this violates the disruption budget ${facts.budgets.join(', ')}`
         : '';
       return {
         ...facts,
@@ -65,7 +65,7 @@ export function explainVictims(found: NodeVictims, preemptor: Preemptor): readon
 /** The reprieved pods, in the order tried. */
 export function explainSpared(found: NodeVictims): readonly ExplainedPod[] {
   return found.spared.flatMap((unit) => {
-    const why = `there is room beside it${isViolating(unit, found) ? '; its budget put it first' : ''}`;
+    const why = `the preemptor still fits${isViolating(unit, found) ? '; it was tried first because of its PDB' : ''}`;
     return unit.pods.map((pod) => ({ ...factsOf(pod, unit, found), why }));
   });
 }
@@ -105,7 +105,7 @@ function reasonFor(
   const lower = `its priority ${unit.priority} is below ${preemptor.priority}`;
   const text =
     conflicts.length === 0
-      ? `${lower}, and its room is needed`
+      ? `${lower}, and its resources are needed`
       : `${lower}, and if it stayed: ${conflicts.map(({ message }) => message).join('; ')}`;
   if (conflicts.some(({ kind }) => !SHORTAGES.includes(kind))) return ['conflict', text];
   const mayOutrank = isViolating(unit, found) ? spared.filter((other) => isViolating(other, found)) : spared;
@@ -118,7 +118,7 @@ function reasonFor(
     .at(-1);
   if (rival === undefined) return ['room', text];
   const [criterion, because] = advantageOf(rival, unit);
-  return [criterion, `${text}; ${podName(rival)} is kept first, since ${because}`];
+  return [criterion, `${text}; ${podName(rival)} is reprieved first, because ${because}`];
 }
 
 function isViolating({ pods }: PreemptionUnit, { violatingPods }: NodeVictims): boolean {
@@ -134,7 +134,7 @@ function advantageOf(rival: PreemptionUnit, victim: PreemptionUnit): Reason {
   if (rival.rank !== victim.rank)
     return ['group', `at equal priority ${RANK_NAMES[rival.rank]} comes before ${RANK_NAMES[victim.rank]}`];
   if (rival.pods.length !== victim.pods.length)
-    return ['size', `it is larger (${rival.pods.length} pods against ${victim.pods.length})`];
+    return ['size', `it is larger (${rival.pods.length} pods, compared with ${victim.pods.length})`];
   return rival.startedAt === victim.startedAt
     ? ['tie', 'they are equal and its name comes first; the scheduler may pick either']
     : ['start', 'it started earlier'];

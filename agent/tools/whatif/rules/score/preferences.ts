@@ -34,7 +34,7 @@ const REQUIRED_AFFINITY_WEIGHT = 1;
 export function podAffinityScores({ pod, nodes, cluster, caveats }: Scoring): Scores {
   const matches = termMatcher(cluster, () => {
     caveats.assumptions.add(
-      'for preferred affinity, a Namespace that the snapshot does not hold has no labels',
+      'for preferred affinity, a Namespace that the snapshot does not contain has no labels',
     );
   });
   const weights = new Map<string, Map<string | undefined, number>>();

@@ -79,7 +79,7 @@ function siblingSelector({ pod, cluster, caveats }: Scoring): LabelSelector {
   );
   if (SPREAD_CONTROLLERS.includes(controllerKind) && !owners.some(({ kind }) => kind === controllerKind)) {
     caveats.assumptions.add(
-      `it is not spread from its sibling replicas, since the snapshot does not hold its ${controllerKind}`,
+      `default topology spreading does not apply to its replicas, since the snapshot does not contain its ${controllerKind}`,
     );
   }
   return {

@@ -20,7 +20,7 @@ export function deviceTaintEffect(text: string): Parsed<DeviceTaintEffect> {
     case '':
     case 'PreferNoSchedule':
       return refused(
-        `${text === '' ? 'no effect' : text} is not for devices; there are None, NoSchedule and NoExecute`,
+        `${text === '' ? 'an empty effect' : text} is not valid for a device taint; use None, NoSchedule or NoExecute`,
       );
     case 'NoSchedule':
     case 'NoExecute':

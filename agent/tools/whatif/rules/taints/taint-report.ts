@@ -119,13 +119,13 @@ export function matchText({ taint, tolerated, toleration, differs }: TaintMatch)
 export function taintSentences(entry: PodTaintEntry): readonly string[] {
   const scheduling =
     entry.firstUntolerated === null
-      ? 'It tolerates every taint of the node that keeps pods away.'
+      ? "It tolerates all of the node's NoSchedule and NoExecute taints."
       : `It would not be scheduled here again: it does not tolerate ${taintText(entry.firstUntolerated)}.`;
   const preferred =
     entry.preferNoScheduleCount === 0
       ? []
       : [
-          `The scheduler avoids the node for it: PreferNoSchedule taints not tolerated: ${entry.preferNoScheduleCount}.`,
+          `The scheduler prefers other nodes, because the pod does not tolerate ${entry.preferNoScheduleCount} of this node's PreferNoSchedule taints.`,
         ];
   return [scheduling, ...preferred, ...noExecuteSentences(entry)];
 }
@@ -135,14 +135,16 @@ function noExecuteSentences(entry: PodTaintEntry): readonly string[] {
   if (decidedBy === null) return [];
   const taint = taintText(decidedBy.taint);
   const by =
-    decidedBy.toleration === null ? '' : `, by its toleration ${tolerationText(decidedBy.toleration)}`;
+    decidedBy.toleration === null
+      ? ''
+      : `, because of its toleration ${tolerationText(decidedBy.toleration)}`;
   switch (entry.noExecute) {
     case 'stay':
-      return [`It stays in spite of ${taint}${by}.`];
+      return [`It keeps running despite ${taint}${by}.`];
     case 'evict-after':
       return [`${taint} evicts it after ${entry.evictAfterSeconds ?? 0n} s${by}.`];
     case 'evict-now':
-      return [`${taint} evicts it at once${by === '' ? ': nothing tolerates it' : by}.`];
+      return [`${taint} evicts it immediately${by === '' ? ', because it has no matching toleration' : by}.`];
   }
 }
 

@@ -294,7 +294,7 @@ describe('a line is refused', () => {
     const deep = '['.repeat(100_000) + ']'.repeat(100_000);
     expect(read([`{"atMs":1,"x":${deep}}`]).observations).toHaveLength(1);
     expect(read([`{"atMs":1,"pods":[{"metadata":{"name":"w","x":${deep}}}]}`]).refused).toBe(
-      't.jsonl:1: pods[0]: is nested more than 500 levels deep; no configuration or pod is, so check what wrote this file',
+      't.jsonl:1: pods[0]: is nested more than 500 levels deep; check the program that wrote this file',
     );
   });
 

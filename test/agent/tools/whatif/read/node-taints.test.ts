@@ -9,7 +9,7 @@ const node = (...taints: readonly PlainRecord[]): PlainRecord => ({
   spec: { taints },
 });
 const A: PlainRecord = { key: 'k', value: 'v', effect: 'NoExecute' };
-const EFFECTS = 'give NoSchedule, PreferNoSchedule, NoExecute (case sensitive)';
+const EFFECTS = 'use one of NoSchedule, PreferNoSchedule, NoExecute (case sensitive)';
 
 describe('the taints of a Node', () => {
   it('may have a key with several effects', () => {
@@ -22,7 +22,7 @@ describe('the taints of a Node', () => {
       'a key twice with one effect, whatever the values',
       [A, { ...A, effect: 'NoSchedule' }, { key: 'k', effect: 'NoExecute' }],
       'spec.taints.2',
-      'the taint k:NoExecute is defined twice; a node has a key once with an effect, so remove one',
+      "the taint k:NoExecute is defined twice; a node's taints must be unique by key and effect, so remove one",
     ],
     [
       'an effect that nobody knows',

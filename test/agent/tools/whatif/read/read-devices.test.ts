@@ -95,11 +95,11 @@ describe('rules of a snapshot', () => {
     expect(warnings.map(({ code, message }) => [code, message])).toEqual([
       [
         'device-rule-left-out',
-        'DeviceTaintRule r selects by more than driver, pool and device, so it is left out',
+        'DeviceTaintRule r is ignored, because its selector uses fields other than driver, pool and device',
       ],
       [
         'no-devices',
-        'd.json: no ResourceSlice, ResourceClaim or DeviceTaintRule found; they are printed by: kubectl get resourceslices,resourceclaims,devicetaintrules -A -o yaml',
+        'd.json: no ResourceSlice, ResourceClaim or DeviceTaintRule found; get them with: kubectl get resourceslices,resourceclaims,devicetaintrules -A -o yaml',
       ],
     ]);
   });
@@ -167,12 +167,12 @@ describe('a snapshot for devices', () => {
     [
       'vX10: PreferNoSchedule',
       rule({ taint: { key: 'k', effect: 'PreferNoSchedule' } }),
-      'items[0].spec.taint.effect: PreferNoSchedule is not for devices; there are None, NoSchedule and NoExecute',
+      'items[0].spec.taint.effect: PreferNoSchedule is not valid for a device taint; use None, NoSchedule or NoExecute',
     ],
     [
       'a taint without an effect',
       rule({ taint: { key: 'k' } }),
-      'items[0].spec.taint.effect: no effect is not for devices; there are None, NoSchedule and NoExecute',
+      'items[0].spec.taint.effect: an empty effect is not valid for a device taint; use None, NoSchedule or NoExecute',
     ],
     [
       'a taint without a key',

@@ -30,7 +30,7 @@ function failure(work: () => unknown): readonly [number, string] {
   throw new Error('it was read');
 }
 
-const WANTED = 'a snapshot is what this prints: kubectl get nodes,pods,pdb,priorityclasses -A -o json';
+const WANTED = 'create a snapshot with: kubectl get nodes,pods,pdb,priorityclasses -A -o json';
 
 describe('what a snapshot may look like', () => {
   const names = ({ snapshot }: SnapshotRead): readonly (readonly string[])[] =>
@@ -87,11 +87,11 @@ describe('what a snapshot may look like', () => {
     expect(warnings.map(({ code, message }) => [code, message])).toEqual([
       [
         'objects-left-out',
-        'f1: 3 objects were left out, since plans do not use these kinds (ConfigMap, Node, PodGroup)',
+        'f1: 3 objects were ignored, because the simulation does not use these kinds (ConfigMap, Node, PodGroup)',
       ],
     ]);
     expect(read('kind: Secret').warnings[0]?.message).toBe(
-      'f1: 1 object was left out, since plans do not use these kinds (Secret)',
+      'f1: 1 object was ignored, because the simulation does not use these kinds (Secret)',
     );
   });
 
@@ -102,11 +102,11 @@ describe('what a snapshot may look like', () => {
     expect(warnings.map(({ code, message }) => [code, message])).toEqual([
       [
         'node-not-in-snapshot',
-        '6 pods are on nodes that the snapshot does not hold (b, c, d, e, f and 1 more): they count in groups and budgets only',
+        '6 pods are on nodes that are not in the snapshot (b, c, d, e, f and 1 more); such pods count only towards pod groups and disruption budgets',
       ],
     ]);
     expect(readObjects(podNamed('one', { node: 'z' })).warnings[0]?.message).toBe(
-      '1 pod is on nodes that the snapshot does not hold (z): they count in groups and budgets only',
+      '1 pod is on nodes that are not in the snapshot (z); such pods count only towards pod groups and disruption budgets',
     );
   });
 });
@@ -204,17 +204,17 @@ describe('what is refused', () => {
     [
       'a pod that is defined twice',
       'kind: Pod\nmetadata: {name: a, namespace: b}\n---\nkind: Pod\nmetadata: {namespace: b, name: a}\n',
-      `${item('metadata.name', 5, 26)}: Pod b/a: it is defined twice; a snapshot of one moment holds each object once`,
+      `${item('metadata.name', 5, 26)}: Pod b/a: it is defined twice; each object may appear only once in a snapshot`,
     ],
     [
       'a node that is defined twice',
       '{"kind":"NodeList","items":[{"metadata":{"name":"n1"}},{"metadata":{"name":"n1"}}]}',
-      `${item('items[1].metadata.name', 1, 69)}: Node n1: it is defined twice; a snapshot of one moment holds each object once`,
+      `${item('items[1].metadata.name', 1, 69)}: Node n1: it is defined twice; each object may appear only once in a snapshot`,
     ],
     [
       'two pods of one UID',
       'kind: Pod\nmetadata: {name: a, uid: u}\n---\nkind: Pod\nmetadata: {name: b, uid: u}\n',
-      `${item('metadata.uid', 5, 21)}: Pod b: its UID is that of another pod too; each pod must be there once`,
+      `${item('metadata.uid', 5, 21)}: Pod b: another pod has the same UID; each pod may appear only once`,
     ],
     [
       'a field of a wrong type, with whose it is',
@@ -224,7 +224,7 @@ describe('what is refused', () => {
     [
       'a request of which the exponent is beyond 32 bits',
       'kind: Pod\nmetadata: {name: a}\nspec: {containers: [{name: c, resources: {requests: {memory: 1e2147483648}}}]}\n',
-      `${item('spec.containers[0].resources.requests.memory', 3, 54)}: Pod a: "1e2147483648" is not a quantity: its exponent is outside 32 bits`,
+      `${item('spec.containers[0].resources.requests.memory', 3, 54)}: Pod a: "1e2147483648" is not a quantity: its exponent does not fit in 32 bits`,
     ],
     [
       'a port that is none',
@@ -279,7 +279,7 @@ describe('what is refused', () => {
     const text = 'kind: Node\nmetadata: {name: n1}\n';
     expect(failure(() => read(text, text))).toEqual([
       65,
-      'f2:2:12: metadata.name: Node n1: it is defined twice; a snapshot of one moment holds each object once',
+      'f2:2:12: metadata.name: Node n1: it is defined twice; each object may appear only once in a snapshot',
     ]);
   });
 });

@@ -43,12 +43,12 @@ describe('resources', () => {
     [
       'a thousandth of a cpu too little',
       [nodeNamed('n'), p({ requests: { cpu: '301m' } }), other()],
-      unschedulable('cpu: 301m wanted, 300m free'),
+      unschedulable('cpu: 301m requested, 300m free'),
     ],
     [
       'cpu finer than a thousandth is rounded up, once for the whole pod',
       [nodeNamed('n'), p({ requests: { cpu: '300001u' } }), other()],
-      unschedulable('cpu: 301m wanted, 300m free'),
+      unschedulable('cpu: 301m requested, 300m free'),
     ],
     [
       'a byte too little',
@@ -57,7 +57,7 @@ describe('resources', () => {
         p({ requests: { memory: '512Mi' } }),
         other({ requests: { memory: '536870913' } }),
       ],
-      unschedulable('memory: 512Mi wanted, 511Mi free'),
+      unschedulable('memory: 512Mi requested, 511Mi free'),
     ],
     [
       'a decimal request stays one',
@@ -66,7 +66,7 @@ describe('resources', () => {
         p({ requests: { memory: '2G' } }),
         other({ requests: { memory: '1Gi' } }),
       ],
-      unschedulable('memory: 2G wanted, 1Gi free'),
+      unschedulable('memory: 2G requested, 1Gi free'),
     ],
     [
       'local storage and devices count too, and all that is short is named',
@@ -75,17 +75,17 @@ describe('resources', () => {
         p({ requests: { 'ephemeral-storage': '2Gi', 'example.com/gpu': '2' } }),
         other({ requests: { 'ephemeral-storage': '1Gi', 'example.com/gpu': '1' } }),
       ],
-      unschedulable('ephemeral-storage: 2Gi wanted, 1Gi free', 'example.com/gpu: 2 wanted, 1 free'),
+      unschedulable('ephemeral-storage: 2Gi requested, 1Gi free', 'example.com/gpu: 2 requested, 1 free'),
     ],
     [
-      'more than the node has, even if it were empty, is not resolved by anybody’s end',
+      'more than the node has, even if the node were empty, is not resolved by anybody’s end',
       [nodeNamed('n'), p({ requests: { cpu: '501m' } })],
-      unresolvable('cpu: 501m wanted, 500m free even if it were empty'),
+      unresolvable('cpu: 501m requested, 500m free even if the node were empty'),
     ],
     [
       'a resource that the node does not name it does not have',
       [nodeNamed('n'), p({ requests: { 'example.com/gpu': '1' } })],
-      unresolvable('example.com/gpu: 1 wanted, 0 free even if it were empty'),
+      unresolvable('example.com/gpu: 1 requested, 0 free even if the node were empty'),
     ],
     [
       'who asks for nothing fits where all is taken, even more than there is',
@@ -95,7 +95,7 @@ describe('resources', () => {
     [
       'what is free can be below zero',
       [nodeNamed('n'), p({ requests: 'S' }), other({ requests: { cpu: '2' } })],
-      unschedulable('cpu: 100m wanted, -1500m free'),
+      unschedulable('cpu: 100m requested, -1500m free'),
     ],
     [
       'a node that says nothing of itself fits nobody',
@@ -105,7 +105,7 @@ describe('resources', () => {
     [
       'overhead counts',
       [nodeNamed('n'), p({ requests: 'L', spec: {} }), other({ spec: { overhead: { cpu: '1m' } } })],
-      unschedulable('cpu: 300m wanted, 299m free'),
+      unschedulable('cpu: 300m requested, 299m free'),
     ],
   ])('%s', (_, objects, expected) => {
     expect(fitOf(...objects)).toEqual(expected);
@@ -119,14 +119,14 @@ describe('which pods occupy a node', () => {
     [
       'a terminating one does',
       [other({ requests: 'XL', metadata: { deletionTimestamp: '2026-01-01T00:00:00Z' } })],
-      unschedulable('cpu: 200m wanted, 0 free'),
+      unschedulable('cpu: 200m requested, 0 free'),
     ],
     ['a pod of another node does not', [podNamed('other', { requests: 'XL', node: 'm' })], FITS],
     ['a pending pod does not', [podNamed('other', { requests: 'XL' })], FITS],
     [
       'one that the node is already nominated for does, if it is as important',
       [podNamed('other', { requests: 'XL', priority: 100, status: { nominatedNodeName: 'n' } })],
-      unschedulable('cpu: 200m wanted, 0 free'),
+      unschedulable('cpu: 200m requested, 0 free'),
     ],
     [
       'not if it is less important',
@@ -184,7 +184,7 @@ const port = (hostPort: number, more: PlainRecord = {}): PlainRecord => ({
 });
 
 describe('host ports', () => {
-  const taken = (text: string) => unschedulable(`host port ${text} is taken`);
+  const taken = (text: string) => unschedulable(`host port ${text} is in use`);
   it.each<readonly [string, PlainRecord, PlainRecord, NodeFit]>([
     ['one port twice', port(80), port(80), taken('80/TCP')],
     ['another port', port(80), port(81), FITS],

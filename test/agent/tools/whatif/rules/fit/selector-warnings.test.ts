@@ -28,7 +28,7 @@ describe('required node affinity that the API refuses', () => {
     [
       'an unknown operator',
       affinity(label('Is', 'a')),
-      'has the operator "Is"; there are In, NotIn, Exists, DoesNotExist, Gt and Lt',
+      'has the operator "Is"; the valid operators are In, NotIn, Exists, DoesNotExist, Gt and Lt',
       'such a term',
     ],
     ['In without values', affinity(label('In')), 'has the operator In without values', 'such a term'],
@@ -53,31 +53,31 @@ describe('required node affinity that the API refuses', () => {
     [
       'Gt with a word',
       affinity(label('Gt', 'x')),
-      'has the operator Gt without one whole number',
+      'has the operator Gt, which needs exactly one integer',
       'such a term',
     ],
     [
       'Lt with two numbers',
       affinity(label('Lt', '1', '2')),
-      'has the operator Lt without one whole number',
+      'has the operator Lt, which needs exactly one integer',
       'such a term',
     ],
     [
       'another field',
       affinity(field('spec.x', 'In', 'n')),
-      'asks for the field "spec.x"; only metadata.name is supported',
+      'selects on the field "spec.x"; only metadata.name is supported',
       'such a term',
     ],
     [
       'a name with another operator',
       affinity(field('metadata.name', 'Exists', 'n')),
-      'asks for metadata.name by more than In or NotIn with one value',
+      'selects on metadata.name, which supports only In or NotIn with one value',
       'such a term',
     ],
     [
       'two names',
       affinity(field('metadata.name', 'NotIn', 'n', 'm')),
-      'asks for metadata.name by more than In or NotIn with one value',
+      'selects on metadata.name, which supports only In or NotIn with one value',
       'such a term',
     ],
   ])('%s is reported', (_, spec, fault, what) => {
@@ -100,7 +100,7 @@ describe('selectors of disruption budgets that the API refuses', () => {
     [
       'an operator for numbers',
       label('Gt', '1'),
-      'has the operator "Gt"; there are In, NotIn, Exists and DoesNotExist',
+      'has the operator "Gt"; the valid operators are In, NotIn, Exists and DoesNotExist',
     ],
     ['In without values', label('In'), 'has the operator In without values'],
   ])('%s is reported', (_, selector, fault) => {

@@ -88,7 +88,7 @@ describe('composite groups', () => {
     );
     expect([plan.outcome, plan.reason]).toEqual([
       'not-eligible',
-      'it belongs to the CompositePodGroup default/job, which preempts as a whole; ask with --group default/job',
+      'it belongs to the CompositePodGroup default/job, which preempts as a whole; use --group default/job',
     ]);
   });
 
@@ -128,7 +128,7 @@ describe('composite groups', () => {
     );
     expect([plan.outcome, plan.reason, placesOf(plan), plan.candidates]).toEqual([
       'not-needed',
-      '2 members would fit without preemption, though not by first fit as things are; placement assumed: first fit in name order of nodes',
+      '2 members would fit without preemption, although first fit does not find that placement; the assumed placement is first fit, with nodes sorted by name',
       ['b1=n0', 'c1=n1'],
       [],
     ]);

@@ -59,14 +59,14 @@ describe('affinity and spread of members', () => {
       const { victims, candidates } = plan(...webJob(1, {}), ...ZONES.slice(0, 2), hostile);
       expect(victims).toMatchObject([{ name: 'hostile', decidedBy: 'conflict' }]);
       expect(victims[0]?.why).toContain('keeps the pod out of zone=a (for m1 on n1)');
-      expect(candidates[1]?.reason).toContain('in the way of members on other nodes');
+      expect(candidates[1]?.reason).toContain('block members on other nodes');
     },
   );
 
   it('nobody is preempted for a gang that needs more zones than there are', () => {
     const plan = planOf(...webJob(3, required('podAntiAffinity')), ...ZONES, run('low', 'n2'));
     expect(plan).toMatchObject({ outcome: 'no-candidate', shortfalls: [{ minimum: 3, scheduled: 2 }] });
-    expect(plan.candidates[1]?.reason).toContain('zone=a, which holds default/m1');
+    expect(plan.candidates[1]?.reason).toContain('zone=a, which runs default/m1');
   });
 });
 

@@ -21,7 +21,7 @@ describe('members of a group and their minimum', () => {
     const plan = groupPlanFor(snapshotOf(...job(2, 'high'), roomy('n2', 1), roomy('n1', 1)));
     expect([plan.outcome, plan.reason, placesOf(plan), plan.candidates]).toEqual([
       'not-needed',
-      '2 of 2 members that wait fit without preemption, and that is enough; placement assumed: first fit in name order of nodes',
+      '2 of 2 pending members fit without preemption, and that is enough; the assumed placement is first fit, with nodes sorted by name',
       ['m1=n1', 'm2=n2'],
       [],
     ]);
@@ -74,11 +74,11 @@ describe('members of a group and their minimum', () => {
     );
     expect([plan.outcome, plan.reason]).toEqual([
       'no-candidate',
-      'no more of its members would fit even without all pods of lower priority; placement assumed: first fit in name order of nodes',
+      'no more of its members would fit even if all lower-priority pods were preempted; the assumed placement is first fit, with nodes sorted by name',
     ]);
     expect(plan.candidates.map(({ node, feasible, reason }) => [node, feasible, reason])).toEqual([
-      ['n1', false, 'cpu: 9 wanted, 2 free even if it were empty: preemption would not help'],
-      ['n2', false, 'cpu: 9 wanted, 1 free even if it were empty: preemption would not help'],
+      ['n1', false, 'cpu: 9 requested, 2 free even if the node were empty: preemption would not help'],
+      ['n2', false, 'cpu: 9 requested, 1 free even if the node were empty: preemption would not help'],
     ]);
   });
 
@@ -117,12 +117,12 @@ describe('members of a group and their minimum', () => {
     const tooFew = groupPlanFor(snapshotOf(jobOf(gang(2)), wait('m1'), gated, ...cluster));
     expect([tooFew.outcome, tooFew.reason]).toEqual([
       'not-eligible',
-      'it has too few members for its minimum, whatever room is made; a scheduling gate holds one back',
+      'it has fewer members than its minimum size, so preemption cannot help; one member is blocked by a scheduling gate',
     ]);
     const allGated = groupPlanFor(snapshotOf(jobOf(gang(1)), gated, ...cluster));
     expect([allGated.outcome, allGated.reason]).toEqual([
       'not-eligible',
-      'the scheduling gates of its pods hold them back',
+      'its pods are blocked by scheduling gates',
     ]);
   });
 
@@ -239,7 +239,7 @@ describe('the placement', () => {
     });
     expect([plan.outcome, plan.reason]).toEqual([
       'no-candidate',
-      'too few of its members for its minimum would fit even without all pods of lower priority; placement assumed: as it was given',
+      'fewer than its minimum number of members would fit even if all lower-priority pods were preempted; the placement comes from --placement',
     ]);
   });
 
@@ -259,7 +259,7 @@ describe('the placement', () => {
     });
     expect([plan.outcome, plan.reason]).toEqual([
       'not-needed',
-      '1 of 1 member that waits fits without preemption, and that is enough; placement assumed: as it was given',
+      '1 of 1 pending member fits without preemption, and that is enough; the placement comes from --placement',
     ]);
   });
 

@@ -43,7 +43,7 @@ describe('the victims of a group', () => {
     expect(plan.nominatedNode).toBeNull();
     expect(plan.placement).toEqual([{ namespace: 'default', name: 'm1', node: 'n1' }]);
     expect(plan.reason).toBe(
-      'room is made for 1 member of PodGroup default/job, and 1 pod is preempted; placement assumed: first fit in name order of nodes',
+      'room is made for 1 member of PodGroup default/job, and 1 pod is preempted; the assumed placement is first fit, with nodes sorted by name',
     );
   });
 
@@ -114,7 +114,7 @@ describe('the victims of a group', () => {
       ['n1', ['q1'], ['p1']],
       ['n2', ['q2'], ['p2']],
     ]);
-    expect(plan.reason).toMatch(/; placement assumed: as it was given$/);
+    expect(plan.reason).toMatch(/; the placement comes from --placement$/);
   });
 
   const two = (mode: PlainRecord) => [
@@ -174,7 +174,7 @@ describe('the victims of a group', () => {
       {
         node: 'n3',
         feasible: false,
-        reason: 'no member is placed there: cpu: 4 wanted, 1 free even if it were empty',
+        reason: 'no member is placed there: cpu: 4 requested, 1 free even if the node were empty',
         victims: [],
         spared: [],
         pdbViolations: 0,
@@ -245,7 +245,7 @@ describe('the victims of a group', () => {
     );
     expect([plan.outcome, plan.reason, plan.victims, plan.candidates]).toEqual([
       'no-candidate',
-      'no pod of the cluster is of lower priority; placement assumed: first fit in name order of nodes',
+      'no pod in the cluster has a lower priority; the assumed placement is first fit, with nodes sorted by name',
       [],
       [],
     ]);
@@ -311,7 +311,7 @@ describe('who may preempt as a group', () => {
     expect(plan.warnings.map(({ code, message }) => [code, message])).toEqual([
       [
         'member-policy-ignored',
-        'PodGroup default/job: its pod m1 is of the preemption policy Never, so a 1.37 scheduler preempts nothing until the policies agree; the plan uses that of the group',
+        "PodGroup default/job: its pod m1 has the preemption policy Never, so the 1.37 scheduler preempts nothing until the policies agree; the plan uses the group's policy",
       ],
     ]);
   });
@@ -392,7 +392,7 @@ describe('who may preempt as a group', () => {
     );
     expect([plan.outcome, plan.reason]).toEqual([
       'not-eligible',
-      'it has too few members for its minimum, whatever room is made',
+      'it has fewer members than its minimum size, so preemption cannot help',
     ]);
   });
 });

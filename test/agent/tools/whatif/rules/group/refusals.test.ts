@@ -29,27 +29,27 @@ describe('what is refused of a question about a group', () => {
     [
       'a group that nobody names',
       [node],
-      'the snapshot holds no PodGroup or CompositePodGroup default/job; name one that it holds',
+      'the snapshot contains no PodGroup or CompositePodGroup default/job; check the name',
     ],
     [
       'a group that only pods name',
       [node, counted('m', { group: 'job' })],
-      'the snapshot holds no PodGroup default/job, though pods name it; add the output of: kubectl get podgroups -A -o yaml',
+      'pods refer to PodGroup default/job, which is not in the snapshot; add the output of: kubectl get podgroups -A -o yaml',
     ],
     [
       'a name of two groups',
       [node, podGroupNamed('job'), compositeNamed('job')],
-      'both a PodGroup and a CompositePodGroup are called default/job; leave the one that is not meant out of the snapshot',
+      'both a PodGroup and a CompositePodGroup are called default/job; remove one of them from the snapshot',
     ],
     [
       'a group that nobody of waits',
       [node, podGroupNamed('job'), counted('m', { group: 'job', node: 'n1' })],
-      'no pod of PodGroup default/job is pending; name a group that waits for nodes',
+      'no pod of PodGroup default/job is pending; choose a group with pending pods',
     ],
     [
       'a snapshot without nodes',
       job(1, 'high'),
-      'the snapshot holds no Node, so nothing can be planned; add the output of: kubectl get nodes -o yaml',
+      'the snapshot contains no Node, so nothing can be planned; add the output of: kubectl get nodes -o yaml',
     ],
     [
       'groups that are above each other',
@@ -84,7 +84,7 @@ describe('what is refused of a question about a group', () => {
         podGroupNamed('leaf', below('c')),
         counted('m', { group: 'leaf' }),
       ],
-      'the groups below CompositePodGroup default/job exceed the limit of 4 levels, PodGroup default/leaf being too deep; correct parentCompositePodGroupName',
+      'the groups below CompositePodGroup default/job exceed the limit of 4 levels at PodGroup default/leaf; correct parentCompositePodGroupName',
     ],
   ])('%s', (_, objects, message) => {
     expect(refusal(objects)).toBe(message);
@@ -99,12 +99,12 @@ describe('what is refused of a question about a group', () => {
       podGroupNamed('leaf', below('b')),
       counted('m', { group: 'leaf' }),
     ];
-    expect(refusal(objects)).toContain('1 of 1 member that waits fits without preemption');
+    expect(refusal(objects)).toContain('1 of 1 pending member fits without preemption');
   });
 
   it('a composite group in 1.36', () => {
     expect(refusal([node, compositeNamed('job')], { release: '1.36' })).toBe(
-      'default/job is a CompositePodGroup, and 1.36 has none; ask with --compat 1.37',
+      'default/job is a CompositePodGroup, which 1.36 does not support; use --compat 1.37',
     );
   });
 
@@ -147,7 +147,7 @@ describe('what a plan for a group says besides', () => {
     expect(codes(...job(1, 'high', { spec: below('above') }))).toEqual([
       [
         'parent-not-in-snapshot',
-        'PodGroup default/job: its parent above is not in the snapshot, so it is taken to be the root',
+        'PodGroup default/job: its parent above is not in the snapshot, so it is treated as the root group',
       ],
     ]);
   });
@@ -164,13 +164,13 @@ describe('what a plan for a group says besides', () => {
   });
 
   it.each([
-    [1, 'its pod m1 is'],
-    [2, '2 of its pods are'],
+    [1, 'its pod m1 has'],
+    [2, '2 of its pods have'],
   ])('%i pods of another priority than the group', (count, who) => {
     expect(codes(...job(count, 'high', { pod: { priority: 1 } }))).toEqual([
       [
         'member-priority-differs',
-        `PodGroup default/job: ${who} of another priority than its 1000, for which a 1.37 scheduler fails the group; the plan uses the group priority`,
+        `PodGroup default/job: ${who} a different priority from the group (1000), so the 1.37 scheduler rejects the group; the plan uses the group priority`,
       ],
     ]);
   });

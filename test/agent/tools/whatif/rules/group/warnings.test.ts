@@ -55,7 +55,7 @@ describe('groups of pods that may be victims', () => {
     expect(told(member('m', 'y', 'n'), member('o', 'x', 'n'), member('p', 'y', 'n'))).toEqual([
       [
         'group-not-in-snapshot',
-        'running pods are in groups missing from the snapshot (default/x, default/y), so that each stands alone with its own priority; add the output of: kubectl get podgroups -A -o yaml',
+        'running pods are in groups missing from the snapshot (default/x, default/y), so each is treated as a single pod with its own priority; add the output of: kubectl get podgroups -A -o yaml',
       ],
     ]);
   });
@@ -69,7 +69,7 @@ describe('groups of pods that may be victims', () => {
     expect(told(...groups, member('m', 'job', 'n'), member('o', 'solo', 'n'))).toEqual([
       [
         'parent-not-in-snapshot',
-        'groups of running pods name parents missing from the snapshot (CompositePodGroup default/a), so that they are taken to be roots; add the output of: kubectl get compositepodgroups -A -o yaml',
+        'groups of running pods refer to parents missing from the snapshot (CompositePodGroup default/a), so they are treated as root groups; add the output of: kubectl get compositepodgroups -A -o yaml',
       ],
     ]);
   });

@@ -58,7 +58,7 @@ describe('the plan of the kubelet', () => {
   it('is nothing where the pod fits', () => {
     expect(plan([incoming({ memory: '200Mi' }), ...PODS])).toEqual({
       ok: true,
-      value: { ...NOTHING, outcome: 'not-needed', reason: 'it fits on n1 as it is' },
+      value: { ...NOTHING, outcome: 'not-needed', reason: 'it already fits on n1' },
     });
   });
   it('is nothing for a pod that is not critical', () => {
@@ -89,7 +89,7 @@ describe('the plan of the kubelet', () => {
           {
             node: 'n1',
             feasible: true,
-            reason: '2 pods would be preempted, 1 of them against a disruption budget',
+            reason: '2 pods would be preempted, 1 of them in violation of a disruption budget',
             victims: [high, low],
             spared: [],
             pdbViolations: 1,
@@ -141,28 +141,28 @@ describe('the plan of the kubelet', () => {
       [incoming({})],
       'new',
       'n9',
-      'the snapshot holds no node n9; name one that it holds',
+      'the snapshot contains no node n9; check the name',
     ],
     [
       'a pod that is not there',
       [],
       'new',
       'n1',
-      'the snapshot holds no pod ns/new; name one that awaits admission',
+      'the snapshot contains no pod ns/new; choose a pod that is waiting for admission',
     ],
     [
       'a pod of another node',
       [incoming({}, { nodeName: 'n2' })],
       'new',
       'n1',
-      'pod ns/new is not awaiting admission on node n1: it is on node n2; name one that is',
+      'pod ns/new is not awaiting admission on node n1: it is on node n2; choose a pod that is',
     ],
     [
       'a pod that runs',
       [incoming({}, CRITICAL, { status: { phase: 'Running' } })],
       'new',
       'n1',
-      'pod ns/new is not awaiting admission on node n1: its phase is Running; name one that is',
+      'pod ns/new is not awaiting admission on node n1: its phase is Running; choose a pod that is',
     ],
     [
       'a pod that goes',
@@ -174,7 +174,7 @@ describe('the plan of the kubelet', () => {
       ],
       'new',
       'n1',
-      'pod ns/new is not awaiting admission on node n1: it is being deleted; name one that is',
+      'pod ns/new is not awaiting admission on node n1: it is being deleted; choose a pod that is',
     ],
   ])('%s is refused', (...row) => {
     const [, objects, name, nodeName, message] = row;

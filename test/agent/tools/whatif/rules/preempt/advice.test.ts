@@ -23,8 +23,8 @@ describe('the change that would help most', () => {
       'spares pods where it can',
       [pending(), node, running('a', 50, '300m'), tainted('gpu')],
       [
-        'add a toleration for gpu:NoSchedule: it then gets t without preemption',
-        'lower its cpu request from 300m to 200m: it then gets n without preemption',
+        'add a toleration for gpu:NoSchedule: it then fits on t without preemption',
+        'lower its cpu request from 300m to 200m: it then fits on n without preemption',
         'raise its priority from 10 to at least 51: it then preempts default/a on n',
       ],
     ],
@@ -40,7 +40,7 @@ describe('the change that would help most', () => {
       ],
       [
         'raise its priority from 10 to at least 31 (PriorityClass gold has 35): it then preempts default/a, default/b on n',
-        'lower its cpu request from 300m to 10m: it then gets n without preemption',
+        'lower its cpu request from 300m to 10m: it then fits on n without preemption',
       ],
     ],
     [
@@ -51,7 +51,7 @@ describe('the change that would help most', () => {
     [
       'overtakes the queue',
       [pending(), node, podNamed('first', { priority: 70, requests: 'XL' })],
-      ['raise its priority from 10 to at least 71: it then gets n without preemption'],
+      ['raise its priority from 10 to at least 71: it then fits on n without preemption'],
     ],
     [
       'lets it preempt',
@@ -76,17 +76,17 @@ describe('the change that would help most', () => {
     [
       'uncordons a node',
       [pending(), nodeNamed('n', { spec: { unschedulable: true } })],
-      ['uncordon n: it then gets n without preemption'],
+      ['uncordon n: it then fits on n without preemption'],
     ],
     [
       'mends a node instead of tolerating its state',
       [pending(), tainted('node.kubernetes.io/not-ready')],
-      ['clear the cause of node.kubernetes.io/not-ready:NoSchedule on t: it then gets t without preemption'],
+      ['fix the cause of node.kubernetes.io/not-ready:NoSchedule on t: it then fits on t without preemption'],
     ],
     [
       'drops a constraint',
       [pending({ spec: { nodeSelector: { disk: 'ssd' } } }), node],
-      ['drop its node selector: it then gets n without preemption'],
+      ['drop its node selector: it then fits on n without preemption'],
     ],
     ['is none where it takes two', [pending(), tainted('gpu', { cpu: '200m' })], []],
     ['is none for a pod that preempts within the budgets', [pending(), node, running('a', 0, '500m')], []],

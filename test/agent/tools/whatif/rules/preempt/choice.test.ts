@@ -42,9 +42,10 @@ const NEG: Victim = ['neg'];
 const LOW: Victim = ['low'];
 const MID: Victim = ['mid'];
 
-const FEWEST_BUDGETS = 'it breaks the fewest disruption budgets';
-const LOWEST_FIRST = 'its most important victim is of the lowest priority';
-const LEAST_SUM = 'its victims have the lowest sum of priorities, each counted from the minimum';
+const FEWEST_BUDGETS = 'it violates the fewest disruption budgets';
+const LOWEST_FIRST = 'its most important victim has the lowest priority';
+const LEAST_SUM =
+  'its victims have the lowest sum of priorities, each measured from the lowest possible priority';
 const FEWEST_VICTIMS = 'it has the fewest victims';
 const SHORTEST_RUN = 'its most important victims have run for the shortest time';
 
@@ -183,7 +184,7 @@ describe('the node that is chosen', () => {
     );
     expect([plan.nominatedNode, plan.tiedNodes]).toEqual(['n2', ['n2', 'n3']]);
     expect(plan.reason).toBe(
-      'n2 is nominated: its victims have the lowest sum of priorities, each counted from the minimum; n2, n3 are equal, and the scheduler takes any of them',
+      'n2 is nominated: its victims have the lowest sum of priorities, each measured from the lowest possible priority; n2, n3 are tied, so the scheduler may pick any of them',
     );
   });
 });

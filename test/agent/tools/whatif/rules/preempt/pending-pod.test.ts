@@ -22,32 +22,32 @@ describe('the pod that is asked about', () => {
     [
       'is not there',
       [podNamed('q'), nodeNamed('n')],
-      'the snapshot holds no pod default/p; name one that is pending, or add its manifest to --snapshot and check its apiVersion and kind',
+      'the snapshot contains no pod default/p; choose a pending pod, or add its manifest to --snapshot and check its apiVersion and kind',
     ],
     [
       'is of another namespace',
       [podNamed('p', { namespace: 'other' }), nodeNamed('n')],
-      'the snapshot holds no pod default/p; name one that is pending, or add its manifest to --snapshot and check its apiVersion and kind',
+      'the snapshot contains no pod default/p; choose a pending pod, or add its manifest to --snapshot and check its apiVersion and kind',
     ],
     [
       'has a node',
       [podNamed('p', { node: 'n' }), nodeNamed('n')],
-      'pod default/p is not pending: it is on node n; name one that is',
+      'pod default/p is not pending: it is on node n; choose a pod that is',
     ],
     [
       'has ended',
       [podNamed('p', { status: { phase: 'Failed' } }), nodeNamed('n')],
-      'pod default/p is not pending: its phase is Failed; name one that is',
+      'pod default/p is not pending: its phase is Failed; choose a pod that is',
     ],
     [
       'is on its way out',
       [podNamed('p', { metadata: { deletionTimestamp: '2026-01-01T00:00:00Z' } }), nodeNamed('n')],
-      'pod default/p is not pending: it is being deleted; name one that is',
+      'pod default/p is not pending: it is being deleted; choose a pod that is',
     ],
     [
       'has no nodes to go to',
       [podNamed('p')],
-      'the snapshot holds no Node, so nothing can be planned; add the output of: kubectl get nodes -o yaml',
+      'the snapshot contains no Node, so nothing can be planned; add the output of: kubectl get nodes -o yaml',
     ],
   ])('is refused where it %s', (_, objects, sentence) => {
     expect(refusal(...objects)).toBe(sentence);

@@ -31,7 +31,7 @@ describe('the victims of one node', () => {
     expect(plan.tiedNodes).toEqual(['node1', 'node2']);
     expect(plan.nominatedNode).toBe('node1');
     expect(plan.reason).toBe(
-      'node1 is nominated: nothing tells them apart; node1, node2 are equal, and the scheduler takes any of them',
+      'node1 is nominated: the candidates tie on every criterion; node1, node2 are tied, so the scheduler may pick any of them',
     );
   });
 
@@ -45,7 +45,7 @@ describe('the victims of one node', () => {
     );
     expect(plan).toMatchObject({
       outcome: 'no-candidate',
-      reason: 'the only node would not take it even without all pods of lower priority',
+      reason: 'it would not fit on the only node even if all lower-priority pods were preempted',
       nominatedNode: null,
       tiedNodes: [],
       victims: [],
@@ -53,7 +53,7 @@ describe('the victims of one node', () => {
         {
           node: 'node1',
           feasible: false,
-          reason: 'cpu: 300m wanted, 200m free, and no pod here is of lower priority',
+          reason: 'cpu: 300m requested, 200m free, and no pod on this node has a lower priority',
           victims: [],
           spared: [],
           pdbViolations: 0,
@@ -189,7 +189,7 @@ describe('the victims of one node', () => {
     );
     expect(plan.outcome).toBe('no-candidate');
     expect(plan.candidates[0]?.reason).toBe(
-      'cpu: 300m wanted, 100m free, and still too little without all pods of lower priority',
+      'cpu: 300m requested, 100m free, and preempting all lower-priority pods would not free enough',
     );
   });
 
@@ -204,16 +204,16 @@ describe('the victims of one node', () => {
     );
     expect([plan.outcome, plan.reason]).toEqual([
       'no-candidate',
-      'none of 2 nodes would take it, regardless of preemption',
+      'it would not fit on any of the 2 nodes, regardless of preemption',
     ]);
   });
 
   it.each([
-    ['one port', [80], 'host port 80/TCP is taken, and the port would still be taken'],
+    ['one port', [80], 'host port 80/TCP is in use, and the port would still be in use'],
     [
       'two ports',
       [80, 81],
-      'host port 80/TCP is taken; host port 81/TCP is taken, and ports would still be taken',
+      'host port 80/TCP is in use; host port 81/TCP is in use, and ports would still be in use',
     ],
   ])('calls %s that a more important pod has taken, not too little', (_, hostPorts, reason) => {
     const ports = hostPorts.map((hostPort) => ({ containerPort: hostPort, hostPort }));
@@ -226,7 +226,7 @@ describe('the victims of one node', () => {
         podNamed('lower', { priority: 'low', node: 'node1' }),
       ),
     );
-    expect(plan.candidates[0]?.reason).toBe(`${reason} without all pods of lower priority`);
+    expect(plan.candidates[0]?.reason).toBe(`${reason} after preempting all lower-priority pods`);
   });
 });
 
@@ -295,7 +295,7 @@ describe('disruption budgets', () => {
       ['lo', true],
     ]);
     expect(plan.candidates[0]?.reason).toBe(
-      '2 pods would be preempted, 1 of them against a disruption budget',
+      '2 pods would be preempted, 1 of them in violation of a disruption budget',
     );
   });
 });
@@ -318,7 +318,7 @@ describe('who may preempt', () => {
     expect(plan).toMatchObject({
       outcome: 'not-needed',
       reason:
-        'it fits on node2 (on 2 of 3 nodes); node2, node3 are equal, and the scheduler takes any of them',
+        'it fits on node2 (on 2 of 3 nodes); node2, node3 are tied, so the scheduler may pick any of them',
       nominatedNode: 'node2',
       tiedNodes: ['node2', 'node3'],
       victims: [],
@@ -411,7 +411,7 @@ describe('who may preempt', () => {
     );
     expect([plan.outcome, plan.reason]).toEqual([
       'not-eligible',
-      'it belongs to the PodGroup default/job, which preempts as a whole; ask with --group default/job',
+      'it belongs to the PodGroup default/job, which preempts as a whole; use --group default/job',
     ]);
   });
 
@@ -420,7 +420,7 @@ describe('who may preempt', () => {
     const plan = planFor(snapshotOf(podNamed('p', { priority: 'high', requests: 'L', spec }), ...full()));
     expect([plan.outcome, plan.reason, plan.notModelled]).toEqual([
       'not-eligible',
-      'its scheduling gates hold it back, and the scheduler does not try it',
+      'it has scheduling gates, so the scheduler does not consider it yet',
       [],
     ]);
   });

@@ -50,10 +50,10 @@ describe('the scheduling queue', () => {
       ['b', null],
       ['c', null],
     ]);
-    expect(plan.candidates[0]?.reason).toContain('room is reserved for the nominated default/a');
+    expect(plan.candidates[0]?.reason).toContain('capacity is reserved for the nominated default/a');
     expect(plan.assumptions?.join()).toContain('backoff');
     expect(planWith(waiting('a', created(1))).reason).toContain(
-      'default/a is ahead in the queue and takes the room',
+      'default/a is ahead in the queue and takes the free capacity',
     );
   });
 

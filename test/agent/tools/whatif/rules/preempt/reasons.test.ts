@@ -33,7 +33,7 @@ const avoiding = (app: string, more: PlainRecord = {}): PlainRecord => ({
 
 describe('what made a pod a victim', () => {
   it.each<readonly [string, readonly PlainRecord[], string]>([
-    ['room', [running('v', { requests: 'XL' })], 'cpu: 200m wanted, 0 free'],
+    ['room', [running('v', { requests: 'XL' })], 'cpu: 200m requested, 0 free'],
     ['conflict', [running('v', { spec: avoiding('p') })], 'keeps the pod out of zone=a'],
     ['priority', [running('v'), running('w', { priority: 1 })], 'its priority 1 is higher'],
     [
@@ -51,7 +51,7 @@ describe('what made a pod a victim', () => {
         whole('f'),
         whole('g'),
       ],
-      '2 pods against 1',
+      '2 pods, compared with 1',
     ],
     ['start', [running('v', { startedAt: 2 }), running('w', { startedAt: 1 })], 'it started earlier'],
     ['tie', [running('v'), running('u')], 'the scheduler may pick either'],

@@ -95,6 +95,6 @@ it('of many nodes that are equal the sentence names the first five', () => {
   const plan = planFor(snapshotOf(P, ...full));
   expect(plan.tiedNodes).toEqual(nodes);
   expect(plan.reason).toBe(
-    'n0 is nominated: nothing tells them apart; n0, n1, n2, n3, n4 and 2 more are equal, and the scheduler takes any of them',
+    'n0 is nominated: the candidates tie on every criterion; n0, n1, n2, n3, n4 and 2 more are tied, so the scheduler may pick any of them',
   );
 });

@@ -93,7 +93,7 @@ describe('the priority that counts', () => {
   const priorityIn = (pod: PlainRecord, ...groups: readonly PlainRecord[]): number => {
     const snapshot = snapshotOf(pod, ...groups);
     const [first] = snapshot.pods;
-    if (first === undefined) throw new Error('the snapshot holds no pod');
+    if (first === undefined) throw new Error('the snapshot contains no pod');
     return effectivePriority(first, new GroupTree(snapshot).groupsOf(first));
   };
   const inGroup = (priority: number) => member('p', 'job', { priority });
