@@ -100,6 +100,8 @@ export interface ContainerHistory extends WorkloadContainer, Size {
   readonly peakBytes?: bigint;
   /** The page cache of which the kernel did not show whether it is in use, at its peak. */
   readonly unjudgedCacheBytes?: bigint;
+  /** The peak of what it held with all its page cache, while such cache neither grew nor was turned over. */
+  readonly settledBytes?: bigint;
   /** A replica was watched from its start on. */
   readonly hasStart?: true;
   /** It is a job, and this is the history of more than one run. */

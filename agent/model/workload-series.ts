@@ -22,6 +22,7 @@ export const PEAKS = {
   most: 'mostBytes',
   kernel: 'peakBytes',
   'unjudged-cache': 'unjudgedCacheBytes',
+  settled: 'settledBytes',
   thrashing: 'thrashedAtBytes',
   'oom-limit': 'oomLimitBytes',
 } as const;

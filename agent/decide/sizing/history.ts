@@ -40,6 +40,7 @@ export function joined(earlier: ContainerHistory, later: ContainerHistory): Cont
       | 'thrashedAtBytes'
       | 'peakBytes'
       | 'unjudgedCacheBytes'
+      | 'settledBytes'
       | 'oomLimitBytes'
       | 'refaultedBytes'
       | 'stalledUs'
@@ -65,6 +66,7 @@ export function joined(earlier: ContainerHistory, later: ContainerHistory): Cont
         : greatest(earlier.mostBytes, later.mostBytes),
     peakBytes: both('peakBytes', greatest),
     unjudgedCacheBytes: both('unjudgedCacheBytes', greatest),
+    settledBytes: both('settledBytes', greatest),
     hasStart: earlier.hasStart ?? later.hasStart,
     hasRunAgain: earlier.hasRunAgain ?? later.hasRunAgain ?? (isAnotherRun || undefined),
     wasCutShort: earlier.wasCutShort ?? later.wasCutShort,

@@ -7,6 +7,7 @@ import type { ContainerHistory, ContainerSample, WatchedContainer } from '../../
 import { byContainer, joined, MAX_CONTAINERS, mostWorthKeeping, seenOnce } from './history.ts';
 import { type Growth, grewToItsEnd, isGrowing, NO_NEED, needOf, nextGrowth } from './need.ts';
 import { riseBetween } from './samples.ts';
+import { type CacheIntake, nextIntake, settledBytes } from './settled-cache.ts';
 import { isJob, workloadKey } from './workload.ts';
 
 /** A moment by both clocks. */
@@ -22,6 +23,7 @@ interface Noted {
   readonly container: Container;
   readonly sample: ContainerSample;
   readonly growth: Growth;
+  readonly intake: CacheIntake;
   readonly atMs: number;
 }
 
@@ -111,6 +113,7 @@ export class Today {
     const seen = seenOnce(pod, container, need, wallMs);
     const key = known?.key ?? workloadKey(seen);
     const growth = nextGrowth(known?.growth, need.heldBytes, latest.atMs);
+    const intake = nextIntake(known?.intake, one);
     const { refaultedBytes, stalledUs, highEvents } = riseBetween(known?.sample ?? latest, latest);
     const sinceMs = Math.max(known?.atMs ?? atMs, this.#watchedUntilMs.get(key) ?? 0);
     if (known !== undefined) this.#watchedUntilMs.set(key, atMs);
@@ -122,6 +125,7 @@ export class Today {
       ...seen,
       // The list of pods can name a container only some time after its start.
       mostBytes: hasStart ? greatest(need.mostBytes ?? 0n, need.peakBytes ?? 0n) : need.mostBytes,
+      settledBytes: this.lru === 'classic' ? undefined : settledBytes(intake, one, atMs),
       hasStart: hasStart || undefined,
       watchedMs: atMs - sinceMs > LONGEST_GAP_MS ? 0 : Math.round(atMs - sinceMs),
       isGrowing: hasEnded ? hasEndedGrowing : isGrowing(growth, atMs),
@@ -131,7 +135,7 @@ export class Today {
       stalledUs,
       highEvents,
     });
-    return { key, pod: pod.name, container, sample: latest, growth, atMs };
+    return { key, pod: pod.name, container, sample: latest, growth, intake, atMs };
   }
 
   #add(key: string, addition: ContainerHistory): void {

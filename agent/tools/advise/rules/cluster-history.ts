@@ -29,7 +29,7 @@ type Query =
   | 'needed'
   | 'most'
   | 'kernel'
-  | 'harm'
+  | 'occasional'
   | 'unjudged'
   | 'seen'
   | 'hours'
@@ -68,7 +68,7 @@ export function historyQueries(
     needed: peaks('needed'),
     most: peaks('most'),
     kernel: peaks('kernel'),
-    harm: peaks('thrashing|oom-limit'),
+    occasional: peaks('settled|thrashing|oom-limit'),
     unjudged: `max by (${CONTAINER}, of) (${latest(SERIES.peak, 'of="unjudged-cache"')})`,
     seen: `sum by (${CONTAINER}, what) (${byNode(`${highest(SERIES.seen, 'what!="growing"')} or ${latest(SERIES.seen, 'what="growing"')}`, 'what')})`,
     hours: `count_over_time((max by (${CONTAINER}) (${series(SERIES.replicas, 'workload_kind!="CronJob"')}) > 0)[${WEEK}:1h])`,
@@ -150,7 +150,7 @@ function historyOf(
 ): ContainerHistory | undefined {
   const onNodes = own.starts.flatMap((start) => newestPodOn(container, start, own) ?? []);
   const [newest] = onNodes.length === own.starts.length ? acrossNodes(onNodes) : [];
-  const rows = [...own.needed, ...own.most, ...own.kernel, ...own.harm, ...own.unjudged];
+  const rows = [...own.needed, ...own.most, ...own.kernel, ...own.occasional, ...own.unjudged];
   const peak = (of: keyof typeof PEAKS): bigint | undefined =>
     bytesOf(rows.find(({ labels }) => labels['of'] === of));
   const heldBytes = bytesOf(own.held.toSorted((a, b) => b.value - a.value)[0]);
@@ -168,6 +168,7 @@ function historyOf(
     mostBytes: saw('uncounted-memory') === undefined ? peak('most') : undefined,
     peakBytes: saw('no-kernel-peak') === undefined ? peak('kernel') : undefined,
     unjudgedCacheBytes: peak('unjudged-cache'),
+    settledBytes: peak('settled'),
     thrashedAtBytes: peak('thrashing'),
     oomLimitBytes: peak('oom-limit'),
     oomKills: count('oom-kill'),

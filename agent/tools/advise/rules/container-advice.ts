@@ -3,7 +3,7 @@
 import { greatest, least, MIB } from '../../../../config/numbers/bytes.ts';
 import type { Advice, ContainerHistory } from '../../../model/sizing.ts';
 import { counted, humanDuration, preciseBytes as size } from '../../../text/human.ts';
-import { MARGINS, percentOf, type Resize, roundedUp } from './amounts.ts';
+import { MARGINS, percentOf, presumedCacheBytes, type Resize, roundedUp } from './amounts.ts';
 import { hasAllReplicas, isWatchedEnough, lowering, unjudgedCache } from './lowering.ts';
 import { isInjected, pasteOf } from './paste.ts';
 
@@ -33,6 +33,7 @@ const CHECKS: readonly ((history: ContainerHistory) => Finding | undefined)[] = 
   thrashesAtLimit,
   overRequest,
   cacheNotCovered,
+  settledCacheNotCovered,
 ];
 
 /** Only a container that was watched for `minWatchedMs` can be said to request too much. */
@@ -134,10 +135,8 @@ function overRequest(history: ContainerHistory): Finding | undefined {
 }
 
 function cacheNotCovered(history: ContainerHistory): Finding | undefined {
-  const { heldBytes, neededBytes, requestBytes, thrashedAtBytes, limitBytes = neededBytes } = history;
-  if (requestBytes === undefined) return undefined;
-  const uncoveredBytes = least(neededBytes, limitBytes) - requestBytes;
-  if (uncoveredBytes <= least(WORTH_RAISING_BYTES, requestBytes / 8n)) return undefined;
+  const { heldBytes, neededBytes, thrashedAtBytes } = history;
+  if (!isWorthRaisingTo(neededBytes, history)) return undefined;
   if (history.isFromSummary === true && thrashedAtBytes === undefined)
     return {
       code: 'cache-not-covered',
@@ -154,13 +153,28 @@ function cacheNotCovered(history: ContainerHistory): Finding | undefined {
       };
 }
 
+function settledCacheNotCovered(history: ContainerHistory): Finding | undefined {
+  const { heldBytes, neededBytes, settledBytes = 0n } = history;
+  if (!isWorthRaisingTo(neededBytes + presumedCacheBytes(history), history)) return undefined;
+  return {
+    code: 'cache-not-covered',
+    severity: 'low',
+    what: `held ${size(heldBytes)}, ${size(settledBytes)} with all its page cache, and ${requests(history)}, so a neighbour can take that cache`,
+  };
+}
+
+function isWorthRaisingTo(bytes: bigint, { requestBytes, limitBytes = bytes }: ContainerHistory): boolean {
+  if (requestBytes === undefined) return false;
+  return least(bytes, limitBytes) - requestBytes > least(WORTH_RAISING_BYTES, requestBytes / 8n);
+}
+
 function requests({ requestBytes = 0n }: ContainerHistory): string {
   return requestBytes === 0n ? 'has no request' : `requests ${size(requestBytes)}`;
 }
 
 /** No number where it would be a guess, would lower a limit, or would leave the pod Pending. */
 function raising(history: ContainerHistory, finding: Finding): Remedy {
-  const { wasCutShort, isGrowing, listed, requestBytes, unjudgedCacheBytes = 0n } = history;
+  const { wasCutShort, isGrowing, listed, requestBytes } = history;
   const leak = 'so look for a leak first, because no size is large enough for a leak.';
   // In dry-run a leak comes to rest on a full node, and its peak is only what that had left.
   if ((wasCutShort ?? history.wasTrialCause) === true) {
@@ -193,14 +207,30 @@ function raising(history: ContainerHistory, finding: Finding): Remedy {
     };
   if (requestBytes === undefined && resize.limitBytes !== undefined)
     notes.push('If the pod has a limit of its own, raise that too: none of its containers may have more.');
-  if (unjudgedCacheBytes >= greatest(WORTH_RAISING_BYTES, history.neededBytes / 8n))
-    notes.push(`It may need even more: ${unjudgedCache(unjudgedCacheBytes)}.`);
-  return { resize, notes };
+  return { resize, notes: [...notes, ...cacheNotes(history)] };
+}
+
+/** How much of the page cache that the kernel did not judge is counted, and how much is not. */
+function cacheNotes(history: ContainerHistory): readonly string[] {
+  const { neededBytes, unjudgedCacheBytes = 0n } = history;
+  const presumedBytes = presumedCacheBytes(history);
+  const doubtfulBytes = unjudgedCacheBytes - presumedBytes;
+  const notes: string[] = [];
+  if (presumedBytes >= WORTH_RAISING_BYTES)
+    notes.push(
+      `This advice counts ${size(presumedBytes)} of inactive page cache that had stopped growing, and so may be in use.`,
+    );
+  if (doubtfulBytes >= greatest(WORTH_RAISING_BYTES, neededBytes / 8n))
+    notes.push(`It may need even more: ${unjudgedCache(doubtfulBytes)}.`);
+  return notes;
 }
 
 /** A Guaranteed pod stays one, and no request is above its limit. */
 function raised(history: ContainerHistory, finding: Finding): Resize {
-  const neededBytes = greatest(history.neededBytes, history.oomLimitBytes ?? 0n);
+  const neededBytes = greatest(
+    history.neededBytes + presumedCacheBytes(history),
+    history.oomLimitBytes ?? 0n,
+  );
   const wantedBytes = roundedUp(percentOf(neededBytes, MARGINS.request));
   const limitBytes = finding.limitBytes && greatest(roundedUp(finding.limitBytes), wantedBytes);
   if (history.requestBytes === undefined) return { limitBytes };

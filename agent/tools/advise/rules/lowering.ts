@@ -3,7 +3,7 @@ import { greatest, MIB } from '../../../../config/numbers/bytes.ts';
 import { isJob } from '../../../decide/sizing/workload.ts';
 import type { ContainerHistory } from '../../../model/sizing.ts';
 import { preciseBytes as size } from '../../../text/human.ts';
-import { MARGINS, percentOf, type Resize, roundedUp } from './amounts.ts';
+import { MARGINS, percentOf, presumedCacheBytes, type Resize, roundedUp } from './amounts.ts';
 
 /** Less than this is not worth a rollout. */
 const WORTH = { bytes: 32n * MIB, toPercent: 80n } as const;
@@ -17,11 +17,12 @@ export type Lowering = { readonly forBytes: bigint } & (
 /** undefined unless it requests far more than it was seen to need. */
 export function lowering(history: ContainerHistory): Lowering | undefined {
   const { neededBytes, mostBytes, peakBytes, hasStart, isGuaranteed } = history;
+  const coveredBytes = neededBytes + presumedCacheBytes(history);
   // The agent's own peak is in a shortage.
-  if (history.container === 'nodeqos' || sizeFor(neededBytes, history) === undefined) return undefined;
+  if (history.container === 'nodeqos' || sizeFor(coveredBytes, history) === undefined) return undefined;
   // memory.peak has the start that was not watched, and the peaks between two readings.
   const floorBytes = isGuaranteed || hasStart === undefined ? peakBytes : undefined;
-  const forBytes = greatest(neededBytes, mostBytes ?? 0n, floorBytes ?? 0n);
+  const forBytes = greatest(coveredBytes, mostBytes ?? 0n, floorBytes ?? 0n);
   const resize = sizeFor(forBytes, history);
   if (resize === undefined) return { forBytes: neededBytes, because: largestDoubt(forBytes, history) };
   const because = missingEvidence(history);

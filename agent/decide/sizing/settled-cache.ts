@@ -1,0 +1,45 @@
+// The multi-generational LRU does not show which page cache is in use. But a data set is loaded and then stays, whereas the
+// cache of a stream or a log keeps growing, or is reclaimed as fast as it grows.
+import { MIB } from '../../../config/numbers/bytes.ts';
+import { MINUTE_MS } from '../../../config/numbers/duration.ts';
+import type { WatchedContainer } from '../../model/sizing.ts';
+import { heldBytes } from './samples.ts';
+
+/** All the page cache that a container has taken in, as of its last step up. */
+export interface CacheIntake {
+  /** Absent if its start was not watched. */
+  readonly startedAtMs?: number;
+  readonly stepBytes: bigint;
+  readonly stepAtMs: number;
+}
+
+/** Not a share of the cache, or a log would seem to rest once it is large. */
+const STEP_BYTES = 2n * MIB;
+const REST = { shareOfAge: 1 / 5, leastMs: 3000, mostMs: 60 * MINUTE_MS } as const;
+/** If reclaim has taken a quarter as much as is left, the cache is only the tail of what was read. */
+const TURNOVER_DIVISOR = 4n;
+/** Less inactive cache than this is not worth a series. */
+const LEAST_BYTES = 8n * MIB;
+
+export function nextIntake(
+  intake: CacheIntake | undefined,
+  { latest, isNew }: WatchedContainer,
+): CacheIntake {
+  const step = { stepBytes: latest.cacheBytes + latest.reclaimedBytes, stepAtMs: latest.atMs };
+  if (intake === undefined) return { startedAtMs: isNew === true ? latest.atMs : undefined, ...step };
+  return step.stepBytes >= intake.stepBytes + STEP_BYTES ? { ...intake, ...step } : intake;
+}
+
+/** What it holds with all its page cache; undefined unless that cache has settled. */
+export function settledBytes(
+  { startedAtMs = Number.NEGATIVE_INFINITY, stepAtMs }: CacheIntake,
+  { latest, endedAtMs }: WatchedContainer,
+  nowMs: number,
+): bigint | undefined {
+  const { cacheBytes, activeCacheBytes, reclaimedBytes } = latest;
+  if (cacheBytes - activeCacheBytes < LEAST_BYTES || reclaimedBytes > cacheBytes / TURNOVER_DIVISOR)
+    return undefined;
+  const untilMs = endedAtMs === undefined ? nowMs : latest.atMs;
+  const restMs = Math.min(Math.max((untilMs - startedAtMs) * REST.shareOfAge, REST.leastMs), REST.mostMs);
+  return untilMs - stepAtMs >= restMs ? heldBytes(latest) + cacheBytes : undefined;
+}
