@@ -23,6 +23,8 @@ import { acrossNodes } from './advice.ts';
 const HOUR_MS = 3_600_000;
 const CONTAINER = CONTAINER_LABELS.join(', ');
 const CRON_JOBS = 'workload_kind="CronJob"';
+/** An agent shows a start for an hour or more, and one that is missed can only keep a size higher. */
+const START_STEP = '30m';
 
 type Query =
   | 'held'
@@ -42,7 +44,7 @@ type Query =
   | 'causes'
   | 'now';
 
-/** Five of them read a week of samples for each container, and take nearly all the time. */
+/** Those for peaks take most of the time. They read every sample, since the last one before a node died can be the highest. */
 export function historyQueries(
   cluster: string | undefined,
   namespace: string | undefined,
@@ -63,6 +65,13 @@ export function historyQueries(
   const pods = selector('kube_pod_info', { cluster, namespace, exported_namespace: '' }, 'node!=""');
   const phases = selector('kube_pod_status_phase', { cluster, namespace }, 'phase=~"Pending|Running"');
   const owner = 'namespace, created_by_kind, created_by_name';
+  const start = series(SERIES.seen, 'what="start"');
+  const sightings = [
+    highest(SERIES.seen, 'what!~"growing|start"'),
+    latest(SERIES.seen, 'what="growing"'),
+    `max_over_time(${start}[${WEEK}:${START_STEP}])`,
+    `max_over_time(${start}[${START_STEP}])`,
+  ];
   return {
     held: byNode(highest(SERIES.peak, 'of="held"')),
     needed: peaks('needed'),
@@ -70,7 +79,7 @@ export function historyQueries(
     kernel: peaks('kernel'),
     occasional: peaks('settled|thrashing|oom-limit'),
     unjudged: `max by (${CONTAINER}, of) (${latest(SERIES.peak, 'of="unjudged-cache"')})`,
-    seen: `sum by (${CONTAINER}, what) (${byNode(`${highest(SERIES.seen, 'what!="growing"')} or ${latest(SERIES.seen, 'what="growing"')}`, 'what')})`,
+    seen: `sum by (${CONTAINER}, what) (${byNode(sightings.join(' or '), 'what')})`,
     hours: `count_over_time((max by (${CONTAINER}) (${series(SERIES.replicas, 'workload_kind!="CronJob"')}) > 0)[${WEEK}:1h])`,
     watched: `max by (${CONTAINER}) (${latest(SERIES.watched)})`,
     firstRuns: `min by (${CONTAINER}) (min_over_time(${series(SERIES.podStart, CRON_JOBS)}[${WEEK}]))`,
