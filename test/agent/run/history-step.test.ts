@@ -219,6 +219,39 @@ describe('the history of a container', () => {
     });
   });
 
+  it.each<[Lru, object]>([
+    ['multi-generational', { data: mi(110) }],
+    ['classic', {}],
+  ])('tells a data set from streams and logs where the LRU cannot: %s', async (lru, expected) => {
+    const node = new WatchedNode();
+    node.lru = lru;
+    await node.tick(20);
+    for (const name of ['data', 'log', 'slow-log', 'stream', 'streamed'])
+      node.add(podNamed(name), { anon: 10 });
+    for (let second = 1; second < 400; second += 1) {
+      node.use('data', { inactive: Math.min(10 * second, 100) });
+      node.use('log', { inactive: second });
+      node.use('slow-log', { inactive: second / 16 });
+      node.use('stream', { inactive: Math.min(second, 240), reclaimed: Math.max(second - 240, 0) });
+      node.use('streamed', { inactive: 240, reclaimed: 100 * Math.min(second, 20), atLimit: 1 });
+      await node.tick();
+    }
+    const all = Object.values(await node.stored());
+    expect(Object.fromEntries(all.map((one) => [one.workload, one.settledBytes]))).toEqual(expected);
+  });
+
+  it('gives page cache that was there before the agent an hour to grow', async () => {
+    const node = new WatchedNode();
+    node.lru = 'multi-generational';
+    for (const name of ['data', 'log']) node.add(podNamed(name), { anon: 10, inactive: 5000 });
+    for (let minute = 0; minute < 90; minute += 1) {
+      node.use('log', { inactive: 5000 + minute / 16 });
+      await node.tick(1, 60_000);
+    }
+    const { data, log } = await node.stored();
+    expect([data?.settledBytes, log?.settledBytes]).toEqual([mi(5010), undefined]);
+  });
+
   it('tells a leak from a program that has warmed up', async () => {
     const node = new WatchedNode();
     for (const name of ['leak', 'warm']) node.add(podNamed(name), { anon: 10 });
