@@ -5,7 +5,7 @@ import type { Advice, ContainerHistory } from '../../../model/sizing.ts';
 import { counted, humanDuration, preciseBytes as size } from '../../../text/human.ts';
 import { MARGINS, percentOf, presumedCacheBytes, type Resize, roundedUp } from './amounts.ts';
 import { hasAllReplicas, isWatchedEnough, lowering, unjudgedCache } from './lowering.ts';
-import { isInjected, pasteOf } from './paste.ts';
+import { isInjected, isVirtualMachine, pasteOf } from './paste.ts';
 
 /** The code of an entry that says why a request that looks too high gets no lower number. */
 export const UNPROVEN = 'request-unproven';
@@ -175,6 +175,10 @@ function requests({ requestBytes = 0n }: ContainerHistory): string {
 /** No number where it would be a guess, would lower a limit, or would leave the pod Pending. */
 function raising(history: ContainerHistory, finding: Finding): Remedy {
   const { wasCutShort, isGrowing, listed, requestBytes } = history;
+  if (isVirtualMachine(history))
+    return {
+      notes: ["KubeVirt sizes this pod from the guest's memory and an overhead, so check those settings."],
+    };
   const leak = 'so look for a leak first, because no size is large enough for a leak.';
   // In dry-run a leak comes to rest on a full node, and its peak is only what that had left.
   if ((wasCutShort ?? history.wasTrialCause) === true) {

@@ -4,6 +4,7 @@ import { isJob } from '../../../decide/sizing/workload.ts';
 import type { ContainerHistory } from '../../../model/sizing.ts';
 import { preciseBytes as size } from '../../../text/human.ts';
 import { MARGINS, percentOf, presumedCacheBytes, type Resize, roundedUp } from './amounts.ts';
+import { isVirtualMachine } from './paste.ts';
 
 /** Less than this is not worth a rollout. */
 const WORTH = { bytes: 32n * MIB, toPercent: 80n } as const;
@@ -39,6 +40,7 @@ function sizeFor(neededBytes: bigint, { requestBytes, isGuaranteed }: ContainerH
 
 function missingEvidence(history: ContainerHistory): string | undefined {
   const { oomKills, hasOtherOomKill, isGrowing, wasCutShort, mostBytes, peakBytes, hasStart } = history;
+  if (isVirtualMachine(history)) return 'the guest of a virtual machine can take all its memory at any time';
   if (oomKills > 0 || hasOtherOomKill === true)
     return 'it has had an OOM kill, so its real peak is not known';
   if (isGrowing === true || wasCutShort === true) return 'it had not stopped growing';

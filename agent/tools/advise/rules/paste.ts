@@ -32,6 +32,11 @@ export function isInjected({ container }: WorkloadContainer): boolean {
   return INJECTED.includes(container);
 }
 
+/** KubeVirt sizes the pod from the machine's `resources`, which can also set the memory that the guest gets. */
+export function isVirtualMachine({ kind }: WorkloadContainer): boolean {
+  return kind === 'VirtualMachineInstance';
+}
+
 /** The start of a command for the cluster that `flags` choose. */
 export function kubectlIn(namespace: string, flags: readonly string[]): string {
   return visible(['kubectl', ...flags.map(shellWord), '-n', namespace].join(' '));

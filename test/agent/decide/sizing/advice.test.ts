@@ -116,6 +116,7 @@ describe('the advice for a container', () => {
   const noStart = { hasStart: undefined };
 
   it.each<[string, Partial<ContainerHistory>, string]>([
+    ['is a virtual machine', { ...ample, kind: 'VirtualMachineInstance' }, 'can take all its memory'],
     ['still grows', { ...ample, isGrowing: true }, 'had not stopped growing'],
     ['was killed', { ...ample, oomKills: 1 }, 'has had an OOM kill'],
     ['lost a child before the agent came', { ...ample, hasOtherOomKill: true }, 'has had an OOM kill'],
@@ -165,6 +166,7 @@ describe('the advice for a container', () => {
       { ...killed, limitBytes: mi(1024), wasCutShort: true },
       'raise its limit to',
     ],
+    ['is a full virtual machine', { ...guaranteed(420), kind: 'VirtualMachineInstance' }, 'KubeVirt sizes'],
     ['would fit no node', { heldBytes: mi(600), listed: { roomBytes: mi(700) } }, 'room for 700Mi'],
     [
       'has a larger replica',
@@ -174,6 +176,38 @@ describe('the advice for a container', () => {
   ])('that %s has no higher number, and says why', (_, parts, why) => {
     const advice = containerAdvice(history(parts), DAY_MS);
     expect([advice?.suggested, advice?.sentence]).toEqual([null, expect.stringContaining(why)]);
+  });
+
+  const settled = (cacheMib: number, roomMib?: number) => ({
+    ...{ settledBytes: mi(400 + cacheMib), mostBytes: mi(400 + cacheMib), unjudgedCacheBytes: mi(cacheMib) },
+    listed: roomMib === undefined ? undefined : { replicas: 1, roomBytes: mi(roomMib) },
+  });
+
+  it.each<[string, Partial<ContainerHistory>, string | undefined]>([
+    ['beyond its request', settled(400, 8192), 'low cache-not-covered 928/-'],
+    [
+      'with a request that is too low',
+      { ...settled(400, 8192), requestBytes: 0n },
+      'medium request-too-low 928/-',
+    ],
+    ['up to an eighth of the node', settled(7000, 8192), 'low cache-not-covered 1664/-'],
+    ['up to 256Mi on an unknown node', settled(7000), 'low cache-not-covered 768/-'],
+    ['up to its limit', { ...settled(400, 8192), limitBytes: mi(850) }, 'low cache-not-covered 850/-'],
+    [
+      'unless the pod would not fit',
+      { ...settled(90, 500), requestBytes: 0n },
+      'medium request-too-low 464/-',
+    ],
+    ['and is silent once that is followed', { ...settled(400, 8192), requestBytes: mi(928) }, undefined],
+  ])('covers settled page cache %s', (_, parts, expected) => {
+    expect(told(parts)).toBe(expected);
+  });
+
+  it('says how much inactive page cache it counts, and how much is left in doubt', () => {
+    const sentence = (cacheMib: number) =>
+      containerAdvice(history(settled(cacheMib, 8192)), DAY_MS)?.sentence;
+    expect(sentence(400)).toMatch(/counts 400Mi of inactive page cache[^.]*\.$/);
+    expect(sentence(1500)).toMatch(/counts 1Gi of inactive page cache.*up to 476Mi more/);
   });
 
   it('tells of the limit of a pod that has resources of its own', () => {
@@ -195,6 +229,7 @@ describe('the advice for a container', () => {
     const drawn = fc.record({
       held: amount,
       cache: amount,
+      inactive: fc.option(amount),
       request: amount,
       above: fc.option(amount),
       isGuaranteed: fc.boolean(),
@@ -203,7 +238,7 @@ describe('the advice for a container', () => {
     });
     const property = fc.property(
       drawn,
-      ({ held, cache, request, above, isGuaranteed, isKilled, isThrashing }) => {
+      ({ held, cache, inactive, request, above, isGuaranteed, isKilled, isThrashing }) => {
         const requestBytes = mi(request + Number(isGuaranteed));
         const limitBytes = isGuaranteed ? requestBytes : above === null ? undefined : mi(request + above + 1);
         const within = (bytes: bigint) =>
@@ -213,6 +248,7 @@ describe('the advice for a container', () => {
           ...{ requestBytes, limitBytes, isGuaranteed, heldBytes },
           neededBytes: isThrashing ? heldBytes + mi(cache) : within(heldBytes + mi(cache)),
           thrashedAtBytes: isThrashing ? within(heldBytes + mi(cache >> 1)) : undefined,
+          settledBytes: inactive === null ? undefined : within(heldBytes + mi(cache + inactive)),
           ...(isKilled && { oomKills: 1, oomLimitBytes: limitBytes }),
         });
         const { suggested } = containerAdvice(before, DAY_MS) ?? {};
