@@ -29,3 +29,12 @@ export class Failure extends Error {
     this.status = status;
   }
 }
+
+export async function orFailure<T>(ask: () => Promise<T>): Promise<T | Failure> {
+  try {
+    return await ask();
+  } catch (error) {
+    if (error instanceof Failure) return error;
+    throw error;
+  }
+}

@@ -47,21 +47,6 @@ export const CONFIGURATION_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
-/** For commands without --root, which read the configurations only to reach a remote pod source. */
-export const CLIENT_CONFIGURATION_OPTIONS = {
-  ...CONFIGURATION_OPTIONS,
-  'kubelet-config': {
-    ...CONFIGURATION_OPTIONS['kubelet-config'],
-    describe:
-      'KubeletConfiguration file, for a remote pod source [default: /var/lib/kubelet/config.yaml if present]',
-  },
-  config: {
-    ...CONFIGURATION_OPTIONS.config,
-    describe:
-      'nodeqos configuration file, for a remote pod source [default: /etc/nodeqos/nodeqos.yaml if present]',
-  },
-} as const satisfies Record<string, Options>;
-
 /** Which pods, and of which node. */
 export const POD_OPTIONS = {
   pods: {
@@ -117,43 +102,6 @@ export const NODE_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
-/** For commands that can fetch their inputs through kubectl. */
-export const CLUSTER_OPTIONS = {
-  'from-cluster': {
-    type: 'string',
-    requiresArg: true,
-    describe:
-      'Name of a node whose Node, pods, configuration and statistics are fetched with kubectl; only reads',
-  },
-  context: {
-    type: 'string',
-    requiresArg: true,
-    describe: "Context for --from-cluster [default: kubectl's current one]",
-  },
-  kubeconfig: {
-    type: 'string',
-    requiresArg: true,
-    describe: "Kubeconfig for --from-cluster [default: kubectl's own]",
-  },
-} as const satisfies Record<string, Options>;
-
-/** For the commands that read more than one node. */
-export const WHOLE_CLUSTER_OPTIONS = {
-  cluster: {
-    type: 'boolean',
-    default: false,
-    describe: 'Read the cluster with kubectl; implied by the options below',
-  },
-  context: {
-    ...CLUSTER_OPTIONS.context,
-    describe: "Context of the cluster [default: kubectl's current one]",
-  },
-  kubeconfig: {
-    ...CLUSTER_OPTIONS.kubeconfig,
-    describe: "Kubeconfig of the cluster [default: kubectl's own]",
-  },
-} as const satisfies Record<string, Options>;
-
 /** `apply` and `run` need a node. They parse --offline in order to point to the command that takes it. */
 export const HIDDEN_OFFLINE_OPTION = {
   offline: { ...NODE_OPTIONS.offline, hidden: true },
@@ -176,36 +124,6 @@ export const WHAT_IF_OPTIONS = {
     choices: ['kubelet', 'safe'],
     requiresArg: true,
     describe: 'Layout of memory.min and memory.low',
-  },
-} as const satisfies Record<string, Options>;
-
-/** Where usage comes from. */
-export const STATS_OPTIONS = {
-  stats: {
-    type: 'string',
-    requiresArg: true,
-    describe:
-      'cgroup, PATH or summary:PATH (a saved kubelet /stats/summary) or kubelet:URL [default: stats.source of nodeqos.yaml]',
-  },
-} as const satisfies Record<string, Options>;
-
-/** The address of the running agent. */
-export const ASK_OPTIONS = {
-  listen: {
-    type: 'string',
-    requiresArg: true,
-    describe: 'Address of the agent: ADDR:PORT, unix:PATH or none [default: where the running agent listens]',
-  },
-} as const satisfies Record<string, Options>;
-
-/** How the answer is printed. */
-export const OUTPUT_OPTIONS = {
-  output: {
-    alias: 'o',
-    choices: ['table', 'json', 'yaml'],
-    default: 'table',
-    requiresArg: true,
-    describe: 'Output format',
   },
 } as const satisfies Record<string, Options>;
 

@@ -1,19 +1,13 @@
-import { type CgroupDriver, type MemoryReservationPolicy } from '../../config/kubelet/settings.ts';
+import type { CgroupDriver, MemoryReservationPolicy } from '../../config/kubelet/settings.ts';
 import { NEWEST_MINOR, OLDEST_MINOR, parseMinor } from '../../config/kubelet/version.ts';
 import type { Profile } from '../../config/nodeqos/profile-names.ts';
 import { parseDuration } from '../../config/numbers/duration.ts';
 import { parseQuantity, quantityToInteger } from '../../config/numbers/quantity.ts';
-import { type Parsed } from '../../config/result.ts';
+import type { Parsed } from '../../config/result.ts';
 import { defined } from '../../config/text/defined.ts';
 import { EXIT, Failure } from '../exit.ts';
-import {
-  type ClusterTarget,
-  type ConfigurationFiles,
-  type NodeParams,
-  type OnNodeParams,
-} from '../inputs/params.ts';
+import type { ConfigurationFiles, OnNodeParams } from '../inputs/params.ts';
 import { parseStatsSource } from '../inputs/stats-source.ts';
-import { isDnsSubdomain } from '../text/dns-subdomain.ts';
 
 /** The parsed values of the shared options. Each command has a subset of them. */
 export interface NodeArguments {
@@ -42,42 +36,6 @@ export interface NodeArguments {
   readonly pods?: string;
   readonly nodeName?: string;
   readonly stats?: string;
-}
-
-/** Turns options into parameters, without reading any file. Throws one Failure 64 that names every invalid option. */
-export function nodeParams(args: NodeArguments): NodeParams {
-  const cluster = clusterTarget(args);
-  if (cluster !== undefined) {
-    return { ...onNodeParams({ ...args, nodeName: cluster.nodeName }), location: undefined, cluster };
-  }
-  const params = onNodeParams(args);
-  return args.offline === true ? { ...params, location: undefined } : params;
-}
-
-function clusterTarget(args: NodeArguments): ClusterTarget | undefined {
-  const { fromCluster, kubeconfig, context, root = '/' } = args;
-  if (fromCluster === undefined) {
-    if ((kubeconfig ?? context) === undefined) return undefined;
-    throw new Failure(EXIT.usage, '--kubeconfig and --context need --from-cluster NODE');
-  }
-  // `kubectl get nodes -o name` prints the prefix.
-  const nodeName = fromCluster.replace(/^nodes?\//, '');
-  if (!isDnsSubdomain(nodeName)) {
-    throw new Failure(
-      EXIT.usage,
-      `--from-cluster ${fromCluster}: give a node's name, as kubectl get nodes lists it`,
-    );
-  }
-  const conflicts = {
-    '--root': root !== '/',
-    '--cgroup-root': args.cgroupRoot !== undefined,
-    '--offline': args.offline === true,
-    '--stats cgroup': args.stats === 'cgroup',
-    'another --node-name': (args.nodeName ?? nodeName) !== nodeName,
-  };
-  const [conflict] = Object.entries(conflicts).find(([, isGiven]) => isGiven) ?? [];
-  if (conflict === undefined) return { nodeName, kubeconfig, context };
-  throw new Failure(EXIT.usage, `--from-cluster cannot be combined with ${conflict}; leave one of them out`);
 }
 
 /** `nodeParams` for a command that cannot run offline. */

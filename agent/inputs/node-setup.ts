@@ -1,11 +1,9 @@
-import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
-import { cgroupLayout } from '../../cgroup/tree/layout.ts';
+import { type CgroupLayout, cgroupLayout } from '../../cgroup/tree/layout.ts';
 import { type Warning, warning } from '../../cgroup/warning.ts';
-import type { MemoryQosPolicy, WhatIf } from '../../config/policy.ts';
-import { memoryQosPolicy } from '../../config/policy.ts';
+import { type MemoryQosPolicy, memoryQosPolicy, type WhatIf } from '../../config/policy.ts';
 import type { NodeObject } from '../model/node.ts';
 import type { Machine } from '../observe/node/machine.ts';
-import { type Configuration } from './configuration.ts';
+import type { Configuration } from './configuration.ts';
 import {
   driverOf,
   machineOf,
@@ -14,9 +12,9 @@ import {
   systemWarnings,
   withKubeletsCapacity,
 } from './machine.ts';
-import { type NodeParams } from './params.ts';
-import { type PodSetup, podOrigin } from './pod-files.ts';
-import { type InputRoot } from './root.ts';
+import type { NodeParams } from './params.ts';
+import { type PodSetup, podOrigin } from './pods.ts';
+import type { InputRoot } from './root.ts';
 import { type StatsSource, statsSource } from './stats-source.ts';
 
 /** A node's configuration and machine, and where its pods and statistics come from. */

@@ -1,144 +1,25 @@
-import { EXIT, Failure } from '../exit.ts';
-import type { PodSnapshot } from '../model/pod.ts';
-import { LastGood } from '../observe/files/last-good.ts';
-import { liveKubelet } from '../observe/node/kubelet-process.ts';
-import { isSocket, socketPath } from '../observe/node/runtime-socket.ts';
-import { isRemote, type PodSourceName, parseSourceName } from '../observe/pods/source-name.ts';
-import { apiPods } from '../peers/api/pod-informer.ts';
-import { type AutoSource, autoPods, lastResort } from '../peers/auto-pods.ts';
-import { criPods } from '../peers/cri/cri-pods.ts';
-import { hasKubeletCredentials } from '../peers/kubelet/credentials.ts';
-import { kubeletPods } from '../peers/kubelet/kubelet-pods.ts';
-import { PODS_API_SOCKET } from '../peers/pods-api/pods-api.ts';
-import type { Clock, PodSource } from '../ports.ts';
-import { manifestPaths, type PodSetup, podsInManifests } from './pod-files.ts';
+import { isRemote } from '../observe/pods/source-name.ts';
+import type { PodSource } from '../ports.ts';
+import type { PodSetup } from './pods.ts';
 import type { RemoteClients } from './remote-clients.ts';
-
-/** The local kubelet is reached over loopback. */
-const LOOPBACK = '127.0.0.1';
-const KUBELET_PORT = 10_250;
-/** Listing pods from a runtime takes several calls, each with its own timeout. */
-const CALLS_PER_LIST = 3;
 
 /**
  * The remote pod source; undefined if pods are read from files: a file source, a capture, a fake node, or `auto` under any
  * root but this machine's. Throws Failure 64 for an invalid source.
  */
-export function remotePodSource(setup: PodSetup, clients: RemoteClients): PodSource | undefined {
+export async function remotePodSource(
+  setup: PodSetup,
+  clients: RemoteClients,
+): Promise<PodSource | undefined> {
   const { namedSource, root } = setup;
   if (namedSource === undefined && root?.captured !== undefined) return undefined;
-  const name = parseSourceName(namedSource ?? setup.nodeqos.pods.source);
-  if (isRemote(name)) return remotePods(name, setup, clients);
-  const isHost = root?.kind === 'host' && !root.isFake;
-  return name.kind === 'auto' && namedSource === undefined && isHost ? autoSource(setup, clients) : undefined;
-}
-
-function remotePods(name: PodSourceName, setup: PodSetup, clients: RemoteClients): PodSource {
-  const { clock } = clients.options;
-  const everyMs = setup.nodeqos.loop.intervalMs;
-  switch (name.kind) {
-    case 'kubelet':
-      return kubeletPods(clients.kubelet(name.url), { everyMs, clock });
-    case 'pods-api':
-      return clients.podsApi(namedSocket(name, PODS_API_SOCKET));
-    case 'cri':
-      return runtimePods(namedSocket(name, '/run/containerd/containerd.sock'), setup, clients);
-    case 'api':
-      return apiPods({ client: () => clients.api(), nodeName: clients.nodeName, clock });
-    default:
-      throw new Error(`${name.kind} is not a remote pod source`);
+  const { source, clock } = clients.options;
+  if (source.kind === 'api') {
+    const { apiPods } = await import('../peers/api/pod-informer.ts');
+    return apiPods({ client: () => clients.api(), nodeName: clients.nodeName, clock });
   }
-}
-
-function namedSocket({ kind, socket }: Extract<PodSourceName, { socket: string }>, example: string): string {
-  const path = socketPath(socket);
-  if (path !== undefined) return path;
-  throw new Failure(
-    EXIT.usage,
-    `${kind}:${socket} names no socket; give its path, such as ${kind}:${example}`,
-  );
-}
-
-/** The runtime, combined with static pod manifests for what it does not know: requests and priorities. */
-function runtimePods(socket: string, setup: PodSetup, clients: RemoteClients): PodSource {
-  const { clock } = clients.options;
-  const manifests = manifestReader(setup, clock);
-  return criPods({
-    client: clients.runtime(socket),
-    manifests: () => manifests() ?? NO_PODS,
-    everyMs: setup.nodeqos.loop.intervalMs,
-    clock,
-  });
-}
-
-const NO_PODS: PodSnapshot = { pods: [], warnings: [] };
-
-/** Static pod manifests, reread when they change; undefined without a manifest directory. */
-function manifestReader(setup: PodSetup, clock: Clock): () => PodSnapshot | undefined {
-  const last = new LastGood({
-    paths: manifestPaths(setup),
-    read: () => podsInManifests(setup),
-  });
-  return () => {
-    const { value } = last.read(clock.nowMs());
-    if (last.failure !== undefined) throw last.failure;
-    return value;
-  };
-}
-
-function autoSource(setup: PodSetup, clients: RemoteClients): PodSource {
-  const { clock } = clients.options;
-  const { loop, pods, kubelet, runtime } = setup.nodeqos;
-  const manifests = localManifests(setup, clock);
-  return autoPods({
-    sources: [
-      localKubelet(setup, clients),
-      localRuntime(setup, clients),
-      lastResort(clients.podsApi(PODS_API_SOCKET), () => isSocket(PODS_API_SOCKET), manifests),
-      manifests,
-    ],
-    everyMs: loop.intervalMs,
-    deadlineMs: Math.max(kubelet.deadlineMs, runtime.deadlineMs * CALLS_PER_LIST),
-    patienceMs: pods.maxAgeMs,
-    clock,
-  });
-}
-
-/** The local kubelet, if it is running and accessible. */
-function localKubelet(setup: PodSetup, clients: RemoteClients): AutoSource {
-  const { kubelet, nodeqos } = setup;
-  const isOpen = kubelet.readOnlyPort !== undefined;
-  const port = kubelet.readOnlyPort ?? kubelet.port ?? KUBELET_PORT;
-  const url = `${isOpen ? 'http' : 'https'}://${LOOPBACK}:${port}`;
-  const name = `kubelet:${url}`;
-  const remote = remotePods({ kind: 'kubelet', url }, setup, clients);
-  return {
-    name,
-    list: async (signal) => {
-      const { root } = setup;
-      if (root === undefined || liveKubelet(root) === undefined) return undefined;
-      return isOpen || hasKubeletCredentials(nodeqos.kubelet) ? await remote.list(signal) : undefined;
-    },
-  };
-}
-
-/** The local container runtime. Its socket may appear later, or move. */
-function localRuntime(setup: PodSetup, clients: RemoteClients): AutoSource {
-  let remote: PodSource | undefined;
-  return {
-    get name() {
-      return remote?.name ?? 'cri:';
-    },
-    list: async (signal) => {
-      const socket = clients.runtimeSocket;
-      if (socket === undefined || !isSocket(socket)) return undefined;
-      if (remote?.name !== `cri:${socket}`) remote = runtimePods(socket, setup, clients);
-      return await remote.list(signal);
-    },
-  };
-}
-
-function localManifests(setup: PodSetup, clock: Clock): AutoSource {
-  const manifests = manifestReader(setup, clock);
-  return { name: 'auto', list: async () => await Promise.resolve(manifests()) };
+  const isAuto = source.kind === 'auto' && namedSource === undefined && root?.kind === 'host' && !root.isFake;
+  if (!isAuto && !isRemote(source)) return undefined;
+  const { localPodSource } = await import('./local-pod-sources.ts');
+  return await localPodSource(source, setup, clients);
 }

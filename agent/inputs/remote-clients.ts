@@ -5,10 +5,10 @@ import { nodeNameOf } from '../decide/node/node-name.ts';
 import type { NodeRoot } from '../observe/node/root.ts';
 import { runtimeSocket, socketPath } from '../observe/node/runtime-socket.ts';
 import type { PodSourceName } from '../observe/pods/source-name.ts';
-import { type ApiClient, apiClient } from '../peers/api/api-client.ts';
-import { type CriClient, criClient } from '../peers/cri/cri-client.ts';
-import { type KubeletClient, kubeletClient } from '../peers/kubelet/kubelet-client.ts';
-import { PodsApi } from '../peers/pods-api/pods-api.ts';
+import type { ApiClient } from '../peers/api/api-client.ts';
+import type { CriClient } from '../peers/cri/cri-client.ts';
+import type { KubeletClient } from '../peers/kubelet/kubelet-client.ts';
+import type { PodsApi } from '../peers/pods-api/pods-api.ts';
 import type { Clock } from '../ports.ts';
 import { hostPath } from './root.ts';
 
@@ -31,7 +31,7 @@ export function knowsApi({ kubeconfig }: NodeQosSettings['api'], env: RemoteClie
   return kubeconfig !== undefined || env['KUBERNETES_SERVICE_HOST'] !== undefined;
 }
 
-/** The clients of the kubelet, the API server and the container runtime. Each is created on first use. */
+/** The clients of the kubelet, the API server and the container runtime. Each is imported and created on first use. */
 export class RemoteClients {
   readonly options: RemoteClientOptions;
   readonly #kubelets = new Map<string, KubeletClient>();
@@ -50,7 +50,8 @@ export class RemoteClients {
   }
 
   /** Throws Failure 64 for an invalid URL. */
-  kubelet(url: string): KubeletClient {
+  async kubelet(url: string): Promise<KubeletClient> {
+    const { kubeletClient } = await import('../peers/kubelet/kubelet-client.ts');
     const known = this.#kubelets.get(url);
     if (known !== undefined) return known;
     const { nodeqos, clock } = this.options;
@@ -68,7 +69,9 @@ export class RemoteClients {
   /** Rejects with Failure where credentials are missing or malformed; then the next call tries again. */
   async api(): Promise<ApiClient> {
     const { nodeqos, env, clock } = this.options;
-    this.#api ??= apiClient({ access: this.#withHostPaths(nodeqos.api, ['kubeconfig']), env, clock });
+    this.#api ??= import('../peers/api/api-client.ts').then(({ apiClient }) =>
+      apiClient({ access: this.#withHostPaths(nodeqos.api, ['kubeconfig']), env, clock }),
+    );
     try {
       return await this.#api;
     } catch (error) {
@@ -77,7 +80,8 @@ export class RemoteClients {
     }
   }
 
-  runtime(socket: string): CriClient {
+  async runtime(socket: string): Promise<CriClient> {
+    const { criClient } = await import('../peers/cri/cri-client.ts');
     const known = this.#runtimes.get(socket);
     if (known !== undefined) return known;
     const { nodeqos, clock } = this.options;
@@ -86,7 +90,8 @@ export class RemoteClients {
     return client;
   }
 
-  podsApi(socket: string): PodsApi {
+  async podsApi(socket: string): Promise<PodsApi> {
+    const { PodsApi } = await import('../peers/pods-api/pods-api.ts');
     const { nodeqos, clock } = this.options;
     const client =
       this.#podsApis.get(socket) ?? new PodsApi({ socket, deadlineMs: nodeqos.kubelet.deadlineMs, clock });

@@ -4,11 +4,10 @@ import type { Failure } from '../exit.ts';
 import type { Pod, PodSnapshot } from '../model/pod.ts';
 import { NodeCheckedPodCache } from '../observe/pods/list-guards.ts';
 import { PodFileCache, WatchedPodCache } from '../observe/pods/pod-cache.ts';
-import type { PodCache, PodSource } from '../ports.ts';
-import { type NodeSetup } from './node-setup.ts';
-import { podPaths, podsInFiles } from './pod-files.ts';
+import type { PodCache } from '../ports.ts';
+import type { NodeSetup } from './node-setup.ts';
 import { remotePodSource } from './pod-source.ts';
-import { countedPods, type LoadedPods } from './pods.ts';
+import { countedPods, type LoadedPods, podPaths } from './pods.ts';
 import type { RemoteClients } from './remote-clients.ts';
 
 /** The pods of a node, kept up to date for `run` and `record`. */
@@ -31,12 +30,12 @@ export interface WatchedPods {
  * Nothing is read or requested before `first`. `wake` is called when a remote source reports a change, and `warn` once for
  * each ignored annotation, if overrides are configured.
  */
-export function watchedPods(
+export async function watchedPods(
   setup: NodeSetup,
   clients: RemoteClients,
   wake: () => void,
   warn?: (message: string) => void,
-): WatchedPods {
+): Promise<WatchedPods> {
   let logged = new Set<string>();
   let last: LoadedPods | undefined;
   const count = (read: PodSnapshot): readonly Pod[] => {
@@ -49,17 +48,26 @@ export function watchedPods(
     return last.pods;
   };
   const warnings = (): readonly Warning[] => last?.warnings ?? [];
-  const source = remotePodSource(setup, clients);
-  const notice = (): string | undefined => noticeOf(warnings());
-  if (source !== undefined)
-    return { ...watchRemote(source, { setup, clients, count, notice, wake }), warnings };
+  const source = await remotePodSource(setup, clients);
+  const { clock } = clients.options;
+  if (source !== undefined) {
+    const { kubelet, api, runtime } = setup.nodeqos;
+    const remote = new WatchedPodCache({ source, clock, count, notice: () => noticeOf(warnings()), wake });
+    const first = async (): Promise<Failure | undefined> => {
+      remote.start();
+      await remote.firstUpdate(Math.max(kubelet.deadlineMs, api.deadlineMs, runtime.deadlineMs));
+      return remote.failure;
+    };
+    return { list: ownPods(remote, setup), warnings, first, isRemote: true, stop: remote.stop.bind(remote) };
+  }
+  const { podsInFiles } = await import('./pod-files.ts');
   const read = (): readonly Pod[] | undefined => {
     const pods = podsInFiles(setup);
     return pods === undefined ? undefined : count(pods);
   };
   const inFiles = new PodFileCache({ paths: podPaths(setup), read });
   const first = (): Promise<Failure | undefined> => {
-    inFiles.read(clients.options.clock.nowMs());
+    inFiles.read(clock.nowMs());
     return Promise.resolve(inFiles.failure);
   };
   return { list: ownPods(inFiles, setup), warnings, first, isRemote: false, stop: () => undefined };
@@ -70,14 +78,6 @@ function ownPods(list: PodCache, { root, layout }: NodeSetup): PodCache {
   return root === undefined ? list : new NodeCheckedPodCache(list, { tree: root.cgroups, layout });
 }
 
-interface RemoteWatchOptions {
-  readonly setup: NodeSetup;
-  readonly clients: RemoteClients;
-  count(read: PodSnapshot): readonly Pod[];
-  notice(): string | undefined;
-  wake(): void;
-}
-
 /** Warnings about the whole list, which can appear at any time. Those about single pods are logged only at startup. */
 const LIST_WARNING_CODES: readonly string[] = ['no-pods-of-node', 'pods-source'];
 
@@ -86,24 +86,4 @@ function noticeOf(warnings: readonly Warning[]): string | undefined {
     .filter(({ code }) => LIST_WARNING_CODES.includes(code))
     .map(({ message }) => message);
   return messages.length === 0 ? undefined : messages.join('; ');
-}
-
-function watchRemote(
-  source: PodSource,
-  { setup, clients, ...callbacks }: RemoteWatchOptions,
-): Omit<WatchedPods, 'warnings'> {
-  const { kubelet, api, runtime } = setup.nodeqos;
-  const pods = new WatchedPodCache({ source, clock: clients.options.clock, ...callbacks });
-  return {
-    list: ownPods(pods, setup),
-    first: async () => {
-      pods.start();
-      await pods.firstUpdate(Math.max(kubelet.deadlineMs, api.deadlineMs, runtime.deadlineMs));
-      return pods.failure;
-    },
-    isRemote: true,
-    stop: () => {
-      pods.stop();
-    },
-  };
 }

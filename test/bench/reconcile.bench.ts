@@ -1,10 +1,10 @@
 import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { nodeParams } from '../../agent/cli/parse-params.ts';
 import { desiredValues } from '../../agent/decide/memory-qos/node-plan.ts';
 import type { Io } from '../../agent/io.ts';
 import { planOfNode } from '../../agent/tools/limits/load-plan.ts';
 import { loadNode } from '../../agent/tools/shared/load-node.ts';
+import { nodeParams } from '../../agent/tools/shared/options.ts';
 import { readDifferences } from '../../cgroup/plan/diff.ts';
 import { readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
 import { statedThresholds } from '../../config/policy.ts';

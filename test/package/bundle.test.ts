@@ -73,6 +73,8 @@ describe('the bundle', () => {
     ['agent/tools/limits/plan-command.ts', /^node_modules\/winston\/|^agent\/(?:run|whatif)\//],
     ['agent/cli/run.ts', /^node_modules\/cli-table3\/|^agent\/whatif\//],
     ['agent/cli/run.ts', /\/page\//],
+    ['agent/cli/run.ts', /^agent\/(?:peers\/\w+|act\/systemd|report\/(?:cluster|trace)|observe\/summary)\//],
+    ['agent/cli/run.ts', /\/(?:manifest-check|archive-tree)\.ts$|\/winston\/transports\/(?:file|http)/],
     ['agent/assembly/page/endpoint.ts', /\/page\/(?:assets|routes)|\/overview\//],
   ])('loads for %s nothing of %s', (command, unused) => {
     expect(loadedWith(command).filter((path) => unused.test(path))).toEqual([]);

@@ -8,8 +8,8 @@ import {
   type MemoryAccounting,
 } from '../../agent/decide/eviction/signals/accounting.ts';
 import { INITIAL_EVICTION_STATE } from '../../agent/decide/eviction/state/state.ts';
-import { nodeStatus, withAgentState } from '../../agent/decide/node/node-status.ts';
 import type { SignalReading } from '../../agent/model/node.ts';
+import { nodeStatus, withAgentState } from '../../agent/tools/inspect/status/status.rules.ts';
 import { hard, readingsOf, Story, soft } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';
 import { MI, memoryPod, namesOf, rankOf, used } from '../fakes/eviction/ranking.ts';

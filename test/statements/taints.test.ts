@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { editTaints, taintText } from '../../agent/decide/taints/taint.ts';
-import { podTaintEntry, tolerates } from '../../agent/decide/taints/tolerations.ts';
+import { taintText } from '../../agent/decide/taints/taint.ts';
+import { tolerates } from '../../agent/decide/taints/tolerations.ts';
 import type { Taint } from '../../agent/model/node.ts';
 import type { Pod, Toleration } from '../../agent/model/pod.ts';
 import { readNodeObject } from '../../agent/observe/manifests/node-object.ts';
@@ -11,6 +11,8 @@ import {
 } from '../../agent/tools/whatif/rules/taints/automatic-tolerations.ts';
 import { deviceReport } from '../../agent/tools/whatif/rules/taints/device-report.ts';
 import { expectedTaints } from '../../agent/tools/whatif/rules/taints/expected-taints.ts';
+import { editTaints } from '../../agent/tools/whatif/rules/taints/taint-edits.ts';
+import { podTaintEntry } from '../../agent/tools/whatif/rules/taints/taint-match.ts';
 import { parseTaintAddition, parseTaintRemoval } from '../../config/taints/taint-spec.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import { nodeNamed, planFor, podNamed, snapshotOf } from '../fakes/cluster/cluster.ts';

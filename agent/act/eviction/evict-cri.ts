@@ -1,7 +1,7 @@
 import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
 import { withDeadline } from '../../deadline.ts';
 import { IMMEDIATE_GRACE_SECONDS } from '../../decide/eviction/grace.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, Failure, orFailure } from '../../exit.ts';
 import type { EvictionOutcome } from '../../model/eviction.ts';
 import type { CriClient } from '../../peers/cri/cri-client.ts';
 import { RuntimeUnreachable } from '../../peers/cri/failures.ts';
@@ -202,13 +202,4 @@ async function call<T>(
       ? new RuntimeUnreachable(EXIT.unavailable, `${client.name} did not answer in time`)
       : answer;
   });
-}
-
-async function orFailure<T>(ask: () => Promise<T>): Promise<T | Failure> {
-  try {
-    return await ask();
-  } catch (error) {
-    if (error instanceof Failure) return error;
-    throw error;
-  }
 }

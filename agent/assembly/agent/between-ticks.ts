@@ -1,4 +1,5 @@
 // What the agent catches up on before each tick: its machine, its configuration, and whether a kubelet runs.
+
 import { isDeepStrictEqual } from 'node:util';
 import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
@@ -16,14 +17,8 @@ import type { Evictor } from '../../ports.ts';
 import { counted } from '../../text/human.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import type { Daemon } from './daemon.ts';
-import {
-  type AgentEnvironment,
-  type AgentInputs,
-  currentEvictionMode,
-  evictionRules,
-  mitigationRules,
-  readerFor,
-} from './setup.ts';
+import { type AgentEnvironment, type AgentInputs, currentEvictionMode } from './inputs.ts';
+import { evictionRules, mitigationRules, readerFor } from './setup.ts';
 
 /** A balloon changes MemTotal all the time. The signals follow it at every tick; all else may wait this long. */
 const PAUSE_MS = 30_000;
@@ -162,7 +157,7 @@ function followEvictionMode(daemon: Daemon): void {
   // Evictors that stay keep their connections.
   const eviction = isSame
     ? { ...config.eviction, policy, node: resolvedMode.node }
-    : evictionRules(inputs, env, access, resolvedMode);
+    : evictionRules(daemon.inputs, env, access);
   const reader = hasSameThresholds ? config.reader : readerFor(inputs, env, eviction);
   agent.use({ ...config, reader, eviction, evictionsBecause: resolvedMode.because });
 }

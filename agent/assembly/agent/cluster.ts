@@ -1,11 +1,10 @@
 import { pressureTransitionPeriodMs } from '../../../config/policy.ts';
 import type { ApiClient } from '../../peers/api/api-client.ts';
-import { type ClosableSink, clusterEvents } from '../../report/cluster/cluster-events.ts';
-import { nodeStatus } from '../../report/cluster/node-status.ts';
+import type { ClosableSink } from '../../report/cluster/cluster-events.ts';
 import type { Daemon } from './daemon.ts';
 
 /** Reports Events and node conditions to the API server, as configured at startup. The returned function waits briefly for queued requests. */
-export function attachCluster(daemon: Daemon): () => Promise<void> {
+export async function attachCluster(daemon: Daemon): Promise<() => Promise<void>> {
   const { reporter, stateDirectory, env } = daemon;
   const { events, conditions, taints } = daemon.inputs.settings.api;
   // It is created on first use: credentials may appear after the agent has started.
@@ -17,7 +16,14 @@ export function attachCluster(daemon: Daemon): () => Promise<void> {
   };
   const common = { client, nodeName: daemon.inputs.peers.nodeName, clock: env.clock };
   const sinks: ClosableSink[] = [];
-  if (events) {
+  let hasEventSink = false;
+  await daemon.onEachLoad(async ({ peers, settings }) => {
+    const isNamed = [peers.options.source.kind, settings.eviction.evictor].includes('api');
+    const mayUseApiServer =
+      peers.unavailableReasons.api === undefined || isNamed || settings.api.conditions || settings.api.taints;
+    if (!events || hasEventSink || !mayUseApiServer) return;
+    const { clusterEvents } = await import('../../report/cluster/cluster-events.ts');
+    hasEventSink = true;
     const sink = clusterEvents({
       ...common,
       reportFailure: (message) => void reporter.reportFailure('events', message),
@@ -30,9 +36,10 @@ export function attachCluster(daemon: Daemon): () => Promise<void> {
         if (usesApiServer(daemon)) sink.tick?.(record);
       },
     });
-  }
+  });
   // A single tick would mark the Node and unmark it at once.
   if ((conditions || taints) && !env.params.once) {
+    const { nodeStatus } = await import('../../report/cluster/node-status.ts');
     const sink = nodeStatus({
       ...common,
       conditions,

@@ -1,15 +1,14 @@
 import { setMaxListeners } from 'node:events';
 import { failed } from '../../../cgroup/disk/mount.ts';
 import { writeReclaim } from '../../../cgroup/disk/reclaim-file.ts';
+import { codeOf } from '../../../cgroup/disk/system-error.ts';
 import { CgroupFreezer } from '../../act/eviction/freezer.ts';
 import { FrozenRecords } from '../../act/eviction/frozen-records.ts';
 import { PendingFile } from '../../act/eviction/pending-file.ts';
 import { grownPods } from '../../decide/node/last-minute.ts';
-import { runningPodsOnly } from '../../decide/pods/list-coverage.ts';
 import { Failure } from '../../exit.ts';
 import { KUBELET_DIFFERS } from '../../inputs/published-kubelet.ts';
 import type { RemoteClients } from '../../inputs/remote-clients.ts';
-import { statsSource } from '../../inputs/stats-source.ts';
 import { interruptibly } from '../../io.ts';
 import { Mitigations } from '../../mitigation/mitigations.ts';
 import { MitigationReader } from '../../mitigation/reader.ts';
@@ -25,7 +24,6 @@ import { ContainerWatch } from '../../observe/sizing/container-watch.ts';
 import type { ServiceManager } from '../../ports.ts';
 import { historyStore } from '../../report/history/history-store.ts';
 import { serviceManager } from '../../report/sd-notify.ts';
-import { TraceRing } from '../../report/trace/trace-ring.ts';
 import { type ActiveConfiguration, Agent } from '../../run/agent.ts';
 import { EventReporter } from '../../run/event-reporter.ts';
 import { EvictionStep } from '../../run/eviction/step.ts';
@@ -36,17 +34,21 @@ import { settingsDiff } from '../../text/settings-diff.ts';
 import { VERSION } from '../../version.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
-import type { NodeWatch } from './node-watch.ts';
 import {
   type AgentEnvironment,
   type AgentInputs,
-  activeConfiguration,
-  memoryQosRules,
-  mitigationRules,
-  readAgentInputs,
-} from './setup.ts';
+  type AgentSources,
+  openSources,
+  readSettings,
+  withEvictionMode,
+} from './inputs.ts';
+import type { NodeWatch } from './node-watch.ts';
+import { activeConfiguration, memoryQosRules, mitigationRules } from './setup.ts';
 import { openSinks, type RunSinks } from './sinks.ts';
 import { NodeWriteAccess } from './write-access.ts';
+
+const UPGRADED =
+  'the new settings need a part of nodeqos that is no longer on disk, as after an upgrade; restart the agent';
 
 /** Everything that one run of the agent consists of. Endpoints and cluster sinks attach themselves to it. */
 export class Daemon {
@@ -54,6 +56,8 @@ export class Daemon {
   /** In force; replaced by a reload, or when the machine or the eviction mode changes. */
   inputs: AgentInputs;
   isPressureTriggerArmed = false;
+  /** Set once tracing is enabled. Returns an error message when a write fails. */
+  trace: ((observation: Observation) => string | undefined) | undefined;
   /** Aborted on shutdown. */
   readonly stopping = new AbortController();
   readonly containers = new ContainerWatch();
@@ -75,6 +79,7 @@ export class Daemon {
   readonly nodeWatch: NodeWatch;
   /** Clients of replaced configurations, kept open while an eviction may still need them. */
   readonly #formerClients: RemoteClients[] = [];
+  readonly #preparations: ((sources: AgentSources) => Promise<void>)[] = [];
 
   /** Takes the lock. Throws Failure if the agent cannot start. */
   constructor(env: AgentEnvironment, inputs: AgentInputs, nodeWatch: NodeWatch) {
@@ -115,15 +120,16 @@ export class Daemon {
           lru: () => readLru(root.files),
         });
     this.agent = this.#agent();
-    const load = () => {
-      // Loading may block, and a signal ends it without cleaning up.
-      this.evictions.thaw();
-      return interruptibly(io, () => this.#load());
-    };
     this.reload = new Reload(
-      { agent: this.agent, reporter, manager: this.manager, clock, load },
+      { agent: this.agent, reporter, manager: this.manager, clock, load: () => this.#load() },
       comparable(inputs),
     );
+  }
+
+  /** Calls `prepare` now, and before each reloaded configuration takes effect. It imports code that only some settings need. */
+  async onEachLoad(prepare: (sources: AgentSources) => Promise<void>): Promise<void> {
+    this.#preparations.push(prepare);
+    await prepare(this.inputs);
   }
 
   /** Switches Memory QoS to these inputs, and returns the loop's configuration for them. */
@@ -186,27 +192,11 @@ export class Daemon {
       clock,
       reporter: this.reporter,
       pending: this.pending,
-      trace: this.#tracer(),
+      trace: (observation) => this.trace?.(observation),
       wake: wakeup.wake,
       stopFile: () => findStopFile(this.stateDirectory),
       signal: this.stopping.signal,
     });
-  }
-
-  /** The trace is sized by the settings at startup. The function returns an error message when a write fails. */
-  #tracer(): (observation: Observation) => string | undefined {
-    const { params, root, clock } = this.env;
-    const { maxBytes } = this.inputs.settings.trace;
-    const ring = new TraceRing({ file: `${this.stateDirectory}/trace.jsonl`, maxBytes });
-    let traced: Observation | undefined;
-    return (observation) => {
-      const isFromTree =
-        statsSource(params.stats, { root, nodeqos: this.inputs.node.nodeqos }).kind === 'cgroup';
-      // A pod that is missing from a summary has no statistics yet; one that is missing from the tree is not running.
-      traced = isFromTree ? runningPodsOnly(traced, observation) : observation;
-      // The write may have been put off.
-      return ring.write({ ...traced, wallMs: clock.wallMs() - (clock.nowMs() - observation.atMs) });
-    };
   }
 
   #reconciler(): MemoryQosReconciler {
@@ -272,32 +262,43 @@ export class Daemon {
    * Reads everything again. Nothing changes if the configuration is rejected or its file has disappeared: an enforcing agent
    * must not fall back to the defaults because a file was moved.
    */
-  #load(): LoadResult {
+  async #load(): Promise<LoadResult> {
+    const { env, evictions, nodeWatch } = this;
+    // Reading may block, and a signal ends it without cleaning up.
+    evictions.thaw();
     try {
-      const [before, inputs] = [this.inputs, readAgentInputs(this.env, this.nodeWatch.published)];
-      const gone = goneFile(before, inputs);
-      if (gone !== undefined) {
-        const message = `${gone} is gone; the current settings remain in effect until it is back, or until a restart loads the defaults`;
-        return { kind: 'refused', message };
-      }
-      const config = this.use(inputs);
-      const { lastGood } = before.pods.list;
-      if (lastGood !== undefined) inputs.pods.list.adopt(lastGood);
-      inputs.taints.adopt(before.taints);
-      before.pods.stop();
-      before.summary?.stop();
-      this.#formerClients.push(before.peers);
-      // Not awaited: until the new source responds, the previous source's list stays in use.
-      void inputs.pods.first();
-      void inputs.summary?.first(before.summary?.now());
-      const later = settingsDiff(readAtStartup(before), readAtStartup(inputs)).map((line) =>
-        line.replace(/:.*/s, ''),
-      );
-      return { kind: 'loaded', loaded: { config, settings: comparable(inputs), later } };
+      const settings = await interruptibly(env.io, () => readSettings(env, nodeWatch.published));
+      const sources = await openSources(settings, env);
+      for (const prepare of this.#preparations) await prepare(sources);
+      return await interruptibly(env.io, () => this.#switchTo(withEvictionMode(sources, env)));
     } catch (error) {
+      if (codeOf(error) === 'MODULE_NOT_FOUND') return { kind: 'refused', message: UPGRADED };
       if (!(error instanceof Failure)) throw error;
       return { kind: 'refused', message: error.message };
     }
+  }
+
+  #switchTo(inputs: AgentInputs): LoadResult {
+    const before = this.inputs;
+    const gone = goneFile(before, inputs);
+    if (gone !== undefined) {
+      const message = `${gone} is gone; the current settings remain in effect until it is back, or until a restart loads the defaults`;
+      return { kind: 'refused', message };
+    }
+    const config = this.use(inputs);
+    const { lastGood } = before.pods.list;
+    if (lastGood !== undefined) inputs.pods.list.adopt(lastGood);
+    inputs.taints.adopt(before.taints);
+    before.pods.stop();
+    before.summary?.watched?.stop();
+    this.#formerClients.push(before.peers);
+    // Not awaited: until the new source responds, the previous source's list stays in use.
+    void inputs.pods.first();
+    void inputs.summary?.watched?.first(before.summary?.watched?.now());
+    const later = settingsDiff(readAtStartup(before), readAtStartup(inputs)).map((line) =>
+      line.replace(/:.*/s, ''),
+    );
+    return { kind: 'loaded', loaded: { config, settings: comparable(inputs), later } };
   }
 }
 

@@ -1,18 +1,13 @@
-import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import { createApiEvictor } from '../../act/eviction/evict-api.ts';
 import { createCgroupEvictor } from '../../act/eviction/evict-cgroup.ts';
-import { createCriEvictor } from '../../act/eviction/evict-cri.ts';
 import { dryEvictor } from '../../act/eviction/evict-dry.ts';
-import type { Processes } from '../../act/eviction/processes.ts';
 import { stopThroughRuntime } from '../../act/eviction/runtime-victim.ts';
 import type { ChosenEvictor } from '../../decide/eviction/mode.ts';
-import { Failure } from '../../exit.ts';
-import type { RemoteClients } from '../../inputs/remote-clients.ts';
+import { Failure, orFailure } from '../../exit.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
 import { isSocket } from '../../observe/node/runtime-socket.ts';
 import type { CriClient } from '../../peers/cri/cri-client.ts';
-import type { Clock, EvictionTarget, Evictor } from '../../ports.ts';
+import type { EvictionTarget, Evictor } from '../../ports.ts';
+import type { AgentEnvironment, AgentInputs } from './inputs.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
 /** How long `--once` on a fake node waits for a simulated kernel to end the processes. */
@@ -20,62 +15,54 @@ const FAKE_KILL_TIMEOUT_MS = 2000;
 
 const MOUNT_NOT_OPEN = 'the cgroup mount cannot be opened';
 
-/** What evictors are built from. */
-export interface EvictorDependencies {
-  readonly root: NodeRoot;
-  readonly clock: Clock;
-  /** undefined on a fake tree, whose PIDs are not processes of this machine. */
-  readonly processes: Processes | undefined;
-  readonly peers: RemoteClients;
+/** The parts of the daemon that evictors are built from. */
+interface Parts {
+  readonly env: AgentEnvironment;
+  readonly inputs: AgentInputs;
   readonly access: NodeWriteAccess;
-  readonly budgetRefused: NodeQosSettings['eviction']['budgetRefused'];
-  /** Whether the cgroup evictor leaves the stop signal to the container runtime, if there is one. */
-  readonly signalsThroughRuntime?: boolean;
-  /** Whether this is `run --once`. */
-  readonly isOnce: boolean;
 }
 
 /** The evictor of that name. Its peer is resolved and connected to when it is prepared or first used. */
-export function evictorNamed(name: ChosenEvictor['name'], deps: EvictorDependencies): Evictor {
+export function evictorNamed(name: ChosenEvictor['name'], parts: Parts): Evictor {
   switch (name) {
     case 'dry':
       return dryEvictor;
     case 'cgroup':
-      return cgroupEvictor(deps);
+      return cgroupEvictor(parts);
     case 'cri':
       return lazyEvictor(
         'cri',
-        () => Promise.resolve(criEvictor(deps)),
-        (signal) => connectToRuntime(deps, signal),
+        () => criEvictor(parts),
+        (signal) => connectToRuntime(parts, signal),
       );
     case 'api':
       return lazyEvictor(
         'api',
-        async () => await apiEvictor(deps),
-        () => deps.peers.api(),
+        () => apiEvictor(parts),
+        () => parts.inputs.peers.api(),
       );
   }
 }
 
 /** Uses the mount that is open at eviction time: it may have become available after startup. */
-function cgroupEvictor(deps: EvictorDependencies): Evictor {
-  const { isOnce, processes, clock, access } = deps;
+function cgroupEvictor(parts: Parts): Evictor {
+  const { params, processes, clock } = parts.env;
   const stopContainers = async (target: EvictionTarget, signal: AbortSignal): Promise<boolean> => {
-    const client = signallingRuntime(deps);
+    const client = await signallingRuntime(parts);
     return client !== undefined && (await stopThroughRuntime({ client, clock }, target, signal));
   };
   // On a fake node without a simulated kernel, a single tick should not take half a minute.
-  const isQuick = isOnce && processes === undefined;
+  const isQuick = params.once && processes === undefined;
   const timeout = isQuick ? { longestDyingMs: FAKE_KILL_TIMEOUT_MS } : {};
   return {
     name: 'cgroup',
     prepare: async (signal) => {
-      await signallingRuntime(deps)
-        ?.version(signal)
+      await signallingRuntime(parts)
+        .then((client) => client?.version(signal))
         .catch(() => undefined);
     },
     evict: async (target, signal) => {
-      const { control } = access;
+      const { control } = parts.access;
       return control === undefined
         ? { kind: 'unreachable', why: MOUNT_NOT_OPEN }
         : await createCgroupEvictor({ control, processes, clock, stopContainers, ...timeout }).evict(
@@ -86,38 +73,41 @@ function cgroupEvictor(deps: EvictorDependencies): Evictor {
   };
 }
 
-function signallingRuntime({
-  signalsThroughRuntime,
-  processes,
-  peers,
-}: EvictorDependencies): CriClient | undefined {
-  if (signalsThroughRuntime !== true || processes === undefined) return undefined;
-  const socket = peers.runtimeSocket;
-  return socket !== undefined && isSocket(socket) ? peers.runtime(socket) : undefined;
+/** The runtime that sends the stop signals for the cgroup evictor. Not if that is the fallback for an unreachable runtime. */
+async function signallingRuntime({ env, inputs }: Parts): Promise<CriClient | undefined> {
+  const { settings, resolvedMode, peers } = inputs;
+  const isChosenByAuto = settings.eviction.evictor === 'auto' && resolvedMode.evictor === 'cgroup';
+  const socket = isChosenByAuto && env.processes !== undefined ? peers.runtimeSocket : undefined;
+  return socket !== undefined && isSocket(socket) ? await peers.runtime(socket) : undefined;
 }
 
-function criEvictor({ peers, clock, root, access: { control } }: EvictorDependencies): Evictor | string {
+async function criEvictor({ env, inputs, access }: Parts): Promise<Evictor | string> {
+  const { peers } = inputs;
+  const { control } = access;
   const socket = peers.runtimeSocket;
   if (socket === undefined) return 'no socket of a container runtime is known; name one in runtime.endpoint';
   if (control === undefined) return MOUNT_NOT_OPEN;
   // A kubelet cleans up after its pods; without one, nodeqos has to.
-  const removes = liveKubelet(root) === undefined;
-  return createCriEvictor({ client: peers.runtime(socket), control, ownPid: process.pid, clock, removes });
+  const removes = liveKubelet(env.root) === undefined;
+  const { createCriEvictor } = await import('../../act/eviction/evict-cri.ts');
+  const client = await peers.runtime(socket);
+  return createCriEvictor({ client, control, ownPid: process.pid, clock: env.clock, removes });
 }
 
-async function connectToRuntime({ peers }: EvictorDependencies, signal: AbortSignal): Promise<void> {
+async function connectToRuntime({ inputs: { peers } }: Parts, signal: AbortSignal): Promise<void> {
   const socket = peers.runtimeSocket;
-  if (socket !== undefined) await peers.runtime(socket).version(signal);
+  if (socket !== undefined) await (await peers.runtime(socket)).version(signal);
 }
 
-async function apiEvictor({ peers, clock, budgetRefused }: EvictorDependencies): Promise<Evictor | string> {
-  try {
-    const client = await peers.api();
-    return createApiEvictor({ client, clock, budgetRefused });
-  } catch (error) {
-    if (error instanceof Failure) return error.message;
-    throw error;
-  }
+async function apiEvictor({ env, inputs }: Parts): Promise<Evictor | string> {
+  const client = await orFailure(() => inputs.peers.api());
+  if (client instanceof Failure) return client.message;
+  const { createApiEvictor } = await import('../../act/eviction/evict-api.ts');
+  return createApiEvictor({
+    client,
+    clock: env.clock,
+    budgetRefused: inputs.settings.eviction.budgetRefused,
+  });
 }
 
 function lazyEvictor(

@@ -1,4 +1,5 @@
 // The memory.min that a killed agent has left lent.
+
 import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
 import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
 import { openLoans } from '../../../cgroup/write/loans.ts';
@@ -7,7 +8,7 @@ import { Failure } from '../../exit.ts';
 import { salvagedForUndo } from '../../inputs/configuration.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import { withWriteSession, writablePaths } from '../limits/write-session.ts';
-import type { AgentEnvironment } from './setup.ts';
+import type { AgentEnvironment } from './inputs.ts';
 
 const LEFT = 'a run that was killed has left memory.min lent to pods';
 const DANGER = 'the kernel will OOM-kill a process rather than reclaim the page cache that it protects';

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { EXIT, Failure } from '../../exit.ts';
 import { askPublishedKubelet, hasPublishedKubelet } from '../../inputs/published-kubelet.ts';
 import type { PublishedKubelet } from '../../model/node.ts';
-import type { AgentEnvironment, AgentInputs } from './setup.ts';
+import type { AgentEnvironment, AgentInputs } from './inputs.ts';
 
 /** A kubelet changes these amounts only when it restarts. A watch would send the whole Node for each of its conditions. */
 const INTERVAL_MS = 60_000;

@@ -1,45 +1,46 @@
 import { EXIT, type ExitStatus } from '../../exit.ts';
 import type { RunParams } from '../../inputs/params.ts';
-import { loadRoot } from '../../inputs/root.ts';
 import type { Io } from '../../io.ts';
 import { isNative } from '../../native/native.ts';
-import { polledRoot } from '../../observe/node/polled-root.ts';
-import { requireCgroup2 } from '../../observe/node/root.ts';
-import type { Clock } from '../../ports.ts';
 import { health } from '../../report/http/health.ts';
 import { runLoop } from '../../run/loop.ts';
-import { statusOfFailures } from '../limits/apply-result.ts';
+import { statusOfFailures } from '../limits/write-session.ts';
 import { betweenTicks, mitigationUpdate, readChangedFiles } from './between-ticks.ts';
 import { attachCluster } from './cluster.ts';
 import type { Daemon } from './daemon.ts';
 import { attachEndpoints, healthInput } from './http.ts';
+import { closeClients } from './inputs.ts';
 import { lockProgram } from './lock-program.ts';
-import { closeClients } from './setup.ts';
+import { loadOptionalParts } from './optional-parts.ts';
 import { closeCluster, drain, resetsOnStop, restoreLimits, startClusterDeadline } from './shutdown.ts';
 import { createDaemon, reportStart } from './startup.ts';
 import { discardStartupCode, tuneV8ForDaemon } from './v8-flags.ts';
 import { startWakeSources } from './wake.ts';
 import { warmUp } from './warm-up.ts';
 
-/** Replaces the clock and the loop, so that the demo can run the agent in simulated time. */
-export interface Simulation {
-  readonly clock: Clock;
-  run(daemon: Daemon): Promise<void>;
+/** `nodeqos run` from startup to shutdown: until SIGINT or SIGTERM, or for one tick. Throws Failure: 64, 66, 69, 75, 77, 78. */
+export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {
+  io.neverWait?.();
+  const takeHangup = ownsProcess({ params, io }) ? deferHangup() : undefined;
+  if (ownsProcess({ params, io })) tuneV8ForDaemon();
+  const daemon = await createDaemon(params, io);
+  return await runDaemon(daemon, () => (params.once ? runOnce(daemon) : runUntilStopped(daemon, takeHangup)));
 }
 
-/** `nodeqos run` from startup to shutdown: until SIGINT or SIGTERM, or for one tick. Throws Failure: 64, 66, 69, 75, 77, 78. */
-export async function runAgent(params: RunParams, io: Io, simulation?: Simulation): Promise<ExitStatus> {
-  // 1. Read the configuration and the pods, build the agent, take the lock.
-  io.neverWait?.();
-  const isDaemon = !params.once && io.signals !== undefined;
-  const takeHangup = isDaemon ? deferHangup() : undefined;
-  if (isDaemon) tuneV8ForDaemon();
-  const root = polledRoot(await loadRoot(params.location));
-  requireCgroup2(root);
-  const daemon = await createDaemon(params, root, io, simulation?.clock);
+/** Whether the process is the agent's for longer than a tick. */
+function ownsProcess({ params, io }: Pick<Daemon['env'], 'params' | 'io'>): boolean {
+  return !params.once && io.signals !== undefined;
+}
+
+/** Starts the daemon, lets `runTicks` drive it, and shuts it down. */
+export async function runDaemon(daemon: Daemon, runTicks: () => Promise<void>): Promise<ExitStatus> {
+  const { params, io } = daemon.env;
   const { reporter, manager, stopping } = daemon;
+
+  // 1. Attach the parts that the settings ask for.
+  await loadOptionalParts(daemon);
   const endpoints = await attachEndpoints(daemon);
-  const flushCluster = attachCluster(daemon);
+  const flushCluster = await attachCluster(daemon);
 
   // 2. From here on, a signal leads to an orderly shutdown.
   const stop = (): void => {
@@ -54,14 +55,13 @@ export async function runAgent(params: RunParams, io: Io, simulation?: Simulatio
   try {
     // 3. Start up. HTTP opens last, when the pending evictions are known.
     await readChangedFiles(daemon);
-    if (isDaemon) discardStartupCode();
+    if (ownsProcess(daemon.env)) discardStartupCode();
     await reportStart(daemon);
     await reporter.reportFailure('notify', manager.whyUnavailable);
     for (const endpoint of endpoints) await endpoint.open();
 
     // 4. Tick.
-    if (simulation !== undefined) await simulation.run(daemon);
-    else await (params.once ? runOnce(daemon) : runUntilStopped(daemon, takeHangup));
+    await runTicks();
   } finally {
     // 5. Stop working. Started evictions are on disk, and the next run resumes them.
     manager.stopping();

@@ -23,19 +23,6 @@ export function settingsInForce(nodeqos: NodeQosSettings, params: RunParams): No
   };
 }
 
-/** An invalid source is a usage error only if the command line names it; otherwise it is a configuration error. */
-export function withSourceErrors<T>({ pods, stats }: RunParams, make: () => T): T {
-  try {
-    return make();
-  } catch (error) {
-    const isConfigured = pods.source === undefined && stats === undefined;
-    if (error instanceof Failure && error.status === EXIT.usage && isConfigured) {
-      throw new Failure(EXIT.badConfiguration, error.message);
-    }
-    throw error;
-  }
-}
-
 /** Loads the configuration. An invalid one fails with the status that services use for it (sysexits: EX_CONFIG). */
 export function loadRunConfiguration(
   params: RunParams,

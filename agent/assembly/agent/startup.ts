@@ -19,14 +19,15 @@ import { EXIT, Failure } from '../../exit.ts';
 import { salvagedForUndo } from '../../inputs/configuration.ts';
 import { type NodeSetup, profileWarnings } from '../../inputs/node-setup.ts';
 import type { RunParams } from '../../inputs/params.ts';
-import { namedPodFile } from '../../inputs/pod-files.ts';
+import { namedPodFile } from '../../inputs/pods.ts';
 import { KUBELET_DIFFERS, withPublishedKubelet } from '../../inputs/published-kubelet.ts';
-import type { InputRoot } from '../../inputs/root.ts';
+import { loadRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { loadNative } from '../../native/load-native.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
 import { KubeletDetector } from '../../observe/node/kubelet-detector.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
+import { polledRoot } from '../../observe/node/polled-root.ts';
+import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
 import type { Clock, NodeReader } from '../../ports.ts';
 import { Wakeup } from '../../run/wakeup.ts';
@@ -37,29 +38,27 @@ import { thawLeftovers } from '../limits/thaw.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import { Daemon } from './daemon.ts';
 import { reportedEvictionMode } from './eviction-mode.ts';
-import { takeBackLeftLoans } from './left-loans.ts';
-import { NodeWatch } from './node-watch.ts';
 import {
   type AgentEnvironment,
   type AgentEvictionMode,
   type AgentInputs,
   closeClients,
-  currentEvictionMode,
-  readAgentInputs,
-} from './setup.ts';
-import { SampleTimes } from './summary-reader.ts';
+  openSources,
+  readSettings,
+  withEvictionMode,
+} from './inputs.ts';
+import { takeBackLeftLoans } from './left-loans.ts';
+import { NodeWatch } from './node-watch.ts';
+import { SampleTimes } from './sample-times.ts';
 
 /**
  * Reads the configuration and the first pod list, whose source determines the evictor, and builds the agent. Pod files that
  * cannot be read are an error. A remote source may become available later, so the agent starts without it, except with
  * `--once`. Throws Failure.
  */
-export async function createDaemon(
-  params: RunParams,
-  root: InputRoot,
-  io: Io,
-  clock: Clock = systemClock,
-): Promise<Daemon> {
+export async function createDaemon(params: RunParams, io: Io, clock: Clock = systemClock): Promise<Daemon> {
+  const root = polledRoot(await loadRoot(params.location));
+  requireCgroup2(root);
   const native = await loadNative();
   const env: AgentEnvironment = {
     params,
@@ -80,7 +79,7 @@ export async function createDaemon(
     const nodeWatch = new NodeWatch(env);
     const [failure] = await Promise.all([
       read.pods.first(),
-      read.summary?.first(),
+      read.summary?.watched?.first(),
       nodeWatch.ask(read, io.signal),
     ]);
     if (failure !== undefined && (params.once || !read.pods.isRemote)) throw failure;
@@ -89,9 +88,7 @@ export async function createDaemon(
       throw new Failure(EXIT.badData, whyUnavailable);
     read.taints.first(clock.nowMs());
     const inputs = { ...read, node: withPublishedKubelet(read.node, nodeWatch.published, params) };
-    const resolvedMode = currentEvictionMode(inputs, env);
-    if (resolvedMode.refusal !== undefined) throw new Failure(EXIT.badConfiguration, resolvedMode.refusal);
-    return new Daemon(env, { ...inputs, resolvedMode }, nodeWatch);
+    return new Daemon(env, withEvictionMode(inputs, env), nodeWatch);
   } catch (error) {
     // An open watch would keep the process from exiting, for example when another run holds the lock.
     closeClients(read);
@@ -100,9 +97,9 @@ export async function createDaemon(
 }
 
 /** A mistake that ends this start must not keep a pod frozen. Throws Failure. */
-async function readOrThaw(env: AgentEnvironment): Promise<ReturnType<typeof readAgentInputs>> {
+async function readOrThaw(env: AgentEnvironment): Promise<AgentInputs> {
   try {
-    return readAgentInputs(env);
+    return withEvictionMode(await openSources(readSettings(env), env), env);
   } catch (error) {
     const { mode, stateDir } = salvagedForUndo(env.params.files, env.root);
     await thawLeftFrozen(env, { mode: env.params.mode ?? mode, stateDir }).catch((second: unknown) => {

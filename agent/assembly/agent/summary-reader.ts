@@ -1,5 +1,4 @@
 import type { TextFile } from '../../../config/finding.ts';
-import type { Signal } from '../../../config/signal.ts';
 import { pathSignature } from '../../../config/watch.ts';
 import {
   memoryCapacityIn,
@@ -9,13 +8,19 @@ import {
 import { withoutHugepages } from '../../decide/eviction/signals/signals.ts';
 import type { ExpectedNode } from '../../decide/node/node-name.ts';
 import { Failure } from '../../exit.ts';
-import { readSummaryText } from '../../inputs/stats-source.ts';
-import type { Readings } from '../../model/node.ts';
+import type { NodeSetup } from '../../inputs/node-setup.ts';
+import type { RemoteClients } from '../../inputs/remote-clients.ts';
+import { readSummaryText, type WatchedSummary, watchedSummary } from '../../inputs/summary.ts';
 import type { Pod } from '../../model/pod.ts';
 import { readInputFile } from '../../observe/files/input-file.ts';
 import type { SummaryStatistics } from '../../observe/summary/summary.ts';
-import type { CachedSummary, SummaryCache } from '../../peers/kubelet/kubelet-summary.ts';
+import {
+  type CachedSummary,
+  KUBELET_SAMPLE_AGE_MS,
+  type SummaryCache,
+} from '../../peers/kubelet/kubelet-summary.ts';
 import type { Clock, NodeReader, SignalObservation } from '../../ports.ts';
+import { SampleTimes } from './sample-times.ts';
 
 /** A source of summaries. Reading never waits. */
 type SummaryFeed = Pick<SummaryCache, 'now'>;
@@ -34,6 +39,33 @@ interface LastRead {
   readonly summary: TextFile;
   readonly pods: readonly Pod[];
   readonly read: SummaryStatistics | Failure;
+}
+
+/** Statistics that come from a summary instead of the cgroup tree. */
+export interface SummarySource {
+  /** Set if a kubelet is polled for it. */
+  readonly watched: WatchedSummary | undefined;
+  /** Its samples count as fresh for at least this long. */
+  readonly sampleAgeMs: number;
+  readerOver(tree: NodeReader): NodeReader;
+}
+
+/** Throws Failure 64 for an invalid URL. */
+export async function summarySource(
+  { stats, nodeName }: NodeSetup,
+  peers: RemoteClients,
+  times: SampleTimes,
+): Promise<SummarySource> {
+  const { clock } = peers.options;
+  const watched = await watchedSummary(stats, peers);
+  return {
+    watched,
+    sampleAgeMs: watched === undefined ? 0 : KUBELET_SAMPLE_AGE_MS,
+    readerOver: (tree) => {
+      const feed = stats.kind === 'summary' ? savedSummary(stats.path, clock) : watched;
+      return feed === undefined ? tree : summaryReader(tree, feed, { clock, times, nodeName });
+    },
+  };
 }
 
 /** Takes signals and usage from a /stats/summary, a kubelet's or a saved one, and everything else from `reader`. */
@@ -93,35 +125,6 @@ function readOrFailure(summary: TextFile, of: ExpectedNode): SummaryStatistics |
   } catch (error) {
     if (error instanceof Failure) return error;
     throw error;
-  }
-}
-
-/**
- * Converts the wall-clock times of a summary's samples to monotonic time, so that samples that are not refreshed become
- * stale. Each is converted once, when first seen, and never lies in the future. If it were converted on every tick, clock
- * drift would make an unchanged sample look new, and it would be acted on twice. So this has to outlive a reload.
- */
-export class SampleTimes {
-  readonly #placed = new Map<Signal, { readonly wallMs: number; readonly atMs: number }>();
-
-  /** The readings with monotonic times. `nowMs` and `wallMs` are the time of the tick on the two clocks. */
-  onMonotonicClock(readings: Readings, nowMs: number, wallMs: number): Readings {
-    return new Map(
-      [...readings].map(([signal, reading]) => [
-        signal,
-        reading.atMs === undefined
-          ? reading
-          : { ...reading, atMs: this.#place(signal, reading.atMs, { nowMs, wallMs }) },
-      ]),
-    );
-  }
-
-  #place(signal: Signal, sampleMs: number, now: { readonly nowMs: number; readonly wallMs: number }): number {
-    const known = this.#placed.get(signal);
-    if (known?.wallMs === sampleMs) return known.atMs;
-    const atMs = now.nowMs - Math.max(0, now.wallMs - sampleMs);
-    this.#placed.set(signal, { wallMs: sampleMs, atMs });
-    return atMs;
   }
 }
 

@@ -1,5 +1,5 @@
 import { configurationPaths } from '../../inputs/configuration.ts';
-import { podPaths } from '../../inputs/pod-files.ts';
+import { podPaths } from '../../inputs/pods.ts';
 import { isNative } from '../../native/native.ts';
 import { readConfinement } from '../../observe/agent/confinement.ts';
 import { cgroupWake } from '../../observe/wake/cgroup-events.ts';

@@ -7,7 +7,7 @@ import { openPodCgroup, processesIn } from '../../act/eviction/pod-cgroup.ts';
 import type { Processes } from '../../act/eviction/processes.ts';
 import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
 import type { Pod } from '../../model/pod.ts';
-import { podOfDocument } from '../../observe/pods/pod-documents.ts';
+import { readPod } from '../../observe/pods/podspec.ts';
 import type { CgroupIdentity, Clock, EventSink, NodeReader } from '../../ports.ts';
 import { auditRecord } from '../../report/audit/audit-record.ts';
 import { eventLine } from '../../report/log/event-line.ts';
@@ -15,7 +15,7 @@ import type { ActiveConfiguration } from '../../run/agent.ts';
 import { EventReporter } from '../../run/event-reporter.ts';
 import { EvictionStep } from '../../run/eviction/step.ts';
 import { jsonText } from '../../text/json-text.ts';
-import type { AgentEnvironment } from './setup.ts';
+import type { AgentEnvironment } from './inputs.ts';
 
 const UID = '00000000-0000-4000-8000-000000000000';
 const OTHER_UID = '00000000-0000-4000-8000-000000000001';
@@ -108,14 +108,15 @@ export async function rehearseEviction(configured: EvictionPolicy, clock: Clock)
 
 function pretendNode(): NodeReader {
   // They tie but for their names, so every step of the ranking's order runs.
-  const pods = Object.entries({ leaker: UID, neighbour: OTHER_UID }).map(([name, uid]) =>
-    podOfDocument({
+  const pods = Object.entries({ leaker: UID, neighbour: OTHER_UID }).flatMap(([name, uid]) => {
+    const pod = readPod({
       apiVersion: 'v1',
       kind: 'Pod',
       metadata: { namespace: 'nodeqos-rehearsal', name, uid },
       spec: { containers: [{ name: 'app' }] },
-    }),
-  );
+    });
+    return pod.ok ? pod.value : [];
+  });
   const totals = { memoryWorkingSetBytes: GIB };
   const full = { ...totals, containerMemoryBytes: new Map([['app', GIB]]) };
   const reading = { available: GIB / 3n, capacity: 2n * GIB, source: 'the rehearsal' };

@@ -164,7 +164,7 @@ export class NodeWriteAccess {
     if (this.#mount === undefined) return;
     try {
       const journal = openJournal(this.#deps.root, this.#deps.paths);
-      this.#nodeLimits ??= this.#limitsOf(this.#mount);
+      this.#nodeLimits ??= await this.#limitsOf(this.#mount);
       this.#limits = { files: this.#nodeLimits.files, journal };
       await this.#deps.reporter.reportFailure('journal', undefined);
     } catch (error) {
@@ -177,7 +177,7 @@ export class NodeWriteAccess {
     }
   }
 
-  #limitsOf(mount: Mount): NodeLimits {
+  #limitsOf(mount: Mount): Promise<NodeLimits> {
     const { root, reporter, limitWriter } = this.#deps;
     const onAvailability = (whyUnavailable: string | undefined): void => {
       const how =

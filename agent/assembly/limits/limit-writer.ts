@@ -2,9 +2,6 @@ import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
 import type { Mount } from '../../../cgroup/disk/mount.ts';
 import type { LimitFiles, LimitWriter } from '../../../cgroup/tree/limit-port.ts';
 import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
-import { SystemBus } from '../../act/systemd/system-bus.ts';
-import { UnitLimits } from '../../act/systemd/unit-limits.ts';
-import { unitManager } from '../../act/systemd/unit-manager.ts';
 import { observeMachine } from '../../observe/node/machine.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
@@ -27,32 +24,25 @@ export interface NodeLimitsOptions {
   /** Called with the reason when systemd becomes unavailable, and with undefined when it recovers. */
   readonly onAvailability?: (whyUnavailable: string | undefined) => void;
 }
-
-/** The well-known address of the system bus. */
-export const SYSTEM_BUS = '/run/dbus/system_bus_socket';
 const CGROUP_MOUNT = '/sys/fs/cgroup';
 
 /** Only this machine's limits can be set through systemd; a directory, a fake node or another mount is written directly. */
-export function nodeLimits({ root, mount, writer, onAvailability }: NodeLimitsOptions): NodeLimits {
+export async function nodeLimits({ root, mount, ...options }: NodeLimitsOptions): Promise<NodeLimits> {
   const direct = limitFiles(mount);
   if (!hasSystemd(root)) return { files: direct, close: () => undefined };
-  const units = unitManager(new SystemBus(SYSTEM_BUS));
+  const { systemUnits, UnitLimits } = await import('./systemd-writer.ts');
+  const units = systemUnits();
   const { pageSizeBytes } = observeMachine(root);
-  const { cgroups: tree } = root;
-  const files = new UnitLimits({
-    direct,
-    units,
-    tree,
-    pageSizeBytes,
-    clock: systemClock,
-    writer,
-    onAvailability,
-  });
   return {
-    files,
-    close: () => {
-      units.close();
-    },
+    files: new UnitLimits({
+      ...options,
+      direct,
+      units,
+      tree: root.cgroups,
+      pageSizeBytes,
+      clock: systemClock,
+    }),
+    close: units.close.bind(units),
   };
 }
 
@@ -72,7 +62,7 @@ export async function chooseLimitWriter(
   if (unitNameOf(kubepods) === undefined) {
     return { memoryQosWriter: 'cgroupfs', memoryQosWriterBecause: `${kubepods} is not a systemd unit` };
   }
-  const units = unitManager(new SystemBus(SYSTEM_BUS));
+  const units = (await import('./systemd-writer.ts')).systemUnits();
   const whyUnavailable = await units.probe();
   units.close();
   if (whyUnavailable === undefined) return { memoryQosWriter: 'systemd' };

@@ -89,7 +89,7 @@ export async function withWriteSession<T>(
   process.once('exit', release);
   try {
     const mount = mountOf(root, paths);
-    const { files, close } = nodeLimits({ root, mount, writer: () => writer.limitWriter });
+    const { files, close } = await nodeLimits({ root, mount, writer: () => writer.limitWriter });
     try {
       return await act({
         files,
@@ -136,4 +136,13 @@ export function mountOf(root: NodeRoot, paths: WritablePaths): Mount {
 /** The exit status for an errno code. */
 export function statusOf(code: string): ExitStatus {
   return isPermission(code) ? EXIT.notPermitted : EXIT.ioError;
+}
+
+/**
+ * The exit status for the errno codes of failed writes: 0 if there are none, 77 if all are permission errors and nothing
+ * was written, else 74.
+ */
+export function statusOfFailures(codes: readonly (string | undefined)[], hasWritten: boolean): ExitStatus {
+  if (codes.length === 0) return EXIT.ok;
+  return !hasWritten && codes.every(isPermission) ? EXIT.notPermitted : EXIT.ioError;
 }

@@ -135,17 +135,3 @@ function unexpectedArgument(word: string, { options }: OptionsOf): string {
   const meant = Object.hasOwn(options, word) ? word : option in options ? `${option} ${word}` : undefined;
   return `unexpected argument ${word}${meant === undefined ? '' : ` (did you mean --${meant}?)`}`;
 }
-
-/**
- * A yargs `coerce` for options that name the subject of a command. Normally the last of a repeated option wins, so that
- * overrides can be appended; here a result for the last would be mistaken for one about all. Throws Failure 64.
- */
-export function singleValue<T>(option: string): (value: T) => T {
-  return (value) => {
-    if (!Array.isArray(value)) return value;
-    throw new Failure(
-      EXIT.usage,
-      `--${option} is given ${value.length} times; give it once, and ask again for the other`,
-    );
-  };
-}

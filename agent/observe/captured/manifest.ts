@@ -6,13 +6,8 @@ import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { integer, lenient, listOf } from '../../../config/text/json-schemas.ts';
 import { isRecord, type PlainRecord, type PlainValue } from '../../../config/text/plain-value.ts';
 import type { NodeFilesystems } from '../../model/node.ts';
-
-/** The manifest's name at the top of a captured root. */
-export const MANIFEST_FILE = 'nodeqos-capture.json';
 /** Where the agent's history is in a captured root. */
 export const CAPTURED_HISTORY = 'nodeqos-capture/history';
-/** Where the cgroup2 mount is in a captured root. */
-export const CAPTURED_CGROUPS = 'sys/fs/cgroup';
 
 const KIND = 'NodeCapture';
 const text = z.string();

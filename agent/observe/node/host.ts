@@ -31,7 +31,7 @@ export async function hostFactsOf(root: {
  */
 export async function observeHost(files: HostFiles): Promise<HostFacts> {
   // In the bundle, a dynamically imported CommonJS library has only a default export.
-  const { default: information } = await import('systeminformation');
+  const { default: information } = await import('systeminformation/lib/memory.js');
   // mem() only reads /proc. The library's osInfo(), system() and cpu() run programs through a shell.
   const memory = await information.mem().catch(() => undefined);
   return {

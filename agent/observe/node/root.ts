@@ -6,11 +6,15 @@ import { type FileTree, subtree } from '../../../cgroup/tree/file-tree.ts';
 import { formatFinding } from '../../../config/finding.ts';
 import { readDocuments } from '../../../config/text/document.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { readArchive } from '../captured/archive-tree.ts';
 import { capturedTree } from '../captured/captured-inputs.ts';
-import { CAPTURED_CGROUPS, type CaptureManifest, MANIFEST_FILE, readManifest } from '../captured/manifest.ts';
+import type { CaptureManifest } from '../captured/manifest.ts';
 import { failedRead } from '../files/input-file.ts';
 import { cgroup2Fault } from './cgroup2.ts';
+
+/** The manifest's name at the top of a captured root. */
+export const MANIFEST_FILE = 'nodeqos-capture.json';
+/** Where the cgroup2 mount is in a captured root. */
+export const CAPTURED_CGROUPS = 'sys/fs/cgroup';
 
 /** The node to observe: this machine, a directory laid out like one, or a capture archive. */
 export interface NodeRoot {
@@ -78,9 +82,9 @@ function openHost(options: RootOptions): NodeRoot {
   };
 }
 
-function openDirectory(path: string, options: RootOptions): NodeRoot {
+async function openDirectory(path: string, options: RootOptions): Promise<NodeRoot> {
   const onDisk = diskTree(path);
-  const capture = manifestOf(onDisk, options.root);
+  const capture = await manifestOf(onDisk, options.root);
   const cgroupMountPath =
     options.cgroupRoot === undefined ? `${path}/${CAPTURED_CGROUPS}` : resolve(options.cgroupRoot);
   const files = capture === undefined ? onDisk : capturedTree(onDisk, capture);
@@ -102,6 +106,7 @@ function openDirectory(path: string, options: RootOptions): NodeRoot {
 
 /** `--cgroup-root` is a path within an archive. */
 async function openArchive(path: string, options: RootOptions): Promise<NodeRoot> {
+  const { readArchive } = await import('../captured/archive-tree.ts');
   const archive = await readArchive(
     await readPacked(path, options.root),
     (file) => `${options.root}:${file}`,
@@ -112,7 +117,7 @@ async function openArchive(path: string, options: RootOptions): Promise<NodeRoot
       `${options.root} ${archive.message}; give the root directory of a node, or an archive that nodeqos capture wrote`,
     );
   }
-  const capture = manifestOf(archive.value, options.root);
+  const capture = await manifestOf(archive.value, options.root);
   const files = capture === undefined ? archive.value : capturedTree(archive.value, capture);
   const below = options.cgroupRoot?.replace(/^\/+|\/+$/g, '') ?? CAPTURED_CGROUPS;
   return {
@@ -126,7 +131,7 @@ async function openArchive(path: string, options: RootOptions): Promise<NodeRoot
 }
 
 /** The manifest at a root's top, where there is one. Throws Failure 65 for one that is broken. */
-function manifestOf(files: FileTree, name: string): CaptureManifest | undefined {
+async function manifestOf(files: FileTree, name: string): Promise<CaptureManifest | undefined> {
   const read = files.readFile(MANIFEST_FILE);
   if (read.kind === 'missing') {
     return undefined;
@@ -143,6 +148,7 @@ function manifestOf(files: FileTree, name: string): CaptureManifest | undefined 
   if ('finding' in documents) {
     throw new Failure(EXIT.badData, formatFinding(documents.finding));
   }
+  const { readManifest } = await import('../captured/manifest.ts');
   const manifest = readManifest(documents.documents[0]?.value ?? null);
   if (!manifest.ok) {
     throw new Failure(EXIT.badData, `${file} ${manifest.message}; capture the node again`);

@@ -1,4 +1,7 @@
-import winston from 'winston';
+// The index of winston also loads its file and HTTP transports, and with them TLS and zlib.
+import type { Logform, Logger } from 'winston';
+import createLogger from 'winston/lib/winston/create-logger.js';
+import StreamTransport from 'winston/lib/winston/transports/stream.js';
 import type { TimedEvent } from '../../model/agent-event.ts';
 import type { EventSink } from '../../ports.ts';
 import { eventLine } from './event-line.ts';
@@ -15,30 +18,34 @@ export interface LogTarget {
   readonly coloured?: boolean;
 }
 
-/**
- * A logger with syslog's levels, which are also journald's priorities (emerg 0 to debug 7). On a terminal or in a file a
- * line is `level: message`, after its timestamp.
- */
-function createLog(target: LogTarget): winston.Logger {
-  const levels = winston.config.syslog.levels;
-  const line = winston.format.printf((info) => {
-    const { level, message } = info;
-    const text = String(message).replaceAll('\n', ' ');
-    if (target.underJournal) return `<${levels[level] ?? 6}>${text}`;
-    const wallMs = info['wallMs'];
-    const time =
-      target.dated === true && typeof wallMs === 'number' ? `${new Date(wallMs).toISOString()} ` : '';
-    return `${time}${target.coloured === true ? inColour(level) : level}: ${text}`;
-  });
-  // winston's own types name the instance by an interface that the class does not state.
-  // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment
-  const stream: winston.transport = new winston.transports.Stream({ stream: target.stream, eol: '\n' });
-  return winston.createLogger({
-    levels,
+/** Syslog's levels, which are also journald's priorities. */
+const LEVELS: Readonly<Record<string, number>> = {
+  crit: 2,
+  error: 3,
+  warning: 4,
+  notice: 5,
+  info: 6,
+  debug: 7,
+};
+/** Where winston's transports look for the finished line. */
+const LINE = Symbol.for('message');
+
+function createLog(target: LogTarget): Logger {
+  return createLogger({
+    levels: LEVELS,
     level: target.level,
-    format: line,
-    transports: [stream],
+    format: { transform: (info) => Object.assign(info, { [LINE]: lineOf(info, target) }) },
+    transports: [new StreamTransport({ stream: target.stream, eol: '\n' })],
   });
+}
+
+/** On a terminal or in a file, a line is `level: message`, after its timestamp. */
+function lineOf({ level, message, wallMs }: Logform.TransformableInfo, target: LogTarget): string {
+  const text = String(message).replaceAll('\n', ' ');
+  if (target.underJournal) return `<${LEVELS[level] ?? 6}>${text}`;
+  const time =
+    target.dated === true && typeof wallMs === 'number' ? `${new Date(wallMs).toISOString()} ` : '';
+  return `${time}${target.coloured === true ? inColour(level) : level}: ${text}`;
 }
 
 /** SGR colours: red for what failed, yellow for what may, bold for what was done. */

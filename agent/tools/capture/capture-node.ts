@@ -10,17 +10,16 @@ import { isCordonTaint } from '../../decide/taints/taint.ts';
 import type { HostFacts } from '../../model/host.ts';
 import type { NodeFilesystems, NodeObject, Taint } from '../../model/node.ts';
 import type { Pod, Resources } from '../../model/pod.ts';
-import type { KubeletStartup } from '../../observe/captured/manifest.ts';
 import {
   CAPTURED_HISTORY,
   type CapturedInput,
   type CapturedInputs,
   formatManifest,
-  MANIFEST_FILE,
+  type KubeletStartup,
 } from '../../observe/captured/manifest.ts';
 import { LRU_FILE, MM_DIRECTORY } from '../../observe/node/lru.ts';
 import { cgroupMountPoint } from '../../observe/node/machine.ts';
-import { FAKE_MARKER, type NodeRoot } from '../../observe/node/root.ts';
+import { FAKE_MARKER, MANIFEST_FILE, type NodeRoot } from '../../observe/node/root.ts';
 import { ARC_STATS } from '../../observe/node/zfs-arc.ts';
 import { historyFiles, isOversized } from '../../observe/sizing/history-files.ts';
 import { podListText } from '../../report/trace/pod-document.ts';

@@ -1,6 +1,7 @@
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { CAPTURED_CGROUPS, type CapturedFailure } from '../../observe/captured/manifest.ts';
+import type { CapturedFailure } from '../../observe/captured/manifest.ts';
+import { CAPTURED_CGROUPS } from '../../observe/node/root.ts';
 import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
 
 /** The contents of an archive: files by path, directories, and read failures. */

@@ -1,23 +1,17 @@
 import { formatFinding } from '../../../config/finding.ts';
 import { rulesMinor } from '../../../config/kubelet/version.ts';
 import { formatDuration } from '../../../config/numbers/duration.ts';
-import { type ProfileSetting } from '../../../config/profile-report.ts';
+import type { ProfileSetting } from '../../../config/profile-report.ts';
 import { watchFiles } from '../../../config/watch.ts';
 import { defineCommand } from '../../cli/console/command.ts';
-import {
-  CLUSTER_OPTIONS,
-  CONFIGURATION_OPTIONS,
-  MACHINE_OPTIONS,
-  OUTPUT_OPTIONS,
-  POD_OPTIONS,
-  ROOT_OPTIONS,
-} from '../../cli/options.ts';
-import { type NodeArguments, nodeParams } from '../../cli/parse-params.ts';
+import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, POD_OPTIONS, ROOT_OPTIONS } from '../../cli/options.ts';
+import type { NodeArguments } from '../../cli/parse-params.ts';
 import { headroomRemedy, headroomText } from '../../decide/eviction/thresholds/memory-headroom.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { type Io, interruptibly } from '../../io.ts';
 import { visible } from '../../text/visible.ts';
 import { basisSentences } from '../shared/basis-text.rules.ts';
+import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS } from '../shared/options.ts';
 import { drawTable, type OutputFormat, printDocument, thresholdAmountText } from '../shared/print.ts';
 import { type ConfigReport, checkConfiguration, type EffectiveConfiguration } from './check.ts';
 

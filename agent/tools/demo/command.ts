@@ -2,12 +2,10 @@ import { existsSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { basename, join, relative } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { runAgent } from '../../assembly/agent/run-agent.ts';
 import { type Command, defineCommand } from '../../cli/console/command.ts';
 import { foldedIo, wrapText } from '../../cli/console/wrap.ts';
 import { capacityOf, onNodeParams } from '../../cli/parse-params.ts';
-import type { ExitStatus } from '../../exit.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import type { RunParams } from '../../inputs/params.ts';
 import type { Io } from '../../io.ts';
 import { shellWord } from '../../text/shell-word.ts';
@@ -194,7 +192,7 @@ async function playLeak({ io, root, node }: Stage, scene: Scene): Promise<void> 
     auditLog: undefined,
     page: undefined,
   };
-  await showExcerpt(io, scene, (inner) => runAgent(params, inner, leak));
+  await showExcerpt(io, scene, (inner) => leak.run(params, inner));
   io.out(`\n${leak.runningPods.length} of the ${node.running.length} pods are still running.\n`);
 }
 

@@ -1,5 +1,6 @@
 // The demo's leak: the real agent runs on a fake node, and this file plays the kernel. Time is simulated and passes only between
 // ticks, so the result is the same on a machine of any speed.
+
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -8,8 +9,12 @@ import { MINUTE_MS } from '../../../config/numbers/duration.ts';
 import { pendingPath } from '../../act/eviction/pending-file.ts';
 import { betweenTicks } from '../../assembly/agent/between-ticks.ts';
 import type { Daemon } from '../../assembly/agent/daemon.ts';
-import type { Simulation } from '../../assembly/agent/run-agent.ts';
+import { runDaemon } from '../../assembly/agent/run-agent.ts';
+import { createDaemon } from '../../assembly/agent/startup.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
+import type { ExitStatus } from '../../exit.ts';
+import type { RunParams } from '../../inputs/params.ts';
+import type { Io } from '../../io.ts';
 import type { Pod } from '../../model/pod.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
 import type { Clock } from '../../ports.ts';
@@ -23,7 +28,7 @@ const DURATION_MS = MINUTE_MS;
 /** The agent runs on after an eviction, so that a second one would show. */
 const AFTERMATH_MS = 5000;
 
-export class LeakSimulation implements Simulation {
+export class LeakSimulation {
   readonly #directory: string;
   readonly #startWallMs: number = systemClock.wallMs() - DURATION_MS;
   #node: FakeNodeInputs;
@@ -31,7 +36,7 @@ export class LeakSimulation implements Simulation {
   #elapsedMs = 0;
   #endMs: number = DURATION_MS;
 
-  readonly clock: Clock = {
+  readonly #clock: Clock = {
     nowMs: () => this.#elapsedMs,
     wallMs: () => this.#startWallMs + this.#elapsedMs,
     sleep: (ms, signal) => {
@@ -52,7 +57,12 @@ export class LeakSimulation implements Simulation {
     return this.#node.running;
   }
 
-  async run(daemon: Daemon): Promise<void> {
+  async run(params: RunParams, io: Io): Promise<ExitStatus> {
+    const daemon = await createDaemon(params, io, this.#clock);
+    return await runDaemon(daemon, () => this.#runTicks(daemon));
+  }
+
+  async #runTicks(daemon: Daemon): Promise<void> {
     const { agent, env } = daemon;
     const beforeTick = betweenTicks(daemon);
     while (this.#elapsedMs < this.#endMs && !env.io.signal.aborted) {

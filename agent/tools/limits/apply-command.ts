@@ -1,22 +1,16 @@
 import { containerLabel } from '../../../cgroup/plan/diff.ts';
-import { type ApplyEntry, type ApplyResult } from '../../assembly/limits/apply-result.ts';
 import { defineCommand } from '../../cli/console/command.ts';
-import {
-  HIDDEN_OFFLINE_OPTION,
-  ON_NODE_OPTIONS,
-  OUTPUT_OPTIONS,
-  WHAT_IF_OPTIONS,
-} from '../../cli/options.ts';
+import { HIDDEN_OFFLINE_OPTION, ON_NODE_OPTIONS, WHAT_IF_OPTIONS } from '../../cli/options.ts';
 import { onNodeParams } from '../../cli/parse-params.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import type { Io, Screen } from '../../io.ts';
-import { reportWarnings } from '../../io.ts';
+import { type Io, reportWarnings, type Screen } from '../../io.ts';
 import { counted } from '../../text/human.ts';
 import { limitChangeText } from '../../text/limit-change.ts';
 import { visible } from '../../text/visible.ts';
-import type { OutputFormat } from '../shared/print.ts';
-import { drawTable, printDocument } from '../shared/print.ts';
+import { OUTPUT_OPTIONS } from '../shared/options.ts';
+import { drawTable, type OutputFormat, printDocument } from '../shared/print.ts';
 import { applyPlan } from './apply.ts';
+import type { ApplyEntry, ApplyResult } from './apply-result.ts';
 import { runPlan } from './plan-command.ts';
 
 export const applyCommand = defineCommand({

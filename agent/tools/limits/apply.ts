@@ -1,7 +1,6 @@
-import { type PlanEntry } from '../../../cgroup/plan/diff.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { applyWrites, type LimitWrite } from '../../../cgroup/write/apply.ts';
 import { ownerField } from '../../../cgroup/write/journal.ts';
-import { type ApplyReport, applyResult, statusOfResults } from '../../assembly/limits/apply-result.ts';
 import {
   statusOf,
   type WriteSession,
@@ -9,10 +8,11 @@ import {
   writablePaths,
 } from '../../assembly/limits/write-session.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { type OnNodeParams } from '../../inputs/params.ts';
+import type { OnNodeParams } from '../../inputs/params.ts';
 import { type Io, reportWarnings } from '../../io.ts';
-import { type NodeRoot } from '../../observe/node/root.ts';
+import type { NodeRoot } from '../../observe/node/root.ts';
 import { coverageOf, loadNode } from '../shared/load-node.ts';
+import { type ApplyReport, applyResult, statusOfResults } from './apply-result.ts';
 import { planOfNode } from './load-plan.ts';
 import { stallWarnings } from './outlook-text.rules.ts';
 

@@ -15,7 +15,7 @@ import { strayWarnings } from '../../decide/pods/stray-processes.ts';
 import { Failure } from '../../exit.ts';
 import { profileWarnings } from '../../inputs/node-setup.ts';
 import type { ClusterTarget, LoadContext, NodeParams } from '../../inputs/params.ts';
-import { readSummaryText } from '../../inputs/stats-source.ts';
+import { readSummaryText } from '../../inputs/summary.ts';
 import { stateDirectoryIn } from '../../observe/agent/state-directory.ts';
 import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
 import { humanBytes } from '../../text/human.ts';

@@ -1,9 +1,10 @@
 import { defineCommand } from '../../cli/console/command.ts';
-import { CLUSTER_OPTIONS, NODE_OPTIONS, STATS_OPTIONS, WHAT_IF_OPTIONS } from '../../cli/options.ts';
-import { type NodeArguments, nodeParams } from '../../cli/parse-params.ts';
+import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '../../cli/options.ts';
+import type { NodeArguments } from '../../cli/parse-params.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
 import { type Io, reportWarnings } from '../../io.ts';
+import { CLUSTER_OPTIONS, nodeParams, STATS_OPTIONS } from '../shared/options.ts';
 import { type OutputFormat, printDocument, printText } from '../shared/print.ts';
 import { loadPlan } from './load-plan.ts';
 import { stallWarnings } from './outlook-text.rules.ts';

@@ -1,8 +1,8 @@
 import type { Warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import { defineCommand } from '../../cli/console/command.ts';
-import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS } from '../../cli/options.ts';
-import { type NodeArguments, nodeParams } from '../../cli/parse-params.ts';
+import { NODE_OPTIONS } from '../../cli/options.ts';
+import type { NodeArguments } from '../../cli/parse-params.ts';
 import { asAllocated } from '../../decide/pods/allocated.ts';
 import {
   distinctPods,
@@ -14,21 +14,16 @@ import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { loadConfiguration } from '../../inputs/configuration.ts';
 import { machineOf, nodeObjectOf } from '../../inputs/machine.ts';
 import type { ConfigurationFiles, LoadContext, NodeParams } from '../../inputs/params.ts';
-import {
-  type PodOrigin,
-  podOrigin,
-  podSourceName,
-  podsInText,
-  podsNamed,
-  podsNotKnown,
-} from '../../inputs/pod-files.ts';
-import { listPodsOnce } from '../../inputs/pods.ts';
+import { podsInText, podsNamed } from '../../inputs/pod-files.ts';
+import { type PodOrigin, podOrigin, podSourceName } from '../../inputs/pods.ts';
 import { loadRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings, type Screen } from '../../io.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import { isRemote, parseSourceName } from '../../observe/pods/source-name.ts';
 import { humanBytes } from '../../text/human.ts';
+import { listPodsOnce, podsNotKnown } from '../shared/list-pods.ts';
 import { withClusterObjects } from '../shared/load-node.ts';
+import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS } from '../shared/options.ts';
 import { drawTable, type OutputFormat, printDocument } from '../shared/print.ts';
 import { type PodEntry, podEntry } from './pod-entry.rules.ts';
 

@@ -1,7 +1,8 @@
 import { defineCommand } from '../../cli/console/command.ts';
-import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, OUTPUT_OPTIONS, ROOT_OPTIONS } from '../../cli/options.ts';
+import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, ROOT_OPTIONS } from '../../cli/options.ts';
 import { onNodeParams } from '../../cli/parse-params.ts';
 import { reportWarnings } from '../../io.ts';
+import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { printApplyResult } from './apply-command.ts';
 import { resetLimits } from './reset.ts';
 

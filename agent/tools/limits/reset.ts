@@ -15,12 +15,6 @@ import {
   restorations,
 } from '../../../cgroup/write/reset.ts';
 import { readLimits, restoreJournal } from '../../act/memory-qos/restore.ts';
-import {
-  type ApplyReport,
-  applyResult,
-  dryRunResult,
-  statusOfResults,
-} from '../../assembly/limits/apply-result.ts';
 import { thawLeftovers } from '../../assembly/limits/thaw.ts';
 import {
   mountOf,
@@ -34,10 +28,11 @@ import {
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { loadKubeletSettings, loadSettingsLeniently, salvagedForUndo } from '../../inputs/configuration.ts';
 import { driverOf } from '../../inputs/machine.ts';
-import { type OnNodeParams } from '../../inputs/params.ts';
+import type { OnNodeParams } from '../../inputs/params.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
+import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
 
 interface ResetParams extends OnNodeParams {
   /** Write the kernel's defaults instead of the journalled values. */

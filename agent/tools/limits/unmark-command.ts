@@ -1,5 +1,5 @@
 import { defineCommand } from '../../cli/console/command.ts';
-import { CONFIGURATION_OPTIONS, OUTPUT_OPTIONS } from '../../cli/options.ts';
+import { CONFIGURATION_OPTIONS } from '../../cli/options.ts';
 import { configurationFiles } from '../../cli/parse-params.ts';
 import { EXIT } from '../../exit.ts';
 import { loadNodeqosSettings } from '../../inputs/configuration.ts';
@@ -9,6 +9,7 @@ import type { Io } from '../../io.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
 import { apiClient } from '../../peers/api/api-client.ts';
 import { visible } from '../../text/visible.ts';
+import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { printDocument } from '../shared/print.ts';
 import { type UnmarkedNode, unmarkNodes } from './unmark.ts';
 

@@ -6,9 +6,9 @@ import { isFinished } from '../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { loadConfiguration } from '../../inputs/configuration.ts';
 import { loadSetup, type NodeSetup, profileWarnings, type WithRoot } from '../../inputs/node-setup.ts';
-import { type LoadContext, type NodeParams, type OnNodeParams } from '../../inputs/params.ts';
-import { podsInText, podsNotKnown } from '../../inputs/pod-files.ts';
-import { countedPods, listPodsOnce, withClients } from '../../inputs/pods.ts';
+import type { LoadContext, NodeParams, OnNodeParams } from '../../inputs/params.ts';
+import { podsInText } from '../../inputs/pod-files.ts';
+import { countedPods } from '../../inputs/pods.ts';
 import {
   askPublishedKubelet,
   hasPublishedKubelet,
@@ -20,6 +20,7 @@ import { readInputFile } from '../../observe/files/input-file.ts';
 import { requireCgroup2 } from '../../observe/node/root.ts';
 import { podsInTree } from '../../observe/pods/pods-in-tree.ts';
 import { kubeletSummaryText } from '../../peers/kubelet/kubelet-summary.ts';
+import { listPodsOnce, podsNotKnown, withClients } from './list-pods.ts';
 
 /** What a command needs besides the configuration. */
 export interface NodeNeeds {
@@ -169,8 +170,8 @@ async function loadSummary(
   if (stats.kind === 'cgroup') return root?.captured?.statsSummary;
   try {
     if (stats.kind === 'summary') return readInputFile(stats.path);
-    return await withClients(setup, context, (clients) =>
-      kubeletSummaryText(clients.kubelet(stats.url), context.signal),
+    return await withClients(setup, context, async (clients) =>
+      kubeletSummaryText(await clients.kubelet(stats.url), context.signal),
     );
   } catch (error) {
     if (!isOptional || !(error instanceof Failure)) throw error;

@@ -5,8 +5,9 @@ import { parseListen } from '../../../config/nodeqos/listen-address.ts';
 import { isSignal, NODE_CONDITIONS, type Signal } from '../../../config/signal.ts';
 import { parseAs } from '../../../config/text/json-schemas.ts';
 import { withDeadline } from '../../deadline.ts';
-import type { AgentView, ReportedAgentState } from '../../model/agent-view.ts';
+import type { AgentView } from '../../model/agent-view.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
+import type { ReportedAgentState } from './agent-state.rules.ts';
 
 /** Whether an agent runs on a node, and the state that it reports. */
 export type RunningAgent =

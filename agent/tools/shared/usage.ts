@@ -11,7 +11,7 @@ import { filesystemLayout, signalReadings, withoutHugepages } from '../../decide
 import type { Compatibility } from '../../decide/pods/resources.ts';
 import { strayWarnings } from '../../decide/pods/stray-processes.ts';
 import type { LoadContext } from '../../inputs/params.ts';
-import { documentIn, readSummaryText } from '../../inputs/stats-source.ts';
+import { documentIn, readSummaryText } from '../../inputs/summary.ts';
 import type { ReportedMemory } from '../../model/memory-use.ts';
 import type { FilesystemLayout, Readings } from '../../model/node.ts';
 import type { UsageByUid } from '../../model/pod.ts';
@@ -20,7 +20,7 @@ import { scanMemory } from '../../observe/node/honest-memory.ts';
 import { hugepageReservation, readMeminfo } from '../../observe/node/machine.ts';
 import { readNodeCounters, swapUseIn } from '../../observe/node/node-counters.ts';
 import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
-import { type SummaryStatistics } from '../../observe/summary/summary.ts';
+import type { SummaryStatistics } from '../../observe/summary/summary.ts';
 import { humanDuration } from '../../text/human.ts';
 import type { LoadedNode } from './load-node.ts';
 import { anonymousOutsidePods, summaryMemory } from './summary-memory.ts';

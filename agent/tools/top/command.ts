@@ -1,7 +1,8 @@
 import { defineCommand } from '../../cli/console/command.ts';
-import { ASK_OPTIONS, NODE_OPTIONS, STATS_OPTIONS } from '../../cli/options.ts';
-import { ifGiven, intervalOf, nodeParams, parseAll } from '../../cli/parse-params.ts';
+import { NODE_OPTIONS } from '../../cli/options.ts';
+import { ifGiven, intervalOf, parseAll } from '../../cli/parse-params.ts';
 import { EXIT, Failure } from '../../exit.ts';
+import { ASK_OPTIONS, nodeParams, STATS_OPTIONS } from '../shared/options.ts';
 import { keepRefreshing } from './refresh.ts';
 import { jsonLines, statusTables } from './stream.ts';
 

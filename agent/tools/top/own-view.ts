@@ -1,11 +1,11 @@
 import type { OverviewSeries } from '../../assembly/overview/series.ts';
 import type { OverviewInputs } from '../../decide/overview/overview.ts';
 import type { LoadContext, NodeParams } from '../../inputs/params.ts';
-import { podsNotKnown } from '../../inputs/pod-files.ts';
 import type { NodeOverview } from '../../model/overview.ts';
 import { readMemoryPressure } from '../../observe/node/node-counters.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
 import { firstTickOf, stateDirectoryOf } from '../shared/first-tick.ts';
+import { podsNotKnown } from '../shared/list-pods.ts';
 import { type LoadedNode, loadNode } from '../shared/load-node.ts';
 
 /** Throws Failure. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { nodeParams } from '../../../agent/cli/parse-params.ts';
 import { parseArguments } from '../../../agent/cli/parser.ts';
 import { allCommands, runProgram } from '../../../agent/program.ts';
+import { nodeParams } from '../../../agent/tools/shared/options.ts';
 import { RecordingIo } from '../../fakes/program/recording-io.ts';
 
 describe('nodeQuestion', () => {

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { nodeParams } from '../../../agent/cli/parse-params.ts';
 import { Failure } from '../../../agent/exit.ts';
 import { type StatsOrigin, statsSource } from '../../../agent/inputs/stats-source.ts';
 import { runProgram } from '../../../agent/program.ts';
+import { nodeParams } from '../../../agent/tools/shared/options.ts';
 import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
 import type { NodeFolder } from '../../fakes/node/node-folder.ts';
 import { nodeUnderPressure } from '../../fakes/node/node-under-pressure.ts';

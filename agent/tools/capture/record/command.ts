@@ -1,17 +1,16 @@
 import { parseDuration } from '../../../../config/numbers/duration.ts';
 import { lendsMin } from '../../../../config/policy.ts';
 import { defineCommand } from '../../../cli/console/command.ts';
-import { ON_NODE_OPTIONS, STATS_OPTIONS } from '../../../cli/options.ts';
+import { ON_NODE_OPTIONS } from '../../../cli/options.ts';
 import { ifGiven, onNodeParams, parseAll } from '../../../cli/parse-params.ts';
 import { incompleteList } from '../../../decide/pods/list-coverage.ts';
 import { EXIT, Failure } from '../../../exit.ts';
 import { loadConfiguration } from '../../../inputs/configuration.ts';
 import { loadSetup, type NodeSetup } from '../../../inputs/node-setup.ts';
 import type { OnNodeParams } from '../../../inputs/params.ts';
-import { podsNotKnown } from '../../../inputs/pod-files.ts';
 import { createClients } from '../../../inputs/pods.ts';
 import { loadRoot } from '../../../inputs/root.ts';
-import { type WatchedSummary, watchedSummary } from '../../../inputs/stats-source.ts';
+import { type WatchedSummary, watchedSummary } from '../../../inputs/summary.ts';
 import { policyOf, readNodeFacts } from '../../../inputs/thresholds.ts';
 import { type WatchedPods, watchedPods } from '../../../inputs/watched-pods.ts';
 import { type Io, interruptibly, reportWarnings } from '../../../io.ts';
@@ -28,7 +27,9 @@ import { unlistedPodCount } from '../../../observe/pods/pods-in-tree.ts';
 import type { PodCache } from '../../../ports.ts';
 import { type TraceLine, traceLine } from '../../../report/trace/trace-line.ts';
 import { counted } from '../../../text/human.ts';
+import { podsNotKnown } from '../../shared/list-pods.ts';
 import type { LoadedNode } from '../../shared/load-node.ts';
+import { STATS_OPTIONS } from '../../shared/options.ts';
 import { loadReadings, loadUsage } from '../../shared/usage.ts';
 import { TraceFileWriter } from './trace-file-writer.ts';
 
@@ -155,8 +156,8 @@ async function recorder(params: OnNodeParams, io: Io, nowMs: number): Promise<Re
   const source = setup.stats;
   if (source.kind === 'cgroup') requireCgroup2(root);
   const clients = createClients(setup, io.env, systemClock);
-  const watched = watchedPods(setup, clients, () => undefined);
-  const summary = watchedSummary(source, clients);
+  const watched = await watchedPods(setup, clients, () => undefined);
+  const summary = await watchedSummary(source, clients);
   const close = (): void => {
     watched.stop();
     summary?.stop();

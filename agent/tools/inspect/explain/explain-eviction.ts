@@ -1,5 +1,5 @@
 import { API_VERSION } from '../../../../config/api-version.ts';
-import { ifGiven, type NodeArguments, nodeParams } from '../../../cli/parse-params.ts';
+import { ifGiven, type NodeArguments } from '../../../cli/parse-params.ts';
 import { type EvictionReport, evictionReport } from '../../../decide/explain/eviction-report.ts';
 import { podName } from '../../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../../exit.ts';
@@ -15,6 +15,7 @@ import { instantOf } from '../../../text/instant.ts';
 import { nearNames } from '../../../text/near-names.ts';
 import { truncatedList } from '../../../text/sentences.ts';
 import { type LoadedNode, loadNode } from '../../shared/load-node.ts';
+import { nodeParams } from '../../shared/options.ts';
 import { type OutputFormat, printDocument } from '../../shared/print.ts';
 import { type AuditPast, readAuditPast } from './audit-evictions.ts';
 import { type PodHistory, podHistory } from './pod-past.ts';

@@ -1,8 +1,8 @@
 import { effectiveProtection } from '../../../../cgroup/memory-qos/effective.ts';
 import { isProtectionFile } from '../../../../cgroup/tree/memory-files.ts';
-import { type Warning } from '../../../../cgroup/warning.ts';
+import type { Warning } from '../../../../cgroup/warning.ts';
 import { lendsMin } from '../../../../config/policy.ts';
-import { type Signal } from '../../../../config/signal.ts';
+import type { Signal } from '../../../../config/signal.ts';
 import { consumption, groundsOf, type RankedPod } from '../../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
 import { skipText } from '../../../decide/eviction/verdict/reasons.ts';
@@ -17,10 +17,9 @@ import {
 import { isFinished, podName } from '../../../decide/pods/pod.ts';
 import { priorityOf, shutdownGraceSeconds } from '../../../decide/pods/priority.ts';
 import { withTolerationWarnings } from '../../../decide/taints/toleration-warnings.ts';
-import { podTaintEntry } from '../../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../../exit.ts';
-import { type LoadContext, type NodeParams } from '../../../inputs/params.ts';
-import { type Pod } from '../../../model/pod.ts';
+import type { LoadContext, NodeParams } from '../../../inputs/params.ts';
+import type { Pod } from '../../../model/pod.ts';
 import type { VerdictEntry } from '../../../model/verdict.ts';
 import { nearNames } from '../../../text/near-names.ts';
 import { visible } from '../../../text/visible.ts';
@@ -28,6 +27,7 @@ import { hasEnforcingAgent, planOfNode } from '../../limits/load-plan.ts';
 import { podEntry } from '../../limits/pod-entry.rules.ts';
 import { firstTickOf } from '../../shared/first-tick.ts';
 import { type LoadedNode, loadNode } from '../../shared/load-node.ts';
+import { podTaintEntry } from '../../whatif/rules/taints/taint-match.ts';
 import { type PodHistory, podHistory, readPodPast } from './pod-past.ts';
 import {
   belongsTo,

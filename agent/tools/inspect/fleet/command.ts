@@ -1,17 +1,13 @@
 import { API_VERSION } from '../../../../config/api-version.ts';
 import { parseDuration } from '../../../../config/numbers/duration.ts';
 import { defineCommand } from '../../../cli/console/command.ts';
-import {
-  CONFIGURATION_OPTIONS,
-  OUTPUT_OPTIONS,
-  WHAT_IF_OPTIONS,
-  WHOLE_CLUSTER_OPTIONS,
-} from '../../../cli/options.ts';
+import { CONFIGURATION_OPTIONS, WHAT_IF_OPTIONS } from '../../../cli/options.ts';
 import { onNodeParams, optionValue } from '../../../cli/parse-params.ts';
 import { EXIT, Failure } from '../../../exit.ts';
 import type { Screen } from '../../../io.ts';
 import type { AdviceReport } from '../../advise/rules/advice.ts';
 import { adviceText, basisText } from '../../advise/text.ts';
+import { OUTPUT_OPTIONS, WHOLE_CLUSTER_OPTIONS } from '../../shared/options.ts';
 import { printDocument } from '../../shared/print.ts';
 import { Progress } from '../../shared/progress.ts';
 import { type FleetParams, readFleet } from './fleet.ts';

@@ -4,7 +4,6 @@ import { atRest } from '../../../../config/eviction/derived.ts';
 import type { TextFile } from '../../../../config/finding.ts';
 import { memoryQosPolicy } from '../../../../config/policy.ts';
 import { thresholdsMet } from '../../../decide/eviction/thresholds/thresholds.ts';
-import { conditionsOf } from '../../../decide/node/node-status.ts';
 import { evictionQueue, queueEntries, situationOf, verdictEntry } from '../../../decide/overview/queue.ts';
 import { EXIT, type ExitStatus, Failure } from '../../../exit.ts';
 import {
@@ -21,6 +20,7 @@ import { fetchNodeList } from '../../shared/from-cluster.ts';
 import { loadHistory, type NodeHistory } from '../../shared/history.ts';
 import { loadNode } from '../../shared/load-node.ts';
 import { rankingWarnings } from '../rank/rank.ts';
+import { conditionsOf } from '../status/status.rules.ts';
 import {
   closestThreshold,
   type FleetNode,

@@ -2,15 +2,15 @@ import { API_VERSION } from '../../../../config/api-version.ts';
 import { SIGNALS, type Signal } from '../../../../config/signal.ts';
 import { defineCommand } from '../../../cli/console/command.ts';
 import { wrapText } from '../../../cli/console/wrap.ts';
-import { CLUSTER_OPTIONS, NODE_OPTIONS, OUTPUT_OPTIONS, STATS_OPTIONS } from '../../../cli/options.ts';
-import { nodeParams } from '../../../cli/parse-params.ts';
-import { type RankedPod } from '../../../decide/eviction/ranking/entries.ts';
+import { NODE_OPTIONS } from '../../../cli/options.ts';
+import type { RankedPod } from '../../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
 import { EXIT, Failure } from '../../../exit.ts';
 import { reportWarnings, type Screen } from '../../../io.ts';
 import { humanBytes } from '../../../text/human.ts';
 import { assumptionLines, occasionText, verdictSentence } from '../../../text/verdict.ts';
 import { visible } from '../../../text/visible.ts';
+import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS, STATS_OPTIONS } from '../../shared/options.ts';
 import { drawTable, printDocument } from '../../shared/print.ts';
 import { type Ranking, rankNodePods } from './rank.ts';
 

@@ -1,19 +1,12 @@
 import { API_VERSION } from '../../../../config/api-version.ts';
 import { defineCommand } from '../../../cli/console/command.ts';
 import { wrapText } from '../../../cli/console/wrap.ts';
-import {
-  ASK_OPTIONS,
-  CLUSTER_OPTIONS,
-  NODE_OPTIONS,
-  OUTPUT_OPTIONS,
-  STATS_OPTIONS,
-} from '../../../cli/options.ts';
-import { nodeParams } from '../../../cli/parse-params.ts';
+import { NODE_OPTIONS } from '../../../cli/options.ts';
 import { availableInForce } from '../../../decide/eviction/signals/own-pages.ts';
 import { amountText, valueText } from '../../../decide/eviction/signals/usage.ts';
 import { thresholdDistance } from '../../../decide/eviction/thresholds/thresholds.ts';
 import { forecastText } from '../../../decide/forecast/describe.ts';
-import type { NodeStatus, SignalEntry, ThresholdEntry } from '../../../decide/node/node-status.ts';
+import type { SignalEntry, ThresholdEntry } from '../../../decide/node/node-status.ts';
 import { isNearby } from '../../../decide/overview/signals.ts';
 import { EXIT } from '../../../exit.ts';
 import { reportWarnings } from '../../../io.ts';
@@ -23,8 +16,16 @@ import { counted, humanBytes, humanDuration } from '../../../text/human.ts';
 import { assumptionLines, verdictSentence } from '../../../text/verdict.ts';
 import { visible } from '../../../text/visible.ts';
 import { basisSentences } from '../../shared/basis-text.rules.ts';
+import {
+  ASK_OPTIONS,
+  CLUSTER_OPTIONS,
+  nodeParams,
+  OUTPUT_OPTIONS,
+  STATS_OPTIONS,
+} from '../../shared/options.ts';
 import { drawTable, printDocument } from '../../shared/print.ts';
 import { type GapEvidence, memoryGapNote } from './memory-gap.rules.ts';
+import type { NodeStatus } from './status.rules.ts';
 import { readStatusWithHost } from './status.ts';
 
 export const statusCommand = defineCommand({

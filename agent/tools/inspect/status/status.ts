@@ -1,14 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type Warning, warning } from '../../../../cgroup/warning.ts';
 import { defined } from '../../../../config/text/defined.ts';
-import {
-  type NodeMemoryPressure,
-  type NodeStatus,
-  nodeStatus,
-  withAgentState,
-} from '../../../decide/node/node-status.ts';
 import { evictionQueue, situationOf, verdictEntry } from '../../../decide/overview/queue.ts';
-import { type LoadContext, type NodeParams } from '../../../inputs/params.ts';
+import type { LoadContext, NodeParams } from '../../../inputs/params.ts';
 import { parseStatsSource } from '../../../inputs/stats-source.ts';
 import type { HostFacts } from '../../../model/host.ts';
 import { hostFactsOf } from '../../../observe/node/host.ts';
@@ -20,6 +14,7 @@ import { type LoadedNode, loadNode } from '../../shared/load-node.ts';
 import { addressInLock, findRunningAgent } from '../../shared/running-agent.ts';
 import { fetchOverview } from './agent-overview.ts';
 import type { GapEvidence } from './memory-gap.rules.ts';
+import { type NodeMemoryPressure, type NodeStatus, nodeStatus, withAgentState } from './status.rules.ts';
 
 export interface StatusParams extends NodeParams {
   /** Overrides the agent's address in its lock file and in nodeqos.yaml. */

@@ -1,29 +1,29 @@
 import type { Warning } from '../../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../../config/api-version.ts';
 import { defineCommand } from '../../../cli/console/command.ts';
-import { singleValue } from '../../../cli/console/usage.ts';
 import { wrapText } from '../../../cli/console/wrap.ts';
-import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, POD_OPTIONS } from '../../../cli/options.ts';
+import { POD_OPTIONS } from '../../../cli/options.ts';
 import { configurationFiles } from '../../../cli/parse-params.ts';
 import { isFinished, podName } from '../../../decide/pods/pod.ts';
 import { creationRefusal } from '../../../decide/pods/priority.ts';
 import { taintText } from '../../../decide/taints/taint.ts';
 import { tolerationWarnings } from '../../../decide/taints/toleration-warnings.ts';
-import { type TaintMatch, taintMatch } from '../../../decide/taints/tolerations.ts';
 import { EXIT, Failure } from '../../../exit.ts';
 import type { ConfigurationFiles, LoadContext } from '../../../inputs/params.ts';
-import { podsOnNode } from '../../../inputs/pods.ts';
 import { reportWarnings, type Screen } from '../../../io.ts';
 import type { SchedulingPod } from '../../../model/cluster.ts';
 import type { Taint } from '../../../model/node.ts';
 import { readNodeFile } from '../../../observe/manifests/node-object.ts';
 import { visible } from '../../../text/visible.ts';
+import { podsOnNode } from '../../shared/list-pods.ts';
+import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, singleValue } from '../../shared/options.ts';
 import { drawTable, printDocument } from '../../shared/print.ts';
 import { readSnapshot } from '../read/read-snapshot.ts';
 import { nodeWarnings } from '../rules/fit/node-fit.ts';
 import { affinityWarnings } from '../rules/fit/selectors.ts';
 import { type AdmissionAnswer, allocatableOf, kubeletAdmission } from '../rules/kubelet/admission.ts';
 import { ONE_REPLICA } from '../rules/preempt/replicas.ts';
+import { type TaintMatch, taintMatch } from '../rules/taints/taint-match.ts';
 import { matchText } from '../rules/taints/taint-report.ts';
 
 export const admitCommand = defineCommand({

@@ -1,13 +1,12 @@
 import { existsSync } from 'node:fs';
 import { API_VERSION } from '../../../../config/api-version.ts';
 import { defineCommand } from '../../../cli/console/command.ts';
-import { singleValue } from '../../../cli/console/usage.ts';
-import { OUTPUT_OPTIONS, WHOLE_CLUSTER_OPTIONS } from '../../../cli/options.ts';
 import { optionValue } from '../../../cli/parse-params.ts';
 import { EXIT, type ExitStatus, Failure } from '../../../exit.ts';
 import type { ClusterAccess } from '../../../inputs/params.ts';
 import { type Io, reportWarnings } from '../../../io.ts';
 import { type ListFile, readListFile } from '../../../observe/files/list-file.ts';
+import { OUTPUT_OPTIONS, singleValue, WHOLE_CLUSTER_OPTIONS } from '../../shared/options.ts';
 import { type OutputFormat, printDocument } from '../../shared/print.ts';
 import { withProgress } from '../../shared/progress.ts';
 import { readSnapshotTexts, type SnapshotRead, snapshotFiles } from '../read/read-snapshot.ts';

@@ -3,24 +3,25 @@ import { API_VERSION } from '../../../../config/api-version.ts';
 import { parseTaintAddition, parseTaintRemoval } from '../../../../config/taints/taint-spec.ts';
 import { defineCommand } from '../../../cli/console/command.ts';
 import { wrapText } from '../../../cli/console/wrap.ts';
-import {
-  CLIENT_CONFIGURATION_OPTIONS,
-  CLUSTER_OPTIONS,
-  OUTPUT_OPTIONS,
-  POD_OPTIONS,
-} from '../../../cli/options.ts';
-import { type NodeArguments, nodeParams, optionValue } from '../../../cli/parse-params.ts';
-import { addedTwice, isCordonTaint, type TaintEdits, taintText } from '../../../decide/taints/taint.ts';
+import { POD_OPTIONS } from '../../../cli/options.ts';
+import { type NodeArguments, optionValue } from '../../../cli/parse-params.ts';
+import { isCordonTaint, taintText } from '../../../decide/taints/taint.ts';
 import { withTolerationWarnings } from '../../../decide/taints/toleration-warnings.ts';
 import { EXIT, type ExitStatus, Failure } from '../../../exit.ts';
 import { nodeObjectOf } from '../../../inputs/machine.ts';
 import type { LoadContext, NodeParams } from '../../../inputs/params.ts';
-import { podsOnNode } from '../../../inputs/pods.ts';
 import { type Io, reportWarnings, type Screen } from '../../../io.ts';
 import type { NodeObject, Taint } from '../../../model/node.ts';
 import { counted } from '../../../text/human.ts';
 import { visible } from '../../../text/visible.ts';
+import { podsOnNode } from '../../shared/list-pods.ts';
 import { withClusterObjects } from '../../shared/load-node.ts';
+import {
+  CLIENT_CONFIGURATION_OPTIONS,
+  CLUSTER_OPTIONS,
+  nodeParams,
+  OUTPUT_OPTIONS,
+} from '../../shared/options.ts';
 import { drawTable, type OutputFormat, printDocument } from '../../shared/print.ts';
 import { readDevices } from '../read/read-devices.ts';
 import {
@@ -30,6 +31,7 @@ import {
   withAutomaticTolerations,
 } from '../rules/taints/automatic-tolerations.ts';
 import { type DeviceReport, deviceReport } from '../rules/taints/device-report.ts';
+import { addedTwice, type TaintEdits } from '../rules/taints/taint-edits.ts';
 import { matchText, type ReportedPod, type TaintReport, taintReport } from '../rules/taints/taint-report.ts';
 import { devicesTable } from './devices-table.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import type { AgentInputs } from '../../../../agent/assembly/agent/inputs.ts';
 import { NodeWatch } from '../../../../agent/assembly/agent/node-watch.ts';
-import type { AgentInputs } from '../../../../agent/assembly/agent/setup.ts';
 import type { ApiAnswer } from '../../../../agent/peers/api/api-client.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { RecordingIo } from '../../../fakes/program/recording-io.ts';

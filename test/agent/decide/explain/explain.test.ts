@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { podTaintEntry } from '../../../../agent/decide/taints/tolerations.ts';
 import {
   cgroupsOfPod,
   type ExplainedCgroup,
@@ -8,6 +7,7 @@ import {
   type QueuePosition,
 } from '../../../../agent/tools/inspect/explain/rules/explain.ts';
 import type { PodEntry } from '../../../../agent/tools/limits/pod-entry.rules.ts';
+import { podTaintEntry } from '../../../../agent/tools/whatif/rules/taints/taint-match.ts';
 import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 

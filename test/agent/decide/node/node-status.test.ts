@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { nodeStatus, withAgentState } from '../../../../agent/decide/node/node-status.ts';
-import type { ReportedAgentState, ReportedThreshold } from '../../../../agent/model/agent-view.ts';
 import type { Readings } from '../../../../agent/model/node.ts';
+import { nodeStatus, withAgentState } from '../../../../agent/tools/inspect/status/status.rules.ts';
+import type {
+  ReportedAgentState,
+  ReportedThreshold,
+} from '../../../../agent/tools/shared/agent-state.rules.ts';
 import type { Threshold } from '../../../../config/signal.ts';
 
 const READINGS: Readings = new Map([

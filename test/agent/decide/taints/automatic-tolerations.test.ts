@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { podTaintEntry } from '../../../../agent/decide/taints/tolerations.ts';
 import type { Toleration } from '../../../../agent/model/pod.ts';
 import {
   withAutomaticTolerations,
   withDaemonTolerations,
   withDefaultSeconds,
 } from '../../../../agent/tools/whatif/rules/taints/automatic-tolerations.ts';
+import { podTaintEntry } from '../../../../agent/tools/whatif/rules/taints/taint-match.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 
 const tol = (key: string, effect = '', more: Partial<Toleration> = {}): Toleration => ({

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { avoidanceScores, podTaintEntry, tolerates } from '../../../../agent/decide/taints/tolerations.ts';
+import { tolerates } from '../../../../agent/decide/taints/tolerations.ts';
 import type { Taint } from '../../../../agent/model/node.ts';
 import type { Pod, Toleration } from '../../../../agent/model/pod.ts';
+import { avoidanceScores, podTaintEntry } from '../../../../agent/tools/whatif/rules/taints/taint-match.ts';
 import { taintSentences } from '../../../../agent/tools/whatif/rules/taints/taint-report.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 

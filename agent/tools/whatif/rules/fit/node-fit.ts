@@ -1,12 +1,13 @@
 import { type Warning, warning } from '../../../../../cgroup/warning.ts';
 import { isFinished } from '../../../../decide/pods/pod.ts';
 import { taintText } from '../../../../decide/taints/taint.ts';
-import { taintMatch, tolerates } from '../../../../decide/taints/tolerations.ts';
+import { tolerates } from '../../../../decide/taints/tolerations.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
 import type { Taint } from '../../../../model/node.ts';
 import { groupedBy } from '../../../../text/grouped-by.ts';
 import { byText } from '../../../../text/ordered-by.ts';
 import { truncatedList } from '../../../../text/sentences.ts';
+import { taintMatch } from '../taints/taint-match.ts';
 import { type FilterFailure, unresolvable } from './filter.ts';
 import { hasLabels, matchesNodeTerms } from './selectors.ts';
 

@@ -1,9 +1,9 @@
-import { avoidanceScores, podTaintEntry } from '../../../../decide/taints/tolerations.ts';
 import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
 import type { PodAffinityTerm } from '../../../../model/selector.ts';
 import { increase } from '../../../../text/grouped-by.ts';
 import { termMatcher } from '../fit/pod-affinity.ts';
 import { matchesNodeTerms } from '../fit/selectors.ts';
+import { avoidanceScores, podTaintEntry } from '../taints/taint-match.ts';
 import { MAX_SCORE, rangeOf, type Scores, type Scoring, sum } from './scorer.ts';
 
 function relativeToBest(values: readonly number[]): readonly number[] {

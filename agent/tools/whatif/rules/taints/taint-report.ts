@@ -1,25 +1,14 @@
 import { type Parsed, parsed } from '../../../../../config/result.ts';
 import { podName } from '../../../../decide/pods/pod.ts';
-import {
-  editTaints,
-  isCordonTaint,
-  matchesRemoval,
-  type TaintEdits,
-  taintText,
-  withCordon,
-} from '../../../../decide/taints/taint.ts';
-import {
-  type PodTaintEntry,
-  podTaintEntry,
-  type TaintMatch,
-  type TolerationEntry,
-  taintMatch,
-} from '../../../../decide/taints/tolerations.ts';
+import { isCordonTaint, taintText, withCordon } from '../../../../decide/taints/taint.ts';
+import type { PodTaintEntry, TolerationEntry } from '../../../../decide/taints/tolerations.ts';
 import type { NodeObject, Taint } from '../../../../model/node.ts';
 import type { Pod } from '../../../../model/pod.ts';
 import { truncatedList } from '../../../../text/sentences.ts';
 import { ADMISSION_PLUGINS, withAdmissionPlugin } from './automatic-tolerations.ts';
 import { expectedTaints, type TaintDrift, taintDrift } from './expected-taints.ts';
+import { editTaints, matchesRemoval, type TaintEdits } from './taint-edits.ts';
+import { podTaintEntry, type TaintMatch, taintMatch } from './taint-match.ts';
 
 /** A node's actual and expected taints, and their effect on its pods. */
 export interface TaintReport {

@@ -6,8 +6,9 @@ import {
   thresholdsMet,
   urgencyOrder,
 } from '../../../../../agent/decide/eviction/thresholds/thresholds.ts';
-import { conditionsOf, pressureTaints } from '../../../../../agent/decide/node/node-status.ts';
+import { pressureTaints } from '../../../../../agent/decide/node/node-status.ts';
 import type { Readings } from '../../../../../agent/model/node.ts';
+import { conditionsOf } from '../../../../../agent/tools/inspect/status/status.rules.ts';
 import { amountIn } from '../../../../../config/numbers/percent.ts';
 import type { Amount, Signal, Threshold } from '../../../../../config/signal.ts';
 import { GI, MI } from '../../../../fakes/eviction/ranking.ts';

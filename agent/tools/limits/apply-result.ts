@@ -1,11 +1,11 @@
-import { isPermission } from '../../../cgroup/disk/system-error.ts';
 import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
 import type { LimitWriter } from '../../../cgroup/tree/limit-port.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import type { Outcome, WriteResult } from '../../../cgroup/write/apply.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import { defined } from '../../../config/text/defined.ts';
-import { EXIT, type ExitStatus } from '../../exit.ts';
+import { statusOfFailures } from '../../assembly/limits/write-session.ts';
+import type { ExitStatus } from '../../exit.ts';
 
 /** A plan entry with its outcome and error, both absent in a dry run. `error` is null on success. */
 export interface ApplyEntry extends PlanEntry {
@@ -78,13 +78,4 @@ export function statusOfResults(results: readonly WriteResult<unknown>[]): ExitS
     failed.map(({ code }) => code),
     results.some(({ outcome }) => outcome === 'written'),
   );
-}
-
-/**
- * The exit status for the errno codes of failed writes: 0 if there are none, 77 if all are permission errors and nothing
- * was written, else 74.
- */
-export function statusOfFailures(codes: readonly (string | undefined)[], hasWritten: boolean): ExitStatus {
-  if (codes.length === 0) return EXIT.ok;
-  return !hasWritten && codes.every(isPermission) ? EXIT.notPermitted : EXIT.ioError;
 }

@@ -1,0 +1,161 @@
+import type { NodeFacts } from '../../../config/eviction/derived.ts';
+import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
+import type { Processes } from '../../act/eviction/processes.ts';
+import {
+  type ChosenEvictor,
+  chooseEvictor,
+  type EvictionMode,
+  evictionMode,
+  evictorOf,
+  evictorSetting,
+  fallbackEvictors,
+} from '../../decide/eviction/mode.ts';
+import { type TaintEvictionMode, taintEvictionMode } from '../../decide/taints/mode.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { loadSetup, type NodeSetup } from '../../inputs/node-setup.ts';
+import type { RunParams } from '../../inputs/params.ts';
+import { createClients } from '../../inputs/pods.ts';
+import { withPublishedKubelet } from '../../inputs/published-kubelet.ts';
+import type { RemoteClients } from '../../inputs/remote-clients.ts';
+import type { InputRoot } from '../../inputs/root.ts';
+import { readNodeFacts } from '../../inputs/thresholds.ts';
+import { type WatchedPods, watchedPods } from '../../inputs/watched-pods.ts';
+import { WatchedTaints } from '../../inputs/watched-taints.ts';
+import type { Io } from '../../io.ts';
+import type { PublishedKubelet } from '../../model/node.ts';
+import type { Native, NativeUnavailable } from '../../native/native.ts';
+import type { KubeletDetector } from '../../observe/node/kubelet-detector.ts';
+import type { Clock } from '../../ports.ts';
+import type { Wakeup } from '../../run/wakeup.ts';
+import { writablePaths } from '../limits/write-session.ts';
+import type { SampleTimes } from './sample-times.ts';
+import { loadRunConfiguration, rejectPathsInCgroupfs, settingsInForce } from './settings.ts';
+import type { SummarySource } from './summary-reader.ts';
+
+/** What every configuration is built with. It lasts for the whole run. */
+export interface AgentEnvironment {
+  readonly params: RunParams;
+  readonly root: InputRoot;
+  readonly io: Io;
+  readonly clock: Clock;
+  /** When the samples of a summary were taken. */
+  readonly times: SampleTimes;
+  readonly kubelet: KubeletDetector;
+  /** undefined on a fake tree, whose PIDs are not processes of this machine. */
+  readonly processes: Processes | undefined;
+  readonly native: Native | NativeUnavailable;
+  readonly wakeup: Wakeup;
+}
+
+/** Everything that is read at startup, and again on a reload. */
+export interface AgentInputs {
+  readonly node: NodeSetup;
+  /** nodeqos.yaml with the command line's overrides. */
+  readonly settings: NodeQosSettings;
+  readonly pods: WatchedPods;
+  /** The clients that list and evict pods. */
+  readonly peers: RemoteClients;
+  /** undefined if statistics come from the cgroup tree. */
+  readonly summary: SummarySource | undefined;
+  readonly taints: WatchedTaints;
+  /** The eviction mode when it was last determined. */
+  readonly resolvedMode: AgentEvictionMode;
+}
+
+/** Whether and how pods are evicted, for node pressure and for taints. */
+export interface AgentEvictionMode extends EvictionMode {
+  readonly taints: TaintEvictionMode;
+  /** The evictor that is used when evictions are enabled. */
+  readonly evictor: ChosenEvictor['name'];
+  /** The evictors that are used while its peer is unreachable. */
+  readonly fallbacks: readonly ChosenEvictor['name'][];
+  /** How a running kubelet was detected, as a sentence; undefined if there is none. */
+  readonly kubelet: string | undefined;
+  /** The name of the source that the pods are from, as far as that is known. */
+  readonly podSource: string;
+  /** What the thresholds are derived from. */
+  readonly node: NodeFacts;
+}
+
+type AgentSettings = Pick<AgentInputs, 'node' | 'settings'>;
+export type AgentSources = Omit<AgentInputs, 'resolvedMode'>;
+
+/**
+ * Reads the configuration and the machine. Throws Failure: 78 for a configuration that `check` rejects, or that puts nodeqos'
+ * own files in the cgroup filesystem; 64, 66 and 77 like every command.
+ */
+export function readSettings(
+  { params, root, io }: AgentEnvironment,
+  published?: PublishedKubelet,
+): AgentSettings {
+  const read = loadSetup(params, root, (object) => loadRunConfiguration(params, root, io, object));
+  const node = withPublishedKubelet(read, published, params);
+  const settings = settingsInForce(node.nodeqos, params);
+  rejectPathsInCgroupfs(settings, params, writablePaths(root, settings.stateDir), node.files.nodeqos);
+  return { node, settings };
+}
+
+/** Imports and creates the configured sources, without reading them. Throws Failure 64 and 78. */
+export async function openSources(
+  { node, settings }: AgentSettings,
+  { params, root, io, clock, wakeup, times }: AgentEnvironment,
+): Promise<AgentSources> {
+  const peers = createClients(node, io.env, clock);
+  const taints = new WatchedTaints(settings.taints, { root, nodeName: node.nodeName });
+  try {
+    const pods = await watchedPods(node, peers, wakeup.wakeSoon, io.warn.bind(io));
+    const summaries = node.stats.kind === 'cgroup' ? undefined : await import('./summary-reader.ts');
+    return {
+      node,
+      settings,
+      peers,
+      taints,
+      pods,
+      summary: await summaries?.summarySource(node, peers, times),
+    };
+  } catch (error) {
+    // An invalid source is a usage error only if the command line names it.
+    const isConfigured = params.pods.source === undefined && params.stats === undefined;
+    if (error instanceof Failure && error.status === EXIT.usage && isConfigured)
+      throw new Failure(EXIT.badConfiguration, error.message);
+    throw error;
+  }
+}
+
+/** Throws Failure 78 for settings that must not run alongside a kubelet. */
+export function withEvictionMode(sources: AgentSources, env: AgentEnvironment): AgentInputs {
+  const resolvedMode = currentEvictionMode(sources, env);
+  if (resolvedMode.refusal !== undefined) throw new Failure(EXIT.badConfiguration, resolvedMode.refusal);
+  return { ...sources, resolvedMode };
+}
+
+/** Stops the watches of these inputs and closes their connections. */
+export function closeClients({ pods, peers, summary }: AgentSources): void {
+  pods.stop();
+  summary?.watched?.stop();
+  peers.close();
+}
+
+/** The eviction mode for these settings, the current pod source, and the kubelet if the node has one. */
+export function currentEvictionMode(
+  { node, settings, peers, pods }: AgentSources,
+  { params, clock, kubelet: detector }: AgentEnvironment,
+): AgentEvictionMode {
+  const kubelet = detector.scanProcesses();
+  const named = params.pods.source ?? node.nodeqos.pods.source;
+  const { from } = pods.list.read(clock.nowMs());
+  const podSource = from ?? named;
+  // `auto` has not chosen a source yet.
+  const isOpen = pods.isRemote && named === 'auto' && from === undefined;
+  const { eviction, mode } = settings;
+  const facts = readNodeFacts(node, kubelet !== undefined);
+  const setting = evictorSetting(eviction, kubelet !== undefined || evictorOf(podSource) === 'api');
+  const evictor = chooseEvictor(setting, isOpen ? undefined : podSource, peers.unavailableReasons);
+  const resolvedMode = evictionMode({ eviction, mode, kubelet, evictor });
+  const taints = taintEvictionMode(resolvedMode, { kubelet, podSource });
+  const fallbacks = fallbackEvictors(setting, evictor.name, {
+    hasRuntime: peers.unavailableReasons.cri === undefined,
+    hasKubelet: kubelet !== undefined,
+  });
+  return { ...resolvedMode, taints, evictor: evictor.name, fallbacks, kubelet, podSource, node: facts };
+}

@@ -1,0 +1,26 @@
+import { hasSystemd } from '../limits/limit-writer.ts';
+import type { Daemon } from './daemon.ts';
+
+/**
+ * Imports the code that these settings may come to need, now and at each reload. Later `import()` calls then find it in memory,
+ * so nothing is read from disk during a memory shortage.
+ */
+export async function loadOptionalParts(daemon: Daemon): Promise<void> {
+  // The trace is sized by the settings at startup.
+  const { maxBytes } = daemon.inputs.settings.trace;
+  await daemon.onEachLoad(async ({ settings, peers, pods }) => {
+    const { api, cri } = peers.unavailableReasons;
+    if (api === undefined || peers.options.source.kind === 'api') {
+      await import('../../peers/api/api-client.ts');
+      await import('../../act/eviction/evict-api.ts');
+    }
+    // `auto` may find a runtime later.
+    if (cri === undefined || (pods.isRemote && peers.options.source.kind === 'auto')) {
+      await import('../../peers/cri/cri-client.ts');
+      await import('../../act/eviction/evict-cri.ts');
+    }
+    if (settings.mode === 'enforce' && hasSystemd(daemon.env.root))
+      await import('../limits/systemd-writer.ts');
+    if (settings.trace.enabled) daemon.trace ??= (await import('./trace.ts')).tracer(daemon, maxBytes);
+  });
+}

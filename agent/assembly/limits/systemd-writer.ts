@@ -1,0 +1,15 @@
+// All that speaks D-Bus. It is imported only where limits may be set through systemd.
+
+import type { UnitManager } from '../../../cgroup/write/systemd-unit.ts';
+import { SystemBus } from '../../act/systemd/system-bus.ts';
+import { unitManager } from '../../act/systemd/unit-manager.ts';
+
+export { UnitLimits } from '../../act/systemd/unit-limits.ts';
+
+/** The well-known address of the system bus. */
+export const SYSTEM_BUS = '/run/dbus/system_bus_socket';
+
+/** The caller closes it. */
+export function systemUnits(): UnitManager {
+  return unitManager(new SystemBus(SYSTEM_BUS));
+}

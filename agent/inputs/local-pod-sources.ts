@@ -1,0 +1,137 @@
+// The pod sources on the node itself: the kubelet, its Pods API, the container runtime, and `auto`, which chooses among them.
+
+import { EXIT, Failure } from '../exit.ts';
+import type { PodSnapshot } from '../model/pod.ts';
+import { LastGood } from '../observe/files/last-good.ts';
+import { liveKubelet } from '../observe/node/kubelet-process.ts';
+import { isSocket, socketPath } from '../observe/node/runtime-socket.ts';
+import type { PodSourceName } from '../observe/pods/source-name.ts';
+import { type AutoSource, autoPods, lastResort } from '../peers/auto-pods.ts';
+import { criPods } from '../peers/cri/cri-pods.ts';
+import { hasKubeletCredentials } from '../peers/kubelet/credentials.ts';
+import { kubeletPods } from '../peers/kubelet/kubelet-pods.ts';
+import { PODS_API_SOCKET } from '../peers/pods-api/pods-api.ts';
+import type { Clock, PodSource } from '../ports.ts';
+import { podsInManifests } from './pod-files.ts';
+import { manifestPaths, type PodSetup } from './pods.ts';
+import type { RemoteClients } from './remote-clients.ts';
+
+/** The local kubelet is reached over loopback. */
+const LOOPBACK = '127.0.0.1';
+const KUBELET_PORT = 10_250;
+/** Listing pods from a runtime takes several calls, each with its own timeout. */
+const CALLS_PER_LIST = 3;
+
+/** Throws Failure 64 for an invalid URL or socket. */
+export async function localPodSource(
+  name: PodSourceName,
+  setup: PodSetup,
+  clients: RemoteClients,
+): Promise<PodSource> {
+  const { clock } = clients.options;
+  switch (name.kind) {
+    case 'kubelet':
+      return kubeletPods(await clients.kubelet(name.url), { everyMs: setup.nodeqos.loop.intervalMs, clock });
+    case 'pods-api':
+      return await clients.podsApi(namedSocket(name, PODS_API_SOCKET));
+    case 'cri':
+      return await runtimePods(namedSocket(name, '/run/containerd/containerd.sock'), setup, clients);
+    case 'auto':
+      return await autoSource(setup, clients);
+    default:
+      throw new Error(`${name.kind} is not a local pod source`);
+  }
+}
+
+function namedSocket({ kind, socket }: Extract<PodSourceName, { socket: string }>, example: string): string {
+  const path = socketPath(socket);
+  if (path !== undefined) return path;
+  throw new Failure(
+    EXIT.usage,
+    `${kind}:${socket} names no socket; give its path, such as ${kind}:${example}`,
+  );
+}
+
+/** The runtime, combined with static pod manifests for what it does not know: requests and priorities. */
+async function runtimePods(socket: string, setup: PodSetup, clients: RemoteClients): Promise<PodSource> {
+  const { clock } = clients.options;
+  const manifests = manifestReader(setup, clock);
+  return criPods({
+    client: await clients.runtime(socket),
+    manifests: () => manifests() ?? NO_PODS,
+    everyMs: setup.nodeqos.loop.intervalMs,
+    clock,
+  });
+}
+
+const NO_PODS: PodSnapshot = { pods: [], warnings: [] };
+
+/** Static pod manifests, reread when they change; undefined without a manifest directory. */
+function manifestReader(setup: PodSetup, clock: Clock): () => PodSnapshot | undefined {
+  const last = new LastGood({
+    paths: manifestPaths(setup),
+    read: () => podsInManifests(setup),
+  });
+  return () => {
+    const { value } = last.read(clock.nowMs());
+    if (last.failure !== undefined) throw last.failure;
+    return value;
+  };
+}
+
+async function autoSource(setup: PodSetup, clients: RemoteClients): Promise<PodSource> {
+  const { clock } = clients.options;
+  const { loop, pods, kubelet, runtime } = setup.nodeqos;
+  const manifests = localManifests(setup, clock);
+  return autoPods({
+    sources: [
+      await localKubelet(setup, clients),
+      localRuntime(setup, clients),
+      lastResort(await clients.podsApi(PODS_API_SOCKET), () => isSocket(PODS_API_SOCKET), manifests),
+      manifests,
+    ],
+    everyMs: loop.intervalMs,
+    deadlineMs: Math.max(kubelet.deadlineMs, runtime.deadlineMs * CALLS_PER_LIST),
+    patienceMs: pods.maxAgeMs,
+    clock,
+  });
+}
+
+/** The local kubelet, if it is running and accessible. */
+async function localKubelet(setup: PodSetup, clients: RemoteClients): Promise<AutoSource> {
+  const { kubelet, nodeqos } = setup;
+  const isOpen = kubelet.readOnlyPort !== undefined;
+  const port = kubelet.readOnlyPort ?? kubelet.port ?? KUBELET_PORT;
+  const url = `${isOpen ? 'http' : 'https'}://${LOOPBACK}:${port}`;
+  const name = `kubelet:${url}`;
+  const remote = await localPodSource({ kind: 'kubelet', url }, setup, clients);
+  return {
+    name,
+    list: async (signal) => {
+      const { root } = setup;
+      if (root === undefined || liveKubelet(root) === undefined) return undefined;
+      return isOpen || hasKubeletCredentials(nodeqos.kubelet) ? await remote.list(signal) : undefined;
+    },
+  };
+}
+
+/** The local container runtime. Its socket may appear later, or move. */
+function localRuntime(setup: PodSetup, clients: RemoteClients): AutoSource {
+  let remote: PodSource | undefined;
+  return {
+    get name() {
+      return remote?.name ?? 'cri:';
+    },
+    list: async (signal) => {
+      const socket = clients.runtimeSocket;
+      if (socket === undefined || !isSocket(socket)) return undefined;
+      if (remote?.name !== `cri:${socket}`) remote = await runtimePods(socket, setup, clients);
+      return await remote.list(signal);
+    },
+  };
+}
+
+function localManifests(setup: PodSetup, clock: Clock): AutoSource {
+  const manifests = manifestReader(setup, clock);
+  return { name: 'auto', list: async () => await Promise.resolve(manifests()) };
+}

@@ -1,0 +1,124 @@
+import { type Amount, conditionOf, type NodeCondition, type Threshold } from '../../../../config/signal.ts';
+import { defined } from '../../../../config/text/defined.ts';
+import { amountsOf } from '../../../decide/eviction/signals/accounting.ts';
+import {
+  confirmation,
+  NO_MEMORY_HISTORY,
+  needsConfirmation,
+} from '../../../decide/eviction/thresholds/confirmation.ts';
+import { isMet, thresholdsMet } from '../../../decide/eviction/thresholds/thresholds.ts';
+import { pressureTaints, type SignalEntry, type ThresholdEntry } from '../../../decide/node/node-status.ts';
+import type { AgentView } from '../../../model/agent-view.ts';
+import type { ForecastEntry } from '../../../model/forecast.ts';
+import type { Pressure, Readings, Taint } from '../../../model/node.ts';
+import type { Assumption, VerdictEntry } from '../../../model/verdict.ts';
+import { byText } from '../../../text/ordered-by.ts';
+import type { ReportedAgentState, ReportedThreshold } from '../../shared/agent-state.rules.ts';
+
+/** NodeStatus without its envelope, in output order. */
+export interface NodeStatus {
+  readonly signals: readonly SignalEntry[];
+  readonly thresholds: readonly ThresholdEntry[];
+  readonly conditions: readonly NodeCondition[];
+  readonly taints: readonly Taint[];
+  /** null: the kernel has no PSI. Absent: not read. */
+  readonly psi?: Pressure | null;
+  readonly memAvailableBytes?: bigint;
+  /** null: none runs here. Absent: not known. */
+  readonly agent?: AgentView | null;
+  /** From the running agent; absent if no threshold is being approached. */
+  readonly forecasts?: readonly ForecastEntry[];
+  /** The agent's where one gives it, and then nothing is assumed. Absent where neither it nor the pods are known. */
+  readonly verdict?: VerdictEntry;
+  readonly assumes?: readonly Assumption[];
+}
+
+/** Memory indicators other than the eviction signals. */
+export interface NodeMemoryPressure {
+  readonly psi?: Pressure | null;
+  readonly memAvailableBytes?: bigint;
+}
+
+/**
+ * A node's status from a single sample: signals by name, thresholds in configuration order, the conditions of those met
+ * (soft ones immediately, as in the kubelet), and the taints the control plane adds for them.
+ */
+export function nodeStatus(
+  readings: Readings,
+  thresholds: readonly Threshold[],
+  pressure: NodeMemoryPressure,
+): NodeStatus {
+  const conditions = conditionsOf(
+    thresholdsMet(thresholds, readings).filter((one) => thresholdEntry(one, readings).met),
+  );
+  return {
+    signals: [...readings]
+      .map(([signal, reading]) => ({ signal, ...amountsOf(reading), source: reading.source }))
+      .toSorted(byText((entry) => entry.signal)),
+    thresholds: thresholds.map((threshold) => ({
+      ...thresholdEntry(threshold, readings),
+      ...basisOf(threshold),
+    })),
+    conditions,
+    taints: pressureTaints(conditions),
+    ...pressure,
+    agent: null,
+  };
+}
+
+function basisOf({ basis }: Pick<Threshold, 'basis'>): Pick<Threshold, 'basis'> {
+  return basis === undefined ? {} : { basis };
+}
+
+function thresholdEntry(threshold: Threshold, readings: Readings): ThresholdEntry {
+  const { signal, type, value } = threshold;
+  const reading = readings.get(signal);
+  const notMet = { signal, type, value, met: false, metSinceMs: null, inGrace: false };
+  if (reading === undefined || !isMet(threshold, reading)) return notMet;
+  return needsConfirmation(threshold, reading) &&
+    confirmation(threshold, reading, NO_MEMORY_HISTORY) === undefined
+    ? { ...notMet, deferred: true }
+    : { signal, type, value, met: true, inGrace: type === 'soft' };
+}
+
+/**
+ * Adds the running agent's state: its conditions, which include the transition period, and since when thresholds have
+ * been met. Where agent and sample disagree on a threshold, the sample wins.
+ */
+export function withAgentState(status: NodeStatus, memory: ReportedAgentState): NodeStatus {
+  return {
+    ...status,
+    thresholds: status.thresholds.map((entry) => withReportedState(entry, memory.thresholds)),
+    conditions: memory.conditions,
+    taints: pressureTaints(memory.conditions),
+    agent: memory.view,
+    ...defined({ forecasts: memory.forecasts }),
+  };
+}
+
+function withReportedState(entry: ThresholdEntry, memory: readonly ReportedThreshold[]): ThresholdEntry {
+  const { signal, type, value } = entry;
+  // Only the agent can see that a stall lasts.
+  const met = entry.met || entry.deferred === true;
+  // A derived value may have moved since the agent took it.
+  const own = memory.find(
+    (other) =>
+      other.signal === signal &&
+      other.type === type &&
+      (entry.basis !== undefined || isSameValue(value, other.value)),
+  );
+  return !met || own === undefined || own.metSinceMs === null
+    ? entry
+    : { signal, type, value, met, metSinceMs: own.metSinceMs, inGrace: own.inGrace, ...basisOf(entry) };
+}
+
+function isSameValue(value: Amount, other: ReportedThreshold['value']): boolean {
+  return 'quantity' in value
+    ? 'quantity' in other && Number(value.quantity) === other.quantity
+    : 'percentage' in other && value.percentage === other.percentage;
+}
+
+/** The distinct conditions of met thresholds, sorted. As in the kubelet, a soft threshold counts during its grace period. */
+export function conditionsOf(met: readonly Threshold[]): readonly NodeCondition[] {
+  return [...new Set(met.map((threshold) => conditionOf(threshold.signal)))].toSorted();
+}

@@ -1,0 +1,74 @@
+import type { TextFile } from '../../../config/finding.ts';
+import { podsOfNode } from '../../decide/pods/pods-of-node.ts';
+import { EXIT, Failure } from '../../exit.ts';
+import { loadConfiguration } from '../../inputs/configuration.ts';
+import type { ConfigurationFiles, LoadContext } from '../../inputs/params.ts';
+import { podsInFiles, podsInText } from '../../inputs/pod-files.ts';
+import { remotePodSource } from '../../inputs/pod-source.ts';
+import { createClients, type LoadedPods, type PodSetup } from '../../inputs/pods.ts';
+import { RemoteClients } from '../../inputs/remote-clients.ts';
+import { loadRoot } from '../../inputs/root.ts';
+import type { NodeObject } from '../../model/node.ts';
+import type { PodSnapshot } from '../../model/pod.ts';
+import { systemClock } from '../../observe/node/system-clock.ts';
+import { readPods } from '../../observe/pods/pod-files.ts';
+import { isRemote, parseSourceName } from '../../observe/pods/source-name.ts';
+
+/** Runs `request` with clients that are closed afterwards. */
+export async function withClients<T>(
+  setup: PodSetup,
+  { env }: LoadContext,
+  request: (clients: RemoteClients) => Promise<T>,
+): Promise<T> {
+  const clients = createClients(setup, env, systemClock);
+  try {
+    return await request(clients);
+  } finally {
+    clients.close();
+  }
+}
+
+/**
+ * All pods of the source, local or remote; undefined if there is none. Throws Failure 65 for malformed pods, 66 and 77 for
+ * missing or unreadable files, 69 and 77 for a peer that is unreachable or denies access.
+ */
+export async function listPodsOnce(setup: PodSetup, context: LoadContext): Promise<PodSnapshot | undefined> {
+  return await withClients(setup, context, async (clients) => {
+    const source = await remotePodSource(setup, clients);
+    return source === undefined ? podsInFiles(setup) : await source.list(context.signal);
+  });
+}
+
+/**
+ * The active pods of a Node object, for what-if commands, without warnings that only concern cgroups. The configurations are
+ * read only for a remote source, and default to this machine's. Throws Failure 64, 65, 66, 69 and 77.
+ */
+export async function podsOnNode(
+  /** Its name, or a list that was fetched. */
+  source: string | TextFile,
+  files: ConfigurationFiles,
+  { name: nodeName }: NodeObject,
+  context: LoadContext,
+): Promise<LoadedPods> {
+  const listRemote = async (namedSource: string): Promise<LoadedPods> => {
+    const root = await loadRoot({ root: '/' });
+    const setup = { ...loadConfiguration(files, root, context), root, namedSource, nodeName };
+    return (await listPodsOnce(setup, context)) ?? { pods: [], warnings: [] };
+  };
+  const listNamed = async (name: string): Promise<LoadedPods> =>
+    isRemote(parseSourceName(name)) ? await listRemote(name) : readPods(name, undefined, nodeName);
+  const [name, read] =
+    typeof source === 'string' ? [source, await listNamed(source)] : [source.file, podsInText(source)];
+  const counted = podsOfNode(read.pods, nodeName);
+  if (!counted.ok) throw new Failure(EXIT.badData, `${name}: ${counted.message}`);
+  const warnings = counted.value.warnings.filter(({ code }) => code !== 'pod-without-uid');
+  return { pods: counted.value.pods, warnings: [...read.warnings, ...warnings] };
+}
+
+/** For a command that requires pods. */
+export function podsNotKnown(): Failure {
+  return new Failure(
+    EXIT.usage,
+    'no pod source was found: give --pods FILE (kubectl get pods -A -o json), dir:PATH, kubelet:URL, cri:SOCKET or api; plan, rank, status and explain also take --from-cluster NODE',
+  );
+}
