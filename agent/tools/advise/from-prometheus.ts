@@ -3,7 +3,8 @@ import type { Io } from '../../io.ts';
 import { truncatedList } from '../../text/sentences.ts';
 import { type PrometheusArguments, scrapedAgents } from '../shared/prometheus/agents.ts';
 import type { WorkloadFilter } from '../shared/workload-filter.ts';
-import { type ClusterHistory, clusterHistory, historyQueries } from './rules/cluster-history.ts';
+import { type ClusterHistory, clusterHistory } from './rules/cluster-history.ts';
+import { historyQueries } from './rules/history-queries.ts';
 
 /** The week of every workload that passes the filter, on all its nodes. Throws Failure. */
 export async function loadClusterHistory(

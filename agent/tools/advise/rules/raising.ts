@@ -1,0 +1,93 @@
+// The higher request and limit that mend a finding.
+import { greatest, least, MIB } from '../../../../config/numbers/bytes.ts';
+import type { Advice, ContainerHistory } from '../../../model/sizing.ts';
+import { preciseBytes as size } from '../../../text/human.ts';
+import { MARGINS, percentOf, presumedCacheBytes, type Resize, roundedUp } from './amounts.ts';
+import { unjudgedCache } from './lowering.ts';
+import { isVirtualMachine } from './paste.ts';
+
+/** Less than this is not worth a rollout. */
+export const WORTH_RAISING_BYTES = 8n * MIB;
+
+/** The amounts to set, if any, and the sentences that go with them. */
+export interface Remedy {
+  readonly resize?: Resize;
+  readonly notes: readonly string[];
+}
+
+export interface Finding extends Pick<Advice, 'code' | 'severity'> {
+  /** Continues "It ...". */
+  readonly what: string;
+  readonly limitBytes?: bigint;
+}
+
+/** No number where it would be a guess, would lower a limit, or would leave the pod Pending. */
+export function raising(history: ContainerHistory, finding: Finding): Remedy {
+  const { wasCutShort, isGrowing, listed, requestBytes } = history;
+  if (isVirtualMachine(history))
+    return {
+      notes: ["KubeVirt sizes this pod from the guest's memory and an overhead, so check those settings."],
+    };
+  const leak = 'so look for a leak first, because no size is large enough for a leak.';
+  // In dry-run a leak comes to rest on a full node, and its peak is only what that had left.
+  if ((wasCutShort ?? history.wasTrialCause) === true) {
+    const setting = finding.limitBytes === undefined ? 'request' : 'limit';
+    return {
+      notes: [
+        `${wasCutShort === true ? 'It was evicted, killed or deleted' : 'Dry-run would have evicted its pod'} while it grew, ${leak}`,
+        `If that growth is expected, raise its ${setting} to the peak that you expect.`,
+      ],
+    };
+  }
+  const notes = isGrowing === true ? [`It was still growing, ${leak}`] : [];
+  // A higher limit buys a leak time, but no request fits one.
+  if (isGrowing === true && finding.limitBytes === undefined) return { notes };
+  const resize = raised(history, finding);
+  const { limitBytes: highestBytes = 0n, roomBytes } = listed ?? {};
+  if ((resize.limitBytes ?? highestBytes) < highestBytes)
+    return {
+      notes: [
+        ...notes,
+        `Another replica has a limit of ${size(highestBytes)}, so let its rollout finish first.`,
+      ],
+    };
+  if (resize.requestBytes !== undefined && roomBytes !== undefined && resize.requestBytes > roomBytes)
+    return {
+      notes: [
+        ...notes,
+        `It should request ${size(resize.requestBytes)}, but its node has room for ${size(roomBytes)} at most, so it needs a larger node first.`,
+      ],
+    };
+  if (requestBytes === undefined && resize.limitBytes !== undefined)
+    notes.push('If the pod has a limit of its own, raise that too: none of its containers may have more.');
+  return { resize, notes: [...notes, ...cacheNotes(history)] };
+}
+
+/** How much of the page cache that the kernel did not judge is counted, and how much is not. */
+function cacheNotes(history: ContainerHistory): readonly string[] {
+  const { neededBytes, unjudgedCacheBytes = 0n } = history;
+  const presumedBytes = presumedCacheBytes(history);
+  const doubtfulBytes = unjudgedCacheBytes - presumedBytes;
+  const notes: string[] = [];
+  if (presumedBytes >= WORTH_RAISING_BYTES)
+    notes.push(
+      `This advice counts ${size(presumedBytes)} of inactive page cache that had stopped growing, and so may be in use.`,
+    );
+  if (doubtfulBytes >= greatest(WORTH_RAISING_BYTES, neededBytes / 8n))
+    notes.push(`It may need even more: ${unjudgedCache(doubtfulBytes)}.`);
+  return notes;
+}
+
+/** A Guaranteed pod stays one, and no request is above its limit. */
+function raised(history: ContainerHistory, finding: Finding): Resize {
+  const neededBytes = greatest(
+    history.neededBytes + presumedCacheBytes(history),
+    history.oomLimitBytes ?? 0n,
+  );
+  const wantedBytes = roundedUp(percentOf(neededBytes, MARGINS.request));
+  const limitBytes = finding.limitBytes && greatest(roundedUp(finding.limitBytes), wantedBytes);
+  if (history.requestBytes === undefined) return { limitBytes };
+  if (history.isGuaranteed && limitBytes !== undefined) return { requestBytes: limitBytes, limitBytes };
+  const requestBytes = least(wantedBytes, limitBytes ?? history.limitBytes ?? wantedBytes);
+  return { requestBytes: requestBytes > history.requestBytes ? requestBytes : undefined, limitBytes };
+}
