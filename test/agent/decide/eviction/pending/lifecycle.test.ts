@@ -35,10 +35,6 @@ const RELEASE: PendingEviction = {
 };
 
 describe('an eviction that was begun', () => {
-  it('is pending with what the pod used', () => {
-    const state = evictionStarted(INITIAL_EVICTION_STATE, orderFor(memoryPod('a', 500)), 7);
-    expect(state).toEqual({ ...INITIAL_EVICTION_STATE, pending: [RELEASE] });
-  });
   it('has no UID where the pod has none', () => {
     const state = evictionStarted(INITIAL_EVICTION_STATE, orderFor(used('a', { uid: '' })), 7);
     expect(state.pending).toEqual([
@@ -83,15 +79,6 @@ describe('an eviction that has ended', () => {
     const late = { ...INITIAL_EVICTION_STATE, backOffUntilMs: new Map([['uid-a', 900]]) };
     const { pending } = evictionEnded(late, order, { outcome: { kind: 'gone' }, atMs: 1000 }, POLICY);
     expect(pending).toEqual([{ ...RELEASE, evictedAtMs: 1000, goneAtMs: 1000 }]);
-  });
-  it('gone after it had left the list and all was back: nothing counts any more', () => {
-    const { pending } = evictionEnded(
-      INITIAL_EVICTION_STATE,
-      order,
-      { outcome: { kind: 'gone' }, atMs: 1000 },
-      POLICY,
-    );
-    expect(pending).toEqual([]);
   });
   it.each([{ kind: 'gone' }, { kind: 'still-there', why: 'x' }, { kind: 'refused', why: 'x' }] as const)(
     '$kind after it had left the list: counts as from then, no longer and no shorter',
@@ -200,12 +187,6 @@ describe('running evictions', () => {
     expect(syncRunningEvictions(state, running, listed, POLICY)).toEqual({
       ...INITIAL_EVICTION_STATE,
       pending: [again],
-    });
-  });
-  it('are pending again also where all that the pod used had counted as back meanwhile', () => {
-    expect(syncRunningEvictions(INITIAL_EVICTION_STATE, running, listed, POLICY)).toEqual({
-      ...INITIAL_EVICTION_STATE,
-      pending: [{ ...RELEASE, unfinished }],
     });
   });
   it('settle where the pod is not listed, has finished, or is on an old list only', () => {

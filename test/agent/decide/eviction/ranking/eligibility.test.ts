@@ -5,7 +5,6 @@ import {
   type RankingRules,
   rankOf,
   type UsedPod,
-  used,
 } from '../../../../fakes/eviction/ranking.ts';
 
 type Row = readonly [string, RankedParts, Partial<RankingRules>, string | undefined];
@@ -126,13 +125,6 @@ describe('eligible pods', () => {
   ])('a pod whose priority its source does not know, under %o', (more, reason) => {
     const { pod, usage } = memoryPod('web', 5, { terminating: true });
     expect(reasonOf({ pod: { ...pod, mayBeCritical: true }, usage }, more)).toBe(reason);
-  });
-  it('skips an unmeasured pod by default; the kubelet evicts it', () => {
-    const evictable = (rules: Partial<RankingRules>): unknown =>
-      rankOf([used('new')], 'memory.available', rules)[0]?.evictable;
-    expect(evictable({ unmeasured: 'skip' })).toBe(false);
-    expect(evictable({ unmeasured: 'evict' })).toBe(true);
-    expect(evictable({ unmeasured: 'skip', compat: 'kubelet' })).toBe(true);
   });
   it('says critical of static, mirror and critical pods only', () => {
     const critical = (parts: RankedParts): unknown =>

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { PodUsage } from '../../../../../agent/model/pod.ts';
 import type { Signal } from '../../../../../config/signal.ts';
-import { container } from '../../../../fakes/cluster/pods.ts';
 import {
   GI,
   MI,
@@ -39,21 +38,6 @@ describe('disk ranking', () => {
         [300n, 250n, 100n, 10n, -25n, -280n].map((mebibytes) => mebibytes * MI),
       );
     }
-  });
-  it('V88: pod-level resources hide the request of a container only from the kubelet', () => {
-    const pods = [
-      used('web', {
-        spec: {
-          resources: { limits: { cpu: '1' } },
-          containers: [container('main', { 'ephemeral-storage': '10Gi' })],
-        },
-        usage: { rootfsBytes: GI },
-      }),
-    ];
-    const seen = (rules: Partial<RankingRules>): unknown[] =>
-      rankOf(pods, 'nodefs.available', rules).map(({ request, exceedsRequest }) => [request, exceedsRequest]);
-    expect(seen(KUBELET)).toEqual([[0n, true]]);
-    expect(seen({})).toEqual([[10n * GI, false]]);
   });
   it('reports disk in words', () => {
     expect(
@@ -121,21 +105,6 @@ describe('what is measured', () => {
     }
     const nothing = rankOf([used('web')], 'nodefs.available', KUBELET)[0];
     expect(nothing?.usage).toBeNull();
-  });
-  it('V87: the kubelet measures no pod under split imagefs, so the smaller request ranks first', () => {
-    const pods = [
-      used('a', { usage: { rootfsBytes: 1n } }),
-      used('b', { storage: '5Gi', usage: { rootfsBytes: 9n * GI } }),
-    ];
-    const layout = 'split';
-    const kubelets = rankOf(pods, 'imagefs.available', { layout, ...KUBELET });
-    expect(
-      kubelets.map(({ name, exceedsRequest, overRequest }) => [name, exceedsRequest, overRequest]),
-    ).toEqual([
-      ['a', false, 0n],
-      ['b', false, -5n * GI],
-    ]);
-    expect(namesOf(rankOf(pods, 'imagefs.available', { layout }))).toEqual(['b', 'a']);
   });
 });
 

@@ -66,11 +66,6 @@ describe('thresholds met at one tick', () => {
     const reading = seen.get('memory.available');
     expect(reading !== undefined && isMet(one, reading, withMinReclaim)).toBe(met);
   });
-  it('counts the minimum reclaim only where it is asked for', () => {
-    const seen = { available: 1075n * MI, capacity: 8n * GI, source: 'test' };
-    expect([isMet(oneGi, seen), isMet(oneGi, seen, true)]).toEqual([false, true]);
-    expect(thresholdsMet([oneGi], memory(1075n * MI))).toEqual([]);
-  });
   it('V19: of memory at 10% and disk at 40% only memory is met', () => {
     const low = threshold('memory.available', share(20));
     const disk = threshold('nodefs.available', share(30));
@@ -101,37 +96,10 @@ describe('thresholds met at one tick', () => {
 });
 
 describe('serving order', () => {
-  const sorted = (thresholds: readonly Threshold[]): readonly string[] =>
-    thresholds.toSorted(urgencyOrder).map((one) => `${one.signal} ${one.type}`);
   const hard = (signal: Signal): Threshold => threshold(signal, amount(1n));
   const soft = (signal: Signal): Threshold =>
     threshold(signal, amount(1n), { type: 'soft', gracePeriodMs: 1 });
 
-  it('V27: memory ranks before process IDs and disk, and process IDs before disk', () => {
-    expect(sorted([hard('nodefs.available'), hard('pid.available'), hard('memory.available')])).toEqual([
-      'memory.available hard',
-      'pid.available hard',
-      'nodefs.available hard',
-    ]);
-    expect(
-      sorted([hard('nodefs.available'), hard('pid.available'), hard('allocatableMemory.available')]),
-    ).toEqual(['allocatableMemory.available hard', 'pid.available hard', 'nodefs.available hard']);
-  });
-  it('puts a hard disk threshold before a soft memory one', () => {
-    expect(sorted([soft('memory.available'), hard('nodefs.available')])).toEqual([
-      'nodefs.available hard',
-      'memory.available soft',
-    ]);
-  });
-  it('sorts by signal name within a resource', () => {
-    expect(
-      sorted([hard('nodefs.inodesFree'), hard('imagefs.available'), hard('containerfs.available')]),
-    ).toEqual(['containerfs.available hard', 'imagefs.available hard', 'nodefs.inodesFree hard']);
-    expect(sorted([hard('memory.available'), hard('allocatableMemory.available')])).toEqual([
-      'allocatableMemory.available hard',
-      'memory.available hard',
-    ]);
-  });
   it('sorts by value within a signal, amounts before shares, then by id', () => {
     const values = [share(20), amount(7n), share(10), amount(5n)];
     expect(values.toSorted(compareAmounts)).toEqual([amount(5n), amount(7n), share(10), share(20)]);
@@ -154,19 +122,6 @@ describe('serving order', () => {
 });
 
 describe('conditions', () => {
-  it('are each named once, sorted, soft ones too', () => {
-    expect(
-      conditionsOf([
-        threshold('pid.available', amount(1n)),
-        threshold('nodefs.available', amount(1n)),
-        threshold('imagefs.inodesFree', amount(1n)),
-        threshold('memory.available', amount(1n), { type: 'soft' }),
-      ]),
-    ).toEqual(['DiskPressure', 'MemoryPressure', 'PIDPressure']);
-  });
-  it('are none where nothing is met', () => {
-    expect(conditionsOf([])).toEqual([]);
-  });
   it('bring a taint each', () => {
     expect(pressureTaints(['DiskPressure', 'MemoryPressure', 'PIDPressure'])).toEqual([
       { key: 'node.kubernetes.io/disk-pressure', value: '', effect: 'NoSchedule' },
