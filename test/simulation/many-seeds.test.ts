@@ -3,12 +3,17 @@ import { EVICTION_LIMITS } from '../../agent/model/eviction.ts';
 import { API_TROUBLES } from '../fakes/simulation/sim-api.ts';
 import { IS_FULL } from '../tools/sizes.ts';
 import { keepsItsPromises } from './keeps-promises.ts';
+import faults from './planted-faults.json' with { type: 'json' };
 
 /** simulation.test.ts has the first four. A full run adds one that nobody has tried yet. */
 const SEEDS = [
   ...Array.from({ length: 50 }, (_, index) => index + 5),
   ...(IS_FULL ? [1000 + Math.floor(Math.random() * 1_000_000)] : []),
 ];
+
+/** The other seeds are played only while something in MET is missing. */
+const isAlwaysPlayed = (seed: number): boolean =>
+  IS_FULL || seed <= 20 || faults.some((fault) => fault.seed === seed);
 
 const SPARED = [
   'being-freed',
@@ -57,11 +62,12 @@ const MET = [
   'write written',
 ] as const;
 
-it('keeps every promise over 100,000 ticks, which meet every kind of trouble', {
+it('keeps every promise over seeds that meet every kind of trouble', {
   timeout: 3_600_000,
 }, async () => {
   const met = new Set<string>();
   for (const seed of SEEDS) {
+    if (!isAlwaysPlayed(seed) && MET.every((what) => met.has(what))) continue;
     const { counts } = await keepsItsPromises({ seed, ticks: 2000 });
     for (const [what, count] of Object.entries(counts)) if (count > 0) met.add(what);
   }

@@ -3,7 +3,7 @@ import { sized } from '../tools/sizes.ts';
 import { keepsItsPromises } from './keeps-promises.ts';
 import { simulate } from './simulation.ts';
 
-/** many-seeds.test.ts has the next fifty. */
+/** many-seeds.test.ts has the next ones. */
 const SEEDS = Array.from({ length: 4 }, (_, index) => index + 1);
 const TICKS = numberFrom('NODEQOS_SIM_TICKS') ?? 2000;
 const ONE_SEED = numberFrom('NODEQOS_SIM_SEED');

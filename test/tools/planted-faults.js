@@ -9,7 +9,7 @@ import { buildSync } from 'esbuild';
 
 const SOURCES = ['agent', 'cgroup', 'config', 'test', 'package.json', 'tsconfig.json'];
 const TESTS = ['test/scenarios', 'test/agent/decide/eviction'];
-/** Those that the tests run. */
+/** Those of a full run. Every run has the first twenty, and each that a fault names. */
 const SEEDS = Array.from({ length: 54 }, (_, index) => index + 1);
 const LONGEST_MS = 600_000;
 const UNTIL_BROKEN = `
