@@ -1,4 +1,5 @@
 import { configDefaults, defineConfig } from 'vitest/config';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { OWN_RUN, OWN_RUNS, PART, REPORT } from './test/tools/reports.js';
 
 /** What `npm test` leaves to `npm run check`, by the script `test:NAME` that runs it. */
@@ -14,7 +15,18 @@ const NOT_QUICK: Readonly<Record<string, string[]>> = {
   simulation: ['test/simulation/many-seeds.test.ts'],
 };
 
+/** In a fresh clone vitest begins with the largest files. These are small and slow, and would run alone at the end. */
+const SLOW = /\/test\/(?:simulation\/|package\/npm\.)/;
+
+class SlowFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number => (SLOW.test(moduleId) ? 0 : 1);
+    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
+  }
+}
+
 const ordinaryRun = {
+  sequence: { sequencer: SlowFirst },
   include: NOT_QUICK[PART ?? ''] ?? ['test/**/*.test.ts'],
   exclude: [
     ...configDefaults.exclude,
