@@ -1,5 +1,7 @@
 import type { Amount, NodeCondition, Signal, ThresholdBasis } from '../../../config/signal.ts';
-import type { SignalAmounts, Taint } from '../../model/node.ts';
+import type { Readings, SignalAmounts, Taint } from '../../model/node.ts';
+import { byText } from '../../text/ordered-by.ts';
+import { amountsOf } from '../eviction/signals/accounting.ts';
 
 /** One observed signal. Bytes, or a count. */
 export interface SignalEntry extends SignalAmounts {
@@ -37,4 +39,11 @@ function taintKey(condition: NodeCondition): string {
     case 'PIDPressure':
       return 'node.kubernetes.io/pid-pressure';
   }
+}
+
+/** Sorted by name. */
+export function signalEntries(readings: Readings): readonly SignalEntry[] {
+  return [...readings]
+    .map(([signal, reading]) => ({ signal, ...amountsOf(reading), source: reading.source }))
+    .toSorted(byText((entry) => entry.signal));
 }

@@ -1,8 +1,8 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
+import * as z from 'zod';
 import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import { parseJson } from '../../../config/text/document.ts';
-import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
+import { lenient, parseAs } from '../../../config/text/json-schemas.ts';
 import { overviewLimit } from '../../decide/overview/cgroups.ts';
 import type { OverviewEviction, OverviewWrite, RecentActions } from '../../model/overview.ts';
 
@@ -12,6 +12,51 @@ const MAX_TAIL_BYTES = 4 << 20;
 /** Several times the largest record. */
 const CHUNK_BYTES = 64 << 10;
 const KIND = /^\{"time":"[^"]*","kind":"(write|evicting|eviction)"/;
+
+const text = lenient(z.string());
+const time = z.string().transform(Date.parse).pipe(z.number());
+const limit = z
+  .string()
+  .catch('')
+  .transform((value) => overviewLimit(parseLimit(value)));
+
+const EVICTION = z
+  .object({
+    time,
+    namespace: text,
+    name: text,
+    uid: text,
+    signal: text,
+    taint: lenient(z.object({ key: text })),
+    outcome: text,
+    oomKilled: lenient(z.literal(true)),
+  })
+  .transform(
+    (record): OverviewEviction => ({
+      atMs: record.time,
+      pod: [record.namespace, record.name].join('/'),
+      uid: record.uid ?? null,
+      cause: record.signal ?? ['taint', record.taint?.key].join(' '),
+      outcome: record.outcome ?? 'evicting',
+      oomKilled: record.oomKilled,
+    }),
+  );
+
+const WRITE = z
+  .object({
+    time,
+    pod: text,
+    cgroup: text,
+    container: text,
+    file: text,
+    from: limit,
+    to: limit,
+    outcome: text,
+  })
+  .transform(({ time: atMs, pod, cgroup, container, file = '', from, to, outcome = '' }): OverviewWrite => {
+    const target = [pod ?? cgroup, container].filter((part) => part !== undefined).join('/');
+    return { atMs, target, file, from, to, outcome };
+  });
 
 /** Follows the end of the audit log, which outlasts the agent. Each call reads only what was appended since the last. */
 export class AuditTail {
@@ -59,56 +104,13 @@ export class AuditTail {
     for (const line of lines) {
       const kind = KIND.exec(line)?.[1];
       if (kind === 'write') writes.push(line);
-      const eviction = kind === undefined || kind === 'write' ? undefined : evictionOf(line);
+      const eviction = kind === undefined || kind === 'write' ? undefined : parseAs(EVICTION, line);
       if (eviction === undefined) continue;
       // The outcome replaces the start, and a retry the attempt before it.
       const others = this.#evictions.filter(({ pod, uid }) => pod !== eviction.pod || uid !== eviction.uid);
       this.#evictions = [eviction, ...others].slice(0, KEPT);
     }
-    const latest = writes.slice(-KEPT).flatMap((line) => writeOf(line) ?? []);
+    const latest = writes.slice(-KEPT).flatMap((line) => parseAs(WRITE, line) ?? []);
     this.#writes = [...latest.toReversed(), ...this.#writes].slice(0, KEPT);
   }
-}
-
-interface AuditFields {
-  readonly atMs: number;
-  readonly text: (...path: readonly string[]) => string | undefined;
-  readonly isTrue: (key: string) => boolean;
-}
-
-function fieldsOf(line: string): AuditFields | undefined {
-  const record = parseJson(line);
-  const text: AuditFields['text'] = (...path) =>
-    asString(path.reduce((value, key) => valueAt(asRecord(value), key), record));
-  const atMs = Date.parse(text('time') ?? '');
-  const isTrue = (key: string): boolean => valueAt(asRecord(record), key) === true;
-  return Number.isNaN(atMs) ? undefined : { atMs, text, isTrue };
-}
-
-function evictionOf(line: string): OverviewEviction | undefined {
-  const fields = fieldsOf(line);
-  if (fields === undefined) return undefined;
-  const { atMs, text } = fields;
-  return {
-    atMs,
-    pod: [text('namespace'), text('name')].join('/'),
-    uid: text('uid') ?? null,
-    cause: text('signal') ?? ['taint', text('taint', 'key')].join(' '),
-    outcome: text('outcome') ?? 'evicting',
-    ...(fields.isTrue('oomKilled') ? { oomKilled: true } : {}),
-  };
-}
-
-function writeOf(line: string): OverviewWrite | undefined {
-  const fields = fieldsOf(line);
-  if (fields === undefined) return undefined;
-  const { atMs, text } = fields;
-  return {
-    atMs,
-    target: [text('pod') ?? text('cgroup'), text('container')].filter((part) => part !== undefined).join('/'),
-    file: text('file') ?? '',
-    from: overviewLimit(parseLimit(text('from') ?? '')),
-    to: overviewLimit(parseLimit(text('to') ?? '')),
-    outcome: text('outcome') ?? '',
-  };
 }

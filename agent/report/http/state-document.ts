@@ -1,36 +1,45 @@
 import { API_VERSION } from '../../../config/api-version.ts';
-import { amountsOf } from '../../decide/eviction/signals/accounting.ts';
 import { forecastEntry } from '../../decide/forecast/describe.ts';
-import type { SignalEntry, ThresholdEntry } from '../../decide/node/node-status.ts';
-import { pressureTaints } from '../../decide/node/node-status.ts';
-import type { AgentView } from '../../model/agent-view.ts';
+import { pressureTaints, signalEntries, type ThresholdEntry } from '../../decide/node/node-status.ts';
+import type { AgentState, ReportedThreshold } from '../../model/agent-state.ts';
 import type { PendingEviction, ThresholdStatus } from '../../model/eviction.ts';
-import type { AgentStatus, TaintEvictionStatus, TickRecord } from '../../model/tick.ts';
+import type { TaintEvictionStatus, TickRecord } from '../../model/tick.ts';
 import { wallClockMs } from './wall-clock.ts';
-
-/** What a tick's record does not contain. */
-export interface StatePaths {
-  /** The state directory as a path of this machine, which distinguishes this agent from one on another root. */
-  readonly stateDir: string;
-}
 
 /**
  * `kind: AgentState`: the node as `status` shows it, with the agent's history (since when thresholds are met, the
  * transition period of conditions), and the agent's own status. Times are wall clock; bytes and counts are integers.
  */
-export function stateDocument(record: TickRecord, { stateDir }: StatePaths): object {
+export function stateDocument(
+  record: TickRecord,
+  { stateDir }: Pick<AgentState['agent'], 'stateDir'>,
+): AgentState {
   const { decision, agent } = record;
-  return {
+  const document = {
     apiVersion: API_VERSION,
-    kind: 'AgentState',
-    signals: signalEntries(record),
+    kind: 'AgentState' as const,
+    signals: signalEntries(record.readings),
     thresholds: decision.thresholds.map((status) => thresholdEntry(status, record)),
     forecasts: record.forecasts && record.forecasts.map(forecastEntry),
     conditions: decision.conditions,
     taints: pressureTaints(decision.conditions),
     psi: record.psi,
     memAvailableBytes: record.memAvailableBytes,
-    agent: { ...agentView(record), ...agentMore(agent, stateDir) },
+    agent: {
+      pid: agent.pid,
+      version: agent.version,
+      mode: agent.mode,
+      evictions: agent.evictions,
+      evictionsBecause: agent.evictionsBecause,
+      startedAt: timeText(agent.startedAtMs),
+      lastTickAt: timeText(record.wallMs),
+      configurationValid: agent.configurationValid,
+      configurationError: agent.configurationError,
+      psiTrigger: agent.psiTrigger,
+      configurationLoadedAt: timeText(agent.configurationLoadedAtMs),
+      blindTicks: agent.blindTicks,
+      stateDir,
+    },
     tick: { tookMs: record.tookMs, nextInMs: record.nextInMs },
     pods: { count: record.podCount, ageMs: record.podsAgeMs },
     tiers: record.tiers,
@@ -41,15 +50,10 @@ export function stateDocument(record: TickRecord, { stateDir }: StatePaths): obj
     pending: record.pending.map((eviction) => pendingEntry(eviction, record)),
     troubles: agent.troubles,
   };
+  return document;
 }
 
-function signalEntries({ readings }: TickRecord): readonly SignalEntry[] {
-  return [...readings]
-    .map(([signal, reading]) => ({ signal, ...amountsOf(reading), source: reading.source }))
-    .toSorted((a, b) => (a.signal < b.signal ? -1 : 1));
-}
-
-function thresholdEntry(status: ThresholdStatus, record: TickRecord): ThresholdEntry {
+function thresholdEntry(status: ThresholdStatus, record: TickRecord): ThresholdEntry & ReportedThreshold {
   const { signal, type, value } = status.threshold;
   const met = status.met === true;
   const since = met && status.metSinceMs !== undefined ? rounded(record, status.metSinceMs) : null;
@@ -61,30 +65,6 @@ function thresholdEntry(status: ThresholdStatus, record: TickRecord): ThresholdE
     metSinceMs: since,
     inGrace: status.inGrace,
     deferred: status.isDeferred ? true : undefined,
-  };
-}
-
-function agentView(record: TickRecord): AgentView {
-  const { agent } = record;
-  return {
-    pid: agent.pid,
-    version: agent.version,
-    mode: agent.mode,
-    evictions: agent.evictions,
-    evictionsBecause: agent.evictionsBecause,
-    startedAt: timeText(agent.startedAtMs),
-    lastTickAt: timeText(record.wallMs),
-    configurationValid: agent.configurationValid,
-    configurationError: agent.configurationError,
-    psiTrigger: agent.psiTrigger,
-  };
-}
-
-function agentMore(agent: AgentStatus, stateDir: string): object {
-  return {
-    configurationLoadedAt: timeText(agent.configurationLoadedAtMs),
-    blindTicks: agent.blindTicks,
-    stateDir,
   };
 }
 

@@ -1,13 +1,10 @@
 import { type RequestOptions, request } from 'node:http';
-import * as z from 'zod';
 import { type LockStatus, lockPath, readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
 import { parseListen } from '../../../config/nodeqos/listen-address.ts';
-import { isSignal, NODE_CONDITIONS, type Signal } from '../../../config/signal.ts';
 import { parseAs } from '../../../config/text/json-schemas.ts';
 import { withDeadline } from '../../deadline.ts';
-import type { AgentView } from '../../model/agent-view.ts';
+import { AGENT_STATE, type AgentView, type ReportedAgentState } from '../../model/agent-state.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';
-import type { ReportedAgentState } from './agent-state.rules.ts';
 
 /** Whether an agent runs on a node, and the state that it reports. */
 export type RunningAgent =
@@ -124,59 +121,6 @@ function get(options: RequestOptions): Promise<HttpAnswer> {
   });
 }
 
-const signalSchema = z.custom<Signal>((value) => typeof value === 'string' && isSignal(value));
-const value = z.union([z.object({ quantity: z.number() }), z.object({ percentage: z.number() })]);
-
-const forecastSchema = z.object({
-  signal: signalSchema,
-  type: z.enum(['hard', 'soft']),
-  value: value.transform((amount) =>
-    'quantity' in amount ? { quantity: BigInt(Math.round(amount.quantity)) } : amount,
-  ),
-  timeLeftMs: z.number(),
-  fallPerSecond: z.number(),
-  growing: z
-    .array(
-      z.object({
-        namespace: z.string(),
-        name: z.string(),
-        uid: z.string().nullable(),
-        growthPerSecond: z.number(),
-      }),
-    )
-    .optional(),
-});
-
-const agentStateSchema = z.object({
-  kind: z.literal('AgentState'),
-  conditions: z.array(z.enum(NODE_CONDITIONS)),
-  thresholds: z.array(
-    z.object({
-      signal: signalSchema,
-      type: z.enum(['hard', 'soft']),
-      value,
-      metSinceMs: z.number().nullable(),
-      inGrace: z.boolean(),
-    }),
-  ),
-  agent: z.object({
-    pid: z.number(),
-    stateDir: z.string(),
-    version: z.string(),
-    mode: z.enum(['dry-run', 'enforce']),
-    evictions: z.enum(['on', 'dry', 'off']),
-    evictionsBecause: z.string().optional(),
-    startedAt: z.string(),
-    lastTickAt: z.string(),
-    configurationValid: z.boolean(),
-    configurationError: z.string().optional(),
-    psiTrigger: z.boolean(),
-  }),
-  forecasts: z.array(forecastSchema).optional(),
-  troubles: z.array(z.string()),
-  withheld: z.array(z.object({ signal: z.string(), why: z.string() })).default([]),
-});
-
 /** The identity and state of the agent that responded. */
 interface AgentStateResponse {
   readonly pid: number;
@@ -186,7 +130,7 @@ interface AgentStateResponse {
 
 /** Parses the response to /state; undefined if it is not an agent's. */
 function parseAgentState(text: string): AgentStateResponse | undefined {
-  const state = parseAs(agentStateSchema, text);
+  const state = parseAs(AGENT_STATE, text);
   if (state === undefined) return undefined;
   const { agent, conditions, thresholds, forecasts, troubles, withheld } = state;
   const { stateDir, ...known } = agent;

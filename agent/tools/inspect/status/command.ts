@@ -10,7 +10,7 @@ import type { SignalEntry, ThresholdEntry } from '../../../decide/node/node-stat
 import { isNearby } from '../../../decide/overview/signals.ts';
 import { EXIT } from '../../../exit.ts';
 import { reportWarnings } from '../../../io.ts';
-import type { AgentView } from '../../../model/agent-view.ts';
+import type { AgentView } from '../../../model/agent-state.ts';
 import type { HostFacts } from '../../../model/host.ts';
 import { counted, humanBytes, humanDuration } from '../../../text/human.ts';
 import { assumptionLines, verdictSentence } from '../../../text/verdict.ts';

@@ -1,19 +1,21 @@
 import { type Amount, conditionOf, type NodeCondition, type Threshold } from '../../../../config/signal.ts';
 import { defined } from '../../../../config/text/defined.ts';
-import { amountsOf } from '../../../decide/eviction/signals/accounting.ts';
 import {
   confirmation,
   NO_MEMORY_HISTORY,
   needsConfirmation,
 } from '../../../decide/eviction/thresholds/confirmation.ts';
 import { isMet, thresholdsMet } from '../../../decide/eviction/thresholds/thresholds.ts';
-import { pressureTaints, type SignalEntry, type ThresholdEntry } from '../../../decide/node/node-status.ts';
-import type { AgentView } from '../../../model/agent-view.ts';
+import {
+  pressureTaints,
+  type SignalEntry,
+  signalEntries,
+  type ThresholdEntry,
+} from '../../../decide/node/node-status.ts';
+import type { AgentView, ReportedAgentState, ReportedThreshold } from '../../../model/agent-state.ts';
 import type { ForecastEntry } from '../../../model/forecast.ts';
 import type { Pressure, Readings, Taint } from '../../../model/node.ts';
 import type { Assumption, VerdictEntry } from '../../../model/verdict.ts';
-import { byText } from '../../../text/ordered-by.ts';
-import type { ReportedAgentState, ReportedThreshold } from '../../shared/agent-state.rules.ts';
 
 /** NodeStatus without its envelope, in output order. */
 export interface NodeStatus {
@@ -52,9 +54,7 @@ export function nodeStatus(
     thresholdsMet(thresholds, readings).filter((one) => thresholdEntry(one, readings).met),
   );
   return {
-    signals: [...readings]
-      .map(([signal, reading]) => ({ signal, ...amountsOf(reading), source: reading.source }))
-      .toSorted(byText((entry) => entry.signal)),
+    signals: signalEntries(readings),
     thresholds: thresholds.map((threshold) => ({
       ...thresholdEntry(threshold, readings),
       ...basisOf(threshold),
@@ -112,9 +112,10 @@ function withReportedState(entry: ThresholdEntry, memory: readonly ReportedThres
     : { signal, type, value, met, metSinceMs: own.metSinceMs, inGrace: own.inGrace, ...basisOf(entry) };
 }
 
+/** JSON gives the agent's amounts in double precision only. */
 function isSameValue(value: Amount, other: ReportedThreshold['value']): boolean {
   return 'quantity' in value
-    ? 'quantity' in other && Number(value.quantity) === other.quantity
+    ? 'quantity' in other && Number(value.quantity) === Number(other.quantity)
     : 'percentage' in other && value.percentage === other.percentage;
 }
 

@@ -1,10 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import type { ReportedAgentState, ReportedThreshold } from '../../../../agent/model/agent-state.ts';
 import type { Readings } from '../../../../agent/model/node.ts';
 import { nodeStatus, withAgentState } from '../../../../agent/tools/inspect/status/status.rules.ts';
-import type {
-  ReportedAgentState,
-  ReportedThreshold,
-} from '../../../../agent/tools/shared/agent-state.rules.ts';
 import type { Threshold } from '../../../../config/signal.ts';
 
 const READINGS: Readings = new Map([

@@ -1,0 +1,65 @@
+// The part of /state that the tools read back. agent/report/http/state-document.ts writes it.
+import * as z from 'zod';
+import { NODE_CONDITIONS, SIGNALS } from '../../config/signal.ts';
+import { integer, listOf } from '../../config/text/json-schemas.ts';
+
+const text = z.string();
+const threshold = z.object({
+  signal: z.enum(SIGNALS),
+  type: z.enum(['hard', 'soft']),
+  value: z.union([z.object({ quantity: integer }), z.object({ percentage: z.number() })]),
+});
+const growingPod = z.object({
+  namespace: text,
+  name: text,
+  uid: text.nullable(),
+  growthPerSecond: z.number(),
+});
+
+export const AGENT_STATE = z.object({
+  kind: z.literal('AgentState'),
+  /** With their transition period. */
+  conditions: listOf(z.enum(NODE_CONDITIONS)),
+  /** `metSinceMs` is wall clock, and null if the threshold is not met. */
+  thresholds: listOf(threshold.extend({ metSinceMs: z.number().nullable(), inGrace: z.boolean() })),
+  forecasts: listOf(
+    threshold.extend({
+      timeLeftMs: z.number(),
+      fallPerSecond: z.number(),
+      growing: listOf(growingPod).optional(),
+    }),
+  ).optional(),
+  agent: z.object({
+    pid: z.number(),
+    /** A path of this machine, which distinguishes this agent from one on another root. */
+    stateDir: text,
+    version: text,
+    mode: z.enum(['dry-run', 'enforce']),
+    evictions: z.enum(['on', 'dry', 'off']),
+    evictionsBecause: text.optional(),
+    /** RFC 3339. */
+    startedAt: text,
+    lastTickAt: text,
+    configurationValid: z.boolean(),
+    /** Why the configuration on disk is not the one in force. */
+    configurationError: text.optional(),
+    psiTrigger: z.boolean(),
+  }),
+  /** Current failures, one message each. */
+  troubles: listOf(text),
+  /** Why the last tick evicted no pod for a threshold that is met. */
+  withheld: listOf(z.object({ signal: text, why: text })).default([]),
+});
+export type AgentState = z.output<typeof AGENT_STATE>;
+export type ReportedThreshold = AgentState['thresholds'][number];
+
+/** The running agent as `status` shows it. Most fields are absent if it does not respond. */
+export interface AgentView
+  extends Partial<Omit<AgentState['agent'], 'stateDir'> & Pick<AgentState, 'troubles' | 'withheld'>> {
+  readonly pid: number;
+}
+
+/** The running agent's state, which a single sample cannot show. */
+export interface ReportedAgentState extends Pick<AgentState, 'conditions' | 'thresholds' | 'forecasts'> {
+  readonly view: AgentView;
+}
