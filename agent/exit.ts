@@ -30,6 +30,7 @@ export class Failure extends Error {
   }
 }
 
+/** Returns a Failure instead of throwing it. */
 export async function orFailure<T>(ask: () => Promise<T>): Promise<T | Failure> {
   try {
     return await ask();

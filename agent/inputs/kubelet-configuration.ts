@@ -12,7 +12,7 @@ import { type KubeletVersion, parseMinor, rulesMinor } from '../../config/kubele
 import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
 import { defined } from '../../config/text/defined.ts';
 import type { NodeObject } from '../model/node.ts';
-import { isClusterSource } from '../model/pod-source.ts';
+import { isClusterSource } from '../model/pod.ts';
 import {
   type KubeletFilePaths,
   type KubeletFiles,

@@ -11,7 +11,7 @@ import { type EvictionPolicy, evictionPolicy } from '../decide/eviction/state/po
 import { withCapacities } from '../decide/eviction/thresholds/thresholds.ts';
 import type { Compatibility } from '../decide/pods/resources.ts';
 import type { NodeObject, Readings } from '../model/node.ts';
-import { isClusterSource } from '../model/pod-source.ts';
+import { isClusterSource } from '../model/pod.ts';
 import { liveKubelet } from '../observe/node/kubelet-process.ts';
 import type { Machine } from '../observe/node/machine.ts';
 import { readNodeCounters } from '../observe/node/node-counters.ts';

@@ -231,3 +231,8 @@ export interface PodSnapshot {
   readonly pods: readonly Pod[];
   readonly warnings: readonly Warning[];
 }
+
+/** Whether a pod source, as it is written in the configuration, lists the pods of a cluster's node. */
+export function isClusterSource(source: string): boolean {
+  return source === 'api' || source.startsWith('kubelet:') || source.startsWith('pods-api:');
+}

@@ -21,3 +21,8 @@ export function limitChangeText(file: string, from: string | null, to: string): 
     ? `-> ${limitValueText(file, to)}`
     : `${limitValueText(file, from)} -> ${otherValueText(file, from, to)}`;
 }
+
+/** The value of a cgroup file for display. memory.oom.group holds 0 or 1, and every other file bytes. */
+export function fileValueText<Value>(file: string, value: Value, asBytes: (value: Value) => string): string {
+  return file === 'memory.oom.group' && typeof value === 'number' ? String(value) : asBytes(value);
+}

@@ -1,3 +1,4 @@
+import { protectionClaims, type Shortfall, shortfalls } from '../../../cgroup/memory-qos/ancestors.ts';
 import { nodeValues, podValues } from '../../../cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosPod } from '../../../cgroup/memory-qos/model.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
@@ -5,6 +6,7 @@ import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import { followsUsage, lendsMin } from '../../../config/policy.ts';
+import { ancestorWarnings } from '../../decide/memory-qos/ancestor-warnings.ts';
 import {
   ineffectiveValueSummaries,
   ineffectiveValueWarnings,
@@ -18,7 +20,6 @@ import { oncePerPod } from '../../decide/pods/per-pod.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
 import { UsageFollower } from './followed-usage.ts';
-import { planWarner } from './plan-warner.ts';
 
 type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
 
@@ -172,4 +173,30 @@ function without(cgroups: ReadonlySet<unknown>, tree: FileTree): FileTree {
       };
     },
   };
+}
+
+/**
+ * The agent's warnings about its plan. Each new wording is logged, so an ancestor's need is restated only when it has grown,
+ * and of the limits that are not in force the first stands for all.
+ */
+function planWarner(
+  kubepods: string,
+  tree: FileTree,
+): (values: readonly DesiredValue[], ofLimits: readonly Warning[]) => readonly string[] {
+  let told: readonly Shortfall[] = [];
+  return (values, [first, ...others]) => {
+    told = shortfalls(protectionClaims(values, kubepods), tree).map(
+      (now) => told.find((before) => covers(before, now)) ?? now,
+    );
+    const more = others.length === 0 ? '' : ` (and ${others.length} more; nodeqos plan lists them)`;
+    return [
+      ...ancestorWarnings(told).map(({ message }) => message),
+      ...(first === undefined ? [] : [`${first.message}${more}`]),
+    ];
+  };
+}
+
+function covers(before: Shortfall, now: Shortfall): boolean {
+  const isSame = before.cgroup === now.cgroup && before.file === now.file && before.bytes === now.bytes;
+  return isSame && before.neededBytes >= now.neededBytes;
 }

@@ -1,5 +1,4 @@
 import { createCgroupEvictor } from '../../act/eviction/evict-cgroup.ts';
-import { dryEvictor } from '../../act/eviction/evict-dry.ts';
 import { stopThroughRuntime } from '../../act/eviction/runtime-victim.ts';
 import type { ChosenEvictor } from '../../decide/eviction/mode.ts';
 import { Failure, orFailure } from '../../exit.ts';
@@ -127,3 +126,9 @@ function lazyEvictor(
     },
   };
 }
+
+/** The dry-run evictor: it touches nothing. */
+export const dryEvictor: Evictor = {
+  name: 'dry',
+  evict: () => Promise.resolve({ kind: 'dry-run' }),
+};

@@ -24,7 +24,7 @@ import { WatchedTaints } from '../../inputs/watched-taints.ts';
 import type { Io } from '../../io.ts';
 import type { PublishedKubelet } from '../../model/node.ts';
 import type { Native, NativeUnavailable } from '../../native/native.ts';
-import type { KubeletDetector } from '../../observe/node/kubelet-detector.ts';
+import type { KubeletDetector } from '../../observe/node/kubelet-process.ts';
 import type { Clock } from '../../ports.ts';
 import type { Wakeup } from '../../run/wakeup.ts';
 import { writablePaths } from '../limits/write-session.ts';

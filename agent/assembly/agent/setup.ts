@@ -1,6 +1,5 @@
 import { followsUsage, lendsMin, statedThresholds } from '../../../config/policy.ts';
 import { defined } from '../../../config/text/defined.ts';
-import { dryEvictor } from '../../act/eviction/evict-dry.ts';
 import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { likelyWriter, writesMemoryQos } from '../../decide/memory-qos/likely-writer.ts';
 import { ladderInForce } from '../../mitigation/ladder.rules.ts';
@@ -8,10 +7,9 @@ import type { MitigationRules } from '../../mitigation/mitigations.ts';
 import { withHonestMemory } from '../../observe/node/honest-memory.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
 import { readLru } from '../../observe/node/lru.ts';
-import { nodeReader } from '../../observe/node/node-reader.ts';
+import { nodeReader, tierReader } from '../../observe/node/node-reader.ts';
 import { countingOwnPages } from '../../observe/node/own-memory.ts';
 import { withReclaimCounts } from '../../observe/node/reclaim-counts.ts';
-import { tierReader } from '../../observe/node/tiers.ts';
 import { withMissingListNotice } from '../../observe/pods/list-guards.ts';
 import { withStrayNotice } from '../../observe/pods/stray-processes.ts';
 import type { NodeReader } from '../../ports.ts';
@@ -19,7 +17,7 @@ import type { ActiveConfiguration } from '../../run/agent.ts';
 import type { EvictionRules } from '../../run/eviction/rules.ts';
 import type { MemoryQosReconciler, MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
 import { desiredLimits } from './desired-limits.ts';
-import { evictorNamed } from './evictors.ts';
+import { dryEvictor, evictorNamed } from './evictors.ts';
 import type { AgentEnvironment, AgentInputs } from './inputs.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 

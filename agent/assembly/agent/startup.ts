@@ -25,7 +25,7 @@ import { loadRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { loadNative } from '../../native/load-native.ts';
 import { hostFactsOf } from '../../observe/node/host.ts';
-import { KubeletDetector } from '../../observe/node/kubelet-detector.ts';
+import { KubeletDetector } from '../../observe/node/kubelet-process.ts';
 import { polledRoot } from '../../observe/node/polled-root.ts';
 import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
 import { systemClock } from '../../observe/node/system-clock.ts';

@@ -4,8 +4,7 @@ import { isNative } from '../../native/native.ts';
 import { readConfinement } from '../../observe/agent/confinement.ts';
 import { cgroupWake } from '../../observe/wake/cgroup-events.ts';
 import { pressureWake } from '../../observe/wake/psi.ts';
-import { filesWake, hangupWake } from '../../observe/wake/reload.ts';
-import { watchReplacedMounts } from '../../observe/wake/replaced-mounts.ts';
+import { filesWake, hangupWake, watchReplacedMounts } from '../../observe/wake/reload.ts';
 import type { Daemon } from './daemon.ts';
 
 /** Starts everything that can trigger an early tick: memory pressure, created and removed cgroups, changed files, SIGHUP, a changed Node. */

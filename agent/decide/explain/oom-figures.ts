@@ -1,3 +1,4 @@
+import type { OomKill } from '../../model/agent-event.ts';
 import type { GrownPod, OomFigures } from '../../model/oom.ts';
 import { counted, humanBytes, humanDuration } from '../../text/human.ts';
 import { listed, withoutFullStop } from '../../text/sentences.ts';
@@ -108,4 +109,16 @@ export function quotedMessage(message: string): string {
   return withoutFullStop(message).replace(/(?<= )(\d{4,})Ki\b/g, (_, digits: string) =>
     humanBytes(BigInt(digits) * 1024n),
   );
+}
+
+/** An OOM kill with its figures, for the log and for an Event. */
+export function oomText(kill: OomKill): string {
+  return withoutFullStop([`${victimText(kill)}.`, ...oomFigureSentences(kill)].join(' '));
+}
+
+function victimText({ processes, pod, container, cgroup, isInferred }: OomKill): string {
+  const killed = `the kernel's OOM killer killed ${processes === 1 ? '1 process' : `${processes} processes`}`;
+  if (pod === undefined) return `${killed} of an unknown pod in ${cgroup}`;
+  const inferred = isInferred ? ' (inferred: no other has ended)' : '';
+  return `${killed} of ${podName(pod)}, ${container === undefined ? 'in an unknown container' : `container ${container}`}${inferred}`;
 }

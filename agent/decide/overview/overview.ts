@@ -32,10 +32,10 @@ import {
   type Situation,
   situationOf,
   verdictEntry,
+  whyBefore,
 } from './queue.ts';
 import { changePerMinute, type Sample } from './rates.ts';
 import { overviewSignals, type Trends } from './signals.ts';
-import { whyBefore } from './tie-break.ts';
 
 /** What an overview is made from. One line of a trace is enough; what is left out is shown as unknown. */
 export interface OverviewInputs extends DecisionInputs, Omit<Trends, 'memoryTrend'> {

@@ -1,9 +1,11 @@
 // Which verdict a command shows: that of the threshold which the agent serves first.
+
 import type { NodeCondition, Signal } from '../../../config/signal.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { VerdictEntry } from '../../model/verdict.ts';
 import type { Candidate, RankingRules } from '../eviction/ranking/candidate.ts';
 import { cacheText, groundsOf, type RankedPod, rankingEntries } from '../eviction/ranking/entries.ts';
+import { evictionOrder } from '../eviction/ranking/rank.ts';
 import { countedReadings } from '../eviction/signals/accounting.ts';
 import { amountText, isInBytes, starvedResource } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
@@ -14,6 +16,14 @@ import { withheldFor } from '../eviction/verdict/reasons.ts';
 import { type Verdict, verdict } from '../eviction/verdict/verdict.ts';
 import { podName } from '../pods/pod.ts';
 import { type ThresholdOutlook, type Trends, thresholdOutlooks } from './signals.ts';
+
+const PROMOTIONS = {
+  annotation: 'annotated evict: first',
+  rule: 'a rule says evict: first',
+  stuck: 'stuck at memory.high',
+  growth: 'growing beyond its request',
+  'stand-in': 'makes room for a growing pod',
+} as const;
 
 /** The inputs of one eviction decision. */
 export interface DecisionInputs {
@@ -143,4 +153,30 @@ function distinctionOf(
   if (peers.some((one) => one.priority < priority || one.over > over)) return undefined;
   const tied = `of the ${peers.length + 1} pods with the lowest priority (${priority})`;
   return exceeds ? `, the largest excess ${tied}` : `, and is the closest to its request ${tied}${among}`;
+}
+
+/** In a few words, the key of `evictionOrder` that puts a pod before the one whose turn is next. */
+export function whyBefore(
+  own: Candidate,
+  after: Candidate | undefined,
+  position: number,
+  signal: Signal,
+): string {
+  if (after === undefined) return position === 1 ? 'the only one in line' : 'last in line';
+  const other = `#${position + 1}`;
+  if (own.firstBy === 'growth' && after.firstBy !== 'growth') return PROMOTIONS.growth;
+  if (evictionOrder(signal)(own, after) > 0) return `chosen ahead of ${other}`;
+  const isUnmeasured = own.usage === undefined && after.usage !== undefined;
+  const isPids = starvedResource(signal) === 'pids';
+  const byExcess = own.exceeds ? `further over than ${other}` : `nearer its request than ${other}`;
+  const keys: readonly (readonly [decides: boolean, why: string])[] = [
+    [isUnmeasured && !isPids, 'unmeasured'],
+    [own.exceeds && !after.exceeds, `over its request, unlike ${other}`],
+    [own.firstBy !== undefined && after.firstBy === undefined, PROMOTIONS[own.firstBy ?? 'stuck']],
+    [own.isPriorityUnknown !== after.isPriorityUnknown, `priority of ${other} is unknown`],
+    [own.priority < after.priority, `lower priority than ${other}`],
+    [isUnmeasured, 'unmeasured'],
+    [own.over > after.over, own.request === undefined ? `uses more than ${other}` : byExcess],
+  ];
+  return keys.find(([decides]) => decides)?.[1] ?? `ties with ${other}, first by name`;
 }

@@ -6,9 +6,13 @@ import { defined } from '../../../config/text/defined.ts';
 import { withArc } from '../../decide/eviction/signals/honest.ts';
 import { plausiblePodUsage, plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
 import { filesystemLayout, signalReadings } from '../../decide/eviction/signals/signals.ts';
+import { oncePerPod } from '../../decide/pods/per-pod.ts';
+import { isFinished } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
+import { podMemoryRequestBytes } from '../../decide/pods/resources.ts';
 import type { Readings } from '../../model/node.ts';
-import type { Pod } from '../../model/pod.ts';
+import type { Pod, QosClass } from '../../model/pod.ts';
+import type { TierStats } from '../../model/tick.ts';
 import type { CachedPods, CgroupIdentity, NodeReader, PodCache, SignalObservation } from '../../ports.ts';
 import { unlistedPodCount } from '../pods/pods-in-tree.ts';
 import { readCgroupUsage } from './cgroup-usage.ts';
@@ -16,6 +20,8 @@ import { type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
 import { readNodeCounters, swapUseIn } from './node-counters.ts';
 import type { NodeRoot } from './root.ts';
 import { readArcBytes } from './zfs-arc.ts';
+
+const TIERS = ['Guaranteed', 'Burstable', 'BestEffort'] as const satisfies readonly QosClass[];
 
 export interface NodeReaderOptions {
   readonly root: NodeRoot;
@@ -83,4 +89,36 @@ function placeOf(root: NodeRoot, layout: CgroupLayout, pod: Pod): CgroupIdentity
   const cgroup = cgroupOf(layout, pod);
   const inode = cgroup === undefined ? undefined : root.cgroups.inodeOf(cgroup);
   return cgroup === undefined || inode === undefined ? undefined : { cgroup, inode };
+}
+
+/**
+ * Returns a reader of per-tier statistics. Pod counts and requests are computed once per pod list; usage is read from the
+ * tier's cgroup each time. Guaranteed pods have no tier cgroup, so their usage is unknown.
+ */
+export function tierReader(
+  root: NodeRoot,
+  layout: CgroupLayout,
+): (pods: readonly Pod[]) => readonly TierStats[] {
+  let known: { readonly of: readonly Pod[]; readonly tiers: readonly TierStats[] } | undefined;
+  return (pods) => {
+    if (known?.of !== pods) known = { of: pods, tiers: TIERS.map((qosClass) => requestsOf(qosClass, pods)) };
+    return known.tiers.map((tier) => ({
+      ...tier,
+      ...defined({ usageBytes: usageOf(tier.qosClass, root, layout) }),
+    }));
+  };
+}
+
+const requestBytesOf = oncePerPod(podMemoryRequestBytes);
+
+function requestsOf(qosClass: QosClass, pods: readonly Pod[]): TierStats {
+  const ofClass = pods.filter((pod) => !isFinished(pod) && qosClassInForce(pod) === qosClass);
+  const requestBytes = ofClass.reduce((sum, pod) => sum + requestBytesOf(pod), 0n);
+  return { qosClass, pods: ofClass.length, requestBytes };
+}
+
+function usageOf(qosClass: QosClass, root: NodeRoot, layout: CgroupLayout): bigint | undefined {
+  if (qosClass === 'Guaranteed') return undefined;
+  const cgroup = qosClass === 'Burstable' ? layout.burstable : layout.besteffort;
+  return parseCounter(textOf(root.cgroups, `${cgroup}/memory.current`));
 }

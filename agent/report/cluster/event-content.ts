@@ -1,6 +1,7 @@
 import { defined } from '../../../config/text/defined.ts';
 import { resourceName } from '../../decide/eviction/message.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
+import { oomText } from '../../decide/explain/oom-figures.ts';
 import { noticeText } from '../../decide/forecast/describe.ts';
 import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
 import type { EvictionOrder, Kill } from '../../model/eviction.ts';
@@ -8,7 +9,6 @@ import type { Pod } from '../../model/pod.ts';
 import type { TickRecord } from '../../model/tick.ts';
 import { withoutFullStop } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
-import { oomText } from '../oom-text.ts';
 
 /** What a Kubernetes Event is about. */
 export interface Involved {

@@ -3,8 +3,7 @@ import { forecastEntry } from '../../decide/forecast/describe.ts';
 import { pressureTaints, signalEntries, type ThresholdEntry } from '../../decide/node/node-status.ts';
 import type { AgentState, ReportedThreshold } from '../../model/agent-state.ts';
 import type { PendingEviction, ThresholdStatus } from '../../model/eviction.ts';
-import type { TaintEvictionStatus, TickRecord } from '../../model/tick.ts';
-import { wallClockMs } from './wall-clock.ts';
+import { type TaintEvictionStatus, type TickRecord, wallClockMs } from '../../model/tick.ts';
 
 /**
  * `kind: AgentState`: the node as `status` shows it, with the agent's history (since when thresholds are met, the

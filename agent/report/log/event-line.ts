@@ -1,6 +1,7 @@
 import { amountIn } from '../../../config/numbers/percent.ts';
 import { availableInForce, usable } from '../../decide/eviction/signals/own-pages.ts';
 import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
+import { oomText } from '../../decide/explain/oom-figures.ts';
 import { noticeText } from '../../decide/forecast/describe.ts';
 import { podName } from '../../decide/pods/pod.ts';
 import { taintText } from '../../decide/taints/taint.ts';
@@ -19,7 +20,6 @@ import { humanBytes, humanDuration } from '../../text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '../../text/limit-change.ts';
 import { withClauses, withoutFullStop } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
-import { oomText } from '../oom-text.ts';
 
 /** Syslog's levels, as far as an agent's lines need them. */
 type LineLevel = 'crit' | 'error' | 'warning' | 'notice' | 'info' | 'debug';

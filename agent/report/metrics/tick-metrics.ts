@@ -1,11 +1,11 @@
 // The state of the node and of the agent after the last tick.
+
 import { amountIn } from '../../../config/numbers/percent.ts';
 import { NODE_CONDITIONS } from '../../../config/signal.ts';
 import { isInBytes, valueText } from '../../decide/eviction/signals/usage.ts';
 import type { ThresholdStatus } from '../../model/eviction.ts';
-import type { TickRecord, TierStats } from '../../model/tick.ts';
+import { type TickRecord, type TierStats, wallClockMs } from '../../model/tick.ts';
 import { visible } from '../../text/visible.ts';
-import { wallClockMs } from '../http/wall-clock.ts';
 import type { MetricSet, Series, Value } from './metric-set.ts';
 
 /** How a metric is read from a tick. */

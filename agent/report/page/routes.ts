@@ -1,4 +1,5 @@
 import type { IncomingMessage, OutgoingHttpHeaders, RequestListener, ServerResponse } from 'node:http';
+import type { Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLoopbackHost } from '../../../config/nodeqos/listen-address.ts';
 import type { EvictionReport } from '../../decide/explain/eviction-report.ts';
@@ -6,7 +7,10 @@ import type { PageSnapshot, ShortageOutcome } from '../../model/page.ts';
 import { reportHtml } from '../owner/report-html.ts';
 import { reportText } from '../owner/report-text.ts';
 import { asset } from './assets.ts';
-import { EventStream, MAX_VIEWERS } from './event-stream.ts';
+
+const MAX_VIEWERS = 8;
+/** A client that misses this many updates in a row is disconnected. */
+const MAX_MISSED = 10;
 
 /** What the page shows: an agent, a capture or a trace. `moment` selects a time of a trace. undefined: there is no such thing. */
 export interface PageSource {
@@ -155,4 +159,52 @@ function headersFor(type: string, policy = PAGE_POLICY): OutgoingHttpHeaders {
     'Referrer-Policy': 'no-referrer',
     'X-Content-Type-Options': 'nosniff',
   };
+}
+
+/**
+ * Server-sent events. All clients share one update, which is made only while there is a client. Each update is complete, so a
+ * slow client skips some and nothing queues up for it.
+ */
+export class EventStream {
+  readonly #update: () => Promise<object | undefined>;
+  readonly #pauseMs: number;
+  /** With the number of updates that each has missed. */
+  readonly #clients = new Map<Writable, number>();
+  #isRunning = false;
+
+  constructor(update: () => Promise<object | undefined>, pauseMs: number) {
+    this.#update = update;
+    this.#pauseMs = pauseMs;
+  }
+
+  get isFull(): boolean {
+    return this.#clients.size >= MAX_VIEWERS;
+  }
+
+  add(client: Writable): void {
+    this.#clients.set(client, 0);
+    client.once('close', () => this.#clients.delete(client));
+    if (!this.#isRunning) void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    while (this.#clients.size > 0) {
+      const update = await this.#update().catch(() => undefined);
+      const frame = update && Buffer.from(`data: ${JSON.stringify(update)}\n\n`);
+      for (const [client, missed] of this.#clients) {
+        if (frame === undefined || client.destroyed || missed >= MAX_MISSED) {
+          this.#clients.delete(client);
+          client.destroy();
+        } else if (client.writableNeedDrain) {
+          this.#clients.set(client, missed + 1);
+        } else {
+          this.#clients.set(client, 0);
+          client.write(frame);
+        }
+      }
+      await sleep(this.#pauseMs, undefined, { ref: false });
+    }
+    this.#isRunning = false;
+  }
 }

@@ -7,8 +7,7 @@ import { formatQuantity } from '../../../config/numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { defined } from '../../../config/text/defined.ts';
 import { isCordonTaint } from '../../decide/taints/taint.ts';
-import type { HostFacts } from '../../model/host.ts';
-import type { NodeFilesystems, NodeObject, Taint } from '../../model/node.ts';
+import type { HostFacts, NodeFilesystems, NodeObject, Taint } from '../../model/node.ts';
 import type { Pod, Resources } from '../../model/pod.ts';
 import {
   CAPTURED_HISTORY,

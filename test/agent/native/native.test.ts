@@ -13,9 +13,8 @@ import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { hostProcesses } from '../../../agent/act/eviction/processes.ts';
-import { loadNative } from '../../../agent/native/load-native.ts';
+import { loadNative, unixSocketAddress } from '../../../agent/native/load-native.ts';
 import { type ArmedTrigger, isNative, type Native } from '../../../agent/native/native.ts';
-import { unixSocketAddress } from '../../../agent/native/socket-address.ts';
 import { RealCgroups, usableMount } from '../../fakes/kernel/real-cgroups.ts';
 import { DatagramReceiver } from '../../fakes/systemd/datagram-receiver.ts';
 

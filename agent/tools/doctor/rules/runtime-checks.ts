@@ -1,5 +1,5 @@
 import { SOCKET_OWNERS } from '../../../../cgroup/tree/runtimes.ts';
-import { isClusterSource } from '../../../model/pod-source.ts';
+import { isClusterSource } from '../../../model/pod.ts';
 import { counted } from '../../../text/human.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, NodeqosFacts, SocketFacts } from './facts.ts';

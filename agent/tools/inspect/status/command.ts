@@ -11,7 +11,7 @@ import { isNearby } from '../../../decide/overview/signals.ts';
 import { EXIT } from '../../../exit.ts';
 import { reportWarnings } from '../../../io.ts';
 import type { AgentView } from '../../../model/agent-state.ts';
-import type { HostFacts } from '../../../model/host.ts';
+import type { HostFacts } from '../../../model/node.ts';
 import { counted, humanBytes, humanDuration } from '../../../text/human.ts';
 import { assumptionLines, verdictSentence } from '../../../text/verdict.ts';
 import { visible } from '../../../text/visible.ts';

@@ -4,7 +4,7 @@ import { defined } from '../../../../config/text/defined.ts';
 import { evictionQueue, situationOf, verdictEntry } from '../../../decide/overview/queue.ts';
 import type { LoadContext, NodeParams } from '../../../inputs/params.ts';
 import { parseStatsSource } from '../../../inputs/stats-source.ts';
-import type { HostFacts } from '../../../model/host.ts';
+import type { HostFacts } from '../../../model/node.ts';
 import { hostFactsOf } from '../../../observe/node/host.ts';
 import { readMeminfo } from '../../../observe/node/machine.ts';
 import { readMemoryPressure } from '../../../observe/node/node-counters.ts';

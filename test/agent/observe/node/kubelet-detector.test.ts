@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { KubeletDetector } from '../../../../agent/observe/node/kubelet-detector.ts';
+import { KubeletDetector } from '../../../../agent/observe/node/kubelet-process.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { MI, memoryPod } from '../../../fakes/eviction/ranking.ts';
 import { ShortNode } from '../../../fakes/eviction/short-node.ts';

@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { nodeReader } from '../../../../agent/observe/node/node-reader.ts';
+import { nodeReader, tierReader } from '../../../../agent/observe/node/node-reader.ts';
 import { openRoot } from '../../../../agent/observe/node/root.ts';
-import { tierReader } from '../../../../agent/observe/node/tiers.ts';
 import { PodFileCache } from '../../../../agent/observe/pods/pod-cache.ts';
 import type { NodeReader } from '../../../../agent/ports.ts';
 import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';

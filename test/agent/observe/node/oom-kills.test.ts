@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { oomText } from '../../../../agent/decide/explain/oom-figures.ts';
 import type { Pod } from '../../../../agent/model/pod.ts';
 import { OomKills } from '../../../../agent/observe/node/oom-kills.ts';
-import { oomText } from '../../../../agent/report/oom-text.ts';
 import type { FileRead } from '../../../../cgroup/tree/file-tree.ts';
 import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
 import { container, podOf } from '../../../fakes/cluster/pods.ts';

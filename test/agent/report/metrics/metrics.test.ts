@@ -1,7 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
-import { createMetrics, type Metrics } from '../../../../agent/report/metrics/metrics.ts';
-import { processUsage } from '../../../../agent/report/metrics/process-metrics.ts';
+import { createMetrics, type Metrics, processUsage } from '../../../../agent/report/metrics/metrics.ts';
 import { expectGolden } from '../../../e2e/support/golden-file.ts';
 import { exported } from '../../../fakes/cluster/sizes.ts';
 import { watchedContainer } from '../../../fakes/node/watched-container.ts';
