@@ -33,7 +33,7 @@ export interface SignalObservation extends MemoryTotals {
   /** What memory.available excludes; absent where that is nothing. */
   readonly hugepages?: HugepageReservation;
   readonly layout: FilesystemLayout;
-  /** What could not be read and what follows from that, one sentence each. */
+  /** What could not be read and what follows from that, one message each. */
   readonly unavailableReasons: readonly string[];
 }
 
@@ -149,7 +149,7 @@ export interface EvictionTarget {
   /** Called by the API evictor once it has seen the pod terminating or gone. An accepted request alone is not enough. */
   readonly onDeleted?: () => void;
   /** Called with what went wrong without ending the eviction. */
-  readonly onWarning?: (sentence: string) => void;
+  readonly onWarning?: (message: string) => void;
 }
 
 /** A pod with its cgroup. */

@@ -20,7 +20,7 @@ import type { NodeSetup } from './node-setup.ts';
 import type { NodeParams } from './params.ts';
 import type { RemoteClients } from './remote-clients.ts';
 
-/** The code of the warning that the kubelet is not what was read of it. The agent reports it as a trouble. */
+/** The code of the warning that the kubelet is not what was read of it. The agent reports it as a failure. */
 export const KUBELET_DIFFERS = 'kubelet-differs';
 
 /** Whether the node's pods come from the API server, which then has its Node too. */

@@ -169,7 +169,7 @@ export type AgentEvent =
   | (ForecastNotice & { readonly kind: 'forecast' })
   | MitigationEvent
   | (OomKill & { readonly kind: 'oom-kill' })
-  /** A component failed, reported once per change of `sentence`; `over` marks its recovery. */
+  /** A component failed, reported once per change of `sentence`; `over` marks its recovery. Named as in the audit log. */
   | {
       readonly kind: 'trouble';
       readonly part: AgentComponent;

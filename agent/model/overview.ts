@@ -200,7 +200,7 @@ const OVERVIEW = z.object({
   tiers: listOf(tier),
   /** null: there is no audit log that can be read. */
   recent: recent.nullable(),
-  /** What is wrong with the agent or with the inputs, one sentence each. */
+  /** What is wrong with the agent or with the inputs, one message each. */
   warnings: listOf(text),
 });
 

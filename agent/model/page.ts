@@ -57,7 +57,7 @@ export interface PlannedWrite {
 /** What would happen if memory.available fell to a given amount. */
 export interface ShortageOutcome {
   readonly evictions: readonly PredictedEviction[];
-  /** Why no further pod would be evicted, as a sentence. */
+  /** Why no further pod would be evicted, as a message. */
   readonly conclusion: string;
   /** What spares the pods while memory stays short; else null. */
   readonly reason: string | null;

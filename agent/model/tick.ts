@@ -66,7 +66,7 @@ export interface AgentStatus {
   /** The consecutive blind ticks not solely due to an unresponsive peer, which a restart would not fix. */
   readonly ownBlindTicks: number;
   /** Current errors, one message per component. */
-  readonly troubles: readonly string[];
+  readonly failures: readonly string[];
 }
 
 /** Everything one tick observed and decided; every view of the agent is derived from it. */

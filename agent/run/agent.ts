@@ -260,7 +260,7 @@ export class Agent {
         evictions: eviction.evictions,
         evictionsBecause,
         ...this.#visibility.status,
-        troubles: reporter.troubles,
+        failures: reporter.failures,
       },
     };
   }

@@ -104,7 +104,7 @@ export class EventReporter {
   }
 
   /** The current problems, sorted by component. */
-  get troubles(): readonly string[] {
+  get failures(): readonly string[] {
     const behind =
       this.#isBehind && !this.#failures.has('audit')
         ? [`audit: ${this.#undelivered} records wait for a slow disk`]
@@ -122,10 +122,10 @@ export class EventReporter {
       if (!this.#sinks.includes(sink)) return;
       this.#sinks = this.#sinks.filter((other) => other !== sink);
       const why = error instanceof Error ? error.message : String(error);
-      const sentence = `${sink.name} failed and receives no more events: ${why}`;
+      const message = `${sink.name} failed and receives no more events: ${why}`;
       // Let the other sinks first receive the event on which this one failed.
       await Promise.resolve();
-      await this.event({ kind: 'trouble', part: 'audit', sentence, over: false });
+      await this.event({ kind: 'trouble', part: 'audit', sentence: message, over: false });
     }
   }
 }

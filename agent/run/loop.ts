@@ -103,7 +103,7 @@ export function statusLine({ agent, decision, memoryQos, podCount, tookMs }: Tic
     memoryQos === undefined
       ? []
       : [`${memoryQos.keep + memoryQos.write} values, ${memoryQos.write} to write`];
-  const troubles = agent.troubles.length === 0 ? [] : [`trouble: ${agent.troubles.join('; ')}`];
+  const failures = agent.failures.length === 0 ? [] : [`trouble: ${agent.failures.join('; ')}`];
   return [
     mode,
     conditions,
@@ -112,6 +112,6 @@ export function statusLine({ agent, decision, memoryQos, podCount, tookMs }: Tic
     `${podCount} pods`,
     ...values,
     ...configuration,
-    ...troubles,
+    ...failures,
   ].join('; ');
 }

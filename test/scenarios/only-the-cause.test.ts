@@ -349,7 +349,7 @@ describe('under the profile protect', () => {
     }).evicted;
     expect(name).toBe('leaker');
     expect(left).toBeGreaterThan(1100);
-    expect(order.message).toContain('other pods are using 1000Mi of page cache within their requests');
+    expect(order.message).toContain('Other pods are using 1000Mi of page cache within their requests');
   });
 
   it.each<[string, Life, string]>([

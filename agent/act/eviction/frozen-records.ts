@@ -49,7 +49,7 @@ export class FrozenRecords {
     await rm(path, { force: true }).catch(() => undefined);
   }
 
-  /** The records that are there, and a sentence for each that cannot be used. */
+  /** The records that are there, and a message for each that cannot be used. */
   list(): { readonly records: readonly LeftRecord[]; readonly problems: readonly string[] } {
     let paths: readonly string[];
     try {

@@ -139,7 +139,7 @@ export class Daemon {
     return config;
   }
 
-  /** Begins or ends the trouble of a kubelet that is not what was read of it. */
+  /** Begins or ends the failure of a kubelet that is not what was read of it. */
   async reportKubelet(): Promise<void> {
     const { kubeletWarning } = this.inputs.node;
     await this.reporter.reportFailure(

@@ -69,7 +69,7 @@ export interface AgentEvictionMode extends EvictionMode {
   readonly evictor: ChosenEvictor['name'];
   /** The evictors that are used while its peer is unreachable. */
   readonly fallbacks: readonly ChosenEvictor['name'][];
-  /** How a running kubelet was detected, as a sentence; undefined if there is none. */
+  /** How a running kubelet was detected, as a message; undefined if there is none. */
   readonly kubelet: string | undefined;
   /** The name of the source that the pods are from, as far as that is known. */
   readonly podSource: string;

@@ -27,7 +27,7 @@ export function openSinks(
     `${stateDirectory}/unwritten-records`,
   );
   const level = syslogLevel(log.level);
-  const lines = createLogSink({ decisions: target(io, 1, level), troubles: target(io, 2, level) });
+  const lines = createLogSink({ decisions: target(io, 1, level), failures: target(io, 2, level) });
   return {
     auditFile: file,
     sinks: [auditFile, lines],

@@ -67,7 +67,7 @@ export async function measuredInputs(
   const { pods } = observation;
   const { node } = daemon.inputs;
   const usage = node.stats.kind === 'cgroup' ? await usageInSteps(reader, pods, pause) : reader.usage(pods);
-  const { pid, mode, evictions, evictionsBecause = null, troubles, configurationError } = last.agent;
+  const { pid, mode, evictions, evictionsBecause = null, failures, configurationError } = last.agent;
   const rejected =
     configurationError === undefined
       ? []
@@ -86,7 +86,7 @@ export async function measuredInputs(
     psi: last.psi,
     containers: daemon.containers.all,
     forecasts: last.forecasts ?? [],
-    warnings: [...troubles, ...rejected],
+    warnings: [...failures, ...rejected],
   };
 }
 

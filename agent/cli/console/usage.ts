@@ -64,11 +64,11 @@ interface RejectedLine {
 
 /** Rewrites a yargs error as one line with the problem, the likely word and the help page to read. */
 export function usageMessage(message: string, { argv, commands, selected }: RejectedLine): string {
-  const sentence = message.replaceAll(/\s*\n\s*/g, ' ').trim();
+  const line = message.replaceAll(/\s*\n\s*/g, ' ').trim();
   // yargs reports what its failure handler throws to that handler again.
-  if (sentence.endsWith(' --help')) return sentence;
+  if (line.endsWith(' --help')) return line;
   if (selected === undefined) {
-    const [, word] = /^Unknown commands?: ([^,]*)/.exec(sentence) ?? [];
+    const [, word] = /^Unknown commands?: ([^,]*)/.exec(line) ?? [];
     const anyOption = Object.fromEntries(commands.flatMap(({ options }) => Object.entries(options)));
     const problem =
       word === undefined
@@ -77,7 +77,7 @@ export function usageMessage(message: string, { argv, commands, selected }: Reje
     return `${problem}; see nodeqos --help`;
   }
   // A mistyped option comes first: it is also why a required one is missing, or a word is left over.
-  return `${unknownOptions(argv, selected) ?? rephrased(sentence, selected)}; see nodeqos ${commandName(selected)} --help`;
+  return `${unknownOptions(argv, selected) ?? rephrased(line, selected)}; see nodeqos ${commandName(selected)} --help`;
 }
 
 function suggestion(typed: string, words: readonly string[], prefix = ''): string {
@@ -110,23 +110,23 @@ function unknownOptions(argv: readonly string[], { options }: OptionsOf): string
     : `unknown option${unknown.length === 1 ? '' : 's'} ${unknown.join(', ')}`;
 }
 
-function rephrased(sentence: string, command: AnyCommand): string {
+function rephrased(line: string, command: AnyCommand): string {
   const choice = /^Invalid values: Argument: (\S+), Given: "(.*?)", Choices: (.*?)(?: Argument: |$)/s.exec(
-    sentence,
+    line,
   );
   if (choice !== null) {
     const [, name = '', given = '', quoted = ''] = choice;
     const choices = quoted.replaceAll('"', '');
     return `${name in command.positionals ? '' : '--'}${name} ${given}${suggestion(given, choices.split(', '))}: give one of ${choices}`;
   }
-  const [, missing] = /^Missing required arguments?: (.*)$/s.exec(sentence) ?? [];
+  const [, missing] = /^Missing required arguments?: (.*)$/s.exec(line) ?? [];
   if (missing !== undefined) return `missing: ${missing.replaceAll(/[^ ,]+/g, '--$&')}`;
-  const [, valueless] = /^Not enough arguments following: (.*)$/s.exec(sentence) ?? [];
+  const [, valueless] = /^Not enough arguments following: (.*)$/s.exec(line) ?? [];
   if (valueless !== undefined) return `${valueless.length === 1 ? '-' : '--'}${valueless} needs a value`;
-  if (sentence.startsWith('Not enough non-option arguments'))
+  if (line.startsWith('Not enough non-option arguments'))
     return `an argument is missing: nodeqos ${command.signature}`;
-  const [, extra] = /^Unknown (?:argument|command)s?: ([^,]*)/.exec(sentence) ?? [];
-  return extra === undefined ? sentence : unexpectedArgument(extra, command);
+  const [, extra] = /^Unknown (?:argument|command)s?: ([^,]*)/.exec(line) ?? [];
+  return extra === undefined ? line : unexpectedArgument(extra, command);
 }
 
 /** `plan worker-3` and `qos pods.json` lack an option's name. */

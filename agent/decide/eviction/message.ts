@@ -43,7 +43,7 @@ export function evictionMessage(
     ...(reading.cacheInUseBytes === undefined
       ? []
       : [
-          `Of that, other pods are using ${printed(reading.cacheInUseBytes, threshold.signal)} of page cache within their requests. `,
+          `Other pods are using ${printed(reading.cacheInUseBytes, threshold.signal)} of page cache within their requests. `,
         ]),
     ...(reading.expectedGrowthBytes === undefined
       ? []

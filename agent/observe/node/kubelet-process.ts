@@ -89,7 +89,7 @@ export class KubeletDetector {
     return this.#clock.nowMs() - this.#seenAtMs < REMEMBERED_MINUTES * 60_000;
   }
 
-  /** The evidence of a kubelet, as a sentence; undefined if there is none. It goes through every process. */
+  /** The evidence of a kubelet, as a message; undefined if there is none. It goes through every process. */
   scanProcesses(): string | undefined {
     const evidence = this.#note(liveKubelet(this.#root));
     const lately = `a kubelet ran here within the last ${REMEMBERED_MINUTES} minutes`;

@@ -144,7 +144,7 @@ class AuditFile {
       await this.#write();
       return;
     }
-    this.#report(sentenceOf(this.#target.file, done));
+    this.#report(failureMessage(this.#target.file, done));
   }
 
   #report(message: string | undefined): void {
@@ -156,7 +156,7 @@ class AuditFile {
   }
 }
 
-function sentenceOf(file: string, { failed, notRotated }: Appended): string | undefined {
+function failureMessage(file: string, { failed, notRotated }: Appended): string | undefined {
   if (failed !== undefined) return `${file} cannot be written (${errorText(failed)}); records wait`;
   if (notRotated !== undefined)
     return `${file} cannot be rotated (${errorText(notRotated)}) and keeps growing`;

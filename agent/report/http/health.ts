@@ -6,7 +6,7 @@ export type Health = { readonly ok: true } | { readonly ok: false; readonly why:
 
 /** What health depends on in a tick. */
 interface TickHealth extends Pick<TickRecord, 'atMs' | 'tookMs'> {
-  readonly agent: Pick<AgentStatus, 'blindTicks' | 'ownBlindTicks' | 'troubles'>;
+  readonly agent: Pick<AgentStatus, 'blindTicks' | 'ownBlindTicks' | 'failures'>;
 }
 
 /** What is known of the agent's ticks. Monotonic milliseconds. */
@@ -54,6 +54,6 @@ export function readiness(input: HealthInput): Health {
 }
 
 function blindness(record: TickHealth | undefined): string {
-  const troubles = (record?.agent.troubles ?? []).filter((failure) => !failure.startsWith('blindness: '));
-  return troubles.length === 0 ? 'memory.available or the list of pods is missing' : troubles.join('; ');
+  const failures = (record?.agent.failures ?? []).filter((failure) => !failure.startsWith('blindness: '));
+  return failures.length === 0 ? 'memory.available or the list of pods is missing' : failures.join('; ');
 }

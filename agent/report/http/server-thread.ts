@@ -92,8 +92,8 @@ export function startServerThread(
           const { record, intervalMs } = heartbeat;
           if (record === undefined) return;
           Atomics.store(tickEndMs, 0, BigInt(Math.floor(record.atMs + record.tookMs)));
-          const { blindTicks, ownBlindTicks, troubles } = record.agent;
-          const news = [intervalMs, blindTicks, ownBlindTicks, ...troubles].join('\n');
+          const { blindTicks, ownBlindTicks, failures } = record.agent;
+          const news = [intervalMs, blindTicks, ownBlindTicks, ...failures].join('\n');
           if (news !== sentNews) send({ kind: 'heartbeat', heartbeat });
           sentNews = news;
         },

@@ -47,7 +47,7 @@ export function stateDocument(
     withheld: decision.withheld,
     taintEvictions: record.taints && taintEntry(record.taints, record),
     pending: record.pending.map((eviction) => pendingEntry(eviction, record)),
-    troubles: agent.troubles,
+    troubles: agent.failures,
   };
   return document;
 }

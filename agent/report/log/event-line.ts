@@ -18,7 +18,7 @@ import {
 import type { Confirmation, Enforced, EvictionCause, EvictionOrder, Kill } from '../../model/eviction.ts';
 import { humanBytes, humanDuration } from '../../text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '../../text/limit-change.ts';
-import { withClauses, withoutFullStop } from '../../text/sentences.ts';
+import { withoutFullStop } from '../../text/sentences.ts';
 import { visible } from '../../text/visible.ts';
 
 /** Syslog's levels, as far as an agent's lines need them. */
@@ -230,7 +230,7 @@ function evictingLine({ order, evictor, insteadOf }: EventOf<'evicting'>): Line 
     ? { level: order.retry === undefined ? 'notice' : 'debug', text }
     : {
         level: 'warning',
-        text: `${text}; falling back to the evictor ${evictor}, since ${insteadOf} is unreachable`,
+        text: `${text}. The evictor ${evictor} is used, since ${insteadOf} is unreachable`,
       };
 }
 
@@ -295,7 +295,7 @@ function outcomeLine({
         text: `the eviction of ${name} did not end it: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
       };
     case 'unreachable':
-      // The outage has its lines as the trouble `evictor`.
+      // The outage has its lines as the failure `evictor`.
       return {
         level: isFallback === true ? 'error' : 'debug',
         text: `cannot evict ${name}: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
@@ -324,15 +324,14 @@ function orderText(order: EvictionOrder): string {
       one.name === order.pod.name &&
       one.uid === (order.pod.uid ?? null),
   );
-  const rule = own === undefined ? [] : [`the pod ${own.why}`];
-  const what = `${podName(order.pod)}, grace ${order.gracePeriodSeconds} s`;
-  const cause = `${causeText(order.cause)}${memAvailableText(order)}${confirmationText(order)}`;
-  return `${what}: ${withClauses(cause, [...rule, ...barePodNote(order)])}`;
-}
-
-/** A controller recreates its pods, here or elsewhere. A bare pod is lost, which its owner needs to know. */
-function barePodNote({ pod }: EvictionOrder): readonly string[] {
-  return pod.controllerKind === undefined ? ['it has no controller, so it will not be recreated'] : [];
+  const { pod, cause, gracePeriodSeconds, evidence } = order;
+  const parts = [
+    `${podName(pod)}, grace ${gracePeriodSeconds} s: ${causeText(cause)}${memAvailableText(order)}`,
+    evidence?.confirmedBy && CONFIRMATIONS[evidence.confirmedBy],
+    own && `The pod ${own.why}`,
+    pod.controllerKind === undefined ? 'The pod has no controller, so it will not be recreated' : undefined,
+  ];
+  return parts.flatMap((part) => (part === undefined ? [] : withoutFullStop(part))).join('. ');
 }
 
 /** Active page cache and kernel memory make MemAvailable differ from the signal, and an on-call engineer needs both. */
@@ -344,16 +343,12 @@ function memAvailableText({ cause, evidence }: EvictionOrder): string {
 }
 
 const CONFIRMATIONS: Readonly<Record<Confirmation, string>> = {
-  stall: 'the node keeps stalling',
-  'running-out': 'memory is running out',
-  floor: 'memory is critically low',
-  'no-psi': 'this kernel has no PSI to confirm the shortage',
-  'no-swap': 'swap cannot make up for it',
+  stall: 'The node keeps stalling',
+  'running-out': 'Memory is running out',
+  floor: 'Memory is critically low',
+  'no-psi': 'This kernel has no PSI to confirm the shortage',
+  'no-swap': 'Swap cannot make up for it',
 };
-
-function confirmationText({ evidence }: EvictionOrder): string {
-  return evidence?.confirmedBy === undefined ? '' : `, and ${CONFIRMATIONS[evidence.confirmedBy]}`;
-}
 
 function causeText(cause: EvictionCause): string {
   if (cause.kind !== 'threshold') return cause.message;
@@ -374,13 +369,13 @@ function causeText(cause: EvictionCause): string {
   if (cause.isHonest === true) {
     const inUse =
       cause.cacheInUseBytes === undefined
-        ? ''
-        : `and without the ${amountText(signal, cause.cacheInUseBytes)} of page cache that pods are using, it is `;
+        ? ', '
+        : `. Without the ${amountText(signal, cause.cacheInUseBytes)} of page cache that pods are using, it is `;
     const soon =
       expectedGrowthBytes === undefined
         ? inUse
-        : `and ${amountText(signal, expectedGrowthBytes)} of expected growth (eviction.lookahead) would take it `;
-    return `honest ${signal} is ${amountText(signal, availableInForce(cause))} (${amountText(signal, available)} as the kubelet counts), ${soon}${where}`;
+        : `. Expected growth of ${amountText(signal, expectedGrowthBytes)} (eviction.lookahead) would take it `;
+    return `honest ${signal} is ${amountText(signal, availableInForce(cause))} (${amountText(signal, available)} as the kubelet counts)${soon}${where}`;
   }
   const own =
     ownProtectedBytes === undefined

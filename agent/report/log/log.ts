@@ -64,22 +64,22 @@ const COLOURS: ReadonlyMap<string, number> = new Map([
 /** The streams for decisions and for problems. */
 export interface LogSinkTargets {
   readonly decisions: LogTarget;
-  readonly troubles: LogTarget;
+  readonly failures: LogTarget;
 }
 
 /** Logs one line per event. Ticks are not logged, since they would flood the log. */
 export function createLogSink(targets: LogSinkTargets): EventSink & { close(): void } {
   const decisions = createLog(targets.decisions);
-  const troubles = createLog(targets.troubles);
+  const failures = createLog(targets.failures);
   return {
     name: 'log',
     event: (timed: TimedEvent) => {
       const { level, line, isFailure } = eventLine(timed);
-      (isFailure ? troubles : decisions).log({ level, message: line, wallMs: timed.wallMs });
+      (isFailure ? failures : decisions).log({ level, message: line, wallMs: timed.wallMs });
     },
     close: () => {
       decisions.end();
-      troubles.end();
+      failures.end();
     },
   };
 }

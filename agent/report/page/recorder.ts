@@ -10,7 +10,7 @@ import { eventLine } from '../log/event-line.ts';
 
 /** Of evictions, and of other decisions. */
 const KEPT = 50;
-/** Writes are summed up by `plan-applied`, and current troubles are the overview's warnings. */
+/** Writes are summed up by `plan-applied`, and current failures are the overview's warnings. */
 const OMITTED: readonly AgentEvent['kind'][] = ['start', 'write', 'trouble'];
 
 interface KeptEviction extends OverviewEviction {

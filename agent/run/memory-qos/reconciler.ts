@@ -50,7 +50,7 @@ interface Desired {
   readonly unlisted: string | undefined;
   /** Files, by `targetKey`, that may be raised but not lowered: sums over an incomplete pod list. */
   readonly notLowered?: ReadonlySet<string>;
-  /** What an operator should know about these values; reported as one trouble while it lasts. */
+  /** What an operator should know about these values; reported as one failure while it lasts. */
   readonly warnings?: readonly string[];
   /** Asked on every pass: all values anew if one that follows the pods' usage has changed, else undefined. */
   readonly followUsage?: (atMs: number, spareBytes?: bigint) => readonly DesiredValue[] | undefined;

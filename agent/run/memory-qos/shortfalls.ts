@@ -56,7 +56,7 @@ interface Obstacles {
   readonly paused: ReadonlySet<string>;
 }
 
-/** The trouble's message. It has no number in it, since every change is logged. */
+/** The failure's message. It has no number in it, since every change is logged. */
 export function shortfallText({ entry, key }: Shortfall, obstacles: Obstacles): string {
   const { file, cgroup, namespace, pod } = entry;
   const name = pod === null ? (cgroup ?? '') : `${namespace ?? ''}/${pod}`;

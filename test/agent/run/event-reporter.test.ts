@@ -76,11 +76,11 @@ it('says a trouble once per change of its sentence, and when it is over', async 
   await reporter.reportFailure('pods', undefined);
   await reporter.reportFailure('pods', 'the file is gone');
   await reporter.reportFailure('pods', 'the file is gone');
-  expect(reporter.troubles).toEqual(['pods: the file is gone']);
+  expect(reporter.failures).toEqual(['pods: the file is gone']);
   await reporter.reportFailure('pods', 'the file is bad');
   await reporter.reportFailure('pods', undefined);
   await reporter.reportFailure('pods', undefined);
-  expect(reporter.troubles).toEqual([]);
+  expect(reporter.failures).toEqual([]);
   expect(heard).toEqual([
     'a trouble the file is gone false',
     'a trouble the file is bad false',
@@ -100,12 +100,12 @@ it('does not wait for a sink that takes too long, nor for it again until it has 
   };
   tell('one');
   await clock.advance(999);
-  expect([told, reporter.troubles]).toEqual([[], []]);
+  expect([told, reporter.failures]).toEqual([[], []]);
   await clock.advance(1);
-  expect([told, reporter.troubles]).toEqual([['one at 1000'], ['audit: 1 records wait for a slow disk']]);
+  expect([told, reporter.failures]).toEqual([['one at 1000'], ['audit: 1 records wait for a slow disk']]);
   tell('two');
   await settled();
-  expect([told.at(-1), reporter.troubles]).toEqual([
+  expect([told.at(-1), reporter.failures]).toEqual([
     'two at 1000',
     ['audit: 2 records wait for a slow disk'],
   ]);
@@ -113,7 +113,7 @@ it('does not wait for a sink that takes too long, nor for it again until it has 
   await settled();
   finish.shift()?.();
   await settled();
-  expect([heard, reporter.troubles]).toEqual([['slow stop', 'slow stop'], []]);
+  expect([heard, reporter.failures]).toEqual([['slow stop', 'slow stop'], []]);
   tell('three');
   await settled();
   expect(told).toHaveLength(2);

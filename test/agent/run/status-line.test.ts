@@ -12,7 +12,7 @@ const WELL: Partial<TickRecord> = {
     configurationValid: true,
     blindTicks: 0,
     ownBlindTicks: 0,
-    troubles: [],
+    failures: [],
   },
   decision: { ...decision, conditions: [] },
 };
@@ -44,7 +44,7 @@ it.each<[string, Partial<TickRecord>, string]>([
         evictions: 'dry',
         configurationValid: false,
         blindTicks: 1,
-        troubles: ['pods: none'],
+        failures: ['pods: none'],
       },
     },
     'dry-run, evictions dry; no pressure; blind; slow: the last tick took 3 s; 3 pods; 12 values, 2 to write; the configuration on disk was rejected; trouble: pods: none',

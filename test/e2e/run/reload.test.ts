@@ -1,4 +1,5 @@
-import { renameSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, renameSync, rmSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
 import {
@@ -9,6 +10,7 @@ import {
   onCalmNode,
   stateWithAnswer,
 } from '../support/agent-on-node.ts';
+import { BINARY } from '../support/binary.ts';
 
 const head = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
 const CONFIG = 'etc/nodeqos/nodeqos.yaml';
@@ -48,6 +50,29 @@ async function reloaded(on: AgentOnNode, agent: RunningNodeqos, ok: boolean, cha
 }
 
 describe.concurrent('run whose nodeqos.yaml changes', () => {
+  it(
+    'refuses settings whose code an upgrade has removed, and loads that code when it is there',
+    onCalmNode(async (on) => {
+      const copy = on.node.path('dist');
+      cpSync(dirname(BINARY), copy, {
+        recursive: true,
+        filter: (path) => !basename(path).startsWith('trace-'),
+      });
+      on.configure(NO_SOFT);
+      // Replaces the path of the bundle, which follows that of Node.js.
+      const agent = on.start([], {}, ['sh', '-c', `shift; exec "$0" "${copy}/nodeqos.mjs" "$@"`]);
+      await on.state(agent, () => true, 'a first tick');
+      const refusal = await reloaded(on, agent, false, () => {
+        on.configure(NO_SOFT, 'trace: {enabled: true}');
+      });
+      expect(refusal?.['error']).toContain('restart the agent');
+
+      cpSync(dirname(BINARY), copy, { recursive: true, force: false });
+      await reloaded(on, agent, true, () => agent.child.kill('SIGHUP'));
+      await agent.until(() => existsSync(`${on.node.state}/trace.jsonl`), 'a trace');
+    }),
+  );
+
   it(
     'takes a good one, and says what is different',
     onCalmNode(async (on) => {

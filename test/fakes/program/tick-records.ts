@@ -87,7 +87,7 @@ export function tickRecord(parts: Partial<TickRecord> = {}): TickRecord {
       psiTrigger: true,
       blindTicks: 0,
       ownBlindTicks: 0,
-      troubles: ['pods: the list is old'],
+      failures: ['pods: the list is old'],
     },
     ...parts,
   };

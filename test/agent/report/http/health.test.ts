@@ -6,10 +6,10 @@ import { tickRecord } from '../../../fakes/program/tick-records.ts';
 /** A tick that finished at 100 008 ms. */
 function record(
   blindTicks: number,
-  troubles: readonly string[] = [],
+  failures: readonly string[] = [],
   ownBlindTicks = blindTicks,
 ): TickRecord {
-  return tickRecord({ agent: { ...tickRecord().agent, blindTicks, ownBlindTicks, troubles } });
+  return tickRecord({ agent: { ...tickRecord().agent, blindTicks, ownBlindTicks, failures } });
 }
 
 function look(parts: Partial<HealthInput>): HealthInput {

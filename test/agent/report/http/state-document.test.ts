@@ -135,7 +135,7 @@ describe('the state of the agent', () => {
         evictions: 'on',
         configurationValid: false,
         configurationError: 'nodeqos.yaml:1:1: no',
-        troubles: [],
+        failures: [],
       },
     });
     expect(state).toMatchObject({ psi: null, memoryQos: null, pods: { count: 3 } });

@@ -7,7 +7,7 @@ import { evictionOrder, WALL_MS } from '../../../fakes/program/tick-records.ts';
 
 const ALONE = podOf({ metadata: { namespace: 'shop', name: 'cache', uid: 'uid-cache' } });
 const { pod: CONTROLLED } = evictionOrder();
-const LOST = 'it has no controller, so it will not be recreated';
+const LOST = 'The pod has no controller, so it will not be recreated';
 const TAINT: EvictionCause = {
   kind: 'taint',
   taint: { key: 'a', value: '', effect: 'NoExecute' },
@@ -19,7 +19,7 @@ const STORAGE: EvictionCause = {
   message: 'Usage of EmptyDir volume "a" exceeds the limit "1Gi". ',
 };
 
-describe('a line that goes on after a whole sentence has no full stop in its middle', () => {
+describe('a line that goes on after a whole sentence has no stray full stop', () => {
   it.each([
     [TAINT, 'The node has the taint a:NoExecute, which the pod does not tolerate'],
     [STORAGE, 'Usage of EmptyDir volume "a" exceeds the limit "1Gi"'],
@@ -27,10 +27,8 @@ describe('a line that goes on after a whole sentence has no full stop in its mid
     const order = { ...evictionOrder(), cause, candidates: [] };
     const [evicting, evictor] = ['evicting', 'cgroup'] as const;
     const line = `evicting shop/cache, grace 1 s: `;
-    expect(told({ kind: evicting, evictor, order: { ...order, pod: ALONE } })).toBe(`${line}${why}; ${LOST}`);
-    expect(told({ kind: evicting, evictor, order: { ...order, pod: CONTROLLED } })).toBe(
-      `${line}${cause.message}`,
-    );
+    expect(told({ kind: evicting, evictor, order: { ...order, pod: ALONE } })).toBe(`${line}${why}. ${LOST}`);
+    expect(told({ kind: evicting, evictor, order: { ...order, pod: CONTROLLED } })).toBe(`${line}${why}`);
   });
 
   it.each<[EvictionOutcome, string]>([

@@ -10,14 +10,14 @@ const WHY = 'shop/cache, grace 1 s: memory.available is 48Mi, below its hard thr
 
 describe('the line of an eviction', () => {
   it('says of a pod that nothing controls it, and what that means', () => {
-    expect(lineOf(ALONE)).toBe(`evicting ${WHY}; it has no controller, so it will not be recreated`);
+    expect(lineOf(ALONE)).toBe(`evicting ${WHY}. The pod has no controller, so it will not be recreated`);
     expect(lineOf(ORDER)).toBe(`evicting ${WHY}`);
   });
 
   it('says so before anything happens too', () => {
     const outcome = { kind: 'dry-run' } as const;
     expect(lineOf(ALONE, outcome)).toBe(
-      `would evict ${WHY}; it has no controller, so it will not be recreated`,
+      `would evict ${WHY}. The pod has no controller, so it will not be recreated`,
     );
     expect(lineOf(ORDER, outcome)).toBe(`would evict ${WHY}`);
   });

@@ -44,7 +44,7 @@ const DRIFT = {
   found: '0',
 } as const;
 const WHY =
-  'memory.available is 48Mi, below its hard threshold of 100Mi; the pod uses 70Mi and has no request; priority -5; first to be evicted';
+  'memory.available is 48Mi, below its hard threshold of 100Mi. The pod uses 70Mi and has no request; priority -5; first to be evicted';
 
 const DRY = { evictions: 'dry', because: 'a kubelet runs here' } as const;
 
@@ -214,7 +214,7 @@ describe('the line of an event', () => {
         evictor: 'cgroup',
       },
       'notice',
-      `evicting shop/cache, grace 1 s: ${WHY.replace('; the pod', ' (MemAvailable is 300Mi); the pod')}`,
+      `evicting shop/cache, grace 1 s: ${WHY.replace('. The pod', ' (MemAvailable is 300Mi). The pod')}`,
     ],
     ['a pod that went', eviction({}), 'notice', 'evicted shop/cache: gone after 1.2 s (evictor cgroup)'],
     [

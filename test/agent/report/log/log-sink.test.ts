@@ -23,32 +23,32 @@ describe('the log', () => {
     form: { underJournal: boolean; dated?: boolean; coloured?: boolean; level?: string },
     events: readonly AgentEvent[],
     mode: AgentMode = 'dry-run',
-  ): Promise<{ decisions: string; troubles: string }> {
-    const streams = { decisions: new PassThrough(), troubles: new PassThrough() };
+  ): Promise<{ decisions: string; failures: string }> {
+    const streams = { decisions: new PassThrough(), failures: new PassThrough() };
     const target = { level: 'info', ...form };
     const sink = createLogSink({
       decisions: { ...target, stream: streams.decisions },
-      troubles: { ...target, stream: streams.troubles },
+      failures: { ...target, stream: streams.failures },
     });
     for (const event of events) await sink.event({ event, wallMs: WALL_MS, mode });
     sink.close();
     await new Promise((resolve) => setTimeout(resolve, 20));
     return {
       decisions: String(streams.decisions.read() ?? ''),
-      troubles: String(streams.troubles.read() ?? ''),
+      failures: String(streams.failures.read() ?? ''),
     };
   }
 
   it('has a prefix and no time under the journal', async () => {
     expect(await logged({ underJournal: true, dated: true, coloured: true }, [STOP, TROUBLE])).toEqual({
       decisions: '<6>nodeqos is stopping: SIGTERM\n',
-      troubles: '<2>pods: no list\n',
+      failures: '<2>pods: no list\n',
     });
   });
   it('has time and level elsewhere', async () => {
     expect(await logged({ underJournal: false, dated: true }, [STOP, TROUBLE])).toEqual({
       decisions: '2026-03-04T05:06:07.500Z info: nodeqos is stopping: SIGTERM\n',
-      troubles: '2026-03-04T05:06:07.500Z crit: pods: no list\n',
+      failures: '2026-03-04T05:06:07.500Z crit: pods: no list\n',
     });
   });
   it('colours only the important levels, and only on a terminal', async () => {
@@ -59,7 +59,7 @@ describe('the log', () => {
         '\u001b[1mnotice\u001b[0m: evicted shop/cache: gone after 1.2 s (evictor cgroup)\n',
         '\u001b[33mwarning\u001b[0m: drift in memory.min of /: wrote 4Ki, found 0\n',
       ].join(''),
-      troubles: '\u001b[31mcrit\u001b[0m: pods: no list\n',
+      failures: '\u001b[31mcrit\u001b[0m: pods: no list\n',
     });
   });
   it('leaves out what is less important than its level', async () => {
@@ -71,7 +71,7 @@ describe('the log', () => {
   it('says nothing at all for a tick', () => {
     const stream = new PassThrough();
     const target = { stream, underJournal: false, level: 'info' };
-    expect(createLogSink({ decisions: target, troubles: target })).not.toHaveProperty('tick');
+    expect(createLogSink({ decisions: target, failures: target })).not.toHaveProperty('tick');
   });
   it.each([
     ['error', 'error'],

@@ -97,7 +97,7 @@ describe('a turn', () => {
     const { rules } = scene;
     scene.use({ desired: (pods, atMs) => ({ ...rules.desired(pods, atMs), warnings: ['one', 'two'] }) });
     await scene.turn(0);
-    expect(scene.reporter.troubles).toEqual(['plan: one; two']);
+    expect(scene.reporter.failures).toEqual(['plan: one; two']);
     expect(await scene.turn(1000)).toEqual([]);
     scene.use(rules);
     expect(await scene.turn(2000)).toMatchObject([{ part: 'plan', over: true }]);

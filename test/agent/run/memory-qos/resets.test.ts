@@ -184,7 +184,7 @@ describe('the next pass', () => {
 });
 
 describe('protection that is not in force', () => {
-  const trouble = () => scene.reporter.troubles.find((one) => one.startsWith('protection: '));
+  const trouble = () => scene.reporter.failures.find((one) => one.startsWith('protection: '));
   async function notInForce(atMs: number) {
     const stats = await scene.loop.reconcile(PODS, atMs);
     await scene.loop.idle(atMs);
@@ -249,6 +249,6 @@ describe('protection that is not in force', () => {
     await notInForce(2 * MINUTE);
     change();
     await next();
-    expect(scene.reporter.troubles).toEqual([]);
+    expect(scene.reporter.failures).toEqual([]);
   });
 });

@@ -161,7 +161,7 @@ describe('status of a node on which an agent runs', () => {
       evictionsBecause: 'a kubelet runs here',
       configurationValid: false,
       configurationError: 'nodeqos.yaml:1:1: no\u001b',
-      troubles: ['audit: one\u001b', 'lock: two'],
+      failures: ['audit: one\u001b', 'lock: two'],
     } as const;
     const other = await table(await serve({ ...record, agent: held }));
     expect(other).toMatch(/Agent: enforce, PID .* ago; evictions are dry: a kubelet runs here\n/);
@@ -186,7 +186,7 @@ describe('status of a node on which an agent runs', () => {
   it('says that nothing is wrong with an agent that has no trouble', async () => {
     lock();
     const record = ownRecord();
-    const listen = await serve({ ...record, agent: { ...record.agent, troubles: [] } });
+    const listen = await serve({ ...record, agent: { ...record.agent, failures: [] } });
     expect(await status(listen)).toMatchObject({ agent: { troubles: [] } });
     expect(await table(listen)).not.toContain('trouble');
   });
