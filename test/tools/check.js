@@ -13,8 +13,8 @@ await steps.run('check:format');
 if (await steps.run('build')) {
   await Promise.all([
     // One idle step for each of two processors, so that neither is left to run alone at the end.
-    inTurn(['check:types', 'check:lint', 'check:architecture', 'check:dead-code'], IDLE),
-    steps.run('test:simulation', IDLE),
+    steps.run('check:lint', IDLE),
+    inTurn(['test:simulation', 'check:types', 'check:architecture', 'check:dead-code'], IDLE),
     (async () => {
       // The tests against real servers mostly wait. The machines with real kernels need the processors to themselves.
       await Promise.all([

@@ -3,6 +3,17 @@ import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { reportOf, tallyOf, tallyText } from './reports.js';
 
+/**
+ * Runs a command at the lowest priority, in a session of its own that is ended when descriptor 3 closes. Linux shares a processor
+ * equally between sessions, whatever the nice values within them, and each test machine is one. So the session is lowered too,
+ * which Linux lets users other than root do only ten times a second.
+ */
+const WHEN_IDLE = `
+  lower() { echo 19 >/proc/self/autogroup; }
+  { lower || { sleep 1; lower; }; } 2>/dev/null
+  (read -r _ <&3; kill 0) &
+  exec nice -n 19 "$@" 3>&-`;
+
 /** Runs scripts of package.json, and keeps how each ended. A script `test:NAME` is a suite, which leaves a report. */
 export class Steps {
   #results = [];
@@ -12,12 +23,14 @@ export class Steps {
     const suite = /^test:(.*)/.exec(script)?.[1];
     if (suite !== undefined) rmSync(reportOf(suite), { force: true });
     const startMs = performance.now();
-    const [command, ...args] = [...(idle ? ['nice', '-n', '19'] : []), 'npm', 'run', script];
+    const [command, ...args] = [...(idle ? ['sh', '-c', WHEN_IDLE, 'sh'] : []), 'npm', 'run', script];
     const output = background ? 'pipe' : 'inherit';
     const child = spawn(command, args, {
-      stdio: ['ignore', output, output],
+      detached: idle,
+      stdio: ['ignore', output, output, idle ? 'pipe' : 'ignore'],
       env: { ...process.env, NODEQOS_BUILT: '1' },
     });
+    child.once('exit', () => child.stdio[3]?.destroy());
     const held = [];
     for (const stream of [child.stdout, child.stderr]) stream?.on('data', (data) => held.push(data));
     const [status] = await once(child, 'close');
