@@ -168,10 +168,13 @@ export class TestNode {
   }
 }
 
+/** Page faults and threads are expensive here, and a command computes little. */
+const V8_FLAGS = ['--no-opt', '--no-sparkplug', '--single-threaded', '--max-semi-space-size=1'];
+
 async function run(args: readonly string[]): Promise<BinaryRun> {
   const settings = { env: { PATH: '/bin' }, maxBuffer: 1 << 26 };
   return await new Promise((resolve) => {
-    execFile(process.execPath, [BUNDLE, ...args], settings, (error, stdout, stderr) => {
+    execFile(process.execPath, [...V8_FLAGS, BUNDLE, ...args], settings, (error, stdout, stderr) => {
       const status = error === null ? 0 : typeof error.code === 'number' ? error.code : -1;
       resolve({ status, stdout, stderr });
     });

@@ -14,7 +14,8 @@ export const ROOT_PARTITION = 'PARTUUID=68360001-01';
 
 /** Makes an ext4 image of a folder, owned by root inside, with so much room to spare; no loop device, no mount. */
 export async function makeDisk(folder: string, image: string, spareMib: number): Promise<void> {
-  await fileSystem(folder, image, { spareMib, offset: 0 });
+  // A small disk would get blocks of 1 KiB, which are slower to write and to read.
+  await fileSystem(folder, image, { spareMib, offset: 0 }, ['-b', '4096']);
 }
 
 /** The same in the one partition of a disk with a partition table. */
@@ -27,6 +28,7 @@ async function fileSystem(
   folder: string,
   image: string,
   { spareMib, offset }: { readonly spareMib: number; readonly offset: number },
+  flags: readonly string[] = [],
 ): Promise<number> {
   const usedKib = Number((await runTool('du', ['-sk', folder])).split('\t')[0]);
   const sizeMib = Math.ceil((usedKib * 1.1) / 1024) + spareMib;
@@ -35,7 +37,7 @@ async function fileSystem(
   truncateSync(image, sizeMib * MIB + offset);
   const options = `lazy_itable_init=1,root_owner=0:0${offset === 0 ? '' : `,offset=${offset}`}`;
   const settings = ['-q', '-F', '-t', 'ext4', '-d', folder, '-O', '^has_journal', '-m', '0', '-E', options];
-  await runTool(findTool('mke2fs') ?? 'mke2fs', [...settings, image, `${sizeMib}M`]);
+  await runTool(findTool('mke2fs') ?? 'mke2fs', [...settings, ...flags, image, `${sizeMib}M`]);
   return sizeMib;
 }
 

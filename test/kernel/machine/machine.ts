@@ -28,7 +28,8 @@ export interface ScriptResult {
 
 const SCRIPT_TIMEOUT_MS = 600_000;
 
-/** The machines of a process take the CPUs in turn. */
+/** Each worker of vitest keeps to a CPU of its own. The machines of any other process take the CPUs in turn. */
+const WORKER_SLOT = process.env['VITEST_POOL_ID'];
 let nextSlot = process.pid;
 
 /** Debian with systemd on User-mode Linux, driven from the host with shell scripts. */
@@ -81,7 +82,8 @@ export class Machine {
       mkdirSync(join(folder, 'host/.jobs'), { recursive: true });
       const args = [`guest.shared=${folder}/host`, ...kernelArgs];
       nextSlot += 1;
-      const command = umlCommand({ kernel, root, app, memoryMib, kernelArgs: args, folder }, nextSlot);
+      const slot = Number(WORKER_SLOT ?? nextSlot);
+      const command = umlCommand({ kernel, root, app, memoryMib, kernelArgs: args, folder }, slot);
       guest = await GuestProcess.boot(command, join(folder, 'console.log'));
       const machine = new Machine(folder, guest);
       for (const [point, source] of Object.entries(mounts))
