@@ -31,7 +31,7 @@ export function liveKubelet(root: Pick<NodeRoot, 'kind' | 'files'>): string | un
 }
 
 /** The same by its sockets alone. */
-export function listeningKubelet(root: Pick<NodeRoot, 'kind' | 'files'>): string | undefined {
+function listeningKubelet(root: Pick<NodeRoot, 'kind' | 'files'>): string | undefined {
   const socket = root.kind === 'host' ? listeningSocket(root.files) : undefined;
   return socket === undefined ? undefined : `a kubelet listens on ${socket}`;
 }

@@ -34,6 +34,8 @@ function createLog(target: LogTarget): Logger {
   return createLogger({
     levels: LEVELS,
     level: target.level,
+    // winston's types declare a class, but it takes any object with this method.
+    // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment
     format: { transform: (info) => Object.assign(info, { [LINE]: lineOf(info, target) }) },
     transports: [new StreamTransport({ stream: target.stream, eol: '\n' })],
   });
