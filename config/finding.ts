@@ -47,3 +47,8 @@ export interface Faults {
   readonly errors: readonly Fault[];
   readonly warnings: readonly Fault[];
 }
+
+/** One fault if the rule is broken, else none. `field` is a dotted name or a path. */
+export function faultIf(isBroken: boolean, field: string | KeyPath, message: string): readonly Fault[] {
+  return isBroken ? [{ path: typeof field === 'string' ? field.split('.') : field, message }] : [];
+}

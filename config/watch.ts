@@ -107,7 +107,7 @@ const SYSCTLS: Readonly<Record<string, string>> = {
   ENOSPC: 'fs.inotify.max_user_watches',
 };
 
-/** The failure of inotify with this errno name, and the sysctl that mends it. */
+/** The failure of inotify with this errno name, and the sysctl that fixes it. */
 export function inotifyFailure(code: string): string {
   const sysctl = SYSCTLS[code];
   return `inotify failed (${code})${sysctl === undefined ? '' : `; raise the sysctl ${sysctl}`}`;

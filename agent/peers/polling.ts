@@ -1,6 +1,6 @@
 import { childController } from '../deadline.ts';
 import { EXIT, Failure } from '../exit.ts';
-import type { Clock, PodUpdate, SourcedSnapshot } from '../ports.ts';
+import type { Clock, PodSource, SourcedSnapshot } from '../ports.ts';
 
 /** A request to a peer, with its timeout. */
 export interface PeerRequest<T> {
@@ -22,20 +22,19 @@ const MAX_DELAY_MS = 30_000;
 /** Caps the exponent, far beyond the maximum backoff. */
 const MAX_DOUBLINGS = 16;
 
-/** Implements PodSource.watch by polling. */
-export async function watchByPolling(
-  polled: Polled<SourcedSnapshot>,
-  onUpdate: (update: PodUpdate) => void,
-  signal: AbortSignal,
-): Promise<void> {
-  const notify = (answer: SourcedSnapshot | Failure): void => {
-    onUpdate(
-      answer instanceof Failure
-        ? { kind: 'unavailable', failure: answer }
-        : { kind: 'pods', snapshot: answer },
-    );
+/** A pod source that is watched by polling. `name` is as in the configuration. */
+export function polledSource(name: string, polled: Polled<SourcedSnapshot>): PodSource<SourcedSnapshot> {
+  return {
+    name,
+    list: (signal) => polled.list(signal),
+    watch: async (onUpdate, signal) => {
+      const notify = (answer: SourcedSnapshot | Failure): void => {
+        if (answer instanceof Failure) onUpdate({ kind: 'unavailable', failure: answer });
+        else onUpdate({ kind: 'pods', snapshot: answer });
+      };
+      await poll(polled, notify, signal);
+    },
   };
-  await poll(polled, notify, signal);
 }
 
 /**

@@ -42,3 +42,9 @@ export function childCgroups(tree: PlacementTree, cgroup: string): readonly stri
 export function hasProcesses(tree: PlacementTree, cgroup: string): boolean {
   return parseCgroupEvents(textOf(tree, `${cgroup}/cgroup.events`)).populated === true;
 }
+
+/** Whether a process runs in a cgroup or below it. An unreadable cgroup counts as populated. */
+export function isPopulated(tree: Pick<FileTree, 'readFile'>, cgroup: string): boolean {
+  const events = tree.readFile(`${cgroup}/cgroup.events`);
+  return events.kind !== 'read' || parseCgroupEvents(events.text).populated !== false;
+}

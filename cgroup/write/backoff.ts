@@ -79,8 +79,8 @@ export function updateBackoff<W extends LimitWrite>(
       recordSuccess(draft, result);
     }
   }
-  const { targets, blocker, consecutiveRefusals, toReport } = draft;
-  return { backoff: { targets, blocker, consecutiveRefusals }, toReport };
+  const { toReport, ...backoff } = draft;
+  return { backoff, toReport };
 }
 
 interface Draft<W> {

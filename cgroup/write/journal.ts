@@ -2,7 +2,7 @@ import * as z from 'zod';
 import type { TextFile } from '../../config/finding.ts';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
 import { digits, lenient, parseAs } from '../../config/text/json-schemas.ts';
-import { isCgroupPath, type PinnedLimitTarget, targetKey } from '../tree/limit-port.ts';
+import { isCgroupPath, targetKey } from '../tree/limit-port.ts';
 import { WRITABLE_FILES } from '../tree/memory-files.ts';
 
 /** The journal's format version. A newer file is never touched; there is no older version. */
@@ -13,25 +13,10 @@ const JOURNAL_VERSION = 1;
  * write, kept for the life of the cgroup; `written` is the last value written. `writer` is `systemd` if any write may
  * have gone through it, in which case the unit property must be restored too; absent means direct writes.
  */
-export interface JournalRecord extends PinnedLimitTarget {
-  readonly before: string;
-  readonly written: string;
-  /** The content just before the last write, if not `before`: the file still has it if that write never happened. */
-  readonly previous?: string;
-  /** Set while `written` is temporary: the limit to put back. Any later record without it ends that. */
-  readonly restoreTo?: string;
-  /** `written` is a memory.min that only a running agent may leave in force. */
-  readonly isLent?: true;
-  /** Lets `reset`, which reads no pods, name them. */
-  readonly owner?: CgroupOwner;
-}
+export type JournalRecord = Readonly<z.output<typeof RECORD>>;
 
 /** The pod of a cgroup; `container` is null for the pod's own. */
-export interface CgroupOwner {
-  readonly namespace: string;
-  readonly pod: string;
-  readonly container: string | null;
-}
+export type CgroupOwner = Readonly<z.output<typeof OWNER>>;
 
 const OWNER = z.object({
   namespace: z.string(),
@@ -46,10 +31,14 @@ const RECORD = z.object({
   inode: digits(/^[0-9]{1,20}$/),
   before: z.string(),
   written: z.string(),
+  /** The content just before the last write, if not `before`: the file still has it if that write never happened. */
   previous: z.string().optional(),
   writer: z.literal('systemd').optional(),
+  /** Lets `reset`, which reads no pods, name them. */
   owner: lenient(OWNER),
+  /** Set while `written` is temporary: the limit to put back. Any later record without it ends that. */
   restoreTo: lenient(z.string()),
+  /** `written` is a memory.min that only a running agent may leave in force. */
   isLent: lenient(z.literal(true)),
 });
 
@@ -142,22 +131,9 @@ export function printJournal(journal: Journal): string {
 
 /** Serialises records for appending. The inode is a string, since it can exceed the precision of JSON numbers. */
 export function printRecords(records: readonly JournalRecord[]): string {
+  const keys = [...Object.keys(RECORD.shape), ...Object.keys(OWNER.shape)];
   return records
-    .map(({ cgroup, file, inode, before, written, previous, writer, owner, restoreTo, isLent }) => {
-      const line = {
-        cgroup,
-        file,
-        inode: `${inode}`,
-        before,
-        written,
-        previous,
-        writer,
-        owner,
-        restoreTo,
-        isLent,
-      };
-      return `${JSON.stringify(line)}\n`;
-    })
+    .map((record) => `${JSON.stringify({ ...record, inode: `${record.inode}` }, keys)}\n`)
     .join('');
 }
 

@@ -1,4 +1,4 @@
-import type { Fault } from '../finding.ts';
+import { type Fault, type Faults, faultIf } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
 import { parsePercent } from '../numbers/percent.ts';
 import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';
@@ -8,21 +8,16 @@ import { asRecord, type PlainRecord, type PlainValue } from '../text/plain-value
 import type { KeyPath } from '../text/position.ts';
 
 /** The four threshold maps; one that is absent or of the wrong type counts as empty. */
-export interface ThresholdMaps {
-  readonly hard: PlainValue | undefined;
-  readonly soft: PlainValue | undefined;
-  readonly softGracePeriod: PlainValue | undefined;
-  readonly minimumReclaim: PlainValue | undefined;
-}
+export type ThresholdMaps = Partial<
+  Record<'hard' | 'soft' | 'softGracePeriod' | 'minimumReclaim', PlainValue>
+>;
 
 /** The paths of the maps, for messages: evictionHard or eviction.thresholds.hard. */
 export type ThresholdPaths = Readonly<Record<keyof ThresholdMaps, KeyPath>>;
 
-export interface ThresholdReading {
+export interface ThresholdReading extends Faults {
   /** Without the allocatableMemory.available copies, in no particular order. */
   readonly thresholds: readonly Threshold[];
-  readonly errors: readonly Fault[];
-  readonly warnings: readonly Fault[];
 }
 
 interface Context {
@@ -72,14 +67,8 @@ export function readThresholds(maps: ThresholdMaps, paths: ThresholdPaths): Thre
 /** Warns of `500m` where bytes or a count are meant. */
 export function milliWarning(path: KeyPath, text: string): readonly Fault[] {
   const amount = /^[0-9.]+m$/.test(text) ? Number(text.slice(0, -1)) : 0;
-  return amount > 0
-    ? [
-        {
-          path,
-          message: `${text} is ${amount / 1000}, since m means thousandths; for megabytes write ${amount}Mi or ${amount}M`,
-        },
-      ]
-    : [];
+  const message = `${text} is ${amount / 1000}, since m means thousandths; for megabytes write ${amount}Mi or ${amount}M`;
+  return faultIf(amount > 0, path, message);
 }
 
 function readMap<T>(

@@ -1,5 +1,6 @@
-import type { Fault } from '../finding.ts';
+import type { Faults } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
+import { defined } from '../text/defined.ts';
 import { asInteger, asList, asRecord, asString, type PlainRecord, valueAt } from '../text/plain-value.ts';
 import { readEviction } from './eviction.ts';
 import { addedAfter, withoutLaterFields } from './fields.ts';
@@ -8,9 +9,7 @@ import { checkRules, enforcedKeys, readReserved } from './rules/node.ts';
 import type { KubeletSettings, UnmodelledFiles } from './settings.ts';
 import { textAt } from './values.ts';
 
-export interface Derived {
-  readonly errors: readonly Fault[];
-  readonly warnings: readonly Fault[];
+export interface Derived extends Faults {
   readonly settings: KubeletSettings;
 }
 
@@ -47,20 +46,19 @@ export function deriveSettings(
       ...(configuration['cgroupsPerQOS'] === false && { hasNoPodCgroups: true }),
       kubeReserved: kubeReserved.amounts,
       systemReserved: systemReserved.amounts,
-      ...optional('kubeReservedCgroup', text('kubeReservedCgroup')),
-      ...optional('systemReservedCgroup', text('systemReservedCgroup')),
       enforceNodeAllocatable: enforcedKeys(configuration),
       staticPodPath: text('staticPodPath') || null,
       ...shutdownGrace(configuration),
-      ...optional('containerRuntimeEndpoint', text('containerRuntimeEndpoint')),
-      ...optionalPort('port', number('port')),
-      ...optionalPort('readOnlyPort', number('readOnlyPort')),
+      // The empty string and 0 mean unset.
+      ...defined({
+        kubeReservedCgroup: text('kubeReservedCgroup') || undefined,
+        systemReservedCgroup: text('systemReservedCgroup') || undefined,
+        containerRuntimeEndpoint: text('containerRuntimeEndpoint') || undefined,
+        port: number('port') || undefined,
+        readOnlyPort: number('readOnlyPort') || undefined,
+      }),
     },
   };
-}
-
-function optional<K extends string>(key: K, value: string): Partial<Record<K, string>> {
-  return value === '' ? {} : ({ [key]: value } as Partial<Record<K, string>>);
 }
 
 const RESERVATION_POLICIES = ['None', 'TieredReservation', 'Soft', 'Hard'] as const;
@@ -79,11 +77,6 @@ function reservationAndSwap(
   if (policy === undefined && stated !== '') unmodelled.push('protection');
   if (!['', 'NoSwap', 'LimitedSwap'].includes(swap)) unmodelled.push('swap');
   return { memoryReservationPolicy: policy ?? 'None', ...(unmodelled.length > 0 && { unmodelled }) };
-}
-
-/** 0 means unset. */
-function optionalPort<K extends string>(key: K, value = 0): Partial<Record<K, number>> {
-  return value === 0 ? {} : ({ [key]: value } as Partial<Record<K, number>>);
 }
 
 /** Periods beyond 2^53 seconds lose precision, which is harmless. */

@@ -1,6 +1,5 @@
 import type { PlainRecord, PlainValue } from '../text/plain-value.ts';
-import { type FieldType, fieldInAnyCase } from './field-type.ts';
-import { KUBELET_FIELDS } from './fields.ts';
+import { type FieldType, fieldInAnyCase, KUBELET_FIELDS } from './fields.ts';
 import { parseBoolean } from './values.ts';
 
 /** Flags that are not their field's name with dashes. */

@@ -1,4 +1,4 @@
-import type { Fault } from '../finding.ts';
+import { type Fault, faultIf } from '../finding.ts';
 import { asBoolean, asRecord, type PlainRecord, valueAt } from '../text/plain-value.ts';
 import { ANNOUNCED_DEPENDENCIES, ANNOUNCED_STAGES } from './announced-gates.ts';
 import GENERATED_DEPENDENCIES from './gate-dependencies.json' with { type: 'json' };
@@ -96,16 +96,11 @@ function unknownGateRemedy(gate: string, minor: number): string {
 /** Gates that are set against their lock, or that are on without one that they depend on. */
 export function gateConflicts(configuration: PlainRecord, minor: number): readonly Fault[] {
   const stated = entriesAt(configuration, 'featureGates');
-  const locked = stated.flatMap(([gate]): Fault[] => {
+  const locked = stated.flatMap(([gate]) => {
     const spec = gateSpec(gate, minor);
-    return spec?.isLocked === true && statedGate(configuration, gate) === !spec.isOn
-      ? [
-          {
-            path: ['featureGates', gate],
-            message: `is locked to ${String(spec.isOn)} in kubelet 1.${minor}; remove it`,
-          },
-        ]
-      : [];
+    if (spec?.isLocked !== true) return [];
+    const message = `is locked to ${String(spec.isOn)} in kubelet 1.${minor}; remove it`;
+    return faultIf(statedGate(configuration, gate) === !spec.isOn, ['featureGates', gate], message);
   });
   return locked.length > 0 || stated.length === 0 ? locked : unmetDependencies(configuration, minor);
 }

@@ -8,8 +8,7 @@ import {
   valueAt,
 } from '../text/plain-value.ts';
 import { FORMER_THROTTLING_FACTOR, withDefaults, withDefaultThresholds } from './defaults.ts';
-import { type FieldType, fieldInAnyCase, struct } from './field-type.ts';
-import { KUBELET_FIELDS } from './fields.ts';
+import { type FieldType, fieldInAnyCase, KUBELET_FIELDS, struct } from './fields.ts';
 import { isGateOn } from './gates.ts';
 import { textAt } from './values.ts';
 

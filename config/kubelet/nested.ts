@@ -13,7 +13,7 @@ const DISTINCTIVE =
 const FLAG_LIST = /(?:^|\.)(?:kubelet-arg\+?|kubeletExtraArgs|kubelet\.(?:extraArgs|flags))$/;
 
 /** Whether a string holds a whole configuration, as a value of a ConfigMap does. */
-export function holdsConfiguration(text: string): boolean {
+export function containsConfiguration(text: string): boolean {
   return /\bkind"?: *["']?KubeletConfig|"kubeletconfig" *:/.test(text);
 }
 
@@ -34,7 +34,7 @@ function search(
 }
 
 function isSettings(value: PlainValue, path: KeyPath): boolean {
-  if (typeof value === 'string') return holdsConfiguration(value);
+  if (typeof value === 'string') return containsConfiguration(value);
   if (!isRecord(value)) return false;
   const isIgnitionFile =
     'contents' in value && typeof value['path'] === 'string' && /kubelet\.conf/.test(value['path']);

@@ -69,7 +69,7 @@ export function readKubeletConfiguration(
 
   const layers = layersOf(mainFile, dropInFiles, options);
   // Files may have been edited since the kubelet started, so `check` does not take its word for them.
-  const isRunning = isLenient && (flags !== undefined || mainFile.wrapper?.holds === 'running');
+  const isRunning = isLenient && (flags !== undefined || mainFile.wrapper?.kind === 'running');
   const reader: Reader = { version, isLenient, hasKubelet: hasKubelet || isRunning };
   const derived = derivedFor(reader, layers, [...sources.map(({ record }) => record), layers.flags]);
   const startup = startupFaults(layers, { version, isLenient, isRunning, isRedacted });
@@ -91,7 +91,7 @@ export function readKubeletConfiguration(
     faults.filter((fault) => !doubted.includes(fault)),
   );
   const mayBeDefault =
-    mainFile.wrapper?.holds === 'running' &&
+    mainFile.wrapper?.kind === 'running' &&
     derived.settings.memoryThrottlingFactor === FORMER_THROTTLING_FACTOR;
   const settings: KubeletSettings = {
     ...derived.settings,
@@ -168,7 +168,7 @@ function locate(fault: Fault, sources: readonly Source[], flags: KubeletFlags | 
 function wrapperNotes({ source, wrapper }: CheckedFile): readonly string[] {
   if (source === undefined || wrapper === undefined) return [];
   const caveat =
-    wrapper.holds === 'patch'
+    wrapper.kind === 'patch'
       ? "; the platform adds settings of its own, which only the node's /configz shows"
       : '';
   return [`${source.file}: using ${wrapper.description}${caveat}`];

@@ -1,9 +1,9 @@
 import type { Fault } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
 import { parseQuantity } from '../numbers/quantity.ts';
-import { isList, isRecord, type PlainValue, typeName } from '../text/plain-value.ts';
+import { isList, isRecord, type PlainValue, shownValue } from '../text/plain-value.ts';
 import { formatPath, type KeyPath } from '../text/position.ts';
-import { type Fields, type FieldType, fieldInAnyCase } from './field-type.ts';
+import { type Fields, type FieldType, fieldInAnyCase } from './fields.ts';
 import { fieldOfFlag, flagPairs } from './flags.ts';
 import { NEWEST_MINOR } from './version.ts';
 
@@ -172,14 +172,7 @@ function durationFault(
 
 /** A type error: the expected type, the actual value, and the remedy. */
 function expected(wanted: string, value: PlainValue): string {
-  return `expected ${wanted}, got ${typeName(value)}${shown(value)}; ${flagSyntaxRemedy(wanted, value) ?? remedy(wanted, value)}`;
-}
-
-function shown(value: PlainValue): string {
-  if (typeof value === 'string') {
-    return ` ${JSON.stringify(value.slice(0, 60))}`;
-  }
-  return isNumber(value) || typeof value === 'boolean' ? ` ${String(value)}` : '';
+  return `expected ${wanted}, got ${shownValue(value)}; ${flagSyntaxRemedy(wanted, value) ?? remedy(wanted, value)}`;
 }
 
 /** Shows a value that is written as for a flag, such as `memory.available<1Gi`, in YAML. */

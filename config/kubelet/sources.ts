@@ -1,9 +1,8 @@
-import type { Fault, Finding, TextFile } from '../finding.ts';
+import { type Fault, type Finding, faultIf, type TextFile } from '../finding.ts';
 import { findingIn, mergePatch, type Source } from '../source.ts';
 import type { PlainRecord } from '../text/plain-value.ts';
 import { formatPath, type KeyPath } from '../text/position.ts';
 import { addedAfter, KUBELET_FIELDS, withoutLaterFields } from './fields.ts';
-import { faultIf } from './rules/rule.ts';
 import { checkShape } from './shape.ts';
 import { fieldAt } from './values.ts';
 import { openKubeletFile, type Wrapper } from './wrappers.ts';
@@ -64,14 +63,9 @@ function unknownField(fault: Fault, minor: number): Fault {
 function laterFields(record: PlainRecord, minor: number): readonly Fault[] {
   return Object.keys(record).flatMap((field) => {
     const added = addedAfter(field, minor);
-    return added === undefined
-      ? []
-      : [
-          {
-            path: [field],
-            message: `is new in 1.${added}, so kubelet 1.${minor} ignores it; remove it or upgrade the kubelet`,
-          },
-        ];
+    if (added === undefined) return [];
+    const message = `is new in 1.${added}, so kubelet 1.${minor} ignores it; remove it or upgrade the kubelet`;
+    return [{ path: [field], message }];
   });
 }
 

@@ -1,11 +1,10 @@
-import type { Fault, Faults } from '../finding.ts';
+import { type Fault, type Faults, faultIf } from '../finding.ts';
 import { withoutLaterFields } from './fields.ts';
 import { gateConflicts, unknownGates } from './gates.ts';
 import { type Layers, mergeLayers } from './merge.ts';
 import { featureFaults } from './rules/features.ts';
 import { managerFaults } from './rules/managers.ts';
 import { podFaults } from './rules/pods.ts';
-import { faultIf } from './rules/rule.ts';
 import { serverFaults } from './rules/server.ts';
 import { textAt } from './values.ts';
 import { type KubeletVersion, NEWEST_MINOR, OLDEST_MINOR, rulesMinor } from './version.ts';

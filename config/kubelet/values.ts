@@ -1,6 +1,6 @@
 import { parseDuration } from '../numbers/duration.ts';
 import { parseQuantity, type Quantity } from '../numbers/quantity.ts';
-import { asList, asRecord, asString, type PlainValue, valueAt } from '../text/plain-value.ts';
+import { asList, asRecord, asString, type PlainValue, valueIn } from '../text/plain-value.ts';
 
 /*
  * Typed access to a configuration by a dotted field name, such as `memorySwap.swapBehavior`. A value of the wrong type
@@ -11,7 +11,7 @@ type Value = PlainValue | undefined;
 
 /** undefined for null too. */
 export function fieldAt(value: Value, field: string): Value {
-  return field.split('.').reduce<Value>((parent, key) => valueAt(asRecord(parent), key), value) ?? undefined;
+  return valueIn(value, field.split('.')) ?? undefined;
 }
 
 export function textAt(value: Value, field: string): string {

@@ -3,7 +3,7 @@ import { findingIn, readSource, type Source } from '../source.ts';
 import { readDocuments } from '../text/document.ts';
 import { isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
 import { formatPath, type KeyPath, type Position, type StructuredDocument } from '../text/position.ts';
-import { CONFIGZ_REMEDY, flagListPath, holdsConfiguration, nestedSettingsFault } from './nested.ts';
+import { CONFIGZ_REMEDY, containsConfiguration, flagListPath, nestedSettingsFault } from './nested.ts';
 import { entriesAt, fieldAt, listAt, textAt } from './values.ts';
 
 const IDENTITY = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration' };
@@ -12,15 +12,15 @@ const IDENTITY = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletCo
 export interface Wrapper {
   readonly description: string;
   /** `running`: what a kubelet reports. `patch`: settings that a platform adds to its own. */
-  readonly holds: 'file' | 'running' | 'patch';
+  readonly kind: 'file' | 'running' | 'patch';
 }
 
 /** The fields at which a configuration is embedded as a map. */
 const EMBEDDED: Readonly<Record<string, Wrapper>> = {
-  kubeletconfig: { description: "a kubelet's /configz", holds: 'running' },
-  'spec.kubeletConfig': { description: 'an OpenShift KubeletConfig', holds: 'patch' },
-  'machine.kubelet.extraConfig': { description: 'a Talos machine configuration', holds: 'patch' },
-  'spec.kubelet.config': { description: 'an EKS NodeConfig', holds: 'patch' },
+  kubeletconfig: { description: "a kubelet's /configz", kind: 'running' },
+  'spec.kubeletConfig': { description: 'an OpenShift KubeletConfig', kind: 'patch' },
+  'machine.kubelet.extraConfig': { description: 'a Talos machine configuration', kind: 'patch' },
+  'spec.kubelet.config': { description: 'an EKS NodeConfig', kind: 'patch' },
 };
 
 type Opened =
@@ -77,7 +77,7 @@ function nestedError(sources: readonly Source[]): Opened | undefined {
 
 function versionError({ source, wrapper }: Candidate): Opened | undefined {
   const version = textAt(source.record, 'apiVersion');
-  if (wrapper.holds !== 'file' || version === IDENTITY.apiVersion) return undefined;
+  if (wrapper.kind !== 'file' || version === IDENTITY.apiVersion) return undefined;
   const message = `is ${version === '' ? 'missing' : JSON.stringify(version)}; write ${IDENTITY.apiVersion}`;
   return { errors: [findingIn([source], { path: ['apiVersion'], message })] };
 }
@@ -91,12 +91,12 @@ function unreadFlags(source: Source): readonly Finding[] {
 function candidatesIn(source: Source, fileText: string): readonly Candidate[] {
   const { record } = source;
   if (record['kind'] === IDENTITY.kind)
-    return [{ source, wrapper: { description: 'the KubeletConfiguration document', holds: 'file' } }];
+    return [{ source, wrapper: { description: 'the KubeletConfiguration document', kind: 'file' } }];
   return [
-    ...Object.entries(EMBEDDED).flatMap(([field, { description, holds }]) =>
+    ...Object.entries(EMBEDDED).flatMap(([field, { description, kind }]) =>
       below(source, field.split('.'), fieldAt(record, field)).map((inner) => ({
-        source: holds === 'running' ? { ...inner, record: asRunning(inner.record) } : inner,
-        wrapper: { description: `${field} of ${description}`, holds },
+        source: kind === 'running' ? { ...inner, record: asRunning(inner.record) } : inner,
+        wrapper: { description: `${field} of ${description}`, kind },
       })),
     ),
     ...listAt(record, 'items')
@@ -149,7 +149,7 @@ function embeddedTexts(record: PlainRecord): readonly (readonly [KeyPath, string
       [...files.split('.'), index, 'contents', 'source'],
       dataUrlText(textAt(file, 'contents.source')),
     ]),
-  ].filter(([, text]) => holdsConfiguration(text));
+  ].filter(([, text]) => containsConfiguration(text));
 }
 
 /** RFC 2397; empty for any other URL and for a malformed one. */

@@ -1,5 +1,6 @@
 // What the schema cannot tell of nodeqos.yaml: settings that contradict each other, or that have no effect.
-import type { Fault } from '../finding.ts';
+
+import { type Fault, faultIf } from '../finding.ts';
 import { MIB } from '../numbers/bytes.ts';
 import type { KeyPath } from '../text/position.ts';
 import { hasLadder } from './mitigation-settings.ts';
@@ -31,14 +32,11 @@ export function ineffectiveSettings({
       message:
         'has no effect with eviction.availability: honest, which already counts page cache as available; remove it',
     })),
-    ...(hasLadder(reclaim) && reclaim.maxBytes < MIB
-      ? [
-          {
-            path: ['reclaim', 'maxBytes'],
-            message: 'is less than 1Mi, too little to avoid any eviction; write a size such as 500Mi',
-          },
-        ]
-      : []),
+    ...faultIf(
+      hasLadder(reclaim) && reclaim.maxBytes < MIB,
+      'reclaim.maxBytes',
+      'is less than 1Mi, too little to avoid any eviction; write a size such as 500Mi',
+    ),
     ...(polling === undefined ? [] : [{ path: ['loop', 'pollMemory'], message: polling }]),
   ];
 }

@@ -1,14 +1,7 @@
-import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';
+import { size, sizeOrMax } from './value-schemas.ts';
 
 /** What can be set for a single pod, by the names of its annotations. */
-export interface OverrideValues {
-  readonly 'memory-high': bigint | 'max';
-  readonly 'throttling-factor': number;
-  readonly protection: (typeof PROTECTIONS)[number];
-  readonly 'oom-group': boolean;
-  readonly 'swap-max': bigint | 'max';
-  readonly evict: (typeof EVICT_VALUES)[number];
-}
+export type OverrideValues = Readonly<Required<OverrideRule['set']>>;
 
 export type OverrideName = keyof OverrideValues;
 
@@ -34,11 +27,7 @@ interface AnnotationBounds {
 }
 
 /** Applies to the pods that are in any of the namespaces and have all of the labels; an empty condition always holds. */
-export interface OverrideRule {
-  readonly namespaces: readonly string[];
-  readonly labels: Readonly<Record<string, string>>;
-  readonly set: { readonly [N in OverrideName]?: OverrideValues[N] };
-}
+export type OverrideRule = Readonly<Required<z.output<typeof rule>>>;
 
 /** `overrides` of nodeqos.yaml. */
 export interface OverrideSettings {
@@ -62,12 +51,68 @@ export interface Override<T> {
 /** The overrides in force for one pod. */
 export type PodOverrides = { readonly [N in OverrideName]?: Override<OverrideValues[N]> };
 
-/** Bytes from a quantity, or `max`; undefined for anything else. */
-export function parseSizeOrMax(text: string): bigint | 'max' | undefined {
-  if (text === 'max') return text;
-  const quantity = parseQuantity(text);
-  // 512m is half a byte, and always a typo for 512Mi.
-  return quantity.ok && quantity.value.unscaled >= 0n && !/[mun]$/.test(text)
-    ? quantityToInteger(quantity.value)
-    : undefined;
+import * as z from 'zod';
+
+const NAMESPACES = z.array(z.string().min(1, { error: 'is empty; write a namespace or remove it' }));
+const FACTOR = z.number().gt(0).lte(1);
+
+const annotations = z.strictObject({
+  allow: z
+    .array(z.enum(PERMISSIONS))
+    .default([])
+    .describe(
+      `The nodeqos.dev/ annotations that pods may use, of ${PERMISSIONS.join(', ')}; none by default, since anyone who can edit a pod can set them`,
+    ),
+  namespaces: NAMESPACES.default([]).describe(
+    'The namespaces whose pods may use them; an empty list allows all namespaces',
+  ),
+  minMemoryHigh: size()
+    .prefault('32Mi')
+    .describe(
+      'Lowest memory.high that an annotation can set; far below its needs, a container stalls and keeps the disk busy',
+    ),
+  maxThrottlingFactor: FACTOR.default(1).describe(
+    'Highest memory.high that an annotation can set, as a throttling factor; 1 lets a pod opt out of throttling, since its limit still applies',
+  ),
+  maxSwap: sizeOrMax()
+    .prefault('1Gi')
+    .describe(
+      "Maximum swap that an annotation can give each container, or max; bounded because no quota covers the node's swap",
+    ),
+});
+
+const rule = z.strictObject({
+  namespaces: NAMESPACES.optional().describe(
+    'Pods in any of these namespaces; if unset, pods in all namespaces',
+  ),
+  labels: z.record(z.string(), z.string()).default({}).describe('Pods that have all of these labels'),
+  set: z
+    .strictObject({
+      'memory-high': sizeOrMax().optional(),
+      'throttling-factor': FACTOR.optional(),
+      protection: z.enum(PROTECTIONS).optional(),
+      'oom-group': z.boolean().optional(),
+      'swap-max': sizeOrMax().optional(),
+      evict: z.enum(EVICT_VALUES).optional(),
+    })
+    .describe('The values, named like the annotations'),
+});
+
+/** `overrides` of nodeqos.yaml. */
+export const OVERRIDES_SCHEMA = z.strictObject({
+  annotations: annotations.prefault({}),
+  rules: z
+    .array(rule)
+    .prefault([])
+    .describe(
+      'Overrides for pods that you cannot change, each with namespaces, labels and set; a rule wins over an annotation, and a later rule over an earlier one',
+    ),
+});
+
+/** Undefined if no pod can have an override. */
+export function overrideSettings(document: z.output<typeof OVERRIDES_SCHEMA>): OverrideSettings | undefined {
+  const { minMemoryHigh: minMemoryHighBytes, maxSwap: maxSwapBytes, ...rest } = document.annotations;
+  if (rest.allow.length === 0 && document.rules.length === 0) return undefined;
+  const rules = document.rules.map(({ namespaces = [], ...others }) => ({ namespaces, ...others }));
+  return { annotations: { ...rest, minMemoryHighBytes, maxSwapBytes }, rules };
 }

@@ -1,31 +1,20 @@
-import type { z } from 'zod';
 import { API_VERSION } from '../api-version.ts';
 import {
   allocatableCopies,
   readThresholds,
   sortThresholds,
   type ThresholdPaths,
-  type ThresholdReading,
 } from '../eviction/thresholds.ts';
-import type { Fault, Finding, TextFile } from '../finding.ts';
+import type { Faults, Finding, TextFile } from '../finding.ts';
 import { findingIn, mergePatch, positionIn, readSource, type Source, sortFindings } from '../source.ts';
 import { defined } from '../text/defined.ts';
-import {
-  asList,
-  asRecord,
-  type PlainRecord,
-  type PlainValue,
-  typeName,
-  valueAt,
-} from '../text/plain-value.ts';
-import { formatPath, type KeyPath } from '../text/position.ts';
+import { type PlainRecord, valueIn } from '../text/plain-value.ts';
+import { formatPath } from '../text/position.ts';
 import { actFaults, actWarnings, conflictingSettings, ineffectiveSettings } from './consistency.ts';
-import { mitigationSettings } from './mitigation-settings.ts';
-import { overrideSettings } from './overrides-schema.ts';
 import { actsByProfile, halfProfileFaults, PROTECT, withProfile } from './profile.ts';
-import { KIND, NODEQOS_SCHEMA, type NodeQosDocument } from './schema.ts';
-import type { NodeQosSettings } from './settings.ts';
-import { unknownKeyRemedy } from './unknown-key.ts';
+import { KIND, NODEQOS_SCHEMA } from './schema.ts';
+import { ANY_REMEDY, faultsOf } from './schema-errors.ts';
+import { type NodeQosSettings, settingsOf } from './settings.ts';
 
 export interface NodeQosReading {
   readonly errors: readonly Finding[];
@@ -97,7 +86,7 @@ export function salvagedSettings(
   );
   const document = NODEQOS_SCHEMA.parse(kept.reduce<PlainRecord>(mergePatch, IDENTITY), { jitless: true });
   return {
-    settings: settingsOf(document, undefined, false),
+    settings: settingsOf(document),
     isGuess: sources.length < files.length || !kept.some((patch) => 'stateDir' in patch),
   };
 }
@@ -134,13 +123,9 @@ function openSource(
   return source;
 }
 
-interface Derived {
-  readonly errors: readonly Fault[];
-  readonly warnings: readonly Fault[];
+interface Derived extends Faults {
   readonly settings?: NodeQosSettings;
 }
-
-const ANY_REMEDY = 'correct it or remove the key';
 
 function derive(configuration: PlainRecord): Derived {
   // Generating a parser takes longer than this one parse.
@@ -153,7 +138,7 @@ function derive(configuration: PlainRecord): Derived {
     return { errors: faultsOf(result.error.issues, configuration), warnings: [] };
   }
   const document = withProfile(result.data, configuration);
-  const reading = thresholdsOf(document);
+  const reading = document.eviction.thresholds && readThresholds(document.eviction.thresholds, PATHS);
   const isActDefault = actsByProfile(document, configuration);
   const errors = [
     ...(reading?.errors ?? []),
@@ -166,7 +151,10 @@ function derive(configuration: PlainRecord): Derived {
     ...(isActDefault ? [] : actWarnings(document)),
     ...halfProfileFaults(document, configuration),
   ];
-  return { errors, warnings, settings: settingsOf(document, reading, isActDefault) };
+  const thresholds =
+    reading && sortThresholds([...reading.thresholds, ...allocatableCopies(reading.thresholds)]);
+  const settings = settingsOf(document, { thresholds, ...(isActDefault && { actsByProfile: true }) });
+  return { errors, warnings, settings };
 }
 
 const PATHS: ThresholdPaths = {
@@ -175,150 +163,3 @@ const PATHS: ThresholdPaths = {
   softGracePeriod: ['eviction', 'thresholds', 'softGracePeriod'],
   minimumReclaim: ['eviction', 'thresholds', 'minimumReclaim'],
 };
-
-function thresholdsOf({ eviction: { thresholds } }: NodeQosDocument): ThresholdReading | undefined {
-  return thresholds === undefined
-    ? undefined
-    : readThresholds(
-        {
-          hard: thresholds.hard,
-          soft: thresholds.soft,
-          softGracePeriod: thresholds.softGracePeriod,
-          minimumReclaim: thresholds.minimumReclaim,
-        },
-        PATHS,
-      );
-}
-
-function settingsOf(
-  document: NodeQosDocument,
-  reading: ThresholdReading | undefined,
-  isActDefault: boolean,
-): NodeQosSettings {
-  const { kubeletConfiguration, memoryQos, eviction, forecast, audit } = document;
-  const { protected: guarded } = eviction;
-  const thresholds =
-    reading === undefined
-      ? undefined
-      : sortThresholds([...reading.thresholds, ...allocatableCopies(reading.thresholds)]);
-  return {
-    profile: document.profile,
-    mode: document.mode,
-    kubeletConfiguration: defined(kubeletConfiguration),
-    pods: { source: document.pods.source, maxAgeMs: document.pods.maxAge },
-    stats: document.stats,
-    kubelet: withDeadlineMs(document.kubelet),
-    api: withDeadlineMs(document.api),
-    runtime: withDeadlineMs(document.runtime),
-    memoryQos: defined(memoryQos),
-    eviction: {
-      enabled: eviction.enabled,
-      ...defined({
-        thresholds,
-        pressureTransitionPeriodMs: eviction.pressureTransitionPeriod,
-        maxPodGracePeriodSeconds: eviction.maxPodGracePeriodSeconds,
-      }),
-      availability: eviction.availability,
-      swap: eviction.swap,
-      stall: { share: eviction.stall.share, durationMs: eviction.stall.duration },
-      lookaheadMs: eviction.lookahead,
-      alongsideKubelet: eviction.alongsideKubelet,
-      ...(isActDefault && { actsByProfile: true }),
-      evictor: eviction.evictor,
-      budgetRefused: eviction.budgetRefused,
-      unmeasured: eviction.unmeasured,
-      withinRequests: eviction.withinRequests,
-      limits: {
-        perMinute: eviction.limits.perMinute,
-        perHour: eviction.limits.perHour,
-        perOwner: eviction.limits.perOwner,
-        ownerWindowMs: eviction.limits.ownerWindow,
-      },
-      groups: eviction.groups,
-      protected: {
-        namespaces: guarded.namespaces,
-        labels: new Map(Object.entries(guarded.labels)),
-        ...defined({ priorityAtLeast: guarded.priorityAtLeast }),
-      },
-      backOffMs: eviction.backOff,
-    },
-    ...defined({ overrides: overrideSettings(document.overrides) }),
-    forecast: { announce: forecast.announce, horizonMs: forecast.horizon, windowMs: forecast.window },
-    ...mitigationSettings(document),
-    taints: defined(document.taints),
-    loop: {
-      intervalMs: document.loop.interval,
-      minIntervalMs: document.loop.minInterval,
-      pollMemory: document.loop.pollMemory,
-    },
-    listen: document.listen,
-    page: document.page,
-    stateDir: document.stateDir,
-    audit: defined(audit),
-    trace: document.trace,
-    log: document.log,
-  };
-}
-
-/** Renames `deadline` to `deadlineMs` in a client's settings. */
-function withDeadlineMs<T extends { deadline: number }>({ deadline, ...rest }: T) {
-  return { ...defined(rest), deadlineMs: deadline };
-}
-
-/** Converts zod issues into messages that name the value and a remedy. */
-function faultsOf(issues: readonly z.core.$ZodIssue[], configuration: PlainRecord): readonly Fault[] {
-  return issues.flatMap((issue): readonly Fault[] => {
-    const path = issue.path.filter((part) => typeof part !== 'symbol');
-    if (issue.code === 'unrecognized_keys') {
-      return issue.keys.map((key) => ({
-        path: [...path, key],
-        message: `unknown key; ${unknownKeyRemedy(path, key)}`,
-      }));
-    }
-    return [{ path, message: issueMessage(issue, valueIn(configuration, path)) }];
-  });
-}
-
-function valueIn(configuration: PlainRecord, path: KeyPath): PlainValue | undefined {
-  return path.reduce<PlainValue | undefined>(
-    (value, part) => (typeof part === 'number' ? asList(value)?.[part] : valueAt(asRecord(value), part)),
-    configuration,
-  );
-}
-
-function issueMessage(issue: z.core.$ZodIssue, value: PlainValue | undefined): string {
-  const got = value === undefined ? 'nothing' : `${typeName(value)}${shown(value)}`;
-  switch (issue.code) {
-    case 'invalid_type':
-      return `expected ${EXPECTED[issue.expected] ?? issue.expected}, got ${got}; ${issue.message}`;
-    case 'invalid_union':
-      return `expected a quantity or a whole number, got ${got}; ${ANY_REMEDY}`;
-    case 'invalid_value':
-      return `got ${got}; write ${issue.values.map(String).join(' or ')}`;
-    case 'too_small':
-      return typeof value === 'string'
-        ? issue.message
-        : `got ${got}; write a number ${issue.inclusive === false ? 'above' : 'of at least'} ${String(issue.minimum)}`;
-    case 'too_big':
-      return `got ${got}; write a number of at most ${String(issue.maximum)}`;
-    default:
-      return issue.message;
-  }
-}
-
-const EXPECTED: Readonly<Record<string, string>> = {
-  string: 'a string',
-  number: 'a number',
-  int: 'a whole number',
-  boolean: 'a boolean',
-  object: 'a map',
-  record: 'a map',
-  array: 'a list',
-};
-
-function shown(value: PlainValue): string {
-  if (typeof value === 'string') {
-    return ` ${JSON.stringify(value.slice(0, 60))}`;
-  }
-  return typeof value === 'object' ? '' : ` ${String(value)}`;
-}

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { API_VERSION } from '../api-version.ts';
 import { MITIGATION_SECTIONS } from './mitigation-settings.ts';
-import { OVERRIDES_SCHEMA } from './overrides-schema.ts';
+import { OVERRIDES_SCHEMA } from './overrides.ts';
 import { PROFILES } from './profile-names.ts';
 import { duration, noExecuteTaint, pageAddress, shareBelowOne, size, textOf } from './value-schemas.ts';
 

@@ -1,95 +1,76 @@
 import type { Threshold } from '../signal.ts';
-import type { Taint } from '../taints/taint.ts';
-import type { MitigationSettings } from './mitigation-settings.ts';
-import type { OverrideSettings } from './overrides.ts';
+import { defined } from '../text/defined.ts';
+import { mitigationSettings } from './mitigation-settings.ts';
+import { overrideSettings } from './overrides.ts';
 import type { NodeQosDocument } from './schema.ts';
 
-/** A section that is used as the schema gives it. */
-type Section<Name extends keyof NodeQosDocument> = Readonly<NodeQosDocument[Name]>;
-
-/** A client's section, with the timeout of one request. Its files are local paths. */
-type Access<Name extends keyof NodeQosDocument> = Omit<Section<Name>, 'deadline'> & {
-  readonly deadlineMs: number;
-};
-
 /** nodeqos' own configuration with defaults applied. Durations in milliseconds, sizes in bytes. */
-export interface NodeQosSettings extends MitigationSettings {
-  readonly profile: NodeQosDocument['profile'];
-  readonly mode: NodeQosDocument['mode'];
-  readonly kubeletConfiguration: Section<'kubeletConfiguration'>;
-  readonly pods: { readonly source: string; readonly maxAgeMs: number };
-  readonly stats: Section<'stats'>;
-  readonly kubelet: KubeletAccess;
-  readonly api: ApiAccess;
-  readonly runtime: RuntimeAccess;
-  readonly memoryQos: Section<'memoryQos'>;
-  readonly eviction: {
-    readonly enabled: boolean;
-    /** If set, replaces all of the kubelet's thresholds. */
-    readonly thresholds?: readonly Threshold[];
-    readonly availability: 'kubelet' | 'honest';
-    readonly swap: 'ignore' | 'count';
-    readonly stall: { readonly share: number; readonly durationMs: number };
-    readonly lookaheadMs: number;
-    readonly pressureTransitionPeriodMs?: number;
-    readonly maxPodGracePeriodSeconds?: number;
-    readonly alongsideKubelet: 'observe' | 'act';
-    /** `act` is the profile's and not stated: beside a kubelet it evicts through the API server, or not at all. */
-    readonly actsByProfile?: true;
-    readonly evictor: 'auto' | 'dry' | 'cgroup' | 'cri' | 'api';
-    readonly budgetRefused: 'pass-over' | 'retry' | 'delete';
-    readonly unmeasured: 'skip' | 'evict';
-    readonly withinRequests: 'last' | 'never';
-    readonly limits: {
-      readonly perMinute: number;
-      readonly perHour: number;
-      readonly perOwner: number;
-      readonly ownerWindowMs: number;
-    };
-    readonly groups: 'ignore' | 'count';
-    readonly protected: {
-      readonly namespaces: readonly string[];
-      readonly labels: ReadonlyMap<string, string>;
-      readonly priorityAtLeast?: number;
-    };
-    readonly backOffMs: number;
-  };
-  /** Absent if no annotation is allowed and there is no rule. */
-  readonly overrides?: OverrideSettings;
-  readonly forecast: ForecastSettings;
-  readonly taints: TaintSettings;
-  readonly loop: {
-    readonly intervalMs: number;
-    readonly minIntervalMs: number;
-    readonly pollMemory: boolean;
-  };
-  readonly listen: string;
-  readonly page: Section<'page'>;
-  readonly stateDir: string;
-  /** `file` absent: audit.jsonl in the state directory. */
-  readonly audit: Section<'audit'>;
-  readonly trace: Section<'trace'>;
-  readonly log: Section<'log'>;
-}
+export type NodeQosSettings = Readonly<ReturnType<typeof converted>>;
 
 /** As memorySwap.swapBehavior of KubeletConfiguration. */
-export type SwapBehavior = 'NoSwap' | 'LimitedSwap';
+export type SwapBehavior = NonNullable<NodeQosDocument['memoryQos']['swap']>;
 
-export interface ForecastSettings {
-  readonly announce: boolean;
-  readonly horizonMs: number;
-  readonly windowMs: number;
-}
+export type ForecastSettings = NodeQosSettings['forecast'];
 
-export type KubeletAccess = Access<'kubelet'>;
-export type ApiAccess = Access<'api'>;
-export type RuntimeAccess = Access<'runtime'>;
+export type KubeletAccess = NodeQosSettings['kubelet'];
+export type ApiAccess = NodeQosSettings['api'];
+export type RuntimeAccess = NodeQosSettings['runtime'];
 
 /** Which NoExecute taints the node has, and whether they evict. */
-export interface TaintSettings {
-  readonly evict: boolean;
-  /** The file with the Node. */
-  readonly node?: string;
-  /** NoExecute, each key once. */
-  readonly extra: readonly Taint[];
+export type TaintSettings = NodeQosSettings['taints'];
+
+/** The eviction settings that are not a key of the document. */
+interface ResolvedEviction {
+  /** If set, replaces all of the kubelet's thresholds. */
+  readonly thresholds?: readonly Threshold[];
+  /** `act` is only the profile's default: next to a kubelet, it evicts through the API server or not at all. */
+  readonly actsByProfile?: true;
+}
+
+export function settingsOf(document: NodeQosDocument, resolved: ResolvedEviction = {}): NodeQosSettings {
+  return converted(document, resolved);
+}
+
+/** A key of the schema is a setting under the same name, unless it is converted here. */
+function converted(document: NodeQosDocument, resolved: ResolvedEviction) {
+  const { eviction } = document;
+  const labels: ReadonlyMap<string, string> = new Map(Object.entries(eviction.protected.labels));
+  return {
+    ...without(document, 'apiVersion', 'kind', 'overrides'),
+    pods: inMs(document.pods, 'maxAge'),
+    kubelet: inMs(document.kubelet, 'deadline'),
+    api: inMs(document.api, 'deadline'),
+    runtime: inMs(document.runtime, 'deadline'),
+    eviction: {
+      ...inMs(without(eviction, 'thresholds'), 'lookahead', 'pressureTransitionPeriod', 'backOff'),
+      ...defined(resolved),
+      stall: inMs(eviction.stall, 'duration'),
+      limits: inMs(eviction.limits, 'ownerWindow'),
+      protected: { ...eviction.protected, labels },
+    },
+    ...defined({ overrides: overrideSettings(document.overrides) }),
+    forecast: inMs(document.forecast, 'horizon', 'window'),
+    ...mitigationSettings(document),
+    loop: inMs(document.loop, 'interval', 'minInterval'),
+  };
+}
+
+type InMs<T, Duration extends string> = {
+  readonly [K in keyof T as K extends Duration ? `${K}Ms` : K]: T[K];
+};
+
+/** Appends the unit to the names of durations, which the schema has parsed to milliseconds. */
+function inMs<T extends object, K extends keyof T & string>(section: T, ...durations: K[]): InMs<T, K> {
+  const renamed = (key: string): string => (durations.includes(key as K) ? `${key}Ms` : key);
+  return Object.fromEntries(Object.entries(section).map(([key, value]) => [renamed(key), value])) as InMs<
+    T,
+    K
+  >;
+}
+
+function without<T extends object, K extends keyof T>(section: T, ...keys: K[]): Omit<T, K> {
+  return Object.fromEntries(Object.entries(section).filter(([key]) => !keys.includes(key as K))) as Omit<
+    T,
+    K
+  >;
 }

@@ -2,10 +2,8 @@ import * as z from 'zod';
 import { parseDuration } from '../numbers/duration.ts';
 import { percentNumber } from '../numbers/percent.ts';
 import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';
-import type { Taint } from '../taints/taint.ts';
-import { parseTaintAddition } from '../taints/taint-spec.ts';
+import { parseTaintAddition, type Taint } from '../taints/taint.ts';
 import { checkPageAddress } from './listen-address.ts';
-import { parseSizeOrMax } from './overrides.ts';
 
 /** A Go duration, in milliseconds. `longest` is inclusive; its `text` is for messages. */
 export function duration(
@@ -97,4 +95,14 @@ export function textOf(form: RegExp, forms: string): z.ZodString {
 function refuse(context: z.core.$RefinementCtx, message: string): never {
   context.addIssue({ code: 'custom', message });
   return z.NEVER;
+}
+
+/** Bytes from a quantity, or `max`; undefined for anything else. */
+export function parseSizeOrMax(text: string): bigint | 'max' | undefined {
+  if (text === 'max') return text;
+  const quantity = parseQuantity(text);
+  // 512m is half a byte, and always a typo for 512Mi.
+  return quantity.ok && quantity.value.unscaled >= 0n && !/[mun]$/.test(text)
+    ? quantityToInteger(quantity.value)
+    : undefined;
 }

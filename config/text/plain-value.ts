@@ -79,3 +79,20 @@ export function typeName(value: PlainValue): string {
       return 'a map';
   }
 }
+
+/** The value at a path of keys and list indices; undefined if any part of the path is missing. */
+export function valueIn(
+  value: PlainValue | undefined,
+  path: readonly (string | number)[],
+): PlainValue | undefined {
+  return path.reduce(
+    (parent, part) => (typeof part === 'number' ? asList(parent)?.[part] : valueAt(asRecord(parent), part)),
+    value,
+  );
+}
+
+/** The type for messages, followed by the value if it is a scalar: `a string "5"`. */
+export function shownValue(value: PlainValue): string {
+  if (typeof value === 'object') return typeName(value);
+  return `${typeName(value)} ${typeof value === 'string' ? JSON.stringify(value.slice(0, 60)) : String(value)}`;
+}

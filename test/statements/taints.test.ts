@@ -13,7 +13,7 @@ import { deviceReport } from '../../agent/tools/whatif/rules/taints/device-repor
 import { expectedTaints } from '../../agent/tools/whatif/rules/taints/expected-taints.ts';
 import { editTaints } from '../../agent/tools/whatif/rules/taints/taint-edits.ts';
 import { podTaintEntry } from '../../agent/tools/whatif/rules/taints/taint-match.ts';
-import { parseTaintAddition, parseTaintRemoval } from '../../config/taints/taint-spec.ts';
+import { parseTaintAddition, parseTaintRemoval } from '../../config/taints/taint.ts';
 import type { PlainRecord } from '../../config/text/plain-value.ts';
 import { nodeNamed, planFor, podNamed, snapshotOf } from '../fakes/cluster/cluster.ts';
 import { podOf } from '../fakes/cluster/pods.ts';

@@ -5,12 +5,12 @@ import {
   isAuthFailure,
   isDone,
   missingKind,
+  type RbacRequest,
   retryAfter,
   shortened,
   statusCauses,
   statusText,
-} from '../../peers/api/api-status.ts';
-import type { RbacRequest } from '../../peers/api/failures.ts';
+} from '../../peers/api/failures.ts';
 
 /** The API server's response to an eviction or deletion, classified. */
 export type Verdict =

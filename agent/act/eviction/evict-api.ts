@@ -4,7 +4,7 @@ import { FALLBACK_AFTER_MS } from '../../decide/eviction/pending/retry.ts';
 import { isStaticOrMirror } from '../../decide/pods/pod.ts';
 import type { EvictionOutcome } from '../../model/eviction.ts';
 import type { ApiAnswer, ApiClient } from '../../peers/api/api-client.ts';
-import { asked } from '../../peers/api/api-status.ts';
+import { asked } from '../../peers/api/failures.ts';
 import type { Clock, EvictionTarget, Evictor } from '../../ports.ts';
 import { withoutFullStop } from '../../text/sentences.ts';
 import {

@@ -2,7 +2,7 @@ import type { EffectiveProtection } from '../../../cgroup/memory-qos/effective.t
 import { releaseRules } from '../../../cgroup/memory-qos/releases.ts';
 import { tierSumKeys } from '../../../cgroup/plan/postponed-lowerings.ts';
 import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.ts';
-import { isPopulated } from '../../../cgroup/tree/populated.ts';
+import { isPopulated } from '../../../cgroup/tree/placement.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { followsUsage, protectsRequests, type Reservation } from '../../../config/policy.ts';
 import { humanBytes } from '../../text/human.ts';

@@ -4,8 +4,8 @@ import {
   type OverrideSettings,
   type OverrideValues,
   PROTECTIONS,
-  parseSizeOrMax,
 } from '../../../config/nodeqos/overrides.ts';
+import { parseSizeOrMax } from '../../../config/nodeqos/value-schemas.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { ANNOTATION_PREFIX, type Pod } from '../../model/pod.ts';
 

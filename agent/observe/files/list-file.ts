@@ -2,8 +2,7 @@ import { closeSync, fstatSync, openSync, readSync, type Stats, statSync } from '
 import { errorCode } from '../../../cgroup/disk/system-error.ts';
 import type { TextFile } from '../../../config/finding.ts';
 import { parseJson } from '../../../config/text/document.ts';
-import { MAX_FRAME_BYTES, startOfItems } from '../../../config/text/json-list.ts';
-import { JsonListScanner } from '../../../config/text/json-list-scanner.ts';
+import { JsonListScanner, MAX_FRAME_BYTES, startOfItems } from '../../../config/text/json-list.ts';
 import { MAX_JSON_LIST_BYTES, MAX_YAML_BYTES } from '../../../config/text/limits.ts';
 import { asList, type PlainValue } from '../../../config/text/plain-value.ts';
 import { TOO_DEEP } from '../../../config/text/position.ts';

@@ -7,7 +7,7 @@ import {
   workingSetBytes,
   workingSetInText,
 } from '../../../cgroup/tree/parse.ts';
-import { isPopulated } from '../../../cgroup/tree/populated.ts';
+import { isPopulated } from '../../../cgroup/tree/placement.ts';
 import { podWarning, type Warning } from '../../../cgroup/warning.ts';
 import { defined } from '../../../config/text/defined.ts';
 import { isFinished } from '../../decide/pods/pod.ts';

@@ -1,7 +1,7 @@
 import { textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
-import { isPopulated } from '../../../cgroup/tree/populated.ts';
+import { isPopulated } from '../../../cgroup/tree/placement.ts';
 import { defined } from '../../../config/text/defined.ts';
 import { withArc } from '../../decide/eviction/signals/honest.ts';
 import { plausiblePodUsage, plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';

@@ -1,8 +1,7 @@
 import { directoriesIn, type FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.ts';
-import { isPopulated } from '../../../cgroup/tree/populated.ts';
-import type { ObservedPods } from '../../decide/pods/list-coverage.ts';
-import { foreignList } from '../../decide/pods/list-coverage.ts';
+import { isPopulated } from '../../../cgroup/tree/placement.ts';
+import { foreignList, type ObservedPods } from '../../decide/pods/list-coverage.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
 import type { Pod } from '../../model/pod.ts';
 

@@ -1,9 +1,7 @@
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { childCgroups } from '../../../cgroup/tree/placement.ts';
-import { isPopulated } from '../../../cgroup/tree/populated.ts';
+import { childCgroups, isPopulated } from '../../../cgroup/tree/placement.ts';
 import { KATA_OVERHEAD } from '../../../cgroup/tree/runtimes.ts';
-import type { StrayProcesses } from '../../decide/pods/stray-processes.ts';
-import { strayWarnings } from '../../decide/pods/stray-processes.ts';
+import { type StrayProcesses, strayWarnings } from '../../decide/pods/stray-processes.ts';
 import type { NodeReader } from '../../ports.ts';
 
 /** A runtime with the cgroupfs driver takes a pod's slice for a path: Docker below the root, containerd as `SLICE:PREFIX:ID` beside itself. */

@@ -78,16 +78,20 @@ export function nameOf(source: FileOrText, account: ApiAccount): string {
 /** Node.js silently skips an invalid CA, and its error for a damaged key may quote the key. */
 function requireUsable(account: ApiAccount, tls: ApiCredentials['tls']): void {
   const { ca, client } = account;
-  if (ca !== undefined && !areCertificates(String(tls.ca))) throw unusable(nameOf(ca, account), NO_AUTHORITY);
+  if (ca !== undefined && !areCertificates(String(tls.ca)))
+    throw new Failure(
+      EXIT.badData,
+      `${nameOf(ca, account)}: the CA certificate is missing or invalid; provide one in PEM format`,
+    );
   if (client === undefined) return;
   try {
     createSecureContext({ cert: tls.cert, key: tls.key });
   } catch {
     const { certificate, key } = client;
     const places = [...new Set([nameOf(certificate, account), nameOf(key, account)])].join(' and ');
-    throw unusable(
-      places,
-      'the client certificate or its key is missing or invalid; provide a matching pair in PEM format, without a passphrase',
+    throw new Failure(
+      EXIT.badData,
+      `${places}: the client certificate or its key is missing or invalid; provide a matching pair in PEM format, without a passphrase`,
     );
   }
 }
@@ -99,10 +103,4 @@ function areCertificates(pem: string): boolean {
   } catch {
     return false;
   }
-}
-
-const NO_AUTHORITY = 'the CA certificate is missing or invalid; provide one in PEM format';
-
-function unusable(place: string, what: string): Failure {
-  return new Failure(EXIT.badData, `${place}: ${what}`);
 }

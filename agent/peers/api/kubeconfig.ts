@@ -1,7 +1,8 @@
 import { dirname, resolve } from 'node:path';
 import { formatFinding, type TextFile } from '../../../config/finding.ts';
-import { type KeyPath, readFirstDocument, type StructuredDocument } from '../../../config/text/document.ts';
-import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import { readFirstDocument, type StructuredDocument } from '../../../config/text/document.ts';
+import { formatPath } from '../../../config/text/position.ts';
+import { EXIT, Failure } from '../../exit.ts';
 import { FieldFault, Fields } from '../../observe/files/fields.ts';
 import { type ApiAccount, type FileOrText, serverUrl } from './account.ts';
 
@@ -15,21 +16,15 @@ export function readKubeconfig(input: TextFile): ApiAccount {
   try {
     return new Kubeconfig(input.file, root).account();
   } catch (error) {
-    if (error instanceof Unusable) throw at(input.file, document, error, error.status);
-    if (error instanceof FieldFault) throw at(input.file, document, error, EXIT.badData);
-    throw error;
+    if (!(error instanceof FieldFault)) throw error;
+    const place = { file: input.file, ...document.positionOf(error.path), path: formatPath(error.path) };
+    const status = error instanceof Unsupported ? EXIT.notPermitted : EXIT.badData;
+    throw new Failure(status, formatFinding({ ...place, message: error.message }));
   }
 }
 
 /** A well-formed setting that nodeqos does not support. */
-class Unusable extends FieldFault {
-  readonly status: ExitStatus;
-
-  constructor(status: ExitStatus, path: KeyPath, message: string) {
-    super(path, message);
-    this.status = status;
-  }
-}
+class Unsupported extends FieldFault {}
 
 interface KubeconfigRoot {
   readonly document: StructuredDocument;
@@ -53,18 +48,6 @@ function rootOf(input: TextFile): KubeconfigRoot {
     if (!(error instanceof FieldFault)) throw error;
     throw new Failure(EXIT.badData, `${input.file}: ${error.message}; ${HINT}`);
   }
-}
-
-function at(file: string, document: StructuredDocument, fault: FieldFault, status: ExitStatus): Failure {
-  const path = fault.path.reduce<string>(
-    (text, part) =>
-      typeof part === 'number' ? `${text}[${part}]` : `${text}${text === '' ? '' : '.'}${part}`,
-    '',
-  );
-  return new Failure(
-    status,
-    formatFinding({ file, ...document.positionOf(fault.path), path, message: fault.message }),
-  );
 }
 
 /** Unsupported authentication methods, with the reasons. */
@@ -118,16 +101,16 @@ class Kubeconfig {
   #clusterParts(cluster: Fields): Pick<ApiAccount, 'server' | 'ca' | 'serverName'> {
     if (cluster.flag('insecure-skip-tls-verify') === true) {
       const message = "nodeqos always verifies the server's certificate; set certificate-authority instead";
-      throw new Unusable(EXIT.notPermitted, [...cluster.path, 'insecure-skip-tls-verify'], message);
+      throw new Unsupported([...cluster.path, 'insecure-skip-tls-verify'], message);
     }
     if (cluster.text('proxy-url') !== undefined) {
       const message = 'nodeqos connects to the API server directly; remove the proxy';
-      throw new Unusable(EXIT.notPermitted, [...cluster.path, 'proxy-url'], message);
+      throw new Unsupported([...cluster.path, 'proxy-url'], message);
     }
     const stated = required(cluster, 'server');
     if (/^http:/i.test(stated)) {
       const message = 'is not an https URL, so credentials would be sent unencrypted; use https';
-      throw new Unusable(EXIT.notPermitted, [...cluster.path, 'server'], message);
+      throw new Unsupported([...cluster.path, 'server'], message);
     }
     const server = serverUrl(stated);
     if (server === undefined) {
@@ -144,7 +127,7 @@ class Kubeconfig {
 
   #userParts(user: Fields): Pick<ApiAccount, 'token' | 'client'> {
     for (const [key, why] of REFUSED_OF_USER) {
-      if (user.has(key)) throw new Unusable(EXIT.notPermitted, [...user.path, key], why);
+      if (user.has(key)) throw new Unsupported([...user.path, key], why);
     }
     // As in kubectl, tokenFile wins: an inline token is only an earlier copy of it.
     const tokenFile = user.text('tokenFile');

@@ -1,8 +1,8 @@
-import { asList, asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
-import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import { type ExitStatus, Failure } from '../../exit.ts';
 import type { Pod } from '../../model/pod.ts';
+import { unavailable } from '../https.ts';
 import type { ApiAnswer, ApiClient } from './api-port.ts';
-import { answerFailure } from './failures.ts';
+import { answerFailure, statusCauses } from './failures.ts';
 import { readPodPage } from './pod-responses.ts';
 import { type PodStore, storeOf } from './pod-store.ts';
 
@@ -16,8 +16,8 @@ const MAX_PAGES = 100;
 export class ApiRefusal extends Failure {
   readonly retryAfterMs: number;
 
-  constructor(status: ExitStatus, sentence: string, retryAfterMs: number) {
-    super(status, sentence);
+  constructor(status: ExitStatus, message: string, retryAfterMs: number) {
+    super(status, message);
     this.retryAfterMs = retryAfterMs;
   }
 }
@@ -44,59 +44,40 @@ export async function listPods(
   version: string,
   signal: AbortSignal,
 ): Promise<PodStore> {
-  const reader = new ListReader(client, nodeName, signal);
   const kept = version === '' ? [] : [{ resourceVersion: version }];
   for (const query of [...kept, NOW, WHOLE]) {
-    const store = await reader.read(query);
+    const store = await readPages(client, { ...podsOn(nodeName), ...query }, signal);
     if (store !== undefined) return store;
   }
-  throw new Failure(
-    EXIT.unavailable,
-    `${client.name} expires every pod list before it is read; check its load`,
-  );
+  throw unavailable(`${client.name} expires every pod list before it is read; check its load`);
 }
 
 const NOW = { limit: PAGE };
 /** Unpaginated, for when continue tokens expire too quickly. */
 const WHOLE = {};
 
-class ListReader {
-  readonly #client: ApiClient;
-  readonly #nodeName: string;
-  readonly #signal: AbortSignal;
-
-  constructor(client: ApiClient, nodeName: string, signal: AbortSignal) {
-    this.#client = client;
-    this.#nodeName = nodeName;
-    this.#signal = signal;
+/** undefined: the server cannot serve this resourceVersion. */
+async function readPages(
+  client: ApiClient,
+  query: Readonly<Record<string, string>>,
+  signal: AbortSignal,
+): Promise<PodStore | undefined> {
+  const pods: Pod[] = [];
+  let next: Readonly<Record<string, string>> = {};
+  for (let page = 0; page < MAX_PAGES; page += 1) {
+    const answer = await client.request('GET', PODS_PATH, { query: { ...query, ...next } }, signal);
+    if (isVersionUnavailable(answer)) return undefined;
+    if (answer.status !== 200) throw refusalOf(client, 'list', answer);
+    const read = readPodPage(client.name, answer.body);
+    pods.push(...read.pods);
+    if (read.next === undefined) return storeOf(pods, read.resourceVersion);
+    next = { continue: read.next };
   }
-
-  /** undefined: the server cannot serve this resourceVersion. */
-  async read(query: Readonly<Record<string, string>>): Promise<PodStore | undefined> {
-    const pods: Pod[] = [];
-    let next: Readonly<Record<string, string>> = {};
-    for (let page = 0; page < MAX_PAGES; page += 1) {
-      const asked = { ...podsOn(this.#nodeName), ...query, ...next };
-      const answer = await this.#client.request('GET', PODS_PATH, { query: asked }, this.#signal);
-      if (isVersionUnavailable(answer)) return undefined;
-      if (answer.status !== 200) throw refusalOf(this.#client, 'list', answer);
-      const read = readPodPage(this.#client.name, answer.body);
-      pods.push(...read.pods);
-      if (read.next === undefined) return storeOf(pods, read.resourceVersion);
-      next = { continue: read.next };
-    }
-    throw new Failure(
-      EXIT.unavailable,
-      `${this.#client.name} returns an endless pod list; check that it is an API server`,
-    );
-  }
+  throw unavailable(`${client.name} returns an endless pod list; check that it is an API server`);
 }
 
 /** The version or continue token has expired (410), or the version is too new (504). */
-export function isVersionUnavailable({ status, body }: ApiAnswer): boolean {
-  if (status === 410) return true;
-  const details = asRecord(valueAt(asRecord(body), 'details'));
-  const causes = asList(valueAt(details, 'causes')) ?? [];
-  const reasons = causes.map((cause) => asString(valueAt(asRecord(cause), 'reason')));
-  return status === 504 && reasons.includes('ResourceVersionTooLarge');
+export function isVersionUnavailable(answer: ApiAnswer): boolean {
+  const isTooNew = statusCauses(answer).some(({ reason }) => reason === 'ResourceVersionTooLarge');
+  return answer.status === 410 || (answer.status === 504 && isTooNew);
 }

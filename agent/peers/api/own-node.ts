@@ -5,8 +5,7 @@ import { EXIT, Failure } from '../../exit.ts';
 import type { PublishedKubelet } from '../../model/node.ts';
 import { readNodeObject } from '../../observe/manifests/node-object.ts';
 import type { ApiClient } from './api-port.ts';
-import { isDone } from './api-status.ts';
-import { answerFailure } from './failures.ts';
+import { answerFailure, isDone } from './failures.ts';
 
 /** Reads what the kubelet of a Node has published, from the API server's cache. Throws Failure. */
 export async function getPublishedKubelet(

@@ -5,6 +5,7 @@ import {
   asString,
   type PlainValue,
   valueAt,
+  valueIn,
 } from '../../../config/text/plain-value.ts';
 import { formatPath, type KeyPath } from '../../../config/text/position.ts';
 import { EXIT, Failure } from '../../exit.ts';
@@ -34,7 +35,7 @@ export function readPodPage(name: string, body: PlainValue | undefined): PodPage
   }
   const amounts = new SharedAmounts();
   return {
-    pods: items.map((item, index) => podOf(name, item, { path: ['items', index], amounts })),
+    pods: items.map((item, index) => podOf(name, item, ['items', index], amounts)),
     resourceVersion: asString(valueAt(metadata, 'resourceVersion')) ?? '',
     next: asString(valueAt(metadata, 'continue')) || undefined,
   };
@@ -68,15 +69,10 @@ function isExpired(status: PlainValue): boolean {
 }
 
 function versionOf(object: PlainValue): string {
-  return asString(valueAt(asRecord(valueAt(asRecord(object), 'metadata')), 'resourceVersion')) ?? '';
+  return asString(valueIn(object, ['metadata', 'resourceVersion'])) ?? '';
 }
 
-interface CgroupIdentity {
-  readonly path: KeyPath;
-  readonly amounts?: SharedAmounts;
-}
-
-function podOf(name: string, value: PlainValue, { path, amounts }: CgroupIdentity = { path: [] }): Pod {
+function podOf(name: string, value: PlainValue, path: KeyPath = [], amounts?: SharedAmounts): Pod {
   const pod = readPod(value, amounts);
   if (pod.ok) return pod.value;
   const place = formatPath([...path, ...pod.path]);

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
+import { comparePods } from '../../decide/pods/pod.ts';
 import type { Pod } from '../../model/pod.ts';
-import { byText, orderedBy } from '../../text/ordered-by.ts';
 
 /** A pod in the state of one resourceVersion. */
 interface VersionedPod {
@@ -67,14 +67,8 @@ function copyWithout(pods: PodStore['pods'], omitted: string | undefined): Map<s
 
 /** The pods in an order that does not depend on how they came: by namespace, name and UID. */
 export function podsInOrder({ pods }: PodStore): readonly Pod[] {
-  return [...pods.values()].sort(BY_NAME);
+  return [...pods.values()].sort(comparePods);
 }
-
-const BY_NAME = orderedBy<Pod>(
-  byText(({ namespace }) => namespace),
-  byText(({ name }) => name),
-  byText(({ uid }) => uid ?? ''),
-);
 
 function keyOf({ uid, namespace, name }: Pod): string {
   return uid ?? `${namespace}/${name}`;

@@ -3,25 +3,18 @@ import { socketPath } from '../../observe/node/runtime-socket.ts';
 import type { Clock } from '../../ports.ts';
 import { type Called, GrpcConnection } from '../grpc/connection.ts';
 import { failedCall, ownError, RuntimeUnreachable, timedOut } from './failures.ts';
-import type {
-  ContainerDetail,
-  RuntimeContainer,
-  RuntimeVersion,
-  Sandbox,
-  SandboxDetail,
-} from './messages.ts';
 import {
-  type ContainerStatusResponse,
+  type ContainerDetail,
   containerDetailOf,
   containersOf,
-  type ListContainersResponse,
-  type ListPodSandboxResponse,
-  type PodSandboxStatusResponse,
+  type RuntimeContainer,
+  type RuntimeVersion,
+  type Sandbox,
+  type SandboxDetail,
   sandboxDetailOf,
   sandboxesOf,
-  type VersionResponse,
 } from './messages.ts';
-import { CRI_READING, CRI_SERVICE, type CriCall, criDescriptor } from './wire.ts';
+import { CRI_READING, CRI_SERVICE, type CriCall, type CriResponse, criDescriptor } from './wire.ts';
 
 /** A container runtime client. Every call throws Failure: 69 if it is unreachable or fails, 77 if not permitted. */
 export interface CriClient {
@@ -73,17 +66,11 @@ export function criClient({ socket: endpoint, access, clock }: CriClientOptions)
     timedOut: (call, afterMs) => timedOut(name, call, afterMs),
   });
 
-  const called = async <R>(
-    call: CriCall,
-    request: object,
-    signal: AbortSignal,
-    graceMs = 0,
-  ): Promise<Called<R>> => {
-    return await connection.call<R>({ call, request, deadlineMs: deadlineMs + graceMs, signal });
-  };
+  const called = <C extends CriCall>(call: C, request: object, signal: AbortSignal, graceMs = 0) =>
+    connection.call<CriResponse<C>>({ call, request, deadlineMs: deadlineMs + graceMs, signal });
   /** A call without a filter or ID. */
-  const whole = async <R>(call: CriCall, signal: AbortSignal): Promise<R> => {
-    const answer = await called<R>(call, {}, signal);
+  const whole = async <C extends CriCall>(call: C, signal: AbortSignal): Promise<CriResponse<C>> => {
+    const answer = await called(call, {}, signal);
     if (answer.kind === 'answer') return answer.response;
     throw answer.kind === 'gone' ? ownError(name, call) : answer.failure;
   };
@@ -103,19 +90,19 @@ export function criClient({ socket: endpoint, access, clock }: CriClientOptions)
     socket,
     deadlineMs,
     version: async (signal) => {
-      const version = await whole<VersionResponse>('Version', signal);
+      const version = await whole('Version', signal);
       return { name: version.runtime_name, version: version.runtime_version };
     },
-    sandboxes: async (signal) => sandboxesOf(await whole<ListPodSandboxResponse>('ListPodSandbox', signal)),
-    containers: async (signal) => containersOf(await whole<ListContainersResponse>('ListContainers', signal)),
+    sandboxes: async (signal) => sandboxesOf(await whole('ListPodSandbox', signal)),
+    containers: async (signal) => containersOf(await whole('ListContainers', signal)),
     sandboxDetail: async (id, signal) => {
       const request = { pod_sandbox_id: id, verbose: true };
-      const answer = await called<PodSandboxStatusResponse>('PodSandboxStatus', request, signal);
+      const answer = await called('PodSandboxStatus', request, signal);
       return orUnknown(answer, sandboxDetailOf);
     },
     containerDetail: async (id, signal) => {
       const request = { container_id: id, verbose: true };
-      const answer = await called<ContainerStatusResponse>('ContainerStatus', request, signal);
+      const answer = await called('ContainerStatus', request, signal);
       return orUnknown(answer, containerDetailOf);
     },
     stopContainer: async (id, graceSeconds, signal) => {

@@ -5,7 +5,7 @@ import { Failure } from '../../exit.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import { readPod } from '../../observe/pods/podspec.ts';
 import type { Clock, PodSource, SourcedSnapshot } from '../../ports.ts';
-import { watchByPolling } from '../polling.ts';
+import { polledSource } from '../polling.ts';
 import type { CriClient } from './cri-client.ts';
 import { DetailCache } from './detail-cache.ts';
 import { combined, type RunningCriPod } from './manifest-pods.ts';
@@ -45,13 +45,7 @@ export function criPods({ client, manifests, everyMs, clock }: CriPodsOptions): 
     return last ?? read;
   };
   const deadlineMs = client.deadlineMs * ROUNDS;
-  return {
-    name: source,
-    list,
-    watch: async (onUpdate, signal) => {
-      await watchByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, onUpdate, signal);
-    },
-  };
+  return polledSource(source, { name: client.name, list, everyMs, deadlineMs, clock });
 }
 
 /** Lists a runtime's pods and caches their details. */

@@ -1,6 +1,7 @@
-import { EXIT, Failure } from '../../exit.ts';
+import { Failure } from '../../exit.ts';
 import type { FailedCall } from '../grpc/connection.ts';
 import { MAX_RESPONSE_MIB, STATUS, socketFault, statusOf } from '../grpc/status.ts';
+import { notPermitted, unavailable } from '../https.ts';
 import type { CriCall } from './wire.ts';
 
 const SOCKET_HINT = 'set the socket path with runtime.endpoint in nodeqos.yaml or with cri:SOCKET';
@@ -18,10 +19,7 @@ export interface RequestContext {
 /** Classifies a failed call. The runtime's error text is not passed on; it is in the runtime's log. */
 export function failedCall(context: RequestContext, error: unknown): FailedCall {
   const { name, socket, call } = context;
-  const unreachable = (failure: Failure): { readonly kind: 'unreachable'; readonly failure: Failure } => ({
-    kind: 'unreachable',
-    failure,
-  });
+  const unreachable = (failure: Failure): FailedCall => ({ kind: 'unreachable', failure });
   switch (statusOf(error)) {
     case STATUS.notFound:
       return { kind: 'gone' };
@@ -29,23 +27,18 @@ export function failedCall(context: RequestContext, error: unknown): FailedCall 
       return unreachable(unreachableSocket(socket, error));
     case STATUS.unimplemented:
       return unreachable(
-        new Failure(
-          EXIT.unavailable,
+        unavailable(
           `${name} does not serve CRI runtime.v1; enable its CRI plugin, or upgrade it if it is older than containerd 1.6`,
         ),
       );
     case STATUS.permissionDenied:
     case STATUS.unauthenticated:
       return unreachable(
-        new Failure(
-          EXIT.notPermitted,
-          `${name} does not allow nodeqos to call ${call}; check its permissions`,
-        ),
+        notPermitted(`${name} does not allow nodeqos to call ${call}; check its permissions`),
       );
     case STATUS.resourceExhausted:
       return unreachable(
-        new Failure(
-          EXIT.unavailable,
+        unavailable(
           `${name} answered ${call} with more than ${MAX_RESPONSE_MIB} MiB; remove its exited containers`,
         ),
       );
@@ -57,13 +50,12 @@ export function failedCall(context: RequestContext, error: unknown): FailedCall 
 /** An internal error of the runtime. */
 export function ownError(name: string, call: CriCall): Failure {
   const message = `${name} answered ${call} with an internal error; see its log`;
-  return new Failure(EXIT.unavailable, message);
+  return unavailable(message);
 }
 
 /** A call that timed out. */
 export function timedOut(name: string, call: CriCall, deadlineMs: number): Failure {
-  return new Failure(
-    EXIT.unavailable,
+  return unavailable(
     `${name} did not answer ${call} within ${deadlineMs / 1000} s; if it is only slow, raise runtime.deadline`,
   );
 }
@@ -71,20 +63,17 @@ export function timedOut(name: string, call: CriCall, deadlineMs: number): Failu
 function unreachableSocket(socket: string, error: unknown): Failure {
   switch (socketFault(socket, error)) {
     case 'not-a-socket':
-      return new Failure(EXIT.unavailable, `${socket} is not a socket; ${SOCKET_HINT}`);
+      return unavailable(`${socket} is not a socket; ${SOCKET_HINT}`);
     case 'missing':
-      return new Failure(
-        EXIT.unavailable,
+      return unavailable(
         `there is no container runtime socket at ${socket}; start the runtime, or ${SOCKET_HINT}`,
       );
     case 'not-permitted':
-      return new Failure(
-        EXIT.notPermitted,
+      return notPermitted(
         `the container runtime's socket ${socket} is not accessible to this user; run nodeqos as root, or add its user to the socket's group`,
       );
     case 'silent':
-      return new Failure(
-        EXIT.unavailable,
+      return unavailable(
         `no response from the container runtime's socket ${socket}; start the runtime, or ${SOCKET_HINT}`,
       );
   }

@@ -4,8 +4,9 @@ import {
   asRecord,
   asString,
   type PlainRecord,
-  valueAt,
+  valueIn,
 } from '../../../config/text/plain-value.ts';
+import type { CriMessage, CriResponse } from './wire.ts';
 
 /** An entry of ListPodSandbox. */
 export interface Sandbox {
@@ -55,63 +56,6 @@ export interface RuntimeVersion {
   readonly version: string;
 }
 
-type Texts = Readonly<Record<string, string>>;
-
-/** Responses as the library decodes them: an absent message is null, a 64-bit integer a string. */
-export interface VersionResponse {
-  readonly runtime_name: string;
-  readonly runtime_version: string;
-}
-
-export interface ListPodSandboxResponse {
-  readonly items: readonly {
-    readonly id: string;
-    readonly metadata: {
-      readonly name: string;
-      readonly uid: string;
-      readonly namespace: string;
-      readonly attempt: number;
-    } | null;
-    readonly state: number;
-    readonly created_at: string;
-    readonly labels: Texts;
-    readonly annotations: Texts;
-  }[];
-}
-
-export interface ListContainersResponse {
-  readonly containers: readonly {
-    readonly id: string;
-    readonly pod_sandbox_id: string;
-    readonly metadata: { readonly name: string; readonly attempt: number } | null;
-    readonly state: number;
-    readonly created_at: string;
-    readonly annotations: Texts;
-  }[];
-}
-
-export interface PodSandboxStatusResponse {
-  readonly status: {
-    readonly linux: {
-      readonly namespaces: { readonly options: { readonly network: number } | null } | null;
-    } | null;
-  } | null;
-  readonly info: Texts;
-}
-
-export interface ContainerStatusResponse {
-  readonly status: {
-    readonly resources: { readonly linux: LinuxResources | null } | null;
-  } | null;
-  readonly info: Texts;
-}
-
-interface LinuxResources {
-  readonly cpu_period: string;
-  readonly cpu_quota: string;
-  readonly memory_limit_in_bytes: string;
-}
-
 /** PodSandboxState: SANDBOX_READY. */
 const READY = 0;
 /** ContainerState, by its numbers. */
@@ -121,7 +65,7 @@ const STATES = ['created', 'running', 'exited', 'unknown'] as const;
 const POD_LABEL = 'io.kubernetes.pod.';
 
 /** Converts sandboxes. The Kubernetes labels identify the pod, with the sandbox metadata as fallback. */
-export function sandboxesOf({ items }: ListPodSandboxResponse): readonly Sandbox[] {
+export function sandboxesOf({ items }: CriResponse<'ListPodSandbox'>): readonly Sandbox[] {
   return items.map(({ id, metadata, state, created_at: createdAt, labels, annotations }) => ({
     id,
     namespace: labels[`${POD_LABEL}namespace`] ?? metadata?.namespace ?? '',
@@ -136,7 +80,7 @@ export function sandboxesOf({ items }: ListPodSandboxResponse): readonly Sandbox
 }
 
 /** Converts containers. An unrecognised state becomes unknown. */
-export function containersOf({ containers }: ListContainersResponse): readonly RuntimeContainer[] {
+export function containersOf({ containers }: CriResponse<'ListContainers'>): readonly RuntimeContainer[] {
   return containers.map((container) => ({
     id: container.id,
     sandboxId: container.pod_sandbox_id,
@@ -155,10 +99,10 @@ const HOST_NETWORK = 2;
  * Reads a sandbox status. CRI has no field for the pod's cgroup: it is in the verbose info of containerd and CRI-O, in the
  * OCI spec's cgroupsPath or in containerd's copy of the sandbox config.
  */
-export function sandboxDetailOf({ status, info }: PodSandboxStatusResponse): SandboxDetail {
+export function sandboxDetailOf({ status, info }: CriResponse<'PodSandboxStatus'>): SandboxDetail {
   const verbose = verboseInfo(info);
-  const path = asString(valueAt(below(verbose, 'runtimeSpec', 'linux'), 'cgroupsPath'));
-  const configured = asString(valueAt(below(verbose, 'config', 'linux'), 'cgroup_parent'));
+  const path = asString(valueIn(verbose, ['runtimeSpec', 'linux', 'cgroupsPath']));
+  const configured = asString(valueIn(verbose, ['config', 'linux', 'cgroup_parent']));
   const parent = path === undefined ? configured : parentOf(path);
   return {
     isOnHostNetwork: status?.linux?.namespaces?.options?.network === HOST_NETWORK,
@@ -173,21 +117,19 @@ function parentOf(cgroupsPath: string): string {
 }
 
 /** The limits of a container: in its status since containerd 1.7, before that in its specification only. */
-export function containerDetailOf({ status, info }: ContainerStatusResponse): ContainerDetail {
+export function containerDetailOf({ status, info }: CriResponse<'ContainerStatus'>): ContainerDetail {
   const stated = status?.resources?.linux ?? undefined;
   return stated === undefined ? detailOfSpec(verboseInfo(info)) : detailOfStatus(stated);
 }
 
-function detailOfStatus(linux: LinuxResources): ContainerDetail {
+function detailOfStatus(linux: CriMessage<'LinuxContainerResources'>): ContainerDetail {
   return detail(BigInt(linux.memory_limit_in_bytes), BigInt(linux.cpu_quota), BigInt(linux.cpu_period));
 }
 
 function detailOfSpec(verbose: PlainRecord | undefined): ContainerDetail {
-  const resources = below(verbose, 'runtimeSpec', 'linux', 'resources');
-  const number = (record: PlainRecord | undefined, key: string): bigint =>
-    asInteger(valueAt(record, key) ?? null) ?? 0n;
-  const cpu = below(resources, 'cpu');
-  return detail(number(below(resources, 'memory'), 'limit'), number(cpu, 'quota'), number(cpu, 'period'));
+  const resources = valueIn(verbose, ['runtimeSpec', 'linux', 'resources']);
+  const number = (...path: string[]): bigint => asInteger(valueIn(resources, path)) ?? 0n;
+  return detail(number('memory', 'limit'), number('cpu', 'quota'), number('cpu', 'period'));
 }
 
 /** Values this large mean unlimited. */
@@ -204,8 +146,4 @@ function detail(limitBytes: bigint, quota: bigint, period: bigint): ContainerDet
 function verboseInfo(info: Readonly<Record<string, string>>): PlainRecord | undefined {
   const text = info['info'];
   return text === undefined ? undefined : asRecord(parseJson(text));
-}
-
-function below(record: PlainRecord | undefined, ...keys: readonly string[]): PlainRecord | undefined {
-  return keys.reduce<PlainRecord | undefined>((above, key) => asRecord(valueAt(above, key)), record);
 }

@@ -4,7 +4,7 @@ import { type Descriptor, type Messages, many, mapOf, one, serviceDescriptor } f
  * The CRI runtime.v1 messages and fields that nodeqos uses; other fields on the wire are ignored. Field numbers are those
  * of k8s.io/cri-api, runtime/v1/api.proto.
  */
-export const CRI_MESSAGES: Messages = {
+export const CRI_MESSAGES = {
   VersionRequest: { version: one('string', 1) },
   VersionResponse: { runtime_name: one('string', 2), runtime_version: one('string', 3) },
 
@@ -60,7 +60,27 @@ export const CRI_MESSAGES: Messages = {
   StopPodSandboxResponse: {},
   RemovePodSandboxRequest: { pod_sandbox_id: one('string', 1) },
   RemovePodSandboxResponse: {},
+} satisfies Messages;
+
+type Table = typeof CRI_MESSAGES;
+type Scalars = { string: string; bool: boolean; int32: number; uint32: number; int64: string };
+
+/** A message of the table as the library decodes it with CRI_READING. An absent nested message is null. */
+export type CriMessage<Name extends keyof Table> = {
+  readonly [K in keyof Table[Name]]: Decoded<Table[Name][K]>;
 };
+
+type Decoded<Field> = Field extends { type: infer Name extends keyof Table }
+  ? Field extends { rule: 'repeated' }
+    ? readonly CriMessage<Name>[]
+    : CriMessage<Name> | null
+  : Field extends { type: infer Name extends keyof Scalars }
+    ? Field extends { keyType: 'string' }
+      ? Readonly<Record<string, Scalars[Name]>>
+      : Scalars[Name]
+    : never;
+
+export type CriResponse<Call extends CriCall> = CriMessage<`${Call}Response`>;
 
 /** The calls of RuntimeService that nodeqos makes; each takes NAMERequest and returns NAMEResponse. */
 const CRI_CALLS = [

@@ -4,8 +4,8 @@ import type { fromJSON } from '@grpc/proto-loader';
 export type Descriptor = Parameters<typeof fromJSON>[0];
 
 /** A field of a message, in the form of protobuf.js' descriptors. */
-export interface WireField {
-  readonly type: string;
+export interface WireField<Type extends string = string> {
+  readonly type: Type;
   readonly id: number;
   readonly rule?: 'repeated';
   readonly keyType?: 'string';
@@ -20,16 +20,16 @@ export interface Method {
   readonly responseStream?: true;
 }
 
-export function one(type: string, id: number): WireField {
+export function one<const T extends string>(type: T, id: number): WireField<T> {
   return { type, id };
 }
 
-export function many(type: string, id: number): WireField {
+export function many<const T extends string>(type: T, id: number): WireField<T> & { rule: 'repeated' } {
   return { type, id, rule: 'repeated' };
 }
 
 /** A map whose keys are strings. */
-export function mapOf(type: string, id: number): WireField {
+export function mapOf<const T extends string>(type: T, id: number): WireField<T> & { keyType: 'string' } {
   return { type, id, keyType: 'string' };
 }
 

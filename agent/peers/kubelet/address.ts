@@ -48,7 +48,8 @@ function partsOf(url: string): UrlParts {
     throw refused(`contains more than a host and a port; ${HINT}, without a path or a query`);
   }
   const bracketed = withBrackets(authority);
-  const parsed = parsedUrl(`${scheme}://${bracketed}/`);
+  const base = `${scheme}://${bracketed}/`;
+  const parsed = URL.canParse(base) ? new URL(base) : undefined;
   if (parsed === undefined || parsed.hostname === '') throw refused(`is not valid; ${HINT}`);
   const { protocol, hostname, port } = parsed;
   return { protocol, hostname, port, isPortStated: /:\d+$/.test(bracketed) };
@@ -71,14 +72,6 @@ function withBrackets(authority: string): string {
 /** Zone IDs are excluded: a URL cannot hold them. */
 function isBareIPv6(text: string): boolean {
   return isIPv6(text) && !text.includes('%');
-}
-
-function parsedUrl(text: string): URL | undefined {
-  try {
-    return new URL(text);
-  } catch {
-    return undefined;
-  }
 }
 
 function isLoopback(host: string): boolean {

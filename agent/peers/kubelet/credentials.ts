@@ -94,7 +94,8 @@ function clientCertificate(access: KubeletAccess, files: KubeletFiles): ClientCe
   const { clientCertificateFile: file, clientKeyFile: keyFile } = access;
   if (file === undefined || keyFile === undefined) return undefined;
   const certificate = textOf('kubelet.clientCertificateFile', file, files);
-  if (certificatesIn(certificate, file).length === 0) throw holdsNone(file, 'kubelet.clientCertificateFile');
+  if (certificatesIn(certificate, file).length === 0)
+    throw noCertificate(file, 'kubelet.clientCertificateFile');
   return { certificate, key: textOf('kubelet.clientKeyFile', keyFile, files), file, keyFile };
 }
 
@@ -105,7 +106,7 @@ function trustedCertificates(
 ): Pick<Credentials, 'trusted' | 'trustedFiles'> {
   if (caFile !== undefined) {
     const trusted = certificatesIn(textOf('kubelet.caFile', caFile, files), caFile);
-    if (trusted.length === 0) throw holdsNone(caFile, 'kubelet.caFile');
+    if (trusted.length === 0) throw noCertificate(caFile, 'kubelet.caFile');
     return { trusted, trustedFiles: [caFile] };
   }
   // A kubelet's certificate is cluster-signed or self-signed; locally, both files are as trustworthy as their directories.
@@ -140,7 +141,7 @@ function certificatesIn(text: string, file: string): readonly string[] {
   return found;
 }
 
-function holdsNone(file: string, setting: string): Failure {
+function noCertificate(file: string, setting: string): Failure {
   return new Failure(EXIT.badData, `${file} contains no PEM certificate; set ${setting} to a file that does`);
 }
 

@@ -8,7 +8,7 @@ import type { Pod, PodSnapshot } from '../../model/pod.ts';
 import { SharedAmounts } from '../../observe/files/fields.ts';
 import { type PodReading, readPod } from '../../observe/pods/podspec.ts';
 import type { Clock, PodSource, SourcedSnapshot } from '../../ports.ts';
-import { watchByPolling } from '../polling.ts';
+import { polledSource } from '../polling.ts';
 import { CHECK_ENDPOINT } from './failures.ts';
 import type { KubeletClient } from './kubelet-client.ts';
 
@@ -38,13 +38,7 @@ export function kubeletPods(
     }
   };
   const deadlineMs = client.deadlineMs + TIMEOUT_MARGIN_MS;
-  return {
-    name: source,
-    list,
-    watch: async (onUpdate, signal) => {
-      await watchByPolling({ name: client.name, list, everyMs, deadlineMs, clock }, onUpdate, signal);
-    },
-  };
+  return polledSource(source, { name: client.name, list, everyMs, deadlineMs, clock });
 }
 
 /** Parses the responses of one kubelet, comparing each with the previous one. */
@@ -110,12 +104,13 @@ function hasPodsOfApi({ pods }: PodSnapshot): boolean {
  */
 function parsePodList(body: Buffer, name: string): PodSnapshot {
   const value = parseJson(body.toString('utf8'));
-  if (value === undefined) throw wrong(`${name} answers /pods with text that is not JSON; ${CHECK_ENDPOINT}`);
+  if (value === undefined)
+    throw badData(`${name} answers /pods with text that is not JSON; ${CHECK_ENDPOINT}`);
   const list = asRecord(value);
   const items = valueAt(list, 'items') ?? [];
   // A kubelet without pods writes null.
   if (asString(valueAt(list, 'kind')) !== 'PodList' || !isList(items)) {
-    throw wrong(`${name} answers /pods with JSON that is not a pod list; ${CHECK_ENDPOINT}`);
+    throw badData(`${name} answers /pods with JSON that is not a pod list; ${CHECK_ENDPOINT}`);
   }
   const amounts = new SharedAmounts();
   const pods = items.map((item) => podOf(item, readPod(item, amounts), name));
@@ -137,9 +132,9 @@ export function unreadablePod(
   const parts = [valueAt(metadata, 'namespace'), valueAt(metadata, 'name')].map(asString);
   const pod = parts.every((part) => part !== undefined) ? `the pod ${parts.join('/')}` : 'a pod';
   const path = reading.path.length === 0 ? '' : `${reading.path.join('.')}: `;
-  return wrong(`${name} lists ${pod} that cannot be read (${path}${reading.message}); correct that pod`);
+  return badData(`${name} lists ${pod} that cannot be read (${path}${reading.message}); correct that pod`);
 }
 
-function wrong(sentence: string): Failure {
-  return new Failure(EXIT.badData, sentence);
+function badData(message: string): Failure {
+  return new Failure(EXIT.badData, message);
 }

@@ -1,6 +1,7 @@
-import { EXIT, Failure } from '../../exit.ts';
+import { Failure } from '../../exit.ts';
 import type { FailedCall } from '../grpc/connection.ts';
 import { MAX_RESPONSE_MIB, STATUS, socketFault, statusOf } from '../grpc/status.ts';
+import { notPermitted, unavailable } from '../https.ts';
 
 export const PODS_API_REMEDY =
   'it needs a running kubelet of 1.37 or later with the feature gate PodsAPI; its socket is pods-api/pods-api.sock in the --root-dir';
@@ -14,7 +15,7 @@ export function failedCall(socket: string, error: unknown): FailedCall {
   const name = serverName(socket);
   const answered = (what: string): FailedCall => ({
     kind: 'error',
-    failure: new Failure(EXIT.unavailable, `${name} ${what}`),
+    failure: unavailable(`${name} ${what}`),
   });
   switch (statusOf(error)) {
     case STATUS.unavailable:
@@ -33,27 +34,23 @@ export function failedCall(socket: string, error: unknown): FailedCall {
 }
 
 export function brokenAnswer(socket: string): Failure {
-  return new Failure(
-    EXIT.unavailable,
-    `${serverName(socket)} did not return a complete pod list; see the kubelet's log`,
-  );
+  return unavailable(`${serverName(socket)} did not return a complete pod list; see the kubelet's log`);
 }
 
 export function timedOut(socket: string, deadlineMs: number): Failure {
   const message = `${serverName(socket)} did not answer within ${deadlineMs / 1000} s; if it is only slow, raise kubelet.deadline`;
-  return new Failure(EXIT.unavailable, message);
+  return unavailable(message);
 }
 
 function unreachableSocket(socket: string, error: unknown): Failure {
   const fault = socketFault(socket, error);
   const name = serverName(socket);
   if (fault === 'not-permitted')
-    return new Failure(
-      EXIT.notPermitted,
+    return notPermitted(
       `${name} is not accessible to this user; run nodeqos as root or with CAP_DAC_OVERRIDE`,
     );
   const state = { missing: 'does not exist', 'not-a-socket': 'is not a socket', silent: 'does not respond' }[
     fault
   ];
-  return new Failure(EXIT.unavailable, `${name} ${state}; ${PODS_API_REMEDY}`);
+  return unavailable(`${name} ${state}; ${PODS_API_REMEDY}`);
 }

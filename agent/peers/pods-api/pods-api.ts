@@ -26,7 +26,7 @@ export interface PodsApiOptions {
 
 /** The shortest time between the starts of two watches. */
 const RETRY_MS = 1000;
-/** A watch has no heartbeat and its events no versions. Starting anew shows a kubelet that hangs, and mends a stale event. */
+/** A watch has no heartbeat and its events no versions. Restarting it detects a hung kubelet, and corrects a stale event. */
 const RESYNC_MS = 30_000;
 
 /** The kubelet's local Pods API (KEP-4188) as a pod source. Nothing is loaded and nothing connected before the first call. */

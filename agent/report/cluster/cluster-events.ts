@@ -4,14 +4,14 @@ import type { TimedEvent } from '../../model/agent-event.ts';
 import type { TickRecord } from '../../model/tick.ts';
 import type { ApiAnswer, ApiClient } from '../../peers/api/api-client.ts';
 import {
+  answerFailure,
   asked,
   forbiddenText,
   isDone,
   missingKind,
   retryAfter,
   statusCauses,
-} from '../../peers/api/api-status.ts';
-import { answerFailure } from '../../peers/api/failures.ts';
+} from '../../peers/api/failures.ts';
 import type { Clock, EventSink } from '../../ports.ts';
 import {
   CONTAINER_ANNOTATION,

@@ -1,7 +1,6 @@
 import { asRecord, type PlainRecord } from '../../../config/text/plain-value.ts';
 import type { ApiAnswer, ApiClient } from '../../peers/api/api-client.ts';
-import { asked, forbiddenText, isDone, missingKind } from '../../peers/api/api-status.ts';
-import { answerFailure } from '../../peers/api/failures.ts';
+import { answerFailure, asked, forbiddenText, isDone, missingKind } from '../../peers/api/failures.ts';
 import type { Clock } from '../../ports.ts';
 import type { DesiredConditions } from './node-conditions.ts';
 import { conditionPatch, taintPatch } from './node-patches.ts';

@@ -1,5 +1,4 @@
-import { type FieldType, struct } from '../../../config/kubelet/field-type.ts';
-import { KUBELET_FIELDS } from '../../../config/kubelet/fields.ts';
+import { type FieldType, KUBELET_FIELDS, struct } from '../../../config/kubelet/fields.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
 import { defined } from '../../../config/text/defined.ts';
 import type { KeyPath } from '../../../config/text/position.ts';

@@ -1,8 +1,7 @@
 import { asList, asRecord, asString, type PlainRecord } from '../../../config/text/plain-value.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import type { ApiClient } from '../../peers/api/api-client.ts';
-import { isDone } from '../../peers/api/api-status.ts';
-import { answerFailure } from '../../peers/api/failures.ts';
+import { answerFailure, isDone } from '../../peers/api/failures.ts';
 import type { Clock } from '../../ports.ts';
 import { NO_CONDITIONS } from '../../report/cluster/node-conditions.ts';
 import { conditionPatch, taintPatch } from '../../report/cluster/node-patches.ts';

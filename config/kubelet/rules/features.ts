@@ -1,9 +1,9 @@
-import type { Fault } from '../../finding.ts';
+import { type Fault, faultIf } from '../../finding.ts';
 import type { PlainRecord } from '../../text/plain-value.ts';
 import { FORMER_THROTTLING_FACTOR } from '../defaults.ts';
 import { isGateOn, statedGate } from '../gates.ts';
 import { asQuantity, durationMsAt, entriesAt, fieldAt, listAt, textAt } from '../values.ts';
-import { choiceFaults, faultIf, needsGate } from './rule.ts';
+import { choiceFaults, needsGate } from './rule.ts';
 
 type IsUsed = (configuration: PlainRecord, field: string) => boolean;
 

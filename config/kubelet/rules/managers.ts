@@ -1,4 +1,4 @@
-import type { Fault } from '../../finding.ts';
+import { type Fault, faultIf } from '../../finding.ts';
 import {
   addQuantities,
   compareQuantities,
@@ -10,7 +10,7 @@ import {
 import { asRecord, asString, type PlainRecord, type PlainValue } from '../../text/plain-value.ts';
 import { asQuantity, entriesAt, fieldAt, listAt, numberAt, parseBoolean, textAt } from '../values.ts';
 import { NEWEST_MINOR } from '../version.ts';
-import { choiceFaults, faultIf, needsGate } from './rule.ts';
+import { choiceFaults, needsGate } from './rule.ts';
 
 /** A policy option: the minor releases from which it is beta and stable, and for a number its minimum. */
 interface PolicyOption {

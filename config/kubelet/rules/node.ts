@@ -1,11 +1,11 @@
 import { milliWarning } from '../../eviction/thresholds.ts';
-import type { Fault, Faults } from '../../finding.ts';
+import { type Fault, type Faults, faultIf } from '../../finding.ts';
 import { parseQuantity, type Quantity } from '../../numbers/quantity.ts';
 import { asList, asRecord, type PlainRecord, type PlainValue } from '../../text/plain-value.ts';
 import { textAt } from '../values.ts';
 import { NEWEST_MINOR } from '../version.ts';
 import { numberFaults } from './numbers.ts';
-import { choiceFaults, faultIf } from './rule.ts';
+import { choiceFaults } from './rule.ts';
 
 /** Enum fields; the empty string means the default. */
 const CHOICES: Readonly<Record<string, readonly string[]>> = {
@@ -77,15 +77,11 @@ function milliWarnings(configuration: PlainRecord): readonly Fault[] {
 
 function graceWarnings(configuration: PlainRecord): readonly Fault[] {
   const grace = configuration['evictionMaxPodGracePeriod'];
-  return typeof grace === 'number' && grace < 0
-    ? [
-        {
-          path: ['evictionMaxPodGracePeriod'],
-          message:
-            "a negative number is read as the pod's own grace period, but some kubelets kill the pod immediately; write 0 or more",
-        },
-      ]
-    : [];
+  return faultIf(
+    typeof grace === 'number' && grace < 0,
+    'evictionMaxPodGracePeriod',
+    "a negative number is read as the pod's own grace period, but some kubelets kill the pod immediately; write 0 or more",
+  );
 }
 
 const KEYS = [

@@ -1,4 +1,4 @@
-import type { Fault } from '../../finding.ts';
+import { type Fault, faultIf } from '../../finding.ts';
 import type { PlainRecord } from '../../text/plain-value.ts';
 import { durationMsAt, numberAt } from '../values.ts';
 
@@ -71,14 +71,11 @@ function imageFaults(configuration: PlainRecord): readonly Fault[] {
 
 function pullFaults(configuration: PlainRecord): readonly Fault[] {
   const parallel = numberAt(configuration, 'maxParallelImagePulls') ?? 1;
-  return parallel > 1 && configuration['serializeImagePulls'] === true
-    ? [
-        {
-          path: ['maxParallelImagePulls'],
-          message: 'cannot be above 1 while serializeImagePulls is true; set that to false',
-        },
-      ]
-    : [];
+  return faultIf(
+    parallel > 1 && configuration['serializeImagePulls'] === true,
+    'maxParallelImagePulls',
+    'cannot be above 1 while serializeImagePulls is true; set that to false',
+  );
 }
 
 function shutdownFaults(configuration: PlainRecord): readonly Fault[] {
@@ -93,9 +90,7 @@ function shutdownFaults(configuration: PlainRecord): readonly Fault[] {
 }
 
 function periodFaults(field: string, ms: number): readonly Fault[] {
-  return ms < 0 || (ms > 0 && ms < 1000)
-    ? [{ path: [field], message: 'must be 0s, or 1s or more; correct it' }]
-    : [];
+  return faultIf(ms < 0 || (ms > 0 && ms < 1000), field, 'must be 0s, or 1s or more; correct it');
 }
 
 function quotaFaults(configuration: PlainRecord): readonly Fault[] {
@@ -106,13 +101,7 @@ function quotaFaults(configuration: PlainRecord): readonly Fault[] {
 }
 
 function factorFaults(configuration: PlainRecord): readonly Fault[] {
-  const factor = numberAt(configuration, 'memoryThrottlingFactor');
-  return factor !== undefined && (factor <= 0 || factor > 1)
-    ? [
-        {
-          path: ['memoryThrottlingFactor'],
-          message: `${factor} must be above 0 and at most 1; remove it to disable throttling`,
-        },
-      ]
-    : [];
+  const factor = numberAt(configuration, 'memoryThrottlingFactor') ?? 1;
+  const message = `${factor} must be above 0 and at most 1; remove it to disable throttling`;
+  return faultIf(factor <= 0 || factor > 1, 'memoryThrottlingFactor', message);
 }

@@ -1,8 +1,8 @@
-import type { Fault } from '../../finding.ts';
+import { type Fault, faultIf } from '../../finding.ts';
 import { taintFault } from '../../taints/taint.ts';
 import { asString, type PlainRecord } from '../../text/plain-value.ts';
 import { asQuantity, durationMsAt, entriesAt, fieldAt, listAt, numberAt, textAt } from '../values.ts';
-import { choiceFaults, faultIf } from './rule.ts';
+import { choiceFaults } from './rule.ts';
 
 const ALLOWLIST_POLICY = 'NeverVerifyAllowlistedImages';
 const CHOICES = {

@@ -1,14 +1,8 @@
 import type { Fault } from '../../finding.ts';
 import type { PlainRecord } from '../../text/plain-value.ts';
-import type { KeyPath } from '../../text/position.ts';
 import { gateDoubtfulFrom, isGateOn } from '../gates.ts';
 import { textAt } from '../values.ts';
 import { NEWEST_MINOR } from '../version.ts';
-
-/** One fault if the rule is broken, else none. `field` is a dotted name or a path. */
-export function faultIf(isBroken: boolean, field: string | KeyPath, message: string): readonly Fault[] {
-  return isBroken ? [{ path: typeof field === 'string' ? field.split('.') : field, message }] : [];
-}
 
 /** Checks enum fields; the empty string means the default. A later release may add a value, but none that differs only in case. */
 export function choiceFaults(
@@ -35,14 +29,7 @@ export function needsGate(
   gate: string,
 ): readonly Fault[] {
   const message = `needs the feature gate ${gate}, which is off in kubelet 1.${minor} with this configuration; turn it on or remove the setting`;
-  return isGateOn(configuration, gate, minor)
-    ? []
-    : [
-        {
-          path: field.split('.'),
-          message,
-          cause: ['featureGates', gate],
-          doubtfulFromMinor: gateDoubtfulFrom(gate),
-        },
-      ];
+  if (isGateOn(configuration, gate, minor)) return [];
+  const doubtfulFromMinor = gateDoubtfulFrom(gate);
+  return [{ path: field.split('.'), message, cause: ['featureGates', gate], doubtfulFromMinor }];
 }

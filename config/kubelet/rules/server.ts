@@ -1,7 +1,7 @@
-import type { Fault } from '../../finding.ts';
+import { type Fault, faultIf } from '../../finding.ts';
 import { asString, type PlainRecord } from '../../text/plain-value.ts';
 import { durationMsAt, listAt, numberAt, textAt } from '../values.ts';
-import { choiceFaults, faultIf } from './rule.ts';
+import { choiceFaults } from './rule.ts';
 
 const CHOICES = {
   'authorization.mode': ['Webhook', 'AlwaysAllow'],

@@ -3,8 +3,12 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments, stringify } from 'yaml';
 import { parseQuantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
-import { isJsonTooDeep, jsonMapBounds, splitJsonList } from '../../../config/text/json-list.ts';
-import { JsonListScanner } from '../../../config/text/json-list-scanner.ts';
+import {
+  isJsonTooDeep,
+  JsonListScanner,
+  jsonMapBounds,
+  splitJsonList,
+} from '../../../config/text/json-list.ts';
 import { DEEPEST_LEVEL } from '../../../config/text/position.ts';
 import { splitDocuments, splitItems } from '../../../config/text/yaml-split.ts';
 

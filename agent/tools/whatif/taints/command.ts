@@ -1,6 +1,6 @@
 import { type Warning, warning } from '../../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../../config/api-version.ts';
-import { parseTaintAddition, parseTaintRemoval } from '../../../../config/taints/taint-spec.ts';
+import { parseTaintAddition, parseTaintRemoval } from '../../../../config/taints/taint.ts';
 import { defineCommand } from '../../../cli/console/command.ts';
 import { wrapText } from '../../../cli/console/wrap.ts';
 import { POD_OPTIONS } from '../../../cli/options.ts';

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { desiredLimits } from '../../../../agent/assembly/agent/desired-limits.ts';
 import type { Pod } from '../../../../agent/model/pod.ts';
-import { OVERRIDES_SCHEMA, overrideSettings } from '../../../../config/nodeqos/overrides-schema.ts';
+import { OVERRIDES_SCHEMA, overrideSettings } from '../../../../config/nodeqos/overrides.ts';
 import type { MemoryQosPolicy } from '../../../../config/policy.ts';
 import { container, podOf } from '../../../fakes/cluster/pods.ts';
 import { treeOf } from '../../../fakes/memory-qos/planned-nodes.ts';

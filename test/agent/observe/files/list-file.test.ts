@@ -5,7 +5,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { readListFile } from '../../../../agent/observe/files/list-file.ts';
 import { readPods } from '../../../../agent/observe/pods/pod-files.ts';
 import { readSnapshot } from '../../../../agent/tools/whatif/read/read-snapshot.ts';
-import { JsonListScanner } from '../../../../config/text/json-list-scanner.ts';
+import { JsonListScanner } from '../../../../config/text/json-list.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'nodeqos-list-'));
 afterAll(() => {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { EXIT, Failure } from '../../../../agent/exit.ts';
 import type { Pod } from '../../../../agent/model/pod.ts';
 import { WatchedPodCache } from '../../../../agent/observe/pods/pod-cache.ts';
-import { watchByPolling } from '../../../../agent/peers/polling.ts';
+import { polledSource } from '../../../../agent/peers/polling.ts';
 import type { PodUpdate, SourcedSnapshot } from '../../../../agent/ports.ts';
 import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
@@ -152,7 +152,7 @@ describe('pods that are followed', () => {
       source: {
         name: 'cri:/x.sock',
         list: () => Promise.resolve(undefined),
-        watch: (told, signal) => watchByPolling(polled, told, signal),
+        watch: (told, signal) => polledSource('polled', polled).watch(told, signal),
       },
       clock,
       count: ({ pods: read }) => read,

@@ -1,5 +1,5 @@
 import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
-import type { TaintRemoval } from '../../../../../config/taints/taint-spec.ts';
+import type { TaintRemoval } from '../../../../../config/taints/taint.ts';
 import { isSameTaint, taintText } from '../../../../decide/taints/taint.ts';
 import type { Taint } from '../../../../model/node.ts';
 

@@ -1,5 +1,8 @@
+import type { z } from 'zod';
 import * as z from 'zod';
+import type { Fault } from '../finding.ts';
 import { likelyWord } from '../text/likely-word.ts';
+import { type PlainRecord, type PlainValue, shownValue, valueIn } from '../text/plain-value.ts';
 import type { KeyPath } from '../text/position.ts';
 import { NODEQOS_SCHEMA } from './schema.ts';
 
@@ -10,7 +13,7 @@ interface KnownKey {
 }
 
 /** What to do about a key that the map at `path` does not have: it is indented wrongly, misspelt, or neither. */
-export function unknownKeyRemedy(path: KeyPath, key: string): string {
+function unknownKeyRemedy(path: KeyPath, key: string): string {
   const section = path.filter((part) => typeof part === 'string').join('.');
   const known = keysOf(NODEQOS_SCHEMA, '');
   const siblings = known.filter((one) => one.section === section).map((one) => one.key);
@@ -46,3 +49,49 @@ function keysOf(schema: unknown, section: string): readonly KnownKey[] {
     schema instanceof z.ZodArray;
   return isWrapper ? keysOf(schema.unwrap(), section) : [];
 }
+
+export const ANY_REMEDY = 'correct it or remove the key';
+
+/** Converts zod issues into messages that name the value and a remedy. */
+export function faultsOf(issues: readonly z.core.$ZodIssue[], configuration: PlainRecord): readonly Fault[] {
+  return issues.flatMap((issue): readonly Fault[] => {
+    const path = issue.path.filter((part) => typeof part !== 'symbol');
+    if (issue.code === 'unrecognized_keys') {
+      return issue.keys.map((key) => ({
+        path: [...path, key],
+        message: `unknown key; ${unknownKeyRemedy(path, key)}`,
+      }));
+    }
+    return [{ path, message: issueMessage(issue, valueIn(configuration, path)) }];
+  });
+}
+
+function issueMessage(issue: z.core.$ZodIssue, value: PlainValue | undefined): string {
+  const got = value === undefined ? 'nothing' : shownValue(value);
+  switch (issue.code) {
+    case 'invalid_type':
+      return `expected ${EXPECTED[issue.expected] ?? issue.expected}, got ${got}; ${issue.message}`;
+    case 'invalid_union':
+      return `expected a quantity or a whole number, got ${got}; ${ANY_REMEDY}`;
+    case 'invalid_value':
+      return `got ${got}; write ${issue.values.map(String).join(' or ')}`;
+    case 'too_small':
+      return typeof value === 'string'
+        ? issue.message
+        : `got ${got}; write a number ${issue.inclusive === false ? 'above' : 'of at least'} ${String(issue.minimum)}`;
+    case 'too_big':
+      return `got ${got}; write a number of at most ${String(issue.maximum)}`;
+    default:
+      return issue.message;
+  }
+}
+
+const EXPECTED: Readonly<Record<string, string>> = {
+  string: 'a string',
+  number: 'a number',
+  int: 'a whole number',
+  boolean: 'a boolean',
+  object: 'a map',
+  record: 'a map',
+  array: 'a list',
+};
