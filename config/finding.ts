@@ -39,7 +39,7 @@ export interface Fault {
   /** The path to point at if `path` has a default value and so appears in no file. */
   readonly cause?: KeyPath;
   /** The first kubelet release of which the tables cannot say that it is a fault, 39 for 1.39. */
-  readonly doubtfulFromMinor?: number;
+  readonly unverifiedFromMinor?: number;
 }
 
 /** Validation results: errors reject the file, warnings flag evident mistakes. */

@@ -77,18 +77,21 @@ export function memoryQosPolicy(
   };
 }
 
+/** Whether the kubelet's own configuration protects requests. */
+export function hasOwnReservation({ memoryReservationPolicy, unmodelled }: KubeletSettings): boolean {
+  return memoryReservationPolicy !== 'None' || unmodelled?.includes('protection') === true;
+}
+
 function reservationOf(
   kubelet: KubeletSettings,
   { profile, memoryQos }: NodeQosSettings,
   protection: MemoryQosPolicy['protection'],
 ): MemoryReservationPolicy | undefined {
-  const hasOwnLayout =
-    kubelet.unmodelled?.includes('protection') === true || kubelet.memoryReservationPolicy !== 'None';
   if (
     memoryQos.reservationPolicy !== undefined ||
     profile !== 'protect' ||
     protection !== 'safe' ||
-    hasOwnLayout
+    hasOwnReservation(kubelet)
   )
     return memoryQos.reservationPolicy;
   // Such a release has only memory.min.

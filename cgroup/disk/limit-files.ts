@@ -14,7 +14,7 @@ import {
 import { isProtectionFile, parseLimit } from '../tree/memory-files.ts';
 import { accessFailure, failed, type Mount, openCgroup, openFileIn } from './mount.ts';
 
-/** A limit file holds one short number; anything longer is not one. */
+/** A limit file contains one short number; anything longer is not one. */
 const MAX_LIMIT_BYTES = 1024;
 const LARGEST_PAGE_BYTES = 65_536n;
 

@@ -26,7 +26,7 @@ const MAX_TAKEOVER_DEPTH = 4;
 const ATTEMPTS = 8;
 
 /**
- * Acquires the state directory's single-writer lock for `command`. The lock file holds the owner's PID and start time. It
+ * Acquires the state directory's single-writer lock for `command`. The lock file contains the owner's PID and start time. It
  * is written under another name and hard-linked into place, so only one process succeeds and it is never seen
  * half-written. A stale lock is taken over. On a full or read-only filesystem a live owner still yields `busy`; `failed`
  * with such a code means that no owner is known.

@@ -79,5 +79,5 @@ export function isMonitor(cgroupName: string): boolean {
 /** Under systemd, crun leaves a container's scope to systemd and runs the container in this child of it. */
 export const CRUN_SUBGROUP = 'container';
 
-/** Below the root; it holds the virtual machines of Kata Containers unless `sandbox_cgroup_only` is set. */
+/** Below the root; it contains the virtual machines of Kata Containers unless `sandbox_cgroup_only` is set. */
 export const KATA_OVERHEAD = 'kata_overhead';

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import type { TextFile } from '../../config/finding.ts';
 import { type Parsed, parsed, refused } from '../../config/result.ts';
 import { digits, lenient, parseAs } from '../../config/text/json-schemas.ts';
-import { isCgroupPath, targetKey } from '../tree/limit-port.ts';
+import { isCgroupPath, type PinnedLimitTarget, targetKey } from '../tree/limit-port.ts';
 import { WRITABLE_FILES } from '../tree/memory-files.ts';
 
 /** The journal's format version. A newer file is never touched; there is no older version. */
@@ -13,7 +13,7 @@ const JOURNAL_VERSION = 1;
  * write, kept for the life of the cgroup; `written` is the last value written. `writer` is `systemd` if any write may
  * have gone through it, in which case the unit property must be restored too; absent means direct writes.
  */
-export type JournalRecord = Readonly<z.output<typeof RECORD>>;
+export type JournalRecord = PinnedLimitTarget & Readonly<Omit<z.output<typeof RECORD>, 'writer'>>;
 
 /** The pod of a cgroup; `container` is null for the pod's own. */
 export type CgroupOwner = Readonly<z.output<typeof OWNER>>;

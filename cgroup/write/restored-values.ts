@@ -31,7 +31,7 @@ export function withRestoredValues(
   return restored.length === 0 ? desired : [...desired, ...restored];
 }
 
-/** Only while the file holds nodeqos' value, which is `previous` if the last write never happened. Any other is the runtime's. */
+/** Only while the file contains nodeqos' value, which is `previous` if the last write never happened. Any other is the runtime's. */
 function valueToRestore(record: JournalRecord, tree: FileTree): Limit | undefined {
   const read = tree.readFile(targetKey(record));
   if (read.kind !== 'read' || tree.inodeOf(record.cgroup) !== record.inode) return undefined;

@@ -29,7 +29,7 @@ function withAnnounced(table: Table, announced: Readonly<Record<string, string>>
 }
 
 /** The first release for which the tables cannot vouch for a gate's default. */
-export function gateDoubtfulFrom(gate: string): number {
+export function gateUnverifiedFrom(gate: string): number {
   return Object.hasOwn(ANNOUNCED_STAGES, gate) ? NEWEST_MINOR + 1 : NEWEST_MINOR;
 }
 
@@ -72,7 +72,7 @@ export function unknownGates(configuration: PlainRecord, minor: number): readonl
       const path = ['featureGates', gate];
       if (minor === NEWEST_MINOR && gateInAnyCase(gate) === undefined) {
         const message = 'nodeqos does not know this feature gate; check its name';
-        return { path, message, doubtfulFromMinor: NEWEST_MINOR };
+        return { path, message, unverifiedFromMinor: NEWEST_MINOR };
       }
       const message = `unknown feature gate, so kubelet 1.${minor} will not start; ${unknownGateRemedy(gate, minor)}`;
       return { path, message };
@@ -115,7 +115,7 @@ function unmetDependencies(configuration: PlainRecord, minor: number): readonly 
         .map((needed) => ({
           path: ['featureGates', statedGate(configuration, needed) === undefined ? gate : needed],
           message: `${gate} is on and depends on ${needed} in kubelet 1.${minor}; set both to true or both to false`,
-          doubtfulFromMinor: Math.min(gateDoubtfulFrom(gate), gateDoubtfulFrom(needed)),
+          unverifiedFromMinor: Math.min(gateUnverifiedFrom(gate), gateUnverifiedFrom(needed)),
         })),
     );
 }

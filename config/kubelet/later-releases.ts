@@ -13,21 +13,21 @@ export interface Reader {
 }
 
 /** Whether every fault of a value may be a change in a release that is not modelled. */
-export function doubtsAll({ version, isLenient, hasKubelet }: Reader): boolean {
+export function isNewerThanTables({ version, isLenient, hasKubelet }: Reader): boolean {
   return isLenient && (version === undefined ? hasKubelet : version.minor > NEWEST_MINOR);
 }
 
 /** Whether a fault is only a warning, since the kubelet may know better. */
-export function isDoubted({ doubtfulFromMinor }: Fault, reader: Reader): boolean {
-  if (doubtsAll(reader)) return true;
-  if (doubtfulFromMinor === undefined) return false;
+export function isOnlyWarning({ unverifiedFromMinor }: Fault, reader: Reader): boolean {
+  if (isNewerThanTables(reader)) return true;
+  if (unverifiedFromMinor === undefined) return false;
   const { version, isLenient } = reader;
   if (version === undefined) return isLenient;
-  return isLenient ? version.minor > DEFAULT_MINOR : version.minor >= doubtfulFromMinor;
+  return isLenient ? version.minor > DEFAULT_MINOR : version.minor >= unverifiedFromMinor;
 }
 
 /** An error as a warning. */
-export function inDoubt<T extends Fault | Finding>(fault: T, { version }: Reader): T {
+export function asWarning<T extends Fault | Finding>(fault: T, { version }: Reader): T {
   const kubelet = version === undefined ? 'a newer kubelet' : `kubelet 1.${version.minor}`;
   return { ...fault, message: `${fault.message} (${kubelet} may accept it, so nodeqos continues)` };
 }

@@ -12,7 +12,7 @@ const DISTINCTIVE =
 /** The keys under which k3s, RKE2, kubeadm, Talos and EKS list kubelet flags. */
 const FLAG_LIST = /(?:^|\.)(?:kubelet-arg\+?|kubeletExtraArgs|kubelet\.(?:extraArgs|flags))$/;
 
-/** Whether a string holds a whole configuration, as a value of a ConfigMap does. */
+/** Whether a string contains a whole configuration, as a value of a ConfigMap does. */
 export function containsConfiguration(text: string): boolean {
   return /\bkind"?: *["']?KubeletConfig|"kubeletconfig" *:/.test(text);
 }

@@ -9,9 +9,9 @@ import { KUBELET_FIELDS } from './fields.ts';
 import type { KubeletFlags } from './flags.ts';
 import {
   asKnownApiVersion,
-  doubtsAll,
-  inDoubt,
-  isDoubted,
+  asWarning,
+  isNewerThanTables,
+  isOnlyWarning,
   type Reader,
   withoutPaths,
 } from './later-releases.ts';
@@ -59,7 +59,7 @@ export function readKubeletConfiguration(
   const { version, flags, isLenient = false, isRedacted = false } = options;
   const minor = rulesMinor(version);
   const hasKubelet = options.hasKubelet === true || flags !== undefined;
-  const takesAnyApiVersion = doubtsAll({ version, isLenient, hasKubelet });
+  const takesAnyApiVersion = isNewerThanTables({ version, isLenient, hasKubelet });
   const checked = (file: TextFile, role: 'main' | 'drop-in'): CheckedFile =>
     takesAnyApiVersion ? checkInAnyApiVersion(file, role, minor) : checkFile(file, role, minor);
   const mainFile: CheckedFile = main === undefined ? { errors: [], warnings: [] } : checked(main, 'main');
@@ -83,12 +83,14 @@ export function readKubeletConfiguration(
     ({ path }) => !typeErrors.some((error) => isWithin(formatPath(path), error.path)),
   );
   const faults = [...checkShape(layers.flags, KUBELET_FIELDS, 'exact').errors, ...derived.errors, ...broken];
-  const doubted = faults.filter((fault) => isDoubted(fault, reader));
+  const downgraded = faults.filter((fault) => isOnlyWarning(fault, reader));
   // No release starts with a file that cannot be parsed.
-  const doubtedTypes = doubtsAll(reader) ? files.flatMap((file) => (file.source ? file.errors : [])) : [];
+  const downgradedTypes = isNewerThanTables(reader)
+    ? files.flatMap((file) => (file.source ? file.errors : []))
+    : [];
   const errors = findings(
-    typeErrors.filter((error) => !doubtedTypes.includes(error)),
-    faults.filter((fault) => !doubted.includes(fault)),
+    typeErrors.filter((error) => !downgradedTypes.includes(error)),
+    faults.filter((fault) => !downgraded.includes(fault)),
   );
   const mayBeDefault =
     mainFile.wrapper?.kind === 'running' &&
@@ -101,8 +103,11 @@ export function readKubeletConfiguration(
   return {
     errors,
     warnings: findings(
-      [...files.flatMap((file) => file.warnings), ...doubtedTypes.map((error) => inDoubt(error, reader))],
-      [...derived.warnings, ...startup.warnings, ...doubted.map((fault) => inDoubt(fault, reader))],
+      [
+        ...files.flatMap((file) => file.warnings),
+        ...downgradedTypes.map((error) => asWarning(error, reader)),
+      ],
+      [...derived.warnings, ...startup.warnings, ...downgraded.map((fault) => asWarning(fault, reader))],
     ),
     notes: [...wrapperNotes(mainFile), ...flagNotes(flags)],
     ...(errors.length === 0 ? { settings } : {}),
@@ -124,7 +129,7 @@ function derivedFor(reader: Reader, layers: Layers, stated: readonly PlainRecord
   const { configuration } = mergeLayers(layers, minor);
   const derived = deriveSettings(configuration, stated, minor);
   const paths = [...derived.errors, ...checkShape(configuration, KUBELET_FIELDS, 'exact').errors]
-    .filter((fault) => isDoubted(fault, reader))
+    .filter((fault) => isOnlyWarning(fault, reader))
     .map(({ path }) => path);
   if (paths.length === 0) return derived;
   const { settings } = deriveSettings(

@@ -87,7 +87,7 @@ function fieldOf(fields: Fields, key: string, parent: KeyPath, sink: Sink): Fiel
     sink.unknown.push({
       path,
       message,
-      doubtfulFromMinor: spelling === undefined ? NEWEST_MINOR : undefined,
+      unverifiedFromMinor: spelling === undefined ? NEWEST_MINOR : undefined,
     });
     return undefined;
   }

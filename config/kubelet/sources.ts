@@ -57,7 +57,7 @@ export function checkFile(input: TextFile, role: 'main' | 'drop-in', minor: numb
 /** The newest release has fields that the table lacks, so its kubelet may well read one. */
 function unknownField(fault: Fault, minor: number): Fault {
   const message = 'nodeqos does not know this field and ignores it; check its name and indentation';
-  return minor >= (fault.doubtfulFromMinor ?? Infinity) ? { ...fault, message } : fault;
+  return minor >= (fault.unverifiedFromMinor ?? Infinity) ? { ...fault, message } : fault;
 }
 
 function laterFields(record: PlainRecord, minor: number): readonly Fault[] {

@@ -33,7 +33,7 @@ interface Candidate {
 }
 
 /**
- * Opens a KubeletConfiguration. A main file may also be a wrapper that holds exactly one. Settings in any other place are
+ * Opens a KubeletConfiguration. A main file may also be a wrapper that contains exactly one. Settings in any other place are
  * refused with their key, since adding apiVersion and kind would only hide them.
  */
 export function openKubeletFile(input: TextFile, role: 'main' | 'drop-in'): Opened {

@@ -1,7 +1,7 @@
 import { size, sizeOrMax } from './value-schemas.ts';
 
 /** What can be set for a single pod, by the names of its annotations. */
-export type OverrideValues = Readonly<Required<OverrideRule['set']>>;
+export type OverrideValues = Required<z.output<typeof rule>['set']>;
 
 export type OverrideName = keyof OverrideValues;
 
@@ -26,8 +26,10 @@ interface AnnotationBounds {
   readonly maxSwapBytes: bigint | 'max';
 }
 
-/** Applies to the pods that are in any of the namespaces and have all of the labels; an empty condition always holds. */
-export type OverrideRule = Readonly<Required<z.output<typeof rule>>>;
+/** Applies to the pods that are in any of the namespaces and have all of the labels; an empty condition always matches. */
+export type OverrideRule = Required<Omit<z.output<typeof rule>, 'set'>> & {
+  readonly set: Partial<OverrideValues>;
+};
 
 /** `overrides` of nodeqos.yaml. */
 export interface OverrideSettings {

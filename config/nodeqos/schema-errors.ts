@@ -1,4 +1,3 @@
-import type { z } from 'zod';
 import * as z from 'zod';
 import type { Fault } from '../finding.ts';
 import { likelyWord } from '../text/likely-word.ts';

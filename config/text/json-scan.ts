@@ -5,7 +5,7 @@ export interface JsonScan {
   readonly value: PlainValue;
   /** Only if positions were requested. */
   readonly root: PositionNode | undefined;
-  /** Keys that a map holds more than once, each with the offset of the later one. */
+  /** Keys that a map contains more than once, each with the offset of the later one. */
   readonly duplicates: readonly { readonly path: KeyPath; readonly offset: number }[];
 }
 

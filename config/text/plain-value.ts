@@ -1,4 +1,4 @@
-/** What a YAML or JSON document holds. Integers beyond 2^53 are bigint; other numbers are doubles. */
+/** What a YAML or JSON document contains. Integers beyond 2^53 are bigint; other numbers are doubles. */
 export type PlainValue =
   | null
   | boolean

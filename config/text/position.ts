@@ -14,7 +14,7 @@ export interface PositionNode {
   readonly children: Map<string | number, PositionNode>;
 }
 
-/** A key that a map holds more than once; the position is that of the later one. */
+/** A key that a map contains more than once; the position is that of the later one. */
 export interface DuplicateKey extends Position {
   readonly path: KeyPath;
 }

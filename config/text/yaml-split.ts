@@ -13,7 +13,7 @@ export interface ListPieces {
 /** Items are put together up to this size: the syntax tree of one group takes a hundred times its text. */
 const GROUP_CHARACTERS = 512 * 1024;
 
-/** Splits a text at its document markers, which no scalar can hold at the start of a line. */
+/** Splits a text at its document markers, which no scalar can contain at the start of a line. */
 export function splitDocuments(text: string): readonly Piece[] {
   const starts = [
     0,
@@ -24,7 +24,7 @@ export function splitDocuments(text: string): readonly Piece[] {
 
 /**
  * Splits a document at the items of its top-level list `items`, as kubectl prints Lists; undefined if there is none.
- * Whatever an item holds is indented further than its dash, so a dash at the list's own column starts an item.
+ * Whatever an item contains is indented further than its dash, so a dash at the list's own column starts an item.
  */
 export function splitItems({ text, linesBefore }: Piece): ListPieces | undefined {
   const head = /^items:[ \t]*(?:#.*)?\r?\n( *)-(?=\s)/m.exec(text);

@@ -13,7 +13,7 @@ export interface ApiRequest {
 /** A response of any status except a redirect. */
 export interface ApiAnswer {
   readonly status: number;
-  /** undefined: the answer holds no JSON. */
+  /** undefined: the answer contains no JSON. */
   readonly body: PlainValue | undefined;
   /** From the Retry-After header. */
   readonly retryAfterMs?: number;

@@ -10,7 +10,6 @@ import { Failure } from '../../exit.ts';
 import { connectionFailure } from '../connection-failure.ts';
 import { notPermitted, unavailable } from '../https.ts';
 import { blockedByUnit } from '../unit-network.ts';
-import type { ApiAnswer } from './api-client.ts';
 import type { ApiAnswer, ApiClient } from './api-port.ts';
 import { type ApiCredentials, nameOf } from './credentials.ts';
 

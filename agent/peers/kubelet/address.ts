@@ -69,7 +69,7 @@ function withBrackets(authority: string): string {
   return `[${address}]:${port}`;
 }
 
-/** Zone IDs are excluded: a URL cannot hold them. */
+/** Zone IDs are excluded: a URL cannot contain them. */
 function isBareIPv6(text: string): boolean {
   return isIPv6(text) && !text.includes('%');
 }

@@ -128,7 +128,7 @@ function neither(files: readonly string[]): string {
   return files.length === 1 ? `no file ${files.join('')}` : `neither ${files.join(' nor ')}`;
 }
 
-/** The certificates of a PEM file, which may hold a key as well. Throws Failure 65 for one that is damaged. */
+/** The certificates of a PEM file, which may contain a key as well. Throws Failure 65 for one that is damaged. */
 function certificatesIn(text: string, file: string): readonly string[] {
   const found = text.match(PEM_CERTIFICATE) ?? [];
   for (const pem of found) {

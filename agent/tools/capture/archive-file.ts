@@ -1,13 +1,4 @@
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  linkSync,
-  openSync,
-  renameSync,
-  unlinkSync,
-  writeSync,
-} from 'node:fs';
+import { closeSync, existsSync, fsyncSync, linkSync, openSync, renameSync, rmSync, writeSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { pack } from 'tar-stream';
@@ -80,7 +71,7 @@ export function writeAtomically(path: string, bytes: Uint8Array, replace: boolea
     }
     return linkIfAbsent(temporary, path);
   } finally {
-    removeIfExists(temporary);
+    rmSync(temporary, { force: true });
   }
 }
 
@@ -100,15 +91,5 @@ function linkIfAbsent(temporary: string, path: string): boolean {
     // FAT, as on a USB stick, has no hard links.
     renameSync(temporary, path);
     return true;
-  }
-}
-
-function removeIfExists(path: string): void {
-  try {
-    unlinkSync(path);
-  } catch (error) {
-    if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) {
-      throw error;
-    }
   }
 }

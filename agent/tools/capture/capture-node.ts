@@ -3,9 +3,13 @@ import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import type { TextFile } from '../../../config/finding.ts';
+import type { KubeletFlags } from '../../../config/kubelet/flags.ts';
+import { unwrappedConfiguration } from '../../../config/kubelet/wrappers.ts';
 import { formatQuantity } from '../../../config/numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { defined } from '../../../config/text/defined.ts';
+import { parseJson } from '../../../config/text/document.ts';
+import { asRecord } from '../../../config/text/plain-value.ts';
 import { isCordonTaint } from '../../decide/taints/taint.ts';
 import type { HostFacts, NodeFilesystems, NodeObject, Taint } from '../../model/node.ts';
 import type { Pod, Resources } from '../../model/pod.ts';
@@ -19,12 +23,10 @@ import {
 import { LRU_FILE, MM_DIRECTORY } from '../../observe/node/lru.ts';
 import { cgroupMountPoint } from '../../observe/node/machine.ts';
 import { FAKE_MARKER, MANIFEST_FILE, type NodeRoot } from '../../observe/node/root.ts';
-import { ARC_STATS } from '../../observe/node/zfs-arc.ts';
 import { historyFiles, isOversized } from '../../observe/sizing/history-files.ts';
 import { podListText } from '../../report/trace/pod-document.ts';
 import { baseName } from '../../text/paths.ts';
-import { CapturedFiles, captureCgroups } from './captured-files.ts';
-import { capturedStartup, withoutWrapper } from './kubelet-inputs.ts';
+import { CAPTURED_PROC_FILES, CapturedFiles, captureCgroups } from './captured-files.ts';
 import { redactedConfiguration } from './redacted-configuration.ts';
 import { type FieldRules, KUBELET_RULES, NODEQOS_RULES } from './secret-fields.ts';
 
@@ -59,20 +61,6 @@ export interface CaptureSource {
   /** The directory of the agent's history. */
   readonly history?: FileTree;
 }
-
-/** The files under proc/ that any command reads, except mounts. */
-const CAPTURED_PROC_FILES = [
-  'proc/loadavg',
-  'proc/meminfo',
-  'proc/pressure/memory',
-  'proc/vmstat',
-  ARC_STATS,
-  'proc/sys/kernel/osrelease',
-  'proc/sys/kernel/pid_max',
-  'proc/sys/kernel/random/boot_id',
-  'proc/sys/kernel/threads-max',
-  'proc/sys/vm/min_free_kbytes',
-] as const;
 
 /**
  * Collects the contents of an archive, including its manifest. Files are read one by one, since tar would trust the size
@@ -207,7 +195,7 @@ export function nodeText(node: NodeObject): string {
       nodeInfo: node.kubeletVersion === undefined ? undefined : { kubeletVersion: node.kubeletVersion },
     },
   };
-  return `${stringify(document, undefined, 2) ?? ''}\n`;
+  return jsonText(document);
 }
 
 /** Omits a taint that is only implied by spec.unschedulable. */
@@ -217,4 +205,31 @@ function listedTaints({ taints, isCordonUnlisted }: NodeObject): readonly Taint[
 
 function quantityTexts(resources: Resources): Readonly<Record<string, string>> {
   return Object.fromEntries([...resources].map(([name, quantity]) => [name, formatQuantity(quantity)]));
+}
+
+/** Drops a wrapper, which may contain the cluster's keys, and keeps the configuration inside it. */
+function withoutWrapper(main: TextFile): TextFile {
+  const inner = unwrappedConfiguration(main);
+  return inner === undefined ? main : { file: main.file, text: jsonText(inner) };
+}
+
+/** undefined if there is nothing to record. A Node's version is captured with the Node. */
+function capturedStartup({
+  version,
+  flags,
+  hasDropInDirectory = false,
+}: KubeletStartup): KubeletStartup | undefined {
+  const own = version?.source === 'node' ? undefined : version;
+  if (own === undefined && flags === undefined && !hasDropInDirectory) return undefined;
+  return { version: own, flags: flags && redactedFlags(flags), hasDropInDirectory };
+}
+
+function redactedFlags(flags: KubeletFlags): KubeletFlags {
+  const fields = asRecord(parseJson(redactedConfiguration(jsonText(flags.fields), KUBELET_RULES) ?? ''));
+  if (fields === undefined) throw new Error("the kubelet's flags are no longer JSON after redaction");
+  return { ...flags, fields };
+}
+
+function jsonText(record: object): string {
+  return `${stringify(record, undefined, 2) ?? ''}\n`;
 }

@@ -2,28 +2,21 @@ import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import type { CapturedFailure } from '../../observe/captured/manifest.ts';
 import { CAPTURED_CGROUPS } from '../../observe/node/root.ts';
+import { ARC_STATS } from '../../observe/node/zfs-arc.ts';
 import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
 
 /** The contents of an archive: files by path, directories, and read failures. */
 export class CapturedFiles {
-  private readonly textByPath = new Map<string, string>();
-  private readonly directoryPaths = new Set<string>();
-  private readonly failureByPath = new Map<string, string>();
-
-  get files(): ReadonlyMap<string, string> {
-    return this.textByPath;
-  }
-
-  get directories(): ReadonlySet<string> {
-    return this.directoryPaths;
-  }
+  readonly files = new Map<string, string>();
+  readonly directories = new Set<string>();
+  readonly #failureByPath = new Map<string, string>();
 
   get failures(): readonly CapturedFailure[] {
-    return [...this.failureByPath].map(([path, code]) => ({ path, code }));
+    return [...this.#failureByPath].map(([path, code]) => ({ path, code }));
   }
 
   add(path: string, text: string): void {
-    this.textByPath.set(path, text);
+    this.files.set(path, text);
   }
 
   /**
@@ -36,7 +29,7 @@ export class CapturedFiles {
       this.add(to, edit(read.text));
     } else if (read.kind === 'failed') {
       this.add(to, '');
-      this.failureByPath.set(to, read.code);
+      this.#failureByPath.set(to, read.code);
     }
   }
 
@@ -46,9 +39,9 @@ export class CapturedFiles {
     if (read.kind === 'missing') {
       return [];
     }
-    this.directoryPaths.add(to);
+    this.directories.add(to);
     if (read.kind === 'failed') {
-      this.failureByPath.set(to, read.code);
+      this.#failureByPath.set(to, read.code);
       return [];
     }
     return read.directories;
@@ -129,3 +122,17 @@ function copyCgroup(walk: Walk, cgroup: string, depth: number): void {
     }
   }
 }
+
+/** The files under proc/ that any command reads, except mounts. */
+export const CAPTURED_PROC_FILES = [
+  'proc/loadavg',
+  'proc/meminfo',
+  'proc/pressure/memory',
+  'proc/vmstat',
+  ARC_STATS,
+  'proc/sys/kernel/osrelease',
+  'proc/sys/kernel/pid_max',
+  'proc/sys/kernel/random/boot_id',
+  'proc/sys/kernel/threads-max',
+  'proc/sys/vm/min_free_kbytes',
+] as const;

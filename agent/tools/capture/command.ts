@@ -120,16 +120,14 @@ function podsAndNode(
   const { nodeObject, podSnapshot } = node;
   const podsName = params.pods.source ?? earlier?.pods?.file ?? node.nodeqos.pods.source;
   const nodeName = params.machine.nodeFile ?? earlier?.node?.file ?? 'node';
-  return {
-    ...defined({
-      pods: podSnapshot && {
-        name: withoutUrlSecrets(podsName),
-        ...podSnapshot,
-        pods: podSnapshot.pods.map((pod) => withoutSecretMetadata(pod, node.nodeqos)),
-      },
-      node: nodeObject && { name: nodeName, node: nodeObject },
-    }),
-  };
+  return defined({
+    pods: podSnapshot && {
+      name: withoutUrlSecrets(podsName),
+      ...podSnapshot,
+      pods: podSnapshot.pods.map((pod) => withoutSecretMetadata(pod, node.nodeqos)),
+    },
+    node: nodeObject && { name: nodeName, node: nodeObject },
+  });
 }
 
 /** A summary that only the configuration names may be malformed: most of a capture does not need it. */
@@ -157,13 +155,11 @@ function overridesOf(
   { pods, machine }: CaptureParams,
   earlier: CapturedTexts | undefined,
 ): Pick<CaptureSource, 'nodeName' | 'memoryCapacityBytes' | 'cgroupDriver'> {
-  return {
-    ...defined({
-      nodeName: pods.nodeName ?? earlier?.nodeName,
-      memoryCapacityBytes: machine.memoryCapacityBytes ?? earlier?.memoryCapacityBytes,
-      cgroupDriver: machine.cgroupDriver ?? earlier?.cgroupDriver,
-    }),
-  };
+  return defined({
+    nodeName: pods.nodeName ?? earlier?.nodeName,
+    memoryCapacityBytes: machine.memoryCapacityBytes ?? earlier?.memoryCapacityBytes,
+    cgroupDriver: machine.cgroupDriver ?? earlier?.cgroupDriver,
+  });
 }
 
 function writeArchive({ archive, force }: CaptureParams, bytes: Uint8Array): boolean {

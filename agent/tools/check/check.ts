@@ -2,13 +2,13 @@ import { detectDriver } from '../../../cgroup/tree/driver.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import type { NodeFacts } from '../../../config/eviction/derived.ts';
-import { type Finding } from '../../../config/finding.ts';
+import type { Finding } from '../../../config/finding.ts';
 import { isGateOn } from '../../../config/kubelet/gates.ts';
-import { type KubeletReading } from '../../../config/kubelet/read.ts';
-import { type CgroupDriver, type KubeletSettings } from '../../../config/kubelet/settings.ts';
+import type { KubeletReading } from '../../../config/kubelet/read.ts';
+import type { CgroupDriver, KubeletSettings } from '../../../config/kubelet/settings.ts';
 import { type KubeletVersion, rulesMinor } from '../../../config/kubelet/version.ts';
 import { type NodeQosReading, readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
-import { type NodeQosSettings, type TaintSettings } from '../../../config/nodeqos/settings.ts';
+import type { NodeQosSettings, TaintSettings } from '../../../config/nodeqos/settings.ts';
 import { formatQuantity, type Quantity } from '../../../config/numbers/quantity.ts';
 import {
   evictionThresholds,
@@ -17,7 +17,7 @@ import {
   pressureTransitionPeriodMs,
 } from '../../../config/policy.ts';
 import { type ProfileReport, profileReport } from '../../../config/profile-report.ts';
-import { type Threshold } from '../../../config/signal.ts';
+import type { Threshold } from '../../../config/signal.ts';
 import { defined } from '../../../config/text/defined.ts';
 import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
 import {
@@ -29,14 +29,14 @@ import { Failure } from '../../exit.ts';
 import { configurationPaths, warnWithoutKubelet, withPodsFromApi } from '../../inputs/configuration.ts';
 import { kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
 import { machineOf, nodeObjectOf } from '../../inputs/machine.ts';
-import { type LoadContext, type NodeParams } from '../../inputs/params.ts';
+import type { LoadContext, NodeParams } from '../../inputs/params.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { readNodeFacts } from '../../inputs/thresholds.ts';
 import { WatchedTaints } from '../../inputs/watched-taints.ts';
-import { type ConfigurationTexts } from '../../observe/files/configuration-files.ts';
+import type { ConfigurationTexts } from '../../observe/files/configuration-files.ts';
 import { OversizedInput } from '../../observe/files/input-file.ts';
 import { readHiddenMemory } from '../../observe/node/own-memory.ts';
-import { type NodeRoot } from '../../observe/node/root.ts';
+import type { NodeRoot } from '../../observe/node/root.ts';
 import { checkInputs } from './inputs.ts';
 
 export interface ConfigReport {
@@ -56,20 +56,7 @@ export interface ConfigReport {
   readonly memoryRoom?: MemoryHeadroom | null;
 }
 
-export interface EffectiveConfiguration {
-  readonly evictionThresholds: readonly Omit<Threshold, 'id'>[];
-  readonly evictionPressureTransitionPeriodMs: number;
-  readonly evictionMaxPodGracePeriodSeconds: number;
-  readonly memoryThrottlingFactor: number | null;
-  readonly memoryReservationPolicy: string;
-  readonly memoryQosGate: boolean;
-  readonly cgroupDriver: string;
-  readonly cgroupRoot: string;
-  readonly kubeReserved: Readonly<Record<string, string>>;
-  readonly systemReserved: Readonly<Record<string, string>>;
-  readonly enforceNodeAllocatable: readonly string[];
-  readonly staticPodPath: string | null;
-}
+export type EffectiveConfiguration = Readonly<ReturnType<typeof effective>>;
 
 interface VersionReport {
   readonly rules: string;
@@ -254,11 +241,7 @@ function ordered({ file, line, column, path, message }: Finding): Finding {
   };
 }
 
-function effective(
-  kubelet: KubeletSettings,
-  nodeqos: NodeQosSettings,
-  thresholds: readonly Threshold[],
-): EffectiveConfiguration {
+function effective(kubelet: KubeletSettings, nodeqos: NodeQosSettings, thresholds: readonly Threshold[]) {
   const policy = memoryQosPolicy(kubelet, nodeqos);
   return {
     evictionThresholds: thresholds.map(

@@ -10,7 +10,7 @@ import { headroomRemedy, headroomText } from '../../decide/eviction/thresholds/m
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import { type Io, interruptibly } from '../../io.ts';
 import { visible } from '../../text/visible.ts';
-import { basisSentences } from '../shared/basis-text.rules.ts';
+import { basisLines } from '../shared/basis-text.rules.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS } from '../shared/options.ts';
 import { drawTable, type OutputFormat, printDocument, thresholdAmountText } from '../shared/print.ts';
 import { type ConfigReport, checkConfiguration, type EffectiveConfiguration } from './check.ts';
@@ -166,7 +166,7 @@ function effectiveText(configuration: EffectiveConfiguration): string {
     rows.length === 0
       ? 'No eviction thresholds: nothing is evicted under pressure.\n'
       : drawTable(['SIGNAL', 'TYPE', 'BELOW', 'GRACE', 'MIN RECLAIM', ''], rows, { right: [2] });
-  const reasons = basisSentences(configuration.evictionThresholds).map(
+  const reasons = basisLines(configuration.evictionThresholds).map(
     (text) => `\n${text.replaceAll('. ', '.\n')}\n`,
   );
   return `${thresholds}${reasons.join('')}\n${drawTable(['SETTING', 'VALUE'], settingRows(configuration))}`;

@@ -87,7 +87,7 @@ function addAll(files: Map<string, string>, directory: string, added: ReadonlyMa
 /** The state of the directory that a fake node is to be built in. */
 export type TargetState = 'free' | 'fake' | 'taken';
 
-/** `free` if the directory is missing or empty, `fake` if it holds a fake node, else `taken`. Throws system errors. */
+/** `free` if the directory is missing or empty, `fake` if it contains a fake node, else `taken`. Throws system errors. */
 export function targetState(directory: string): TargetState {
   if (!existsSync(directory)) {
     return 'free';

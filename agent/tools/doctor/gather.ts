@@ -4,6 +4,7 @@ import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
 import { currentClaims, type Shortfall, shortfalls } from '../../../cgroup/memory-qos/ancestors.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { floorToPage } from '../../../cgroup/tree/memory-files.ts';
+import { hasOwnReservation } from '../../../config/policy.ts';
 import { defined } from '../../../config/text/defined.ts';
 import { SystemBus } from '../../act/systemd/system-bus.ts';
 import { polkitSupport, serviceUser, systemdVersion } from '../../act/systemd/unit-manager.ts';
@@ -18,7 +19,7 @@ import type { Io } from '../../io.ts';
 import { loadNative } from '../../native/load-native.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
-import { type DoctorContext, type LenientConfiguration, readConfigurations } from './context.ts';
+import { type DoctorContext, readConfigurations } from './context.ts';
 import { ownFacts } from './own-facts.ts';
 import { readOwnUser } from './probes/access.ts';
 import { cgroupFacts } from './probes/cgroup-facts.ts';
@@ -94,8 +95,8 @@ export async function gatherFacts(params: OnNodeParams, env: Io['env']): Promise
       alive: runningKubelet(context),
       configuration: configuration.kubeletFacts,
       ...defined({ version: node?.kubeletVersion ?? (kubelet.version && `v1.${kubelet.version.minor}`) }),
-      ...gateOf(configuration),
-      ...reservationOf(configuration),
+      gate: kubelet.memoryQosGateStatedFalse ? false : kubelet.memoryQosGateStatedTrue,
+      reservesMemory: configuration.kubeletFacts.kind === 'valid' ? hasOwnReservation(kubelet) : undefined,
       readOnlyPort: kubelet.readOnlyPort,
       credentials: credentialsOf(context),
     },
@@ -124,22 +125,6 @@ function kindOf({ kind, capture }: NodeRoot): DoctorFacts['root']['kind'] {
 /** null: no kubelet is running. undefined: unknown, since not all processes are visible. */
 function runningKubelet({ root, processes }: DoctorContext): string | null | undefined {
   return liveKubelet(root) ?? (processes?.isWhole === true ? null : undefined);
-}
-
-function gateOf({ kubelet }: LenientConfiguration): { readonly gate?: boolean } {
-  if (kubelet.memoryQosGateStatedFalse) return { gate: false };
-  return kubelet.memoryQosGateStatedTrue === true ? { gate: true } : {};
-}
-
-function reservationOf({ kubelet, kubeletFacts }: LenientConfiguration): {
-  readonly reservesMemory?: boolean;
-} {
-  return kubeletFacts.kind === 'valid'
-    ? {
-        reservesMemory:
-          kubelet.memoryReservationPolicy !== 'None' || kubelet.unmodelled?.includes('protection') === true,
-      }
-    : {};
 }
 
 async function busOf(root: NodeRoot): Promise<Pick<SystemdFacts, 'bus' | 'polkit'>> {

@@ -1,3 +1,4 @@
+import { greatest } from '../../../config/numbers/bytes.ts';
 import { isPositive, quantityToInteger, ZERO } from '../../../config/numbers/quantity.ts';
 import { isCritical } from '../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../decide/pods/qos-class.ts';
@@ -35,11 +36,8 @@ function protectedBytes(pod: Pod, container: Container): bigint {
   switch (container.type) {
     case 'ephemeral':
       return 0n;
-    case 'sidecar': {
-      const own = memoryRequestBytes(container);
-      const smallest = smallestRegularBytes(pod);
-      return smallest > own ? smallest : own;
-    }
+    case 'sidecar':
+      return greatest(memoryRequestBytes(container), smallestRegularBytes(pod));
     case 'init':
     case 'regular':
       return memoryRequestBytes(container);
@@ -70,8 +68,5 @@ function shareOfPodLevelBytes(pod: Pod): bigint {
 
 function burstableScore(bytes: bigint, capacityBytes: bigint): number {
   const score = 1000n - (1000n * bytes) / capacityBytes;
-  if (score < BigInt(BURSTABLE_LOWEST)) {
-    return BURSTABLE_LOWEST;
-  }
-  return score > BigInt(BURSTABLE_HIGHEST) ? BURSTABLE_HIGHEST : Number(score);
+  return Math.min(BURSTABLE_HIGHEST, Math.max(BURSTABLE_LOWEST, Number(score)));
 }

@@ -64,16 +64,7 @@ export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> 
 }
 
 function printPlan(io: Io, { output: format, all }: PlanArguments, plan: MemoryQosPlan, mount: string): void {
-  switch (format) {
-    case 'diff':
-      io.out(planDiff(plan.entries));
-      return;
-    case 'sh':
-      io.out(planScript(plan.entries, mount, stallWarnings(plan)));
-      return;
-    case 'json':
-    case 'yaml':
-    case 'table':
-      printDocument(io, format, plan, () => planTable(plan, all));
-  }
+  if (format === 'diff') io.out(planDiff(plan.entries));
+  else if (format === 'sh') io.out(planScript(plan.entries, mount, stallWarnings(plan)));
+  else printDocument(io, format, plan, () => planTable(plan, all));
 }

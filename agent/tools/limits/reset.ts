@@ -113,10 +113,8 @@ function warnWithoutLock(io: Io): (why: string) => void {
   };
 }
 
-interface ResetOutcome {
+interface ResetOutcome extends Omit<ResetPlan, 'writes'> {
   readonly results: readonly WriteResult<ResetWrite>[];
-  readonly others: Readonly<Record<string, number>>;
-  readonly warnings: readonly Warning[];
   readonly status: ExitStatus;
 }
 

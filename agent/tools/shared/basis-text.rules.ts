@@ -4,7 +4,7 @@ import type { Threshold } from '../../../config/signal.ts';
 import { humanBytes } from '../../text/human.ts';
 
 /** The reasons for each threshold that the profile derives, a sentence each. */
-export function basisSentences(
+export function basisLines(
   thresholds: readonly Pick<Threshold, 'signal' | 'value' | 'basis'>[],
 ): readonly string[] {
   return thresholds.toReversed().flatMap(({ signal, value, basis }) => {

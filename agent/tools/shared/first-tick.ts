@@ -57,7 +57,7 @@ export function firstTickOf(
   };
 }
 
-/** The agent holds the list against the cgroup tree, and rejects one of another node. Without a tree, the statistics stand in. */
+/** The agent compares the list with the cgroup tree, and rejects one of another node. Without a tree, the statistics stand in. */
 function listFaults(
   { root, layout, podSnapshot, pods }: LoadedNode,
   coverage: ListCoverage,

@@ -95,7 +95,7 @@ export async function fetchInputs(
   const summary = statistics !== undefined && stats === undefined ? await summaryAnswer() : undefined;
   const configz =
     files.kubelet === undefined
-      ? await send(requestsFor(target.nodeName).configz, kubectlOptions(target, context))
+      ? await send(requestsFor(target.nodeName).configz, target, context)
       : undefined;
   const isFailed = configz instanceof Failure;
   return {
@@ -148,14 +148,14 @@ async function required(
   const request = requestsFor(target.nodeName)[input];
   // Only `fleet` has fetched the Node already, and it takes no files for a single node.
   const option = machine.nodeText === undefined ? request.option : 'captures';
-  const answer = await send({ ...request, option }, kubectlOptions(target, context));
+  const answer = await send({ ...request, option }, target, context);
   if (answer instanceof Failure) throw answer;
   return answer;
 }
 
 /** A node's statistics, for a command that can do without them. */
 export async function fetchSummary(target: ClusterTarget, context: LoadContext): Promise<TextFile | Failure> {
-  return await send(requestsFor(target.nodeName).summary, kubectlOptions(target, context));
+  return await send(requestsFor(target.nodeName).summary, target, context);
 }
 
 /** The Events about the pod `namespace/name`. */
@@ -175,7 +175,7 @@ export async function fetchPodEvents(
     option: "a copy of the node's audit.jsonl as --audit-log FILE",
     check: CHECK_CLUSTER,
   };
-  return await send(request, kubectlOptions(access, context));
+  return await send(request, access, context);
 }
 
 /** One page of the cluster's Nodes. Throws Failure 65, 69 and 77. */
@@ -194,18 +194,14 @@ export async function fetchNodeList(
     option: 'captures',
     check,
   };
-  const answer = await send(request, kubectlOptions(access, context));
+  const answer = await send(request, access, context);
   if (answer instanceof Failure) throw answer;
   return answer;
 }
 
 /** All objects of some kinds, such as `nodes,pods`, in one namespace or in all. kubectl finds their versions and joins the pages. */
 export async function fetchKinds(
-  {
-    kinds,
-    namespace,
-    isOptional,
-  }: { readonly kinds: string; readonly namespace?: string; readonly isOptional?: boolean },
+  { kinds, namespace, isOptional }: Readonly<{ kinds: string; namespace?: string; isOptional?: boolean }>,
   access: ClusterAccess,
   context: LoadContext,
 ): Promise<TextFile | Failure> {
@@ -218,15 +214,17 @@ export async function fetchKinds(
     isOptional,
     check: CHECK_CLUSTER,
   };
-  return await send(request, kubectlOptions(access, context));
+  return await send(request, access, context);
 }
 
-function kubectlOptions(access: ClusterAccess, io: LoadContext): KubectlOptions {
+async function send(request: Request, access: ClusterAccess, io: LoadContext): Promise<TextFile | Failure> {
   const { timeoutMs = TIMEOUT_MS } = access;
-  return { flags: kubectlFlags(access), env: io.env, timeoutMs, log: (text) => io.err?.(text) };
-}
-
-async function send(request: Request, options: KubectlOptions): Promise<TextFile | Failure> {
+  const options: KubectlOptions = {
+    flags: kubectlFlags(access),
+    env: io.env,
+    timeoutMs,
+    log: (text) => io.err?.(text),
+  };
   const result = await kubectlGet(await withServerPath(request.words, options), options);
   const file = subjectOf(request.words);
   if ('body' in result) return { file, text: result.body };

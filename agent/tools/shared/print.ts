@@ -1,7 +1,7 @@
 import Table from 'cli-table3';
 import { formatQuantity, quantityOf } from '../../../config/numbers/quantity.ts';
-import { type Amount, type Signal } from '../../../config/signal.ts';
-import { fold } from '../../cli/console/wrap.ts';
+import type { Amount, Signal } from '../../../config/signal.ts';
+import { fold, wrapText } from '../../cli/console/wrap.ts';
 import type { Io, Screen } from '../../io.ts';
 import { jsonText } from '../../text/json-text.ts';
 import { visible } from '../../text/visible.ts';
@@ -9,23 +9,15 @@ import { yamlText } from './yaml-text.ts';
 
 export type OutputFormat = 'table' | 'json' | 'yaml';
 
-/** Prints JSON indented by two spaces, with bigints as exact integers and without undefined keys. */
-function printJson(io: Io, document: object): void {
-  io.out(`${jsonText(document, 2)}\n`);
-}
-
 /** Prints a document in the given format; `table` is called only for that format. */
 export function printDocument(io: Io, format: OutputFormat, document: object, table: () => string): void {
-  switch (format) {
-    case 'json':
-      printJson(io, document);
-      return;
-    case 'yaml':
-      io.out(yamlText(document));
-      return;
-    case 'table':
-      printText(io, table());
-  }
+  if (format === 'table') printText(io, table());
+  else io.out(format === 'json' ? `${jsonText(document, 2)}\n` : yamlText(document));
+}
+
+/** Wraps a text to the screen with a hanging indent, and escapes its control characters. */
+export function paragraph(text: string, { columns }: Pick<Screen, 'columns'>, indent = 2): string {
+  return `${wrapText(visible(text), columns, indent)}\n`;
 }
 
 /** Prints text for people, folded on a terminal. */

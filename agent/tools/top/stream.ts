@@ -1,10 +1,9 @@
 import { API_VERSION } from '../../../config/api-version.ts';
-import { wrapText } from '../../cli/console/wrap.ts';
 import type { Io } from '../../io.ts';
 import { jsonText } from '../../text/json-text.ts';
-import { visible } from '../../text/visible.ts';
 import { statusTable } from '../inspect/status/command.ts';
 import { type NodeStatusReport, readNodeStatus, type StatusParams } from '../inspect/status/status.ts';
+import { paragraph } from '../shared/print.ts';
 import type { Display } from './refresh.ts';
 
 interface Refresh extends NodeStatusReport {
@@ -36,7 +35,7 @@ export function jsonLines(params: StatusParams, io: Io): Display<Refresh> {
 /** The table of `status`, one below the other: for a pipe, or a terminal that cannot move its cursor. */
 export function statusTables(params: StatusParams, io: Io, interval: string): Display<Refresh> {
   let shown = '';
-  const note = (message: string): string => `${wrapText(visible(message), io.columns, 2)}\n`;
+  const note = (message: string): string => paragraph(message, io);
   const print = (text: string): void => {
     io.out(
       `nodeqos top, ${new Date().toISOString().slice(0, 19)}Z, every ${interval}; Ctrl-C quits\n\n${text}\n`,

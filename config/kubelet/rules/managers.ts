@@ -99,7 +99,7 @@ function optionFaults(
         {
           path,
           message: `is not a policy option; the options are ${[...options.keys()].join(', ')}`,
-          doubtfulFromMinor: NEWEST_MINOR,
+          unverifiedFromMinor: NEWEST_MINOR,
         },
       ];
     const { beta = Infinity, stable = Infinity, minimum } = option;

@@ -180,7 +180,7 @@ export function readReserved(
       errors.push({
         path,
         message,
-        doubtfulFromMinor: resource.startsWith('hugepages-') ? NEWEST_MINOR : undefined,
+        unverifiedFromMinor: resource.startsWith('hugepages-') ? NEWEST_MINOR : undefined,
       });
     } else if (typeof value === 'string' || value === null) {
       const quantity = parseQuantity(value ?? '');

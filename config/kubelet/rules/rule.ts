@@ -1,6 +1,6 @@
 import type { Fault } from '../../finding.ts';
 import type { PlainRecord } from '../../text/plain-value.ts';
-import { gateDoubtfulFrom, isGateOn } from '../gates.ts';
+import { gateUnverifiedFrom, isGateOn } from '../gates.ts';
 import { textAt } from '../values.ts';
 import { NEWEST_MINOR } from '../version.ts';
 
@@ -16,7 +16,7 @@ export function choiceFaults(
     return {
       path: field.split('.'),
       message: `${JSON.stringify(value)} is not supported; write ${choices.join(' or ')}`,
-      doubtfulFromMinor: isMistyped ? undefined : NEWEST_MINOR + 1,
+      unverifiedFromMinor: isMistyped ? undefined : NEWEST_MINOR + 1,
     };
   });
 }
@@ -30,6 +30,6 @@ export function needsGate(
 ): readonly Fault[] {
   const message = `needs the feature gate ${gate}, which is off in kubelet 1.${minor} with this configuration; turn it on or remove the setting`;
   if (isGateOn(configuration, gate, minor)) return [];
-  const doubtfulFromMinor = gateDoubtfulFrom(gate);
-  return [{ path: field.split('.'), message, cause: ['featureGates', gate], doubtfulFromMinor }];
+  const unverifiedFromMinor = gateUnverifiedFrom(gate);
+  return [{ path: field.split('.'), message, cause: ['featureGates', gate], unverifiedFromMinor }];
 }

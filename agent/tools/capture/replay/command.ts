@@ -59,7 +59,6 @@ export const replayCommand = defineCommand({
 });
 
 async function runReplay(args: ReplayArguments, io: Io): Promise<ExitStatus> {
-  const { trace, compare, compat, nodeName } = args;
   const printer = args.output === 'jsonl' ? linePrinter(io) : tablePrinter(args, io);
   // JSON lines on a terminal show the progress themselves.
   const showsProgress = args.output === 'table' || !io.isTerminal;
@@ -69,8 +68,7 @@ async function runReplay(args: ReplayArguments, io: Io): Promise<ExitStatus> {
     if (showsProgress && done !== undefined) progress.show(done);
   };
   try {
-    const params = { trace, files: configurationFiles(args), compare, compat, nodeName };
-    await replayTrace(params, { add: printer.add, flush }, io);
+    await replayTrace({ ...args, files: configurationFiles(args) }, { add: printer.add, flush }, io);
   } finally {
     progress.clear();
   }

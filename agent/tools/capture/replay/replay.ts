@@ -8,11 +8,11 @@ import {
 import { type EvictionPolicy, evictionPolicy } from '../../../decide/eviction/state/policy.ts';
 import { withCapacities } from '../../../decide/eviction/thresholds/thresholds.ts';
 import { incompleteList } from '../../../decide/pods/list-coverage.ts';
-import { type Compatibility } from '../../../decide/pods/resources.ts';
+import type { Compatibility } from '../../../decide/pods/resources.ts';
 import { EXIT, Failure } from '../../../exit.ts';
 import { loadConfiguration } from '../../../inputs/configuration.ts';
-import { type ConfigurationFiles } from '../../../inputs/params.ts';
-import { type Io } from '../../../io.ts';
+import type { ConfigurationFiles } from '../../../inputs/params.ts';
+import type { Io } from '../../../io.ts';
 import type { Observation } from '../../../model/observation.ts';
 import { isDiskThresholdMet } from './compare.rules.ts';
 import { LazyMap } from './lazy-map.ts';
@@ -24,9 +24,9 @@ interface ReplayParams {
   readonly trace: string;
   readonly files: ConfigurationFiles;
   /** A second KubeletConfiguration file. */
-  readonly compare: string | undefined;
+  readonly compare?: string;
   readonly compat: Compatibility;
-  readonly nodeName: string | undefined;
+  readonly nodeName?: string;
 }
 
 /** Receives the results while the trace is read, since a trace may not fit in memory. */
@@ -78,7 +78,7 @@ export async function replayTrace(params: ReplayParams, output: ReplayOutput, io
     if (io.readerGone?.aborted === true) return;
   }
   if (observations === 0)
-    throw new Failure(EXIT.badData, `${trace}: holds no observation; nodeqos record writes a trace`);
+    throw new Failure(EXIT.badData, `${trace}: contains no observations; create a trace with nodeqos record`);
 }
 
 /** Decides on one observation after another under the configuration in `files`. */

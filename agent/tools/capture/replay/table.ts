@@ -7,7 +7,7 @@ import type { Assumption } from '../../../model/verdict.ts';
 import { counted } from '../../../text/human.ts';
 import { assumptionLines } from '../../../text/verdict.ts';
 import { visible } from '../../../text/visible.ts';
-import { drawTable, thresholdAmountText } from '../../shared/print.ts';
+import { drawTable, paragraph, thresholdAmountText } from '../../shared/print.ts';
 import { type ComparisonSummary, isSameTick, NOTHING_COMPARED, withComparedTick } from './compare.rules.ts';
 import { evictionsOf, type ReplayedEviction, type ReplayedTick } from './replay.rules.ts';
 
@@ -105,7 +105,7 @@ class Notes {
 
   text({ columns }: Screen): string {
     return [...this.#lines.values(), ...assumptionLines(this.#assumes)]
-      .map((line) => `${wrapText(visible(line), columns, 2)}\n`)
+      .map((line) => paragraph(line, { columns }))
       .join('');
   }
 }

@@ -59,7 +59,7 @@ async function* linesOf(
     if (blankLines > MAX_BLANK_LINES) {
       throw new Failure(
         EXIT.badData,
-        `${file}:${firstNumber}: a million blank lines in a row; a trace has one observation a line`,
+        `${file}:${firstNumber}: a million blank lines in a row; a trace has one observation per line`,
       );
     }
     if (lines.length > 0) yield { lines, firstNumber, isTorn: false, bytesRead, bytesInAll };
@@ -115,7 +115,7 @@ function compressed(file: string): Failure {
 function tooLong(file: string, line: number): Failure {
   return new Failure(
     EXIT.badData,
-    `${file}:${line}: the line is longer than 128 MB, so it cannot be an observation; a trace has one a line`,
+    `${file}:${line}: the line is longer than 128 MB, so it cannot be an observation; a trace has one per line`,
   );
 }
 

@@ -160,7 +160,7 @@ export class TraceReader {
   }
 }
 
-const NO_JSON = 'is not JSON; a trace has one observation a line, as nodeqos record writes it';
+const NO_JSON = 'is not JSON; a trace has one observation per line, as nodeqos record writes it';
 const NO_PODS: readonly Pod[] = [];
 const NO_PODS_YET =
   'begins without a list of pods, so none can be evicted until a line has one; when you cut a trace, start at a line with "pods"';

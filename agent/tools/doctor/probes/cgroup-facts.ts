@@ -1,6 +1,9 @@
+import { posix } from 'node:path';
 import { type FileTree, textOf } from '../../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../../cgroup/tree/layout.ts';
 import { parseLimit } from '../../../../cgroup/tree/memory-files.ts';
+import { childCgroups, processCgroup, soleOccupiedCgroup } from '../../../../cgroup/tree/placement.ts';
+import { RUNTIMES } from '../../../../cgroup/tree/runtimes.ts';
 import {
   cgroup2Fault,
   cgroup2MountAt,
@@ -11,10 +14,17 @@ import {
 } from '../../../observe/node/cgroup2.ts';
 import { cgroupMountPoint } from '../../../observe/node/machine.ts';
 import type { NodeRoot } from '../../../observe/node/root.ts';
+import { podCgroups } from '../../../observe/pods/pods-in-tree.ts';
 import { findStrayProcesses } from '../../../observe/pods/stray-processes.ts';
-import type { AncestorProtection, CgroupFacts, CgroupFile, CgroupLevel, Hierarchy } from '../rules/facts.ts';
+import type {
+  AncestorProtection,
+  CgroupFacts,
+  CgroupFile,
+  CgroupLevel,
+  Hierarchy,
+  Placements,
+} from '../rules/facts.ts';
 import { writeAccessError } from './access.ts';
-import { countPlacements } from './placements.ts';
 
 /** The cgroup v2 facts of a root. `overrides`: this user has CAP_DAC_OVERRIDE. Throws nothing. */
 export function cgroupFacts(root: NodeRoot, layout: CgroupLayout, overrides: boolean): CgroupFacts {
@@ -102,4 +112,24 @@ function limitWrite(
 function protectionOf(tree: FileTree, cgroup: string): AncestorProtection {
   const limit = (file: string): bigint | 'max' | undefined => parseLimit(textOf(tree, `${cgroup}/${file}`));
   return { cgroup, min: limit('memory.min'), low: limit('memory.low') };
+}
+
+/** How many pods have their processes elsewhere than in their containers' cgroups, by the tree alone. */
+export function countPlacements(tree: FileTree, layout: CgroupLayout): Placements {
+  const pods = podCgroups({ tree, layout }).map(({ cgroup }) => cgroup);
+  const hasSubgroup = (pod: string): boolean =>
+    childCgroups(tree, pod).some((child) => processCgroup(tree, child) !== child);
+  return {
+    podsWithSubgroups: pods.filter(hasSubgroup).length,
+    sandboxedPods: pods.filter((pod) => isSandbox(soleOccupiedCgroup(tree, pod))).length,
+  };
+}
+
+/** Where pods have no pause container, a cgroup that is alone in its pod is most likely an ordinary container. */
+function isSandbox(soleCgroup: string | undefined): boolean {
+  if (soleCgroup === undefined) return false;
+  const name = posix.basename(soleCgroup);
+  return Object.values(RUNTIMES).every(
+    ({ prefix, hasPauseContainer }) => hasPauseContainer || !name.startsWith(`${prefix}-`),
+  );
 }

@@ -49,7 +49,7 @@ export interface CgroupFacts {
   readonly hierarchy?: Hierarchy;
   /** Mount options of the cgroup2 mount in use. */
   readonly options?: readonly string[];
-  /** Why the root is not usable as cgroup v2 with its memory controller, as a sentence. */
+  /** Why the root is not usable as cgroup v2 with its memory controller, as a message. */
   readonly fault?: string;
   /** The result of reading the root's cgroup.controllers. */
   readonly rootRead: 'read' | 'missing' | { readonly code: string };

@@ -1,5 +1,6 @@
 import { createReadStream, existsSync } from 'node:fs';
 import { errorCode } from '../../../../cgroup/disk/system-error.ts';
+import { parseAs } from '../../../../config/text/json-schemas.ts';
 import { podName } from '../../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../../exit.ts';
 import {
@@ -46,12 +47,12 @@ export async function readAuditPast(log: string, pod: string): Promise<AuditPast
   const forecasts = new Map<string, RecordedForecast>();
   for (const file of files) {
     await forEachLine(file, (line, number) => {
-      const forecast = IS_FORECAST.test(line) ? FORECAST.safeParse(parsedOrUndefined(line)).data : undefined;
+      const forecast = IS_FORECAST.test(line) ? parseAs(FORECAST, line) : undefined;
       if (forecast !== undefined) forecasts.set(forecast.signal, forecast);
-      const kill = IS_OOM_KILL.test(line) ? OOM_KILL.safeParse(parsedOrUndefined(line)).data : undefined;
+      const kill = IS_OOM_KILL.test(line) ? parseAs(OOM_KILL, line) : undefined;
       if (kill !== undefined && podName(kill) === pod && oomKills.push(kill) > MAX_OOM_KILLS)
         oomKills.shift();
-      const stall = IS_STALL.test(line) ? STALL.safeParse(parsedOrUndefined(line)).data : undefined;
+      const stall = IS_STALL.test(line) ? parseAs(STALL, line) : undefined;
       if (stall?.pod === pod) stalls = [stall];
       if (!IS_EVICTION.test(line)) return;
       const record = recordedEviction(parsedOrUndefined(line));

@@ -51,7 +51,8 @@ export const explainCommand = defineCommand({
       await printEvictionReport(pod, args, io);
       return EXIT.ok;
     }
-    const explanation = await explainPod(nodeParams(args), pod, io);
+    const isUnqualified = args.namespace === undefined && !args.pod.includes('/');
+    const explanation = await explainPod(nodeParams(args), pod, io, isUnqualified ? args.pod : undefined);
     if ('phase' in explanation) {
       const { printHistory } = await import('./explain-eviction.ts');
       printHistory(explanation, args.output, io);

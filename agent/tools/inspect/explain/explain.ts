@@ -38,7 +38,7 @@ import {
   type QueuePosition,
   type Section,
 } from './rules/explain.ts';
-import { happenedSentences } from './rules/happened.ts';
+import { happenedLines } from './rules/happened.ts';
 import type { PodPast } from './rules/pod-past.ts';
 
 /** The rankings that a pod is shown in; writable layers are ranked like images or the node's own disk. */
@@ -62,26 +62,40 @@ interface PodExplanation extends PodFacts {
 }
 
 /** `nodeqos explain`: what happened to a pod and, while it is active, its resources, limits, rankings and taints.
- * Throws Failure; 65 for an unknown pod. */
+ * If nothing is known of `name`, the only pod whose name starts with `prefix` is explained. Throws Failure; 65 for an unknown pod. */
 export async function explainPod(
   params: NodeParams,
   name: string,
   context: LoadContext,
+  prefix?: string,
 ): Promise<PodExplanation | PodHistory> {
   // Many users may not read a cluster's statistics, and what happened to a pod needs none.
   const statistics = params.cluster === undefined ? 'required' : 'optional';
   const node = await loadNode(params, { pods: 'required', cgroups: 'required', statistics }, context);
   const pod = node.pods.find((one) => podName(one) === name);
-  if (pod === undefined)
-    return (await podHistory(name, { node, params }, context)) ?? unknownPod(name, node, params);
-  const happened = await readPodPast(name, pod, { node, params }, context);
-  const told = happenedSentences(pod, happened);
-  if (told.length === 0 && node.summaryFailure !== undefined) throw node.summaryFailure;
+  if (pod !== undefined) return await explainActive(pod, node, params, context);
+  const history = await podHistory(name, { node, params }, context);
+  if (history !== undefined) return history;
+  const [match, ...others] = prefix ? node.pods.filter((one) => one.name.startsWith(prefix)) : [];
+  if (match === undefined || others.length > 0) return unknownPod(name, node, params);
+  context.warn(`there is no pod ${name}; explaining the only match, ${podName(match)}`);
+  return await explainActive(match, node, params, context);
+}
+
+async function explainActive(
+  pod: Pod,
+  node: LoadedNode,
+  params: NodeParams,
+  context: LoadContext,
+): Promise<PodExplanation> {
+  const happened = await readPodPast(podName(pod), pod, { node, params }, context);
+  const events = happenedLines(pod, happened);
+  if (events.length === 0 && node.summaryFailure !== undefined) throw node.summaryFailure;
   const hasAgent = await hasEnforcingAgent(node);
   const { facts, positions, warnings } = presentOf(pod, { ...node, hasAgent }, context);
   const past = {
     heading: 'What happened',
-    sentences: told.length > 0 ? [...told, SEE_ADVICE] : [NOTHING_HAPPENED],
+    sentences: events.length > 0 ? [...events, SEE_ADVICE] : [NOTHING_HAPPENED],
   };
   return {
     ...facts,

@@ -14,7 +14,7 @@ import { stateDirectoryOf } from '../../shared/first-tick.ts';
 import { fetchPodEvents } from '../../shared/from-cluster.ts';
 import type { LoadedNode } from '../../shared/load-node.ts';
 import { readAuditPast } from './audit-evictions.ts';
-import { happenedSentences, statusPast } from './rules/happened.ts';
+import { happenedLines, statusPast } from './rules/happened.ts';
 import { kubeletEvictionReport } from './rules/kubelet-eviction.ts';
 import type { ContainerStrain, PodEvent, PodPast, RecordedPast } from './rules/pod-past.ts';
 
@@ -34,19 +34,17 @@ export interface PodHistory {
   readonly report: EvictionReport | null;
 }
 
+interface PastSources {
+  readonly node: LoadedNode | undefined;
+  readonly params: NodeParams;
+  readonly recorded?: RecordedPast;
+}
+
 /** What the status, the agent's audit log and the cluster's Events say of a pod name. A source that fails is a warning. */
 export async function readPodPast(
   name: string,
   pod: Pod | undefined,
-  {
-    node,
-    params,
-    recorded,
-  }: {
-    readonly node: LoadedNode | undefined;
-    readonly params: NodeParams;
-    readonly recorded?: RecordedPast;
-  },
+  { node, params, recorded }: PastSources,
   context: LoadContext,
 ): Promise<PodPast> {
   const { evictions, oomKills, stalls } = recorded ?? (await recordedPast(name, node, context));
@@ -116,21 +114,21 @@ async function eventsOf(
 /** The story of a pod that is not active; undefined if nothing is known of that name. */
 export async function podHistory(
   name: string,
-  sources: Parameters<typeof readPodPast>[2],
+  sources: PastSources,
   context: LoadContext,
 ): Promise<PodHistory | undefined> {
   const { node, params } = sources;
   const pod = node?.podSnapshot?.pods.findLast((one) => podName(one) === name && isFinished(one));
   const happened = await readPodPast(name, pod, sources, context);
-  const sentences = happenedSentences(pod, happened);
+  const sentences = happenedLines(pod, happened);
   if (pod === undefined && sentences.length === 0) return undefined;
   const ofKubelet = pod && kubeletEvictionReport(pod, sentences);
   const eviction = happened.evictions.findLast(({ uid }) => pod === undefined || uid === pod.uid);
   const own = eviction && evictionReport(eviction, params.pods.nodeName);
-  const others = happenedSentences(pod, { ...happened, evictions: [] });
+  const others = happenedLines(pod, { ...happened, evictions: [] });
   const report = ofKubelet ?? (own && { ...own, happened: [...own.happened, ...others] });
-  const told = report === undefined ? [...sentences, ...whereToLook(pod, params)] : sentences;
-  return { pod: name, phase: pod?.phase ?? null, happened, sentences: told, report: report ?? null };
+  const lines = report === undefined ? [...sentences, ...whereToLook(pod, params)] : sentences;
+  return { pod: name, phase: pod?.phase ?? null, happened, sentences: lines, report: report ?? null };
 }
 
 function whereToLook(pod: Pod | undefined, { cluster }: NodeParams): readonly string[] {

@@ -1,6 +1,6 @@
 import { API_VERSION } from '../../../../config/api-version.ts';
 import { parseDuration } from '../../../../config/numbers/duration.ts';
-import { defineCommand } from '../../../cli/console/command.ts';
+import { type Arguments, defineCommand } from '../../../cli/console/command.ts';
 import { CONFIGURATION_OPTIONS, WHAT_IF_OPTIONS } from '../../../cli/options.ts';
 import { onNodeParams, optionValue } from '../../../cli/parse-params.ts';
 import { EXIT, Failure } from '../../../exit.ts';
@@ -13,48 +13,50 @@ import { Progress } from '../../shared/progress.ts';
 import { type FleetParams, readFleet } from './fleet.ts';
 import { fleetText, fleetWarnings } from './text.ts';
 
+const OPTIONS = {
+  ...WHOLE_CLUSTER_OPTIONS,
+  selector: {
+    alias: 'l',
+    type: 'string',
+    requiresArg: true,
+    describe: 'Only the nodes that match this label selector',
+  },
+  timeout: {
+    type: 'string',
+    default: '30s',
+    requiresArg: true,
+    describe: 'Time allowed for each request about a node',
+  },
+  writes: { type: 'boolean', default: false, describe: 'List every value that Memory QoS would write' },
+  ...WHAT_IF_OPTIONS,
+  'throttling-factor': {
+    ...WHAT_IF_OPTIONS['throttling-factor'],
+    describe: "memoryThrottlingFactor: above 0, at most 1 [default: each node's own, else 0.9]",
+  },
+  'reservation-policy': {
+    ...WHAT_IF_OPTIONS['reservation-policy'],
+    describe: 'memoryReservationPolicy [default: TieredReservation, or that of profile protect]',
+  },
+  'kubelet-config': {
+    ...CONFIGURATION_OPTIONS['kubelet-config'],
+    describe: "KubeletConfiguration file for all nodes [default: each node's own]",
+  },
+  config: {
+    ...CONFIGURATION_OPTIONS.config,
+    describe: "nodeqos configuration file for all nodes [default: each capture's own]",
+  },
+  ...OUTPUT_OPTIONS,
+} as const;
+
 export const fleetCommand = defineCommand({
   signature: 'fleet [captures..]',
   summary: 'Compare many nodes, worst first, with their Memory QoS',
   positionals: {
     captures: { type: 'string', array: true, describe: 'Captured nodes: archives or directories' },
   },
-  options: {
-    ...WHOLE_CLUSTER_OPTIONS,
-    selector: {
-      alias: 'l',
-      type: 'string',
-      requiresArg: true,
-      describe: 'Only the nodes that match this label selector',
-    },
-    timeout: {
-      type: 'string',
-      default: '30s',
-      requiresArg: true,
-      describe: 'Time allowed for each request about a node',
-    },
-    writes: { type: 'boolean', default: false, describe: 'List every value that Memory QoS would write' },
-    ...WHAT_IF_OPTIONS,
-    'throttling-factor': {
-      ...WHAT_IF_OPTIONS['throttling-factor'],
-      describe: "memoryThrottlingFactor: above 0, at most 1 [default: each node's own, else 0.9]",
-    },
-    'reservation-policy': {
-      ...WHAT_IF_OPTIONS['reservation-policy'],
-      describe: 'memoryReservationPolicy [default: TieredReservation, or that of profile protect]',
-    },
-    'kubelet-config': {
-      ...CONFIGURATION_OPTIONS['kubelet-config'],
-      describe: "KubeletConfiguration file for all nodes [default: each node's own]",
-    },
-    config: {
-      ...CONFIGURATION_OPTIONS.config,
-      describe: "nodeqos configuration file for all nodes [default: each capture's own]",
-    },
-    ...OUTPUT_OPTIONS,
-  },
+  options: OPTIONS,
   run: async (args, io) => {
-    const params = { each: onNodeParams(args), from: sourceOf(args) };
+    const params = { each: onNodeParams(args), from: sourceOf(args, args.captures) };
     const progress = new Progress(io, 'reading nodes', () => performance.now());
     const { nodes, sizes, status } = await readFleet(params, io, (done) => {
       progress.show(done);
@@ -81,26 +83,11 @@ function sizesText(sizes: AdviceReport, screen: Screen): string {
   return `\nBy workload: ${basis}${adviceText(sizes, { most: WORST_WORKLOADS, rest: '-o json lists them' }, screen)}`;
 }
 
-interface SourceArguments {
-  readonly captures: readonly string[] | undefined;
-  readonly cluster: boolean;
-  readonly context: string | undefined;
-  readonly kubeconfig: string | undefined;
-  readonly selector: string | undefined;
-  readonly timeout: string;
-}
-
 const MAX_TIMEOUT_MS = 3_600_000;
 
 /** A cluster has to be asked for: a pattern that matches no file must not lead to requests. */
-function sourceOf({
-  captures = [],
-  cluster,
-  context,
-  kubeconfig,
-  selector,
-  timeout,
-}: SourceArguments): FleetParams['from'] {
+function sourceOf(args: Arguments<typeof OPTIONS>, captures: readonly string[] = []): FleetParams['from'] {
+  const { cluster, context, kubeconfig, selector, timeout } = args;
   const isCluster = cluster || (context ?? kubeconfig ?? selector) !== undefined;
   const hasCaptures = captures.length > 0;
   if (isCluster === hasCaptures)

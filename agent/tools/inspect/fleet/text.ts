@@ -1,5 +1,4 @@
 import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
-import { wrapText } from '../../../cli/console/wrap.ts';
 import { amountText } from '../../../decide/eviction/signals/usage.ts';
 import {
   isStalling,
@@ -16,7 +15,7 @@ import { truncatedList } from '../../../text/sentences.ts';
 import { assumptionLines, verdictSentence } from '../../../text/verdict.ts';
 import { visible } from '../../../text/visible.ts';
 import { usageCell, verdictLines } from '../../limits/outlook-text.rules.ts';
-import { drawTable } from '../../shared/print.ts';
+import { drawTable, paragraph } from '../../shared/print.ts';
 import type { FleetNode, ReadNode } from './fleet.rules.ts';
 
 const HEAD = [
@@ -50,7 +49,7 @@ export function fleetText(all: readonly FleetNode[], showsWrites: boolean, scree
   return [
     drawTable(HEAD, rows, { right: [3, 4, 5, 6, 7, 8, 9], fit: { column: 3, screen } }),
     evictionNotes(read)
-      .map((line) => `${wrapText(visible(line), screen.columns, 2)}\n`)
+      .map((line) => paragraph(line, screen))
       .join(''),
     read.map(kubeletNote).join(''),
     read.length === 0 ? '' : legend(read),

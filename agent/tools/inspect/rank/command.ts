@@ -1,17 +1,16 @@
 import { API_VERSION } from '../../../../config/api-version.ts';
 import { SIGNALS, type Signal } from '../../../../config/signal.ts';
 import { defineCommand } from '../../../cli/console/command.ts';
-import { wrapText } from '../../../cli/console/wrap.ts';
 import { NODE_OPTIONS } from '../../../cli/options.ts';
 import type { RankedPod } from '../../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
+import { podName } from '../../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../../exit.ts';
 import { reportWarnings, type Screen } from '../../../io.ts';
 import { humanBytes } from '../../../text/human.ts';
 import { assumptionLines, occasionText, verdictSentence } from '../../../text/verdict.ts';
-import { visible } from '../../../text/visible.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS, STATS_OPTIONS } from '../../shared/options.ts';
-import { drawTable, printDocument } from '../../shared/print.ts';
+import { drawTable, paragraph, printDocument } from '../../shared/print.ts';
 import { type Ranking, rankNodePods } from './rank.ts';
 
 export const rankCommand = defineCommand({
@@ -147,13 +146,13 @@ function outcome(signal: Signal, { order, verdicts }: Ranking, screen: Screen): 
   const verdict = verdicts?.verdict;
   const occasion = verdict === undefined ? `When ${signal} falls below its threshold` : occasionText(verdict);
   const at = order.findIndex((pod) => pod.evictable);
-  const skipped = (at < 0 ? order : order.slice(0, at)).map((pod) => `${sentence(pod, screen)}\n`).join('');
+  const skipped = (at < 0 ? order : order.slice(0, at)).map((pod) => podLine(pod, screen)).join('');
   const first = order[at];
   if (verdict?.pod === null)
     return `${paragraph(verdictSentence(verdict), screen)}${first === undefined ? skipped : ''}`;
   if (first === undefined) return `${occasion}, no pod can be evicted:\n${skipped}`;
   const before = skipped === '' ? '' : `Skipped before it:\n${skipped}`;
-  if (verdict === undefined) return `${occasion}:\n${sentence(first, screen)}\n${before}`;
+  if (verdict === undefined) return `${occasion}:\n${podLine(first, screen)}${before}`;
   return `${paragraph(verdictSentence(verdict), screen)}${cacheNote(first, screen)}${before}`;
 }
 
@@ -174,10 +173,6 @@ function footnotes({ verdicts }: Ranking, screen: Screen): string {
   return [...other, ...assumptionLines(assumes)].map((text) => paragraph(text, screen)).join('');
 }
 
-function paragraph(text: string, screen: Screen): string {
-  return `${wrapText(visible(text), screen.columns, 2)}\n`;
-}
-
-function sentence(pod: RankedPod, screen: Screen): string {
-  return wrapText(visible(`  ${pod.namespace}/${pod.name}: ${pod.why}`), screen.columns, 4);
+function podLine(pod: RankedPod, screen: Screen): string {
+  return paragraph(`  ${podName(pod)}: ${pod.why}`, screen, 4);
 }

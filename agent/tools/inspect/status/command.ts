@@ -15,7 +15,7 @@ import type { HostFacts } from '../../../model/node.ts';
 import { counted, humanBytes, humanDuration } from '../../../text/human.ts';
 import { assumptionLines, verdictSentence } from '../../../text/verdict.ts';
 import { visible } from '../../../text/visible.ts';
-import { basisSentences } from '../../shared/basis-text.rules.ts';
+import { basisLines } from '../../shared/basis-text.rules.ts';
 import {
   ASK_OPTIONS,
   CLUSTER_OPTIONS,
@@ -41,7 +41,8 @@ export const statusCommand = defineCommand({
   },
   run: async (args, io) => {
     const params = { ...nodeParams(args), listen: args.listen };
-    const { status, warnings, host, hugepagesBytes, gapEvidence } = await readStatusWithHost(params, io);
+    const report = await readStatusWithHost(params, io);
+    const { status, warnings, host } = report;
     reportWarnings(io, warnings);
     const document = {
       apiVersion: API_VERSION,
@@ -51,15 +52,7 @@ export const statusCommand = defineCommand({
       warnings,
     };
     printDocument(io, args.output, document, () =>
-      statusTable({
-        columns: io.columns,
-        isTerminal: io.isTerminal,
-        status,
-        host,
-        hugepagesBytes,
-        gapEvidence,
-        nowMs: Date.now(),
-      }),
+      statusTable({ ...report, columns: io.columns, isTerminal: io.isTerminal, nowMs: Date.now() }),
     );
     return EXIT.ok;
   },
@@ -81,7 +74,7 @@ export function statusTable(view: StatusView): string {
   const { status } = view;
   const parts = [
     signalTable(view),
-    ...basisSentences(status.thresholds).map((text) => line(view, text)),
+    ...basisLines(status.thresholds).map((text) => line(view, text)),
     ...unobserved(status).map((text) => line(view, text)),
     `Conditions: ${status.conditions.length === 0 ? 'none' : status.conditions.join(', ')}\n`,
     ...status.taints.map(
@@ -222,12 +215,12 @@ function agentLines(agent: AgentView | null | undefined, nowMs: number): readonl
     lastTickAt === undefined
       ? ''
       : `, last tick ${humanDuration(Math.max(0, nowMs - Date.parse(lastTickAt)))} ago`;
-  const held =
+  const evictionMode =
     evictions === 'on' || evictions === undefined
       ? ''
       : `; evictions are ${evictions}${evictionsBecause === undefined ? '' : `: ${evictionsBecause}`}`;
   return [
-    visible(`Agent: ${mode}, PID ${pid}${last}${held}`),
+    visible(`Agent: ${mode}, PID ${pid}${last}${evictionMode}`),
     ...(configurationValid === false
       ? [
           visible(

@@ -13,7 +13,7 @@ export interface GapEvidence {
 const KERNEL_MEMORY = ['SUnreclaim', 'KernelStack', 'PageTables', 'Percpu'];
 
 /**
- * A sentence on a gap of more than a twentieth of the capacity; undefined for a smaller one. It names a cause only if
+ * A note on a gap of more than a twentieth of the capacity; undefined for a smaller one. It names a cause only if
  * that was measured and covers at least half of the gap.
  */
 export function memoryGapNote(

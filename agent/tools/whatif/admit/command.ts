@@ -1,7 +1,6 @@
 import type { Warning } from '../../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../../config/api-version.ts';
-import { defineCommand } from '../../../cli/console/command.ts';
-import { wrapText } from '../../../cli/console/wrap.ts';
+import { type Arguments, defineCommand } from '../../../cli/console/command.ts';
 import { POD_OPTIONS } from '../../../cli/options.ts';
 import { configurationFiles } from '../../../cli/parse-params.ts';
 import { isFinished, podName } from '../../../decide/pods/pod.ts';
@@ -9,15 +8,14 @@ import { creationRefusal } from '../../../decide/pods/priority.ts';
 import { taintText } from '../../../decide/taints/taint.ts';
 import { tolerationWarnings } from '../../../decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '../../../exit.ts';
-import type { ConfigurationFiles, LoadContext } from '../../../inputs/params.ts';
+import type { LoadContext } from '../../../inputs/params.ts';
 import { reportWarnings, type Screen } from '../../../io.ts';
 import type { SchedulingPod } from '../../../model/cluster.ts';
 import type { Taint } from '../../../model/node.ts';
 import { readNodeFile } from '../../../observe/manifests/node-object.ts';
-import { visible } from '../../../text/visible.ts';
 import { podsOnNode } from '../../shared/list-pods.ts';
 import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, singleValue } from '../../shared/options.ts';
-import { drawTable, printDocument } from '../../shared/print.ts';
+import { drawTable, paragraph, printDocument } from '../../shared/print.ts';
 import { readSnapshot } from '../read/read-snapshot.ts';
 import { nodeWarnings } from '../rules/fit/node-fit.ts';
 import { affinityWarnings } from '../rules/fit/selectors.ts';
@@ -26,52 +24,47 @@ import { ONE_REPLICA } from '../rules/preempt/replicas.ts';
 import { type TaintMatch, taintMatch } from '../rules/taints/taint-match.ts';
 import { matchText } from '../rules/taints/taint-report.ts';
 
+const OPTIONS = {
+  pod: {
+    type: 'string',
+    demandOption: true,
+    requiresArg: true,
+    coerce: singleValue<string>('pod'),
+    describe: 'A file with the pod; its priority comes from PriorityClass objects in the same file',
+  },
+  node: {
+    type: 'string',
+    demandOption: true,
+    requiresArg: true,
+    coerce: singleValue<string>('node'),
+    describe: 'A v1 Node: allocatable resources, conditions, taints',
+  },
+  pods: {
+    type: 'string',
+    demandOption: true,
+    requiresArg: true,
+    coerce: singleValue<string>('pods'),
+    describe: `The pods that are on the node: ${POD_OPTIONS.pods.describe}`,
+  },
+  static: {
+    type: 'boolean',
+    default: false,
+    describe: 'Treat the pod as a static pod',
+  },
+  'node-name': POD_OPTIONS['node-name'],
+  ...CLIENT_CONFIGURATION_OPTIONS,
+  ...OUTPUT_OPTIONS,
+} as const;
+
+type AdmitArguments = Arguments<typeof OPTIONS>;
+
 export const admitCommand = defineCommand({
   signature: 'admit',
   summary: 'Show whether a kubelet would admit a pod, and which pods it would preempt',
   positionals: {},
-  options: {
-    pod: {
-      type: 'string',
-      demandOption: true,
-      requiresArg: true,
-      coerce: singleValue<string>('pod'),
-      describe: 'A file with the pod; its priority comes from PriorityClass objects in the same file',
-    },
-    node: {
-      type: 'string',
-      demandOption: true,
-      requiresArg: true,
-      coerce: singleValue<string>('node'),
-      describe: 'A v1 Node: allocatable resources, conditions, taints',
-    },
-    pods: {
-      type: 'string',
-      demandOption: true,
-      requiresArg: true,
-      coerce: singleValue<string>('pods'),
-      describe:
-        'The pods that are on the node: PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, pods-api:SOCKET, cri:SOCKET',
-    },
-    static: {
-      type: 'boolean',
-      default: false,
-      describe: 'Treat the pod as a static pod',
-    },
-    'node-name': POD_OPTIONS['node-name'],
-    ...CLIENT_CONFIGURATION_OPTIONS,
-    ...OUTPUT_OPTIONS,
-  },
+  options: OPTIONS,
   run: async (args, io) => {
-    const params = {
-      podFile: args.pod,
-      isStatic: args.static,
-      nodeFile: args.node,
-      nodeName: args.nodeName,
-      podSource: args.pods,
-      files: configurationFiles(args),
-    };
-    const report = await simulateAdmission(params, io);
+    const report = await simulateAdmission(args, io);
     reportWarnings(io, report.warnings);
     const document = { apiVersion: API_VERSION, kind: 'Admission', ...report };
     printDocument(io, args.output, document, () => admissionText(report, io));
@@ -95,7 +88,7 @@ function admissionText(answer: AdmissionReport, screen: Screen): string {
     (match) => `Not tolerated: ${taintText(match.taint)} (${matchText(match)})`,
   );
   return [verdict, ...taints, ...unseen]
-    .map((text) => `${wrapText(visible(text), screen.columns, 2)}\n`)
+    .map((text) => paragraph(text, screen))
     .concat(preempted(answer, screen))
     .join('');
 }
@@ -113,17 +106,6 @@ function preempted({ preempts }: AdmissionReport, screen: Screen): readonly stri
   ];
 }
 
-interface AdmitParams {
-  readonly podFile: string;
-  readonly isStatic: boolean;
-  readonly nodeFile: string;
-  /** Selects one of several Nodes in the file. */
-  readonly nodeName?: string;
-  /** The source of the pods that are on the node already. */
-  readonly podSource: string;
-  readonly files: ConfigurationFiles;
-}
-
 /** The kubelet's decision, with the pod and the node that it concerns. */
 interface AdmissionReport extends AdmissionAnswer {
   readonly namespace: string;
@@ -136,10 +118,10 @@ interface AdmissionReport extends AdmissionAnswer {
 }
 
 /** `nodeqos admit`: whether the node's kubelet would admit the pod. Throws Failure 64, 65, 66, 69 and 77. */
-async function simulateAdmission(params: AdmitParams, context: LoadContext): Promise<AdmissionReport> {
-  const node = readNodeFile(params.nodeFile, params.nodeName);
-  const incoming = incomingPod(params);
-  const read = await podsOnNode(params.podSource, params.files, node, context);
+async function simulateAdmission(args: AdmitArguments, context: LoadContext): Promise<AdmissionReport> {
+  const node = readNodeFile(args.node, args.nodeName);
+  const incoming = incomingPod(args);
+  const read = await podsOnNode(args.pods, configurationFiles(args), node, context);
   const { pod } = incoming;
   const answer = kubeletAdmission(pod, node, read.pods);
   const allocatable = allocatableOf(node);
@@ -170,31 +152,31 @@ function untolerated({ tolerations }: SchedulingPod, taints: readonly Taint[]): 
 
 const POD_HINT = 'get the pod with: kubectl get pod NAME -o json';
 
-function incomingPod(params: AdmitParams): {
+function incomingPod(args: AdmitArguments): {
   readonly pod: SchedulingPod;
   readonly warnings: readonly Warning[];
 } {
-  const { snapshot, templates, warnings } = readSnapshot([params.podFile], POD_HINT);
+  const { snapshot, templates, warnings } = readSnapshot([args.pod], POD_HINT);
   const pods = snapshot.pods.length > 0 ? snapshot.pods : templates;
   const [pod] = pods;
   if (pod === undefined || pods.length > 1) {
     throw new Failure(
       EXIT.badData,
-      `${params.podFile}: the file contains ${pods.length} pods, but admit needs exactly one`,
+      `${args.pod}: the file contains ${pods.length} pods, but admit needs exactly one`,
     );
   }
   if (isFinished(pod)) {
     throw new Failure(
       EXIT.badData,
-      `${params.podFile}: pod ${podName(pod)} has already finished; choose a pod that is waiting for admission`,
+      `${args.pod}: pod ${podName(pod)} has already finished; choose a pod that is waiting for admission`,
     );
   }
   if (pod.refusal !== undefined) throw new Failure(EXIT.badData, pod.refusal);
-  const refusal = params.isStatic ? undefined : creationRefusal(pod);
-  if (refusal !== undefined) throw new Failure(EXIT.badData, `${params.podFile}: ${refusal}`);
+  const refusal = args.static ? undefined : creationRefusal(pod);
+  if (refusal !== undefined) throw new Failure(EXIT.badData, `${args.pod}: ${refusal}`);
   const isAboutTheNode = ({ code }: Warning): boolean => code === 'node-not-in-snapshot';
   return {
-    pod: params.isStatic ? { ...pod, isStatic: true } : pod,
+    pod: args.static ? { ...pod, isStatic: true } : pod,
     warnings: [
       ...(pods === templates ? [ONE_REPLICA] : []),
       ...warnings.filter((one) => !isAboutTheNode(one)),

@@ -1,13 +1,12 @@
 import { existsSync } from 'node:fs';
 import { API_VERSION } from '../../../../config/api-version.ts';
-import { defineCommand } from '../../../cli/console/command.ts';
+import { type Arguments, defineCommand } from '../../../cli/console/command.ts';
 import { optionValue } from '../../../cli/parse-params.ts';
 import { EXIT, type ExitStatus, Failure } from '../../../exit.ts';
-import type { ClusterAccess } from '../../../inputs/params.ts';
 import { type Io, reportWarnings } from '../../../io.ts';
 import { type ListFile, readListFile } from '../../../observe/files/list-file.ts';
 import { OUTPUT_OPTIONS, singleValue, WHOLE_CLUSTER_OPTIONS } from '../../shared/options.ts';
-import { type OutputFormat, printDocument } from '../../shared/print.ts';
+import { printDocument } from '../../shared/print.ts';
 import { withProgress } from '../../shared/progress.ts';
 import { readSnapshotTexts, type SnapshotRead, snapshotFiles } from '../read/read-snapshot.ts';
 import { parsePlacement } from '../rules/group/given-placement.ts';
@@ -15,70 +14,62 @@ import type { PodReference } from '../rules/preempt/pending-pod.ts';
 import { type PreemptionParams, preemptorIn, simulatePreemption } from './preempt.ts';
 import { preemptionText } from './text.ts';
 
-interface PreemptArguments extends ClusterAccess {
-  readonly cluster: boolean;
-  readonly snapshot?: readonly string[];
-  readonly pod?: string;
-  readonly group?: string;
-  readonly kubelet?: string;
-  readonly compat?: string;
-  readonly placement?: string;
-  readonly 'scheduler-name'?: string;
-  readonly output: OutputFormat;
-}
+const OPTIONS = {
+  ...WHOLE_CLUSTER_OPTIONS,
+  snapshot: {
+    type: 'string',
+    array: true,
+    requiresArg: true,
+    describe:
+      'Files with the output of kubectl get nodes,pods,pdb,priorityclasses,podgroups -A -o yaml (or json); may be repeated',
+  },
+  pod: {
+    type: 'string',
+    requiresArg: true,
+    coerce: singleValue<string | undefined>('pod'),
+    describe: 'NAMESPACE/NAME of a pending pod or a workload, or a .yaml or .json file with its manifest',
+  },
+  group: {
+    type: 'string',
+    requiresArg: true,
+    coerce: singleValue<string | undefined>('group'),
+    describe: 'NAMESPACE/NAME of a PodGroup or CompositePodGroup with pending pods',
+  },
+  kubelet: {
+    type: 'string',
+    requiresArg: true,
+    coerce: singleValue<string | undefined>('kubelet'),
+    describe: 'Simulate preemption for --pod by the kubelet of this node instead of the scheduler',
+  },
+  compat: {
+    choices: ['1.38', '1.37', '1.36'],
+    requiresArg: true,
+    describe:
+      'Scheduler version; 1.36 (or older) does not honour groups when single pods preempt, 1.38 honours a budget with an empty selector [default: 1.38 if a node has it, else 1.37]',
+  },
+  'scheduler-name': {
+    type: 'string',
+    requiresArg: true,
+    coerce: singleValue<string | undefined>('scheduler-name'),
+    describe: 'Name of a custom scheduler that follows the default rules [default: default-scheduler]',
+  },
+  placement: {
+    type: 'string',
+    requiresArg: true,
+    coerce: singleValue<string | undefined>('placement'),
+    describe:
+      'Nodes for the pods of --group: POD=NODE,POD=NODE [default: first fit, with nodes sorted by name]',
+  },
+  ...OUTPUT_OPTIONS,
+} as const;
+
+type PreemptArguments = Arguments<typeof OPTIONS>;
 
 export const preemptCommand = defineCommand({
   signature: 'preempt',
   summary: 'Show which pods would be preempted for a pod or a pod group, and why',
   positionals: {},
-  options: {
-    ...WHOLE_CLUSTER_OPTIONS,
-    snapshot: {
-      type: 'string',
-      array: true,
-      requiresArg: true,
-      describe:
-        'Files with the output of kubectl get nodes,pods,pdb,priorityclasses,podgroups -A -o yaml (or json); may be repeated',
-    },
-    pod: {
-      type: 'string',
-      requiresArg: true,
-      coerce: singleValue<string | undefined>('pod'),
-      describe: 'NAMESPACE/NAME of a pending pod or a workload, or a .yaml or .json file with its manifest',
-    },
-    group: {
-      type: 'string',
-      requiresArg: true,
-      coerce: singleValue<string | undefined>('group'),
-      describe: 'NAMESPACE/NAME of a PodGroup or CompositePodGroup with pending pods',
-    },
-    kubelet: {
-      type: 'string',
-      requiresArg: true,
-      coerce: singleValue<string | undefined>('kubelet'),
-      describe: 'Simulate preemption for --pod by the kubelet of this node instead of the scheduler',
-    },
-    compat: {
-      choices: ['1.38', '1.37', '1.36'],
-      requiresArg: true,
-      describe:
-        'Scheduler version; 1.36 (or older) does not honour groups when single pods preempt, 1.38 honours a budget with an empty selector [default: 1.38 if a node has it, else 1.37]',
-    },
-    'scheduler-name': {
-      type: 'string',
-      requiresArg: true,
-      coerce: singleValue<string | undefined>('scheduler-name'),
-      describe: 'Name of a custom scheduler that follows the default rules [default: default-scheduler]',
-    },
-    placement: {
-      type: 'string',
-      requiresArg: true,
-      coerce: singleValue<string | undefined>('placement'),
-      describe:
-        'Nodes for the pods of --group: POD=NODE,POD=NODE [default: first fit, with nodes sorted by name]',
-    },
-    ...OUTPUT_OPTIONS,
-  },
+  options: OPTIONS,
   run: runPreempt,
 });
 
@@ -131,13 +122,13 @@ function preemptionParams(args: PreemptArguments, manifest: ListFile | undefined
   const release = args.compat === '1.36' ? '1.36' : '1.37';
   if (args.group !== undefined) {
     const group = referenceOf('group', args.group);
-    const params = { kind: 'group', group, release, schedulerName: args['scheduler-name'] } as const;
+    const params = { kind: 'group', group, release, schedulerName: args.schedulerName } as const;
     if (args.placement === undefined) return params;
     return { ...params, placement: optionValue('placement', parsePlacement(args.placement)) };
   }
   const pod = manifest === undefined ? referenceOf('pod', args.pod ?? '') : preemptorIn(manifest);
   return args.kubelet === undefined
-    ? { kind: 'pod', pod, isManifest: manifest !== undefined, release, schedulerName: args['scheduler-name'] }
+    ? { kind: 'pod', pod, isManifest: manifest !== undefined, release, schedulerName: args.schedulerName }
     : { kind: 'kubelet', pod, node: args.kubelet };
 }
 
@@ -155,7 +146,7 @@ function rejectConflicts(args: PreemptArguments): void {
   if (kubelet !== undefined && compat !== undefined) {
     throw new Failure(EXIT.usage, '--compat applies to the scheduler and cannot be combined with --kubelet');
   }
-  if (kubelet !== undefined && args['scheduler-name'] !== undefined) {
+  if (kubelet !== undefined && args.schedulerName !== undefined) {
     throw new Failure(EXIT.usage, '--scheduler-name cannot be combined with --kubelet');
   }
   if (placement !== undefined && group === undefined) {

@@ -1,8 +1,8 @@
-import { type Warning } from '../../../../cgroup/warning.ts';
-import { type Parsed } from '../../../../config/result.ts';
+import type { Warning } from '../../../../cgroup/warning.ts';
+import type { Parsed } from '../../../../config/result.ts';
 import { podName } from '../../../decide/pods/pod.ts';
 import { EXIT, Failure } from '../../../exit.ts';
-import { type ClusterSnapshot, type SchedulingPod } from '../../../model/cluster.ts';
+import type { ClusterSnapshot, SchedulingPod } from '../../../model/cluster.ts';
 import type { ListFile } from '../../../observe/files/list-file.ts';
 import { truncatedList } from '../../../text/sentences.ts';
 import { readSnapshotTexts, type SnapshotRead } from '../read/read-snapshot.ts';
@@ -14,9 +14,9 @@ import {
   hasNewerScheduler,
   newerSchedulerWarnings,
 } from '../rules/preempt/newer-scheduler.ts';
-import { type PodReference } from '../rules/preempt/pending-pod.ts';
+import type { PodReference } from '../rules/preempt/pending-pod.ts';
 import { planPodPreemption } from '../rules/preempt/plan-pod.ts';
-import { type PreemptionPlan, type SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
+import type { PreemptionPlan, SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
 import { missingReplicas, ONE_REPLICA, planReplicas } from '../rules/preempt/replicas.ts';
 
 /** Preemption by the scheduler for a pod or a group, or by the kubelet of one node. */

@@ -1,10 +1,8 @@
-import { wrapText } from '../../../cli/console/wrap.ts';
 import { podName } from '../../../decide/pods/pod.ts';
 import type { Screen } from '../../../io.ts';
 import { groupedBy } from '../../../text/grouped-by.ts';
 import { truncatedList } from '../../../text/sentences.ts';
-import { visible } from '../../../text/visible.ts';
-import { drawTable } from '../../shared/print.ts';
+import { drawTable, paragraph } from '../../shared/print.ts';
 import type { CheaperPlacement, GroupPreemptionPlan, Shortfall } from '../rules/group/group-plan.ts';
 import { CHEAPEST_FIRST } from '../rules/preempt/candidate.ts';
 import type {
@@ -25,11 +23,11 @@ export function preemptionText(
   plan: PreemptionPlan | GroupPreemptionPlan,
   screen: Screen,
 ): string {
-  const line = (text: string): string => `${wrapText(visible(text), screen.columns, 2)}\n`;
+  const line = (text: string): string => paragraph(text, screen);
   const list = (title: string, items: readonly string[]): string =>
     items.length === 0
       ? ''
-      : `\n${title}\n${items.map((item) => `${wrapText(visible(`  ${item}`), screen.columns, 4)}\n`).join('')}`;
+      : `\n${title}\n${items.map((item) => paragraph(`  ${item}`, screen, 4)).join('')}`;
   const { victims, advice = [], queue = [], featureGates = [], assumptions = [] } = plan;
   const spared = sparedOf(params, plan);
   return [

@@ -29,7 +29,7 @@ interface Collected {
 }
 
 /**
- * Reads the ResourceSlices, DeviceTaintRules and ResourceClaims of files; what else they hold is skipped. Throws Failure:
+ * Reads the ResourceSlices, DeviceTaintRules and ResourceClaims of files; what else they contain is skipped. Throws Failure:
  * 66 and 77 for files that cannot be read, 65 for malformed objects.
  */
 export function readDevices(paths: readonly string[]): DevicesRead {

@@ -13,8 +13,8 @@ import { FieldFault } from '../../../observe/files/fields.ts';
 import { type ListFile, readListFile } from '../../../observe/files/list-file.ts';
 import { findingOf } from '../../../observe/files/manifest-objects.ts';
 import { truncatedList } from '../../../text/sentences.ts';
+import { progressOfFiles } from '../../shared/progress.ts';
 import { SnapshotCollector } from './collector.ts';
-import { progressOfFiles } from './progress.ts';
 import { RefusedPods } from './refused-pods.ts';
 import {
   InvalidListItem,
@@ -192,7 +192,7 @@ function budgetWarnings({ budgetsWithoutStatus: names }: SnapshotCollector): rea
   return [warning('budget-without-status', message)];
 }
 
-/** Pods on nodes that the snapshot does not hold: they count in groups and budgets, and hold nothing of any node. */
+/** Pods on nodes that the snapshot does not contain: they count in groups and budgets, and hold nothing of any node. */
 function unknownNodes({ nodes, pods }: SnapshotCollector): readonly Warning[] {
   const known = new Set(nodes.map(({ name }) => name));
   const elsewhere = pods.filter(({ nodeName }) => nodeName !== undefined && !known.has(nodeName));

@@ -1,15 +1,14 @@
 import { type Warning, warning } from '../../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../../config/api-version.ts';
 import { parseTaintAddition, parseTaintRemoval } from '../../../../config/taints/taint.ts';
-import { defineCommand } from '../../../cli/console/command.ts';
-import { wrapText } from '../../../cli/console/wrap.ts';
+import { type Arguments, defineCommand } from '../../../cli/console/command.ts';
 import { POD_OPTIONS } from '../../../cli/options.ts';
-import { type NodeArguments, optionValue } from '../../../cli/parse-params.ts';
+import { optionValue } from '../../../cli/parse-params.ts';
 import { isCordonTaint, taintText } from '../../../decide/taints/taint.ts';
 import { withTolerationWarnings } from '../../../decide/taints/toleration-warnings.ts';
 import { EXIT, type ExitStatus, Failure } from '../../../exit.ts';
 import { nodeObjectOf } from '../../../inputs/machine.ts';
-import type { LoadContext, NodeParams } from '../../../inputs/params.ts';
+import type { LoadContext } from '../../../inputs/params.ts';
 import { type Io, reportWarnings, type Screen } from '../../../io.ts';
 import type { NodeObject, Taint } from '../../../model/node.ts';
 import { counted } from '../../../text/human.ts';
@@ -22,7 +21,7 @@ import {
   nodeParams,
   OUTPUT_OPTIONS,
 } from '../../shared/options.ts';
-import { drawTable, type OutputFormat, printDocument } from '../../shared/print.ts';
+import { drawTable, paragraph, printDocument } from '../../shared/print.ts';
 import { readDevices } from '../read/read-devices.ts';
 import {
   ADMISSION_PLUGINS,
@@ -35,15 +34,48 @@ import { addedTwice, type TaintEdits } from '../rules/taints/taint-edits.ts';
 import { matchText, type ReportedPod, type TaintReport, taintReport } from '../rules/taints/taint-report.ts';
 import { devicesTable } from './devices-table.ts';
 
-interface TaintsArguments extends NodeArguments {
-  readonly add?: readonly string[];
-  readonly remove?: readonly string[];
-  readonly taint?: readonly string[];
-  readonly withDefaults: boolean;
-  readonly enableAdmissionPlugins?: string;
-  readonly snapshot?: readonly string[];
-  readonly output: OutputFormat;
-}
+const OPTIONS = {
+  node: {
+    type: 'string',
+    requiresArg: true,
+    describe: 'A file with the Node: kubectl get node NAME -o json',
+  },
+  pods: POD_OPTIONS.pods,
+  add: {
+    type: 'string',
+    array: true,
+    requiresArg: true,
+    describe: 'Simulate adding a taint: key[=value]:Effect; may be repeated',
+  },
+  remove: {
+    type: 'string',
+    array: true,
+    requiresArg: true,
+    describe: 'Simulate removing a taint, before any is added: key or key:Effect; may be repeated',
+  },
+  'with-defaults': {
+    type: 'boolean',
+    default: false,
+    describe: 'Add the default tolerations of admission and of the DaemonSet controller',
+  },
+  'enable-admission-plugins': {
+    type: 'string',
+    requiresArg: true,
+    describe: `Add the tolerations of these admission plugins, comma-separated: ${ADMISSION_PLUGINS.join(', ')}`,
+  },
+  snapshot: {
+    type: 'string',
+    array: true,
+    requiresArg: true,
+    describe: 'Files with ResourceSlices, ResourceClaims and DeviceTaintRules, to evaluate device taints',
+  },
+  ...CLUSTER_OPTIONS,
+  'node-name': POD_OPTIONS['node-name'],
+  ...CLIENT_CONFIGURATION_OPTIONS,
+  ...OUTPUT_OPTIONS,
+} as const;
+
+type TaintsArguments = Arguments<typeof OPTIONS> & { readonly taint?: readonly string[] };
 
 export const taintsCommand = defineCommand({
   signature: 'taints [taint..]',
@@ -55,64 +87,13 @@ export const taintsCommand = defineCommand({
       describe: 'A change as for kubectl taint: key=value:Effect adds, key- removes',
     },
   },
-  options: {
-    node: {
-      type: 'string',
-      requiresArg: true,
-      describe: 'A file with the Node: kubectl get node NAME -o json',
-    },
-    pods: {
-      type: 'string',
-      requiresArg: true,
-      describe:
-        'PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, pods-api:SOCKET, cri:SOCKET',
-    },
-    add: {
-      type: 'string',
-      array: true,
-      requiresArg: true,
-      describe: 'Simulate adding a taint: key[=value]:Effect; may be repeated',
-    },
-    remove: {
-      type: 'string',
-      array: true,
-      requiresArg: true,
-      describe: 'Simulate removing a taint, before any is added: key or key:Effect; may be repeated',
-    },
-    'with-defaults': {
-      type: 'boolean',
-      default: false,
-      describe: 'Add the default tolerations of admission and of the DaemonSet controller',
-    },
-    'enable-admission-plugins': {
-      type: 'string',
-      requiresArg: true,
-      describe: `Add the tolerations of these admission plugins, comma-separated: ${ADMISSION_PLUGINS.join(', ')}`,
-    },
-    snapshot: {
-      type: 'string',
-      array: true,
-      requiresArg: true,
-      describe: 'Files with ResourceSlices, ResourceClaims and DeviceTaintRules, to evaluate device taints',
-    },
-    ...CLUSTER_OPTIONS,
-    'node-name': POD_OPTIONS['node-name'],
-    ...CLIENT_CONFIGURATION_OPTIONS,
-    ...OUTPUT_OPTIONS,
-  },
+  options: OPTIONS,
   run: runTaints,
 });
 
 /** Prints a TaintReport. Throws Failure: 64 for a malformed taint, 65, 66 and 77. */
 async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
-  const params = {
-    of: nodeParams(args),
-    edits: editsOf(args),
-    withDefaults: args.withDefaults,
-    admissionPlugins: args.enableAdmissionPlugins?.split(',').map(pluginNamed) ?? [],
-    deviceFiles: args.snapshot,
-  };
-  const { report, devices, warnings } = await simulateTaints(params, io);
+  const { report, devices, warnings } = await simulateTaints(args, io);
   reportWarnings(io, warnings);
   const document = { apiVersion: API_VERSION, kind: 'TaintReport', ...report, ...devices, warnings };
   printDocument(
@@ -164,9 +145,7 @@ function taintsTable(report: TaintReport, screen: Screen): string {
     pods.length === 0
       ? ''
       : `\n${drawTable(HEAD, pods.flatMap(rows), { right: RIGHT, fit: { column: 0, screen } })}`,
-    ...[...summary(pods), ...legend, ...notes].map(
-      (note) => `\n${wrapText(visible(note), screen.columns, 0)}\n`,
-    ),
+    ...[...summary(pods), ...legend, ...notes].map((note) => `\n${paragraph(note, screen, 0)}`),
   ].join('');
 }
 
@@ -187,7 +166,7 @@ function summary(pods: readonly ReportedPod[]): readonly string[] {
 
 function driftText(what: string, taints: readonly Taint[], screen: Screen): readonly string[] {
   if (taints.length === 0) return [];
-  return [`${wrapText(visible(`${what}: ${taints.map(taintText).join(', ')}`), screen.columns, 2)}\n`];
+  return [paragraph(`${what}: ${taints.map(taintText).join(', ')}`, screen)];
 }
 
 /** A row for each taint; the first has the verdicts. */
@@ -212,16 +191,6 @@ function stays({ onNode, noExecute, evictAfterSeconds }: ReportedPod): string {
   return noExecute === 'evict-now' ? 'no: evicted immediately' : time;
 }
 
-interface TaintsParams {
-  readonly of: NodeParams;
-  readonly edits: TaintEdits;
-  /** Add the tolerations that a cluster adds to pods. */
-  readonly withDefaults: boolean;
-  readonly admissionPlugins: readonly AdmissionPlugin[];
-  /** Files with ResourceSlices, ResourceClaims and DeviceTaintRules. */
-  readonly deviceFiles: readonly string[] | undefined;
-}
-
 interface TaintsAnswer {
   readonly report: TaintReport;
   readonly devices: DeviceReport | undefined;
@@ -229,9 +198,11 @@ interface TaintsAnswer {
 }
 
 /** `nodeqos taints`. Throws Failure: 64 without a Node, 65 for malformed files and edits that do not fit the node, 66 and 77. */
-async function simulateTaints(params: TaintsParams, context: LoadContext): Promise<TaintsAnswer> {
-  const { edits, deviceFiles } = params;
-  const { machine, files, pods: listed } = await withClusterObjects(params.of, context);
+async function simulateTaints(args: TaintsArguments, context: LoadContext): Promise<TaintsAnswer> {
+  const params = nodeParams(args);
+  const edits = editsOf(args);
+  const plugins = args.enableAdmissionPlugins?.split(',').map(pluginNamed) ?? [];
+  const { machine, files, pods: listed } = await withClusterObjects(params, context);
   const node = nodeObjectOf(machine, undefined);
   if (node === undefined)
     throw new Failure(EXIT.usage, 'taints needs a Node; use --from-cluster NODE or --node FILE');
@@ -239,14 +210,11 @@ async function simulateTaints(params: TaintsParams, context: LoadContext): Promi
   const read =
     podSource === undefined ? { pods: [], warnings: [] } : await podsOnNode(podSource, files, node, context);
   const pods = read.pods.map((pod) =>
-    params.admissionPlugins.reduce(
-      withAdmissionPlugin,
-      params.withDefaults ? withAutomaticTolerations(pod) : pod,
-    ),
+    plugins.reduce(withAdmissionPlugin, args.withDefaults ? withAutomaticTolerations(pod) : pod),
   );
   const report = taintReport(node, pods, edits);
   if (!report.ok) throw new Failure(EXIT.badData, `${machine.nodeFile ?? node.name}: ${report.message}`);
-  const found = deviceFiles && readDevices(deviceFiles);
+  const found = args.snapshot && readDevices(args.snapshot);
   return {
     report: report.value,
     devices: found && deviceReport(found.snapshot, node.name, pods),

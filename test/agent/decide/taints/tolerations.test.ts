@@ -3,7 +3,7 @@ import { tolerates } from '../../../../agent/decide/taints/tolerations.ts';
 import type { Taint } from '../../../../agent/model/node.ts';
 import type { Pod, Toleration } from '../../../../agent/model/pod.ts';
 import { avoidanceScores, podTaintEntry } from '../../../../agent/tools/whatif/rules/taints/taint-match.ts';
-import { taintSentences } from '../../../../agent/tools/whatif/rules/taints/taint-report.ts';
+import { taintLines } from '../../../../agent/tools/whatif/rules/taints/taint-report.ts';
 import { podOf } from '../../../fakes/cluster/pods.ts';
 
 const tol = (more: Partial<Toleration> = {}): Toleration => ({
@@ -213,7 +213,7 @@ describe('what taints mean for a pod', () => {
 
 describe('taints in sentences', () => {
   const said = (taints: readonly Taint[], ...tolerations: readonly Toleration[]): readonly string[] =>
-    taintSentences(podTaintEntry(pod(...tolerations), taints));
+    taintLines(podTaintEntry(pod(...tolerations), taints));
   const TOLERATED = "It tolerates all of the node's NoSchedule and NoExecute taints.";
   it.each<[string, readonly Taint[], readonly Toleration[], readonly string[]]>([
     ['none', [], [], [TOLERATED]],

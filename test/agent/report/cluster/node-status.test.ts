@@ -5,7 +5,7 @@ import type { TickRecord } from '../../../../agent/model/tick.ts';
 import type { ApiClient } from '../../../../agent/peers/api/api-client.ts';
 import type { ClosableSink } from '../../../../agent/report/cluster/cluster-events.ts';
 import { type NodeStatusDependencies, nodeStatus } from '../../../../agent/report/cluster/node-status.ts';
-import { unmarkNodes } from '../../../../agent/tools/limits/unmark.ts';
+import { unmarkNodes } from '../../../../agent/tools/limits/unmark-command.ts';
 import type { NodeCondition } from '../../../../config/signal.ts';
 import { ApiServer } from '../../../fakes/api-server/api-server.ts';
 import { AGENT, clientOf, SECRET_TOKEN } from '../../../fakes/api-server/client-of.ts';

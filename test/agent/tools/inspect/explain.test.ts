@@ -132,9 +132,16 @@ describe('explain', () => {
     ]);
     expect(lines.filter((line) => line.length > 100)).toEqual([]);
   });
+  it.each(['cache', 'cac'])('takes %s without a namespace for its only match', async (name) => {
+    const { status, io } = await explain(name, '--root', node.root);
+    expect(status).toBe(0);
+    expect(io.stdout).toContain('shop/cache is ');
+    expect(io.stderr).toContain('explaining the only match, shop/cache');
+    expect((await explain(name, '-n', 'default', '--root', node.root)).status).toBe(65);
+  });
   it.each<[string, string]>([
     ['shop/apo', 'did you mean shop/api?'],
-    ['cache', 'did you mean shop/cache?'],
+    ['default/cache', 'did you mean shop/cache?'],
     ['shop/zzzzzzzzzz', 'there are 4 pods here, and none has a similar name'],
   ])('ends with 65 for %s, which is not there', async (name, hint) => {
     const { status, io } = await explain(name, '--root', node.root);

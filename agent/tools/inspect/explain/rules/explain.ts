@@ -16,7 +16,7 @@ import { assumptionLines, verdictSentence } from '../../../../text/verdict.ts';
 import { verdictSentences } from '../../../limits/outlook-text.rules.ts';
 import type { PodEntry } from '../../../limits/pod-entry.rules.ts';
 import { lruConsequence } from '../../../shared/lru-text.rules.ts';
-import { taintSentences } from '../../../whatif/rules/taints/taint-report.ts';
+import { taintLines } from '../../../whatif/rules/taints/taint-report.ts';
 
 type Protection = Pick<EffectiveProtection, 'min' | 'low'>;
 
@@ -112,18 +112,13 @@ export function explanationSections(
   return [
     {
       heading: 'Class and resources',
-      sentences: [
-        classSentence(pod),
-        resourceSentence(pod),
-        ...podLimitSentence(pod),
-        ...oomScoreSentence(pod),
-      ],
+      sentences: [classLine(pod), resourceLine(pod), ...podLimitLine(pod), ...oomScoreLine(pod)],
     },
     {
       heading: 'Memory QoS',
       sentences: [
-        ...limitSentences(cgroups),
-        ...protectionSentence(cgroups),
+        ...limitLines(cgroups),
+        ...protectionLine(cgroups),
         ...(facts.lru === undefined
           ? []
           : [`The node has the ${facts.lru} LRU: ${lruConsequence(facts.lru, lends)}.`]),
@@ -133,17 +128,17 @@ export function explanationSections(
     {
       heading: 'Eviction',
       sentences: [
-        ...positionSentences(positions),
+        ...positionLines(positions),
         verdictSentence(next),
         ...assumptionLines(assumes),
-        ...(taints === null ? [] : taintSentences(taints)),
-        ...shutdownSentence(facts),
+        ...(taints === null ? [] : taintLines(taints)),
+        ...shutdownLine(facts),
       ],
     },
   ].filter(({ sentences }) => sentences.length > 0);
 }
 
-function classSentence(pod: PodEntry): string {
+function classLine(pod: PodEntry): string {
   const sentence = `${pod.namespace}/${pod.name} is ${pod.qosClass}: ${classReason(pod.qosClass)}`;
   return pod.reportedQosClass === null || pod.reportedQosClass === pod.qosClass
     ? `${sentence}.`
@@ -161,7 +156,7 @@ function classReason(qosClass: QosClass): string {
   }
 }
 
-function resourceSentence({ memoryRequestBytes, memoryLimitBytes, cpuRequestMilli }: PodEntry): string {
+function resourceLine({ memoryRequestBytes, memoryLimitBytes, cpuRequestMilli }: PodEntry): string {
   const memory = memoryRequestBytes === 0n ? 'no memory' : `${humanBytes(memoryRequestBytes)} of memory`;
   const cpu = cpuRequestMilli === 0n ? 'no cpu' : `${cpuRequestMilli}m of cpu`;
   const limit =
@@ -171,7 +166,7 @@ function resourceSentence({ memoryRequestBytes, memoryLimitBytes, cpuRequestMill
   return `It requests ${memory} and ${cpu}, and ${limit}.`;
 }
 
-function podLimitSentence({ containers }: PodEntry): readonly string[] {
+function podLimitLine({ containers }: PodEntry): readonly string[] {
   const sharing = containers.filter((one) => one.memoryLimitFromPodBytes !== undefined);
   const bytes = sharing[0]?.memoryLimitFromPodBytes;
   if (bytes === undefined) return [];
@@ -180,7 +175,7 @@ function podLimitSentence({ containers }: PodEntry): readonly string[] {
 }
 
 /** A sentence for each value that is or will be set, and one for each reason to set none. */
-function limitSentences(entries: readonly ExplainedCgroup[]): readonly string[] {
+function limitLines(entries: readonly ExplainedCgroup[]): readonly string[] {
   const isUnset = ({ file, desired, current }: ExplainedCgroup): boolean =>
     desired === UNSET.get(file) && (current ?? desired) === desired;
   const set = entries.filter((entry) => !isUnset(entry));
@@ -191,7 +186,7 @@ function limitSentences(entries: readonly ExplainedCgroup[]): readonly string[] 
   );
   const missing = [...new Set(entries.filter(({ action }) => action === 'missing').map(ownerText))];
   return [
-    ...set.map(valueSentence),
+    ...set.map(valueLine),
     ...[...groupedBy(unset, ({ reason }) => reason)].map(([reason, all]) => {
       const files = [...new Set(all.map(({ file }) => file))];
       const owners = [...new Set(all.map(ownerText))];
@@ -212,7 +207,7 @@ function ownerText(entry: ExplainedCgroup): string {
   return entry.container === null ? 'the pod' : `container ${containerLabel(entry) ?? ''}`;
 }
 
-function valueSentence(entry: ExplainedCgroup): string {
+function valueLine(entry: ExplainedCgroup): string {
   const { file, desired, current, action, reason } = entry;
   const text = (value: string): string => (/^[0-9]{4,}$/.test(value) ? preciseBytes(BigInt(value)) : value);
   const now = current === null ? '' : ` (now ${text(current)})`;
@@ -221,7 +216,7 @@ function valueSentence(entry: ExplainedCgroup): string {
 }
 
 /** Of the pod as a whole, which is what holds against other pods. */
-function protectionSentence(entries: readonly ExplainedCgroup[]): readonly string[] {
+function protectionLine(entries: readonly ExplainedCgroup[]): readonly string[] {
   const { effective, effectiveNow } = entries.find(({ container }) => container === null) ?? {};
   if (effective === undefined) return [];
   const [now, planned] = [keptText(effectiveNow ?? effective), keptText(effective)];
@@ -239,7 +234,7 @@ function keptText({ min, low }: Protection): string {
 }
 
 /** Signals with the same answer share a sentence. */
-function positionSentences(positions: readonly QueuePosition[]): readonly string[] {
+function positionLines(positions: readonly QueuePosition[]): readonly string[] {
   const answer = ({ verdict: { pod, why }, position, grounds }: QueuePosition): string =>
     position === undefined
       ? `it is not evicted: ${grounds}`
@@ -252,7 +247,7 @@ function positionSentences(positions: readonly QueuePosition[]): readonly string
   });
 }
 
-function shutdownSentence({ shutdownGraceSeconds: seconds, pod }: PodFacts): readonly string[] {
+function shutdownLine({ shutdownGraceSeconds: seconds, pod }: PodFacts): readonly string[] {
   if (seconds === undefined) return [];
   const time = seconds === 0 ? 'no time at all' : `${seconds} s`;
   return [
@@ -260,7 +255,7 @@ function shutdownSentence({ shutdownGraceSeconds: seconds, pod }: PodFacts): rea
   ];
 }
 
-function oomScoreSentence({ containers }: PodEntry): readonly string[] {
+function oomScoreLine({ containers }: PodEntry): readonly string[] {
   const scores = [
     ...groupedBy(
       containers.filter(({ oomScoreAdj }) => oomScoreAdj !== null),

@@ -37,19 +37,19 @@ export function statusPast(pod: Pod | undefined): Pick<PodPast, 'disruption' | '
 }
 
 /** What has happened to a pod, a paragraph for each thing; none if nothing has. Without `pod`, it is gone. */
-export function happenedSentences(pod: Pod | undefined, past: PodPast): readonly string[] {
+export function happenedLines(pod: Pod | undefined, past: PodPast): readonly string[] {
   const { disruption, evictions, oomKills, stalls, strain, events } = past;
   const eviction = evictions.at(-1);
   const containers = pod?.containers.map(({ name }) => name) ?? [];
   const killed = new Set([...containers, ...oomKills.map(({ container }) => container)]);
   return [
-    ...(disruption === null ? [] : [disruptionSentence(disruption)]),
-    ...(eviction === undefined ? [] : evictionSentences(eviction, pod)),
+    ...(disruption === null ? [] : [disruptionLine(disruption)]),
+    ...(eviction === undefined ? [] : evictionLines(eviction, pod)),
     ...[...killed].flatMap((name) => oomParagraph(name, pod, past)),
-    ...strain.flatMap((one) => countedKillSentence(one, pod, oomKills)),
-    ...past.containers.flatMap(restartSentence),
-    ...strain.flatMap(strainSentence),
-    ...stallSentence(stalls),
+    ...strain.flatMap((one) => countedKillLine(one, pod, oomKills)),
+    ...past.containers.flatMap(restartLine),
+    ...strain.flatMap(strainLine),
+    ...stallLine(stalls),
     ...events.map(
       ({ time, reason, message }) => `Event ${reason} at ${clockText(time)}: ${quotedMessage(message)}.`,
     ),
@@ -76,7 +76,7 @@ const DISRUPTIONS: ReadonlyMap<string, string> = new Map([
   ['EvictionByEvictionAPI', 'It was evicted through the Eviction API'],
 ]);
 
-function disruptionSentence({ reason, message, time }: Disruption): string {
+function disruptionLine({ reason, message, time }: Disruption): string {
   const what = DISRUPTIONS.get(reason) ?? `It was terminated with the reason ${reason}`;
   return `${what}${atText(time)}${message === undefined ? '' : `: ${quotedMessage(message)}`}.`;
 }
@@ -86,7 +86,7 @@ function isOfEarlierPod({ uid }: { readonly uid: string | null }, pod: Pod | und
   return uid !== null && pod?.uid !== undefined && uid !== pod.uid;
 }
 
-function evictionSentences(eviction: RecordedEviction, pod: Pod | undefined): readonly string[] {
+function evictionLines(eviction: RecordedEviction, pod: Pod | undefined): readonly string[] {
   const subject = isOfEarlierPod(eviction, pod) ? 'An earlier pod of this name' : 'It';
   const { happened, advice } = evictionReport(eviction);
   const change = advice
@@ -109,7 +109,7 @@ function oomParagraph(name: string | null, pod: Pod | undefined, past: PodPast):
     Date.parse(record?.time ?? '') >= Date.parse(exit.startedAt ?? '');
   if (record === undefined || (gapMs > SAME_KILL_MS && !isOfThatRun)) {
     if (exit === undefined || container === undefined || pod === undefined) return [];
-    return [[...statusSentences(exit, container.name, pod), ...earlierKills(records)].join(' ')];
+    return [[...statusLines(exit, container.name, pod), ...earlierKills(records)].join(' ')];
   }
   const isOneProcess = isOfThatRun || record.limit?.of === 'inner';
   const subject =
@@ -122,7 +122,7 @@ function oomParagraph(name: string | null, pod: Pod | undefined, past: PodPast):
   return [[opening, ...oomFigureSentences(record), ...earlierKills(records.slice(0, -1))].join(' ')];
 }
 
-function statusSentences(exit: ContainerExit, name: string, pod: Pod): readonly string[] {
+function statusLines(exit: ContainerExit, name: string, pod: Pod): readonly string[] {
   if (exit.reason !== 'OOMKilled')
     return [
       `Container ${name} could not start${atText(exit.finishedAt)}: the runtime was OOM-killed while it set the container up.`,
@@ -136,7 +136,7 @@ function statusSentences(exit: ContainerExit, name: string, pod: Pod): readonly 
 }
 
 /** The kills in a container that still runs, unless the audit log tells of any. */
-function countedKillSentence(
+function countedKillLine(
   { container, oomKills = 0n }: ContainerStrain,
   pod: Pod | undefined,
   records: readonly RecordedOomKill[],
@@ -181,7 +181,7 @@ function ranText({ startedAt = '', finishedAt = '' }: ContainerExit): string {
   return ranMs > 0 ? `, after running for ${humanDuration(ranMs)}` : '';
 }
 
-function restartSentence({
+function restartLine({
   name,
   restarts,
   exit,
@@ -205,7 +205,7 @@ function reasonText({ exitCode, reason }: ContainerExit): string {
   return reason === undefined || reason === 'Error' ? '' : ` (${reason})`;
 }
 
-function strainSentence(strain: ContainerStrain): readonly string[] {
+function strainLine(strain: ContainerStrain): readonly string[] {
   const { container, atHighBytes, stalledMs = 0, highEvents = 0n } = strain;
   // Every container waits a little and reads a little back.
   if (highEvents === 0n && stalledMs < 1000) return [];
@@ -213,7 +213,7 @@ function strainSentence(strain: ContainerStrain): readonly string[] {
   return [`Since it started, container ${container} ${listed(strainClauses(strain))}.${now}`];
 }
 
-function stallSentence(stalls: readonly RecordedStall[]): readonly string[] {
+function stallLine(stalls: readonly RecordedStall[]): readonly string[] {
   const last = stalls.at(-1);
   if (last === undefined) return [];
   const subject = last.container === null ? 'the pod' : `container ${last.container}`;

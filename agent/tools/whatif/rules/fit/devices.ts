@@ -150,7 +150,7 @@ class DevicePool {
     return undefined;
   }
 
-  /** A sentence about the first request that a node cannot satisfy; none if it can satisfy all. */
+  /** A message about the first request that a node cannot satisfy; none if it can satisfy all. */
   shortage(requests: readonly ExactRequest[], node: ClusterNode): readonly string[] {
     return this.#allocate(requests, node, new Map());
   }

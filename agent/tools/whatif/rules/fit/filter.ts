@@ -86,3 +86,11 @@ export function podList(pods: Iterable<SchedulingPod>): string {
 export function obstaclesText(obstacles: readonly Obstacle[]): string {
   return obstacles.map(({ message }) => message).join('; ');
 }
+
+/** Equal for equal values, including their maps and bigints. */
+export function keyOf(...values: readonly unknown[]): string {
+  return JSON.stringify(values, (_, value: unknown) => {
+    if (value instanceof Map) return [...value];
+    return typeof value === 'bigint' ? value.toString() : value;
+  });
+}

@@ -128,8 +128,8 @@ export function reservedRequest(pod: ResizablePod, resource: string, ifUnset?: Q
   const containers = pod.containers.map((container): Container => {
     const views = usesStatus ? viewsOf(container, pod) : [container.requests];
     const amounts = views.flatMap((view) => view?.get(resource) ?? []);
-    const held = amounts.length === 0 ? (ifUnset ?? ZERO) : amounts.reduce(maxQuantity);
-    return { ...container, requests: new Map([[resource, held]]) };
+    const reserved = amounts.length === 0 ? (ifUnset ?? ZERO) : amounts.reduce(maxQuantity);
+    return { ...container, requests: new Map([[resource, reserved]]) };
   });
   return podRequest({ ...pod, containers }, resource);
 }

@@ -68,7 +68,7 @@ export class NodeResources {
   }
 
   /** How many copies of a load fit, up to `most`. Reserves nothing. */
-  holds(load: Load, most: number): number {
+  countFitting(load: Load, most: number): number {
     let times = 0;
     for (; times < most && this.fits(load); times += 1) this.add(load);
     for (let left = times; left > 0; left -= 1) this.remove(load);

@@ -20,8 +20,8 @@ export class PodFilters {
   readonly #resources: ResourceFilter;
   readonly #nominated = new Map<ClusterNode, readonly SchedulingPod[]>();
 
-  /** `holdsRoom` selects the nominated pods that count: by default all others of the same or a higher priority. */
-  constructor(pod: SchedulingPod, cluster: Cluster, holdsRoom = outranks(pod)) {
+  /** `reservesCapacity` selects the nominated pods that count: by default all others of the same or a higher priority. */
+  constructor(pod: SchedulingPod, cluster: Cluster, reservesCapacity = outranks(pod)) {
     this.#resources = new ResourceFilter(pod, cluster);
     this.#filters = [
       { check: (node) => nodeFailures(pod, node) },
@@ -38,7 +38,7 @@ export class PodFilters {
       );
     }
     for (const { node, nominated } of cluster.nodes.values()) {
-      if (nominated.some(holdsRoom)) this.#nominated.set(node, nominated.filter(holdsRoom));
+      if (nominated.some(reservesCapacity)) this.#nominated.set(node, nominated.filter(reservesCapacity));
     }
   }
 
@@ -50,7 +50,7 @@ export class PodFilters {
     for (const filter of this.#filters) filter.update?.(pod, node, -1);
   }
 
-  /** The nominated pods that hold room on a node. */
+  /** The nominated pods that reserve capacity on a node. */
   nominatedOn(node: ClusterNode): readonly SchedulingPod[] {
     return this.#nominated.get(node) ?? [];
   }

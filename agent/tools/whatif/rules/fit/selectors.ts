@@ -93,14 +93,14 @@ function matches({ operator, values }: SelectorRequirement, value: string | unde
 function compares(
   value: string | undefined,
   values: readonly string[],
-  holds: (label: bigint, bound: bigint) => boolean,
+  test: (label: bigint, bound: bigint) => boolean,
 ): boolean {
   const label = integerOf(value);
   const bound = values.length === 1 ? integerOf(values[0]) : undefined;
-  return label !== undefined && bound !== undefined && holds(label, bound);
+  return label !== undefined && bound !== undefined && test(label, bound);
 }
 
-/** Why the API would reject a label selector (ValidateLabelSelector), as the end of a sentence; undefined if it is valid. */
+/** Why the API would reject a label selector (ValidateLabelSelector), as the end of a message; undefined if it is valid. */
 export function labelSelectorFault(selector: LabelSelector | undefined): string | undefined {
   return firstFault(selector?.matchExpressions ?? [], labelRequirementFault);
 }

@@ -19,7 +19,7 @@ const SMALLEST_FIRST = orderedBy<PersistentVolume | PersistentVolumeClaim>(
   byText(({ name }) => name),
 );
 
-/** Those of a pod's claims that the snapshot holds, in the order in which volumes are matched to them. */
+/** Those of a pod's claims that the snapshot contains, in the order in which volumes are matched to them. */
 export function claimsOf(
   { namespace, volumeClaims = [] }: SchedulingPod,
   storage: ClusterStorage,
@@ -52,7 +52,7 @@ export class VolumeBinder {
     }
   }
 
-  /** One sentence for each claim that cannot be used on the node. */
+  /** One message for each claim that cannot be used on the node. */
   conflicts(node: ClusterNode): readonly string[] {
     const taken = new Set(this.#assumedVolumes.values());
     return this.#claims.flatMap((claim) => {

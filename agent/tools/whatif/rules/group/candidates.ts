@@ -9,8 +9,6 @@ import type { PreemptionUnit } from '../preempt/units.ts';
 import { explainSpared } from '../preempt/victim-reasons.ts';
 import { tryGroup } from './attempt.ts';
 import type { ClusterVictims } from './cluster-victims.ts';
-import type { GivenPlacement } from './given-placement.ts';
-import type { GroupBranch } from './hierarchy.ts';
 import type { CandidateNode, ClusterPlacer } from './placement.ts';
 
 /** Each node's part in a placement: its members, victims and reprieved pods. The first member explains the unused nodes. */
@@ -56,12 +54,8 @@ function unusedNodeReason(victims: readonly ExplainedPod[], obstacles: readonly 
  * What keeps the first member that finds no node off each one, with the members before it placed. `despite` ends the
  * sentence about obstacles that preemption could remove.
  */
-export function infeasibleCandidates(
-  root: GroupBranch,
-  placer: ClusterPlacer,
-  given: GivenPlacement | undefined,
-  despite: string,
-): readonly PreemptionCandidate[] {
+export function infeasibleCandidates(placer: ClusterPlacer, despite: string): readonly PreemptionCandidate[] {
+  const { context, given } = placer;
   let candidates: readonly PreemptionCandidate[] | undefined;
   placer.onUnplaced = (pod) => {
     if (candidates !== undefined) return;
@@ -76,7 +70,7 @@ export function infeasibleCandidates(
       return { ...infeasible(name, reason), obstacles };
     });
   };
-  tryGroup(root, placer);
+  tryGroup(context.root, placer);
   placer.onUnplaced = undefined;
   return candidates ?? [];
 }
@@ -93,8 +87,9 @@ function failureReason(
   // Affinity can fail just because the pod that it needs is among those removed.
   if (permanent.some(({ kind }) => kind !== 'pod-affinity'))
     return `${obstaclesText(permanent)}: preemption would not help`;
-  const held = nominated.length === 0 ? '' : `; capacity is reserved for the nominated ${podList(nominated)}`;
-  return `for ${pod.name}, ${obstaclesText(obstacles)}${despite}${held}`;
+  const reserved =
+    nominated.length === 0 ? '' : `; capacity is reserved for the nominated ${podList(nominated)}`;
+  return `for ${pod.name}, ${obstaclesText(obstacles)}${despite}${reserved}`;
 }
 
 /** Splits units by node, keeping their order. */

@@ -1,11 +1,15 @@
+import { podName } from '../../../../decide/pods/pod.ts';
+import { byNumber, orderedBy } from '../../../../text/ordered-by.ts';
 import { Budgets } from '../preempt/budgets.ts';
+import { CHEAPEST_FIRST, feasible, plannedVictims } from '../preempt/candidate.ts';
 import type { NodeVictims } from '../preempt/node-victims.ts';
+import type { PreemptionCandidate } from '../preempt/preemption-plan.ts';
 import { BY_IMPORTANCE, type PreemptionUnit } from '../preempt/units.ts';
-import type { MemberAssignment } from './assignment.ts';
+import { FixedAssignment, type MemberAssignment, movingAssignment } from './assignment.ts';
 import { tryGroup } from './attempt.ts';
 import type { GroupContext } from './context.ts';
-import type { Shortfall } from './group-plan.ts';
-import type { ClusterPlacer, PlacedMember } from './placement.ts';
+import { type CheaperPlacement, placementOf, type Shortfall } from './group-plan.ts';
+import { ClusterPlacer, type PlacedMember } from './placement.ts';
 
 /** The victims across the cluster, and the resulting placement. */
 export interface ClusterVictims extends NodeVictims {
@@ -21,10 +25,10 @@ export interface ClusterVictims extends NodeVictims {
  * removed, if the group cannot be placed even then.
  */
 export function victimsInCluster(
-  { root, lower, snapshot, release }: GroupContext,
   placer: ClusterPlacer,
   assign: (placed: readonly PlacedMember[]) => MemberAssignment,
 ): ClusterVictims | undefined {
+  const { root, lower, snapshot, release } = placer.context;
   for (const unit of lower) placer.removeUnit(unit);
   const { placed, shortfalls } = tryGroup(root, placer);
   if (placed.length === 0) return undefined;
@@ -49,4 +53,36 @@ export function victimsInCluster(
     placed: assignment.placed(),
     shortfalls,
   };
+}
+
+/** The search is optional, so it gets a few seconds at most. */
+const MAX_STEPS = 1_000_000;
+
+/**
+ * Looks for a placement of as many members with cheaper victims, by letting members move for each reprieve. The search is
+ * greedy, so it can miss one. What it finds is planned again as a given placement, so that `--placement` repeats it.
+ */
+export function cheaperPlacement(
+  context: GroupContext,
+  planned: ClusterVictims,
+): CheaperPlacement | undefined {
+  const mobility = { root: context.root, required: planned.placed.length, maxSteps: MAX_STEPS };
+  const free = new ClusterPlacer(context, undefined);
+  const moved = victimsInCluster(free, (placed) => movingAssignment(free, placed, mobility));
+  if (moved === undefined || BY_COST(moved, planned) >= 0) return undefined;
+  const placement = placementOf(moved.placed);
+  const pinned = new ClusterPlacer(context, new Map(placement.map((place) => [podName(place), place.node])));
+  const found = victimsInCluster(pinned, (placed) => new FixedAssignment(pinned, placed));
+  if (found?.placed.length !== placement.length || BY_COST(found, planned) >= 0) return undefined;
+  return { placement, victims: found.victims.flatMap((unit) => plannedVictims(unit, found.violatingPods)) };
+}
+
+/** As the scheduler compares nodes, then single pods before groups. Younger victims alone are no reason to move. */
+const BY_COST = orderedBy<ClusterVictims>(
+  (a, b) => CHEAPEST_FIRST(costOf(a), costOf(b)),
+  byNumber(({ victims }) => victims[0]?.rank ?? 0),
+);
+
+function costOf(found: ClusterVictims): PreemptionCandidate {
+  return { ...feasible('', { ...found, spared: [] }), latestStartTime: null };
 }

@@ -16,7 +16,7 @@ export interface GroupContext {
   readonly pending: readonly SchedulingPod[];
   /** The number of pods with scheduling gates. */
   readonly gated: number;
-  /** Its nominated pods are only those that hold room against the group. */
+  /** Its nominated pods are only those that reserve capacity against the group. */
   readonly cluster: Cluster;
   readonly snapshot: ClusterSnapshot;
   /** The potential victims, most important first. */
@@ -35,9 +35,12 @@ export function groupContext(
   const pending = pendingOf(root);
   const priority = root.group.priority ?? 0;
   const members = new Set(pending);
-  const holdsRoom = (pod: SchedulingPod): boolean => priorityOf(pod) >= priority && !members.has(pod);
+  const reservesCapacity = (pod: SchedulingPod): boolean => priorityOf(pod) >= priority && !members.has(pod);
   const nodes = new Map(
-    [...cluster.nodes].map(([name, one]) => [name, { ...one, nominated: one.nominated.filter(holdsRoom) }]),
+    [...cluster.nodes].map(([name, one]) => [
+      name,
+      { ...one, nominated: one.nominated.filter(reservesCapacity) },
+    ]),
   );
   const constrained = branchesOf(root).filter(({ group }) => group.topologyKey !== undefined);
   for (const { nodeName = '' } of constrained.flatMap(runningOf)) {

@@ -6,8 +6,7 @@ import { explainVictims, roomFreeAfterSeconds } from '../preempt/victim-reasons.
 import { FixedAssignment, movingAssignment, recomputedAssignment } from './assignment.ts';
 import { type Attempt, tryGroup } from './attempt.ts';
 import { infeasibleCandidates, placedCandidates } from './candidates.ts';
-import { cheaperPlacement } from './cheaper-placement.ts';
-import { type ClusterVictims, victimsInCluster } from './cluster-victims.ts';
+import { type ClusterVictims, cheaperPlacement, victimsInCluster } from './cluster-victims.ts';
 import { type GroupContext, groupNotEligible } from './context.ts';
 import type { GivenPlacement } from './given-placement.ts';
 import { emptyGroupPlan, type GroupPlanCore, placementOf } from './group-plan.ts';
@@ -17,46 +16,42 @@ import { ClusterPlacer } from './placement.ts';
 /** Bounds the time for a large group of 1.36 that has to be placed anew for thousands of pods. */
 const MAX_STEPS = 3_000_000;
 
-interface GroupCycle {
-  readonly context: GroupContext;
-  readonly placer: ClusterPlacer;
-  readonly given: GivenPlacement | undefined;
-}
-
 /** One scheduling cycle for a root group. It binds members or preempts, never both: it preempts only if it places none. */
 export function runGroupCycle(context: GroupContext, given: GivenPlacement | undefined): GroupPlanCore {
-  const cycle = { context, given, placer: new ClusterPlacer(context, given) };
-  const attempt = tryGroup(context.root, cycle.placer);
-  if (attempt.placed.length > 0) return fittingPlan(cycle, attempt);
+  const placer = new ClusterPlacer(context, given);
+  const attempt = tryGroup(context.root, placer);
+  if (attempt.placed.length > 0) return fittingPlan(placer, attempt);
   const { shortfalls } = attempt;
   if (attempt.verdict === 'unresolvable') {
     const reason = `it has fewer members than its minimum size, so preemption cannot help${gatedText(context)}`;
     return { ...emptyGroupPlan('not-eligible', reason), shortfalls };
   }
   const why = groupNotEligible(context);
-  if (why === undefined && context.lower.length > 0) return preempt(cycle);
+  if (why === undefined && context.lower.length > 0) return preempt(placer);
   const plan =
     why === undefined
-      ? emptyGroupPlan('no-candidate', `no pod in the cluster has a lower priority; ${assumedText(cycle)}`)
+      ? emptyGroupPlan('no-candidate', `no pod in the cluster has a lower priority; ${assumedText(placer)}`)
       : emptyGroupPlan('not-eligible', why);
-  const rejectedNodes = infeasibleCandidates(context.root, cycle.placer, given, '').map(
-    ({ node, reason, obstacles = [] }) => ({ node, reason, obstacles }),
-  );
+  const rejectedNodes = infeasibleCandidates(placer, '').map(({ node, reason, obstacles = [] }) => ({
+    node,
+    reason,
+    obstacles,
+  }));
   return { ...plan, shortfalls, rejectedNodes };
 }
 
 /** 1.37 keeps the first placement. 1.36 places the group again for each reprieve, and asks only for its minimum. */
-function preempt(cycle: GroupCycle): GroupPlanCore {
-  const { context, placer, given } = cycle;
+function preempt(placer: ClusterPlacer): GroupPlanCore {
+  const { context, given } = placer;
   const { root, release } = context;
   const required = Math.max(1, minimumOf(root.group) - root.running.length);
-  const found = victimsInCluster(context, placer, (placed) => {
+  const found = victimsInCluster(placer, (placed) => {
     if (release === '1.37') return new FixedAssignment(placer, placed);
     return given === undefined
       ? movingAssignment(placer, placed, { root, required, maxSteps: MAX_STEPS })
       : recomputedAssignment(placer, placed, { root, required, maxSteps: Number.POSITIVE_INFINITY });
   });
-  if (found === undefined) return noCandidate(cycle);
+  if (found === undefined) return noCandidate(placer);
   if (release === '1.36' && given === undefined && placer.steps > MAX_STEPS) {
     context.caveats.unknown(
       'placement of a large group',
@@ -64,18 +59,18 @@ function preempt(cycle: GroupCycle): GroupPlanCore {
     );
   }
   if (found.victims.length === 0) {
-    const reason = `${members(found.placed.length)} would fit without preemption, although first fit does not find that placement; ${assumedText(cycle)}`;
+    const reason = `${members(found.placed.length)} would fit without preemption, although first fit does not find that placement; ${assumedText(placer)}`;
     return { ...emptyGroupPlan('not-needed', reason), placement: placementOf(found.placed) };
   }
   const cheaper = release === '1.37' && given === undefined ? cheaperPlacement(context, found) : undefined;
-  return { ...preemptingPlan(cycle, found), ...defined({ cheaperPlacement: cheaper }) };
+  return { ...preemptingPlan(placer, found), ...defined({ cheaperPlacement: cheaper }) };
 }
 
-function fittingPlan(cycle: GroupCycle, { placed, shortfalls }: Attempt): GroupPlanCore {
-  const waiting = cycle.context.pending.length;
+function fittingPlan(placer: ClusterPlacer, { placed, shortfalls }: Attempt): GroupPlanCore {
+  const waiting = placer.context.pending.length;
   const who = `${placed.length} of ${waiting} pending ${waiting === 1 ? 'member' : 'members'}`;
   const rest = placed.length < waiting ? ' for now: the others are tried again, and may then preempt' : '';
-  const reason = `${who} ${placed.length === 1 ? 'fits' : 'fit'} without preemption, and that is enough${rest}; ${assumedText(cycle)}`;
+  const reason = `${who} ${placed.length === 1 ? 'fits' : 'fit'} without preemption, and that is enough${rest}; ${assumedText(placer)}`;
   return {
     ...emptyGroupPlan('not-needed', reason),
     placement: placementOf(placed),
@@ -85,32 +80,30 @@ function fittingPlan(cycle: GroupCycle, { placed, shortfalls }: Attempt): GroupP
 }
 
 /** Called with all lower-priority pods removed: the group either still misses its minimum or gains no member. */
-function noCandidate(cycle: GroupCycle): GroupPlanCore {
-  const { context, placer, given } = cycle;
-  const { verdict, shortfalls } = tryGroup(context.root, placer);
+function noCandidate(placer: ClusterPlacer): GroupPlanCore {
+  const { verdict, shortfalls } = tryGroup(placer.context.root, placer);
   const who = verdict === 'success' ? 'no more of its members' : 'fewer than its minimum number of members';
   const despite = 'even if all lower-priority pods were preempted';
   return {
-    ...emptyGroupPlan('no-candidate', `${who} would fit ${despite}; ${assumedText(cycle)}`),
-    candidates: infeasibleCandidates(context.root, placer, given, `, ${despite}`),
+    ...emptyGroupPlan('no-candidate', `${who} would fit ${despite}; ${assumedText(placer)}`),
+    candidates: infeasibleCandidates(placer, `, ${despite}`),
     shortfalls,
   };
 }
 
-function preemptingPlan(cycle: GroupCycle, found: ClusterVictims): GroupPlanCore {
-  const victims = explainedVictims(cycle, found);
+function preemptingPlan(placer: ClusterPlacer, found: ClusterVictims): GroupPlanCore {
+  const victims = explainedVictims(placer, found);
   const victimsText = victims.length === 1 ? '1 pod is preempted' : `${victims.length} pods are preempted`;
-  const room = `room is made for ${members(found.placed.length)} of ${groupLabel(cycle.context.root.group)}`;
+  const room = `room is made for ${members(found.placed.length)} of ${groupLabel(placer.context.root.group)}`;
   const awaited = found.victims
     .flatMap(({ pods }) => pods)
     .filter(
-      (pod, index) =>
-        victims[index]?.decidedBy !== 'whole-group' || cycle.placer.filters.affectsTopology(pod),
+      (pod, index) => victims[index]?.decidedBy !== 'whole-group' || placer.filters.affectsTopology(pod),
     );
   return {
-    ...emptyGroupPlan('planned', `${room}, and ${victimsText}; ${assumedText(cycle)}`),
+    ...emptyGroupPlan('planned', `${room}, and ${victimsText}; ${assumedText(placer)}`),
     victims,
-    candidates: placedCandidates(cycle.placer, found, victims),
+    candidates: placedCandidates(placer, found, victims),
     placement: placementOf(found.placed),
     shortfalls: found.shortfalls,
     roomFreeAfterSeconds: roomFreeAfterSeconds(awaited),
@@ -118,7 +111,7 @@ function preemptingPlan(cycle: GroupCycle, found: ClusterVictims): GroupPlanCore
 }
 
 /** Puts each victim back alone, to see which member it would displace. */
-function explainedVictims({ context, placer }: GroupCycle, found: ClusterVictims): readonly ExplainedPod[] {
+function explainedVictims(placer: ClusterPlacer, found: ClusterVictims): readonly ExplainedPod[] {
   const assignment = new FixedAssignment(placer, found.placed);
   const conflicts = new Map<PreemptionUnit, readonly Obstacle[]>();
   for (const unit of found.victims) {
@@ -133,10 +126,10 @@ function explainedVictims({ context, placer }: GroupCycle, found: ClusterVictims
     );
   }
   const nodes = new Set(found.placed.map(({ host }) => host.occupied.node.name));
-  return explainVictims(found, { priority: context.priority, nodes, conflicts });
+  return explainVictims(found, { priority: placer.context.priority, nodes, conflicts });
 }
 
-function assumedText({ context, given }: GroupCycle): string {
+function assumedText({ context, given }: ClusterPlacer): string {
   if (given !== undefined) return 'the placement comes from --placement';
   const isNominated = context.pending.some(({ nominatedNodeName }) => nominatedNodeName !== undefined);
   return `the assumed placement is ${isNominated ? 'nominated nodes, then ' : ''}first fit, with nodes sorted by name`;

@@ -78,15 +78,15 @@ export class IncrementalFirstFit {
 
   #stillFitsOn(at: number): boolean {
     const resources = this.#placer.nodes[at]?.resources;
-    const held = this.#runs.flatMap(({ load, counts }) => repeated(load, counts.get(at) ?? 0));
+    const assigned = this.#runs.flatMap(({ load, counts }) => repeated(load, counts.get(at) ?? 0));
     let added = 0;
-    for (; added < held.length; added += 1) {
-      const load = held[added];
+    for (; added < assigned.length; added += 1) {
+      const load = assigned[added];
       if (load === undefined || resources?.fits(load) === false) break;
       resources?.add(load);
     }
-    for (const load of held.slice(0, added)) resources?.remove(load);
-    return added === held.length;
+    for (const load of assigned.slice(0, added)) resources?.remove(load);
+    return added === assigned.length;
   }
 
   #update(run: Run, change: Change): RunUpdate {
@@ -94,12 +94,12 @@ export class IncrementalFirstFit {
     const { tail } = run;
     let sure = run.placed - (change.dirty.has(tail) ? 0 : (run.counts.get(tail) ?? 0));
     for (const at of change.dirty) {
-      const held = run.counts.get(at) ?? 0;
-      if (at <= tail) sure -= held;
+      const assigned = run.counts.get(at) ?? 0;
+      if (at <= tail) sure -= assigned;
       if (at >= tail) continue;
-      const holds = this.#capacity(run, at, run.size, change);
-      if (holds !== held) changed.set(at, holds);
-      sure += holds;
+      const capacity = this.#capacity(run, at, run.size, change);
+      if (capacity !== assigned) changed.set(at, capacity);
+      sure += capacity;
     }
     return sure >= run.size
       ? removeExcess(run, changed, sure - run.size)
@@ -112,10 +112,10 @@ export class IncrementalFirstFit {
     let rest = left;
     for (let at = run.tail; at < this.#placer.nodes.length && rest > 0; at += 1) {
       if (run.exhausted.has(at)) continue;
-      const holds = this.#capacity(run, at, rest, change);
-      if (holds !== (run.counts.get(at) ?? 0)) changed.set(at, holds);
-      if (holds === 0) continue;
-      rest -= holds;
+      const capacity = this.#capacity(run, at, rest, change);
+      if (capacity !== (run.counts.get(at) ?? 0)) changed.set(at, capacity);
+      if (capacity === 0) continue;
+      rest -= capacity;
       tail = at;
     }
     return { changed, placed: run.size - rest, tail };
@@ -132,9 +132,9 @@ export class IncrementalFirstFit {
     }
     const others = this.#loadsBefore(at, before);
     for (const other of others) host.resources.add(other);
-    const holds = host.resources.holds(load, most);
+    const capacity = host.resources.countFitting(load, most);
     for (const other of others) host.resources.remove(other);
-    return holds;
+    return capacity;
   }
 
   #loadsBefore(at: number, before: readonly RunUpdate[]): readonly Load[] {
@@ -164,11 +164,11 @@ function removeExcess(run: Run, changed: Map<number, number>, tooMany: number): 
   let excess = tooMany;
   let at = run.tail - 1;
   for (; at > 0; at -= 1) {
-    const held = changed.get(at) ?? run.counts.get(at) ?? 0;
-    if (held > excess) break;
-    if (held === 0) continue;
+    const assigned = changed.get(at) ?? run.counts.get(at) ?? 0;
+    if (assigned > excess) break;
+    if (assigned === 0) continue;
     changed.set(at, 0);
-    excess -= held;
+    excess -= assigned;
   }
   changed.set(at, (changed.get(at) ?? run.counts.get(at) ?? 0) - excess);
   return { changed, placed: run.size, tail: at };

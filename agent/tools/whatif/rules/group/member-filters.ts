@@ -3,7 +3,7 @@ import { isEmptySelector, type LabelSelector } from '../../../../model/selector.
 import { memoized } from '../../../../text/grouped-by.ts';
 import type { Cluster } from '../fit/cluster.ts';
 import { deviceFilters } from '../fit/devices.ts';
-import type { Caveats, Filter, FilterFailure } from '../fit/filter.ts';
+import { type Caveats, type Filter, type FilterFailure, keyOf } from '../fit/filter.ts';
 import type { OccupiedNode } from '../fit/node-fit.ts';
 import { PodAffinityFilter } from '../fit/pod-affinity.ts';
 import { matchesLabelSelector } from '../fit/selectors.ts';
@@ -33,7 +33,7 @@ export class MemberFilters {
   /** The placed members that have claims, each with a copy that names its node. */
   readonly #assumed = new Map<SchedulingPod, SchedulingPod>();
 
-  /** `cluster` lists as nominated only the pods that hold room against the group. */
+  /** `cluster` lists as nominated only the pods that reserve capacity against the group. */
   constructor(members: readonly SchedulingPod[], cluster: Cluster, caveats: Caveats) {
     this.#cluster = cluster;
     this.#caveats = caveats;
@@ -107,14 +107,6 @@ export function failuresOn(
 
 export function hasClaims({ volumeClaims, resourceClaims }: SchedulingPod): boolean {
   return volumeClaims !== undefined || resourceClaims !== undefined;
-}
-
-/** Equal for equal values, including their maps and bigints. */
-export function keyOf(...values: readonly unknown[]): string {
-  return JSON.stringify(values, (_, value: unknown) => {
-    if (value instanceof Map) return [...value];
-    return typeof value === 'bigint' ? value.toString() : value;
-  });
 }
 
 function updateAll(

@@ -1,7 +1,7 @@
 import { podName } from '../../../../decide/pods/pod.ts';
 import type { SchedulingPod } from '../../../../model/cluster.ts';
 import { memoized } from '../../../../text/grouped-by.ts';
-import type { Filter, FilterFailure, Obstacle } from '../fit/filter.ts';
+import { type Filter, type FilterFailure, keyOf, type Obstacle } from '../fit/filter.ts';
 import type { Load } from '../fit/load.ts';
 import { nodeFailures, type OccupiedNode } from '../fit/node-fit.ts';
 import type { NodeResources } from '../fit/node-resources.ts';
@@ -9,7 +9,7 @@ import { resourceFailures } from '../fit/resource-filter.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
 import type { GroupContext } from './context.ts';
 import type { GivenPlacement } from './given-placement.ts';
-import { failuresOn, hasClaims, keyOf, MemberFilters } from './member-filters.ts';
+import { failuresOn, hasClaims, MemberFilters } from './member-filters.ts';
 
 /** A node and its free resources. */
 export interface CandidateNode {
@@ -43,8 +43,8 @@ export class ClusterPlacer {
   readonly equivalenceKey = memoized((pod: SchedulingPod) =>
     keyOf(this.loadOf(pod), pod.tolerations, pod.nodeSelector, pod.requiredNodeTerms),
   );
-  readonly #context: GroupContext;
-  readonly #given: GivenPlacement | undefined;
+  readonly context: GroupContext;
+  readonly given: GivenPlacement | undefined;
   readonly #byName: ReadonlyMap<string | undefined, CandidateNode>;
   /** Leading nodes without room, per equivalence key, until resources are freed: a thousand equivalent pods need one scan. */
   readonly #skipped = new Map<string, number>();
@@ -53,8 +53,8 @@ export class ClusterPlacer {
 
   constructor(context: GroupContext, given: GivenPlacement | undefined) {
     const { cluster, pending, caveats } = context;
-    this.#context = context;
-    this.#given = given;
+    this.context = context;
+    this.given = given;
     this.nodes = [...cluster.nodes.values()].map((occupied, index) => {
       const resources = cluster.usage.of(occupied).clone();
       for (const pod of occupied.nominated) resources.add(this.loadOf(pod));
@@ -65,10 +65,10 @@ export class ClusterPlacer {
   }
 
   loadOf(pod: SchedulingPod): Load {
-    return this.#context.cluster.usage.loads.of(pod);
+    return this.context.cluster.usage.loads.of(pod);
   }
 
-  /** The nodes that these pods are on, as far as the snapshot holds them. */
+  /** The nodes that these pods are on, as far as the snapshot contains them. */
   hostsOf(pods: readonly SchedulingPod[]): ReadonlySet<CandidateNode> {
     return new Set(pods.flatMap(({ nodeName }) => this.#byName.get(nodeName) ?? []));
   }
@@ -85,10 +85,10 @@ export class ClusterPlacer {
     const fits = (host: CandidateNode): boolean =>
       this.#hasRoom(pod, host) && failuresOn(host.occupied, filters).length === 0;
     const named = this.#byName.get(
-      this.#given === undefined ? pod.nominatedNodeName : this.#given.get(podName(pod)),
+      this.given === undefined ? pod.nominatedNodeName : this.given.get(podName(pod)),
     );
     let host = named !== undefined && within.includes(named) && fits(named) ? named : undefined;
-    if (this.#given === undefined) host ??= within.slice(this.#fullNodes(pod, within)).find(fits);
+    if (this.given === undefined) host ??= within.slice(this.#fullNodes(pod, within)).find(fits);
     if (host === undefined) {
       this.onUnplaced?.(pod);
       return undefined;
@@ -153,7 +153,7 @@ export class ClusterPlacer {
   }
 
   #filtersOf(pod: SchedulingPod): readonly Filter[] {
-    const { pending, snapshot } = this.#context;
+    const { pending, snapshot } = this.context;
     if (hasClaims(pod)) this.steps += pending.length + snapshot.devices.devices.length;
     return [...this.filters.topologyFilters(pod), ...this.filters.claimFilters(pod)];
   }

@@ -2,18 +2,15 @@ import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
 import { GroupTree } from '../../../../decide/pods/group-tree.ts';
 import { podName } from '../../../../decide/pods/pod.ts';
 import { creationRefusal } from '../../../../decide/pods/priority.ts';
-import { tolerationWarnings } from '../../../../decide/taints/toleration-warnings.ts';
 import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '../../../../model/cluster.ts';
+import { featureGatesOf } from '../feature-gates.ts';
 import { clusterOf } from '../fit/cluster.ts';
 import { Caveats, podList } from '../fit/filter.ts';
-import { nodeWarnings } from '../fit/node-fit.ts';
-import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
 import type { PodReference } from '../preempt/pending-pod.ts';
-import { BACKOFF_ASSUMPTION, schedulerDoubts } from '../preempt/plan-pod.ts';
+import { BACKOFF_ASSUMPTION, inputWarnings, schedulerUnknowns } from '../preempt/plan-pod.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { queueOf, runQueue } from '../preempt/queue.ts';
 import { groupContext } from './context.ts';
-import { featureGatesOf } from './feature-gates.ts';
 import { checkPlacement, type GivenPlacement } from './given-placement.ts';
 import { runGroupCycle } from './group-cycle.ts';
 import { emptyGroupPlan, type GroupPlanCore, type GroupPreemptionPlan } from './group-plan.ts';
@@ -74,13 +71,7 @@ export function planGroupPreemption(
     featureGates: featureGatesOf(root, snapshot, release),
     assumptions,
     notModelled,
-    warnings: [
-      ...pending.flatMap(tolerationWarnings),
-      ...pending.flatMap(affinityWarnings),
-      ...nodeWarnings(snapshot.nodes),
-      ...budgetWarnings(snapshot.budgets),
-      ...groupWarnings(root, release),
-    ],
+    warnings: [...inputWarnings(pending, snapshot), ...groupWarnings(root, release)],
   });
 }
 
@@ -138,7 +129,7 @@ function planAfterQueue(
   if (untried > 0)
     caveats.unknown(QUEUE, `the queue is too long to simulate, and ${untried} more pods are ahead of it`);
   if (entries.length > 0) caveats.assumptions.add(BACKOFF_ASSUMPTION);
-  for (const { subject, detail } of schedulerDoubts(first, schedulerName))
+  for (const { subject, detail } of schedulerUnknowns(first, schedulerName))
     caveats.unknown(subject, detail, 'either');
   return { ...withCaveats(plan, caveats), queue: entries };
 }

@@ -81,37 +81,30 @@ export function groupWarnings(root: GroupBranch, release: SchedulerRelease): rea
   const unspecified = branches.filter(({ group }) => group.policy === undefined);
   const others = pending.filter((pod) => priorityOf(pod) !== priority);
   const never = pending.filter(({ preemptionPolicy }) => preemptionPolicy === 'Never');
+  const since137 = (applies: boolean, code: string, message: string): readonly Warning[] =>
+    release === '1.37' && applies ? [warning(code, `${label}: ${message}`)] : [];
   return [
-    ...(release === '1.37' && root.group.parent !== undefined
-      ? [
-          warning(
-            'parent-not-in-snapshot',
-            `${label}: its parent ${root.group.parent} is not in the snapshot, so it is treated as the root group`,
-          ),
-        ]
-      : []),
+    ...since137(
+      root.group.parent !== undefined,
+      'parent-not-in-snapshot',
+      `its parent ${root.group.parent ?? ''} is not in the snapshot, so it is treated as the root group`,
+    ),
     ...unspecified.map(({ group }) =>
       warning(
         'policy-unknown',
         `${groupLabel(group)}: it has no scheduling policy, so its members are scheduled individually, as with basic`,
       ),
     ),
-    ...(release === '1.37' && others.length > 0
-      ? [
-          warning(
-            'member-priority-differs',
-            `${label}: ${some(others)} a different priority from the group (${priority}), so the 1.37 scheduler rejects the group; the plan uses the group priority`,
-          ),
-        ]
-      : []),
-    ...(release === '1.37' && root.group.preemptionPolicy !== 'Never' && never.length > 0
-      ? [
-          warning(
-            'member-policy-ignored',
-            `${label}: ${some(never)} the preemption policy Never, so the 1.37 scheduler preempts nothing until the policies agree; the plan uses the group's policy`,
-          ),
-        ]
-      : []),
+    ...since137(
+      others.length > 0,
+      'member-priority-differs',
+      `${some(others)} a different priority from the group (${priority}), so the 1.37 scheduler rejects the group; the plan uses the group priority`,
+    ),
+    ...since137(
+      root.group.preemptionPolicy !== 'Never' && never.length > 0,
+      'member-policy-ignored',
+      `${some(never)} the preemption policy Never, so the 1.37 scheduler preempts nothing until the policies agree; the plan uses the group's policy`,
+    ),
   ];
 }
 

@@ -7,8 +7,8 @@ import type { SchedulingPod } from '../../../../model/cluster.ts';
 import type { NodeObject, Taint } from '../../../../model/node.ts';
 import type { Pod, QosClass, Resources } from '../../../../model/pod.ts';
 import { byText } from '../../../../text/ordered-by.ts';
+import { matchesNodeAffinity } from '../fit/node-fit.ts';
 import { isPortTaken } from '../fit/node-resources.ts';
-import { hasLabels, matchesNodeTerms } from '../fit/selectors.ts';
 import {
   isSamePod,
   type KubeletPreemption,
@@ -200,10 +200,7 @@ function predicateRejections(
 /** The kubelet puts its own operating system into the label before it compares. */
 function isWanted(pod: SchedulingPod, node: NodeObject): boolean {
   const labels = new Map([...node.labels, [OS_LABEL, operatingSystemOf(node)]]);
-  return (
-    hasLabels(labels, pod.nodeSelector) &&
-    (pod.requiredNodeTerms === undefined || matchesNodeTerms(pod.requiredNodeTerms, { ...node, labels }))
-  );
+  return matchesNodeAffinity(pod, { ...node, labels });
 }
 
 function predicate(name: string, what: string): Rejection {

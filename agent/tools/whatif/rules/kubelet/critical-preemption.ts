@@ -1,8 +1,9 @@
 import { isCritical, isFinished } from '../../../../decide/pods/pod.ts';
 import { qosClassInForce } from '../../../../decide/pods/qos-class.ts';
 import type { Pod, QosClass, Resources } from '../../../../model/pod.ts';
-import { groupedBy } from '../../../../text/grouped-by.ts';
-import { byNumber, byText, type Comparator, orderedBy } from '../../../../text/ordered-by.ts';
+import { groupedBy, memoized } from '../../../../text/grouped-by.ts';
+import { byNumber, type Comparator, orderedBy } from '../../../../text/ordered-by.ts';
+import { BY_NAME } from '../preempt/units.ts';
 import { freedBy, type InsufficientResource, insufficientResources } from './insufficient-resources.ts';
 
 /** An amount of a resource that has to be freed; above 0. */
@@ -36,7 +37,8 @@ export function preemptForCritical<P extends Pod>(
   requirements: readonly Requirement[],
 ): CriticalPreemption<P> {
   const candidates = others.filter((other) => isPreemptable(pod, other));
-  const freed = new Freed();
+  const byResource = memoized((resource: string) => memoized((other: Pod) => freedBy(other, resource)));
+  const freed: Freed = (other, resource) => byResource(resource)(other);
   const unmet = less(requirements, candidates, freed);
   if (unmet.length > 0) return { kind: 'not-enough', unmet };
   const ofClass = (wanted: QosClass): readonly P[] =>
@@ -66,17 +68,7 @@ function isPreemptable(preemptor: Pod, other: Pod): boolean {
 }
 
 /** What preempting each pod frees. Cached, since every selection round scans all pods. */
-class Freed {
-  readonly #known = new Map<string, Map<Pod, bigint>>();
-
-  of(pod: Pod, resource: string): bigint {
-    const ofResource = this.#known.get(resource) ?? new Map<Pod, bigint>();
-    this.#known.set(resource, ofResource);
-    const amount = ofResource.get(pod) ?? freedBy(pod, resource);
-    ofResource.set(pod, amount);
-    return amount;
-  }
-}
+type Freed = (pod: Pod, resource: string) => bigint;
 
 /** What is left to be freed after these pods are gone. */
 function less(
@@ -87,7 +79,7 @@ function less(
   return requirements
     .map(({ resource, amount }) => ({
       resource,
-      amount: gone.reduce((left, pod) => left - freed.of(pod, resource), amount),
+      amount: gone.reduce((left, pod) => left - freed(pod, resource), amount),
     }))
     .filter(({ amount }) => amount > 0n);
 }
@@ -104,7 +96,7 @@ function nearest<P extends Pod>(
   let needed = requirements;
   while (needed.length > 0) {
     let best: { readonly pod: P; readonly rest: P[]; readonly away: number } | undefined;
-    for (const { rest } of kinds) {
+    for (const rest of kinds) {
       const pod = rest.at(-1);
       if (pod === undefined) continue;
       const away = distance(pod, needed, freed);
@@ -125,27 +117,26 @@ function alike<P extends Pod>(
   inOrder: readonly P[],
   requirements: readonly Requirement[],
   freed: Freed,
-): readonly { readonly rest: P[] }[] {
+): readonly P[][] {
   const resources = [...requirements.map(({ resource }) => resource), 'memory', 'cpu'];
-  const keyOf = (pod: P): string => resources.map((resource) => freed.of(pod, resource)).join(' ');
+  const keyOf = (pod: P): string => resources.map((resource) => freed(pod, resource)).join(' ');
   // Reversed, so that pop() returns the first.
-  return [...groupedBy(inOrder.toReversed(), keyOf).values()].map((pods) => ({ rest: [...pods] }));
+  return [...groupedBy(inOrder.toReversed(), keyOf).values()].map((pods) => [...pods]);
 }
 
 /** At equal distance the smaller pod is selected. */
 function bySize(freed: Freed): Comparator<Pod> {
   return orderedBy<Pod>(
-    byNumber((pod) => freed.of(pod, 'memory')),
-    byNumber((pod) => freed.of(pod, 'cpu')),
-    byText((pod) => pod.namespace),
-    byText((pod) => pod.name),
+    byNumber((pod) => freed(pod, 'memory')),
+    byNumber((pod) => freed(pod, 'cpu')),
+    BY_NAME,
   );
 }
 
 /** The sum of the squared fractions still missing, in double precision as in the kubelet. */
 function distance(pod: Pod, needed: readonly Requirement[], freed: Freed): number {
   return needed.reduce((sum, { resource, amount }) => {
-    const missing = amount - freed.of(pod, resource);
+    const missing = amount - freed(pod, resource);
     const part = missing > 0n ? Number(missing) / Number(amount) : 0;
     return sum + part * part;
   }, 0);

@@ -1,3 +1,4 @@
+import { least } from '../../../../../config/numbers/bytes.ts';
 import { ZERO } from '../../../../../config/numbers/quantity.ts';
 import { asAllocated } from '../../../../decide/pods/allocated.ts';
 import { isExtendedResource, rankingRequest } from '../../../../decide/pods/resources.ts';
@@ -31,7 +32,10 @@ export function insufficientResources(
     .map((resource) => ({
       resource,
       requested: requestOf(pod, resource),
-      used: saturated(others.reduce((sum, other) => sum + reservedOf(other, resource), 0n)),
+      used: least(
+        INT64_MAX,
+        others.reduce((sum, other) => sum + reservedOf(other, resource), 0n),
+      ),
       capacity: toAmount(resource, allocatable.get(resource) ?? ZERO),
     }))
     .filter(({ requested, used, capacity }) => requested > capacity - used);
@@ -55,12 +59,8 @@ function reservedOf(pod: Pod, resource: string): bigint {
   return resource === 'pods' ? 1n : toAmount(resource, reservedAtKubelet(pod, resource));
 }
 
+/** Sums saturate here. */
 const INT64_MAX = (1n << 63n) - 1n;
-
-/** Sums saturate at the int64 maximum. */
-function saturated(sum: bigint): bigint {
-  return sum > INT64_MAX ? INT64_MAX : sum;
-}
 
 function inKubeletOrder(names: readonly string[]): readonly string[] {
   return [...FIRST.filter((name) => names.includes(name)), ...names.filter((name) => !FIRST.includes(name))];

@@ -9,7 +9,7 @@ import { budgetWarnings } from '../fit/selectors.ts';
 import { Budgets } from '../preempt/budgets.ts';
 import { feasible, infeasible } from '../preempt/candidate.ts';
 import type { PodReference } from '../preempt/pending-pod.ts';
-import type { PreemptionCandidate, PreemptionOutcome, PreemptionPlan } from '../preempt/preemption-plan.ts';
+import { emptyPlan, type PlanCore, type PreemptionPlan } from '../preempt/preemption-plan.ts';
 import { earliestStart, type PreemptionUnit } from '../preempt/units.ts';
 import { type KubeletPreemption, kubeletPreemption } from './critical-preemption.ts';
 
@@ -48,44 +48,34 @@ function planFor(pod: SchedulingPod, node: ClusterNode, snapshot: ClusterSnapsho
   const base = { notModelled: [], warnings: [...nodeWarnings([node]), ...budgetWarnings(snapshot.budgets)] };
   if (node.allocatable === undefined) {
     const reason = `node ${node.name} reports no allocatable resources`;
-    return { ...emptyPlan('no-candidate', reason, infeasible(node.name, reason)), ...base };
+    return { ...emptyPlan('no-candidate', reason), candidates: [infeasible(node.name, reason)], ...base };
   }
   const there = snapshot.pods.filter(({ nodeName }) => nodeName === node.name);
   const preemption = kubeletPreemption(pod, there, node.allocatable);
   return { ...planOf(preemption, node.name, new Budgets(snapshot.budgets)), ...base };
 }
 
-type PlanCore = Omit<PreemptionPlan, 'notModelled' | 'warnings'>;
-
 function planOf(preemption: KubeletPreemption<SchedulingPod>, node: string, budgets: Budgets): PlanCore {
   switch (preemption.outcome) {
     case 'not-needed':
       return emptyPlan('not-needed', `it already fits on ${node}`);
     case 'not-eligible': {
-      const lacks = preemption.shortages.map(({ resource, requested, used, capacity }) =>
+      const shortfall = preemption.shortages.map(({ resource, requested, used, capacity }) =>
         ofResource(resource, requested - (capacity - used)),
       );
       return emptyPlan(
         'not-eligible',
-        `it is not critical, and the kubelet preempts only for critical pods; ${node} lacks ${lacks.join(', ')}`,
+        `it is not critical, and the kubelet preempts only for critical pods; ${node} lacks ${shortfall.join(', ')}`,
       );
     }
     case 'no-candidate': {
-      const lacks = preemption.unmet.map(({ resource, amount }) => ofResource(resource, amount));
-      const reason = `even with all eligible pods preempted, ${node} would lack ${lacks.join(', ')}`;
-      return emptyPlan('no-candidate', reason, infeasible(node, reason));
+      const shortfall = preemption.unmet.map(({ resource, amount }) => ofResource(resource, amount));
+      const reason = `even with all eligible pods preempted, ${node} would lack ${shortfall.join(', ')}`;
+      return { ...emptyPlan('no-candidate', reason), candidates: [infeasible(node, reason)] };
     }
     case 'planned':
       return planned(preemption.victims, node, budgets);
   }
-}
-
-function emptyPlan(
-  outcome: PreemptionOutcome,
-  reason: string,
-  ...candidates: readonly PreemptionCandidate[]
-): PlanCore {
-  return { outcome, reason, nominatedNode: null, tiedNodes: [], victims: [], candidates };
 }
 
 /** Victims are sorted by priority, then in the kubelet's selection order. */
@@ -96,7 +86,7 @@ function planned(victims: readonly SchedulingPod[], node: string, budgets: Budge
   const whom =
     victims.length === 1 ? 'it within its own grace period' : 'them, each within its own grace period';
   const reason = `the kubelet of ${node} terminates ${whom}, ignoring disruption budgets`;
-  return { ...emptyPlan('planned', reason, candidate), victims: candidate.victims };
+  return { ...emptyPlan('planned', reason), victims: candidate.victims, candidates: [candidate] };
 }
 
 function unitOf(pod: SchedulingPod): PreemptionUnit {

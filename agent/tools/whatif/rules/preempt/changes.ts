@@ -85,7 +85,7 @@ export function requestChanges(pod: SchedulingPod, nodes: readonly BlockedNode[]
 /** Each try costs a cycle. */
 const MAX_TAINT_SETS = 3;
 
-/** Tolerating the taints that close the most nodes. Those that Kubernetes sets for a node's state call for mending the node. */
+/** Tolerating the taints that close the most nodes. Those that Kubernetes sets for a node's state call for fixing the node. */
 export function tolerationChanges(pod: SchedulingPod, nodes: readonly BlockedNode[]): readonly Change[] {
   const byTaints = groupedBy(blockedOnlyBy('taint', nodes), ({ node }) =>
     untoleratedTaints(pod, node).map(taintText).join(' and '),
@@ -186,13 +186,13 @@ function lowestUsefulPriority({ pod, cluster }: Cycle, release: SchedulerRelease
     const rivals = nominated.filter((one) => one !== pod);
     const here = search.lowerOn(node);
     const fitsWith = (priority: number): boolean => {
-      const holding = rivals.filter((one) => priorityOf(one) >= priority);
-      for (const one of holding) filters.add(one, node);
+      const outranking = rivals.filter((one) => priorityOf(one) >= priority);
+      for (const one of outranking) filters.add(one, node);
       const fits = search.without(
         here.filter((unit) => unit.priority < priority),
         () => filters.fits(node),
       );
-      for (const one of holding) filters.remove(one, node);
+      for (const one of outranking) filters.remove(one, node);
       return fits;
     };
     const steps = new Set([...here, ...rivals].map((one) => priorityOf(one) + 1));

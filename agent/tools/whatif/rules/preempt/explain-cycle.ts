@@ -7,20 +7,14 @@ import { advantageOver, bestNodes } from '../score/score-nodes.ts';
 import { infeasible } from './candidate.ts';
 import { type Cycle, type FittingCycle, type PreemptingCycle, victimsOf } from './cycle.ts';
 import type { VictimSearch } from './node-victims.ts';
-import type {
-  PreemptionCandidate,
-  PreemptionOutcome,
-  PreemptionPlan,
-  RejectedNode,
-  SchedulerRelease,
+import {
+  emptyPlan,
+  type PlanCore,
+  type PreemptionCandidate,
+  type RejectedNode,
+  type SchedulerRelease,
 } from './preemption-plan.ts';
 import { explainSpared, explainVictims, roomFreeAfterSeconds } from './victim-reasons.ts';
-
-export type PlanCore = Omit<PreemptionPlan, 'notModelled' | 'warnings'>;
-
-export function emptyPlan(outcome: PreemptionOutcome, reason: string): PlanCore {
-  return { outcome, reason, nominatedNode: null, tiedNodes: [], victims: [], candidates: [] };
-}
 
 /** Puts the result of a cycle into words: why this node, why these victims, and what is in the way elsewhere. */
 export function explainCycle(cycle: Cycle, release: SchedulerRelease): PlanCore {
@@ -148,7 +142,7 @@ export function rejectedNodes(cycle: Cycle): readonly RejectedNode[] {
     const obstacles = cycle.filters.obstacles(node);
     return obstacles.length === 0
       ? []
-      : { node: node.name, reason: `${obstaclesText(obstacles)}${heldText(node, cycle)}`, obstacles };
+      : { node: node.name, reason: `${obstaclesText(obstacles)}${pendingPodsText(node, cycle)}`, obstacles };
   });
 }
 
@@ -161,7 +155,7 @@ function infeasibleCandidate(node: ClusterNode, cycle: Cycle, search: VictimSear
   const remaining = search.without(lower, () => cycle.filters.obstacles(node));
   const verdict =
     lower.length === 0 ? 'no pod on this node has a lower priority' : remainingText(remaining, obstacles);
-  return because(`${obstaclesText(obstacles)}, and ${verdict}${heldText(node, cycle)}`);
+  return because(`${obstaclesText(obstacles)}, and ${verdict}${pendingPodsText(node, cycle)}`);
 }
 
 /** What is in the way with all lower-priority pods removed. */
@@ -177,7 +171,7 @@ function remainingText(remaining: readonly Obstacle[], before: readonly Obstacle
 }
 
 /** Names the pending pods that occupy a node, since no listing of the node shows them. */
-function heldText(node: ClusterNode, { filters, cluster }: Cycle): string {
+function pendingPodsText(node: ClusterNode, { filters, cluster }: Cycle): string {
   const assumed = cluster.assumed.filter(({ nodeName }) => nodeName === node.name);
   const nominated = [
     ...filters.nominatedOn(node),

@@ -3,6 +3,7 @@ import { podName } from '../../../../decide/pods/pod.ts';
 import { tolerationWarnings } from '../../../../decide/taints/toleration-warnings.ts';
 import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '../../../../model/cluster.ts';
 import { truncatedList } from '../../../../text/sentences.ts';
+import { groupGates, tolerationGates } from '../feature-gates.ts';
 import { type Cluster, clusterOf } from '../fit/cluster.ts';
 import { podList, type Unknown } from '../fit/filter.ts';
 import { resizeWarnings } from '../fit/load.ts';
@@ -10,11 +11,10 @@ import { nodeWarnings } from '../fit/node-fit.ts';
 import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
 import { adviceFor, gateAdvice } from './advice.ts';
 import { type Cycle, decisiveUnknowns, isPlaced, runCycle, victimsOf } from './cycle.ts';
-import { emptyPlan, explainCycle, type PlanCore, rejectedNodes } from './explain-cycle.ts';
+import { explainCycle, rejectedNodes } from './explain-cycle.ts';
 import { type PodReference, pendingPod, whyNotAttempted } from './pending-pod.ts';
-import type { PreemptionPlan, SchedulerRelease } from './preemption-plan.ts';
+import { emptyPlan, type PlanCore, type PreemptionPlan, type SchedulerRelease } from './preemption-plan.ts';
 import { type QueueRun, queueOf, runQueue, withCurrentNomination } from './queue.ts';
-import { groupGates, tolerationGates } from './victim-reasons.ts';
 
 /**
  * Predicts what the scheduler does with one pending pod, after the pods ahead of it in the queue: the node that it gets,
@@ -31,14 +31,24 @@ export function planPodPreemption(
   if (!found.ok) return found;
   const pod = found.value;
   const warnings = [
-    ...tolerationWarnings(pod),
-    ...affinityWarnings(pod),
-    ...nodeWarnings(snapshot.nodes),
-    ...budgetWarnings(snapshot.budgets),
+    ...inputWarnings([pod], snapshot),
     ...(release === '1.37' ? resizeWarnings(snapshot.pods) : []),
   ];
   const start = clusterOf(snapshot, pod.schedulerName);
   return parsed({ ...planFor({ pod, start, release }, schedulerName), warnings });
+}
+
+/** What is invalid or missing in the pending pods, the nodes and the budgets. */
+export function inputWarnings(
+  pending: readonly SchedulingPod[],
+  snapshot: ClusterSnapshot,
+): PreemptionPlan['warnings'] {
+  return [
+    ...pending.flatMap(tolerationWarnings),
+    ...pending.flatMap(affinityWarnings),
+    ...nodeWarnings(snapshot.nodes),
+    ...budgetWarnings(snapshot.budgets),
+  ];
 }
 
 interface Params {
@@ -48,31 +58,35 @@ interface Params {
   readonly release: SchedulerRelease;
 }
 
-type Doubt = Pick<Unknown, 'subject' | 'detail'>;
+type Uncertainty = Pick<Unknown, 'subject' | 'detail'>;
 
 function planFor(params: Params, schedulerName: string): Omit<PreemptionPlan, 'warnings'> {
   const { pod, start, release } = params;
-  const held = whyNotAttempted(pod);
-  if (held !== undefined)
-    return { ...emptyPlan('not-eligible', held), advice: gateAdvice(pod, start, release), notModelled: [] };
+  const skipReason = whyNotAttempted(pod);
+  if (skipReason !== undefined)
+    return {
+      ...emptyPlan('not-eligible', skipReason),
+      advice: gateAdvice(pod, start, release),
+      notModelled: [],
+    };
   const { ahead, level } = queueOf(pod, start);
   const queue = runQueue(ahead, start, release);
   const cycle = cycleAfter(queue, params);
-  const doubts = [
+  const decisive = [
     ...decisiveUnknowns(cycle),
-    ...queueDoubts(cycle, queue, params),
-    ...schedulerDoubts(pod, schedulerName),
+    ...queueUnknowns(cycle, queue, params),
+    ...schedulerUnknowns(pod, schedulerName),
   ];
   const bound =
     release === '1.37' && 'search' in cycle
       ? start.snapshot.pods.filter(({ nodeName }) => nodeName !== undefined)
       : [];
   return {
-    ...(doubts.length > 0 ? unknownPlan(cycle, doubts) : knownPlan(cycle, queue, params)),
+    ...(decisive.length > 0 ? unknownPlan(cycle, decisive) : knownPlan(cycle, queue, params)),
     queue: queue.entries,
     featureGates: [...groupGates(bound, start.snapshot), ...tolerationGates([pod])],
     assumptions: [...cycle.filters.caveats.assumptions, ...orderAssumptions(cycle, queue, level)],
-    notModelled: [...new Set([...cycle.filters.caveats.unknowns, ...doubts].map(({ subject }) => subject))],
+    notModelled: [...new Set([...cycle.filters.caveats.unknowns, ...decisive].map(({ subject }) => subject))],
   };
 }
 
@@ -91,29 +105,33 @@ function knownPlan(cycle: Cycle, queue: QueueRun, { pod, start, release }: Param
 }
 
 /** Names no node and no victim, since either could be wrong. */
-function unknownPlan(cycle: Cycle, doubts: readonly Doubt[]): PlanCore {
+function unknownPlan(cycle: Cycle, decisive: readonly Uncertainty[]): PlanCore {
   const otherwise = {
     'not-needed': 'it would fit on at least one node',
     planned: 'it would have to preempt',
     'no-candidate': 'it would not fit on any node',
     'not-eligible': 'it would not fit on any node now',
   }[cycle.outcome];
-  const reason = `${doubts.map(({ detail }) => detail).join('; ')}; apart from that, ${otherwise}`;
+  const reason = `${decisive.map(({ detail }) => detail).join('; ')}; apart from that, ${otherwise}`;
   return { ...emptyPlan('not-known', reason), rejectedNodes: rejectedNodes(cycle) };
 }
 
 /** Another scheduler than the simulated one may follow any rules. */
-export function schedulerDoubts(
+export function schedulerUnknowns(
   { schedulerName = DEFAULT_SCHEDULER }: SchedulingPod,
   simulated: string,
-): readonly Doubt[] {
+): readonly Uncertainty[] {
   if (schedulerName === simulated) return [];
   const detail = `its scheduler is ${schedulerName} (if that follows the default rules, add --scheduler-name ${schedulerName})`;
   return [{ subject: 'another scheduler', detail }];
 }
 
 /** Pods ahead whose own fate is open matter only if the outcome or the victims differ without them. */
-function queueDoubts(cycle: Cycle, { untried, uncertain }: QueueRun, params: Params): readonly Doubt[] {
+function queueUnknowns(
+  cycle: Cycle,
+  { untried, uncertain }: QueueRun,
+  params: Params,
+): readonly Uncertainty[] {
   const subject = 'pods ahead in the queue';
   if (untried > 0 && isPlaced(cycle)) {
     return [

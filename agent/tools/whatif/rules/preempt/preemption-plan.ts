@@ -136,3 +136,9 @@ export interface PreemptionPlan {
   readonly notModelled: readonly string[];
   readonly warnings: readonly Warning[];
 }
+
+export type PlanCore = Omit<PreemptionPlan, 'notModelled' | 'warnings'>;
+
+export function emptyPlan(outcome: PreemptionOutcome, reason: string): PlanCore {
+  return { outcome, reason, nominatedNode: null, tiedNodes: [], victims: [], candidates: [] };
+}

@@ -3,6 +3,7 @@ import { creationRefusal, priorityOf } from '../../../../decide/pods/priority.ts
 import type { SchedulingPod } from '../../../../model/cluster.ts';
 import { byNumber, orderedBy, reversed } from '../../../../text/ordered-by.ts';
 import { type Cluster, withNomination, withPodBound, withPreemption } from '../fit/cluster.ts';
+import { keyOf } from '../fit/filter.ts';
 import { isQueued } from '../fit/node-fit.ts';
 import { bestNodes } from '../score/score-nodes.ts';
 import { type Cycle, decisiveUnknowns, isPlaced, runCycle, victimsOf } from './cycle.ts';
@@ -151,8 +152,5 @@ function replicaKey(pod: SchedulingPod): string {
     createdAt: undefined,
     volumes: undefined,
   };
-  return JSON.stringify(anonymous, (_, value: unknown) => {
-    if (value instanceof Map) return [...value];
-    return typeof value === 'bigint' ? value.toString() : value;
-  });
+  return keyOf(anonymous);
 }

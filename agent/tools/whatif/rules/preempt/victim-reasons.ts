@@ -1,8 +1,8 @@
 import { podName } from '../../../../decide/pods/pod.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+import type { SchedulingPod } from '../../../../model/cluster.ts';
 import type { Obstacle, ObstacleKind } from '../fit/filter.ts';
 import type { NodeVictims } from './node-victims.ts';
-import type { ExplainedPod, FeatureGate, VictimCriterion } from './preemption-plan.ts';
+import type { ExplainedPod, VictimCriterion } from './preemption-plan.ts';
 import { BY_IMPORTANCE, type PreemptionUnit } from './units.ts';
 
 const DEFAULT_GRACE_SECONDS = 30;
@@ -138,37 +138,4 @@ function advantageOf(rival: PreemptionUnit, victim: PreemptionUnit): Reason {
   return rival.startedAt === victim.startedAt
     ? ['tie', 'they are equal and its name comes first; the scheduler may pick either']
     : ['start', 'it started earlier'];
-}
-
-/** The gates without which the scheduler of 1.37 would treat these pods like any others. */
-export function groupGates(
-  pods: readonly SchedulingPod[],
-  { podGroups }: ClusterSnapshot,
-): readonly FeatureGate[] {
-  const groups = new Set<string>();
-  for (const { namespace, podGroupName } of pods)
-    if (podGroupName !== undefined) groups.add(`${namespace}/${podGroupName}`);
-  if (groups.size === 0) return [];
-  const isNested = podGroups.some((group) => group.parent !== undefined && groups.has(podName(group)));
-  return [
-    {
-      name: 'GenericWorkload',
-      why: 'without it, pods are preempted one by one and by their own priority, whatever their group',
-    },
-    ...(isNested ? [{ name: 'CompositePodGroup', why: 'without it, the parent of a group is ignored' }] : []),
-  ];
-}
-
-/** The gate that tolerations with Gt or Lt need. */
-export function tolerationGates(pods: readonly SchedulingPod[]): readonly FeatureGate[] {
-  return pods.some(({ tolerations }) =>
-    tolerations.some(({ operator }) => operator === 'Gt' || operator === 'Lt'),
-  )
-    ? [
-        {
-          name: 'TaintTolerationComparisonOperators',
-          why: 'without it, tolerations with Gt or Lt are rejected',
-        },
-      ]
-    : [];
 }

@@ -7,7 +7,8 @@ import type {
   ResourceClaim,
 } from '../../../../model/device.ts';
 import type { Pod } from '../../../../model/pod.ts';
-import { byText, orderedBy } from '../../../../text/ordered-by.ts';
+import { byText } from '../../../../text/ordered-by.ts';
+import { BY_NAME } from '../preempt/units.ts';
 import {
   claimEviction,
   type DeviceEviction,
@@ -84,7 +85,7 @@ export function deviceReport(snapshot: DeviceSnapshot, nodeName: string, pods: r
   const taintsOf = (name: DeviceName): readonly DeviceTaint[] =>
     taintsOfDevice({ ...name, taints: known.get(keyOf(name))?.taints ?? [] }, rules);
   const isHere = (device: Device): boolean => device.nodeName === undefined || device.nodeName === nodeName;
-  const claims = snapshot.claims.filter(({ devices }) => devices.length > 0).toSorted(BY_NAMESPACE_AND_NAME);
+  const claims = snapshot.claims.filter(({ devices }) => devices.length > 0).toSorted(BY_NAME);
   const devicesHere = snapshot.devices.filter(isHere).toSorted(byText(keyOf));
   const allocated = new Set(claims.flatMap(({ devices }) => devices.map(keyOf)));
   const free = devicesHere.filter((device) => !allocated.has(keyOf(device)));
@@ -95,18 +96,11 @@ export function deviceReport(snapshot: DeviceSnapshot, nodeName: string, pods: r
     claims: claims.map((claim) => claimEntry(claim, taintsOf)),
     pendingClaims: snapshot.claims
       .filter(({ devices }) => devices.length === 0)
-      .toSorted(BY_NAMESPACE_AND_NAME)
+      .toSorted(BY_NAME)
       .flatMap((claim) => pendingClaimEntries(claim, free, taintsOf)),
-    devicePods: pods
-      .toSorted(BY_NAMESPACE_AND_NAME)
-      .flatMap((pod) => devicePodEntry(pod, claims, taintsOf) ?? []),
+    devicePods: pods.toSorted(BY_NAME).flatMap((pod) => devicePodEntry(pod, claims, taintsOf) ?? []),
   };
 }
-
-const BY_NAMESPACE_AND_NAME = orderedBy<{ readonly namespace: string; readonly name: string }>(
-  byText(({ namespace }) => namespace),
-  byText(({ name }) => name),
-);
 
 type TaintsOf = (name: DeviceName) => readonly DeviceTaint[];
 

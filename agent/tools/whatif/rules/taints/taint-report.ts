@@ -105,7 +105,7 @@ export function matchText({ taint, tolerated, toleration, differs }: TaintMatch)
 }
 
 /** What the node's taints mean for a pod, in sentences. */
-export function taintSentences(entry: PodTaintEntry): readonly string[] {
+export function taintLines(entry: PodTaintEntry): readonly string[] {
   const scheduling =
     entry.firstUntolerated === null
       ? "It tolerates all of the node's NoSchedule and NoExecute taints."
@@ -116,10 +116,10 @@ export function taintSentences(entry: PodTaintEntry): readonly string[] {
       : [
           `The scheduler prefers other nodes, because the pod does not tolerate ${entry.preferNoScheduleCount} of this node's PreferNoSchedule taints.`,
         ];
-  return [scheduling, ...preferred, ...noExecuteSentences(entry)];
+  return [scheduling, ...preferred, ...noExecuteLines(entry)];
 }
 
-function noExecuteSentences(entry: PodTaintEntry): readonly string[] {
+function noExecuteLines(entry: PodTaintEntry): readonly string[] {
   const { decidedBy } = entry;
   if (decidedBy === null) return [];
   const taint = taintText(decidedBy.taint);

@@ -247,8 +247,8 @@ describe('replay', () => {
   });
 
   it.each<[string, () => string, number, string]>([
-    ['nothing', () => '', 65, ': holds no observation; nodeqos record writes a trace'],
-    ['empty lines', () => '\n\n', 65, ': holds no observation; nodeqos record writes a trace'],
+    ['nothing', () => '', 65, ': contains no observations; create a trace with nodeqos record'],
+    ['empty lines', () => '\n\n', 65, ': contains no observations; create a trace with nodeqos record'],
     [
       'a step back',
       () => `${JSON.stringify(line(2, 1))}\n${JSON.stringify(line(1, 1))}\n`,
@@ -259,7 +259,7 @@ describe('replay', () => {
       'a line that is no JSON, before the last',
       () => `{"atMs":1\n${JSON.stringify(line(1, 1))}`,
       65,
-      ':1: is not JSON; a trace has one observation a line, as nodeqos record writes it',
+      ':1: is not JSON; a trace has one observation per line, as nodeqos record writes it',
     ],
     [
       'a last line that is no observation',

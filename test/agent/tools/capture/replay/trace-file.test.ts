@@ -98,7 +98,7 @@ describe('a trace is refused', () => {
     expect(await refusal('/dev/zero')).toMatchObject({
       status: 65,
       message:
-        '/dev/zero:1: the line is longer than 128 MB, so it cannot be an observation; a trace has one a line',
+        '/dev/zero:1: the line is longer than 128 MB, so it cannot be an observation; a trace has one per line',
     });
   });
 });

@@ -201,7 +201,7 @@ it('warns of unknown signals and ignores them', () => {
   );
 });
 
-const NO_JSON = 'is not JSON; a trace has one observation a line, as nodeqos record writes it';
+const NO_JSON = 'is not JSON; a trace has one observation per line, as nodeqos record writes it';
 const SIGNAL = (reading: unknown): object => ({ atMs: 1, signals: { 'pid.available': reading } });
 
 describe('a line is refused', () => {

@@ -1,0 +1,66 @@
+import { podName } from '../../../decide/pods/pod.ts';
+import type { ClusterSnapshot, SchedulingPod } from '../../../model/cluster.ts';
+import { branchesOf, type GroupBranch, pendingOf } from './group/hierarchy.ts';
+import type { FeatureGate, SchedulerRelease } from './preempt/preemption-plan.ts';
+
+/** 1.37 folds the last two into the first. */
+const GATES_OF_1_36: readonly FeatureGate[] = [
+  { name: 'GenericWorkload', why: 'without it, there are no pod groups' },
+  { name: 'GangScheduling', why: 'without it, the minimum of a group is ignored' },
+  { name: 'WorkloadAwarePreemption', why: 'without it, each member preempts for itself, on one node' },
+];
+const TOPOLOGY: FeatureGate = {
+  name: 'TopologyAwareWorkloadScheduling',
+  why: 'without it, the topology constraint of a group is ignored',
+};
+const POLICY: FeatureGate = {
+  name: 'PodGroupPreemptionPolicy',
+  why: 'without it, only the preemption policy of the pods counts',
+};
+
+/** The gates that the plan for a group rests on. */
+export function featureGatesOf(
+  root: GroupBranch,
+  snapshot: ClusterSnapshot,
+  release: SchedulerRelease,
+): readonly FeatureGate[] {
+  return [
+    ...(release === '1.36' ? GATES_OF_1_36 : groupGates(snapshot.pods, snapshot)),
+    ...(branchesOf(root).some(({ group }) => group.topologyKey !== undefined) ? [TOPOLOGY] : []),
+    ...(release === '1.37' && root.group.preemptionPolicy === 'Never' ? [POLICY] : []),
+    ...tolerationGates(pendingOf(root)),
+  ];
+}
+
+/** The gates without which the scheduler of 1.37 would treat these pods like any others. */
+export function groupGates(
+  pods: readonly SchedulingPod[],
+  { podGroups }: ClusterSnapshot,
+): readonly FeatureGate[] {
+  const groups = new Set<string>();
+  for (const { namespace, podGroupName } of pods)
+    if (podGroupName !== undefined) groups.add(`${namespace}/${podGroupName}`);
+  if (groups.size === 0) return [];
+  const isNested = podGroups.some((group) => group.parent !== undefined && groups.has(podName(group)));
+  return [
+    {
+      name: 'GenericWorkload',
+      why: 'without it, pods are preempted one by one and by their own priority, whatever their group',
+    },
+    ...(isNested ? [{ name: 'CompositePodGroup', why: 'without it, the parent of a group is ignored' }] : []),
+  ];
+}
+
+/** The gate that tolerations with Gt or Lt need. */
+export function tolerationGates(pods: readonly SchedulingPod[]): readonly FeatureGate[] {
+  return pods.some(({ tolerations }) =>
+    tolerations.some(({ operator }) => operator === 'Gt' || operator === 'Lt'),
+  )
+    ? [
+        {
+          name: 'TaintTolerationComparisonOperators',
+          why: 'without it, tolerations with Gt or Lt are rejected',
+        },
+      ]
+    : [];
+}
