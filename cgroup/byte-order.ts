@@ -6,25 +6,19 @@ const AFTER_SURROGATES = 0xe000;
  * units and puts characters beyond U+FFFF before U+E000.
  */
 export function compareBytewise(a: string, b: string): number {
-  if (a === b) {
-    return 0;
-  }
+  if (a === b) return 0;
   const length = Math.min(a.length, b.length);
   for (let index = 0; index < length; index += 1) {
     const left = a.charCodeAt(index);
     const right = b.charCodeAt(index);
-    if (left !== right) {
-      return codePointOrder(left) - codePointOrder(right);
-    }
+    if (left !== right) return codePointOrder(left) - codePointOrder(right);
   }
   return a.length - b.length;
 }
 
 /** A UTF-16 unit moved so that surrogates, which stand for the greatest code points, come last. */
 function codePointOrder(unit: number): number {
-  if (unit >= AFTER_SURROGATES) {
-    return unit - (AFTER_SURROGATES - FIRST_SURROGATE);
-  }
+  if (unit >= AFTER_SURROGATES) return unit - (AFTER_SURROGATES - FIRST_SURROGATE);
   return unit >= FIRST_SURROGATE ? unit + (0x10000 - AFTER_SURROGATES) : unit;
 }
 

@@ -168,9 +168,7 @@ export function derivesThresholds({
  */
 export function statedThresholds(kubelet: KubeletSettings, nodeqos: NodeQosSettings): readonly Threshold[] {
   const own = nodeqos.eviction.thresholds;
-  if (own === undefined) {
-    return kubelet.evictionThresholds;
-  }
+  if (own === undefined) return kubelet.evictionThresholds;
   return own.filter(({ derived }) => !derived || kubelet.enforceNodeAllocatable.includes('pods'));
 }
 

@@ -30,9 +30,7 @@ export function readSource(
   identity: 'needed' | 'optional',
 ): SourceReading {
   const reading = readFirstDocument(input);
-  if ('finding' in reading) {
-    return { errors: [reading.finding] };
-  }
+  if ('finding' in reading) return { errors: [reading.finding] };
   const { document, followedAt } = reading;
   const value = document?.value ?? null;
   if (document === undefined || value === null) {
@@ -45,9 +43,7 @@ export function readSource(
   }
   const source: Source = { file: input.file, document, record: value };
   const errors = identityFaults(value, wanted, identity).map((fault) => findingIn([source], fault));
-  if (errors.length > 0) {
-    return { errors };
-  }
+  if (errors.length > 0) return { errors };
   const message = 'contains several documents, but only the first is read; remove the others';
   const warnings = followedAt === undefined ? [] : [{ file: input.file, ...followedAt, path: '', message }];
   return { source, warnings };
@@ -60,9 +56,7 @@ function identityFaults(
 ): readonly Fault[] {
   return (['apiVersion', 'kind'] as const).flatMap((key): Fault[] => {
     const value = record[key] ?? '';
-    if (value === wanted[key] || (value === '' && identity === 'optional')) {
-      return [];
-    }
+    if (value === wanted[key] || (value === '' && identity === 'optional')) return [];
     const got = typeof value === 'string' ? JSON.stringify(value) : typeName(value);
     const message = value === '' ? 'is missing' : `is ${got}`;
     return [{ path: [key], message: `${message}; write ${wanted[key]}` }];
@@ -89,9 +83,7 @@ export function positionIn(
 ): (Position & { readonly file: string }) | undefined {
   for (const { file, document } of sources.toReversed()) {
     const position = document.positionOf(path);
-    if (position !== undefined) {
-      return { file, ...position };
-    }
+    if (position !== undefined) return { file, ...position };
   }
   return undefined;
 }

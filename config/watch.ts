@@ -20,9 +20,7 @@ export async function watchFiles(
   signal: AbortSignal,
   onDegraded: (why: string) => void,
 ): Promise<void> {
-  if (signal.aborted) {
-    return;
-  }
+  if (signal.aborted) return;
   let known = paths.map(pathSignature).join('\n');
   let debounce: NodeJS.Timeout | undefined;
   const changed = (): void => {

@@ -142,9 +142,7 @@ class OpenCgroup implements CgroupHandle {
   /** Distinguishes a removed cgroup from a file that this kernel does not have. */
   #isGone(): boolean {
     const { calls, isCgroup2 } = this.#mount;
-    if (!isCgroup2) {
-      return calls.stat(this.#fd).links === 0n;
-    }
+    if (!isCgroup2) return calls.stat(this.#fd).links === 0n;
     try {
       // Every cgroup has this file. The link count is no use: kernfs keeps it for a removed directory.
       calls.close(openFileIn(this.#mount, this.#fd, 'cgroup.events', constants.O_RDONLY));
@@ -163,9 +161,7 @@ function readWhole(mount: Mount, fd: number): string | undefined {
   for (;;) {
     const length = mount.calls.readNext(fd, buffer);
     total += length;
-    if (length === 0 || total > MAX_FILE_BYTES) {
-      return length === 0 ? pieces.join('') : undefined;
-    }
+    if (length === 0 || total > MAX_FILE_BYTES) return length === 0 ? pieces.join('') : undefined;
     pieces.push(buffer.toString('latin1', 0, length));
   }
 }

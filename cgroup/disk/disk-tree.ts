@@ -95,9 +95,7 @@ function readWhole(name: string, buffer: Buffer, flags: number): FileRead {
 }
 
 function defaultIn(buffer: Buffer, length: number): FileRead | undefined {
-  if (length === 2 && buffer[0] === DIGIT_ZERO && buffer[1] === LINE_FEED) {
-    return ZERO;
-  }
+  if (length === 2 && buffer[0] === DIGIT_ZERO && buffer[1] === LINE_FEED) return ZERO;
   return length === MAX_LINE_LENGTH && buffer.readUInt32BE(0) === MAX_LINE ? MAX : undefined;
 }
 

@@ -80,9 +80,7 @@ export function openJournalFile(
   inodeOf: (cgroup: string) => bigint | undefined,
 ): JournalOpening {
   const read = readJournalFile(stateDirectory);
-  if (read.kind === 'damaged' || read.kind === 'failed') {
-    return read;
-  }
+  if (read.kind === 'damaged' || read.kind === 'failed') return read;
   const reading = read.kind === 'read' ? read.reading : undefined;
   return { kind: 'open', journal: journalFile(stateDirectory, reading, bootId, inodeOf) };
 }
@@ -141,9 +139,7 @@ export function journalFile(
     if (size > 2 * whole + SPARE_LINES) {
       return await replace(recordWrites(pruneJournal(journal, bootId, inodeOf), records));
     }
-    if (onDisk !== 'current' || repeats > size + SPARE_LINES) {
-      return await replace(next);
-    }
+    if (onDisk !== 'current' || repeats > size + SPARE_LINES) return await replace(next);
     return settle(next, await failureOf(path, () => appendDurably(path, printRecords(records))));
   }
 

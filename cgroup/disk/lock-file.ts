@@ -33,9 +33,7 @@ const ATTEMPTS = 8;
  */
 export function acquireLock(stateDirectory: string, command: string, nowMs: number, listen?: string): Lock {
   const failure = makeStateDirectory(stateDirectory);
-  if (failure !== undefined) {
-    return { kind: 'failed', ...failure };
-  }
+  if (failure !== undefined) return { kind: 'failed', ...failure };
   const path = lockPath(stateDirectory);
   const lock = acquireOnDisk(path, command, nowMs, listen);
   if (lock.kind !== 'failed' || !isFullOrReadOnly(lock.code)) return lock;
@@ -96,18 +94,14 @@ function acquireAs(contender: Contender, depth: number): Lock {
       };
     }
     const current = readLockOwner(contender.path);
-    if (current === 'damaged') {
-      return { kind: 'busy', message: damagedMessage(contender.path) };
-    }
+    if (current === 'damaged') return { kind: 'busy', message: damagedMessage(contender.path) };
     if (current !== 'missing') {
       const state = isRunning(current);
       if (state !== 'gone' || depth === MAX_TAKEOVER_DEPTH) {
         return { kind: 'busy', message: busyMessage(contender.path, current, state) };
       }
       const lock = takeOver(contender, current, depth);
-      if (lock !== undefined) {
-        return lock;
-      }
+      if (lock !== undefined) return lock;
     }
   }
   return { kind: 'busy', message: `${contender.path}: the lock keeps changing owner; try again` };
@@ -120,9 +114,7 @@ function acquireAs(contender: Contender, depth: number): Lock {
  */
 function takeOver(contender: Contender, dead: LockOwner, depth: number): Lock | undefined {
   const guard = acquireAs({ ...contender, path: `${contender.path}.takeover` }, depth + 1);
-  if (guard.kind !== 'held') {
-    return guard;
-  }
+  if (guard.kind !== 'held') return guard;
   try {
     const current = readLockOwner(contender.path);
     if (typeof current !== 'string' && current.token === dead.token) {
@@ -168,9 +160,7 @@ function linkOnce(contender: Contender): boolean {
     linkSync(contender.own, contender.path);
     return true;
   } catch (error) {
-    if (errorCode(error) === 'EEXIST') {
-      return false;
-    }
+    if (errorCode(error) === 'EEXIST') return false;
     throw error;
   }
 }

@@ -73,16 +73,10 @@ export function ownIdentity(): ProcessIdentity {
 
 /** Whether a process still runs. `unknown`: it may run in a PID namespace that cannot be seen from here. */
 export function isRunning(identity: ProcessIdentity): 'running' | 'gone' | 'unknown' {
-  if (identity.bootId !== hostBootId()) {
-    return 'gone';
-  }
-  if (identity.pidNamespace !== ownPidNamespace()) {
-    return 'unknown';
-  }
+  if (identity.bootId !== hostBootId()) return 'gone';
+  if (identity.pidNamespace !== ownPidNamespace()) return 'unknown';
   const startTime = startTimeOf(identity.pid);
-  if (startTime === undefined) {
-    return mayBeHidden(identity.pid) ? 'unknown' : 'gone';
-  }
+  if (startTime === undefined) return mayBeHidden(identity.pid) ? 'unknown' : 'gone';
   return startTime === identity.startTime ? 'running' : 'gone';
 }
 
@@ -97,9 +91,7 @@ function startTimeOf(pid: number): string | undefined {
 
 /** With hidepid, /proc hides other users' processes, but signalling them still fails with EPERM rather than ESRCH. */
 function mayBeHidden(pid: number): boolean {
-  if (readText(`/proc/${pid}/stat`) !== undefined) {
-    return false;
-  }
+  if (readText(`/proc/${pid}/stat`) !== undefined) return false;
   try {
     process.kill(pid, 0);
     return true;

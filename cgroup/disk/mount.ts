@@ -101,9 +101,7 @@ export function openFileIn(mount: Mount, directory: number, file: string, flags:
 
 /** Converts an error from accessing a cgroup file into a result. */
 export function accessFailure(name: string, error: unknown): LimitVanished | LimitFailure {
-  if (error instanceof UnsafePathError) {
-    return failed('EXDEV', `${name}: ${error.message}`);
-  }
+  if (error instanceof UnsafePathError) return failed('EXDEV', `${name}: ${error.message}`);
   const code = errorCode(error);
   // An open file of a removed cgroup returns ENODEV.
   return code === 'ENOENT' || code === 'ENODEV'

@@ -92,9 +92,7 @@ function actionFor(
   reading: CgroupReading | undefined,
   current: Limit | undefined,
 ): PlanAction {
-  if (reading === undefined || reading.missing.includes(value.file)) {
-    return 'missing';
-  }
+  if (reading === undefined || reading.missing.includes(value.file)) return 'missing';
   return current === value.desired ? 'keep' : 'write';
 }
 
@@ -185,9 +183,7 @@ function read(
   { cgroup, file }: DesiredValue,
   warnings: Warning[],
 ): Limit | 'missing' | undefined {
-  if (cgroup === null) {
-    return 'missing';
-  }
+  if (cgroup === null) return 'missing';
   const answer = tree.readFile(`${cgroup}/${file}`);
   if (answer.kind === 'read') {
     const limit = parseLimit(answer.text);
@@ -197,9 +193,7 @@ function read(
     return limit;
   }
   // ENODEV: the cgroup was removed while its file was open.
-  if (answer.kind === 'missing' || answer.code === 'ENODEV') {
-    return 'missing';
-  }
+  if (answer.kind === 'missing' || answer.code === 'ENODEV') return 'missing';
   warnings.push(unreadableFile(tree, cgroup, file, answer.code));
   return undefined;
 }

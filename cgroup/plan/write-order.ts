@@ -66,9 +66,7 @@ function depthOf(cgroup: string): number {
 
 /** Phase, depth, path and file as one number: below 2^53 for as many cgroups as a kernel can hold. */
 function sortKey(change: Change | undefined, places: ReadonlyMap<string | null, PathPlace>): number {
-  if (change === undefined) {
-    return 0;
-  }
+  if (change === undefined) return 0;
   const phase = phaseOf(change);
   const path = places.get(change.cgroup);
   const place = (phase * MAX_DEPTH + depthKey(phase, path?.depth)) * (places.size + 1) + (path?.rank ?? 0);
@@ -76,21 +74,13 @@ function sortKey(change: Change | undefined, places: ReadonlyMap<string | null, 
 }
 
 function phaseOf(change: Change): number {
-  if (isOptionalFile(change.file)) {
-    return PHASES.optional;
-  }
-  if (change.file === 'memory.high') {
-    return PHASES.throttle;
-  }
+  if (isOptionalFile(change.file)) return PHASES.optional;
+  if (change.file === 'memory.high') return PHASES.throttle;
   return compareLimits(change.to, change.from) < 0 ? PHASES.release : PHASES.protect;
 }
 
 function depthKey(phase: number, depth: number | undefined): number {
-  if (depth === undefined) {
-    return MAX_DEPTH - 1;
-  }
-  if (phase === PHASES.throttle) {
-    return 0;
-  }
+  if (depth === undefined) return MAX_DEPTH - 1;
+  if (phase === PHASES.throttle) return 0;
   return phase === PHASES.release ? MAX_DEPTH - 2 - depth : depth;
 }

@@ -62,9 +62,7 @@ export function chooseDriver(sources: {
   if (configuredIsStated && configured !== driver) {
     others.push(`KubeletConfiguration says ${configured}`);
   }
-  if (others.length === 0) {
-    return { driver, warnings: [] };
-  }
+  if (others.length === 0) return { driver, warnings: [] };
   const message = `cgroup driver ${driver} is used, but ${others.join(' and ')}`;
   return { driver, warnings: [warning('cgroup-driver-disagreement', message)] };
 }

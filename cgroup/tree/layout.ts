@@ -114,13 +114,9 @@ export function parsePodCgroup(cgroup: string): PodCgroupName | undefined {
 }
 
 function podOf(above: readonly string[], name: string): PodCgroupName | undefined {
-  if (!name.startsWith('pod') || name === 'pod' || !above.includes('kubepods')) {
-    return undefined;
-  }
+  if (!name.startsWith('pod') || name === 'pod' || !above.includes('kubepods')) return undefined;
   const tier = above.at(-1);
   const cgroupUid = name.slice('pod'.length);
-  if (tier === 'burstable') {
-    return { qosClass: 'Burstable', cgroupUid };
-  }
+  if (tier === 'burstable') return { qosClass: 'Burstable', cgroupUid };
   return { qosClass: tier === 'besteffort' ? 'BestEffort' : 'Guaranteed', cgroupUid };
 }

@@ -39,23 +39,17 @@ export function parseLimit(text: string): Limit | undefined {
   if (text === '0\n') return 0n;
   const end = text.charCodeAt(text.length - 1) === LINE_FEED ? text.length - 1 : text.length;
   // Values of up to 15 digits are exact as doubles, and most values are.
-  if (end <= 15) {
-    return parseShortLimit(text, end);
-  }
+  if (end <= 15) return parseShortLimit(text, end);
   const digits = text.slice(0, end);
   return /^[0-9]+$/.test(digits) ? BigInt(digits) : undefined;
 }
 
 function parseShortLimit(text: string, end: number): Limit | undefined {
-  if (end === 0) {
-    return undefined;
-  }
+  if (end === 0) return undefined;
   let value = 0;
   for (let index = 0; index < end; index += 1) {
     const digit = text.charCodeAt(index) - DIGIT_ZERO;
-    if (digit < 0 || digit > 9) {
-      return end === 3 && text.startsWith('max') ? 'max' : undefined;
-    }
+    if (digit < 0 || digit > 9) return end === 3 && text.startsWith('max') ? 'max' : undefined;
     value = value * 10 + digit;
   }
   return BigInt(value);
@@ -88,12 +82,8 @@ export function toKernelLimit(bytes: bigint, pageSizeBytes: number): Limit {
 
 /** Orders limits by size, `max` last. */
 export function compareLimits(a: Limit, b: Limit): -1 | 0 | 1 {
-  if (a === b) {
-    return 0;
-  }
-  if (a === 'max') {
-    return 1;
-  }
+  if (a === b) return 0;
+  if (a === 'max') return 1;
   return b === 'max' || a < b ? -1 : 1;
 }
 

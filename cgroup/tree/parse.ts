@@ -27,9 +27,7 @@ export function flatKeyedValue(text: string, key: string): bigint | undefined {
   let start = text.startsWith(`${key} `) ? key.length + 1 : -1;
   if (start < 0) {
     const found = text.indexOf(inLine);
-    if (found < 0) {
-      return undefined;
-    }
+    if (found < 0) return undefined;
     start = found + inLine.length;
   }
   const end = text.indexOf('\n', start);
@@ -39,9 +37,7 @@ export function flatKeyedValue(text: string, key: string): bigint | undefined {
 /** A counter or a size in bytes, such as memory.current. A negative one, which kernels have shown for a moment, is 0. */
 export function parseCounter(text: string): bigint | undefined {
   const trimmed = text.trim();
-  if (DIGITS.test(trimmed)) {
-    return BigInt(trimmed);
-  }
+  if (DIGITS.test(trimmed)) return BigInt(trimmed);
   return trimmed.startsWith('-') && DIGITS.test(trimmed.slice(1)) ? 0n : undefined;
 }
 
@@ -146,9 +142,7 @@ export function workingSetInText(
   memoryStat: string | undefined,
 ): bigint | undefined {
   const inactive = memoryStat === undefined ? undefined : flatKeyedValue(memoryStat, 'inactive_file');
-  if (current === undefined || inactive === undefined) {
-    return undefined;
-  }
+  if (current === undefined || inactive === undefined) return undefined;
   return workingSetBytes(current, inactive);
 }
 
@@ -174,9 +168,7 @@ export function parsePressure(text: string): PressureFile | undefined {
   const lines = text.split('\n').map((line) => LINE.exec(line.trimEnd()));
   const some = averages(lines, 'some');
   const full = averages(lines, 'full');
-  if (some === undefined && full === undefined) {
-    return undefined;
-  }
+  if (some === undefined && full === undefined) return undefined;
   return defined({ some, full });
 }
 
@@ -185,9 +177,7 @@ function averages(
   kind: 'some' | 'full',
 ): PressureAverages | undefined {
   const line = lines.find((match) => match?.[1] === kind);
-  if (line === undefined || line === null) {
-    return undefined;
-  }
+  if (line === undefined || line === null) return undefined;
   const [, , avg10 = '', avg60 = '', avg300 = '', total = ''] = line;
   return {
     avg10: Number(avg10),

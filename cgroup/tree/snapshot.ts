@@ -111,13 +111,9 @@ function readCgroup(walk: Walk, cgroup: string, children: readonly CgroupReading
 /** The text of a file; undefined when it is missing, null when it could not be read, which is a warning. */
 function readText(walk: Walk, cgroup: string, file: string): string | undefined | null {
   const read = walk.tree.readFile(`${cgroup}/${file}`);
-  if (read.kind === 'read') {
-    return read.text;
-  }
+  if (read.kind === 'read') return read.text;
   // ENODEV: the cgroup was removed while its file was open.
-  if (read.kind === 'missing' || read.code === 'ENODEV') {
-    return undefined;
-  }
+  if (read.kind === 'missing' || read.code === 'ENODEV') return undefined;
   walk.warnings.push(unreadableFile(walk.tree, cgroup, file, read.code));
   return null;
 }
@@ -131,9 +127,7 @@ function limitOf(walk: Walk, cgroup: string, file: string, text: string): Limit 
 }
 
 function readWorkingSet(walk: Walk, cgroup: string, currentBytes: bigint | undefined): bigint | undefined {
-  if (parsePodCgroup(cgroup) === undefined) {
-    return undefined;
-  }
+  if (parsePodCgroup(cgroup) === undefined) return undefined;
   const stat = readText(walk, cgroup, 'memory.stat');
   return workingSetInText(currentBytes, stat ?? undefined);
 }
@@ -144,9 +138,7 @@ function readChildren(
   names: readonly string[],
   depth: number,
 ): readonly CgroupReading[] {
-  if (names.length === 0) {
-    return NO_CHILDREN;
-  }
+  if (names.length === 0) return NO_CHILDREN;
   const children: CgroupReading[] = [];
   for (const name of names) {
     // A template would make a rope, which every path below would have to walk again.
@@ -161,13 +153,9 @@ function readChildren(
 /** Lists child cgroups. A likely container gets the cheaper leaf check first. */
 function listBelow(walk: Walk, cgroup: string, name: string, depth: number): readonly string[] {
   const isContainer = depth >= DEPTH_OF_PODS && !name.startsWith('pod') && !name.endsWith('.slice');
-  if (isContainer && walk.tree.isLeaf?.(cgroup) === true) {
-    return [];
-  }
+  if (isContainer && walk.tree.isLeaf?.(cgroup) === true) return [];
   const listing = walk.tree.readDirectory(cgroup);
-  if (listing.kind === 'read') {
-    return listing.directories;
-  }
+  if (listing.kind === 'read') return listing.directories;
   if (listing.kind === 'failed' && listing.code !== 'ENODEV') {
     walk.warnings.push(unreadableFile(walk.tree, cgroup, '', listing.code));
   }

@@ -151,9 +151,7 @@ export async function writeInOrder<W>(
 
 /** Runs one prepared write. */
 export async function writePrepared<W>(prepared: Prepared<W>, files: LimitFiles): Promise<WriteResult<W>> {
-  if (prepared.kind === 'over') {
-    return prepared.result;
-  }
+  if (prepared.kind === 'over') return prepared.result;
   const { write, target, text, because } = prepared;
   const result = resultOf(write, await files.write(target, text));
   return result.outcome === 'written' && because !== undefined ? { because, ...result } : result;

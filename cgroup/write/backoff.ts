@@ -95,13 +95,9 @@ function afterJournal(
   journal: 'kept' | JournalFailure | undefined,
   nowMs: number,
 ): Blocker | undefined {
-  if (journal === undefined) {
-    return blocker;
-  }
+  if (journal === undefined) return blocker;
   const earlier = blocker?.part === 'journal' ? blocker : undefined;
-  if (journal === 'kept') {
-    return earlier === undefined ? blocker : undefined;
-  }
+  if (journal === 'kept') return earlier === undefined ? blocker : undefined;
   const message = `nothing is written, since the old values cannot be journalled: ${journal.message}`;
   return { part: 'journal', message, ...nextDelay(earlier, nowMs) };
 }
@@ -153,9 +149,7 @@ function nextDelay(earlier: Delay | undefined, nowMs: number): Delay {
 
 /** How many writes may start now: none while blocked, one as a probe once the backoff expires, otherwise `budget`. */
 export function allowance({ blocker }: WriteBackoff, budget: number, nowMs: number): number {
-  if (blocker === undefined) {
-    return budget;
-  }
+  if (blocker === undefined) return budget;
   return blocker.untilMs > nowMs ? 0 : Math.min(budget, 1);
 }
 

@@ -229,9 +229,7 @@ export function updateDrift(
   results: readonly WriteResult<LimitTarget>[],
   notStarted: readonly LimitTarget[],
 ): DriftState {
-  if (results.length === 0 && notStarted.length === 0) {
-    return state;
-  }
+  if (results.length === 0 && notStarted.length === 0) return state;
   const unconfirmed = new Set([...state.unconfirmed, ...notStarted.map(targetKey)]);
   const histories = new Map(state.histories);
   for (const { write, outcome } of results) {

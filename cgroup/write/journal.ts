@@ -114,9 +114,7 @@ export function pruneJournal(
   bootId: string | null,
   inodeOf: (cgroup: string) => bigint | undefined,
 ): Journal {
-  if (journal.bootId !== bootId) {
-    return emptyJournal(bootId);
-  }
+  if (journal.bootId !== bootId) return emptyJournal(bootId);
   return {
     bootId,
     records: new Map([...journal.records].filter(([, record]) => inodeOf(record.cgroup) === record.inode)),

@@ -31,12 +31,8 @@ export function writesOfTick(
   const writes: LocatedEntry[] = [];
   let isProtecting = false;
   for (const entry of differing) {
-    if (writes.length >= limits.budget) {
-      break;
-    }
-    if (!isLocated(entry)) {
-      continue;
-    }
+    if (writes.length >= limits.budget) break;
+    if (!isLocated(entry)) continue;
     const key = targetKey(entry);
     const isProtection = isProtectionFile(entry.file);
     if (limits.inFlight.has(key)) {

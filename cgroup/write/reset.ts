@@ -106,12 +106,8 @@ export function neutralWrites(
       const read = reads.get(targetKey({ cgroup, file }));
       const desired = formatLimit(kernelDefault(file));
       const reason = "the kernel's value for a new cgroup";
-      if (read?.kind === 'failed') {
-        return [{ cgroup, file, current: null, desired, reason }];
-      }
-      if (read?.kind !== 'read' || limitText(read.text) === desired) {
-        return [];
-      }
+      if (read?.kind === 'failed') return [{ cgroup, file, current: null, desired, reason }];
+      if (read?.kind !== 'read' || limitText(read.text) === desired) return [];
       return [{ cgroup, file, inode: read.inode, current: limitText(read.text), desired, reason }];
     }),
   );

@@ -131,9 +131,7 @@ export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: St
   }
   const properties = [...new Set([...MEMORY_FILES, desired.file])].flatMap((file): UnitProperty[] => {
     const name = PROPERTIES[file];
-    if (file === desired.file) {
-      return [{ name, value: propertyValue(desired.limit) }];
-    }
+    if (file === desired.file) return [{ name, value: propertyValue(desired.limit) }];
     const value = valueOf(files[file] ?? '');
     const stored = kept.get(name);
     const isKept = typeof stored === 'bigint' && asRead(stored) === value;
@@ -149,9 +147,7 @@ export function isKept(desired: DesiredUnitLimit, kept: StoredProperties): boole
 
 /** systemd has no property for memory.oom.group: it writes 1 for units with OOMPolicy=kill and 0 for all others. */
 function keptOf(file: ForeignFile, kept: StoredProperties): bigint | undefined {
-  if (file === 'memory.oom.group') {
-    return kept.get('OOMPolicy') === 'kill' ? 1n : 0n;
-  }
+  if (file === 'memory.oom.group') return kept.get('OOMPolicy') === 'kill' ? 1n : 0n;
   const value = kept.get(FOREIGN_PROPERTIES[file]);
   return typeof value === 'bigint' ? value : undefined;
 }

@@ -193,16 +193,10 @@ export interface StatedAmount {
  * the two numbers do not, and are never or always met. An amount must be above 0.
  */
 export function readAmount(text: string): Parsed<StatedAmount> {
-  if (text === '0%' || text === '100%') {
-    return parsed({ amount: null });
-  }
-  if (text.endsWith('%')) {
-    return readShare(text);
-  }
+  if (text === '0%' || text === '100%') return parsed({ amount: null });
+  if (text.endsWith('%')) return readShare(text);
   const quantity = parseQuantity(text);
-  if (!quantity.ok) {
-    return quantity;
-  }
+  if (!quantity.ok) return quantity;
   return quantity.value.unscaled > 0n
     ? parsed({ amount: { quantity: quantityToInteger(quantity.value) } })
     : refused(`a threshold must be above 0, and ${text} is not; to turn it off write "0%"`);
@@ -210,9 +204,7 @@ export function readAmount(text: string): Parsed<StatedAmount> {
 
 function readShare(text: string): Parsed<StatedAmount> {
   const share = parsePercent(text);
-  if (!share.ok) {
-    return share;
-  }
+  if (!share.ok) return share;
   if (share.value < 0 || share.value > 1) {
     return refused(`a threshold must be from 0% to 100%, and ${text} is not`);
   }
@@ -244,9 +236,7 @@ export function readReclaim(text: string): Parsed<Amount> {
       : withPercentage(share);
   }
   const quantity = parseQuantity(text);
-  if (!quantity.ok) {
-    return quantity;
-  }
+  if (!quantity.ok) return quantity;
   return quantity.value.unscaled < 0n
     ? refused(`a minimum reclaim must not be negative, and ${text} is; to disable it, write "0"`)
     : parsed({ quantity: quantityToInteger(quantity.value) });
@@ -285,9 +275,7 @@ export function sortThresholds(thresholds: readonly Threshold[]): readonly Thres
 }
 
 function compareAmounts(a: Amount, b: Amount): number {
-  if ('quantity' in a) {
-    return 'quantity' in b ? compare(a.quantity, b.quantity) : -1;
-  }
+  if ('quantity' in a) return 'quantity' in b ? compare(a.quantity, b.quantity) : -1;
   return 'quantity' in b ? 1 : a.percentage - b.percentage;
 }
 

@@ -53,9 +53,7 @@ function lostDefaults(configuration: PlainRecord): readonly Fault[] {
   const lost = Object.entries(DEFAULT_EVICTION_HARD).filter(
     ([signal]) => isRecord(hard) && !Object.hasOwn(hard, signal),
   );
-  if (lost.length === 0) {
-    return [];
-  }
+  if (lost.length === 0) return [];
   const names = lost.map(([signal, value]) => `${signal} (${value})`).join(', ');
   const message = `setting evictionHard disables the defaults that it does not list: ${names}; add them, or set mergeDefaultEvictionSettings: true in the main file`;
   return [{ path, message }];
@@ -78,8 +76,6 @@ function shadowedSoftThresholds(thresholds: readonly Threshold[]): readonly Faul
 }
 
 function covers(hard: Amount, soft: Amount): boolean {
-  if ('quantity' in hard) {
-    return 'quantity' in soft && hard.quantity >= soft.quantity;
-  }
+  if ('quantity' in hard) return 'quantity' in soft && hard.quantity >= soft.quantity;
   return 'percentage' in soft && hard.percentage >= soft.percentage;
 }

@@ -32,9 +32,7 @@ interface Sink {
 }
 
 function checkValue(value: PlainValue, type: FieldType, path: KeyPath, sink: Sink): void {
-  if (value === null && type.kind !== 'duration') {
-    return;
-  }
+  if (value === null && type.kind !== 'duration') return;
   if (type.kind === 'list') {
     checkItems(value, type.item, path, sink);
   } else if (type.kind === 'map' || type.kind === 'struct') {
@@ -132,9 +130,7 @@ function integerFault(
   value: PlainValue,
   { min, max }: Extract<FieldType, { kind: 'integer' }>,
 ): string | undefined {
-  if (!isNumber(value)) {
-    return expected('a whole number', value);
-  }
+  if (!isNumber(value)) return expected('a whole number', value);
   if (typeof value === 'number' && !Number.isInteger(value)) {
     return `expected a whole number, got ${value}; remove the fraction`;
   }
@@ -144,12 +140,8 @@ function integerFault(
 }
 
 function quantityFault(value: PlainValue): string | undefined {
-  if (isNumber(value)) {
-    return undefined;
-  }
-  if (typeof value !== 'string') {
-    return expected('a quantity', value);
-  }
+  if (isNumber(value)) return undefined;
+  if (typeof value !== 'string') return expected('a quantity', value);
   const quantity = parseQuantity(value.trim());
   return quantity.ok ? undefined : quantity.message;
 }
@@ -158,9 +150,7 @@ function durationFault(
   value: PlainValue,
   type: Extract<FieldType, { kind: 'duration' }>,
 ): string | undefined {
-  if ((value === null && type.nullable) || (isNumber(value) && type.numbers)) {
-    return undefined;
-  }
+  if ((value === null && type.nullable) || (isNumber(value) && type.numbers)) return undefined;
   if (typeof value !== 'string') {
     return value === null
       ? 'expected a duration, got nothing; write one such as 30s, or remove the key'
@@ -187,15 +177,11 @@ function flagSyntaxRemedy(wanted: string, value: PlainValue): string | undefined
 }
 
 function remedy(wanted: string, value: PlainValue): string {
-  if (wanted === 'a duration') {
-    return 'write it with its unit, such as "30s"';
-  }
+  if (wanted === 'a duration') return 'write it with its unit, such as "30s"';
   if (wanted === 'a string' && (isNumber(value) || typeof value === 'boolean')) {
     return `put it in quotes: "${String(value)}"`;
   }
-  if (value === 'nil') {
-    return 'to leave it unset, write null or remove the key';
-  }
+  if (value === 'nil') return 'to leave it unset, write null or remove the key';
   return typeof value === 'string' && isUnquoted(value, wanted)
     ? 'remove the quotes'
     : `write ${wanted} or remove the key`;

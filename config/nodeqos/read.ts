@@ -134,9 +134,7 @@ function derive(configuration: PlainRecord): Derived {
     // Applies where a schema has no remedy of its own.
     error: ({ code }) => (code === 'invalid_type' ? ANY_REMEDY : undefined),
   });
-  if (!result.success) {
-    return { errors: faultsOf(result.error.issues, configuration), warnings: [] };
-  }
+  if (!result.success) return { errors: faultsOf(result.error.issues, configuration), warnings: [] };
   const document = withProfile(result.data, configuration);
   const reading = document.eviction.thresholds && readThresholds(document.eviction.thresholds, PATHS);
   const isActDefault = actsByProfile(document, configuration);

@@ -14,9 +14,7 @@ export function duration(
     .string({ error: 'write a duration with its unit, such as 5s' })
     .transform((text, context): number => {
       const parsed = parseDuration(text);
-      if (!parsed.ok) {
-        return refuse(context, parsed.message);
-      }
+      if (!parsed.ok) return refuse(context, parsed.message);
       if (parsed.value < 0 || (parsed.value === 0 && lowest === 'above-zero')) {
         return refuse(
           context,
@@ -34,9 +32,7 @@ export function duration(
 export function size(): z.ZodType<bigint, string | number> {
   return z.union([z.string(), z.int()]).transform((value, context): bigint => {
     const parsed = parseQuantity(String(value));
-    if (!parsed.ok) {
-      return refuse(context, parsed.message);
-    }
+    if (!parsed.ok) return refuse(context, parsed.message);
     const bytes = quantityToInteger(parsed.value);
     return bytes > 0n
       ? bytes
@@ -59,9 +55,7 @@ export function sizeOrMax(): z.ZodType<bigint | 'max', string | number> {
 export function shareBelowOne(): z.ZodType<number, string> {
   return z.string({ error: 'write a percentage, such as 10%' }).transform((text, context): number => {
     const parsed = percentNumber(text);
-    if (!parsed.ok) {
-      return refuse(context, parsed.message);
-    }
+    if (!parsed.ok) return refuse(context, parsed.message);
     return parsed.value >= 0 && parsed.value < 100
       ? parsed.value / 100
       : refuse(context, `${text} is out of range; write 0% or more and less than 100%`);

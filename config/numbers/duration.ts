@@ -22,16 +22,12 @@ const INT64_MAX = 9223372036854775807n;
 export function parseDuration(text: string): Parsed<number> {
   const shown = JSON.stringify(text.slice(0, MAX_TEXT_LENGTH));
   const signless = /^[+-]?([^]*)$/.exec(text)?.[1] ?? '';
-  if (signless === '0') {
-    return parsed(0);
-  }
+  if (signless === '0') return parsed(0);
   if (text.length > MAX_TEXT_LENGTH || !/^(?:\.?[0-9])/.test(signless)) {
     return refused(`${shown} is not a duration; write a number with its unit, such as 30s or 1m30s`);
   }
   const nanoseconds = sumOfParts(signless);
-  if (typeof nanoseconds === 'string') {
-    return refused(`${shown} is not a duration: ${nanoseconds}`);
-  }
+  if (typeof nanoseconds === 'string') return refused(`${shown} is not a duration: ${nanoseconds}`);
   const negative = text.startsWith('-');
   if (nanoseconds > INT64_MAX + (negative ? 1n : 0n)) {
     return refused(`${shown} is not a duration: it is longer than 292 years`);
@@ -47,12 +43,8 @@ function sumOfParts(text: string): bigint | string {
   let nanoseconds = 0n;
   for (const [, whole = '', fraction = '', unit = ''] of text.matchAll(PART)) {
     const size = NANOSECONDS.get(unit);
-    if (size === undefined) {
-      return unitFault(unit);
-    }
-    if (whole + fraction === '') {
-      return 'a decimal point has no digits';
-    }
+    if (size === undefined) return unitFault(unit);
+    if (whole + fraction === '') return 'a decimal point has no digits';
     nanoseconds += BigInt(whole) * size + (BigInt(fraction) * size) / 10n ** BigInt(fraction.length);
   }
   return nanoseconds;
@@ -73,23 +65,13 @@ export function formatDuration(ms: number): string {
   const sign = ms < 0 ? '-' : '';
   const whole = Math.trunc(Math.abs(ms));
   const nanoseconds = BigInt(whole) * 1_000_000n + BigInt(Math.round((Math.abs(ms) - whole) * 1_000_000));
-  if (nanoseconds === 0n) {
-    return '0s';
-  }
-  if (nanoseconds < 1_000n) {
-    return `${sign}${nanoseconds}ns`;
-  }
-  if (nanoseconds < 1_000_000n) {
-    return `${sign}${withFraction(nanoseconds, 1_000n)}\u00b5s`;
-  }
-  if (nanoseconds < 1_000_000_000n) {
-    return `${sign}${withFraction(nanoseconds, 1_000_000n)}ms`;
-  }
+  if (nanoseconds === 0n) return '0s';
+  if (nanoseconds < 1_000n) return `${sign}${nanoseconds}ns`;
+  if (nanoseconds < 1_000_000n) return `${sign}${withFraction(nanoseconds, 1_000n)}\u00b5s`;
+  if (nanoseconds < 1_000_000_000n) return `${sign}${withFraction(nanoseconds, 1_000_000n)}ms`;
   const seconds = `${withFraction(nanoseconds % 60_000_000_000n, 1_000_000_000n)}s`;
   const minutes = nanoseconds / 60_000_000_000n;
-  if (minutes === 0n) {
-    return `${sign}${seconds}`;
-  }
+  if (minutes === 0n) return `${sign}${seconds}`;
   return minutes < 60n
     ? `${sign}${minutes}m${seconds}`
     : `${sign}${minutes / 60n}h${minutes % 60n}m${seconds}`;

@@ -57,9 +57,7 @@ export function parseQuantity(text: string): Parsed<Quantity> {
     );
   }
   const scale = scaleOf(suffix, text);
-  if (!scale.ok) {
-    return scale;
-  }
+  if (!scale.ok) return scale;
   const { exponent, factor, format } = scale.value;
   const digits = BigInt(whole + fraction) * factor;
   return parsed({
@@ -77,9 +75,7 @@ interface Scale {
 
 function scaleOf(suffix: string, text: string): Parsed<Scale> {
   const decimal = DECIMAL_UNITS.get(suffix);
-  if (decimal !== undefined) {
-    return parsed({ exponent: decimal, factor: 1n, format: 'DecimalSI' });
-  }
+  if (decimal !== undefined) return parsed({ exponent: decimal, factor: 1n, format: 'DecimalSI' });
   const binary = BINARY_UNITS.get(suffix);
   if (binary !== undefined) {
     return parsed({ exponent: 0, factor: 1024n ** BigInt(binary), format: 'BinarySI' });
@@ -114,12 +110,8 @@ export function quantityOf(integer: bigint, format: QuantityFormat = 'DecimalSI'
  * 1181116006400m, 0.07 is 70m. What is finer than a nano is rounded away from zero to one, as no unit says less.
  */
 export function formatQuantity(quantity: Quantity): string {
-  if (quantity.unscaled === 0n) {
-    return '0';
-  }
-  if (quantity.format === 'BinarySI') {
-    return formatBinary(quantity);
-  }
+  if (quantity.unscaled === 0n) return '0';
+  if (quantity.format === 'BinarySI') return formatBinary(quantity);
   return formatDecimal(quantity, quantity.format);
 }
 
@@ -141,9 +133,7 @@ function exactInteger(quantity: Quantity): bigint | undefined {
       ? undefined
       : unscaled * powerOfTen(exponent);
   }
-  if (-exponent >= decimalDigits(unscaled)) {
-    return undefined;
-  }
+  if (-exponent >= decimalDigits(unscaled)) return undefined;
   const divisor = powerOfTen(-exponent);
   return unscaled % divisor === 0n ? unscaled / divisor : undefined;
 }
@@ -188,20 +178,14 @@ export function quantityToMilli(quantity: Quantity): bigint {
 }
 
 function saturate(value: bigint): bigint {
-  if (value > INT64_MAX) {
-    return INT64_MAX;
-  }
+  if (value > INT64_MAX) return INT64_MAX;
   return value < INT64_MIN ? INT64_MIN : value;
 }
 
 /** The exact sum, in the format of the first summand that is not zero (apimachinery: Quantity.Add). */
 export function addQuantities(a: Quantity, b: Quantity): Quantity {
-  if (a.unscaled === 0n) {
-    return b;
-  }
-  if (b.unscaled === 0n) {
-    return a;
-  }
+  if (a.unscaled === 0n) return b;
+  if (b.unscaled === 0n) return a;
   const [x, y] = a.exponent === b.exponent ? [a, b] : nearby(a, b);
   const exponent = Math.min(x.exponent, y.exponent);
   const unscaled =
@@ -217,9 +201,7 @@ export function subtractQuantities(a: Quantity, b: Quantity): Quantity {
 /** Both as they are, or the far smaller one replaced by one that is still far smaller and can be added cheaply. */
 function nearby(a: Quantity, b: Quantity): [Quantity, Quantity] {
   const difference = magnitude(a) - magnitude(b);
-  if (difference > FARTHEST_DIGITS) {
-    return [a, trace(b, magnitude(a))];
-  }
+  if (difference > FARTHEST_DIGITS) return [a, trace(b, magnitude(a))];
   return -difference > FARTHEST_DIGITS ? [trace(a, magnitude(b)), b] : [a, b];
 }
 
@@ -244,9 +226,7 @@ export function maxQuantity(a: Quantity, b: Quantity): Quantity {
 /** -1, 0 or 1 as the first value is smaller, equal or larger; formats do not matter. */
 export function compareQuantities(a: Quantity, b: Quantity): -1 | 0 | 1 {
   const difference = a.exponent === b.exponent ? a.unscaled - b.unscaled : subtractQuantities(a, b).unscaled;
-  if (difference === 0n) {
-    return 0;
-  }
+  if (difference === 0n) return 0;
   return difference < 0n ? -1 : 1;
 }
 
@@ -288,16 +268,10 @@ function removeFactors(
  * a value beyond 64 bits still comes out beyond 64 bits.
  */
 export function scaledUp(unscaled: bigint, exponent: number): bigint {
-  if (exponent >= 0) {
-    return unscaled * powerOfTen(Math.min(exponent, 20));
-  }
-  if (unscaled === 0n) {
-    return 0n;
-  }
+  if (exponent >= 0) return unscaled * powerOfTen(Math.min(exponent, 20));
+  if (unscaled === 0n) return 0n;
   const unit = unscaled < 0n ? -1n : 1n;
-  if (-exponent >= decimalDigits(unscaled)) {
-    return unit;
-  }
+  if (-exponent >= decimalDigits(unscaled)) return unit;
   const divisor = powerOfTen(-exponent);
   return unscaled % divisor === 0n ? unscaled / divisor : unscaled / divisor + unit;
 }

@@ -52,9 +52,7 @@ export function readDocuments(input: TextFile): DocumentsReading {
     return { finding: { file: input.file, path: '', message: isLikeJson ? ofJson : LARGE_YAML } };
   }
   const control = controlCharacter(text);
-  if (control !== undefined) {
-    return { finding: { file: input.file, ...control, path: '' } };
-  }
+  if (control !== undefined) return { finding: { file: input.file, ...control, path: '' } };
   // A lone carriage return is a line break to the kubelet's parser, but not to ours.
   const yaml = { ...input, text: text.replaceAll(/\r(?!\n)/g, '\n') };
   const reading = readYamlDocuments(yaml);
@@ -146,9 +144,7 @@ export function readFirstDocument(input: TextFile): FirstDocumentReading {
   const isPrefix = first !== undefined && !first.text.startsWith('---') && hasNoContent(first.text);
   const own = pieces.slice(0, isPrefix && second !== undefined ? 2 : 1);
   const reading = readDocuments({ file: input.file, text: own.map(({ text }) => text).join('') });
-  if ('finding' in reading) {
-    return reading;
-  }
+  if ('finding' in reading) return reading;
   const next = pieces.slice(own.length).find(({ text }) => !hasNoContent(text));
   const document = reading.documents[0];
   return next === undefined
@@ -214,9 +210,7 @@ function positionIn(
 
 function controlCharacter(text: string): (Position & { message: string }) | undefined {
   const offset = text.search(/[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/);
-  if (offset === -1) {
-    return undefined;
-  }
+  if (offset === -1) return undefined;
   return { ...positionAt(text, offset), message: controlMessage(text, offset) };
 }
 

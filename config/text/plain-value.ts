@@ -42,9 +42,7 @@ export function asBoolean(value: PlainValue | undefined): boolean | undefined {
 
 /** The value as an exact integer, or undefined if it is something else or has a fraction. */
 export function asInteger(value: PlainValue | undefined): bigint | undefined {
-  if (typeof value === 'bigint') {
-    return value;
-  }
+  if (typeof value === 'bigint') return value;
   return typeof value === 'number' && Number.isInteger(value) ? BigInt(value) : undefined;
 }
 
@@ -61,12 +59,8 @@ export function valueAt(record: PlainRecord | undefined, key: string): PlainValu
 
 /** The value's type for messages, with its article: "a string", "a number", "nothing" for null. */
 export function typeName(value: PlainValue): string {
-  if (value === null) {
-    return 'nothing';
-  }
-  if (isList(value)) {
-    return 'a list';
-  }
+  if (value === null) return 'nothing';
+  if (isList(value)) return 'a list';
   switch (typeof value) {
     case 'string':
       return 'a string';

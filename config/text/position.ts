@@ -50,9 +50,7 @@ export function formatPath(path: KeyPath): string {
 
 /** Whether a value is nested deeper than `levels`; does not descend any further. */
 export function isDeeperThan(value: PlainValue, levels: number): boolean {
-  if (typeof value !== 'object' || value === null) {
-    return false;
-  }
+  if (typeof value !== 'object' || value === null) return false;
   if (levels === 0) return true;
   if (isList(value)) return value.some((item) => isDeeperThan(item, levels - 1));
   for (const key in value) if (isDeeperThan(value[key] ?? null, levels - 1)) return true;

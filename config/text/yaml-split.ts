@@ -28,9 +28,7 @@ export function splitDocuments(text: string): readonly Piece[] {
  */
 export function splitItems({ text, linesBefore }: Piece): ListPieces | undefined {
   const head = /^items:[ \t]*(?:#.*)?\r?\n( *)-(?=\s)/m.exec(text);
-  if (head === null) {
-    return undefined;
-  }
+  if (head === null) return undefined;
   const indent = head[1] ?? '';
   const first = head.index + head[0].length - indent.length - 1;
   const ending = /^[^ #\r\n-]/gm;

@@ -39,15 +39,9 @@ export class YamlWalk {
 
   valueOf(node: unknown, path: KeyPath): PlainValue | YamlFault {
     this.#size += 1;
-    if (isAlias(node)) {
-      return this.#aliasValue(node);
-    }
-    if (!isScalar(node) && !isMap(node) && !isSeq(node)) {
-      return null;
-    }
-    if (path.length > DEEPEST_LEVEL) {
-      return new YamlFault(TOO_DEEP, node);
-    }
+    if (isAlias(node)) return this.#aliasValue(node);
+    if (!isScalar(node) && !isMap(node) && !isSeq(node)) return null;
+    if (path.length > DEEPEST_LEVEL) return new YamlFault(TOO_DEEP, node);
     const anchored: Anchored | undefined = node.anchor === undefined ? undefined : { node, size: this.#size };
     if (anchored !== undefined && node.anchor !== undefined) {
       this.#anchors.set(node.anchor, anchored);
@@ -61,18 +55,12 @@ export class YamlWalk {
   }
 
   #ownValue(node: Node, path: KeyPath): PlainValue | YamlFault {
-    if (isScalar(node)) {
-      return scalarValue(node);
-    }
-    if (isMap(node)) {
-      return this.#mapValue(node, path);
-    }
+    if (isScalar(node)) return scalarValue(node);
+    if (isMap(node)) return this.#mapValue(node, path);
     const list: PlainValue[] = [];
     for (const [index, item] of (isSeq(node) ? node.items : []).entries()) {
       const value = this.valueOf(item, [...path, index]);
-      if (value instanceof YamlFault) {
-        return value;
-      }
+      if (value instanceof YamlFault) return value;
       list.push(value);
     }
     return list;
@@ -85,9 +73,7 @@ export class YamlWalk {
       const fault = isMergeKey(key)
         ? this.#merge(record, node, path, key)
         : this.#addPair(record, key, node, { path, map });
-      if (fault !== undefined) {
-        return fault;
-      }
+      if (fault !== undefined) return fault;
     }
     return record;
   }
@@ -107,9 +93,7 @@ export class YamlWalk {
       );
     }
     const value = this.valueOf(node, [...path, key]);
-    if (value instanceof YamlFault) {
-      return value;
-    }
+    if (value instanceof YamlFault) return value;
     this.#set(record, key, value, { path, offset: isScalar(keyNode) ? (keyNode.range?.[0] ?? 0) : 0 });
     return undefined;
   }
@@ -134,15 +118,11 @@ export class YamlWalk {
     key: Scalar,
   ): YamlFault | undefined {
     const source = this.valueOf(node, [...path, '<<']);
-    if (source instanceof YamlFault) {
-      return source;
-    }
+    if (source instanceof YamlFault) return source;
     const maps = isList(source) ? [...source].reverse() : [source];
     const keysBefore = new Set(Object.keys(record));
     for (const map of maps) {
-      if (!isRecord(map)) {
-        return new YamlFault('the merge key << needs a map, or a list of maps', key);
-      }
+      if (!isRecord(map)) return new YamlFault('the merge key << needs a map, or a list of maps', key);
       for (const [name, value] of Object.entries(map)) {
         if (keysBefore.has(name)) {
           this.duplicates.push({ path: [...path, name], offset: key.range?.[0] ?? 0 });
@@ -185,9 +165,7 @@ function scalarValue(node: Scalar): PlainValue | YamlFault {
     const tagged = taggedScalar(node.tag, text);
     return tagged.ok ? tagged.value : new YamlFault(tagged.message, node);
   }
-  if (node.type !== 'PLAIN') {
-    return text;
-  }
+  if (node.type !== 'PLAIN') return text;
   const plain = plainScalar(text);
   return plain.ok ? plain.value : new YamlFault(plain.message, node);
 }
@@ -231,21 +209,15 @@ const CORE_TAG = 'tag:yaml.org,2002:';
  */
 function plainScalar(text: string): Parsed<YamlScalar> {
   const word = WORDS.get(text);
-  if (word !== undefined) {
-    return parsed(word);
-  }
-  if (NO_NUMBER.test(text)) {
-    return refused(`${text} is not a finite number`);
-  }
+  if (word !== undefined) return parsed(word);
+  if (NO_NUMBER.test(text)) return refused(`${text} is not a finite number`);
   return parsed(/^[-+.0-9]/.test(text) ? (numberIn(text) ?? text) : text);
 }
 
 function numberIn(text: string): number | bigint | undefined {
   const bare = text.startsWith('.') ? text : text.replaceAll('_', '');
   const integer = text.startsWith('.') ? undefined : integerIn(bare);
-  if (integer !== undefined) {
-    return Number.isSafeInteger(Number(integer)) ? Number(integer) : integer;
-  }
+  if (integer !== undefined) return Number.isSafeInteger(Number(integer)) ? Number(integer) : integer;
   const float = FLOAT.test(bare) ? Number(bare) : Number.NaN;
   return Number.isFinite(float) ? float + 0 : undefined;
 }
@@ -254,9 +226,7 @@ function numberIn(text: string): number | bigint | undefined {
 function integerIn(text: string): bigint | undefined {
   const match = /^([-+]?)(0[xX][0-9a-fA-F]+|0[oO][0-7]+|0[bB][01]+|0[0-7]*|[1-9][0-9]*)$/.exec(text);
   const [, sign = '', digits = ''] = match ?? [];
-  if (match === null) {
-    return undefined;
-  }
+  if (match === null) return undefined;
   const octal = /^0[0-7]+$/.test(digits) ? `0o${digits.slice(1)}` : digits;
   const magnitude = BigInt(octal.toLowerCase());
   const value = sign === '-' ? -magnitude : magnitude;
@@ -270,16 +240,12 @@ function taggedScalar(tag: string, text: string): Parsed<YamlScalar> {
     return kind === 'binary' ? refused('!!binary is not supported; use a plain string') : parsed(text);
   }
   const plain = plainScalar(text);
-  if (plain.ok && kindsOf(plain.value).includes(kind)) {
-    return plain;
-  }
+  if (plain.ok && kindsOf(plain.value).includes(kind)) return plain;
   return refused(`this value does not match its tag !!${kind}`);
 }
 
 function kindsOf(value: YamlScalar): readonly string[] {
-  if (value === null) {
-    return ['null'];
-  }
+  if (value === null) return ['null'];
   switch (typeof value) {
     case 'boolean':
       return ['bool'];

@@ -54,9 +54,7 @@ export function readYamlDocuments(input: TextFile): Reading {
   for (const piece of splitDocuments(input.text)) {
     const list = piece.text.length > LARGEST_WHOLE ? splitItems(piece) : undefined;
     const reading = list === undefined ? read(piece) : readList(list, read);
-    if ('finding' in reading) {
-      return reading;
-    }
+    if ('finding' in reading) return reading;
     documents.push(...reading.documents.map(({ value }) => withoutPositions(value)));
   }
   return { documents };
@@ -64,15 +62,11 @@ export function readYamlDocuments(input: TextFile): Reading {
 
 function readList({ frame, groups }: ListPieces, read: (piece: Piece) => Reading): Reading {
   const around = read(frame);
-  if ('finding' in around) {
-    return around;
-  }
+  if ('finding' in around) return around;
   const items: PlainValue[] = [];
   for (const group of groups) {
     const reading = read(group);
-    if ('finding' in reading) {
-      return reading;
-    }
+    if ('finding' in reading) return reading;
     for (const item of asList(reading.documents[0]?.value) ?? []) items.push(item);
   }
   const record = asRecord(around.documents[0]?.value) ?? {};
@@ -88,9 +82,7 @@ function readPiece(file: string, { text, linesBefore }: Piece): Reading {
     return { finding: { file, line: linesBefore + 1, column: 1, path: '', message } };
   }
   const reading = readWhole({ file, text });
-  if (!('finding' in reading) || reading.finding.line === undefined) {
-    return reading;
-  }
+  if (!('finding' in reading) || reading.finding.line === undefined) return reading;
   return { finding: { ...reading.finding, line: reading.finding.line + linesBefore } };
 }
 
@@ -107,9 +99,7 @@ function readWhole(input: TextFile): Reading {
   const documents: StructuredDocument[] = [];
   for (const node of composer.compose(tokens)) {
     const [error] = node.errors;
-    if (error !== undefined) {
-      return { finding: syntaxFinding(input, error) };
-    }
+    if (error !== undefined) return { finding: syntaxFinding(input, error) };
     const document = yamlDocument(node.contents, input.text);
     if (document instanceof YamlFault) {
       const message = document.message;
@@ -159,9 +149,7 @@ function syntaxFinding(input: TextFile, error: YAMLError): Finding {
 function yamlDocument(contents: Node | null, text: string): StructuredDocument | YamlFault {
   const walk = new YamlWalk();
   const value = walk.valueOf(contents, []);
-  if (value instanceof YamlFault) {
-    return value;
-  }
+  if (value instanceof YamlFault) return value;
   return {
     value,
     positionOf: (path) => {

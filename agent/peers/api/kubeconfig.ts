@@ -118,11 +118,7 @@ class Kubeconfig {
     }
     const ca = this.#fileOrData(cluster, 'certificate-authority');
     const serverName = cluster.text('tls-server-name');
-    return {
-      server,
-      ca,
-      serverName,
-    };
+    return { server, ca, serverName };
   }
 
   #userParts(user: Fields): Pick<ApiAccount, 'token' | 'client'> {

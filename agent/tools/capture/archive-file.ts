@@ -82,12 +82,8 @@ function linkIfAbsent(temporary: string, path: string): boolean {
     return true;
   } catch (error) {
     const code = codeOf(error);
-    if (code === 'EEXIST' || existsSync(path)) {
-      return false;
-    }
-    if (code !== 'EPERM' && code !== 'EOPNOTSUPP' && code !== 'ENOSYS') {
-      throw error;
-    }
+    if (code === 'EEXIST' || existsSync(path)) return false;
+    if (code !== 'EPERM' && code !== 'EOPNOTSUPP' && code !== 'ENOSYS') throw error;
     // FAT, as on a USB stick, has no hard links.
     renameSync(temporary, path);
     return true;

@@ -81,9 +81,7 @@ export function captureNode(source: CaptureSource): Parsed<CapturedFiles> {
   captureCgroups(captured, root.cgroups, source.layouts, source.reserved);
   if (source.history !== undefined) addHistory(captured, source.history);
   const inputs = addInputs(captured, source);
-  if (!inputs.ok) {
-    return inputs;
-  }
+  if (!inputs.ok) return inputs;
   const manifest = formatManifest({
     root: root.files.nameOf(''),
     cgroupRoot: root.cgroups.nameOf(''),
@@ -116,13 +114,9 @@ function addInputs(captured: CapturedFiles, source: CaptureSource): Parsed<Captu
   const { main, dropIns } = source.kubelet;
   const unwrapped = { ...defined({ main: main && withoutWrapper(main) }), dropIns };
   const kubelet = addConfiguration(captured, unwrapped, 'var/lib/kubelet/config.yaml', KUBELET_RULES);
-  if (!kubelet.ok) {
-    return kubelet;
-  }
+  if (!kubelet.ok) return kubelet;
   const nodeqos = addConfiguration(captured, source.nodeqos, 'etc/nodeqos/nodeqos.yaml', NODEQOS_RULES);
-  if (!nodeqos.ok) {
-    return nodeqos;
-  }
+  if (!nodeqos.ok) return nodeqos;
   const put = (path: string, name: string, text: string): CapturedInput => {
     captured.add(path, text);
     return { path, name };

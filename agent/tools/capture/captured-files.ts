@@ -36,9 +36,7 @@ export class CapturedFiles {
   /** Adds a directory without its contents. Returns its subdirectories, or none if it cannot be listed. */
   copyDirectory(tree: FileTree, from: string, to: string): readonly string[] {
     const read = tree.readDirectory(from);
-    if (read.kind === 'missing') {
-      return [];
-    }
+    if (read.kind === 'missing') return [];
     this.directories.add(to);
     if (read.kind === 'failed') {
       this.#failureByPath.set(to, read.code);
@@ -107,9 +105,7 @@ interface Walk {
 
 function copyCgroup(walk: Walk, cgroup: string, depth: number): void {
   const { captured, cgroups, seen } = walk;
-  if ((seen.get(cgroup) ?? -1) >= depth) {
-    return;
-  }
+  if ((seen.get(cgroup) ?? -1) >= depth) return;
   seen.set(cgroup, depth);
   const directory = cgroup === '' ? CAPTURED_CGROUPS : `${CAPTURED_CGROUPS}/${cgroup}`;
   const children = captured.copyDirectory(cgroups, cgroup, directory);

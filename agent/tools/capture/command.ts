@@ -66,9 +66,7 @@ interface CaptureParams extends OnNodeParams {
 async function writeCapture(params: CaptureParams, io: Io): Promise<void> {
   const node = await loadNode(params, { pods: 'if-known', cgroups: 'required', statistics: 'optional' }, io);
   const captured = captureNode(await sourceOf(params, node, io));
-  if (!captured.ok) {
-    throw new Failure(EXIT.badData, captured.message);
-  }
+  if (!captured.ok) throw new Failure(EXIT.badData, captured.message);
   const { packed, unpackedBytes, contentBytes } = await archiveBytes(captured.value);
   // Dying now would leave the temporary file behind.
   io.signals?.catch();

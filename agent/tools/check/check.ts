@@ -195,9 +195,7 @@ function taintWarnings(settings: TaintSettings, root: NodeRoot, own: Configurati
 /** If nodeqos.yaml is invalid, the kubelet's files are read from their default paths. */
 function defaultSettings(): NodeQosSettings {
   const { settings } = readNodeQosConfiguration(undefined, []);
-  if (settings === undefined) {
-    throw new Error('the configuration without any file has errors');
-  }
+  if (settings === undefined) throw new Error('the configuration without any file has errors');
   return settings;
 }
 
@@ -232,13 +230,7 @@ export function configReport(
 
 /** Fixes the order of the fields in the output. */
 function ordered({ file, line, column, path, message }: Finding): Finding {
-  return {
-    file,
-    line,
-    column,
-    path,
-    message,
-  };
+  return { file, line, column, path, message };
 }
 
 function effective(kubelet: KubeletSettings, nodeqos: NodeQosSettings, thresholds: readonly Threshold[]) {

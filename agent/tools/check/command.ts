@@ -56,9 +56,7 @@ async function check(args: CheckArguments, io: Io): Promise<ExitStatus> {
   if (args.watch && args.fromCluster !== undefined)
     throw new Failure(EXIT.usage, '--watch follows files, and cannot be combined with --from-cluster');
   const first = await checkOnce(args, io);
-  if (!args.watch) {
-    return first.status;
-  }
+  if (!args.watch) return first.status;
   let { status } = first;
   let running = Promise.resolve();
   io.signals?.catch();

@@ -235,9 +235,7 @@ function temporaryDirectory(io: Io): string {
   for (const parent of ['/dev/shm', io.env['XDG_RUNTIME_DIR']]) {
     if (parent !== undefined && isTmpfs(parent)) {
       const directory = tryMkdtemp(parent);
-      if (directory !== undefined) {
-        return directory;
-      }
+      if (directory !== undefined) return directory;
     }
   }
   const directory = tryMkdtemp(tmpdir());

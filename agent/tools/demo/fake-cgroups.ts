@@ -75,9 +75,7 @@ function addPod(tree: CgroupSums, pod: Pod, inputs: FakeCgroupInputs): void {
   const qosClass = qosClassInForce(pod);
   const directory =
     pod.cgroupUid === undefined ? undefined : inputs.layout.podCgroup(qosClass, pod.cgroupUid);
-  if (directory === undefined) {
-    return;
-  }
+  if (directory === undefined) return;
   const limitBytes = podMemoryLimitBytes(pod);
   tree.addCgroup(directory, qosClass === 'BestEffort' ? null : limitBytes);
   const sandbox = sandboxLeaf(pod, inputs.layout);

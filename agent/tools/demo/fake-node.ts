@@ -89,13 +89,9 @@ export type TargetState = 'free' | 'fake' | 'taken';
 
 /** `free` if the directory is missing or empty, `fake` if it contains a fake node, else `taken`. Throws system errors. */
 export function targetState(directory: string): TargetState {
-  if (!existsSync(directory)) {
-    return 'free';
-  }
+  if (!existsSync(directory)) return 'free';
   const names = readdirSync(directory);
-  if (names.includes(FAKE_MARKER)) {
-    return 'fake';
-  }
+  if (names.includes(FAKE_MARKER)) return 'fake';
   return names.length === 0 ? 'free' : 'taken';
 }
 
@@ -130,9 +126,7 @@ export function writeFakeNode(
 function removeOthers(directory: string, wanted: ReadonlySet<string>): void {
   for (const entry of readdirSync(directory, { withFileTypes: true })) {
     const path = join(directory, entry.name);
-    if (!entry.isDirectory()) {
-      continue;
-    }
+    if (!entry.isDirectory()) continue;
     if (wanted.has(path)) {
       removeOthers(path, wanted);
     } else {

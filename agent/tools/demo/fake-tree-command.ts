@@ -100,9 +100,7 @@ export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): Fak
   reportWarnings(io, [...read.warnings, ...smallCapacityWarnings(params.memoryCapacityBytes)]);
   const pods = withIdentities(read.pods);
   const counted = podsOfNode(pods, params.nodeName);
-  if (!counted.ok) {
-    throw new Failure(EXIT.badData, `${params.pods}: ${counted.message}`);
-  }
+  if (!counted.ok) throw new Failure(EXIT.badData, `${params.pods}: ${counted.message}`);
   const kubeletText = kubeletTextOf(params, directory, state);
   const kubelet = settingsOf(kubeletText);
   const driver = params.driver ?? (kubelet.cgroupDriverStated ? kubelet.cgroupDriver : 'systemd');
@@ -135,15 +133,11 @@ function stateOf(directory: string, name: string): TargetState {
 
 /** The named file, else that of the existing fake node. */
 function kubeletTextOf(params: FakeTreeParams, directory: string, state: TargetState): TextFile | undefined {
-  if (params.kubeletConfig !== undefined) {
-    return readInputFile(params.kubeletConfig);
-  }
+  if (params.kubeletConfig !== undefined) return readInputFile(params.kubeletConfig);
   try {
     return state === 'fake' ? readInputFile(join(directory, KUBELET_FILE)) : undefined;
   } catch (error) {
-    if (error instanceof Failure && error.status === EXIT.noInput) {
-      return undefined;
-    }
+    if (error instanceof Failure && error.status === EXIT.noInput) return undefined;
     throw error;
   }
 }
@@ -159,18 +153,12 @@ function settingsOf(text: TextFile | undefined): KubeletSettings {
 }
 
 function usageOf(params: FakeTreeParams, pods: readonly Pod[]): UsageByContainer {
-  if (params.usage === undefined) {
-    return new Map();
-  }
+  if (params.usage === undefined) return new Map();
   const input = readInputFile(params.usage);
   const documents = readDocuments(input);
-  if ('finding' in documents) {
-    throw new Failure(EXIT.badData, formatFinding(documents.finding));
-  }
+  if ('finding' in documents) throw new Failure(EXIT.badData, formatFinding(documents.finding));
   const usage = readUsage(documents.documents[0]?.value ?? {});
-  if (!usage.ok) {
-    throw new Failure(EXIT.badData, `${input.file}: ${usage.message}`);
-  }
+  if (!usage.ok) throw new Failure(EXIT.badData, `${input.file}: ${usage.message}`);
   const known = new Set(
     pods.flatMap((pod) => pod.containers.map(({ name }) => `${pod.namespace}/${pod.name}/${name}`)),
   );
@@ -186,9 +174,7 @@ function attempt<T>(name: string, action: () => T): T {
     return action();
   } catch (error) {
     const code = codeOf(error);
-    if (code === undefined) {
-      throw error;
-    }
+    if (code === undefined) throw error;
     throw new Failure(
       code === 'EACCES' || code === 'EPERM' || code === 'EROFS' ? EXIT.notPermitted : EXIT.ioError,
       `${name}: the fake node cannot be built there (${code}); give --dir another directory`,

@@ -84,13 +84,9 @@ export function readUsage(value: PlainValue): Parsed<UsageByContainer> {
   }
   const usage = new Map<string, MemoryUsage>();
   for (const [key, entry] of Object.entries(record)) {
-    if (key.split('/').length !== 3) {
-      return refused(`${key}: expected namespace/pod/container`);
-    }
+    if (key.split('/').length !== 3) return refused(`${key}: expected namespace/pod/container`);
     const one = readEntry(entry);
-    if (!one.ok) {
-      return refused(`${key}: ${one.message}`);
-    }
+    if (!one.ok) return refused(`${key}: ${one.message}`);
     usage.set(key, one.value);
   }
   return parsed(usage);
@@ -106,9 +102,7 @@ function readEntry(value: PlainValue): Parsed<MemoryUsage> {
   const amounts = new Map<string, bigint>();
   for (const field of FIELDS) {
     const bytes = readBytes(record, field);
-    if (!bytes.ok) {
-      return bytes;
-    }
+    if (!bytes.ok) return bytes;
     if (bytes.value !== undefined) {
       amounts.set(field, bytes.value);
     }
@@ -125,17 +119,13 @@ function complete(amounts: ReadonlyMap<string, bigint>): Parsed<MemoryUsage> {
   if (anonBytes < 0n || anonBytes + fileBytes > currentBytes) {
     return refused('anon and file together are more than current');
   }
-  if (inactiveFileBytes > fileBytes) {
-    return refused('inactiveFile is more than file');
-  }
+  if (inactiveFileBytes > fileBytes) return refused('inactiveFile is more than file');
   return parsed({ currentBytes, anonBytes, fileBytes, inactiveFileBytes });
 }
 
 function readBytes(record: PlainRecord, field: string): Parsed<bigint | undefined> {
   const value = valueAt(record, field);
-  if (value === undefined) {
-    return parsed(undefined);
-  }
+  if (value === undefined) return parsed(undefined);
   const text = typeof value === 'number' || typeof value === 'bigint' ? String(value) : asString(value);
   const quantity = text === undefined ? undefined : parseQuantity(text);
   if (quantity?.ok !== true) {

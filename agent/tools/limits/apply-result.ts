@@ -61,14 +61,7 @@ export function dryRunResult(
   warnings: readonly Warning[],
 ): ApplyResult {
   const summary = { write: entries.length, ...others };
-  return {
-    apiVersion: API_VERSION,
-    kind: 'ApplyResult',
-    dryRun: true,
-    entries,
-    summary,
-    warnings,
-  };
+  return { apiVersion: API_VERSION, kind: 'ApplyResult', dryRun: true, entries, summary, warnings };
 }
 
 /** The exit status for write results; a missing or vanished cgroup is not a failure. */

@@ -18,9 +18,7 @@ const BURSTABLE_HIGHEST = 999;
  * container counts as one that requests nothing.
  */
 export function oomScoreAdj(pod: Pod, container: Container, capacityBytes: bigint): number {
-  if (isCritical(pod) && pod.priorityClassName === 'system-node-critical') {
-    return GUARANTEED;
-  }
+  if (isCritical(pod) && pod.priorityClassName === 'system-node-critical') return GUARANTEED;
   switch (qosClassInForce(pod)) {
     case 'Guaranteed':
       return GUARANTEED;
@@ -57,9 +55,7 @@ function smallestRegularBytes(pod: Pod): bigint {
 function shareOfPodLevelBytes(pod: Pod): bigint {
   const request = pod.podLevel?.requests.get('memory') ?? ZERO;
   const sharers = pod.containers.filter(({ type }) => type !== 'ephemeral').length;
-  if (!isPositive(request) || sharers === 0) {
-    return 0n;
-  }
+  if (!isPositive(request) || sharers === 0) return 0n;
   const ofContainers = quantityToInteger(
     withClaimed(aggregateResource(pod.containers, 'requests', 'memory'), pod, 'requests', 'memory'),
   );

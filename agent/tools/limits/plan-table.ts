@@ -169,9 +169,7 @@ function groupKey({ namespace, pod, uid, cgroup }: PlanEntry): string {
 }
 
 function groupTitle(entry: PlanEntry | undefined): string {
-  if (entry === undefined) {
-    return '';
-  }
+  if (entry === undefined) return '';
   const { namespace, pod, qosClass, cgroup } = entry;
   return pod === null
     ? visible(cgroup ?? 'cgroup not known')

@@ -36,11 +36,7 @@ export const qosCommand = defineCommand({
   signature: 'qos',
   summary: 'Show the QoS classes and effective resources of pods',
   positionals: {},
-  options: {
-    ...NODE_OPTIONS,
-    ...CLUSTER_OPTIONS,
-    ...OUTPUT_OPTIONS,
-  },
+  options: { ...NODE_OPTIONS, ...CLUSTER_OPTIONS, ...OUTPUT_OPTIONS },
   run: runQos,
 });
 
@@ -55,9 +51,7 @@ export async function runQos(args: QosArguments, io: Io): Promise<ExitStatus> {
 
 /** The pods with rounded numbers, followed by a legend. */
 function qosTable(pods: readonly PodEntry[], screen: Screen): string {
-  if (pods.length === 0) {
-    return 'no pods\n';
-  }
+  if (pods.length === 0) return 'no pods\n';
   const rows = pods.map((pod) => [
     `${pod.namespace}/${pod.name}`,
     className(pod),
@@ -108,9 +102,7 @@ function shortBytes(bytes: bigint): string {
 
 function oomScores(pod: PodEntry): string {
   const scores = pod.containers.flatMap(({ oomScoreAdj }) => oomScoreAdj ?? []);
-  if (scores.length === 0) {
-    return '-';
-  }
+  if (scores.length === 0) return '-';
   const lowest = Math.min(...scores);
   const highest = Math.max(...scores);
   return lowest === highest ? String(lowest) : `${lowest} to ${highest}`;
@@ -163,8 +155,6 @@ async function podsOf(
 /** The pods to list, each once. Without a node's name all nodes' pods are listed. Throws Failure 65. */
 function listedPods(pods: readonly Pod[], nodeName: string | undefined, source: string): readonly Pod[] {
   const distinct = distinctPods(nodeName === undefined ? pods : podsNamingNode(pods, nodeName));
-  if (!distinct.ok) {
-    throw new Failure(EXIT.badData, `${source}${distinct.message}`);
-  }
+  if (!distinct.ok) throw new Failure(EXIT.badData, `${source}${distinct.message}`);
   return distinct.value.map(asAllocated);
 }

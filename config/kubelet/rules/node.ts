@@ -117,12 +117,8 @@ function keyFault(
   keys: readonly string[],
   configuration: PlainRecord,
 ): string | undefined {
-  if (!KEYS.includes(key)) {
-    return `${JSON.stringify(key)} is not supported; write ${KEYS.join(', ')}`;
-  }
-  if (keys.indexOf(key) !== index) {
-    return `${key} appears twice; remove one`;
-  }
+  if (!KEYS.includes(key)) return `${JSON.stringify(key)} is not supported; write ${KEYS.join(', ')}`;
+  if (keys.indexOf(key) !== index) return `${key} appears twice; remove one`;
   if (key === 'none') {
     return keys.length > 1 ? 'none must be the only entry; remove it or the others' : undefined;
   }
@@ -147,9 +143,7 @@ function cgroupFault(key: string, configuration: PlainRecord): string | undefine
 
 function cpuSetFaults(configuration: PlainRecord): readonly Fault[] {
   const cpus = configuration['reservedSystemCPUs'] ?? '';
-  if (cpus === '') {
-    return [];
-  }
+  if (cpus === '') return [];
   return ['systemReservedCgroup', 'kubeReservedCgroup']
     .filter((field) => (configuration[field] ?? '') !== '')
     .map((field) => ({

@@ -40,9 +40,7 @@ export function numberFaults(configuration: PlainRecord): readonly Fault[] {
 function rangeFaults(configuration: PlainRecord): readonly Fault[] {
   return RANGES.flatMap(([field, lowest, highest]): Fault[] => {
     const value = numberAt(configuration, field);
-    if (value === undefined || (value >= lowest && value <= highest)) {
-      return [];
-    }
+    if (value === undefined || (value >= lowest && value <= highest)) return [];
     const range = Number.isFinite(highest) ? `from ${lowest} to ${highest}` : `of ${lowest} or more`;
     return [{ path: [field], message: `${value} is out of range; use a number ${range}` }];
   });

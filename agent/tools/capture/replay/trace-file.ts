@@ -125,9 +125,7 @@ async function attempt<T>(file: string, read: () => Promise<T>): Promise<T> {
   } catch (error) {
     const code = codeOf(error);
     if (code === undefined) throw error;
-    if (code === 'ENOENT') {
-      throw new Failure(EXIT.noInput, `${file}: there is no such file; check the path`);
-    }
+    if (code === 'ENOENT') throw new Failure(EXIT.noInput, `${file}: there is no such file; check the path`);
     throw failedRead(file, code, 'give a trace, as nodeqos record writes it');
   }
 }

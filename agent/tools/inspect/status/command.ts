@@ -32,25 +32,13 @@ export const statusCommand = defineCommand({
   signature: 'status',
   summary: 'Show the current signals, thresholds and conditions of a node',
   positionals: {},
-  options: {
-    ...NODE_OPTIONS,
-    ...CLUSTER_OPTIONS,
-    ...STATS_OPTIONS,
-    ...ASK_OPTIONS,
-    ...OUTPUT_OPTIONS,
-  },
+  options: { ...NODE_OPTIONS, ...CLUSTER_OPTIONS, ...STATS_OPTIONS, ...ASK_OPTIONS, ...OUTPUT_OPTIONS },
   run: async (args, io) => {
     const params = { ...nodeParams(args), listen: args.listen };
     const report = await readStatusWithHost(params, io);
     const { status, warnings, host } = report;
     reportWarnings(io, warnings);
-    const document = {
-      apiVersion: API_VERSION,
-      kind: 'NodeStatus',
-      ...status,
-      host,
-      warnings,
-    };
+    const document = { apiVersion: API_VERSION, kind: 'NodeStatus', ...status, host, warnings };
     printDocument(io, args.output, document, () =>
       statusTable({ ...report, columns: io.columns, isTerminal: io.isTerminal, nowMs: Date.now() }),
     );

@@ -114,8 +114,6 @@ function objectOf(value: PlainValue, path: KeyPath, kind: string): SnapshotObjec
 
 function kindOf(object: Fields, fallback: string | undefined, wanted: string): string {
   const kind = object.text('kind') ?? (fallback === '' ? undefined : fallback);
-  if (kind === undefined) {
-    throw new FieldFault([...object.path, 'kind'], `the object has no kind; ${wanted}`);
-  }
+  if (kind === undefined) throw new FieldFault([...object.path, 'kind'], `the object has no kind; ${wanted}`);
   return kind;
 }
