@@ -70,7 +70,7 @@ const FAULTS: [string, Answer, number, string][] = [
     'incomplete',
   ],
   ['ends its answer early', overTheWeek((r) => r.end(vector([{}]).slice(0, -9))), 69, 'not the whole result'],
-  ['breaks off', overTheWeek((r) => r.write('{"status":', () => r.destroy())), 69, 'broke off'],
+  ['breaks off', overTheWeek((r) => r.write('{"status":', () => r.destroy())), 69, 'closed the connection'],
   ['has no numbers', overTheWeek((r) => r.end(vector([{}], {}, 'NaN'))), 69, 'no agent exports'],
 ];
 

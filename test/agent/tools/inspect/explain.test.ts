@@ -136,7 +136,7 @@ describe('explain', () => {
     const { status, io } = await explain(name, '--root', node.root);
     expect(status).toBe(0);
     expect(io.stdout).toContain('shop/cache is ');
-    expect(io.stderr).toContain('explaining the only match, shop/cache');
+    expect(io.warnings.join()).toContain('explaining the only match, shop/cache');
     expect((await explain(name, '-n', 'default', '--root', node.root)).status).toBe(65);
   });
   it.each<[string, string]>([
