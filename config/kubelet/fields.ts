@@ -11,31 +11,31 @@ export type FieldType =
 
 export type Fields = Readonly<Record<string, FieldType>>;
 
-export const STRING: FieldType = { kind: 'string' };
-export const BOOLEAN: FieldType = { kind: 'boolean' };
-export const FLOAT: FieldType = { kind: 'float' };
-export const TIME: FieldType = { kind: 'time' };
+const STRING: FieldType = { kind: 'string' };
+const BOOLEAN: FieldType = { kind: 'boolean' };
+const FLOAT: FieldType = { kind: 'float' };
+const TIME: FieldType = { kind: 'time' };
 /** resource.Quantity: a string or a number. */
-export const QUANTITY: FieldType = { kind: 'quantity' };
-export const INT32: FieldType = { kind: 'integer', min: -2147483648n, max: 2147483647n };
-export const INT64: FieldType = { kind: 'integer', min: -9223372036854775808n, max: 9223372036854775807n };
-export const UINT32: FieldType = { kind: 'integer', min: 0n, max: 4294967295n };
+const QUANTITY: FieldType = { kind: 'quantity' };
+const INT32: FieldType = { kind: 'integer', min: -2147483648n, max: 2147483647n };
+const INT64: FieldType = { kind: 'integer', min: -9223372036854775808n, max: 9223372036854775807n };
+const UINT32: FieldType = { kind: 'integer', min: 0n, max: 4294967295n };
 /** metav1.Duration: strings only. Null decodes to the empty string, which is invalid. */
-export const DURATION: FieldType = { kind: 'duration', nullable: false, numbers: false };
+const DURATION: FieldType = { kind: 'duration', nullable: false, numbers: false };
 /** *metav1.Duration. */
-export const OPTIONAL_DURATION: FieldType = { kind: 'duration', nullable: true, numbers: false };
+const OPTIONAL_DURATION: FieldType = { kind: 'duration', nullable: true, numbers: false };
 /** logs.TimeOrMetaDuration: a string, or a number of nanoseconds. */
-export const DURATION_OR_NANOSECONDS: FieldType = { kind: 'duration', nullable: true, numbers: true };
-export const STRINGS: FieldType = listOf(STRING);
-export const STRING_MAP: FieldType = mapOf(STRING);
+const DURATION_OR_NANOSECONDS: FieldType = { kind: 'duration', nullable: true, numbers: true };
+const STRINGS: FieldType = listOf(STRING);
+const STRING_MAP: FieldType = mapOf(STRING);
 
 /** A list of such items. */
-export function listOf(item: FieldType): FieldType {
+function listOf(item: FieldType): FieldType {
   return { kind: 'list', item };
 }
 
 /** A map with arbitrary string keys. */
-export function mapOf(item: FieldType): FieldType {
+function mapOf(item: FieldType): FieldType {
   return { kind: 'map', item };
 }
 

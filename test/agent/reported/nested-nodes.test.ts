@@ -202,8 +202,8 @@ describe('the pods are not where they are looked for', () => {
       const { stdout, stderr } = await node.run('check', '--kubelet-config', file);
       return stdout + stderr;
     };
-    expect(await said('systemd')).toMatch(/cgroupRoot: .*does not start.*; write \/pods$/m);
-    expect(await said('cgroupfs')).not.toContain('does not start');
+    expect(await said('systemd')).toMatch(/cgroupRoot: .*will fail to start.*; write \/pods$/m);
+    expect(await said('cgroupfs')).not.toContain('will fail to start');
   });
 
   it('the tree of the former driver stays beside the live one', async () => {

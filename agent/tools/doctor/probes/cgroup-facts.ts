@@ -115,7 +115,7 @@ function protectionOf(tree: FileTree, cgroup: string): AncestorProtection {
 }
 
 /** How many pods have their processes elsewhere than in their containers' cgroups, by the tree alone. */
-export function countPlacements(tree: FileTree, layout: CgroupLayout): Placements {
+function countPlacements(tree: FileTree, layout: CgroupLayout): Placements {
   const pods = podCgroups({ tree, layout }).map(({ cgroup }) => cgroup);
   const hasSubgroup = (pod: string): boolean =>
     childCgroups(tree, pod).some((child) => processCgroup(tree, child) !== child);
