@@ -66,6 +66,11 @@ describe('thresholds met at one tick', () => {
     const reading = seen.get('memory.available');
     expect(reading !== undefined && isMet(one, reading, withMinReclaim)).toBe(met);
   });
+  it('counts the minimum reclaim only where it is asked for', () => {
+    const seen = { available: 1075n * MI, capacity: 8n * GI, source: 'test' };
+    expect([isMet(oneGi, seen), isMet(oneGi, seen, true)]).toEqual([false, true]);
+    expect(thresholdsMet([oneGi], memory(1075n * MI))).toEqual([]);
+  });
   it('V19: of memory at 10% and disk at 40% only memory is met', () => {
     const low = threshold('memory.available', share(20));
     const disk = threshold('nodefs.available', share(30));
@@ -122,6 +127,19 @@ describe('serving order', () => {
 });
 
 describe('conditions', () => {
+  it('are each named once, sorted, soft ones too', () => {
+    expect(
+      conditionsOf([
+        threshold('pid.available', amount(1n)),
+        threshold('nodefs.available', amount(1n)),
+        threshold('imagefs.inodesFree', amount(1n)),
+        threshold('memory.available', amount(1n), { type: 'soft' }),
+      ]),
+    ).toEqual(['DiskPressure', 'MemoryPressure', 'PIDPressure']);
+  });
+  it('are none where nothing is met', () => {
+    expect(conditionsOf([])).toEqual([]);
+  });
   it('bring a taint each', () => {
     expect(pressureTaints(['DiskPressure', 'MemoryPressure', 'PIDPressure'])).toEqual([
       { key: 'node.kubernetes.io/disk-pressure', value: '', effect: 'NoSchedule' },
