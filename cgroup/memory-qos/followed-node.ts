@@ -91,9 +91,12 @@ export function followNode(
   written: WrittenProtection,
 ): FollowedNode {
   const { atMs, spareBytes } = reading;
-  const moment = { atMs, isRunningOut: before !== undefined && isRunningOut(before, reading) };
-  const hasRoom =
-    before === undefined || spareBytes === undefined || spareBytes > protectedCacheBytes(before);
+  const cacheBytes = before === undefined ? 0n : protectedCacheBytes(before);
+  const moment = {
+    atMs,
+    isRunningOut: before !== undefined && isRunningOut(before.reading, reading, cacheBytes),
+  };
+  const hasRoom = before === undefined || spareBytes === undefined || spareBytes > cacheBytes;
   const inForce = before === undefined ? protectionInForce(reading.pods, written) : undefined;
   const followed = reading.pods.flatMap((pod) => {
     const { cgroup, plannedBytes, use } = pod;
@@ -224,8 +227,7 @@ function protectionInForce(
  * Whether something that has no protection, such as a system service, is about to meet the protected page cache. It would lose
  * its own code first, so whatever is protected on the chance of being needed gives way then.
  */
-function isRunningOut(before: FollowedNode, now: NodeReading): boolean {
-  const then = before.reading;
+function isRunningOut(then: NodeReading, now: NodeReading, cacheBytes: bigint): boolean {
   const elapsedMs = now.atMs - then.atMs;
   if (then.spareBytes === undefined || now.spareBytes === undefined || elapsedMs <= 0) return false;
   const entitled = (reading: NodeReading): bigint =>
@@ -233,7 +235,7 @@ function isRunningOut(before: FollowedNode, now: NodeReading): boolean {
       use === undefined ? heldBytes : least(takenBytes(use), heldBytes),
     );
   const fallBytes = then.spareBytes - now.spareBytes - greatest(entitled(now) - entitled(then), 0n);
-  const leftBytes = now.spareBytes - protectedCacheBytes(before);
+  const leftBytes = now.spareBytes - cacheBytes;
   return fallBytes > NOISE_BYTES && (Number(fallBytes) * RUNNING_OUT_MS) / elapsedMs > Number(leftBytes);
 }
 

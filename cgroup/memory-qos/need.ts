@@ -25,6 +25,8 @@ export interface Need {
   readonly provenBytes: bigint;
   /** Page cache that gets the benefit of the doubt, because the pod is loading it or starting to use it. */
   readonly freshBytes: bigint;
+  /** Active page cache that proves nothing: a block of inodes or of a directory has many entries, so one walk makes it active. */
+  readonly metadataBytes: bigint;
 }
 
 /** A page that is read again vouches for this many, so a pod that loses its cache is covered once it has read 3% of it back. */
@@ -39,6 +41,8 @@ const FRESH = { weight: 8n, halfLifeMs: 10_000 } as const;
 const ACTIVATED_WEIGHT = PROVEN.weight / 2n;
 /** Page cache needs slab for its inodes and its index: up to one part in this many. */
 const SLAB_PARTS = 16n;
+/** An inode and its dentry take about this many times more slab than their part of a block. */
+const SLAB_PER_METADATA = 4n;
 
 /** From memory.current and memory.stat; undefined if they do not tell the working set. */
 export function parseCacheUse(current: string, stat: string, pageSizeBytes: number): CacheUse | undefined {
@@ -62,13 +66,19 @@ export function parseCacheUse(current: string, stat: string, pageSizeBytes: numb
 
 /** The need of a pod without a history. Whatever is protected already counts as needed, so a restart of the agent takes nothing. */
 export function firstNeed(use: CacheUse, protectedBytes: bigint, atMs: number): Need {
-  const protectedCache = protectedBytes - takenBytes(use);
-  return { use, atMs, provenBytes: greatest(use.activeBytes, protectedCache), freshBytes: 0n };
+  const need = newPodsNeed(use, atMs);
+  return {
+    ...need,
+    provenBytes: greatest(need.provenBytes, protectedBytes - takenBytes(use)),
+    freshBytes: 0n,
+  };
 }
 
 /** The need of a pod that has started since the last reading. */
 export function newPodsNeed(use: CacheUse, atMs: number): Need {
-  return { use, atMs, provenBytes: use.activeBytes, freshBytes: use.cacheBytes * FRESH.weight };
+  const metadataBytes = least(use.activeBytes, use.slabBytes / SLAB_PER_METADATA);
+  const provenBytes = use.activeBytes - metadataBytes;
+  return { use, atMs, provenBytes, freshBytes: use.cacheBytes * FRESH.weight, metadataBytes };
 }
 
 /** The need after another reading. It fades unless the pod shows it again. `mostBytes` is the pod's planned protection. */
@@ -76,7 +86,10 @@ export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: n
   const faded = (bytes: bigint, { halfLifeMs }: { readonly halfLifeMs: number }): bigint =>
     BigInt(Math.round(Number(bytes) * 2 ** ((before.atMs - atMs) / halfLifeMs)));
   const grown = (key: keyof CacheUse): bigint => greatest(use[key] - before.use[key], 0n);
-  const known = greatest(faded(before.provenBytes, PROVEN), use.activeBytes);
+  // Metadata comes with slab, and is the first to leave the active list.
+  const walked = least(use.activeBytes - before.use.activeBytes, grown('slabBytes') / SLAB_PER_METADATA);
+  const metadataBytes = greatest(before.metadataBytes + walked, 0n);
+  const known = greatest(faded(before.provenBytes, PROVEN), use.activeBytes - metadataBytes);
   const added = greatest(grown('cacheBytes'), grown('activeBytes'));
   const activated = greatest(grown('activeBytes') - grown('cacheBytes'), 0n);
   return {
@@ -87,6 +100,7 @@ export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: n
       mostBytes,
     ),
     freshBytes: least(faded(before.freshBytes, FRESH) + added * FRESH.weight, mostBytes * FRESH.weight),
+    metadataBytes,
   };
 }
 
