@@ -68,7 +68,7 @@ export function apiGraceMs(pod: Pod, askedSeconds: number, killed: Kill | undefi
 }
 
 /** How long the kubelet may take to end a pod with a grace period of 1 s: a preStop hook, its 2 s, and its own delays. */
-const KUBELET_ENDS_WITHIN_MS = 5000;
+export const KUBELET_ENDS_WITHIN_MS = 5000;
 /** With memory to spare, a kubelet that is merely slow gets this long, so that the pod keeps its hook and its signal. */
 const OVERDUE_AFTER_MS = 8000;
 /** How long memory must last in any case, for the next tick and for a kill to free it. */

@@ -1,17 +1,15 @@
 // The rule of the profile protect: when a pod is evicted for memory, and which. The kubelet's order says who is least entitled to
 // memory, not who is taking it. So only a pod that grows beyond its request goes ahead of the kubelet, with three exceptions.
-import { MIB } from '../../../../config/numbers/bytes.ts';
 import { MINUTE_MS } from '../../../../config/numbers/duration.ts';
 import type { Pod } from '../../../model/pod.ts';
+import { KUBELET_ENDS_WITHIN_MS } from '../grace.ts';
 import type { Candidate } from '../ranking/candidate.ts';
 import type { Cause, Causes, Grower, Headroom } from './causes.ts';
 
-/** Nothing else could act in this time. */
-const LAST_MOMENT_MS = 2000;
-/** A slow pod goes this early, so that there is time for its SIGTERM. */
-const WITH_SIGTERM = { withinMs: 10_000, withinBytes: 150n * MIB } as const;
-/** Growth may stop at any time, and only its cause pays for that guess. Any other pod goes at the floor, less a tick and a kill. */
-const AT_FLOOR_MS = 250;
+/** Growth may stop at any time, so it gets until one tick before the floor, as long as a kill would still beat the OOM killer. */
+const LAST_MOMENT = { toFloorMs: 100, toOomMs: 300 } as const;
+/** A pod that is slow enough to be given its preStop hook and SIGTERM goes earlier by the time that those take. */
+const SHUTDOWN_MS = 3000;
 /** How long a pod's memory has to put the shortage off: if it is less entitled than the cause, and if it only ranks before it. */
 const WORTH_MS = { lessEntitled: MINUTE_MS, otherwise: 15 * MINUTE_MS } as const;
 
@@ -28,9 +26,10 @@ export function overrun(causes: Causes, headroom: Headroom): Overrun | undefined
     const isBelowThreshold = headroom.aboveThresholdBytes - inUseBytes < 0n;
     if (own.length === 0 || !isBelowThreshold) return false;
     const isSmall = sum(own, ({ takenBytes }) => takenBytes) < leftBytes;
-    const inMs = Number(leftBytes) / paceOf(causes);
+    const canShutDown = !takesWithin(causes, headroom.leftBytes, KUBELET_ENDS_WITHIN_MS);
     const isSoon =
-      inMs <= LAST_MOMENT_MS || (inMs <= WITH_SIGTERM.withinMs && leftBytes <= WITH_SIGTERM.withinBytes);
+      isLastMoment(causes, { ...headroom, aboveFloorBytes: leftBytes }) ||
+      (canShutDown && takesWithin(causes, leftBytes, SHUTDOWN_MS));
     return isSoon && !isSmall && !endsWithin(growing, leftBytes);
   };
   // Only such a pod is evicted rather than take the page cache that others keep reading.
@@ -46,6 +45,7 @@ export interface MemoryShortage {
   readonly headroom: Headroom;
   /** The pods that nothing of their own spares, in the kubelet's order. */
   readonly evictable: readonly Candidate[];
+  /** The whole node stalls for memory, and no eviction that could end that is under way. */
   readonly isStalled: boolean;
   /** The threshold is not met yet, and the question is who goes if the growth goes on to the floor. */
   readonly isForecast: boolean;
@@ -65,7 +65,7 @@ export type Victim = { readonly candidate: Candidate } & (
 export function victimOf(shortage: MemoryShortage): Victim | undefined {
   const { causes, headroom, evictable, isStalled, isForecast, isLastResort } = shortage;
   const isAtFloor = isForecast || headroom.aboveFloorBytes < 0n;
-  const mayOthersGo = isAtFloor || Number(headroom.aboveFloorBytes) <= paceOf(causes) * AT_FLOOR_MS;
+  const mayOthersGo = isAtFloor || isLastMoment(causes, headroom);
   const due = overrun(causes, headroom);
   const overRequest = evictable.filter(({ exceeds }) => exceeds);
   // Growth that has ended is answered for only once the harm is there, and no other goes on.
@@ -104,6 +104,17 @@ export function victimOf(shortage: MemoryShortage): Victim | undefined {
   return isLastResort && isAtFloor && any !== undefined
     ? { candidate: any, ground: 'last-resort' }
     : undefined;
+}
+
+function isLastMoment(causes: Causes, { aboveFloorBytes, leftBytes }: Headroom): boolean {
+  return (
+    takesWithin(causes, aboveFloorBytes, LAST_MOMENT.toFloorMs) ||
+    takesWithin(causes, leftBytes, LAST_MOMENT.toOomMs)
+  );
+}
+
+function takesWithin(causes: Causes, bytes: bigint, ms: number): boolean {
+  return Number(bytes) <= paceOf(causes) * ms;
 }
 
 function isEnough(standIn: Candidate, cause: Candidate, { causes, headroom }: MemoryShortage): boolean {

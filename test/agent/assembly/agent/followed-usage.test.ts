@@ -313,6 +313,15 @@ describe('the profile protect', () => {
     expectBetween(node.mib(layout.kubepods, 'memory.low'), 100, 270);
   });
 
+  it('does not take the blocks of a walked tree for cache in use, although they are active', () => {
+    const node = new Node([pod('db')], PROTECT).use('db', { anon: 50, active: 200 }).run(1);
+    node.use('db', { active: 350, slab: 600 }).run(600);
+    expectBetween(node.low('db'), 250, 320);
+    // Reclaim takes the slab first.
+    expectBetween(node.use('db', { slab: 10 }).run(60).low('db'), 250, 320);
+    expect(node.use('db', { refaulted: 10 }).run(31).low('db')).toBe(1000);
+  });
+
   it('drops cache that was read once as soon as something unprotected is about to meet it', () => {
     const fallenTo = (mib: number, anon = 50) => {
       const node = new Node([pod('db')], PROTECT)
