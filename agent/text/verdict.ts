@@ -21,7 +21,7 @@ export function assumptionLines(assumes: readonly Assumption[]): readonly string
 export function occasionText({ signal, threshold, state, deferred }: VerdictEntry): string {
   if (deferred === true)
     return `${signal} is below its threshold, but eviction is deferred. Once the node stalls or memory runs out`;
-  if (state === 'ahead' || threshold === null) return `When ${signal} falls below its threshold`;
+  if (state === 'ahead' || threshold === null) return `When ${signal} runs short`;
   return state === 'due'
     ? `Now that ${signal} meets its ${threshold} threshold`
     : `If ${signal} stays below its soft threshold`;

@@ -308,13 +308,28 @@ describe('under the profile protect', () => {
     expect(live(life).dead).toEqual(dead);
   });
 
+  it.each([
+    [100, 120, 110],
+    [300, 140, 120],
+    [2000, 700, 500],
+  ])(
+    'growth of %iMi a second may stop with %iMi left, and is otherwise ended near %iMi',
+    (pace, fits, ended) => {
+      const until = (most: number) =>
+        live({ left: 2100, capacityGi: 64, seconds: 25, pods: { app: { holds: rising(pace, 0, most) } } });
+      expect(until(2100 - fits).dead).toEqual([]);
+      const [{ left } = expect.unreachable()] = until(Infinity).evicted;
+      expect(Math.abs(left - ended)).toBeLessThanOrEqual(10);
+    },
+  );
+
   it('a slow leak goes with time for its SIGTERM, and the record says that it is the cause', () => {
     const [{ left, order } = expect.unreachable()] = live({
       left: 400,
       pods: { ...IDLE, leaker: { holds: rising(10) } },
     }).evicted;
-    expect(left).toBeGreaterThan(180);
-    expect(left).toBeLessThanOrEqual(200);
+    expect(left).toBeGreaterThan(120);
+    expect(left).toBeLessThanOrEqual(130);
     expect(order.isSteady).toBeUndefined();
     expect(order.candidates[0]).toMatchObject({ name: 'leaker', firstBy: 'growth' });
     expect(order.candidates[0]?.why).toMatch(

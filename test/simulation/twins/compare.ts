@@ -24,18 +24,19 @@ export async function compareTwins(life: Life): Promise<Comparison> {
   while (!alone.isOver) alone.time.next();
   const judge = new Judge(protect);
   const chosen = new Map<string, Loss>();
-  const ended = new Map<string, Loss | undefined>();
+  const ended = new Set<string>();
   const losses: Loss[] = [];
   await playProtected(protect, {
     // The node can change before the API server has answered, so a choice is judged when it is made.
     chooses: (pod) => {
       const { name } = pod.spec;
+      if (ended.has(name)) return;
       chosen.set(name, { name, verdict: judge.verdictOn(pod), wouldHaveFitted: judge.wouldFit });
     },
     ends: (pod) => {
       const { name } = pod.spec;
       if (ended.has(name)) return;
-      ended.set(name, chosen.get(name));
+      ended.add(name);
       protect.dies(pod, 'agent');
     },
     freezes: (pod) => {
@@ -45,7 +46,7 @@ export async function compareTwins(life: Life): Promise<Comparison> {
     },
   });
   for (const death of firstDeaths(protect).filter(({ name }) => !hasLost(alone, name))) {
-    const loss = death.by === 'agent' ? ended.get(death.name) : undefined;
+    const loss = death.by === 'agent' ? chosen.get(death.name) : undefined;
     losses.push(loss ?? { name: death.name, verdict: verdictOnOthers(death, alone, protect) });
   }
   return { life, alone, protect, losses };

@@ -144,7 +144,7 @@ function notMeasured(signal: Signal): string {
 
 function outcome(signal: Signal, { order, verdicts }: Ranking, screen: Screen): string {
   const verdict = verdicts?.verdict;
-  const occasion = verdict === undefined ? `When ${signal} falls below its threshold` : occasionText(verdict);
+  const occasion = verdict === undefined ? `When ${signal} runs short` : occasionText(verdict);
   const at = order.findIndex((pod) => pod.evictable);
   const skipped = (at < 0 ? order : order.slice(0, at)).map((pod) => podLine(pod, screen)).join('');
   const first = order[at];

@@ -49,7 +49,7 @@ const NEXT = {
   why: 'uses 1Mi; no other pod can be evicted',
 } as const;
 const NEXT_SENTENCE =
-  'When memory.available falls below its threshold, shop/web is evicted first: it uses 1Mi; no other pod can be evicted.';
+  'When memory.available runs short, shop/web is evicted first: it uses 1Mi; no other pod can be evicted.';
 const FACTS: PodFacts = {
   pod: POD,
   cgroups: [],
