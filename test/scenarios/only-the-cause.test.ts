@@ -356,6 +356,18 @@ describe('under the profile protect', () => {
     expect(evicted).toMatchObject([{ name: 'job', order: { isSteady: true } }]);
   });
 
+  it.each([
+    [25, []],
+    [60, ['app']],
+  ])(
+    'where all spare memory is cache in use, a start that ends %iMi over its request costs %j',
+    (over, dead) => {
+      const db = { holds: 500, request: 2000, activeCache: 600 };
+      const app = { holds: rising(40, 0, 30 + over), request: 30 };
+      expect(live({ left: 720, seconds: 10, pods: { db, app } }).dead).toEqual(dead);
+    },
+  );
+
   it('a leak goes before it takes the page cache that a database keeps reading within its request', () => {
     const db = { holds: 100, request: 1200, activeCache: 1000 };
     const [{ name, left, order } = expect.unreachable()] = live({

@@ -1,5 +1,6 @@
 // The rule of the profile protect: when a pod is evicted for memory, and which. The kubelet's order says who is least entitled to
 // memory, not who is taking it. So only a pod that grows beyond its request goes ahead of the kubelet, with three exceptions.
+import { greatest, least, MIB } from '../../../../config/numbers/bytes.ts';
 import { MINUTE_MS } from '../../../../config/numbers/duration.ts';
 import type { Pod } from '../../../model/pod.ts';
 import { KUBELET_ENDS_WITHIN_MS } from '../grace.ts';
@@ -10,6 +11,8 @@ import type { Cause, Causes, Grower, Headroom } from './causes.ts';
 const LAST_MOMENT = { toFloorMs: 100, toOomMs: 300 } as const;
 /** A pod that is slow enough to be given its preStop hook and SIGTERM goes earlier by the time that those take. */
 const SHUTDOWN_MS = 3000;
+/** Less page cache than this is not worth a pod. */
+const LEAST_CACHE_BYTES = 32n * MIB;
 /** How long a pod's memory has to put the shortage off: if it is less entitled than the cause, and if it only ranks before it. */
 const WORTH_MS = { lessEntitled: MINUTE_MS, otherwise: 15 * MINUTE_MS } as const;
 
@@ -25,7 +28,8 @@ export function overrun(causes: Causes, headroom: Headroom): Overrun | undefined
     const own = growers.filter(isGoingOn);
     const isBelowThreshold = headroom.aboveThresholdBytes - inUseBytes < 0n;
     if (own.length === 0 || !isBelowThreshold) return false;
-    const isSmall = sum(own, ({ takenBytes }) => takenBytes) < leftBytes;
+    const smallBytes = greatest(leftBytes, least(LEAST_CACHE_BYTES, headroom.aboveFloorBytes));
+    const isSmall = sum(own, ({ takenBytes }) => takenBytes) < smallBytes;
     const canShutDown = !takesWithin(causes, headroom.leftBytes, KUBELET_ENDS_WITHIN_MS);
     const isSoon =
       isLastMoment(causes, { ...headroom, aboveFloorBytes: leftBytes }) ||
