@@ -61,7 +61,8 @@ export function followPod(before: Followed, need: Need, plannedBytes: bigint, mo
   const aim = {
     wantedBytes,
     grownBytes,
-    stepBytes: plannedBytes / STEPS,
+    // A step of a large request is a lot of idle cache.
+    stepBytes: (moment.isRunningOut ? wantedBytes : plannedBytes) / STEPS,
     mostBytes: plannedBytes,
     excessBytes,
   };
