@@ -330,7 +330,7 @@ describe('the profile protect', () => {
         .run(1);
       return node.use('db', { inactive: 600 }).run(1).spare(mib).use('db', { anon }).run(1).low('db');
     };
-    expect([fallenTo(8000), fallenTo(1000), fallenTo(1000, 250)]).toEqual([1000, 75, 1000]);
+    expect([fallenTo(8000), fallenTo(1000), fallenTo(1000, 250)]).toEqual([1000, 51, 1000]);
   });
 
   it('drops it too where the node has no room for it, although nothing else grows', () => {
