@@ -6,7 +6,7 @@ import {
   type PlainRecord,
   valueAt,
 } from '../../../config/text/plain-value.ts';
-import { Failure } from '../../exit.ts';
+import type { Failure } from '../../exit.ts';
 import { connectionFailure } from '../connection-failure.ts';
 import { notPermitted, unavailable } from '../https.ts';
 import { blockedByUnit } from '../unit-network.ts';
