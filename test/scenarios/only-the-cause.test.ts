@@ -323,6 +323,12 @@ describe('under the profile protect', () => {
     },
   );
 
+  it('of several fast leaks, only the last is left until the floor', () => {
+    const leak = { holds: rising(100) };
+    const { evicted } = live({ left: 1000, pods: { a: leak, b: leak, c: leak } });
+    expect(evicted.map(({ left }) => left > 250)).toEqual([true, true, false]);
+  });
+
   it('a slow leak goes with time for its SIGTERM, and the record says that it is the cause', () => {
     const [{ left, order } = expect.unreachable()] = live({
       left: 400,

@@ -9,7 +9,7 @@ import type { Cause, Causes, Grower, Headroom } from './causes.ts';
 
 /** Growth may stop at any time, so it gets until one tick before the floor, as long as a kill would still beat the OOM killer. */
 const LAST_MOMENT = { toFloorMs: 100, toOomMs: 300 } as const;
-/** A pod that is slow enough to be given its preStop hook and SIGTERM goes earlier by the time that those take. */
+/** Eviction begins this much earlier for a pod that is slow enough to get its SIGTERM, and for several, which go one at a time. */
 const SHUTDOWN_MS = 3000;
 /** Less page cache than this is not worth a pod. */
 const LEAST_CACHE_BYTES = 32n * MIB;
@@ -30,10 +30,10 @@ export function overrun(causes: Causes, headroom: Headroom): Overrun | undefined
     if (own.length === 0 || !isBelowThreshold) return false;
     const smallBytes = greatest(leftBytes, least(LEAST_CACHE_BYTES, headroom.aboveFloorBytes));
     const isSmall = sum(own, ({ takenBytes }) => takenBytes) < smallBytes;
-    const canShutDown = !takesWithin(causes, headroom.leftBytes, KUBELET_ENDS_WITHIN_MS);
+    const takesTime = own.length > 1 || !takesWithin(causes, headroom.leftBytes, KUBELET_ENDS_WITHIN_MS);
     const isSoon =
       isLastMoment(causes, { ...headroom, aboveFloorBytes: leftBytes }) ||
-      (canShutDown && takesWithin(causes, leftBytes, SHUTDOWN_MS));
+      (takesTime && takesWithin(causes, leftBytes, SHUTDOWN_MS));
     return isSoon && !isSmall && !endsWithin(growing, leftBytes);
   };
   // Only such a pod is evicted rather than take the page cache that others keep reading.
