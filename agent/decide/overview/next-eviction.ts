@@ -19,8 +19,9 @@ export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: bool
     return `if ${signal} falls another ${signalAmountText(signal, distance)}, below ${limit}${grace}`;
   }
   if (evictsInMs === 0) {
-    return distance < 0
-      ? `now: ${signal} is below its ${type} threshold of ${limit}`
+    if (distance < 0) return `now: ${signal} is below its ${type} threshold of ${limit}`;
+    return threshold.minReclaim === null
+      ? `now: without the page cache that pods are using, ${signal} is below ${limit}`
       : `now: ${signal} fell below ${limit}, and its minimum reclaim is not reached`;
   }
   const left = timeLeftText(evictsInMs);

@@ -39,6 +39,8 @@ export function demoCommand(runCommand: RunCommand): Command<typeof OPTIONS, typ
 }
 
 const TMPFS_MAGIC = 0x01021994;
+/** The web page draws its chart of the leak from a trace. */
+const TRACED = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\ntrace: {enabled: true}\n';
 
 /** Cleans up whatever happens, an interrupt included. */
 async function runDemo(runCommand: RunCommand, kept: string | undefined, io: Io): Promise<ExitStatus> {
@@ -53,7 +55,16 @@ async function runDemo(runCommand: RunCommand, kept: string | undefined, io: Io)
   try {
     const root = kept ?? join(directory, 'node');
     const node = buildNode(directory, root, io);
-    const status = await playScenes({ runCommand, io: folded, root, node, isKept: kept !== undefined });
+    const config = join(directory, 'nodeqos.yaml');
+    writeFileSync(config, TRACED);
+    const status = await playScenes({
+      runCommand,
+      io: folded,
+      root,
+      node,
+      config,
+      isKept: kept !== undefined,
+    });
     // Not folded, so that each command can be pasted.
     if (status === EXIT.ok) io.out(`\n${nextSteps(programCommand(io), kept)}`);
     return status;
@@ -83,6 +94,8 @@ interface Stage {
   /** The directory of the fake node. */
   readonly root: string;
   readonly node: FakeNodeInputs;
+  /** The agent's nodeqos.yaml. */
+  readonly config: string;
   readonly isKept: boolean;
 }
 
@@ -138,7 +151,8 @@ function nextSteps(program: string, kept: string | undefined): string {
     `To explore the fake node, ${kept === undefined ? 'keep it, then ' : ''}open the terminal view or the web page:`,
     ...(kept === undefined ? [`  ${program} demo --dir ${node} > /dev/null`] : []),
     `  ${program} top --profile protect --root ${node}`,
-    `  ${program} view --profile protect ${node}`,
+    `  ${program} view --profile protect ${node}/var/lib/nodeqos/trace.jsonl \\`,
+    `    --kubelet-config ${node}/var/lib/kubelet/config.yaml`,
     '',
   ].join('\n');
 }
@@ -181,10 +195,10 @@ async function playCommand({ runCommand, io, root }: Stage, scene: Scene): Promi
   await showExcerpt(io, scene, (inner) => runCommand([...scene.argv, '--root', root], inner));
 }
 
-async function playLeak({ io, root, node }: Stage, scene: Scene): Promise<void> {
+async function playLeak({ io, root, node, config }: Stage, scene: Scene): Promise<void> {
   const leak = new LeakSimulation(root, node);
   const params: RunParams = {
-    ...onNodeParams({ root, profile: 'protect' }),
+    ...onNodeParams({ root, config, profile: 'protect' }),
     mode: 'enforce',
     listen: 'none',
     once: false,

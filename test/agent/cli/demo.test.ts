@@ -5,6 +5,8 @@ import { fold } from '../../../agent/cli/console/wrap.ts';
 import type { Io } from '../../../agent/io.ts';
 import { runProgram } from '../../../agent/program.ts';
 import { demoCommand } from '../../../agent/tools/demo/command.ts';
+import { traceSource } from '../../../agent/tools/page/trace-source.ts';
+import { nodeParams } from '../../../agent/tools/shared/options.ts';
 import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
 import { RecordingIo } from '../../fakes/program/recording-io.ts';
 
@@ -40,7 +42,15 @@ describe('the demo', () => {
     const [, ...argv] = /nodeqos top .*/.exec(stdout)?.[0].split(' ') ?? [];
     const top = await run(...argv, '--count', '1');
     expect([top.status, top.stdout]).toEqual([0, expect.stringContaining('team-lab/notebook-alice')]);
-    expect(stdout).toContain(`nodeqos view --profile protect ${place.path('node')}\n`);
+    const [, trace = '', kubelet] =
+      /view --profile protect (\S+) \\\s+--kubelet-config (\S+)/.exec(stdout) ?? [];
+    const params = nodeParams({ profile: 'protect', kubeletConfig: kubelet });
+    const page = await (await traceSource(trace, params, new RecordingIo(), () => undefined)).snapshot();
+    expect(page?.memory.length).toBeGreaterThan(20);
+    expect(page?.overview.next).toMatchObject({
+      pod: 'shop/recommender-0',
+      when: 'now: without the page cache that pods are using, memory.available is below 600Mi',
+    });
   });
 
   it('shows in each scene what its introduction says', async () => {
