@@ -6,7 +6,7 @@ import type { ConfigurationFiles, LoadContext } from '../../inputs/params.ts';
 import { podsInFiles, podsInText } from '../../inputs/pod-files.ts';
 import { remotePodSource } from '../../inputs/pod-source.ts';
 import { createClients, type LoadedPods, type PodSetup } from '../../inputs/pods.ts';
-import { RemoteClients } from '../../inputs/remote-clients.ts';
+import type { RemoteClients } from '../../inputs/remote-clients.ts';
 import { loadRoot } from '../../inputs/root.ts';
 import type { NodeObject } from '../../model/node.ts';
 import type { PodSnapshot } from '../../model/pod.ts';

@@ -64,7 +64,7 @@ describe('a running kubelet', () => {
     const { effective, notes } = await check();
     expect(effective).toMatchObject({ staticPodPath: '/own', evictionMaxPodGracePeriodSeconds: 9 });
     expect(effective?.kubeReserved).toEqual({ memory: '1Gi' });
-    expect(notes?.at(-1)).toContain('proc/7/cmdline: took kubeReserved, providerID');
+    expect(notes?.at(-1)).toContain('proc/7/cmdline: using kubeReserved, providerID');
   });
 
   it('gives the version, unless a Node or the option does', async () => {

@@ -32,7 +32,7 @@ describe('on a node whose listed pods are all within their requests', () => {
   it('the kubelet still takes one', async () => {
     const node = await shortNode();
     const { stdout } = await node.run('rank', '--compat', 'kubelet', '--pods', node.list(WITHIN));
-    expect(stdout).toContain('below its threshold:\n  default/web:');
+    expect(stdout).toContain('runs short:\n  default/web:');
     expect(stdout).not.toContain('Assumed');
   });
 
