@@ -14,8 +14,10 @@ const DATA = { volumes: [{ name: 'data', hostPath: { path: '/var/data' } }] };
 const MOUNTS = { volumeMounts: [{ name: 'data', mountPath: '/data' }] };
 /** Memory outside the pods fills the node to this much above a threshold, since pods are slow to take it on User-mode Linux. */
 const ROOM_MIB = 400;
-const PROFILE_THRESHOLD_MIB = 300;
-/** Below the profile's threshold of 300Mi, and above the kubelet's of 100Mi: neither it nor the kernel has cause to act. */
+const KUBELET_CONFIG = '/var/lib/kubelet/config.yaml';
+const FLOOR_MIB = 280;
+const PROFILE_THRESHOLD_MIB = FLOOR_MIB + 200;
+/** Below the agent's floor, and above the running kubelet's threshold of 100Mi: neither it nor the kernel has cause to act. */
 const LEFT_MIB = 200;
 
 /** Anonymous memory, which dd holds while nobody reads its pipe. */
@@ -62,6 +64,18 @@ export class ChartOnNode {
   async install(values: string): Promise<void> {
     const args = ['upgrade', '--install', 'nodeqos', CHART, '--create-namespace', '--set', values];
     this.#agent = await this.#node.rollOut(() => this.helm(...args));
+  }
+
+  /**
+   * A leak is stopped only at the floor, where the kubelet would compete with a starved agent. So the kubelet's file gets a higher
+   * threshold, which the agent goes by and the running kubelet does not see. Returns the function that restores the file.
+   */
+  async raiseFloor(): Promise<() => Promise<unknown>> {
+    const { machine } = this.#node;
+    const write = (config: object) => machine.succeed(`echo '${JSON.stringify(config)}' >${KUBELET_CONFIG}`);
+    const config = JSON.parse(await machine.succeed(`cat ${KUBELET_CONFIG}`)) as object;
+    await write({ ...config, evictionHard: { 'memory.available': `${FLOOR_MIB}Mi` } });
+    return () => write(config);
   }
 
   /** A BestEffort pod rereads a file until, as the kubelet counts, less than the threshold is available. */
@@ -203,7 +217,7 @@ export class ChartOnNode {
   }
 
   async #leak(): Promise<void> {
-    await this.#fillTo(PROFILE_THRESHOLD_MIB + ROOM_MIB);
+    await this.#fillTo(FLOOR_MIB + ROOM_MIB);
     const leakMib = Math.round((await this.#memoryMib()).honest - LEFT_MIB);
     await this.#node.machine.succeed(`echo ${leakMib} >/var/data/leak`);
   }

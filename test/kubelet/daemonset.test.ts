@@ -132,6 +132,7 @@ it(
       expect(await limitsMib(node)).toEqual({});
       await chart.expectPageCacheHarmless(1024);
 
+      const restoreFloor = await chart.raiseFloor();
       await chart.install('profile=protect,mode=enforce,conditions=true');
       await chart.expectPageCacheHarmless();
       await expectResetsRepaired(node, 'report');
@@ -139,6 +140,7 @@ it(
       await chart.expectNoStandInForBudget();
       await chart.expectJobEvicted();
       await chart.expectCleanRemoval();
+      await restoreFloor();
 
       if (IS_FULL) {
         await rollOut(node, 'dry-run', []);
