@@ -1,4 +1,5 @@
 import { Judge, type Verdict, WRONG } from './judge.ts';
+import { HOUSEKEEPING_MS } from './kubelet.ts';
 import type { Life, LifePod, LifeStep } from './life.ts';
 import { playProtected } from './protect.ts';
 import { type Death, Twin } from './twin.ts';
@@ -20,8 +21,7 @@ export interface Comparison {
 
 /** Plays a story with the kubelet alone and with the agent, and compares the dead. */
 export async function compareTwins(life: Life): Promise<Comparison> {
-  const [alone, protect] = [new Twin(life), new Twin(life)];
-  while (!alone.isOver) alone.time.next();
+  const [alone, protect] = [playedAlone(life), new Twin(life)];
   const judge = new Judge(protect);
   const chosen = new Map<string, Loss>();
   const ended = new Set<string>();
@@ -52,6 +52,12 @@ export async function compareTwins(life: Life): Promise<Comparison> {
   return { life, alone, protect, losses };
 }
 
+function playedAlone(life: Life, laterMs = 0): Twin {
+  const twin = new Twin(life, laterMs);
+  while (!twin.isOver) twin.time.next();
+  return twin;
+}
+
 export function isWrong({ verdict }: Loss): boolean {
   return WRONG.some((wrong) => wrong === verdict);
 }
@@ -72,14 +78,21 @@ function hasLost({ deaths }: Twin, name: string, byMs = Infinity): boolean {
   return deaths.some((death) => death.name === name && death.atMs <= byMs);
 }
 
+/** The kubelet looks every ten seconds, so whom it evicts in a short shortage depends on when it was started. */
+function livedByChance(name: string, life: Life): boolean {
+  for (let laterMs = 1000; laterMs < HOUSEKEEPING_MS; laterMs += 1000)
+    if (hasLost(playedAlone(life, laterMs), name)) return true;
+  return false;
+}
+
 /** Once the twins have lost different pods, the next shortage meets two different nodes. */
 function verdictOnOthers({ name, atMs, by, leftMi }: Death, alone: Twin, protect: Twin): Verdict {
   const hasLostMore = (one: Twin, other: Twin): boolean =>
     one.deaths.some(
       (death) => death.name !== name && death.atMs <= atMs && !hasLost(other, death.name, atMs),
     );
-  if (by !== 'agent' && hasLostMore(alone, protect))
-    return 'by the kubelet or the kernel, on a node that still has a pod that its twin lost';
+  if (by !== 'agent' && hasLostMore(alone, protect) && livedByChance(name, alone.life))
+    return 'not by the agent, and lost without it too if the kubelet looks at other moments';
   // A file that thrashes on the fuller node becomes active on this one, and the kubelet counts that as used.
   const isForCache = by === 'kubelet' && leftMi > protect.life.node.thresholdMi;
   return isForCache && hasLostMore(protect, alone)

@@ -30,7 +30,8 @@ export class Twin {
   readonly account: string[] = [];
   #lastStepAtMs = 0;
 
-  constructor(life: Life) {
+  /** `laterMs` shifts the kubelet's checks, whose moments are a matter of chance. */
+  constructor(life: Life, laterMs = 0) {
     const { time, node } = this;
     const kernel = new TwinKernel(life.node);
     this.life = life;
@@ -56,7 +57,7 @@ export class Twin {
       this.#at(step.atSeconds * 1000, () => {
         this.#take(step);
       });
-    time.in((life.seed * 3701) % HOUSEKEEPING_MS, this.kubelet.housekeep);
+    time.in((life.seed * 3701 + laterMs) % HOUSEKEEPING_MS, this.kubelet.housekeep);
     this.#beat();
   }
 
