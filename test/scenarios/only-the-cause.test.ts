@@ -50,6 +50,10 @@ const rising =
   (second: number) =>
     Math.min(until, from + perSecond * Math.max(0, second - 2));
 
+/** It holds this much until it exits after 20 s, and grows again from the 21st second on. */
+const restarting = (held: number, perSecond: number, until: number) => (second: number) =>
+  second < 20 ? held : rising(perSecond, 0, until)(second - 19);
+
 const heldAt = ({ holds }: Tenant, second: number) => (typeof holds === 'number' ? holds : holds(second));
 
 function podAt(name: string, tenant: Tenant, second: number) {
@@ -207,6 +211,10 @@ describe('under the profile protect', () => {
         },
       },
     ]),
+    [
+      'a restart that takes back what the pod had',
+      { left: 110, pods: { ...IDLE, web: { holds: restarting(600, 600, 600) } } },
+    ],
     ['a node that rests below its floor', { left: 40, pods: { ...IDLE, ...LARGE } }],
     [
       'growth that another pod makes room for',
@@ -262,6 +270,22 @@ describe('under the profile protect', () => {
         pods: { ...IDLE, high: { holds: rising(80), priority: 9 }, low: { holds: rising(40), priority: 1 } },
       },
       ['low', 'high'],
+    ],
+    [
+      'a leak that begins with a restart',
+      { left: 400, pods: { ...LARGE, leaker: { holds: restarting(600, 600, Infinity) } } },
+      ['leaker'],
+    ],
+    [
+      'a leak that takes the room of a restarting pod',
+      {
+        left: 200,
+        pods: {
+          web: { holds: restarting(600, 300, 600) },
+          leaker: { holds: (second) => rising(100)(second - 18), priority: 9 },
+        },
+      },
+      ['leaker'],
     ],
     ['a last straw', { left: 160, seconds: 90, pods: { ...LARGE, straw: { holds: rising(1) } } }, ['search']],
     [

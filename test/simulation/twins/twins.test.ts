@@ -17,3 +17,9 @@ it('evicts no bystander for a stall while the evicted leaker is still terminatin
   const { protect } = await compareTwins(lifeOf(1038));
   expect(protect.deaths.filter(({ by }) => by === 'agent')).toMatchObject([{ name: 'app-1' }]);
 });
+
+it('leaves a pod alone that restarts after an OOM kill, beside a leak under a budget', async () => {
+  const { protect, losses } = await compareTwins(lifeOf(1236));
+  expect(protect.deaths.filter(({ by }) => by === 'agent')).toEqual([]);
+  expect(losses).toEqual([]);
+});
