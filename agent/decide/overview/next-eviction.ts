@@ -4,7 +4,7 @@ import { humanDuration } from '../../text/human.ts';
 import { whereFirst } from '../../text/ordered-by.ts';
 import { amountText } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
-import type { ThresholdOutlook } from './signals.ts';
+import { type ThresholdOutlook, timeAtRateMs } from './signals.ts';
 
 /** When a threshold evicts. Only an agent knows how much of a grace period has passed. */
 export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: boolean): string {
@@ -12,6 +12,7 @@ export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: bool
   const { threshold, type, amount, distance, severity, evictsInMs } = outlook;
   const { signal, gracePeriodMs } = threshold;
   const limit = signalAmountText(signal, amount);
+  if (severity !== 'met' && threshold.basis !== undefined) return floorText(outlook, threshold.basis);
   if (severity !== 'met' && distance < 0)
     return `once the node stalls or runs out of memory: ${signal} is below ${limit}`;
   if (evictsInMs === null) {
@@ -30,6 +31,20 @@ export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: bool
   return gracePeriodMs === 0
     ? `in about ${left}, when ${signal} falls below ${limit}`
     : `in about ${left}, once ${signal} stays below ${limit} for ${humanDuration(gracePeriodMs)}`;
+}
+
+/** Crossing a derived threshold evicts nobody. Growth may go on until the floor. */
+function floorText(outlook: ThresholdOutlook, { restingBytes }: ThresholdBasis): string {
+  const { threshold, amount, distance, crossedInMs, ratePerMinute } = outlook;
+  const { signal } = threshold;
+  const floor = `its floor of ${amountText(signal, restingBytes)}`;
+  const marginBytes = amount - Number(restingBytes);
+  if (distance + marginBytes < 0)
+    return `once the node stalls or runs out of memory: ${signal} is below ${floor}`;
+  const leftMs = (crossedInMs ?? Infinity) + timeAtRateMs(marginBytes, ratePerMinute ?? 0);
+  return leftMs === Infinity
+    ? `if growth takes ${signal} down by another ${signalAmountText(signal, distance + marginBytes)}, to ${floor}`
+    : `in about ${timeLeftText(leftMs)}, when ${signal} is about to reach ${floor}`;
 }
 
 /** What `eviction.lookahead` adds to the time of a threshold that is still ahead. */

@@ -109,7 +109,7 @@ function shownRatePerMinute(
   return isImminent ? Math.min(latest, lasting ?? 0) : lasting;
 }
 
-function timeAtRateMs(distance: number, ratePerMinute: number): number {
+export function timeAtRateMs(distance: number, ratePerMinute: number): number {
   return ratePerMinute < 0 ? Math.round((distance * MINUTE_MS) / -ratePerMinute) : Infinity;
 }
 

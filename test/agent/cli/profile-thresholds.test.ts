@@ -50,6 +50,11 @@ describe('the derived threshold', () => {
     }
   });
 
+  it('leaves only the room of its floor', async () => {
+    const { memoryRoom } = await checked(await bigKernel(), ...PROTECT);
+    expect(memoryRoom).toMatchObject({ thresholdBytes: 840 * MI, floorBytes: 200 * MI, roomBytes: 200 * MI });
+  });
+
   it('is the same in run and in the replay of a trace', async () => {
     const node = await bigKernel();
     node.edit('proc/meminfo', (text) => text.replace(/MemAvailable:.*/, 'MemAvailable: 51200 kB'));
@@ -118,7 +123,7 @@ describe('acting beside a kubelet', () => {
     const text = async (evictor: string) =>
       (await node.run('check', ...configured(node, acting('300Mi', { evictor })))).stdout;
     expect(await text('api')).toMatch(
-      /at most 300Mi.*a leak above 78 MB\/s gets there first.*too little.*400Mi/s,
+      /at most 300Mi.*a leak above 78 MB\/s can get there first.*too little.*400Mi/s,
     );
     expect(await text('auto')).not.toContain('too little');
   });

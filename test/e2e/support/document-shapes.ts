@@ -97,6 +97,7 @@ const CONFIG_REPORT = fields({
   }).optional(),
   memoryRoom: fields({
     thresholdBytes: z.number(),
+    floorBytes: z.number().optional(),
     kernelBytes: z.number().optional(),
     ownProtectedBytes: z.number().optional(),
     roomBytes: z.number(),

@@ -13,9 +13,11 @@ export interface HiddenMemory {
   readonly ownProtectedBytes?: bigint;
 }
 
-/** How much a pod can still allocate between the hard memory threshold and the kernel's OOM killer. */
+/** How much a pod can still allocate between its eviction and the kernel's OOM killer. */
 export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
   readonly thresholdBytes: bigint;
+  /** Of a derived threshold. Growth may go on until there, so the room is counted from it. */
+  readonly floorBytes?: bigint;
   /** An upper bound: drivers hold memory that /proc/meminfo does not list. */
   readonly roomBytes: bigint;
   /** The threshold is compared with a number that has the kernel's memory taken off. */
@@ -45,10 +47,12 @@ export function memoryHeadroom(
   if (hard === undefined) return null;
   const thresholdBytes = amountIn(hard.value, capacityBytes);
   const isHonest = eviction?.availability === 'honest';
+  const floorBytes = hard.basis?.restingBytes;
   return {
     thresholdBytes,
+    floorBytes,
     ...hidden,
-    roomBytes: greatest(0n, thresholdBytes - (isHonest ? 0n : (hidden.kernelBytes ?? 0n))),
+    roomBytes: greatest(0n, (floorBytes ?? thresholdBytes) - (isHonest ? 0n : (hidden.kernelBytes ?? 0n))),
     isHonest: isHonest || undefined,
     growsForMs: eviction?.evictor === 'api' ? KUBELET_ENDS_POD_MS : undefined,
   };
@@ -56,16 +60,17 @@ export function memoryHeadroom(
 
 /** Describes the headroom and its components. */
 export function headroomText(headroom: MemoryHeadroom): string {
-  const { thresholdBytes, roomBytes, growsForMs } = headroom;
+  const { thresholdBytes, floorBytes, roomBytes, growsForMs } = headroom;
+  const level = floorBytes === undefined ? 'hard memory threshold' : 'memory floor';
   const lasts = humanDuration(Math.round(Number(roomBytes) / LEAK_BYTES_PER_MS));
   const room = roomBytes === 0n ? 'no room' : `at most ${humanBytes(roomBytes)} (${lasts} at 100 MB/s)`;
   return [
-    `the hard memory threshold of ${humanBytes(thresholdBytes)} leaves ${room} before the kernel's OOM killer`,
+    `the ${level} of ${humanBytes(floorBytes ?? thresholdBytes)} leaves ${room} before the kernel's OOM killer`,
     ...hiddenParts(headroom),
     ...(growsForMs === undefined
       ? []
       : [
-          `with the evictor api a pod can grow for ${humanDuration(growsForMs)} until the kubelet has ended it, so a leak above ${Math.floor(Number(roomBytes) / growsForMs / 1000)} MB/s gets there first`,
+          `with the evictor api a pod can grow for ${humanDuration(growsForMs)} until the kubelet has ended it, so a leak above ${Math.floor(Number(roomBytes) / growsForMs / 1000)} MB/s can get there first`,
         ]),
   ].join('; ');
 }

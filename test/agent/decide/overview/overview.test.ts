@@ -5,6 +5,7 @@ import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/
 import { nodeOverview, overviewSample } from '../../../../agent/decide/overview/overview.ts';
 import { changePerMinute, type Sample, withOverviewSample } from '../../../../agent/decide/overview/rates.ts';
 import { podName } from '../../../../agent/decide/pods/pod.ts';
+import { derivedThresholds } from '../../../../config/eviction/derived.ts';
 import { hard, Story } from '../../../fakes/eviction/eviction.ts';
 import { ENFORCING, HARD, overviewInputs, SOFT } from '../../../fakes/eviction/overview.ts';
 import { policyOf } from '../../../fakes/eviction/policy.ts';
@@ -89,6 +90,26 @@ describe('the next eviction', () => {
     const { next, signals } = nodeOverview({ ...overviewInputs(PODS, '8Gi'), forecasts });
     expect(next).toMatchObject({ severity: 'near', when });
     expect(signals[0]?.changePerMinute).toBe(-600);
+  });
+
+  it.each([
+    [2000n, [], 'if growth takes memory.available down by another 1.9Gi, to its floor of 100Mi'],
+    [250n, [], 'if growth takes memory.available down by another 150Mi, to its floor of 100Mi'],
+    [600n, [30_000], 'in about 50 s, when memory.available is about to reach its floor of 100Mi'],
+    [80n, [], 'once the node stalls or runs out of memory: memory.available is below its floor of 100Mi'],
+  ])('is at the floor of a derived threshold, with %sMi left', (mib, timesLeftMs, when) => {
+    const node = { hasKubelet: true, capacityBytes: 8192n * MI };
+    const thresholds = derivedThresholds([hard('memory.available', '100Mi')], node, 'honest');
+    const stall = { share: 0.1, durationMs: 1000 };
+    const accounting = { availability: 'honest', swap: 'ignore', stall } as const;
+    const policy = policyOf(thresholds, { accounting, evictsCause: true });
+    const forecasts = timesLeftMs.map((timeLeftMs) => ({
+      threshold: thresholds[0],
+      timeLeftMs,
+      fallPerSecond: 10 << 20,
+    }));
+    const inputs = overviewInputs(PODS, { available: 2000n * MI, honestBytes: mib * MI, stallUs: 0n });
+    expect(nodeOverview({ ...inputs, policy, forecasts }).next.when).toBe(when);
   });
 
   it('is for memory while a full disk can evict no pod', () => {
