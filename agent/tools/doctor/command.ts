@@ -8,13 +8,7 @@ import { visible } from '../../text/visible.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { printDocument } from '../shared/print.ts';
 import { gatherFacts } from './gather.ts';
-import {
-  CHECK_GROUPS,
-  type CheckGroup,
-  type CheckState,
-  type DoctorCheck,
-  type DoctorFeature,
-} from './rules/check.ts';
+import { CHECK_GROUPS, type CheckState, type DoctorCheck, type DoctorFeature } from './rules/check.ts';
 import { type DoctorReport, doctorReport, firstBlocker } from './rules/report.ts';
 
 export const doctorCommand = defineCommand({
@@ -52,34 +46,16 @@ export interface DoctorView {
 }
 
 const MAX_COLUMNS = 100;
-const HEADINGS: Readonly<Record<CheckGroup, string>> = {
-  kernel: 'Kernel and machine',
-  cgroup: 'Cgroups',
-  pressure: 'Memory pressure',
-  systemd: 'Driver and systemd',
-  kubelet: 'Kubelet',
-  runtime: 'Container runtime',
-  writers: 'Other programs that write limits or kill processes',
-  nodeqos: 'nodeqos itself',
-};
 
-type Colour = 'green' | 'yellow' | 'red' | 'grey' | 'bold';
-
-const CODES: Readonly<Record<Colour, string>> = {
-  green: '32',
-  yellow: '33',
-  red: '31',
-  grey: '90',
-  bold: '1',
-};
-const COLOUR_OF: Readonly<Record<CheckState | DoctorFeature['works'], Colour>> = {
-  ok: 'green',
-  yes: 'green',
-  warning: 'yellow',
-  partly: 'yellow',
-  missing: 'red',
-  no: 'red',
-  'not-known': 'grey',
+const SGR = { bold: 1, red: 31, green: 32, yellow: 33, grey: 90 } as const;
+const COLOUR_OF: Readonly<Record<CheckState | DoctorFeature['works'], number>> = {
+  ok: SGR.green,
+  yes: SGR.green,
+  warning: SGR.yellow,
+  partly: SGR.yellow,
+  missing: SGR.red,
+  no: SGR.red,
+  'not-known': SGR.grey,
 };
 
 /** `not-known` plus one space; the longest title plus two. */
@@ -90,8 +66,8 @@ const MIN_TEXT_COLUMNS = 24;
 /** The features that will work, then the checks by group, with consequence and remedy under each that is not ok. */
 export function doctorTable({ checks, works, summary }: DoctorReport, view: DoctorView): string {
   const { ok, warning, missing, notKnown } = summary;
-  const groups = CHECK_GROUPS.map((group) => [
-    heading(HEADINGS[group], view),
+  const groups = Object.entries(CHECK_GROUPS).map(([group, title]) => [
+    heading(title, view),
     ...checks.filter((check) => check.group === group).flatMap((check) => checkLines(check, view)),
   ]);
   const verdict = [
@@ -134,9 +110,9 @@ function hanging(head: string, text: string, { columns }: DoctorView): readonly 
 }
 
 function heading(text: string, view: DoctorView): string {
-  return coloured(text.toUpperCase(), 'bold', view);
+  return coloured(text.toUpperCase(), SGR.bold, view);
 }
 
-function coloured(text: string, colour: Colour, { inColour }: DoctorView): string {
-  return inColour ? `\u001b[${CODES[colour]}m${text}\u001b[0m` : text;
+function coloured(text: string, code: number, { inColour }: DoctorView): string {
+  return inColour ? `\u001b[${code}m${text}\u001b[0m` : text;
 }

@@ -1,26 +1,46 @@
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { hostname } from 'node:os';
+import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
+import { type CgroupLayout, cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { type Finding, formatFinding } from '../../../config/finding.ts';
 import { readKubeletConfiguration } from '../../../config/kubelet/read.ts';
 import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
 import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
 import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
+import { nodeNameOf } from '../../decide/node/node-name.ts';
 import { Failure } from '../../exit.ts';
-import { nodeqosConfigurationTexts } from '../../inputs/configuration.ts';
+import { nodeqosConfigurationTexts, withPodsFromApi } from '../../inputs/configuration.ts';
 import { type KubeletInputs, kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
-import { type ConfigurationFiles } from '../../inputs/params.ts';
-import type { InputRoot } from '../../inputs/root.ts';
-import { hostPath } from '../../inputs/root.ts';
+import { driverOf, machineOf, nodeObjectOf, withKubeletsCapacity } from '../../inputs/machine.ts';
+import type { OnNodeParams } from '../../inputs/params.ts';
+import { hostPath, type InputRoot, loadRoot } from '../../inputs/root.ts';
+import type { Io } from '../../io.ts';
 import type { NodeObject } from '../../model/node.ts';
+import { loadNative } from '../../native/load-native.ts';
+import type { Native, NativeUnavailable } from '../../native/native.ts';
+import { stateDirectoryIn } from '../../observe/agent/state-directory.ts';
 import type { ConfigurationTexts } from '../../observe/files/configuration-files.ts';
-import type { OwnUser } from './probes/access.ts';
-import type { ProcessList } from './probes/processes.ts';
-import type { ConfigurationFacts } from './rules/facts.ts';
+import type { MachineObservation } from '../../observe/node/machine.ts';
+import { readOwnUser } from './probes/access.ts';
+import { listProcesses, type ProcessList } from './probes/processes.ts';
+import type { ConfigurationFacts, OwnUser, SystemdFacts } from './rules/facts.ts';
 
-/** What all of the doctor's probes share. */
+/** The node as all of the doctor's probes share it. An invalid configuration is replaced by the defaults. */
 export interface DoctorContext {
   readonly root: InputRoot;
-  readonly configuration: LenientConfiguration;
+  readonly nodeObject: NodeObject | undefined;
+  /** The node whose pods would be requested from the API server. */
+  readonly nodeName: string;
+  readonly nodeqos: NodeQosSettings;
+  readonly nodeqosFacts: ConfigurationFacts;
+  readonly kubelet: KubeletSettings;
+  readonly kubeletFacts: ConfigurationFacts;
+  readonly driver: SystemdFacts['driver'];
   readonly layout: CgroupLayout;
+  readonly machine: MachineObservation;
+  readonly native: Native | NativeUnavailable;
+  readonly env: Io['env'];
+  /** undefined for a capture, which has no state. */
+  readonly stateDirectory: string | undefined;
   /** undefined unless the root is this machine. */
   readonly processes: ProcessList | undefined;
   readonly user: OwnUser | undefined;
@@ -28,41 +48,48 @@ export interface DoctorContext {
   readonly hasDacOverride: boolean;
 }
 
-/** Both configurations with the result of reading each; an invalid one is replaced by the defaults. */
-export interface LenientConfiguration {
-  readonly nodeqos: NodeQosSettings;
-  readonly nodeqosFacts: ConfigurationFacts;
-  readonly kubelet: KubeletSettings;
-  readonly kubeletFacts: ConfigurationFacts;
-}
-
-/** Reads both configurations like the other commands, but falls back to the defaults if one is invalid or unreadable. */
-export function readConfigurations(
-  files: ConfigurationFiles,
-  root: InputRoot,
-  node: NodeObject | undefined,
-): LenientConfiguration {
+/** Uses the loader's parts one by one, since it continues whatever is broken. Throws Failure for an unusable root or Node file. */
+export async function loadContext(params: OnNodeParams, env: Io['env']): Promise<DoctorContext> {
+  const root = await loadRoot(params.location);
+  const nodeObject = nodeObjectOf(params.machine, root.captured);
   const own = lenient(
-    () => nodeqosConfigurationTexts(files, root),
+    () => nodeqosConfigurationTexts(params.files, root),
     ({ main, dropIns }) => readNodeQosConfiguration(main, dropIns),
-    {
-      place: root.files.nameOf('etc/nodeqos/nodeqos.yaml'),
-      defaults: readNodeQosConfiguration,
-    },
+    { place: root.files.nameOf('etc/nodeqos/nodeqos.yaml'), defaults: readNodeQosConfiguration },
   );
-  const kubelet = lenient(
-    () => kubeletInputs(files, root, own.settings, node),
+  const { settings: kubelet, facts: kubeletFacts } = lenient(
+    () => kubeletInputs(params.files, root, own.settings, nodeObject),
     (inputs) => readKubeletInputs(inputs, 'lenient'),
-    {
-      place: hostPath(root, own.settings.kubeletConfiguration.file),
-      defaults: readKubeletConfiguration,
-    },
+    { place: hostPath(root, own.settings.kubeletConfiguration.file), defaults: readKubeletConfiguration },
   );
+  const nodeqos = withPodsFromApi(own.settings, root, env);
+  const { driver: used, found, misplaced } = driverOf(params.machine, root, kubelet);
+  const layout = cgroupLayout(used, kubelet.cgroupRoot);
+  const machine = machineOf(params.machine, root, nodeObject, root.captured);
+  const user = readOwnUser(diskTree('/'));
   return {
-    nodeqos: own.settings,
+    root,
+    nodeObject,
+    nodeName: nodeNameOf({ named: params.pods.nodeName ?? nodeObject?.name, env, hostname: hostname() }),
+    nodeqos,
     nodeqosFacts: own.facts,
-    kubelet: kubelet.settings,
-    kubeletFacts: kubelet.facts,
+    kubelet,
+    kubeletFacts,
+    driver: {
+      found,
+      configured: kubelet.cgroupDriver,
+      isStated: kubelet.cgroupDriverStated,
+      used,
+      misplaced,
+    },
+    layout,
+    machine: withKubeletsCapacity(machine, { root, layout, kubelet }),
+    native: await loadNative(),
+    env,
+    stateDirectory: stateDirectoryIn(root, nodeqos.stateDir),
+    processes: root.kind === 'host' ? listProcesses(root.files) : undefined,
+    user,
+    hasDacOverride: user?.capabilities.includes('CAP_DAC_OVERRIDE') === true,
   };
 }
 
@@ -74,6 +101,7 @@ interface Reading<S> {
 
 type Reader<S> = (main: ConfigurationTexts['main'], dropIns: ConfigurationTexts['dropIns']) => Reading<S>;
 
+/** Reads a configuration like the other commands, but falls back to the defaults if it is invalid or unreadable. */
 function lenient<T extends Pick<KubeletInputs, 'main' | 'dropIns' | 'flags'>, S>(
   texts: () => T,
   read: (texts: T) => Reading<S>,

@@ -1,50 +1,41 @@
 import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
 import { lendsMin, memoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
-import { writablePaths } from '../../assembly/limits/write-session.ts';
 import { plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
 import { signalReadings } from '../../decide/eviction/signals/signals.ts';
 import { memoryHeadroom } from '../../decide/eviction/thresholds/memory-headroom.ts';
 import { thresholdsOf } from '../../inputs/thresholds.ts';
-import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
+import { isNative } from '../../native/native.ts';
 import { readConfinement } from '../../observe/agent/confinement.ts';
-import type { Machine } from '../../observe/node/machine.ts';
 import { readNodeCounters } from '../../observe/node/node-counters.ts';
 import { readHiddenMemory } from '../../observe/node/own-memory.ts';
 import type { DoctorContext } from './context.ts';
 import { probeStateDirectory } from './probes/access.ts';
 import { probeListenAddress } from './probes/listening.ts';
 import type { NodeqosFacts } from './rules/facts.ts';
-import { probePodSource, probeStatsSource, runtimeUnavailable, type SourceInputs } from './source-facts.ts';
+import { kubeconfigError, probePodSource, probeStatsSource, runtimeUnavailable } from './source-facts.ts';
 
 /** The oldest Node.js that nodeqos is tested with. */
 const OLDEST_NODE = [20, 19] as const;
 
-interface OwnInputs extends SourceInputs {
-  readonly machine: Machine;
-  readonly native: Native | NativeUnavailable;
-}
-
 /** Facts about nodeqos itself. Never throws. */
-export function ownFacts(context: DoctorContext, { machine, native, ...inputs }: OwnInputs): NodeqosFacts {
-  const { root, layout, configuration, user, hasDacOverride } = context;
-  const { nodeqos, kubelet, nodeqosFacts } = configuration;
+export function ownFacts(context: DoctorContext): NodeqosFacts {
+  const { root, layout, machine, native, nodeqos, kubelet, stateDirectory, hasDacOverride } = context;
   const policy = memoryQosPolicy(kubelet, nodeqos);
   const { counters } = readNodeCounters(root, layout, machine);
   const { readings } = plausibleReadings(signalReadings(counters));
-  const stateDirectory = stateDirectoryOf(context);
-  const pods = probePodSource(context, inputs);
-  const thresholds = thresholdsOf({ root, layout, machine, kubelet, nodeqos }, readings);
+  const pods = probePodSource(context);
+  const thresholds = thresholdsOf(context, readings);
   const hidden = readHiddenMemory(root);
   const isHost = root.kind === 'host';
   return {
-    configuration: nodeqosFacts,
+    configuration: context.nodeqosFacts,
     settings: nodeqos,
     podsSource: (pods.kind === 'there' ? pods.takes : undefined) ?? nodeqos.pods.source,
     podsProbe: pods,
     statsProbe: probeStatsSource(context),
     runtimeError: runtimeUnavailable(context),
-    kubeconfigError: inputs.kubeconfigError,
+    kubeconfigError: kubeconfigError(context),
     policy: {
       throttles: policy.memoryThrottlingFactor !== null,
       protects: protectsRequests(policy),
@@ -58,19 +49,12 @@ export function ownFacts(context: DoctorContext, { machine, native, ...inputs }:
     stateDirectory:
       stateDirectory === undefined ? undefined : probeStateDirectory(stateDirectory, hasDacOverride),
     lock: stateDirectory === undefined ? undefined : readLockStatus(stateDirectory),
-    user: isHost ? user : undefined,
+    user: isHost ? context.user : undefined,
     confinement: readConfinement(root.files),
     nativeError: isNative(native) ? undefined : native.whyUnavailable,
     node: { version: process.version, isSupported: isSupported(process.versions.node) },
     listen: isHost ? probeListenAddress(root.files, nodeqos.listen) : undefined,
   };
-}
-
-/** The state directory; undefined for a capture, which has no state. */
-export function stateDirectoryOf({ root, configuration }: DoctorContext): string | undefined {
-  return root.stateDirectory === undefined || root.capture !== undefined
-    ? undefined
-    : writablePaths(root, configuration.nodeqos.stateDir).stateDirectory;
 }
 
 function sorted(signals: readonly Signal[]): readonly Signal[] {

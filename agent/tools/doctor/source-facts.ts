@@ -1,7 +1,6 @@
 import { Failure } from '../../exit.ts';
 import { hostPath, rootRelative } from '../../inputs/root.ts';
 import { statsSource } from '../../inputs/stats-source.ts';
-import type { CapturedTexts } from '../../observe/captured/captured-inputs.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
 import { PODS_FILE } from '../../observe/node/root.ts';
 import { isSocket, runtimeSocket, socketPath } from '../../observe/node/runtime-socket.ts';
@@ -16,19 +15,10 @@ import type { DoctorContext } from './context.ts';
 import { type NamedSocket, readAccessError, runtimeSockets, writeAccessError } from './probes/access.ts';
 import type { CredentialFacts, SocketFacts, SourceFacts } from './rules/facts.ts';
 
-/** What probing the configured sources needs besides the context. */
-export interface SourceInputs {
-  readonly captured: Pick<CapturedTexts, 'pods'> | undefined;
-  readonly env: Readonly<Record<string, string | undefined>>;
-  /** The node whose pods would be requested from the API server. */
-  readonly nodeName: string;
-  readonly kubeconfigError: string | undefined;
-}
-
 /** Checks whether pods.source is usable, without making a request. Never throws. */
-export function probePodSource(context: DoctorContext, inputs: SourceInputs): SourceFacts {
-  const { source } = context.configuration.nodeqos.pods;
-  if (inputs.captured?.pods !== undefined) return available('the pods that were captured');
+export function probePodSource(context: DoctorContext): SourceFacts {
+  const { source } = context.nodeqos.pods;
+  if (context.root.captured?.pods !== undefined) return available('the pods that were captured');
   const name = parseSourceName(source);
   if (context.root.capture !== undefined && isRemote(name)) {
     return { kind: 'none', found: `${source}: not reachable from a capture` };
@@ -45,18 +35,17 @@ export function probePodSource(context: DoctorContext, inputs: SourceInputs): So
     case 'pods-api':
       return probeSocket(context, name);
     case 'api':
-      return probeApi(context, inputs);
+      return probeApi(context);
   }
 }
 
 /** The same for stats.source. */
 export function probeStatsSource(context: DoctorContext): SourceFacts {
-  const { root, configuration } = context;
   try {
-    const source = statsSource(undefined, { root, nodeqos: configuration.nodeqos });
+    const source = statsSource(undefined, context);
     if (source.kind === 'cgroup') return available('the cgroup tree');
     if (source.kind === 'kubelet') return probeKubelet(context, source.url, 'stats.source');
-    const path = configuration.nodeqos.stats.source.replace(/^summary:/, '');
+    const path = context.nodeqos.stats.source.replace(/^summary:/, '');
     return probePath(context, { kind: 'file', path, setting: 'stats.source' });
   } catch (error) {
     return unavailableOnFailure(error, 'correct stats.source in nodeqos.yaml');
@@ -64,9 +53,8 @@ export function probeStatsSource(context: DoctorContext): SourceFacts {
 }
 
 /** Why no runtime is available under a directory root; undefined if one is, and for other kinds of root. */
-export function runtimeUnavailable({ root, configuration }: DoctorContext): string | undefined {
+export function runtimeUnavailable({ root, nodeqos, kubelet }: DoctorContext): string | undefined {
   if (root.kind !== 'folder' || root.capture !== undefined) return undefined;
-  const { nodeqos, kubelet } = configuration;
   const { source } = nodeqos.pods;
   const isNamed = nodeqos.runtime.endpoint === undefined && source.startsWith('cri:');
   const socket = isNamed
@@ -143,7 +131,7 @@ function probeKubelet(context: DoctorContext, url: string, setting: NamedPath['s
         'put the file there for the user of nodeqos, or correct kubelet: in nodeqos.yaml',
       );
     }
-    return hasKubeletCredentials(context.configuration.nodeqos.kubelet)
+    return hasKubeletCredentials(context.nodeqos.kubelet)
       ? available(`kubelet:${address.text}; not queried`)
       : unavailable(
           `kubelet:${address.text} needs credentials, and there are none`,
@@ -174,20 +162,19 @@ function probeSocket(
       );
 }
 
-function probeApi(context: DoctorContext, { env, nodeName, kubeconfigError }: SourceInputs): SourceFacts {
-  const { api } = context.configuration.nodeqos;
+function probeApi(context: DoctorContext): SourceFacts {
+  const { env, nodeName } = context;
+  const { api } = context.nodeqos;
   const remedy = 'name a kubeconfig that can be read in api.kubeconfig of nodeqos.yaml';
   const untried = `not queried for the pods of node ${nodeName} (\`nodeqos status\` does that)`;
   if (api.kubeconfig !== undefined) {
     const file = context.root.files.nameOf(rootRelative(api.kubeconfig));
     const code = readAccessError(file, context.hasDacOverride);
     if (code !== undefined) return unavailable(`api: ${file} cannot be read (${code})`, remedy);
-    return kubeconfigError === undefined
+    const error = kubeconfigError(context);
+    return error === undefined
       ? available(`api, by ${file}; ${untried}`)
-      : unavailable(
-          kubeconfigError,
-          'correct the kubeconfig, or name another in api.kubeconfig of nodeqos.yaml',
-        );
+      : unavailable(error, 'correct the kubeconfig, or name another in api.kubeconfig of nodeqos.yaml');
   }
   const isInside = (env['KUBERNETES_SERVICE_HOST'] ?? '') !== '';
   const token = `${SERVICE_ACCOUNT_FOLDER}/token`;
@@ -200,7 +187,7 @@ function probeApi(context: DoctorContext, { env, nodeName, kubeconfigError }: So
 
 /** The source that `auto` would choose: the local kubelet, the local runtime, the Pods API, then files. */
 function probeAuto(context: DoctorContext): SourceFacts {
-  const { root, configuration } = context;
+  const { root, kubelet } = context;
   const isHost = root.kind === 'host' && !root.isFake;
   const podsApi = isHost && isSocket(PODS_API_SOCKET) ? `pods-api:${PODS_API_SOCKET}` : undefined;
   const peer = (isHost ? localPeer(context) : undefined) ?? podsApi;
@@ -212,14 +199,13 @@ function probeAuto(context: DoctorContext): SourceFacts {
   if (root.isFake && root.files.readFile(PODS_FILE).kind === 'read') {
     return available(`auto: ${root.files.nameOf(PODS_FILE)}`);
   }
-  const directory = configuration.kubelet.staticPodPath;
+  const directory = kubelet.staticPodPath;
   return directory !== null && root.files.readDirectory(rootRelative(directory)).kind === 'read'
     ? available(`auto: static pods of ${root.files.nameOf(rootRelative(directory))}`)
     : { kind: 'none', found: 'auto: no pod source was found' };
 }
 
-function localPeer({ root, configuration }: DoctorContext): string | undefined {
-  const { nodeqos, kubelet } = configuration;
+function localPeer({ root, nodeqos, kubelet }: DoctorContext): string | undefined {
   const isOpen = kubelet.readOnlyPort !== undefined;
   if (liveKubelet(root) !== undefined && (isOpen || hasKubeletCredentials(nodeqos.kubelet))) {
     const port = kubelet.readOnlyPort ?? kubelet.port ?? 10_250;
@@ -232,11 +218,11 @@ function localPeer({ root, configuration }: DoctorContext): string | undefined {
 /** Candidate runtime sockets; undefined unless the root is this machine. */
 export function socketsOf({
   root,
-  configuration,
+  nodeqos,
+  kubelet,
   hasDacOverride,
 }: DoctorContext): readonly SocketFacts[] | undefined {
   if (root.kind !== 'host') return undefined;
-  const { nodeqos, kubelet } = configuration;
   const { source } = nodeqos.pods;
   const own =
     nodeqos.runtime.endpoint ?? (source.startsWith('cri:') ? source.slice('cri:'.length) : undefined);
@@ -256,13 +242,9 @@ function named(endpoint: string | undefined, from: NamedSocket['from']): readonl
  * The configured credential files and the pod's service account token, without opening them. Empty for a capture, which
  * has no credentials.
  */
-export function credentialsOf({
-  root,
-  configuration,
-  hasDacOverride,
-}: DoctorContext): readonly CredentialFacts[] {
+export function credentialsOf({ root, nodeqos, hasDacOverride }: DoctorContext): readonly CredentialFacts[] {
   if (root.capture !== undefined || root.kind === 'archive') return [];
-  const { kubelet, api } = configuration.nodeqos;
+  const { kubelet, api } = nodeqos;
   const probe = (of: CredentialFacts['of'], path: string): CredentialFacts => ({
     of,
     path,
@@ -282,14 +264,11 @@ export function credentialsOf({
  * The error that `run` would report for api.kubeconfig or a file that it names; no request is made. undefined if it is
  * valid or unset, and for a capture.
  */
-export function kubeconfigError({ root, configuration }: DoctorContext): string | undefined {
-  const { kubeconfig } = configuration.nodeqos.api;
+export function kubeconfigError({ root, nodeqos }: DoctorContext): string | undefined {
+  const { kubeconfig } = nodeqos.api;
   if (kubeconfig === undefined || root.capture !== undefined || root.kind === 'archive') return undefined;
   try {
-    readApiCredentials({
-      access: { kubeconfig: hostPath(root, kubeconfig) },
-      env: {},
-    });
+    readApiCredentials({ access: { kubeconfig: hostPath(root, kubeconfig) }, env: {} });
     return undefined;
   } catch (error) {
     if (error instanceof Failure) return error.message;

@@ -4,7 +4,6 @@ import { pruneJournal } from '../../../cgroup/write/journal.ts';
 import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import type { DoctorContext } from './context.ts';
-import { stateDirectoryOf } from './own-facts.ts';
 import { foreignValues, type JournalContents, unitDropIns } from './probes/foreign-values.ts';
 import { findOomd, otherAgents, type ProcessList, runningNodeqos } from './probes/processes.ts';
 import type { NodeqosFacts, WriterFacts } from './rules/facts.ts';
@@ -33,10 +32,9 @@ function othersOf(list: ProcessList, { lock }: Pick<NodeqosFacts, 'lock'>): read
   return others.length === 0 && !list.isWhole ? undefined : others;
 }
 
-function journalOf(context: DoctorContext): JournalContents {
-  const directory = stateDirectoryOf(context);
-  if (directory === undefined) return { whyUnavailable: 'a capture has no journal' };
-  const read = readJournalFile(directory);
+function journalOf({ root, stateDirectory }: DoctorContext): JournalContents {
+  if (stateDirectory === undefined) return { whyUnavailable: 'a capture has no journal' };
+  const read = readJournalFile(stateDirectory);
   switch (read.kind) {
     case 'missing':
       return { records: new Map() };
@@ -44,7 +42,7 @@ function journalOf(context: DoctorContext): JournalContents {
     case 'failed':
       return { whyUnavailable: `the journal cannot be read (${read.message})` };
     case 'read': {
-      const { files, cgroups } = context.root;
+      const { files, cgroups } = root;
       const bootId = readBootId(files) ?? null;
       return pruneJournal(read.reading.journal, bootId, (cgroup) => cgroups.inodeOf(cgroup));
     }

@@ -4,7 +4,7 @@ import { isSharedDirectory, isWritableByOthers } from '../../../../cgroup/disk/d
 import { errorCode } from '../../../../cgroup/disk/system-error.ts';
 import { type FileTree, textOf } from '../../../../cgroup/tree/file-tree.ts';
 import { DEFAULT_SOCKETS } from '../../../../cgroup/tree/runtimes.ts';
-import type { SocketFacts, StateDirectoryFacts } from '../rules/facts.ts';
+import type { OwnUser, SocketFacts, StateDirectoryFacts } from '../rules/facts.ts';
 
 /**
  * Returns undefined if a path is writable, else the errno name. access(2) checks the real user and ignores capabilities, so
@@ -78,13 +78,6 @@ const CAPABILITIES = [
   ['CAP_KILL', 5n],
   ['CAP_SYS_RESOURCE', 24n],
 ] as const;
-
-/** The credentials of this process. */
-export interface OwnUser {
-  readonly uid: number;
-  /** The effective capabilities that nodeqos can use. */
-  readonly capabilities: readonly string[];
-}
 
 /** The effective user and capabilities of this process by /proc/self/status; undefined if it is missing. */
 export function readOwnUser(files: Pick<FileTree, 'readFile'>): OwnUser | undefined {

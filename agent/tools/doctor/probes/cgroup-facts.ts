@@ -16,14 +16,8 @@ import { cgroupMountPoint } from '../../../observe/node/machine.ts';
 import type { NodeRoot } from '../../../observe/node/root.ts';
 import { podCgroups } from '../../../observe/pods/pods-in-tree.ts';
 import { findStrayProcesses } from '../../../observe/pods/stray-processes.ts';
-import type {
-  AncestorProtection,
-  CgroupFacts,
-  CgroupFile,
-  CgroupLevel,
-  Hierarchy,
-  Placements,
-} from '../rules/facts.ts';
+import { NEWER_FILES } from '../rules/cgroup-checks.ts';
+import type { AncestorProtection, CgroupFacts, CgroupLevel, Hierarchy, Placements } from '../rules/facts.ts';
 import { writeAccessError } from './access.ts';
 
 /** The cgroup v2 facts of a root. `overrides`: this user has CAP_DAC_OVERRIDE. Throws nothing. */
@@ -84,8 +78,6 @@ function wordsOf(tree: FileTree, path: string): readonly string[] | undefined {
   return read.kind === 'read' ? read.text.split(/\s+/).filter((word) => word !== '') : undefined;
 }
 
-const FILES: readonly CgroupFile[] = ['cgroup.kill', 'cgroup.freeze', 'memory.reclaim', 'memory.peak'];
-
 /** Checked in kubepods, or any other non-root cgroup. Unknown for a capture, which omits some cgroup files. */
 function filesOf({ cgroups, capture }: NodeRoot, kubepods: string): CgroupFacts['files'] {
   if (capture !== undefined) return {};
@@ -94,7 +86,7 @@ function filesOf({ cgroups, capture }: NodeRoot, kubepods: string): CgroupFacts[
   const [first] = top?.kind === 'read' ? top.directories : [];
   const listed = here.kind === 'read' || first === undefined ? here : cgroups.readDirectory(first);
   if (listed.kind !== 'read' || listed.files.length === 0) return {};
-  return Object.fromEntries(FILES.map((file) => [file, listed.files.includes(file)]));
+  return Object.fromEntries(NEWER_FILES.map(({ file }) => [file, listed.files.includes(file)]));
 }
 
 /** Undefined if there is no pods' cgroup, or none that anything could be written to. */

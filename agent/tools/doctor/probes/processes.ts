@@ -47,45 +47,33 @@ export function runningNodeqos(processes: readonly ProcessInfo[]): readonly numb
     .map(({ pid }) => pid);
 }
 
-type Known = Omit<OtherAgent, 'where'> & { readonly comm: string };
-
-/** Userspace OOM killers and agents that write pod memory limits; `comm` is cut to 15 characters. */
-const KNOWN: readonly Known[] = [
-  { name: 'earlyoom', comm: 'earlyoom', does: 'kills' },
-  { name: 'nohang', comm: 'nohang', does: 'kills' },
-  { name: 'oomd', comm: 'oomd', does: 'kills' },
-  { name: 'bustd', comm: 'bustd', does: 'kills' },
-  { name: 'low-memory-monitor', comm: 'low-memory-moni', does: 'kills' },
-  { name: 'koordlet', comm: 'koordlet', does: 'limits' },
-  { name: 'katalyst-agent', comm: 'katalyst-agent', does: 'limits' },
-  { name: 'crane-agent', comm: 'crane-agent', does: 'limits' },
-  { name: 'vc-agent', comm: 'vc-agent', does: 'limits' },
-  { name: 'senpai', comm: 'senpai', does: 'limits' },
-];
+/** Userspace OOM killers, and agents that write pod memory limits. */
+const KNOWN = {
+  kills: ['earlyoom', 'nohang', 'oomd', 'bustd', 'low-memory-monitor'],
+  limits: ['koordlet', 'katalyst-agent', 'crane-agent', 'vc-agent', 'senpai'],
+} as const;
+const COMM_LENGTH = 15;
 
 /** Finds other agents by process, else by service cgroup; undefined if none is found in an incomplete process list. */
-export function otherAgents(
-  { processes, isWhole }: ProcessList,
-  cgroups: FileTree,
-): readonly OtherAgent[] | undefined {
-  const found = KNOWN.flatMap(({ name, comm, does }) => {
-    const process = processes.find((one) => one.comm === comm);
-    if (process !== undefined) return [{ name, does, where: `process ${process.pid}` }];
-    const service = serviceCgroup(cgroups, name);
-    return service === undefined ? [] : [{ name, does, where: service }];
-  });
-  return found.length === 0 && !isWhole ? undefined : found.toSorted(byText(({ name }) => name));
+export function otherAgents(list: ProcessList, cgroups: FileTree): readonly OtherAgent[] | undefined {
+  const found = (['kills', 'limits'] as const).flatMap((does) =>
+    KNOWN[does].flatMap((name) => {
+      const where = whereRunning(name, list, cgroups);
+      return where === undefined ? [] : [{ name, does, where }];
+    }),
+  );
+  return found.length === 0 && !list.isWhole ? undefined : found.toSorted(byText(({ name }) => name));
 }
 
 /** The evidence that systemd-oomd runs; null if it does not, undefined if unknown. */
-export function findOomd({ processes, isWhole }: ProcessList, cgroups: FileTree): string | null | undefined {
-  const process = processes.find(({ comm }) => comm === 'systemd-oomd');
-  if (process !== undefined) return `process ${process.pid}`;
-  return serviceCgroup(cgroups, 'systemd-oomd') ?? (isWhole ? null : undefined);
+export function findOomd(list: ProcessList, cgroups: FileTree): string | null | undefined {
+  return whereRunning('systemd-oomd', list, cgroups) ?? (list.isWhole ? null : undefined);
 }
 
-/** A service has a cgroup as long as it runs. */
-function serviceCgroup(cgroups: FileTree, name: string): string | undefined {
+/** A program's process, else the cgroup that its service has as long as it runs. */
+function whereRunning(name: string, { processes }: ProcessList, cgroups: FileTree): string | undefined {
+  const process = processes.find(({ comm }) => comm === name.slice(0, COMM_LENGTH));
+  if (process !== undefined) return `process ${process.pid}`;
   const cgroup = `system.slice/${name}.service`;
   return cgroups.readDirectory(cgroup).kind === 'read' ? cgroup : undefined;
 }

@@ -1,27 +1,29 @@
+import { ancestorAdvice } from '../../../decide/memory-qos/ancestor-warnings.ts';
 import { controllerRemedy } from '../../../decide/node/controller-remedy.ts';
+import { humanBytes } from '../../../text/human.ts';
 import { baseName } from '../../../text/paths.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
-import type { CgroupFacts, CgroupFile, CgroupLevel, DoctorFacts, Hierarchy } from './facts.ts';
+import type { CgroupFacts, CgroupLevel, DoctorFacts, Hierarchy } from './facts.ts';
 import { isAtLeast, type KernelVersion, kernelVersion } from './kernel-checks.ts';
 
 const group = 'cgroup' as const;
 const MOUNT: Subject = { id: 'cgroup-mount', group, title: 'cgroup v2' };
 const CONTROLLER: Subject = { id: 'memory-controller', group, title: 'Memory controller' };
 const SUBTREE_CONTROL: Subject = { id: 'memory-handed-down', group, title: 'Enabled for pods' };
-const RECURSIVE: Subject = { id: 'memory-recursiveprot', group, title: 'memory_recursiveprot' };
-const DELEGATION: Subject = { id: 'nsdelegate', group, title: 'nsdelegate' };
+const ANCESTORS: Subject = { id: 'protected-ancestors', group, title: 'Parent cgroups' };
 
 const UNIFIED_REMEDY = 'boot with systemd.unified_cgroup_hierarchy=1';
 
-/** Checks the node's cgroup v2 mount, controllers and interface files. */
-export function cgroupChecks({ cgroup, kernel, own }: DoctorFacts): readonly DoctorCheck[] {
+/** Checks the node's cgroup v2 mount, controllers, interface files and the parents of kubepods. */
+export function cgroupChecks(facts: DoctorFacts): readonly DoctorCheck[] {
+  const { cgroup, kernel, own } = facts;
   return [
     mountCheck(cgroup, own.settings.mode === 'dry-run'),
     controllerCheck(cgroup),
     subtreeControlCheck(cgroup),
-    recursiveCheck(cgroup),
-    delegationCheck(cgroup),
-    ...FILES.map((file) => fileCheck(file, cgroup, kernelVersion(kernel.release))),
+    ...MOUNT_OPTIONS.map((option) => optionCheck(option, cgroup)),
+    ...NEWER_FILES.map((file) => fileCheck(file, cgroup, kernelVersion(kernel.release))),
+    ...ancestorChecks(facts),
   ];
 }
 
@@ -147,36 +149,27 @@ function isKnownToHaveMemory({ controllers }: CgroupLevel): boolean {
   return controllers?.includes('memory') === true;
 }
 
-function recursiveCheck(cgroup: CgroupFacts): DoctorCheck {
-  return optionCheck(RECURSIVE, 'memory_recursiveprot', cgroup, {
+const MOUNT_OPTIONS = [
+  {
+    option: 'memory_recursiveprot',
     on: 'unclaimed protection is shared among child cgroups',
     consequence:
       'without it memory.min and memory.low protect the cgroup that has them and nothing inside it that has none of its own',
     since: 'kernel 5.7 or newer; systemd does it at boot',
-  });
-}
-
-function delegationCheck(cgroup: CgroupFacts): DoctorCheck {
-  return optionCheck(DELEGATION, 'nsdelegate', cgroup, {
+  },
+  {
+    option: 'nsdelegate',
     on: 'a cgroup namespace cannot change the limits of its own root',
     consequence: 'without it a container with a writable cgroup mount can change its own limits',
     since: 'systemd does it at boot',
-  });
-}
-
-interface OptionMessages {
-  /** The effect of the option when it is on. */
-  readonly on: string;
-  readonly consequence: string;
-  readonly since: string;
-}
+  },
+] as const;
 
 function optionCheck(
-  subject: Subject,
-  option: string,
+  { option, on, consequence, since }: (typeof MOUNT_OPTIONS)[number],
   { options, hierarchy }: CgroupFacts,
-  { on, consequence, since }: OptionMessages,
 ): DoctorCheck {
+  const subject: Subject = { id: option.replace('_', '-'), group, title: option };
   if (options === undefined) {
     return isOnV1(hierarchy)
       ? problem(subject, 'missing', 'no cgroup2 mount is in use', { consequence, remedy: UNIFIED_REMEDY })
@@ -193,14 +186,8 @@ function optionCheck(
       });
 }
 
-interface FileSubject {
-  readonly file: CgroupFile;
-  /** The kernel version that introduced it. */
-  readonly since: KernelVersion;
-  readonly consequence: string;
-}
-
-const FILES: readonly FileSubject[] = [
+/** Interface files that older kernels do not have, each with the kernel version that introduced it. */
+export const NEWER_FILES = [
   {
     file: 'cgroup.kill',
     since: [5, 14],
@@ -221,23 +208,19 @@ const FILES: readonly FileSubject[] = [
     since: [5, 19],
     consequence: 'without it the peak usage of a pod is not known',
   },
-];
+] as const;
 
 /** Captures omit write-only files, so the kernel version is the fallback. */
 function fileCheck(
-  { file, since, consequence }: FileSubject,
+  { file, since, consequence }: (typeof NEWER_FILES)[number],
   { files }: CgroupFacts,
   version: KernelVersion | undefined,
 ): DoctorCheck {
   const subject: Subject = { id: file.replace('.', '-'), group, title: file };
   const sinceText = since.join('.');
+  const advice = { consequence, remedy: `use kernel ${sinceText} or newer` };
   if (files[file] === true) return ok(subject, 'there');
-  if (files[file] === false) {
-    return problem(subject, 'missing', 'not there', {
-      consequence,
-      remedy: `use kernel ${sinceText} or newer`,
-    });
-  }
+  if (files[file] === false) return problem(subject, 'missing', 'not there', advice);
   if (version === undefined) {
     return problem(subject, 'not-known', 'no cgroup to inspect', {
       consequence,
@@ -246,8 +229,38 @@ function fileCheck(
   }
   return isAtLeast(version, since)
     ? ok(subject, `this kernel has it (from ${sinceText})`)
-    : problem(subject, 'missing', `this kernel does not have it (from ${sinceText})`, {
-        consequence,
-        remedy: `use kernel ${sinceText} or newer`,
-      });
+    : problem(subject, 'missing', `this kernel does not have it (from ${sinceText})`, advice);
+}
+
+/** A finding if an ancestor takes protection away; on most nodes there is no such cgroup, and nothing to check. */
+function ancestorChecks(facts: DoctorFacts): readonly DoctorCheck[] {
+  const known = ancestorAdvice(facts.cgroup.shortfalls ?? []);
+  const advice = [
+    ...known,
+    ...beforeWrites(facts).filter(({ cgroup }) => !known.some((one) => one.cgroup === cgroup)),
+  ];
+  if (advice.length === 0) return [];
+  const all = (part: 'found' | 'consequence' | 'remedy'): string =>
+    [...new Set(advice.map((one) => one[part]))].join('; ');
+  return [
+    problem(ANCESTORS, 'warning', all('found'), { consequence: all('consequence'), remedy: all('remedy') }),
+  ];
+}
+
+/** The ancestors of kubepods without any protection, if pods are to have some. */
+export function unprotectedAncestors({ cgroup, own }: DoctorFacts): readonly string[] {
+  const open = own.policy.protects ? cgroup.ancestors.filter(({ min, low }) => min === 0n && low === 0n) : [];
+  return open.map((one) => one.cgroup);
+}
+
+/** Until kubepods has its values, only a list of pods gives the exact need. */
+function beforeWrites(facts: DoctorFacts): ReturnType<typeof ancestorAdvice> {
+  const capacity = facts.kernel.memoryCapacityBytes;
+  const most = capacity === undefined ? '' : `, at most ${humanBytes(capacity)}`;
+  return unprotectedAncestors(facts).map((cgroup) => ({
+    cgroup,
+    found: `${cgroup} has memory.min and memory.low 0, and needs the sum of the pods' requests${most}`,
+    consequence: `protection of ${facts.cgroup.kubepods} would not hold against node-wide reclaim`,
+    remedy: 'nodeqos plan names the values for the present pods, and how to set them',
+  }));
 }

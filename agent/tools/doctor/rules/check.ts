@@ -4,24 +4,22 @@ import type { ConfigurationFacts } from './facts.ts';
 /** `missing`: something required or useful is absent. `not-known`: it could not be inspected. */
 export type CheckState = 'ok' | 'warning' | 'missing' | 'not-known';
 
-/** The check groups, in report order. */
-export const CHECK_GROUPS = [
-  'kernel',
-  'cgroup',
-  'pressure',
-  'systemd',
-  'kubelet',
-  'runtime',
-  'writers',
-  'nodeqos',
-] as const;
-
-export type CheckGroup = (typeof CHECK_GROUPS)[number];
+/** The check groups with their headings, in report order. */
+export const CHECK_GROUPS = {
+  kernel: 'Kernel and machine',
+  cgroup: 'Cgroups',
+  pressure: 'Memory pressure',
+  systemd: 'Driver and systemd',
+  kubelet: 'Kubelet',
+  runtime: 'Container runtime',
+  writers: 'Other programs that write limits or kill processes',
+  nodeqos: 'nodeqos itself',
+} as const;
 
 /** The result of one check. `ok` needs no action. */
 export interface DoctorCheck {
   readonly id: string;
-  readonly group: CheckGroup;
+  readonly group: keyof typeof CHECK_GROUPS;
   readonly title: string;
   readonly state: CheckState;
   /** The finding, as a sentence fragment. */
@@ -56,14 +54,22 @@ export function problem(
   return { ...subject, state, found, consequence, remedy };
 }
 
-/** Finding and remedy for a check that needs a live node with all of its processes visible. */
-export function notObservable(isHost: boolean): Pick<DoctorCheck, 'found'> & { readonly remedy: string } {
-  return isHost
-    ? {
-        found: 'the processes of the node are not visible from here',
-        remedy: 'run nodeqos doctor as root, in a container with the PIDs of the host (hostPID)',
-      }
-    : { found: 'can only be checked on the node', remedy: 'run nodeqos doctor on the node' };
+/** A check that a capture or a directory cannot answer. */
+export function onlyOnNode(
+  subject: Subject,
+  consequence: string,
+  found = 'can only be checked on the node',
+): DoctorCheck {
+  return problem(subject, 'not-known', found, { consequence, remedy: 'run nodeqos doctor on the node' });
+}
+
+/** A check that needs a live node with all of its processes visible. */
+export function notObservable(subject: Subject, isHost: boolean, consequence: string): DoctorCheck {
+  if (!isHost) return onlyOnNode(subject, consequence);
+  return problem(subject, 'not-known', 'the processes of the node are not visible from here', {
+    consequence,
+    remedy: 'run nodeqos doctor as root, in a container with the PIDs of the host (hostPID)',
+  });
 }
 
 /** A feature of nodeqos, and whether it will work on the node. */

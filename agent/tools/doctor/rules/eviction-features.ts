@@ -18,15 +18,13 @@ const BESIDE: Feature = { id: 'beside-kubelet', title: 'Beside a kubelet' };
 
 /** Which eviction features will work. `blocker` is the failed prerequisite, if any. */
 export function evictionFeatures(facts: DoctorFacts, blocker: string | undefined): readonly DoctorFeature[] {
-  const cri = runtimeFeature(facts);
-  const api = apiFeature(facts);
   const evictor = chosenEvictor(facts);
   return [
     signalsFeature(facts, blocker),
     wakeUpFeature(facts),
     cgroupFeature(facts, blocker),
-    cri,
-    api,
+    runtimeFeature(facts),
+    apiFeature(facts),
     blocker === undefined ? freezingFeature(facts, evictor) : no(FREEZING, blocker),
     blocker === undefined ? besideFeature(facts, evictor) : no(BESIDE, blocker),
   ];
@@ -43,6 +41,15 @@ export function chosenEvictor(facts: DoctorFacts): ChosenEvictor {
       api: whyNot(apiFeature(facts)),
     },
   );
+}
+
+/** The eviction mode that enforce would give, regardless of the current mode. */
+export function enforcedMode(
+  { kubelet, own }: DoctorFacts,
+  evictor: ChosenEvictor,
+): ReturnType<typeof evictionMode> {
+  const { eviction } = own.settings;
+  return evictionMode({ eviction, mode: 'enforce', kubelet: kubelet.alive ?? undefined, evictor });
 }
 
 function whyNot({ works, because }: DoctorFeature): string | undefined {
@@ -155,8 +162,8 @@ function apiFeature({ kubelet, own, root }: DoctorFacts): DoctorFeature {
     : no(BY_API, own.kubeconfigError);
 }
 
-/** The eviction mode that enforce would give, regardless of the current mode. */
-function besideFeature({ kubelet, own }: DoctorFacts, evictor: ChosenEvictor): DoctorFeature {
+function besideFeature(facts: DoctorFacts, evictor: ChosenEvictor): DoctorFeature {
+  const { kubelet, own } = facts;
   const { eviction } = own.settings;
   if (kubelet.alive === undefined) {
     return partly(
@@ -164,12 +171,7 @@ function besideFeature({ kubelet, own }: DoctorFacts, evictor: ChosenEvictor): D
       `whether a kubelet is running is not known; beside one, ${eviction.alongsideKubelet === 'act' ? 'nodeqos evicts through the API server' : 'evictions are dry-run only by default'}`,
     );
   }
-  const mode = evictionMode({
-    eviction,
-    mode: 'enforce',
-    kubelet: kubelet.alive ?? undefined,
-    evictor,
-  });
+  const mode = enforcedMode(facts, evictor);
   if (mode.refusal !== undefined) return no(BESIDE, mode.refusal);
   switch (mode.evictions) {
     case 'on':

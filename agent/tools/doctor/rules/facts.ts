@@ -59,8 +59,8 @@ export interface CgroupFacts {
   readonly levels: readonly CgroupLevel[];
   /** The pods' cgroup, relative to the mount. */
   readonly kubepods: string;
-  /** Whether cgroups have these files; absent if no cgroup could be inspected. */
-  readonly files: Readonly<Partial<Record<CgroupFile, boolean>>>;
+  /** Whether cgroups have the files that older kernels lack, by name; absent if no cgroup could be inspected. */
+  readonly files: Readonly<Partial<Record<string, boolean>>>;
   /** Whether this user may write limits of kubepods, else the error code. */
   readonly limitWrite?: 'allowed' | { readonly code: string };
   /** memory.min and memory.low of the ancestors of kubepods, outermost first, in bytes; absent if not read. */
@@ -77,9 +77,6 @@ export interface Placements {
   readonly podsWithSubgroups: number;
   readonly sandboxedPods: number;
 }
-
-/** Interface files that older kernels do not have. */
-export type CgroupFile = 'cgroup.kill' | 'cgroup.freeze' | 'memory.reclaim' | 'memory.peak';
 
 export interface CgroupLevel {
   /** Relative to the mount; '' is the root. */
@@ -231,13 +228,20 @@ export interface NodeqosFacts {
     | { readonly kind: 'free' | 'unknown' }
     | { readonly kind: 'held'; readonly pid: number; readonly command: string; readonly since: string };
   /** Of the doctor's own process; absent on a node that is not this machine. */
-  readonly user?: { readonly uid: number; readonly capabilities: readonly string[] };
+  readonly user?: OwnUser;
   readonly confinement?: Confinement;
   /** Why the native module is unavailable; absent if it loads. */
   readonly nativeError?: string;
   readonly node: { readonly version: string; readonly isSupported: boolean };
   /** Absent: not inspected. */
   readonly listen?: ListenFacts;
+}
+
+/** The credentials of this process. */
+export interface OwnUser {
+  readonly uid: number;
+  /** The effective capabilities that nodeqos can use. */
+  readonly capabilities: readonly string[];
 }
 
 /** Whether a source in nodeqos.yaml appears usable, without connecting to it; `none`: only --pods helps. */

@@ -1,7 +1,7 @@
 import { EXPOSED, isExposed } from '../../../decide/node/exposed-node.ts';
 import { humanBytes } from '../../../text/human.ts';
 import { lruConsequence } from '../../shared/lru-text.rules.ts';
-import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KernelFacts, NodeqosFacts } from './facts.ts';
 
 /** Major and minor number of a kernel. */
@@ -147,10 +147,7 @@ function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolea
         consequence,
         remedy: 'install the nodeqos package, or install the koffi library next to nodeqos',
       })
-    : problem(PIDFD, 'not-known', 'can only be checked on the node', {
-        consequence,
-        remedy: 'run nodeqos doctor on the node',
-      });
+    : onlyOnNode(PIDFD, consequence);
 }
 
 /** Parses a release such as `6.1.0-25-cloud-amd64`; undefined if it is malformed. */

@@ -27,15 +27,9 @@ export function kubeletChecks({ kubelet, root }: DoctorFacts): readonly DoctorCh
 }
 
 function aliveCheck({ alive }: KubeletFacts, isHost: boolean): DoctorCheck {
-  if (alive === undefined) {
-    const { found, remedy } = notObservable(isHost);
-    return problem(ALIVE, 'not-known', found, {
-      consequence:
-        'beside a running kubelet, evictions are dry-run only unless eviction.alongsideKubelet says otherwise',
-      remedy,
-    });
-  }
-  return ok(ALIVE, alive ?? 'not running');
+  const consequence =
+    'beside a running kubelet, evictions are dry-run only unless eviction.alongsideKubelet says otherwise';
+  return alive === undefined ? notObservable(ALIVE, isHost, consequence) : ok(ALIVE, alive ?? 'not running');
 }
 
 function versionCheck(kubelet: KubeletFacts): DoctorCheck {

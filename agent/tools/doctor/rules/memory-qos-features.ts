@@ -1,7 +1,7 @@
 import { unitNameOf } from '../../../../cgroup/write/systemd-unit.ts';
 import { writeDenial } from '../../../decide/node/confinement.ts';
 import { EXPOSED, isExposed } from '../../../decide/node/exposed-node.ts';
-import { unprotectedAncestors } from './ancestor-checks.ts';
+import { unprotectedAncestors } from './cgroup-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
 import { isAtLeast, kernelVersion, WITHOUT_LIVELOCK } from './kernel-checks.ts';

@@ -1,11 +1,14 @@
 import { writeDenial } from '../../../decide/node/confinement.ts';
-import { configurationCheck, type DoctorCheck, ok, problem, type Subject } from './check.ts';
-import type { DoctorFacts, NodeqosFacts } from './facts.ts';
-import { sourceChecks } from './source-checks.ts';
+import { configurationCheck, type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
+import { chosenEvictor, enforcedMode } from './eviction-features.ts';
+import type { DoctorFacts, NodeqosFacts, SourceFacts } from './facts.ts';
 
 const group = 'nodeqos' as const;
 const CONFIGURATION: Subject = { id: 'configuration', group, title: 'nodeqos.yaml' };
 const MODE: Subject = { id: 'mode', group, title: 'Mode' };
+const PODS: Subject = { id: 'pods-source', group, title: 'Source of pods' };
+const STATS: Subject = { id: 'stats-source', group, title: 'Source of usage' };
+const EVICTOR: Subject = { id: 'evictor', group, title: 'Evictor in enforce' };
 const STATE: Subject = { id: 'state-folder', group, title: 'State directory' };
 const LOCK: Subject = { id: 'lock', group, title: 'Lock' };
 const USER: Subject = { id: 'user', group, title: 'User' };
@@ -21,7 +24,7 @@ const MODES = {
   enforce: 'enforce: nodeqos run writes and evicts',
 } as const;
 
-/** Checks nodeqos itself: its configuration, state and user. */
+/** Checks nodeqos itself: its configuration, sources, evictor, state and user. */
 export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   const { own, root } = facts;
   return [
@@ -29,7 +32,9 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
       refused: 'nodeqos commands reject it, and its service does not start',
     }),
     ok(MODE, MODES[own.settings.mode]),
-    ...sourceChecks(facts),
+    sourceCheck(PODS, own.podsProbe, 'without pods nothing can be planned, written or evicted'),
+    sourceCheck(STATS, own.statsProbe, 'without usage pods cannot be ranked, and none is evicted'),
+    evictorCheck(facts),
     stateCheck(own),
     lockCheck(own),
     userCheck(own),
@@ -39,14 +44,39 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   ];
 }
 
+function sourceCheck(subject: Subject, facts: SourceFacts, consequence: string): DoctorCheck {
+  switch (facts.kind) {
+    case 'there':
+      return ok(subject, facts.found);
+    case 'lacking':
+      return problem(subject, 'missing', facts.found, { consequence, remedy: facts.remedy });
+    case 'none':
+      return problem(subject, 'warning', facts.found, {
+        consequence,
+        remedy: 'give --pods to each command, or set pods.source in nodeqos.yaml',
+      });
+  }
+}
+
+/** Checks the evictor that enforce would use, regardless of the current mode. None is needed if the kubelet evicts. */
+function evictorCheck(facts: DoctorFacts): DoctorCheck {
+  const evictor = chosenEvictor(facts);
+  const { because } = enforcedMode(facts, evictor);
+  if (evictor.unavailable === undefined || because !== evictor.unavailable) {
+    return ok(EVICTOR, because === undefined ? evictor.name : `none: ${because}`);
+  }
+  return problem(EVICTOR, 'missing', evictor.unavailable, {
+    consequence: 'no pod is evicted, however low memory is',
+    remedy:
+      evictor.name === 'api'
+        ? 'name a valid kubeconfig in api.kubeconfig, or set eviction.evictor: cgroup'
+        : 'name the socket of the runtime in runtime.endpoint, or set eviction.evictor: cgroup',
+  });
+}
+
 function stateCheck({ stateDirectory, confinement }: NodeqosFacts): DoctorCheck {
   const consequence = 'without its journal no limit is written, because it could not be restored';
-  if (stateDirectory === undefined) {
-    return problem(STATE, 'not-known', 'not part of a capture', {
-      consequence,
-      remedy: 'run nodeqos doctor on the node',
-    });
-  }
+  if (stateDirectory === undefined) return onlyOnNode(STATE, consequence, 'not part of a capture');
   const { path, state, risk } = stateDirectory;
   if (state === 'writable' && risk !== undefined) {
     const found =
@@ -76,10 +106,7 @@ function stateCheck({ stateDirectory, confinement }: NodeqosFacts): DoctorCheck 
 function lockCheck({ lock }: NodeqosFacts): DoctorCheck {
   switch (lock?.kind) {
     case undefined:
-      return problem(LOCK, 'not-known', 'not part of a capture', {
-        consequence: 'whether an agent runs there is not known',
-        remedy: 'run nodeqos doctor on the node',
-      });
+      return onlyOnNode(LOCK, 'whether an agent runs there is not known', 'not part of a capture');
     case 'free':
       return ok(LOCK, 'free: no writer is running');
     case 'held':
@@ -139,14 +166,10 @@ function listenCheck({ settings, listen, lock }: NodeqosFacts, isHost: boolean):
   const address = settings.listen;
   if (address === 'none') return ok(LISTEN, 'none, as configured');
   if (listen === undefined) {
-    return problem(
+    return onlyOnNode(
       LISTEN,
-      'not-known',
+      'without it there are no metrics and no health checks',
       `${address}: ${isHost ? 'sockets cannot be seen' : 'can only be checked on the node'}`,
-      {
-        consequence: 'without it there are no metrics and no health checks',
-        remedy: 'run nodeqos doctor on the node',
-      },
     );
   }
   const isAgent = lock?.kind === 'held' && lock.command === 'run';

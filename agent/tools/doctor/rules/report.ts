@@ -1,4 +1,3 @@
-import { ancestorChecks } from './ancestor-checks.ts';
 import { cgroupChecks } from './cgroup-checks.ts';
 import type { CheckState, DoctorCheck, DoctorFeature } from './check.ts';
 import { evictionFeatures } from './eviction-features.ts';
@@ -44,7 +43,6 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
   const checks = [
     ...kernelChecks(facts),
     ...cgroupChecks(facts),
-    ...ancestorChecks(facts),
     ...pressureChecks(facts),
     ...systemdChecks(facts),
     ...kubeletChecks(facts),

@@ -1,7 +1,7 @@
 import { SOCKET_OWNERS } from '../../../../cgroup/tree/runtimes.ts';
 import { isClusterSource } from '../../../model/pod.ts';
 import { counted } from '../../../text/human.ts';
-import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts, NodeqosFacts, SocketFacts } from './facts.ts';
 
 const group = 'runtime' as const;
@@ -31,12 +31,7 @@ function placementChecks({ cgroup: { placements } }: DoctorFacts): readonly Doct
 
 function socketChecks({ runtime, own }: DoctorFacts): readonly DoctorCheck[] {
   const { sockets } = runtime;
-  if (sockets === undefined) {
-    const advice = { consequence: NO_RUNTIME, remedy: 'run nodeqos doctor on the node' };
-    return [SOCKET, ACCESS].map((subject) =>
-      problem(subject, 'not-known', 'can only be checked on the node', advice),
-    );
-  }
+  if (sockets === undefined) return [SOCKET, ACCESS].map((subject) => onlyOnNode(subject, NO_RUNTIME));
   const chosen = chosenSocket(sockets);
   if (chosen?.state !== 'open' && chosen?.from !== 'nodeqos.yaml' && !needsRuntime(own))
     return [SOCKET, ACCESS].map((subject) => ok(subject, `not needed: pods come from ${own.podsSource}`));

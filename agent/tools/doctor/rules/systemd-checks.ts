@@ -1,7 +1,7 @@
 import { unitNameOf } from '../../../../cgroup/write/systemd-unit.ts';
 import { misplacedText } from '../../../decide/node/misplaced-pods.ts';
 import { strayText } from '../../../decide/pods/stray-processes.ts';
-import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
 
 const group = 'systemd' as const;
@@ -79,10 +79,7 @@ function busCheck({ systemd, own, cgroup, root }: DoctorFacts): DoctorCheck {
   const { writer } = own.settings.memoryQos;
   if (bus !== undefined && 'version' in bus) return ok(BUS, `systemd ${bus.version} answers`);
   if (bus === undefined && root.kind !== 'host') {
-    return problem(BUS, 'not-known', 'can only be checked on the node', {
-      consequence: 'whether limits can be set through systemd is not known',
-      remedy: 'run nodeqos doctor on the node',
-    });
+    return onlyOnNode(BUS, 'whether limits can be set through systemd is not known');
   }
   if (unitNameOf(cgroup.kubepods) === undefined) {
     return ok(BUS, `not needed: ${cgroup.kubepods} is not a systemd unit`);

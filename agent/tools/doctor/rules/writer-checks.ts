@@ -1,5 +1,5 @@
 import { likelyWriter } from '../../../decide/memory-qos/likely-writer.ts';
-import { type DoctorCheck, notObservable, ok, problem, type Subject } from './check.ts';
+import { type DoctorCheck, notObservable, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KubeletFacts, OtherAgent, WriterFacts } from './facts.ts';
 
 const group = 'writers' as const;
@@ -78,12 +78,7 @@ function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
 function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
   const remedy = 'remove them (systemctl revert UNIT), or leave those limits to systemd';
   const consequence = 'a limit in a drop-in overwrites that of nodeqos at each daemon-reload';
-  if (units === undefined) {
-    return problem(UNITS, 'not-known', 'can only be checked on the node', {
-      consequence,
-      remedy: 'run nodeqos doctor on the node',
-    });
-  }
+  if (units === undefined) return onlyOnNode(UNITS, consequence);
   if (units.length > 0) {
     const list = shortList(units.map(({ file, keys }) => `${file} (${keys.join(', ')})`));
     return problem(UNITS, 'warning', list, { consequence, remedy });
@@ -98,10 +93,7 @@ function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
 
 function oomdCheck({ oomd }: WriterFacts, isHost: boolean): DoctorCheck {
   const consequence = 'where it runs, it may kill a whole cgroup before nodeqos evicts a pod';
-  if (oomd === undefined) {
-    const { found, remedy } = notObservable(isHost);
-    return problem(OOMD, 'not-known', found, { consequence, remedy });
-  }
+  if (oomd === undefined) return notObservable(OOMD, isHost, consequence);
   return oomd === null
     ? ok(OOMD, 'does not run')
     : problem(OOMD, 'warning', `runs (${oomd})`, {
@@ -112,13 +104,12 @@ function oomdCheck({ oomd }: WriterFacts, isHost: boolean): DoctorCheck {
 }
 
 function agentsCheck({ agents }: WriterFacts, isHost: boolean): DoctorCheck {
-  if (agents === undefined) {
-    const { found, remedy } = notObservable(isHost);
-    return problem(AGENTS, 'not-known', found, {
-      consequence: 'another agent would evict a second pod for one shortage, or overwrite limits',
-      remedy,
-    });
-  }
+  if (agents === undefined)
+    return notObservable(
+      AGENTS,
+      isHost,
+      'another agent would evict a second pod for one shortage, or overwrite limits',
+    );
   if (agents.length === 0) return ok(AGENTS, 'no known agent was found');
   return problem(AGENTS, 'warning', agents.map(({ name, where }) => `${name} (${where})`).join(', '), {
     consequence: whatAgentsDo(agents),
@@ -135,13 +126,8 @@ function whatAgentsDo(agents: readonly OtherAgent[]): string {
 }
 
 function otherNodeqosCheck({ otherNodeqos }: WriterFacts, isHost: boolean): DoctorCheck {
-  if (otherNodeqos === undefined) {
-    const { found, remedy } = notObservable(isHost);
-    return problem(NODEQOS, 'not-known', found, {
-      consequence: 'a second agent would evict a second pod for one shortage',
-      remedy,
-    });
-  }
+  if (otherNodeqos === undefined)
+    return notObservable(NODEQOS, isHost, 'a second agent would evict a second pod for one shortage');
   return otherNodeqos.length === 0
     ? ok(NODEQOS, 'none besides the one that holds the lock')
     : problem(

@@ -51,7 +51,7 @@ describe('a report', () => {
       'nodeqos node-js',
       'nodeqos listen',
     ]);
-    expect([...new Set(checks.map(({ group }) => group))]).toEqual([...CHECK_GROUPS]);
+    expect([...new Set(checks.map(({ group }) => group))]).toEqual(Object.keys(CHECK_GROUPS));
   });
 
   it('has a title for every check and job', () => {
