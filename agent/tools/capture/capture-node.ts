@@ -1,18 +1,19 @@
 import { stringify } from 'lossless-json';
+import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import type { Warning } from '../../../cgroup/warning.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import type { TextFile } from '../../../config/finding.ts';
 import type { KubeletFlags } from '../../../config/kubelet/flags.ts';
 import { unwrappedConfiguration } from '../../../config/kubelet/wrappers.ts';
 import { formatQuantity } from '../../../config/numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import { defined } from '../../../config/text/defined.ts';
 import { parseJson } from '../../../config/text/document.ts';
 import { asRecord } from '../../../config/text/plain-value.ts';
 import { isCordonTaint } from '../../decide/taints/taint.ts';
-import type { HostFacts, NodeFilesystems, NodeObject, Taint } from '../../model/node.ts';
-import type { Pod, Resources } from '../../model/pod.ts';
+import type { WithRoot } from '../../inputs/node-setup.ts';
+import type { OnNodeParams } from '../../inputs/params.ts';
+import type { NodeObject, Taint } from '../../model/node.ts';
+import type { Resources } from '../../model/pod.ts';
 import {
   CAPTURED_HISTORY,
   type CapturedInput,
@@ -20,54 +21,40 @@ import {
   formatManifest,
   type KubeletStartup,
 } from '../../observe/captured/manifest.ts';
+import type { ConfigurationTexts } from '../../observe/files/configuration-files.ts';
+import { filesystemsOf } from '../../observe/node/disk.ts';
+import { hostFactsOf } from '../../observe/node/host.ts';
 import { LRU_FILE, MM_DIRECTORY } from '../../observe/node/lru.ts';
 import { cgroupMountPoint } from '../../observe/node/machine.ts';
-import { FAKE_MARKER, MANIFEST_FILE, type NodeRoot } from '../../observe/node/root.ts';
+import { FAKE_MARKER, MANIFEST_FILE } from '../../observe/node/root.ts';
 import { historyFiles, isOversized } from '../../observe/sizing/history-files.ts';
 import { podListText } from '../../report/trace/pod-document.ts';
 import { baseName } from '../../text/paths.ts';
+import { stopFileOf } from '../shared/first-tick.ts';
+import { historyDirectoryOf } from '../shared/history.ts';
+import type { LoadedNode } from '../shared/load-node.ts';
 import { CAPTURED_PROC_FILES, CapturedFiles, captureCgroups } from './captured-files.ts';
 import { redactedConfiguration } from './redacted-configuration.ts';
-import { type FieldRules, KUBELET_RULES, NODEQOS_RULES } from './secret-fields.ts';
-
-/** A configuration's texts: its main file where there is one, and its drop-ins in order. */
-interface CapturedConfiguration {
-  readonly main?: TextFile;
-  readonly dropIns: readonly TextFile[];
-}
-
-/** The source of a capture: a root and the inputs that were loaded for it. */
-export interface CaptureSource {
-  readonly root: NodeRoot;
-  readonly layouts: readonly CgroupLayout[];
-  /** Paths of the reserved cgroups. */
-  readonly reserved: readonly string[];
-  readonly pageSizeBytes: number;
-  readonly filesystems: NodeFilesystems;
-  readonly host: HostFacts | undefined;
-  readonly kubelet: CapturedConfiguration & KubeletStartup;
-  readonly nodeqos: CapturedConfiguration;
-  readonly pods?: {
-    readonly name: string;
-    readonly pods: readonly Pod[];
-    readonly warnings: readonly Warning[];
-  };
-  readonly node?: { readonly name: string; readonly node: NodeObject };
-  readonly statsSummary?: TextFile;
-  readonly nodeName?: string;
-  readonly memoryCapacityBytes?: bigint;
-  readonly cgroupDriver?: 'systemd' | 'cgroupfs';
-  readonly stopFile?: string | null;
-  /** The directory of the agent's history. */
-  readonly history?: FileTree;
-}
+import {
+  type FieldRules,
+  KUBELET_RULES,
+  NODEQOS_RULES,
+  withoutSecretMetadata,
+  withoutUrlSecrets,
+} from './secret-fields.ts';
 
 /**
  * Collects the contents of an archive, including its manifest. Files are read one by one, since tar would trust the size
  * of a kernel file, which is 0. Fails if a configuration cannot be redacted.
  */
-export function captureNode(source: CaptureSource): Parsed<CapturedFiles> {
-  const { root } = source;
+export async function captureNode(
+  node: WithRoot<LoadedNode>,
+  params: OnNodeParams,
+  summary: TextFile | undefined,
+): Promise<Parsed<CapturedFiles>> {
+  const { root, kubelet } = node;
+  const filesystems = filesystemsOf(root);
+  const host = await hostFactsOf(root);
   const captured = new CapturedFiles();
   if (root.isFake) {
     captured.add(FAKE_MARKER, '');
@@ -78,18 +65,21 @@ export function captureNode(source: CaptureSource): Parsed<CapturedFiles> {
   captured.copyFile(root.files, 'proc/mounts', 'proc/mounts', neededMounts);
   captured.copyDirectory(root.files, MM_DIRECTORY, MM_DIRECTORY);
   captured.copyFile(root.files, LRU_FILE, LRU_FILE);
-  captureCgroups(captured, root.cgroups, source.layouts, source.reserved);
-  if (source.history !== undefined) addHistory(captured, source.history);
-  const inputs = addInputs(captured, source);
+  const layouts = [cgroupLayout('systemd', kubelet.cgroupRoot), cgroupLayout('cgroupfs', kubelet.cgroupRoot)];
+  const reserved = layouts.flatMap((layout) => reservedCgroups(kubelet, layout)).map(({ cgroup }) => cgroup);
+  captureCgroups(captured, root.cgroups, layouts, reserved);
+  const history = historyDirectoryOf(node);
+  if (history !== undefined) addHistory(captured, history);
+  const inputs = addInputs(captured, node, params, summary);
   if (!inputs.ok) return inputs;
   const manifest = formatManifest({
     root: root.files.nameOf(''),
     cgroupRoot: root.cgroups.nameOf(''),
     cgroupMountPoint: cgroupMountPoint(root),
-    pageSizeBytes: source.pageSizeBytes,
+    pageSizeBytes: node.machine.pageSizeBytes,
     inputs: inputs.value,
-    ...(source.filesystems.size === 0 ? {} : { filesystems: source.filesystems }),
-    ...defined({ host: source.host }),
+    ...(filesystems.size === 0 ? {} : { filesystems }),
+    host,
     failures: captured.failures,
   });
   captured.add(MANIFEST_FILE, manifest);
@@ -109,31 +99,42 @@ function neededMounts(mounts: string): string {
   return mounts.replace(/^(?!\S+ (?:\S+ cgroup2?|\/proc\/meminfo) ).*\n?/gm, '');
 }
 
-function addInputs(captured: CapturedFiles, source: CaptureSource): Parsed<CapturedInputs> {
-  const { pods, node, statsSummary } = source;
-  const { main, dropIns } = source.kubelet;
-  const unwrapped = { ...defined({ main: main && withoutWrapper(main) }), dropIns };
+/** The inputs keep their original names, also when the root is itself a capture. */
+function addInputs(
+  captured: CapturedFiles,
+  node: WithRoot<LoadedNode>,
+  { pods, machine }: OnNodeParams,
+  summary: TextFile | undefined,
+): Parsed<CapturedInputs> {
+  const { texts, podSnapshot, nodeObject } = node;
+  const { main, dropIns } = texts.kubelet;
+  const unwrapped = { main: main && withoutWrapper(main), dropIns };
   const kubelet = addConfiguration(captured, unwrapped, 'var/lib/kubelet/config.yaml', KUBELET_RULES);
   if (!kubelet.ok) return kubelet;
-  const nodeqos = addConfiguration(captured, source.nodeqos, 'etc/nodeqos/nodeqos.yaml', NODEQOS_RULES);
+  const nodeqos = addConfiguration(captured, texts.nodeqos, 'etc/nodeqos/nodeqos.yaml', NODEQOS_RULES);
   if (!nodeqos.ok) return nodeqos;
   const put = (path: string, name: string, text: string): CapturedInput => {
     captured.add(path, text);
     return { path, name };
   };
+  const earlier = node.root.captured;
+  const podsName = withoutUrlSecrets(pods.source ?? earlier?.pods?.file ?? node.nodeqos.pods.source);
+  const redactedPods = podSnapshot?.pods.map((pod) => withoutSecretMetadata(pod, node.nodeqos));
+  const nodeFile = machine.nodeFile ?? earlier?.node?.file ?? 'node';
   return parsed({
     kubeletConfig: kubelet.value.main,
     kubeletDropIns: kubelet.value.dropIns,
-    kubeletStartup: capturedStartup(source.kubelet),
+    kubeletStartup: capturedStartup(texts.kubelet),
     nodeqosConfig: nodeqos.value.main,
     nodeqosDropIns: nodeqos.value.dropIns,
-    ...defined({ pods: pods && put('nodeqos-capture/pods.json', pods.name, podListText(pods.pods)) }),
-    podWarnings: pods?.warnings ?? [],
-    ...defined({ node: node && put('nodeqos-capture/node.json', node.name, nodeText(node.node)) }),
-    statsSummary: statsSummary && put('nodeqos-capture/summary.json', statsSummary.file, statsSummary.text),
-    ...defined({ nodeName: source.nodeName, memoryCapacityBytes: source.memoryCapacityBytes }),
-    cgroupDriver: source.cgroupDriver,
-    stopFile: source.stopFile,
+    pods: redactedPods && put('nodeqos-capture/pods.json', podsName, podListText(redactedPods)),
+    podWarnings: podSnapshot?.warnings ?? [],
+    node: nodeObject && put('nodeqos-capture/node.json', nodeFile, nodeText(nodeObject)),
+    statsSummary: summary && put('nodeqos-capture/summary.json', summary.file, summary.text),
+    nodeName: pods.nodeName ?? earlier?.nodeName,
+    memoryCapacityBytes: machine.memoryCapacityBytes ?? earlier?.memoryCapacityBytes,
+    cgroupDriver: machine.cgroupDriver ?? earlier?.cgroupDriver,
+    stopFile: stopFileOf(node),
   });
 }
 
@@ -145,7 +146,7 @@ interface AddedConfiguration {
 /** Stores the main file at its default path, and the drop-ins next to it, numbered in order. */
 function addConfiguration(
   captured: CapturedFiles,
-  texts: CapturedConfiguration,
+  texts: ConfigurationTexts,
   path: string,
   rules: FieldRules,
 ): Parsed<AddedConfiguration> {

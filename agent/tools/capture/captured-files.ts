@@ -82,41 +82,25 @@ export function captureCgroups(
   layouts: readonly CgroupLayout[],
   reserved: readonly string[],
 ): void {
-  const walk: Walk = { captured, cgroups, seen: new Map() };
-  copyCgroup(walk, '', 1);
+  /** The depth to which each cgroup has been copied. */
+  const seen = new Map<string, number>();
+  const copy = (cgroup: string, depth: number): void => {
+    if ((seen.get(cgroup) ?? -1) >= depth) return;
+    seen.set(cgroup, depth);
+    const inside = (name: string): string => (cgroup === '' ? name : `${cgroup}/${name}`);
+    const directory = cgroup === '' ? CAPTURED_CGROUPS : `${CAPTURED_CGROUPS}/${cgroup}`;
+    const children = captured.copyDirectory(cgroups, cgroup, directory);
+    for (const file of CAPTURED_CGROUP_FILES)
+      captured.copyFile(cgroups, inside(file), `${directory}/${file}`);
+    if (depth > 0) for (const child of children) copy(inside(child), depth - 1);
+  };
+  copy('', 1);
   for (const { ancestors, kubepods } of layouts) {
-    for (const ancestor of ancestors) {
-      copyCgroup(walk, ancestor, 1);
-    }
-    copyCgroup(walk, kubepods, MAX_DEPTH);
+    for (const ancestor of ancestors) copy(ancestor, 1);
+    copy(kubepods, MAX_DEPTH);
   }
   const stray = findStrayProcesses(cgroups)?.cgroup;
-  for (const cgroup of stray === undefined ? reserved : [...reserved, stray]) {
-    copyCgroup(walk, cgroup, 0);
-  }
-}
-
-interface Walk {
-  readonly captured: CapturedFiles;
-  readonly cgroups: FileTree;
-  /** The depth to which each cgroup has been copied. */
-  readonly seen: Map<string, number>;
-}
-
-function copyCgroup(walk: Walk, cgroup: string, depth: number): void {
-  const { captured, cgroups, seen } = walk;
-  if ((seen.get(cgroup) ?? -1) >= depth) return;
-  seen.set(cgroup, depth);
-  const directory = cgroup === '' ? CAPTURED_CGROUPS : `${CAPTURED_CGROUPS}/${cgroup}`;
-  const children = captured.copyDirectory(cgroups, cgroup, directory);
-  for (const file of CAPTURED_CGROUP_FILES) {
-    captured.copyFile(cgroups, cgroup === '' ? file : `${cgroup}/${file}`, `${directory}/${file}`);
-  }
-  if (depth > 0) {
-    for (const child of children) {
-      copyCgroup(walk, cgroup === '' ? child : `${cgroup}/${child}`, depth - 1);
-    }
-  }
+  for (const cgroup of stray === undefined ? reserved : [...reserved, stray]) copy(cgroup, 0);
 }
 
 /** The files under proc/ that any command reads, except mounts. */

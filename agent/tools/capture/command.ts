@@ -1,29 +1,19 @@
 import { stringify } from 'yaml';
 import { codeOf } from '../../../cgroup/disk/system-error.ts';
-import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { formatFinding, type TextFile } from '../../../config/finding.ts';
-import { defined } from '../../../config/text/defined.ts';
 import { readDocuments } from '../../../config/text/document.ts';
 import { defineCommand } from '../../cli/console/command.ts';
 import { ON_NODE_OPTIONS } from '../../cli/options.ts';
 import { onNodeParams } from '../../cli/parse-params.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import type { WithRoot } from '../../inputs/node-setup.ts';
 import type { OnNodeParams } from '../../inputs/params.ts';
 import type { Io } from '../../io.ts';
 import { ARCHIVE_LIMITS } from '../../observe/captured/archive-tree.ts';
-import type { CapturedTexts } from '../../observe/captured/captured-inputs.ts';
-import { filesystemsOf } from '../../observe/node/disk.ts';
-import { hostFactsOf } from '../../observe/node/host.ts';
 import { knownFieldsOf } from '../../observe/summary/summary-shape.ts';
-import { stopFileOf } from '../shared/first-tick.ts';
-import { historyDirectoryOf } from '../shared/history.ts';
 import { type LoadedNode, loadNode } from '../shared/load-node.ts';
 import { STATS_OPTIONS } from '../shared/options.ts';
 import { archiveBytes, writeAtomically } from './archive-file.ts';
-import { type CaptureSource, captureNode } from './capture-node.ts';
-import { withoutSecretMetadata, withoutUrlSecrets } from './secret-fields.ts';
+import { captureNode } from './capture-node.ts';
 import { outputFailure } from './write-failure.ts';
 
 const STANDARD_OUTPUT = '-';
@@ -65,7 +55,7 @@ interface CaptureParams extends OnNodeParams {
 /** `nodeqos capture`: writes the archive, and warns about what is missing from it. Throws Failure. */
 async function writeCapture(params: CaptureParams, io: Io): Promise<void> {
   const node = await loadNode(params, { pods: 'if-known', cgroups: 'required', statistics: 'optional' }, io);
-  const captured = captureNode(await sourceOf(params, node, io));
+  const captured = await captureNode(node, params, summaryOf(params, node, io));
   if (!captured.ok) throw new Failure(EXIT.badData, captured.message);
   const { packed, unpackedBytes, contentBytes } = await archiveBytes(captured.value);
   // Dying now would leave the temporary file behind.
@@ -89,45 +79,6 @@ async function writeCapture(params: CaptureParams, io: Io): Promise<void> {
   }
 }
 
-async function sourceOf(params: CaptureParams, node: WithRoot<LoadedNode>, io: Io): Promise<CaptureSource> {
-  const { root, kubelet } = node;
-  const layouts = [cgroupLayout('systemd', kubelet.cgroupRoot), cgroupLayout('cgroupfs', kubelet.cgroupRoot)];
-  const earlier = root.captured;
-  return {
-    root,
-    layouts,
-    reserved: layouts.flatMap((layout) => reservedCgroups(kubelet, layout)).map(({ cgroup }) => cgroup),
-    pageSizeBytes: node.machine.pageSizeBytes,
-    filesystems: filesystemsOf(root),
-    host: await hostFactsOf(root),
-    history: historyDirectoryOf(node),
-    ...node.texts,
-    ...podsAndNode(params, node, earlier),
-    ...defined({ statsSummary: summaryOf(params, node, io) }),
-    ...overridesOf(params, earlier),
-    ...defined({ stopFile: stopFileOf(node) }),
-  };
-}
-
-/** The pods and the Node under their original names, also when the root is itself a capture. */
-function podsAndNode(
-  params: CaptureParams,
-  node: LoadedNode,
-  earlier: CapturedTexts | undefined,
-): Pick<CaptureSource, 'pods' | 'node'> {
-  const { nodeObject, podSnapshot } = node;
-  const podsName = params.pods.source ?? earlier?.pods?.file ?? node.nodeqos.pods.source;
-  const nodeName = params.machine.nodeFile ?? earlier?.node?.file ?? 'node';
-  return defined({
-    pods: podSnapshot && {
-      name: withoutUrlSecrets(podsName),
-      ...podSnapshot,
-      pods: podSnapshot.pods.map((pod) => withoutSecretMetadata(pod, node.nodeqos)),
-    },
-    node: nodeObject && { name: nodeName, node: nodeObject },
-  });
-}
-
 /** A summary that only the configuration names may be malformed: most of a capture does not need it. */
 function summaryOf(params: CaptureParams, { summary, stats }: LoadedNode, io: Io): TextFile | undefined {
   try {
@@ -149,22 +100,10 @@ function reduced(summary: TextFile | undefined): TextFile | undefined {
   return { file: summary.file, text: `${stringify(known, undefined, 2)}\n` };
 }
 
-function overridesOf(
-  { pods, machine }: CaptureParams,
-  earlier: CapturedTexts | undefined,
-): Pick<CaptureSource, 'nodeName' | 'memoryCapacityBytes' | 'cgroupDriver'> {
-  return defined({
-    nodeName: pods.nodeName ?? earlier?.nodeName,
-    memoryCapacityBytes: machine.memoryCapacityBytes ?? earlier?.memoryCapacityBytes,
-    cgroupDriver: machine.cgroupDriver ?? earlier?.cgroupDriver,
-  });
-}
-
 function writeArchive({ archive, force }: CaptureParams, bytes: Uint8Array): boolean {
   try {
     return writeAtomically(archive, bytes, force);
   } catch (error) {
-    const code = codeOf(error) ?? 'EIO';
-    throw outputFailure(archive, code, 'node.tar.gz');
+    throw outputFailure(archive, codeOf(error) ?? 'EIO', 'node.tar.gz');
   }
 }
