@@ -1,16 +1,24 @@
-import { containerLabel } from '../../../cgroup/plan/diff.ts';
+import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
+import { applyWrites, type LimitWrite } from '../../../cgroup/write/apply.ts';
+import { ownerField } from '../../../cgroup/write/journal.ts';
+import {
+  statusOf,
+  type WriteSession,
+  withWriteSession,
+  writablePaths,
+} from '../../assembly/limits/write-session.ts';
 import { defineCommand } from '../../cli/console/command.ts';
 import { HIDDEN_OFFLINE_OPTION, ON_NODE_OPTIONS, WHAT_IF_OPTIONS } from '../../cli/options.ts';
 import { onNodeParams } from '../../cli/parse-params.ts';
 import { EXIT, Failure } from '../../exit.ts';
-import { type Io, reportWarnings, type Screen } from '../../io.ts';
-import { counted } from '../../text/human.ts';
-import { limitChangeText } from '../../text/limit-change.ts';
-import { visible } from '../../text/visible.ts';
+import type { OnNodeParams } from '../../inputs/params.ts';
+import { type Io, reportWarnings } from '../../io.ts';
+import type { NodeRoot } from '../../observe/node/root.ts';
+import { coverageOf, loadNode } from '../shared/load-node.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
-import { drawTable, type OutputFormat, printDocument } from '../shared/print.ts';
-import { applyPlan } from './apply.ts';
-import type { ApplyEntry, ApplyResult } from './apply-result.ts';
+import { type ApplyReport, applyResult, printApplyResult, statusOfResults } from './apply-result.ts';
+import { planOfNode } from './load-plan.ts';
+import { stallWarnings } from './outlook-text.rules.ts';
 import { runPlan } from './plan-command.ts';
 
 export const applyCommand = defineCommand({
@@ -35,72 +43,57 @@ export const applyCommand = defineCommand({
   },
 });
 
-type Writer = 'apply' | 'reset';
-
-/** Prints the document. The table format lists the writes, each distinct error once, and the totals. */
-export function printApplyResult(io: Io, format: OutputFormat, result: ApplyResult, command: Writer): void {
-  reportWarnings(io, result.warnings);
-  const failed = result.entries.filter(({ outcome }) => outcome === 'failed').length;
-  if (failed > 0) {
-    io.warn(`${failed} of ${result.entries.length} writes failed; their errors are in the output`);
+/**
+ * Writes the plan of a node once. The lock is held from before the tree is read until the last write, so that no other
+ * nodeqos writes in between. Throws Failure; 65 for a list of pods that is not this node's.
+ */
+async function applyPlan(params: OnNodeParams, io: Io): Promise<ApplyReport> {
+  const node = await loadNode(params, { pods: 'required', cgroups: 'required' }, io);
+  const { root } = node;
+  const paths = writablePaths(root, node.nodeqos.stateDir);
+  const { foreign } = coverageOf(node);
+  if (foreign !== undefined) {
+    reportWarnings(io, node.warnings);
+    throw new Failure(EXIT.badData, `nothing was written: ${foreign}`);
   }
-  const direct = directWrites(result);
-  if (direct !== undefined) io.warn(direct);
-  printDocument(io, format, result, () => resultTable(result, command, io));
+  const { plan, stalls, results } = await withWriteSession(
+    root,
+    paths,
+    { command: 'apply', io, limitWriter: node.nodeqos.memoryQos.writer },
+    async (session) => {
+      const { plan } = planOfNode(node);
+      const stalls = stallWarnings(plan);
+      // Such a write blocks while the kernel reclaims, so the warning cannot wait for the result.
+      reportWarnings(io, stalls);
+      if (stalls.length > 0) io.flushWarnings?.();
+      return { plan, stalls, results: await writePlan(plan.entries, root, session) };
+    },
+  );
+  const { keep, missing } = plan.summary;
+  const result = applyResult(results, { keep, missing }, [...plan.warnings, ...stalls]);
+  return { result, status: statusOfResults(results) };
 }
 
-/** How many writes bypassed systemd, and why; undefined if none did. */
-function directWrites({ entries }: ApplyResult): string | undefined {
-  const reasons = entries.flatMap(({ because }) => (because === undefined ? [] : [because]));
-  const [first, ...others] = new Set(reasons);
-  if (first === undefined) return undefined;
-  const more =
-    others.length === 0 ? '' : `; and for ${others.length} more reasons, which are in the output as JSON`;
-  return `${reasons.length} of ${entries.length} values were written directly and not through systemd: ${first}${more}`;
+interface PlannedWrite extends LimitWrite {
+  readonly entry: PlanEntry;
 }
 
-function resultTable(result: ApplyResult, command: Writer, screen: Screen): string {
-  const rows = result.entries.map((entry) => [
-    entry.outcome ?? 'would write',
-    nameOf(entry),
-    entry.file,
-    limitChangeText(entry.file, entry.current, entry.desired),
-  ]);
-  const table =
-    rows.length === 0
-      ? ''
-      : drawTable(['OUTCOME', 'WHAT', 'FILE', 'CHANGE'], rows, { fit: { column: 1, screen } });
-  const errors = new Set(result.entries.flatMap(({ error }) => (typeof error === 'string' ? [error] : [])));
-  return `${[table, ...[...errors].map((error) => `${visible(error)}\n`)].join('')}${summaryLine(result, command)}\n`;
-}
-
-/** What the other counts of the summary mean. Those that are 0 are left out. */
-const SUM_WORDS: Readonly<Record<string, string>> = {
-  failed: 'failed',
-  keep: 'already as planned',
-  unchanged: 'already at the original value',
-  missing: 'skipped (no such cgroup or file)',
-  vanished: 'skipped (the cgroup disappeared)',
-  stale: 'skipped (the cgroup is gone, or the node has rebooted)',
-};
-
-function summaryLine({ summary, dryRun }: ApplyResult, command: Writer): string {
-  const { write = 0, written = write, ...others } = summary;
-  const verb = command === 'apply' ? 'written' : 'restored';
-  return [
-    `${counted(BigInt(written), 'value', 'values')} ${dryRun ? 'would be ' : ''}${verb}`,
-    ...Object.entries(others).flatMap(([name, count]) =>
-      count === 0 ? [] : `${count} ${SUM_WORDS[name] ?? name}`,
-    ),
-  ].join(', ');
-}
-
-/** The pod and container where they are known, else the cgroup's own name. */
-function nameOf(entry: ApplyEntry): string {
-  const { namespace, pod, cgroup } = entry;
-  const container = containerLabel(entry);
-  if (pod !== null) {
-    return [`${namespace ?? ''}/${pod}`, ...(container === null ? [] : [container])].join(' ');
+async function writePlan(entries: readonly PlanEntry[], root: NodeRoot, session: WriteSession) {
+  const writes = entries.flatMap((entry) => plannedWrite(entry, root));
+  const applied = await applyWrites(writes, session);
+  if (applied.kind === 'not-journalled') {
+    throw new Failure(
+      statusOf(applied.code),
+      `nothing was written, since the old values cannot be journalled: ${applied.message}`,
+    );
   }
-  return cgroup?.slice(cgroup.lastIndexOf('/') + 1) ?? '';
+  return applied.results.map((result) => ({ ...result, write: result.write.entry }));
+}
+
+/** Records the inode right after planning, so that a cgroup that is recreated later is not written to. */
+function plannedWrite(entry: PlanEntry, root: NodeRoot): readonly PlannedWrite[] {
+  const { cgroup, file, desired, action } = entry;
+  if (action !== 'write' || cgroup === null) return [];
+  const inode = root.cgroups.inodeOf(cgroup);
+  return [{ entry, ...ownerField(entry), cgroup, file, desired, inode }];
 }

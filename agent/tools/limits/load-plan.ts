@@ -1,4 +1,3 @@
-import { resolve } from 'node:path';
 import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
 import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
 import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
@@ -6,7 +5,6 @@ import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/sn
 import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
 import { type Journal, pruneJournal } from '../../../cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords } from '../../../cgroup/write/temporary.ts';
-import type { Profile } from '../../../config/nodeqos/profile-names.ts';
 import { memoryQosPolicy, statedThresholds } from '../../../config/policy.ts';
 import { type MemoryQosPlan, memoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import { foreignListWarnings } from '../../decide/pods/list-coverage.ts';
@@ -28,24 +26,12 @@ export interface PlanOfNode {
   readonly snapshot: CgroupSnapshot | undefined;
 }
 
-/** What decides the advice below a plan. */
-export interface PlanSetting {
-  readonly isOffInKubelet: boolean;
-  readonly profile: Profile;
-  /** Whether `apply` and a script would write the plan's memory.high too, which under `protect` only the agent does. */
-  readonly throttlesWithoutAgent: boolean;
-}
-
-/** The first kubelet whose MemoryQoS gate is on by default. */
-const GATE_ON_SINCE_MINOR = 37;
-const DEFAULT_MOUNT = '/sys/fs/cgroup';
-
-/** `nodeqos plan`. `mount` is the cgroup2 mount on the node itself, so a capture keeps its original path. Throws Failure. */
+/** `nodeqos plan`. Throws Failure. */
 export async function loadPlan(
   params: NodeParams,
   context: LoadContext,
   acceptsApplied = false,
-): Promise<PlanSetting & { readonly plan: MemoryQosPlan; readonly mount: string }> {
+): Promise<{ readonly plan: MemoryQosPlan; readonly node: LoadedNode }> {
   const { cluster, stats } = params;
   const statistics = stats === undefined ? {} : ({ statistics: 'required' } as const);
   const loaded = await loadNode(params, { pods: 'required', cgroups: 'required', ...statistics }, context);
@@ -57,13 +43,7 @@ export async function loadPlan(
     ({ plan } = planOfNode(await withFetchedSummary(node, cluster, context)));
   }
   if (acceptsApplied && plan.summary.write > 0) plan = fulfilledPlanOfApply(node, params) ?? plan;
-  const mount = node.root?.capture?.cgroupRoot ?? resolve(node.root?.cgroupMountPath ?? DEFAULT_MOUNT);
-  // Such a kubelet's /configz still shows its default throttling factor, which looks like a setting in force.
-  const { version, memoryQosGateStatedTrue } = node.kubelet;
-  const isOffInKubelet =
-    version !== undefined && version.minor < GATE_ON_SINCE_MINOR && memoryQosGateStatedTrue !== true;
-  const throttlesWithoutAgent = policyOfApply(node, params).memoryThrottlingFactor !== null;
-  return { plan, mount, isOffInKubelet, profile: node.nodeqos.profile, throttlesWithoutAgent };
+  return { plan, node };
 }
 
 /** Only under `protection: safe` does a plan depend on that. */
@@ -77,7 +57,11 @@ export async function hasEnforcingAgent({ root, nodeqos, policy }: LoadedNode): 
   return found.kind === 'answers' && found.memory.view.mode === 'enforce';
 }
 
-function policyOfApply({ kubelet, nodeqos }: LoadedNode, { policy }: NodeParams): LoadedNode['policy'] {
+/** The policy of `apply` and of a script: under `protect`, only the agent writes memory.high. */
+export function policyOfApply(
+  { kubelet, nodeqos }: LoadedNode,
+  { policy }: NodeParams,
+): LoadedNode['policy'] {
   return memoryQosPolicy(kubelet, nodeqos, { ...policy, withoutAgent: true });
 }
 

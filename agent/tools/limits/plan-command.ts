@@ -1,12 +1,14 @@
+import { resolve } from 'node:path';
 import { defineCommand } from '../../cli/console/command.ts';
 import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '../../cli/options.ts';
 import type { NodeArguments } from '../../cli/parse-params.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import { EXIT, type ExitStatus } from '../../exit.ts';
 import { type Io, reportWarnings } from '../../io.ts';
+import type { LoadedNode } from '../shared/load-node.ts';
 import { CLUSTER_OPTIONS, nodeParams, STATS_OPTIONS } from '../shared/options.ts';
 import { type OutputFormat, printDocument, printText } from '../shared/print.ts';
-import { loadPlan } from './load-plan.ts';
+import { loadPlan, policyOfApply } from './load-plan.ts';
 import { stallWarnings } from './outlook-text.rules.ts';
 import { planDiff, planScript } from './plan-changes.ts';
 import { planNotes, planVerdict } from './plan-notes.ts';
@@ -48,16 +50,16 @@ interface PlanArguments extends NodeArguments {
 /** Also the dry run of `apply`. */
 export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> {
   const params = nodeParams({ withoutAgent: args.output === 'sh', ...args });
-  const { plan, mount, ...setting } = await loadPlan(params, io, args.check);
+  const { plan, node } = await loadPlan(params, io, args.check);
   reportWarnings(io, plan.warnings);
   const hasWrites = plan.summary.write > 0;
   const isBrief = args.check && args.output === 'table' && !hasWrites;
   if (isBrief) io.out(nothingToWrite(plan));
-  else printPlan(io, args, plan, mount);
+  else printPlan(io, args, plan, mountOnNode(node));
   if (args.output === 'table') {
-    const paragraphs = [planNotes(plan, setting), isBrief ? [] : planVerdict(plan, params)];
+    const paragraphs = [planNotes(plan, node), isBrief ? [] : planVerdict(plan, params)];
     for (const lines of paragraphs) if (lines.length > 0) printText(io, `\n${lines.join('\n')}\n`);
-  } else if (setting.throttlesWithoutAgent) {
+  } else if (policyOfApply(node, params).memoryThrottlingFactor !== null) {
     reportWarnings(io, stallWarnings(plan));
   }
   return args.check && hasWrites ? EXIT.no : EXIT.ok;
@@ -67,4 +69,9 @@ function printPlan(io: Io, { output: format, all }: PlanArguments, plan: MemoryQ
   if (format === 'diff') io.out(planDiff(plan.entries));
   else if (format === 'sh') io.out(planScript(plan.entries, mount, stallWarnings(plan)));
   else printDocument(io, format, plan, () => planTable(plan, all));
+}
+
+/** The cgroup2 mount on the node itself, so a capture keeps its original path. */
+function mountOnNode({ root }: LoadedNode): string {
+  return root?.capture?.cgroupRoot ?? resolve(root?.cgroupMountPath ?? '/sys/fs/cgroup');
 }

@@ -2,9 +2,11 @@ import { protectsRequests } from '../../../config/policy.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import type { NodeParams } from '../../inputs/params.ts';
 import { visible } from '../../text/visible.ts';
-import type { PlanSetting } from './load-plan.ts';
+import type { LoadedNode } from '../shared/load-node.ts';
 import { verdictLines } from './outlook-text.rules.ts';
 
+/** The first kubelet whose MemoryQoS gate is on by default. */
+const GATE_ON_SINCE_MINOR = 37;
 const THROTTLING = 'Throttling (memory.high)';
 
 /** The last lines of a plan: whom its memory.high would throttle. */
@@ -20,15 +22,16 @@ export function planVerdict(
 }
 
 /** The lines below a plan's table that say what to try next. */
-export function planNotes(plan: MemoryQosPlan, setting: PlanSetting): readonly string[] {
-  return [...featureNotes(plan, setting), ...wrongMachineNotes(plan)];
+export function planNotes(plan: MemoryQosPlan, node: LoadedNode): readonly string[] {
+  return [...featureNotes(plan, node), ...wrongMachineNotes(plan)];
 }
 
 /** Which part of Memory QoS is off, and the options that show what it would do. */
-function featureNotes(
-  { policy }: MemoryQosPlan,
-  { isOffInKubelet, profile }: PlanSetting,
-): readonly string[] {
+function featureNotes({ policy }: MemoryQosPlan, { kubelet, nodeqos }: LoadedNode): readonly string[] {
+  const { profile } = nodeqos;
+  // Such a kubelet's /configz still shows its default throttling factor, which looks like a setting in force.
+  const isOffInKubelet =
+    (kubelet.version?.minor ?? Infinity) < GATE_ON_SINCE_MINOR && kubelet.memoryQosGateStatedTrue !== true;
   const off = [
     ...(policy.memoryThrottlingFactor === null && profile !== 'protect'
       ? [{ part: THROTTLING, option: '--throttling-factor 0.9' }]

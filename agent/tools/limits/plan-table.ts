@@ -4,6 +4,7 @@ import { isOptionalFile, WRITABLE_FILES } from '../../../cgroup/tree/memory-file
 import { lendsMin, protectsRequests } from '../../../config/policy.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import { isThrottledAtOnce, judgementFinder } from '../../decide/memory-qos/outlook.ts';
+import { groupedBy } from '../../text/grouped-by.ts';
 import { counted, humanBytes } from '../../text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '../../text/limit-change.ts';
 import { orderedBy, whereFirst } from '../../text/ordered-by.ts';
@@ -34,9 +35,7 @@ interface Group {
 
 /** The node first, then each pod, every value with its formula. Defaults are only counted, unless they replace another value. */
 export function planTable(plan: MemoryQosPlan, showsAll = false): string {
-  const shown = plan.entries.filter(
-    (entry) => isOptionalFile(entry.file) || !(isUnchangedDefault(entry) || isOfflineDefault(entry, plan)),
-  );
+  const shown = plan.entries.filter((entry) => isOptionalFile(entry.file) || !isQuietDefault(entry, plan));
   const judgementOf = judgementFinder(plan.throttling);
   const every = groupEntries(shown, (entry) => {
     const judged = judgementOf(entry);
@@ -125,42 +124,22 @@ function summaryLine({ summary, effective }: MemoryQosPlan, hidden: number): str
   return `${toWrite}, ${keep} to keep${defaults}${missing === 0 ? '' : `, ${missing} missing: no such cgroup or file`}`;
 }
 
-/** Unchanged defaults (0 and max) make up most of a plan and are noise. */
-function isUnchangedDefault({ action, file, current, desired }: PlanEntry): boolean {
-  return action === 'keep' && current === desired && desired === (file === 'memory.high' ? 'max' : '0');
-}
-
-/** Only a plan that has read a cgroup tree has `effective`. */
-function isOfflineDefault(
-  { action, file, current, desired }: PlanEntry,
-  { effective }: MemoryQosPlan,
-): boolean {
-  return (
-    effective === undefined &&
-    action === 'write' &&
-    current === null &&
-    desired === (file === 'memory.high' ? 'max' : '0')
-  );
+/** Defaults (0 and max) make up most of a plan, and are noise unless they replace another value. */
+function isQuietDefault({ action, file, current, desired }: PlanEntry, plan: MemoryQosPlan): boolean {
+  if (desired !== (file === 'memory.high' ? 'max' : '0')) return false;
+  // Only a plan that has read a cgroup tree has `effective`.
+  const isOffline = plan.effective === undefined;
+  return action === 'keep' ? current === desired : action === 'write' && current === null && isOffline;
 }
 
 /** Node and tiers first, then pods by namespace and name; within a pod, the pod and then its containers as they come. */
 function groupEntries(entries: readonly PlanEntry[], toRow: (entry: PlanEntry) => Row): readonly Group[] {
-  const groups = new Map<string, PlanEntry[]>();
-  for (const entry of entries) {
-    const key = groupKey(entry);
-    const group = groups.get(key);
-    if (group === undefined) {
-      groups.set(key, [entry]);
-    } else {
-      group.push(entry);
-    }
-  }
-  return [...groups]
+  return [...groupedBy(entries, groupKey)]
     .sort(([a], [b]) => compareBytewise(a, b))
     .map(([, own]) => ({
       title: groupTitle(own[0]),
       entries: own,
-      rows: own.sort(compareWithin).map(toRow),
+      rows: own.toSorted(compareWithin).map(toRow),
     }));
 }
 

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
-import { printApplyResult } from '../../../../agent/tools/limits/apply-command.ts';
-import { applyResult } from '../../../../agent/tools/limits/apply-result.ts';
+import { applyResult, printApplyResult } from '../../../../agent/tools/limits/apply-result.ts';
 import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
 import type { WriteResult } from '../../../../cgroup/write/apply.ts';
 import { RecordingIo } from '../../../fakes/program/recording-io.ts';
