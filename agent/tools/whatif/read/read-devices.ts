@@ -1,6 +1,5 @@
 import { type Warning, warning } from '../../../../cgroup/warning.ts';
 import { formatFinding, type TextFile } from '../../../../config/finding.ts';
-import { readObjectDocuments, type StructuredDocument } from '../../../../config/text/document.ts';
 import { EXIT, Failure } from '../../../exit.ts';
 import type { DeviceSnapshot, DeviceTaintRule, ResourceClaim } from '../../../model/device.ts';
 import { FieldFault, Fields } from '../../../observe/files/fields.ts';
@@ -12,20 +11,12 @@ import {
   readResourceSlice,
   type SliceDevices,
 } from './device-objects.ts';
-import { type SnapshotObject, snapshotObjects } from './snapshot-documents.ts';
+import { documentsOf, type SnapshotObject, snapshotObjects } from './snapshot-documents.ts';
 
 /** Devices and claims, with the warnings from reading them. */
 export interface DevicesRead {
   readonly snapshot: DeviceSnapshot;
   readonly warnings: readonly Warning[];
-}
-
-/** The objects collected so far. */
-interface Collected {
-  readonly slices: SliceDevices[];
-  readonly rules: DeviceTaintRule[];
-  readonly claims: ResourceClaim[];
-  readonly warnings: Warning[];
 }
 
 /**
@@ -38,13 +29,21 @@ export function readDevices(paths: readonly string[]): DevicesRead {
 
 /** The same for texts that are already in memory. */
 export function readDeviceTexts(inputs: readonly TextFile[]): DevicesRead {
-  const collected: Collected = { slices: [], rules: [], claims: [], warnings: [] };
-  for (const input of inputs) {
-    const reading = readObjectDocuments(input);
-    if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
-    for (const document of reading.documents) collectDocument(input.file, document, collected);
-  }
-  const { slices, rules, claims, warnings } = collected;
+  const slices: SliceDevices[] = [];
+  const rules: DeviceTaintRule[] = [];
+  const claims: ResourceClaim[] = [];
+  const warnings: Warning[] = [];
+  forEachObject(inputs, ({ kind, apiVersion, value, path }) => {
+    if (apiVersion !== undefined && !apiVersion.startsWith('resource.k8s.io/')) return;
+    const fields = new Fields(value, path);
+    if (kind === 'ResourceSlice') slices.push(readResourceSlice(fields));
+    if (kind === 'ResourceClaim') claims.push(readResourceClaim(fields));
+    if (kind === 'DeviceTaintRule') {
+      const { rule, hasUnknownSelector } = readDeviceTaintRule(fields);
+      if (hasUnknownSelector) warnings.push(unknownSelector(rule));
+      else rules.push(rule);
+    }
+  });
   const isNothing = slices.length + rules.length + claims.length === 0;
   return {
     snapshot: { devices: latest(slices).flatMap(({ devices }) => devices), rules, claims },
@@ -52,32 +51,17 @@ export function readDeviceTexts(inputs: readonly TextFile[]): DevicesRead {
   };
 }
 
-function collectDocument(file: string, document: StructuredDocument, collected: Collected): void {
-  try {
-    for (const object of snapshotObjects(document.value)) collectObject(object, collected);
-  } catch (error) {
-    if (!(error instanceof FieldFault)) throw error;
-    throw new Failure(EXIT.badData, formatFinding(findingOf(file, document, error)));
-  }
-}
-
-function collectObject({ kind, apiVersion, value, path }: SnapshotObject, collected: Collected): void {
-  if (apiVersion !== undefined && !apiVersion.startsWith('resource.k8s.io/')) return;
-  const fields = new Fields(value, path);
-  switch (kind) {
-    case 'ResourceSlice':
-      collected.slices.push(readResourceSlice(fields));
-      break;
-    case 'ResourceClaim':
-      collected.claims.push(readResourceClaim(fields));
-      break;
-    case 'DeviceTaintRule': {
-      const { rule, hasUnknownSelector } = readDeviceTaintRule(fields);
-      if (hasUnknownSelector) collected.warnings.push(unknownSelector(rule));
-      else collected.rules.push(rule);
-      break;
+/** Turns a FieldFault into a Failure with its position. */
+function forEachObject(inputs: readonly TextFile[], visit: (object: SnapshotObject) => void): void {
+  for (const input of inputs) {
+    for (const document of documentsOf(input)) {
+      try {
+        for (const object of snapshotObjects(document.value)) visit(object);
+      } catch (error) {
+        if (!(error instanceof FieldFault)) throw error;
+        throw new Failure(EXIT.badData, formatFinding(findingOf(input.file, document, error)));
+      }
     }
-    default:
   }
 }
 

@@ -62,7 +62,8 @@ function* parsedItems(texts: Iterable<string>, whole: TextFile): Generator<Plain
   }
 }
 
-function documentsOf(input: TextFile): readonly StructuredDocument[] {
+/** The documents of a file with their positions. Throws Failure 65. */
+export function documentsOf(input: TextFile): readonly StructuredDocument[] {
   const reading = readObjectDocuments(input);
   if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
   return reading.documents;

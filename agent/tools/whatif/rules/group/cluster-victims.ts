@@ -2,9 +2,8 @@ import { podName } from '../../../../decide/pods/pod.ts';
 import { byNumber, orderedBy } from '../../../../text/ordered-by.ts';
 import { Budgets } from '../preempt/budgets.ts';
 import { CHEAPEST_FIRST, feasible, plannedVictims } from '../preempt/candidate.ts';
-import type { NodeVictims } from '../preempt/node-victims.ts';
+import { type NodeVictims, reprieveInTurn } from '../preempt/node-victims.ts';
 import type { PreemptionCandidate } from '../preempt/preemption-plan.ts';
-import { BY_IMPORTANCE, type PreemptionUnit } from '../preempt/units.ts';
 import { FixedAssignment, type MemberAssignment, movingAssignment } from './assignment.ts';
 import { tryGroup } from './attempt.ts';
 import type { GroupContext } from './context.ts';
@@ -34,25 +33,13 @@ export function victimsInCluster(
   if (placed.length === 0) return undefined;
   const assignment = assign(placed);
   const budgets = new Budgets(snapshot.budgets, release === '1.36' ? 'until-exceeded' : 'all');
-  const { violating, others, violatingPods } = budgets.split(lower);
-  const victims: PreemptionUnit[] = [];
-  const spared: PreemptionUnit[] = [];
-  for (const unit of [...violating, ...others]) {
+  const found = reprieveInTurn(budgets.split(lower), (unit) => {
     placer.reprieve(unit);
-    if (assignment.fitsAfterReprieve(unit)) {
-      spared.push(unit);
-    } else {
-      placer.removeUnit(unit);
-      victims.push(unit);
-    }
-  }
-  return {
-    victims: victims.sort(BY_IMPORTANCE),
-    spared,
-    violatingPods,
-    placed: assignment.placed(),
-    shortfalls,
-  };
+    const fits = assignment.fitsAfterReprieve(unit);
+    if (!fits) placer.removeUnit(unit);
+    return fits;
+  });
+  return { ...found, placed: assignment.placed(), shortfalls };
 }
 
 /** The search is optional, so it gets a few seconds at most. */

@@ -10,7 +10,7 @@ import { priorityOf } from '../../../../decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
 import { groupedBy } from '../../../../text/grouped-by.ts';
 import { byNumber, byText, orderedBy, reversed } from '../../../../text/ordered-by.ts';
-import { NO_NODES, type PodReference } from '../preempt/pending-pod.ts';
+import { NO_NODES, notPending, type PodReference } from '../preempt/pending-pod.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { BY_NAME, byStart } from '../preempt/units.ts';
 
@@ -29,7 +29,7 @@ export interface GroupBranch {
   readonly tooDeep: readonly AnyGroup[];
 }
 
-type Groups = Pick<ClusterSnapshot, 'pods' | 'podGroups' | 'compositePodGroups'>;
+export type Groups = Pick<ClusterSnapshot, 'pods' | 'podGroups' | 'compositePodGroups'>;
 
 /** Builds the hierarchy below a root group, down to the maximum depth. */
 export function hierarchyOf(root: AnyGroup, groups: Groups): GroupBranch {
@@ -47,7 +47,7 @@ function branchOf(group: AnyGroup, groups: Groups, members: Members, level: numb
     return { group, children, running: [], pending: [], gated: [], tooDeep };
   }
   const own = members.get(podName(group)) ?? [];
-  const waiting = own.filter(isWaiting);
+  const waiting = own.filter((pod) => notPending(pod) === undefined);
   return {
     group,
     children: [],
@@ -80,10 +80,6 @@ function membersByGroup(pods: readonly SchedulingPod[]): Members {
   return groupedBy(present.toSorted(PLACEMENT_ORDER), ({ namespace, podGroupName }) =>
     podGroupName === undefined ? undefined : podName({ namespace, name: podGroupName }),
   );
-}
-
-function isWaiting({ nodeName, phase, terminating }: SchedulingPod): boolean {
-  return nodeName === undefined && !terminating && (phase === undefined || phase === 'Pending');
 }
 
 function isGated({ schedulingGates }: SchedulingPod): boolean {

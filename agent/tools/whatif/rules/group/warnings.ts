@@ -7,11 +7,9 @@ import {
 import { type AnyGroup, effectivePriority, GroupTree } from '../../../../decide/pods/group-tree.ts';
 import { isFinished, podName } from '../../../../decide/pods/pod.ts';
 import { priorityOf } from '../../../../decide/pods/priority.ts';
-import type { ClusterSnapshot, PodGroup, SchedulingPod } from '../../../../model/cluster.ts';
+import type { PodGroup, SchedulingPod } from '../../../../model/cluster.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
-import { branchesOf, type GroupBranch, groupLabel, pendingOf } from './hierarchy.ts';
-
-type Groups = Pick<ClusterSnapshot, 'pods' | 'podGroups' | 'compositePodGroups'>;
+import { branchesOf, type GroupBranch, type Groups, groupLabel, pendingOf } from './hierarchy.ts';
 
 /**
  * Warns about missing or invalid groups of potential victims, and names the assumption made; the preemptor is covered by

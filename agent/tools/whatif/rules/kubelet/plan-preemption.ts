@@ -8,7 +8,7 @@ import { amountText } from '../fit/node-resources.ts';
 import { budgetWarnings } from '../fit/selectors.ts';
 import { Budgets } from '../preempt/budgets.ts';
 import { feasible, infeasible } from '../preempt/candidate.ts';
-import type { PodReference } from '../preempt/pending-pod.ts';
+import { notPending, type PodReference } from '../preempt/pending-pod.ts';
 import { emptyPlan, type PlanCore, type PreemptionPlan } from '../preempt/preemption-plan.ts';
 import { earliestStart, type PreemptionUnit } from '../preempt/units.ts';
 import { type KubeletPreemption, kubeletPreemption } from './critical-preemption.ts';
@@ -32,16 +32,10 @@ export function planKubeletPreemption(
   }
   const rejection = creationRefusal(pod);
   if (rejection !== undefined) return refused(rejection);
-  const why = notIncoming(pod, nodeName);
+  const why = notPending(pod, nodeName);
   return why === undefined
     ? parsed(planFor(pod, node, snapshot))
     : refused(`pod ${label} is not awaiting admission on node ${nodeName}: ${why}; choose a pod that is`);
-}
-
-function notIncoming({ nodeName, phase, terminating }: SchedulingPod, wanted: string): string | undefined {
-  if (nodeName !== undefined && nodeName !== wanted) return `it is on node ${nodeName}`;
-  if (phase !== undefined && phase !== 'Pending') return `its phase is ${phase}`;
-  return terminating ? 'it is being deleted' : undefined;
 }
 
 function planFor(pod: SchedulingPod, node: ClusterNode, snapshot: ClusterSnapshot): PreemptionPlan {

@@ -19,12 +19,12 @@ import { queueOf, runQueue } from './queue.ts';
  * Single changes that get a node for a pod without one, or keep its preemption within the budgets. Each is verified by
  * running the cycle again. The one that does the least harm comes first; `start` is the cluster before the queue.
  */
-export function adviceFor(cycle: Cycle, start: Cluster, release: SchedulerRelease): readonly Advice[] {
-  const distinct = new Map(changesFor(cycle, start, release).map((one) => [one.change, one]));
+export function adviceFor(cycle: Cycle, start: Cluster): readonly Advice[] {
+  const distinct = new Map(changesFor(cycle, start).map((one) => [one.change, one]));
   const violations =
     cycle.outcome === 'planned' ? cycle.choice.chosen.pdbViolations : Number.POSITIVE_INFINITY;
   return [...distinct.values()]
-    .flatMap((change) => tryChange(change, cycle.cluster, release))
+    .flatMap((change) => tryChange(change, cycle.cluster, cycle.release))
     .filter(({ pdbViolations }) => pdbViolations < violations)
     .sort(
       orderedBy<Advice>(
@@ -52,7 +52,7 @@ export function gateAdvice(
 }
 
 /** In the order of preference among changes that do equal harm. */
-function changesFor(cycle: Cycle, start: Cluster, release: SchedulerRelease): readonly Change[] {
+function changesFor(cycle: Cycle, start: Cluster): readonly Change[] {
   const { pod } = cycle;
   if (cycle.outcome === 'planned') return budgetChanges(cycle);
   const mayNotPreempt = pod.preemptionPolicy === 'Never';
@@ -68,7 +68,7 @@ function changesFor(cycle: Cycle, start: Cluster, release: SchedulerRelease): re
     ...views.flatMap((nodes) => tolerationChanges(pod, nodes)),
     ...views.flatMap((nodes) => requestChanges(pod, nodes)),
     ...(mayNotPreempt ? [preempting] : []),
-    ...priorityChanges(cycle, start, release),
+    ...priorityChanges(cycle, start),
     ...constraintChanges(pod, views.flat()),
   ];
 }

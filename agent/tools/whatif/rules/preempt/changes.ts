@@ -15,7 +15,7 @@ import { PodFilters } from '../fit/pod-filters.ts';
 import { Budgets } from './budgets.ts';
 import { type Cycle, type PreemptingCycle, unitsBelow, victimsOf } from './cycle.ts';
 import { VictimSearch } from './node-victims.ts';
-import type { Advice, SchedulerRelease } from './preemption-plan.ts';
+import type { Advice } from './preemption-plan.ts';
 import { queueOf, runQueue } from './queue.ts';
 
 /** One change to the pod or the cluster that is worth trying. */
@@ -145,9 +145,9 @@ export function constraintChanges(pod: SchedulingPod, nodes: readonly BlockedNod
 const HIGHEST_USER_PRIORITY = 1_000_000_000;
 
 /** The lowest priority with which it preempts enough on some node, or overtakes enough of the queue. */
-export function priorityChanges(cycle: Cycle, start: Cluster, release: SchedulerRelease): readonly Change[] {
-  const { pod } = cycle;
-  const priority = lowestUsefulPriority(cycle, release);
+export function priorityChanges(cycle: Cycle, start: Cluster): readonly Change[] {
+  const { pod, release } = cycle;
+  const priority = lowestUsefulPriority(cycle);
   if (priority > HIGHEST_USER_PRIORITY) return [];
   const [existing] = start.snapshot.priorityClasses
     .filter(
@@ -175,7 +175,7 @@ export function priorityChanges(cycle: Cycle, start: Cluster, release: Scheduler
 }
 
 /** Infinite if none helps. Pods that the queue has placed or nominated count like running ones: outranking them frees their room. */
-function lowestUsefulPriority({ pod, cluster }: Cycle, release: SchedulerRelease): number {
+function lowestUsefulPriority({ pod, cluster, release }: Cycle): number {
   const filters = new PodFilters(pod, cluster, () => false);
   const units = unitsBelow(HIGHEST_USER_PRIORITY, cluster, release).filter(
     ({ pods }) => pod.preemptionPolicy !== 'Never' || pods.every((one) => cluster.assumed.includes(one)),

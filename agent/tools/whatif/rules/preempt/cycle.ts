@@ -16,6 +16,7 @@ interface CycleBase {
   readonly pod: SchedulingPod;
   readonly cluster: Cluster;
   readonly filters: PodFilters;
+  readonly release: SchedulerRelease;
 }
 
 export interface FittingCycle extends CycleBase {
@@ -45,9 +46,9 @@ export type Cycle =
 /** Filters and scores all nodes, and tries preemption if none fits. The scheduler only samples a large cluster. */
 export function runCycle(pod: SchedulingPod, cluster: Cluster, release: SchedulerRelease): Cycle {
   const filters = new PodFilters(pod, cluster);
-  const base = { pod, cluster, filters };
+  const base = { pod, cluster, filters, release };
   const nodes = [...cluster.nodes.values()].filter(({ node }) => filters.fits(node));
-  if (nodes.length === 0) return preempt(base, release);
+  if (nodes.length === 0) return preempt(base);
   const scores = scoreNodes({ pod, nodes, cluster, caveats: filters.caveats });
   // The nominated node is taken if it fits, whatever its score.
   const chosen = scores.find(({ node }) => node === pod.nominatedNodeName) ?? scores[0];
@@ -55,8 +56,8 @@ export function runCycle(pod: SchedulingPod, cluster: Cluster, release: Schedule
   return { ...base, outcome: 'not-needed', node, scores };
 }
 
-function preempt(base: CycleBase, release: SchedulerRelease): Cycle {
-  const { pod, cluster, filters } = base;
+function preempt(base: CycleBase): Cycle {
+  const { pod, cluster, filters, release } = base;
   const tree = new GroupTree(cluster.snapshot);
   const nominated = cluster.nodes.get(pod.nominatedNodeName ?? '');
   const awaited =

@@ -7,20 +7,14 @@ import { advantageOver, bestNodes } from '../score/score-nodes.ts';
 import { infeasible } from './candidate.ts';
 import { type Cycle, type FittingCycle, type PreemptingCycle, victimsOf } from './cycle.ts';
 import type { VictimSearch } from './node-victims.ts';
-import {
-  emptyPlan,
-  type PlanCore,
-  type PreemptionCandidate,
-  type RejectedNode,
-  type SchedulerRelease,
-} from './preemption-plan.ts';
+import { emptyPlan, type PlanCore, type PreemptionCandidate, type RejectedNode } from './preemption-plan.ts';
 import { explainSpared, explainVictims, roomFreeAfterSeconds } from './victim-reasons.ts';
 
 /** Puts the result of a cycle into words: why this node, why these victims, and what is in the way elsewhere. */
-export function explainCycle(cycle: Cycle, release: SchedulerRelease): PlanCore {
+export function explainCycle(cycle: Cycle): PlanCore {
   switch (cycle.outcome) {
     case 'not-needed':
-      return fittingPlan(cycle, release);
+      return fittingPlan(cycle);
     case 'planned':
       return preemptingPlan(cycle);
     case 'not-eligible':
@@ -58,13 +52,9 @@ function tieText(nodes: readonly string[]): string {
   return nodes.length < 2 ? '' : `; ${truncatedList(nodes)} are tied, so the scheduler may pick any of them`;
 }
 
-function fittingPlan(cycle: FittingCycle, release: SchedulerRelease): PlanCore {
-  const {
-    pod,
-    cluster,
-    scores,
-    node: { name },
-  } = cycle;
+function fittingPlan(cycle: FittingCycle): PlanCore {
+  const { pod, cluster, scores, release } = cycle;
+  const { name } = cycle.node;
   const fits = `it fits on ${name} (on ${scores.length} of ${nodeCount(cluster.nodes.size)})`;
   const plan = {
     ...emptyPlan('not-needed', fits),

@@ -2,7 +2,7 @@ import type { ClusterNode } from '../../../../model/cluster.ts';
 import type { Cluster } from '../fit/cluster.ts';
 import type { Obstacle } from '../fit/filter.ts';
 import type { PodFilters } from '../fit/pod-filters.ts';
-import type { Budgets, ViolatingPods } from './budgets.ts';
+import type { BudgetSplit, Budgets, ViolatingPods } from './budgets.ts';
 import { BY_IMPORTANCE, type PreemptionUnit } from './units.ts';
 
 /** The victims on one node, and the units that were reprieved. */
@@ -12,6 +12,17 @@ export interface NodeVictims {
   /** In reprieve order: budget violators first. */
   readonly spared: readonly PreemptionUnit[];
   readonly violatingPods: ViolatingPods;
+}
+
+/** Tries to reprieve each removed unit, budget violators first. Those for which that fails are the victims. */
+export function reprieveInTurn(
+  { violating, others, violatingPods }: BudgetSplit,
+  tryReprieve: (unit: PreemptionUnit) => boolean,
+): NodeVictims {
+  const victims: PreemptionUnit[] = [];
+  const spared: PreemptionUnit[] = [];
+  for (const unit of [...violating, ...others]) (tryReprieve(unit) ? spared : victims).push(unit);
+  return { victims: victims.sort(BY_IMPORTANCE), spared, violatingPods };
 }
 
 /** Tries preemption for one pod, node by node. Every method leaves the filters as it found them. */
@@ -52,20 +63,14 @@ export class VictimSearch {
       for (const unit of lower) this.#apply('add', unit);
       return undefined;
     }
-    const { violating, others, violatingPods } = this.#budgets.split(lower.toSorted(BY_IMPORTANCE));
-    const victims: PreemptionUnit[] = [];
-    const spared: PreemptionUnit[] = [];
-    for (const unit of [...violating, ...others]) {
+    const found = reprieveInTurn(this.#budgets.split(lower.toSorted(BY_IMPORTANCE)), (unit) => {
       this.#apply('add', unit);
-      if (this.#filters.fits(node)) {
-        spared.push(unit);
-      } else {
-        this.#apply('remove', unit);
-        victims.push(unit);
-      }
-    }
-    for (const unit of victims) this.#apply('add', unit);
-    return { victims: victims.sort(BY_IMPORTANCE), spared, violatingPods };
+      const fits = this.#filters.fits(node);
+      if (!fits) this.#apply('remove', unit);
+      return fits;
+    });
+    for (const unit of found.victims) this.#apply('add', unit);
+    return found;
   }
 
   /** For each victim, what would keep the pod off the node if that one alone stayed. */

@@ -30,8 +30,12 @@ export function pendingPod(snapshot: ClusterSnapshot, wanted: PodReference): Par
   return snapshot.nodes.length === 0 ? refused(NO_NODES) : parsed(pod);
 }
 
-function notPending({ nodeName, phase, terminating }: SchedulingPod): string | undefined {
-  if (nodeName !== undefined) return `it is on node ${nodeName}`;
+/** Why a pod is not waiting to start; undefined if it is. One that awaits admission may be bound to the node `admitting`. */
+export function notPending(
+  { nodeName, phase, terminating }: SchedulingPod,
+  admitting?: string,
+): string | undefined {
+  if (nodeName !== undefined && nodeName !== admitting) return `it is on node ${nodeName}`;
   if (phase !== undefined && phase !== 'Pending') return `its phase is ${phase}`;
   return terminating ? 'it is being deleted' : undefined;
 }

@@ -95,7 +95,7 @@ function cycleAfter({ cluster }: QueueRun, { pod, release }: Params): Cycle {
 }
 
 function knownPlan(cycle: Cycle, queue: QueueRun, { pod, start, release }: Params): PlanCore {
-  const plan = { ...explainCycle(cycle, release), advice: adviceFor(cycle, start, release) };
+  const plan = { ...explainCycle(cycle), advice: adviceFor(cycle, start) };
   if (cycle.outcome === 'not-needed' || queue.cluster === start) return plan;
   const alone = runCycle(pod, start, release);
   if (!isPlaced(alone) || alone.outcome === cycle.outcome) return plan;

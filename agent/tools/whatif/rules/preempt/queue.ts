@@ -77,7 +77,6 @@ export function runQueue(
     if (cyclesLeft <= 0) break;
     const { cycle, alternatives } = withAlternatives(
       runCycle(withCurrentNomination(pod, cluster), cluster, release),
-      release,
     );
     if (alternatives.length > 1) ambiguous.push(pod);
     cyclesLeft -= 'search' in cycle ? PREEMPTION_COST : 1;
@@ -94,14 +93,11 @@ export function runQueue(
 }
 
 /** The nodes that a pod may get. Most releases that `--compat 1.36` stands for have the older scores, so those decide. */
-function withAlternatives(
-  cycle: Cycle,
-  release: SchedulerRelease,
-): { readonly cycle: Cycle; readonly alternatives: readonly string[] } {
+function withAlternatives(cycle: Cycle): { readonly cycle: Cycle; readonly alternatives: readonly string[] } {
   if (cycle.outcome === 'planned') return { cycle, alternatives: cycle.choice.tiedNodes };
   if (cycle.outcome !== 'not-needed' || cycle.node.name === cycle.pod.nominatedNodeName)
     return { cycle, alternatives: [] };
-  const legacy = release === '1.36' ? bestNodes(cycle.scores, 'legacyTotal') : [];
+  const legacy = cycle.release === '1.36' ? bestNodes(cycle.scores, 'legacyTotal') : [];
   const { node } = cycle.cluster.nodes.get(legacy[0] ?? '') ?? cycle;
   return {
     cycle: { ...cycle, node },
