@@ -81,7 +81,7 @@ removeOlder();
 if (values.meta !== undefined)
   writeFileSync(values.meta, JSON.stringify({ ...metafile, inputs: { ...metafile.inputs, ...page.inputs } }));
 
-/** The web page's files as the constants of agent/report/page/assets.ts, and what went into them. */
+/** The web page's files as the constants of agent/report/page/routes.ts, and what went into them. */
 async function bundlePage() {
   const built = await build({
     entryPoints: ['agent/tools/page/browser/page.ts', 'agent/tools/page/browser/page.css'],

@@ -6,7 +6,6 @@ import type { EvictionReport } from '../../decide/explain/eviction-report.ts';
 import type { PageSnapshot, ShortageOutcome } from '../../model/page.ts';
 import { reportHtml } from '../owner/report-html.ts';
 import { reportText } from '../owner/report-text.ts';
-import { asset } from './assets.ts';
 
 const MAX_VIEWERS = 8;
 /** A client that misses this many updates in a row is disconnected. */
@@ -46,6 +45,25 @@ export function pageRoutes(source: PageSource): RequestListener {
     else if (path === '/events') subscribe(stream, request, response);
     else inTurn(response, () => computed(source, path, new URLSearchParams(query)));
   };
+}
+
+// build.js bundles agent/tools/page/browser/ into these constants.
+declare const NODEQOS_PAGE_HTML: string;
+declare const NODEQOS_PAGE_JS: string;
+declare const NODEQOS_PAGE_CSS: string;
+
+/** The page's static file at a path. */
+function asset(path: string): Reply | undefined {
+  switch (path) {
+    case '/':
+      return { type: 'text/html', text: NODEQOS_PAGE_HTML };
+    case '/page.js':
+      return { type: 'text/javascript', text: NODEQOS_PAGE_JS };
+    case '/page.css':
+      return { type: 'text/css', text: NODEQOS_PAGE_CSS };
+    default:
+      return undefined;
+  }
 }
 
 /**

@@ -8,8 +8,7 @@ import { EXIT, Failure } from '../../exit.ts';
 import type { NodeParams } from '../../inputs/params.ts';
 import type { Io } from '../../io.ts';
 import { type Server, startListener } from '../../report/http/server.ts';
-import { pageRoutes } from '../../report/page/routes.ts';
-import type { ReplayOutput } from '../capture/replay/replay.ts';
+import { type PageSource, pageRoutes } from '../../report/page/routes.ts';
 import { nodeParams } from '../shared/options.ts';
 import { Progress } from '../shared/progress.ts';
 import { captureSource } from './capture-source.ts';
@@ -41,13 +40,7 @@ export const viewCommand = defineCommand({
   },
   run: async (args, io) => {
     const listen = optionValue('listen', checkPageAddress(args.listen ?? '127.0.0.1:0'));
-    const params = { ...nodeParams(args), file: args.file, listen };
-    const progress = new Progress(io, 'Replaying', () => performance.now());
-    const server = await openView(params, io, (done) => {
-      if (done !== undefined) progress.show(done);
-    }).finally(() => {
-      progress.clear();
-    });
+    const server = await serve(await sourceOf(args.file, nodeParams(args), io), listen);
     io.signals?.catch();
     io.out(`${server.address.startsWith('unix:') ? server.address : `http://${server.address}/`}\n`);
     io.err('The page is served there until you press Ctrl-C.\n');
@@ -57,24 +50,24 @@ export const viewCommand = defineCommand({
   },
 });
 
-interface ViewParams extends NodeParams {
-  /** A capture, a fake node or a trace. */
-  readonly file: string;
-  readonly listen: string;
-}
-
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
 
-/** `nodeqos view`: reads the file and starts to serve its page. Throws Failure. */
-async function openView(
-  { file, listen, ...params }: ViewParams,
-  io: Io,
-  onProgress: ReplayOutput['flush'],
-): Promise<Extract<Server, { kind: 'listening' }>> {
+/** Reads a capture, a fake node or a trace. Throws Failure. */
+async function sourceOf(file: string, params: NodeParams, io: Io): Promise<PageSource> {
+  const progress = new Progress(io, 'Replaying', () => performance.now());
   // The trace reader explains why a file cannot be read.
-  const source = (await isCapture(file).catch(() => false))
-    ? await captureSource(file, params, io)
-    : await traceSource(file, params, io, onProgress);
+  if (await isCapture(file).catch(() => false)) return await captureSource(file, params, io);
+  try {
+    return await traceSource(file, params, io, (done) => {
+      if (done !== undefined) progress.show(done);
+    });
+  } finally {
+    progress.clear();
+  }
+}
+
+/** Throws Failure 64 and 69. */
+async function serve(source: PageSource, listen: string): Promise<Extract<Server, { kind: 'listening' }>> {
   const server = await startListener(listen, '--listen', pageRoutes(source));
   if (server.kind === 'failed') throw new Failure(EXIT.unavailable, server.message);
   if (server.kind === 'none')

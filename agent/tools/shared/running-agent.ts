@@ -66,11 +66,23 @@ function responseOfOwner(
   };
 }
 
+/** The identity and state of the agent that responded. */
+interface AgentStateResponse {
+  readonly pid: number;
+  readonly stateDir: string;
+  readonly memory: ReportedAgentState;
+}
+
 /** The agent's answer, or why there is none. */
 async function fetchState(listen: string): Promise<AgentStateResponse | string> {
   const answer = await askAgent(listen, '/state', DEADLINE_MS);
   if (typeof answer === 'string') return answer;
-  return parseAgentState(answer.text) ?? 'the response is not from an agent, or it has had no tick yet';
+  const state = parseAs(AGENT_STATE, answer.text);
+  if (state === undefined) return 'the response is not from an agent, or it has had no tick yet';
+  const { agent, conditions, thresholds, forecasts, troubles, withheld } = state;
+  const { stateDir, ...known } = agent;
+  const view = { ...known, troubles, ...(withheld.length === 0 ? {} : { withheld }) };
+  return { pid: agent.pid, stateDir, memory: { view, conditions, thresholds, forecasts } };
 }
 
 interface HttpAnswer {
@@ -119,21 +131,4 @@ function get(options: RequestOptions): Promise<HttpAnswer> {
     asking.on('error', reject);
     asking.end();
   });
-}
-
-/** The identity and state of the agent that responded. */
-interface AgentStateResponse {
-  readonly pid: number;
-  readonly stateDir: string;
-  readonly memory: ReportedAgentState;
-}
-
-/** Parses the response to /state; undefined if it is not an agent's. */
-function parseAgentState(text: string): AgentStateResponse | undefined {
-  const state = parseAs(AGENT_STATE, text);
-  if (state === undefined) return undefined;
-  const { agent, conditions, thresholds, forecasts, troubles, withheld } = state;
-  const { stateDir, ...known } = agent;
-  const view = { ...known, troubles, ...(withheld.length === 0 ? {} : { withheld }) };
-  return { pid: agent.pid, stateDir, memory: { view, conditions, thresholds, forecasts } };
 }
