@@ -14,6 +14,7 @@ import type { WithRoot } from '../../inputs/node-setup.ts';
 import type { OnNodeParams } from '../../inputs/params.ts';
 import type { NodeObject, Taint } from '../../model/node.ts';
 import type { Resources } from '../../model/pod.ts';
+import type { CapturedTexts } from '../../observe/captured/captured-inputs.ts';
 import {
   CAPTURED_HISTORY,
   type CapturedInput,
@@ -99,43 +100,62 @@ function neededMounts(mounts: string): string {
   return mounts.replace(/^(?!\S+ (?:\S+ cgroup2?|\/proc\/meminfo) ).*\n?/gm, '');
 }
 
-/** The inputs keep their original names, also when the root is itself a capture. */
 function addInputs(
   captured: CapturedFiles,
   node: WithRoot<LoadedNode>,
-  { pods, machine }: OnNodeParams,
+  params: OnNodeParams,
   summary: TextFile | undefined,
 ): Parsed<CapturedInputs> {
-  const { texts, podSnapshot, nodeObject } = node;
+  const { texts, nodeObject } = node;
   const { main, dropIns } = texts.kubelet;
   const unwrapped = { main: main && withoutWrapper(main), dropIns };
   const kubelet = addConfiguration(captured, unwrapped, 'var/lib/kubelet/config.yaml', KUBELET_RULES);
   if (!kubelet.ok) return kubelet;
   const nodeqos = addConfiguration(captured, texts.nodeqos, 'etc/nodeqos/nodeqos.yaml', NODEQOS_RULES);
   if (!nodeqos.ok) return nodeqos;
-  const put = (path: string, name: string, text: string): CapturedInput => {
-    captured.add(path, text);
-    return { path, name };
-  };
-  const earlier = node.root.captured;
-  const podsName = withoutUrlSecrets(pods.source ?? earlier?.pods?.file ?? node.nodeqos.pods.source);
-  const redactedPods = podSnapshot?.pods.map((pod) => withoutSecretMetadata(pod, node.nodeqos));
-  const nodeFile = machine.nodeFile ?? earlier?.node?.file ?? 'node';
+  // Inputs keep their original names, also when the root is itself a capture.
+  const earlier: Partial<CapturedTexts> = node.root.captured ?? {};
+  const nodeFile = params.machine.nodeFile ?? earlier.node?.file ?? 'node';
   return parsed({
     kubeletConfig: kubelet.value.main,
     kubeletDropIns: kubelet.value.dropIns,
     kubeletStartup: capturedStartup(texts.kubelet),
     nodeqosConfig: nodeqos.value.main,
     nodeqosDropIns: nodeqos.value.dropIns,
-    pods: redactedPods && put('nodeqos-capture/pods.json', podsName, podListText(redactedPods)),
-    podWarnings: podSnapshot?.warnings ?? [],
-    node: nodeObject && put('nodeqos-capture/node.json', nodeFile, nodeText(nodeObject)),
-    statsSummary: summary && put('nodeqos-capture/summary.json', summary.file, summary.text),
-    nodeName: pods.nodeName ?? earlier?.nodeName,
-    memoryCapacityBytes: machine.memoryCapacityBytes ?? earlier?.memoryCapacityBytes,
-    cgroupDriver: machine.cgroupDriver ?? earlier?.cgroupDriver,
+    ...addPods(captured, node, params.pods.source ?? earlier.pods?.file),
+    node: nodeObject && addInput(captured, 'node.json', { file: nodeFile, text: nodeText(nodeObject) }),
+    statsSummary: summary && addInput(captured, 'summary.json', summary),
+    ...overridesOf(params, earlier),
     stopFile: stopFileOf(node),
   });
+}
+
+function addInput(captured: CapturedFiles, name: string, { file, text }: TextFile): CapturedInput {
+  const path = `nodeqos-capture/${name}`;
+  captured.add(path, text);
+  return { path, name: file };
+}
+
+function addPods(
+  captured: CapturedFiles,
+  { podSnapshot, nodeqos }: LoadedNode,
+  source = nodeqos.pods.source,
+): Pick<CapturedInputs, 'pods' | 'podWarnings'> {
+  if (podSnapshot === undefined) return { podWarnings: [] };
+  const text = podListText(podSnapshot.pods.map((pod) => withoutSecretMetadata(pod, nodeqos)));
+  const pods = addInput(captured, 'pods.json', { file: withoutUrlSecrets(source), text });
+  return { pods, podWarnings: podSnapshot.warnings };
+}
+
+function overridesOf(
+  { pods, machine }: OnNodeParams,
+  earlier: Partial<CapturedTexts>,
+): Pick<CapturedInputs, 'nodeName' | 'memoryCapacityBytes' | 'cgroupDriver'> {
+  return {
+    nodeName: pods.nodeName ?? earlier.nodeName,
+    memoryCapacityBytes: machine.memoryCapacityBytes ?? earlier.memoryCapacityBytes,
+    cgroupDriver: machine.cgroupDriver ?? earlier.cgroupDriver,
+  };
 }
 
 interface AddedConfiguration {

@@ -29,9 +29,6 @@ export function planNotes(plan: MemoryQosPlan, node: LoadedNode): readonly strin
 /** Which part of Memory QoS is off, and the options that show what it would do. */
 function featureNotes({ policy }: MemoryQosPlan, { kubelet, nodeqos }: LoadedNode): readonly string[] {
   const { profile } = nodeqos;
-  // Such a kubelet's /configz still shows its default throttling factor, which looks like a setting in force.
-  const isOffInKubelet =
-    (kubelet.version?.minor ?? Infinity) < GATE_ON_SINCE_MINOR && kubelet.memoryQosGateStatedTrue !== true;
   const off = [
     ...(policy.memoryThrottlingFactor === null && profile !== 'protect'
       ? [{ part: THROTTLING, option: '--throttling-factor 0.9' }]
@@ -42,7 +39,7 @@ function featureNotes({ policy }: MemoryQosPlan, { kubelet, nodeqos }: LoadedNod
   ];
   const [first, second] = off;
   const gate =
-    isOffInKubelet && second === undefined
+    isOffInKubelet(kubelet) && second === undefined
       ? [
           'Memory QoS is off in the kubelet (feature gate MemoryQoS); these are the values that nodeqos would write.',
         ]
@@ -62,6 +59,11 @@ function featureNotes({ policy }: MemoryQosPlan, { kubelet, nodeqos }: LoadedNod
           options,
         ];
   return [...gate, `${isOff} To see what it would do, add:`, ...ways];
+}
+
+/** Such a kubelet's /configz still shows its default throttling factor, which looks like a setting in force. */
+function isOffInKubelet({ version, memoryQosGateStatedTrue }: LoadedNode['kubelet']): boolean {
+  return version !== undefined && version.minor < GATE_ON_SINCE_MINOR && memoryQosGateStatedTrue !== true;
 }
 
 function wrongMachineNotes({ warnings }: MemoryQosPlan): readonly string[] {
