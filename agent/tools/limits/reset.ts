@@ -1,0 +1,251 @@
+import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
+import { closeMount } from '../../../cgroup/disk/mount.ts';
+import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { type LimitFiles, type LimitTarget, targetKey } from '../../../cgroup/tree/limit-port.ts';
+import { MEMORY_FILES } from '../../../cgroup/tree/memory-files.ts';
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { applyWrites, type WriteResult } from '../../../cgroup/write/apply.ts';
+import { emptyJournal, type Journal } from '../../../cgroup/write/journal.ts';
+import {
+  cgroupsAtAndBelow,
+  neutralWrites,
+  optionalRecords,
+  type ResetWrite,
+  resetEntry,
+  restorations,
+} from '../../../cgroup/write/reset.ts';
+import { readLimits, restoreJournal } from '../../act/memory-qos/restore.ts';
+import { thawLeftovers } from '../../assembly/limits/thaw.ts';
+import {
+  mountOf,
+  openJournal,
+  statusOf,
+  type WritablePaths,
+  type WriteSession,
+  withWriteSession,
+  writablePaths,
+} from '../../assembly/limits/write-session.ts';
+import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
+import { loadKubeletSettings, loadSettingsLeniently, salvagedForUndo } from '../../inputs/configuration.ts';
+import { driverOf } from '../../inputs/machine.ts';
+import type { OnNodeParams } from '../../inputs/params.ts';
+import { type InputRoot, loadRoot } from '../../inputs/root.ts';
+import { type Io, reportWarnings } from '../../io.ts';
+import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
+import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
+
+interface ResetParams extends OnNodeParams {
+  /** Write the kernel's defaults instead of the journalled values. */
+  readonly neutral: boolean;
+  readonly dryRun: boolean;
+  /** Restore no limits. */
+  readonly thawOnly?: boolean;
+}
+
+/** `nodeqos reset`. Reads no pods, so that it works while their source is down. Throws Failure. */
+export async function resetLimits(params: ResetParams, io: Io): Promise<ApplyReport> {
+  if (params.thawOnly === true && params.neutral) {
+    throw new Failure(
+      EXIT.usage,
+      '--thaw-only restores no limits, so it cannot be combined with --neutral; give one of them',
+    );
+  }
+  const root = await loadRoot(params.location);
+  const thawed = await thawLeftovers(
+    root,
+    writablePaths(root, salvagedForUndo(params.files, root).stateDir),
+    params.dryRun,
+  );
+  const thawStatus = thawed.hasFailed ? EXIT.ioError : EXIT.ok;
+  if (params.thawOnly === true) {
+    const result = (params.dryRun ? dryRunResult : applyResult)([], {}, [
+      ...thawed.warnings,
+      ...thawed.unknown,
+    ]);
+    return { result, status: thawed.unknown.length > 0 ? EXIT.ioError : thawStatus };
+  }
+  // At once, since what follows may fail.
+  reportWarnings(io, thawed.warnings);
+  const { result, status } = await restoreLimits(params, root, io);
+  return { result, status: status === EXIT.ok ? thawStatus : status };
+}
+
+async function restoreLimits(params: ResetParams, root: InputRoot, io: Io): Promise<ApplyReport> {
+  const { settings: nodeqos, mistake, isGuess = false } = loadSettingsLeniently(params.files, root);
+  const paths = writablePaths(root, nodeqos.stateDir);
+  requireCgroup2(root);
+  // The journal may be elsewhere, and "0 values restored" would pass for success.
+  if (isGuess && !params.neutral && journalOrNone(root, paths).records.size === 0) {
+    const remedy = `${nodeqos.stateDir} has nothing to restore, and the file may name another stateDir: correct it, or use --neutral`;
+    throw new Failure(EXIT.badData, `${mistake ?? ''}; ${remedy}`);
+  }
+  if (mistake !== undefined)
+    io.warn(`reset uses the journal in ${nodeqos.stateDir}, despite a mistake in ${mistake}`);
+  const kubelet = params.neutral ? loadKubeletSettings(params.files, root, nodeqos) : undefined;
+  const neutralTop =
+    kubelet && cgroupLayout(driverOf(params.machine, root, kubelet).driver, kubelet.cgroupRoot).kubepods;
+  if (params.dryRun) {
+    const { writes, others, warnings } = await planReset(root, neutralTop, paths);
+    return { result: dryRunResult(writes.map(resetEntry), others, warnings), status: EXIT.ok };
+  }
+  const writer = {
+    command: 'reset',
+    io,
+    limitWriter: nodeqos.memoryQos.writer,
+    ...(params.neutral ? {} : { withoutLock: warnWithoutLock(io) }),
+  };
+  const done = await withWriteSession(root, paths, writer, (session) =>
+    neutralTop === undefined ? restore(session, io) : makeNeutral(root, neutralTop, session, io),
+  );
+  const results = done.results.map((result) => ({ ...result, write: resetEntry(result.write) }));
+  return { result: applyResult(results, done.others, done.warnings), status: done.status };
+}
+
+/**
+ * Limits may have to be removed while the disk is full (`apt remove`), and writing cgroups needs no disk, so the journal
+ * is restored without a lock. An agent without the lock writes no planned limit, so it undoes nothing of this.
+ */
+function warnWithoutLock(io: Io): (why: string) => void {
+  return (why) => {
+    io.warn(
+      `no lock can be taken (${why}); no other nodeqos is known to write, so this one continues without it`,
+    );
+  };
+}
+
+interface ResetOutcome extends Omit<ResetPlan, 'writes'> {
+  readonly results: readonly WriteResult<ResetWrite>[];
+  readonly status: ExitStatus;
+}
+
+interface ResetPlan {
+  readonly writes: readonly ResetWrite[];
+  readonly others: Readonly<Record<string, number>>;
+  readonly warnings: readonly Warning[];
+}
+
+async function planReset(
+  root: NodeRoot,
+  neutralTop: string | undefined,
+  paths: WritablePaths,
+): Promise<ResetPlan> {
+  const mount = mountOf(root, paths);
+  try {
+    const files = limitFiles(mount);
+    if (neutralTop !== undefined) {
+      const { writes, warnings } = await planNeutral(root, neutralTop, files);
+      const optional = await planRestore(optionalRecords(journalOrNone(root, paths)), files);
+      return {
+        writes: [...optional.writes, ...writes],
+        others: {},
+        warnings: [...warnings, ...optional.warnings],
+      };
+    }
+    const { journal, stale } = openJournal(root, paths);
+    const plan = await planRestore(journal, files);
+    return { ...plan, others: { ...plan.others, stale } };
+  } finally {
+    closeMount(mount);
+  }
+}
+
+async function planRestore(journal: Journal, files: LimitFiles): Promise<ResetPlan> {
+  const found = restorations(journal, await readLimits([...journal.records.values()], files));
+  return {
+    writes: found.writes.map((one) => (one.kind === 'ready' ? one.write : one.result.write)),
+    others: { unchanged: found.unchanged },
+    warnings: found.changedByOthers.map(changedByOther),
+  };
+}
+
+/** The dry run of `--neutral` also works for a user who cannot read the journal. */
+function journalOrNone(root: NodeRoot, paths: WritablePaths): Journal {
+  try {
+    return openJournal(root, paths).journal;
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return emptyJournal(null);
+  }
+}
+
+/** Restores the journalled values; those that fail stay in the journal for the next reset. */
+async function restore(session: WriteSession, io: Io): Promise<ResetOutcome> {
+  const { results, unchanged, changedByOthers, notForgotten } = await restoreJournal(session);
+  if (notForgotten !== undefined) {
+    io.warn(
+      `the journal could not be compacted (${notForgotten.message}); the restored values stay in it, and the next reset finds them unchanged`,
+    );
+  }
+  return {
+    results,
+    others: { unchanged, stale: session.journal.stale },
+    warnings: changedByOthers.map(changedByOther),
+    status: notForgotten === undefined ? statusOfResults(results) : statusOf(notForgotten.code),
+  };
+}
+
+/** Restores the optional files, sets every kubepods cgroup to the kernel's defaults, and drops its journal records. */
+async function makeNeutral(
+  root: NodeRoot,
+  top: string,
+  session: WriteSession,
+  io: Io,
+): Promise<ResetOutcome> {
+  const { files, journal } = session;
+  const optional = await restoreJournal(session, optionalRecords(journal.journal));
+  const { writes, warnings, cgroups } = await planNeutral(root, top, files);
+  const applied = await applyWrites(writes, session);
+  if (applied.kind === 'not-journalled') {
+    throw new Failure(
+      statusOf(applied.code),
+      `${optional.results.length === 0 ? 'nothing was' : 'only memory.swap.max and memory.oom.group were'} written, since the old values cannot be journalled: ${applied.message}`,
+    );
+  }
+  const failed = new Set(
+    applied.results.filter(({ outcome }) => outcome === 'failed').map(({ write }) => targetKey(write)),
+  );
+  const keys = cgroups.flatMap((cgroup) => MEMORY_FILES.map((file) => targetKey({ cgroup, file })));
+  const neutral = new Set(keys.filter((key) => !failed.has(key)));
+  const failure = (await journal.forget(neutral)) ?? optional.notForgotten;
+  const results = [...optional.results, ...applied.results];
+  if (failure !== undefined) {
+    io.warn(`the cgroups are neutral, but the journal still holds their old values: ${failure.message}`);
+  }
+  return {
+    results,
+    others: {},
+    warnings: [...warnings, ...optional.changedByOthers.map(changedByOther)],
+    status: failure === undefined ? statusOfResults(results) : statusOf(failure.code),
+  };
+}
+
+async function planNeutral(
+  root: NodeRoot,
+  top: string,
+  files: LimitFiles,
+): Promise<ResetPlan & { readonly cgroups: readonly string[] }> {
+  const { cgroups, unlisted } = cgroupsAtAndBelow(root.cgroups, top);
+  const targets = cgroups.flatMap((cgroup) => MEMORY_FILES.map((file) => ({ cgroup, file })));
+  const warnings = [
+    warning(
+      'kubelet-writes-too',
+      'a kubelet of 1.37 with Memory QoS writes some of these files itself and may set them again',
+    ),
+    ...(cgroups.length === 0
+      ? [warning('no-kubepods', `there is no cgroup ${root.cgroups.nameOf(top)}`)]
+      : []),
+    ...unlisted.map((cgroup) => ({
+      ...warning(
+        'unreadable-folder',
+        `${root.cgroups.nameOf(cgroup)} cannot be listed: its subtree is left unchanged`,
+      ),
+      cgroup,
+    })),
+  ];
+  return { cgroups, writes: neutralWrites(cgroups, await readLimits(targets, files)), others: {}, warnings };
+}
+
+function changedByOther(record: LimitTarget): Warning {
+  const message = `${record.cgroup}/${record.file} was changed by another writer since nodeqos wrote it; the original value is restored anyway`;
+  return { ...warning('changed-by-others', message), cgroup: record.cgroup };
+}
