@@ -23,3 +23,7 @@ it('leaves a pod alone that restarts after an OOM kill, beside a leak under a bu
   expect(protect.deaths.filter(({ by }) => by === 'agent')).toEqual([]);
   expect(losses).toEqual([]);
 });
+
+it('makes no room for a small pod that had grown, when a critical one restarts', async () => {
+  expect((await compareTwins(lifeOf(1490))).losses.filter(isWrong)).toEqual([]);
+});

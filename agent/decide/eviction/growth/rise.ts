@@ -81,19 +81,19 @@ function growthWithin(samples: readonly GrowthSample[], signal: Signal, windowMs
   const restBytes = grown.reduce((rest, [, bytes]) => rest - bytes, fallBytes);
   const outsideBytes =
     restBytes > OUTSIDE_NOISE_BYTES ? liveBytes(used.slice(-window.length), restBytes) : 0n;
-  // A pod that only takes back what it had, as after a restart, has not grown. Whoever took that room meanwhile has.
-  const isHigher = (uid: string): boolean =>
-    (now.heldBytes.get(uid) ?? 0n) > (first.heldBytes.get(uid) ?? 0n);
   const live = grown
-    .filter(([uid, bytes]) => bytes > NOISE_BYTES && isHigher(uid))
+    .filter(([, bytes]) => bytes > NOISE_BYTES)
     .map(([uid, bytes]) => [uid, liveBytes(heldBy(uid, window), bytes)] as const);
   const mostBytes = greatest(outsideBytes, ...live.map(([, bytes]) => bytes));
   const isSubstantial = (bytes: bigint): boolean => bytes > NOISE_BYTES && bytes * MAX_SLOWER >= mostBytes;
+  // A pod that only takes back what it had, as after a restart, has not grown.
+  const hasGained = (uid: string): boolean =>
+    (now.heldBytes.get(uid) ?? 0n) > (first.heldBytes.get(uid) ?? 0n);
   return {
     overMs: now.atMs - first.atMs,
     pods: new Map(
       live
-        .filter(([, bytes]) => isSubstantial(bytes))
+        .filter(([uid, bytes]) => isSubstantial(bytes) && hasGained(uid))
         .map(([uid, bytes]) => [uid, riseOf(heldBy(uid, samples), window.length, bytes)]),
     ),
     outside: isSubstantial(outsideBytes) ? riseOf(used, window.length, outsideBytes) : undefined,
