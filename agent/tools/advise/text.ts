@@ -1,8 +1,8 @@
-import { wrapText } from '../../cli/console/wrap.ts';
 import type { Screen } from '../../io.ts';
 import type { Advice } from '../../model/sizing.ts';
 import { counted, humanBytes, humanDuration } from '../../text/human.ts';
 import { visible } from '../../text/visible.ts';
+import { wrapText } from '../shared/wrap-text.ts';
 import { yamlText } from '../shared/yaml-text.ts';
 import type { AdviceReport } from './rules/advice.ts';
 import { UNPROVEN } from './rules/container-advice.ts';

@@ -3,16 +3,17 @@ import { tmpdir } from 'node:os';
 import { basename, join, relative } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { type Command, defineCommand } from '../../cli/console/command.ts';
-import { foldedIo, wrapText } from '../../cli/console/wrap.ts';
 import { capacityOf, onNodeParams } from '../../cli/parse-params.ts';
 import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
 import type { RunParams } from '../../inputs/params.ts';
 import type { Io } from '../../io.ts';
 import { shellWord } from '../../text/shell-word.ts';
 import { visible } from '../../text/visible.ts';
+import { wrapText } from '../shared/wrap-text.ts';
 import { DEMO_MEMORY, demoFiles, LEAK, LEAKING_POD } from './demo-node.ts';
 import type { FakeNodeInputs } from './fake-node.ts';
 import { buildFakeTree } from './fake-tree-command.ts';
+import { foldedIo } from './folded-io.ts';
 import { LeakSimulation } from './leak.ts';
 
 /** Runs one nodeqos command line; `argv` is what follows `nodeqos`. */

@@ -1,12 +1,12 @@
 import { API_VERSION } from '../../../config/api-version.ts';
 import { defineCommand } from '../../cli/console/command.ts';
-import { wrapText } from '../../cli/console/wrap.ts';
 import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, ROOT_OPTIONS } from '../../cli/options.ts';
 import { onNodeParams } from '../../cli/parse-params.ts';
 import { EXIT, Failure } from '../../exit.ts';
 import { visible } from '../../text/visible.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { printDocument } from '../shared/print.ts';
+import { wrapText } from '../shared/wrap-text.ts';
 import { gatherFacts } from './gather.ts';
 import { CHECK_GROUPS, type CheckState, type DoctorCheck, type DoctorFeature } from './rules/check.ts';
 import { type DoctorReport, doctorReport, firstBlocker } from './rules/report.ts';

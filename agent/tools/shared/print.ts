@@ -1,10 +1,11 @@
 import Table from 'cli-table3';
 import { formatQuantity, quantityOf } from '../../../config/numbers/quantity.ts';
 import type { Amount, Signal } from '../../../config/signal.ts';
-import { fold, wrapText } from '../../cli/console/wrap.ts';
+import { fold } from '../../cli/console/wrap.ts';
 import type { Io, Screen } from '../../io.ts';
 import { jsonText } from '../../text/json-text.ts';
 import { visible } from '../../text/visible.ts';
+import { wrapText } from './wrap-text.ts';
 import { yamlText } from './yaml-text.ts';
 
 export type OutputFormat = 'table' | 'json' | 'yaml';

@@ -1,5 +1,5 @@
-import { wrapText } from '../../cli/console/wrap.ts';
 import { visibleAscii } from '../../text/visible.ts';
+import { wrapText } from '../shared/wrap-text.ts';
 
 const SGR = { bold: 1, dim: 2, inverse: 7, red: 31, green: 32, yellow: 33, cyan: 36 } as const;
 const FIRST_COLOUR = 30;

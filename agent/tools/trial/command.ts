@@ -1,7 +1,6 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import { defineCommand } from '../../cli/console/command.ts';
-import { wrapText } from '../../cli/console/wrap.ts';
 import { EXIT } from '../../exit.ts';
 import { reportWarnings, type Screen } from '../../io.ts';
 import { unavailable } from '../../peers/https.ts';
@@ -13,6 +12,7 @@ import { printDocument } from '../shared/print.ts';
 import { PROMETHEUS_OPTIONS, scrapedAgents } from '../shared/prometheus/agents.ts';
 import { type Row, workloadOf } from '../shared/prometheus/queries.rules.ts';
 import { WORKLOAD_OPTIONS, workloadFilter } from '../shared/workload-filter.ts';
+import { wrapText } from '../shared/wrap-text.ts';
 import { type TrialEviction, type TrialResult, trialQueries, trialResult } from './trial.rules.ts';
 
 export const trialCommand = defineCommand({

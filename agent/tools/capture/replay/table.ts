@@ -1,6 +1,5 @@
 import { formatDuration } from '../../../../config/numbers/duration.ts';
 import { isSignal } from '../../../../config/signal.ts';
-import { wrapText } from '../../../cli/console/wrap.ts';
 import { forecastText } from '../../../decide/forecast/describe.ts';
 import type { Screen } from '../../../io.ts';
 import type { Assumption } from '../../../model/verdict.ts';
@@ -8,6 +7,7 @@ import { counted } from '../../../text/human.ts';
 import { assumptionLines } from '../../../text/verdict.ts';
 import { visible } from '../../../text/visible.ts';
 import { drawTable, paragraph, thresholdAmountText } from '../../shared/print.ts';
+import { wrapText } from '../../shared/wrap-text.ts';
 import { type ComparisonSummary, isSameTick, NOTHING_COMPARED, withComparedTick } from './compare.rules.ts';
 import { evictionsOf, type ReplayedEviction, type ReplayedTick } from './replay.rules.ts';
 

@@ -1,6 +1,5 @@
 import { API_VERSION } from '../../../../config/api-version.ts';
 import { defineCommand } from '../../../cli/console/command.ts';
-import { wrapText } from '../../../cli/console/wrap.ts';
 import { NODE_OPTIONS } from '../../../cli/options.ts';
 import { availableInForce } from '../../../decide/eviction/signals/own-pages.ts';
 import { amountText, valueText } from '../../../decide/eviction/signals/usage.ts';
@@ -24,6 +23,7 @@ import {
   STATS_OPTIONS,
 } from '../../shared/options.ts';
 import { drawTable, printDocument } from '../../shared/print.ts';
+import { wrapText } from '../../shared/wrap-text.ts';
 import { type GapEvidence, memoryGapNote } from './memory-gap.rules.ts';
 import type { NodeStatus } from './status.rules.ts';
 import { readStatusWithHost } from './status.ts';
