@@ -6,14 +6,7 @@ import { MEMORY_FILES } from '../../../cgroup/tree/memory-files.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { applyWrites, type WriteResult } from '../../../cgroup/write/apply.ts';
 import { emptyJournal, type Journal } from '../../../cgroup/write/journal.ts';
-import {
-  cgroupsAtAndBelow,
-  neutralWrites,
-  optionalRecords,
-  type ResetWrite,
-  resetEntry,
-  restorations,
-} from '../../../cgroup/write/reset.ts';
+import { optionalRecords, type ResetWrite, restorations } from '../../../cgroup/write/reset.ts';
 import { readLimits, restoreJournal } from '../../act/memory-qos/restore.ts';
 import { thawLeftovers } from '../../assembly/limits/thaw.ts';
 import {
@@ -33,6 +26,7 @@ import { type InputRoot, loadRoot } from '../../inputs/root.ts';
 import { type Io, reportWarnings } from '../../io.ts';
 import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
+import { cgroupsAtAndBelow, neutralWrites, resetEntry } from './reset.rules.ts';
 
 interface ResetParams extends OnNodeParams {
   /** Write the kernel's defaults instead of the journalled values. */
