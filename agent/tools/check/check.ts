@@ -16,7 +16,6 @@ import {
   memoryQosPolicy,
   pressureTransitionPeriodMs,
 } from '../../../config/policy.ts';
-import { type ProfileReport, profileReport } from '../../../config/profile-report.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import { defined } from '../../../config/text/defined.ts';
 import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
@@ -38,6 +37,7 @@ import { OversizedInput } from '../../observe/files/input-file.ts';
 import { readHiddenMemory } from '../../observe/node/own-memory.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import { checkInputs } from './inputs.ts';
+import { type ProfileReport, profileReport } from './profile-report.rules.ts';
 
 export interface ConfigReport {
   readonly apiVersion: typeof API_VERSION;

@@ -1,7 +1,6 @@
 import { formatFinding } from '../../../config/finding.ts';
 import { rulesMinor } from '../../../config/kubelet/version.ts';
 import { formatDuration } from '../../../config/numbers/duration.ts';
-import type { ProfileSetting } from '../../../config/profile-report.ts';
 import { watchFiles } from '../../../config/watch.ts';
 import { defineCommand } from '../../cli/console/command.ts';
 import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, POD_OPTIONS, ROOT_OPTIONS } from '../../cli/options.ts';
@@ -14,6 +13,7 @@ import { basisLines } from '../shared/basis-text.rules.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS } from '../shared/options.ts';
 import { drawTable, type OutputFormat, printDocument, thresholdAmountText } from '../shared/print.ts';
 import { type ConfigReport, checkConfiguration, type EffectiveConfiguration } from './check.ts';
+import type { ProfileSetting } from './profile-report.rules.ts';
 
 interface CheckArguments extends NodeArguments {
   readonly file: string | undefined;
