@@ -3,7 +3,7 @@ import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, ROOT_OPTIONS } from '../../cli/
 import { onNodeParams } from '../../cli/parse-params.ts';
 import { reportWarnings } from '../../io.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
-import { printApplyResult } from './apply-command.ts';
+import { printApplyResult } from './apply-result.ts';
 import { resetLimits } from './reset.ts';
 
 export const resetCommand = defineCommand({
