@@ -71,7 +71,7 @@ function restoration(record: JournalRecord, current: string | null): ResetWrite 
   };
 }
 
-export function changeOfPrepared(prepared: Prepared<ResetWrite>): Change {
+function changeOfPrepared(prepared: Prepared<ResetWrite>): Change {
   return changeOf(prepared.kind === 'ready' ? prepared.write : prepared.result.write);
 }
 
