@@ -1,5 +1,4 @@
 import { defined } from '../../config/text/defined.ts';
-import { parseLimit } from './memory-files.ts';
 
 /**
  * Parsers for cgroup interface files other than limits. Keys vary between kernel versions, so any order is accepted and
@@ -41,42 +40,6 @@ export function parseCounter(text: string): bigint | undefined {
   return trimmed.startsWith('-') && DIGITS.test(trimmed.slice(1)) ? 0n : undefined;
 }
 
-/** memory.events and memory.events.local (kernel, cgroup-v2): how often each thing happened. */
-export interface MemoryEvents {
-  readonly low?: bigint;
-  readonly high?: bigint;
-  readonly max?: bigint;
-  readonly oom?: bigint;
-  readonly oomKill?: bigint;
-  readonly oomGroupKill?: bigint;
-}
-
-/** Parses memory.events or memory.events.local, skipping unused counters of newer kernels. */
-export function parseMemoryEvents(text: string): MemoryEvents {
-  const values = parseFlatKeyed(text);
-  return defined({
-    low: values.get('low'),
-    high: values.get('high'),
-    max: values.get('max'),
-    oom: values.get('oom'),
-    oomKill: values.get('oom_kill'),
-    oomGroupKill: values.get('oom_group_kill'),
-  });
-}
-
-/** memory.swap.events. */
-export interface SwapEvents {
-  readonly high?: bigint;
-  readonly max?: bigint;
-  readonly fail?: bigint;
-}
-
-/** Reads memory.swap.events. */
-export function parseSwapEvents(text: string): SwapEvents {
-  const values = parseFlatKeyed(text);
-  return defined({ high: values.get('high'), max: values.get('max'), fail: values.get('fail') });
-}
-
 /** cgroup.events: whether any process is in the subtree, and whether it is frozen. */
 export interface CgroupEvents {
   readonly populated?: boolean;
@@ -103,29 +66,6 @@ export function parseProcs(text: string): readonly number[] {
     }
   }
   return [...pids].sort((a, b) => a - b);
-}
-
-/** The swap files of one cgroup; they are missing on a kernel or machine without swap. */
-export interface SwapFiles {
-  readonly currentBytes?: bigint;
-  readonly high?: bigint | 'max';
-  readonly max?: bigint | 'max';
-  readonly peakBytes?: bigint;
-}
-
-/** Reads memory.swap.{current,high,max,peak} from their strings, each undefined if the file is missing. */
-export function parseSwapFiles(texts: {
-  readonly current: string | undefined;
-  readonly high: string | undefined;
-  readonly max: string | undefined;
-  readonly peak: string | undefined;
-}): SwapFiles {
-  return defined({
-    currentBytes: texts.current === undefined ? undefined : parseCounter(texts.current),
-    high: texts.high === undefined ? undefined : parseLimit(texts.high),
-    max: texts.max === undefined ? undefined : parseLimit(texts.max),
-    peakBytes: texts.peak === undefined ? undefined : parseCounter(texts.peak),
-  });
 }
 
 /**

@@ -6,9 +6,7 @@ import {
   flatKeyedValue,
   parseCounter,
   parseFlatKeyed,
-  parseMemoryEvents,
   parsePressure,
-  parseSwapEvents,
   workingSetInText,
 } from '../../../cgroup/tree/parse.ts';
 
@@ -68,8 +66,8 @@ describe.skipIf(folder === undefined)('kernel files as captured', () => {
     const current = parseCounter(text(`${base}/memory.current`));
     expect(workingSetInText(current, text(`${base}/memory.stat`))).toBe(10135646208n);
     expect(parseLimit(text(`${base}/memory.swap.max`))).toBe(0n);
-    expect(Object.keys(parseMemoryEvents(text(`${base}/memory.events`)))).toContain('oomKill');
-    expect(Object.keys(parseSwapEvents(text(`${base}/memory.swap.events`)))).toContain('max');
+    expect(parseFlatKeyed(text(`${base}/memory.events`)).has('oom_kill')).toBe(true);
+    expect(parseFlatKeyed(text(`${base}/memory.swap.events`)).has('max')).toBe(true);
   });
 
   it('memory.numa_stat is no flat keyed file: none of its lines is taken for a counter', () => {

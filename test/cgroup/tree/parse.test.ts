@@ -4,10 +4,7 @@ import {
   parseCgroupEvents,
   parseCounter,
   parseFlatKeyed,
-  parseMemoryEvents,
   parseProcs,
-  parseSwapEvents,
-  parseSwapFiles,
   workingSetInText,
 } from '../../../cgroup/tree/parse.ts';
 
@@ -64,30 +61,6 @@ describe('parseCounter', () => {
 });
 
 describe('event files', () => {
-  it('memory.events, with a counter of a newer kernel', () => {
-    const text = 'low 1\nhigh 2\nmax 3\noom 4\noom_kill 5\noom_group_kill 6\nsock_throttled 7\n';
-    expect(parseMemoryEvents(text)).toEqual({
-      low: 1n,
-      high: 2n,
-      max: 3n,
-      oom: 4n,
-      oomKill: 5n,
-      oomGroupKill: 6n,
-    });
-  });
-
-  it('memory.events of an old kernel lacks keys, and they stay absent', () => {
-    expect(Object.entries(parseMemoryEvents('low 0\nhigh 2\n'))).toEqual([
-      ['low', 0n],
-      ['high', 2n],
-    ]);
-  });
-
-  it('memory.swap.events', () => {
-    expect(parseSwapEvents('high 1\nmax 2\nfail 3\n')).toEqual({ high: 1n, max: 2n, fail: 3n });
-    expect(Object.keys(parseSwapEvents(''))).toEqual([]);
-  });
-
   it.each([
     ['populated 1\nfrozen 0\n', { populated: true, frozen: false }],
     ['populated 0\nfrozen 1\n', { populated: false, frozen: true }],
@@ -108,24 +81,6 @@ describe('parseProcs', () => {
     ['99999999999999999999\n8', [8]],
   ])('%j', (text, pids) => {
     expect(parseProcs(text)).toEqual(pids);
-  });
-});
-
-describe('parseSwapFiles', () => {
-  it('reads what is there', () => {
-    const texts = { current: '4096\n', high: 'max\n', max: '0\n', peak: '8192\n' };
-    expect(parseSwapFiles(texts)).toStrictEqual({
-      currentBytes: 4096n,
-      high: 'max',
-      max: 0n,
-      peakBytes: 8192n,
-    });
-  });
-
-  it('leaves out files that are missing or empty', () => {
-    expect(parseSwapFiles({ current: undefined, high: undefined, max: '', peak: undefined })).toStrictEqual(
-      {},
-    );
   });
 });
 
