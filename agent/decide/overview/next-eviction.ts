@@ -4,7 +4,7 @@ import { humanDuration } from '../../text/human.ts';
 import { whereFirst } from '../../text/ordered-by.ts';
 import { amountText } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
-import { type ThresholdOutlook, timeAtRateMs } from './signals.ts';
+import type { ThresholdOutlook } from './signals.ts';
 
 /** When a threshold evicts. Only an agent knows how much of a grace period has passed. */
 export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: boolean): string {
@@ -35,16 +35,14 @@ export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: bool
 
 /** Crossing a derived threshold evicts nobody. Growth may go on until the floor. */
 function floorText(outlook: ThresholdOutlook, { restingBytes }: ThresholdBasis): string {
-  const { threshold, amount, distance, crossedInMs, ratePerMinute } = outlook;
+  const { threshold, amount, distance, evictsInMs } = outlook;
   const { signal } = threshold;
   const floor = `its floor of ${amountText(signal, restingBytes)}`;
-  const marginBytes = amount - Number(restingBytes);
-  if (distance + marginBytes < 0)
-    return `once the node stalls or runs out of memory: ${signal} is below ${floor}`;
-  const leftMs = (crossedInMs ?? Infinity) + timeAtRateMs(marginBytes, ratePerMinute ?? 0);
-  return leftMs === Infinity
-    ? `if growth takes ${signal} down by another ${signalAmountText(signal, distance + marginBytes)}, to ${floor}`
-    : `in about ${timeLeftText(leftMs)}, when ${signal} is about to reach ${floor}`;
+  const aboveFloorBytes = distance + amount - Number(restingBytes);
+  if (aboveFloorBytes < 0) return `once the node stalls or runs out of memory: ${signal} is below ${floor}`;
+  return evictsInMs === null
+    ? `if growth takes ${signal} down by another ${signalAmountText(signal, aboveFloorBytes)}, to ${floor}`
+    : `in about ${timeLeftText(evictsInMs)}, when ${signal} is about to reach ${floor}`;
 }
 
 /** What `eviction.lookahead` adds to the time of a threshold that is still ahead. */

@@ -1,6 +1,7 @@
+import { atRest } from '../../../config/eviction/derived.ts';
 import { MINUTE_MS } from '../../../config/numbers/duration.ts';
 import { amountIn } from '../../../config/numbers/percent.ts';
-import type { Signal, Threshold } from '../../../config/signal.ts';
+import type { Signal, Threshold, ThresholdBasis } from '../../../config/signal.ts';
 import type { ThresholdStatus } from '../../model/eviction.ts';
 import type { Forecast } from '../../model/forecast.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
@@ -61,7 +62,11 @@ export function thresholdOutlooks(
       }
       const crossedInMs = timeToCrossMs(known, trends);
       const isNear = isNearby(distance, reading.capacity) || (crossedInMs ?? Infinity) < NEAR_MS;
-      const evictsInMs = crossedInMs === null ? null : Math.max(1, crossedInMs + gracePeriodMs);
+      const dueInMs =
+        threshold.basis === undefined
+          ? crossedInMs
+          : timeToFloorMs({ ...known, crossedInMs }, threshold.basis, trends);
+      const evictsInMs = dueInMs === null ? null : Math.max(1, dueInMs + gracePeriodMs);
       return [{ ...known, severity: isNear ? 'near' : 'ok', crossedInMs, evictsInMs }];
     })
     .toSorted(byUrgency);
@@ -103,13 +108,14 @@ function shownRatePerMinute(
   const [lasting, latest] = [lastingRatePerMinute(signal, trends), latestRatePerMinute(signal, trends)];
   const isImminent = thresholds.some((one) => {
     if (one.signal !== signal) return false;
-    const distance = Number(usable(reading) - amountIn(one.value, reading.capacity));
-    return distance >= 0 && timeAtRateMs(distance, latest) < IMMINENT_MS;
+    const above = ({ value }: Threshold): number =>
+      Number(usable(reading) - amountIn(value, reading.capacity));
+    return above(atRest(one)) >= 0 && timeAtRateMs(above(one), latest) < IMMINENT_MS;
   });
   return isImminent ? Math.min(latest, lasting ?? 0) : lasting;
 }
 
-export function timeAtRateMs(distance: number, ratePerMinute: number): number {
+function timeAtRateMs(distance: number, ratePerMinute: number): number {
   return ratePerMinute < 0 ? Math.round((distance * MINUTE_MS) / -ratePerMinute) : Infinity;
 }
 
@@ -132,6 +138,20 @@ function timeToCrossMs(
   if (forecast !== undefined) return Math.min(forecast.timeLeftMs, atRateMs);
   const isFalling = ratePerMinute === latestRatePerMinute(signal, trends) || keepsFalling(samples, signal);
   return atRateMs < NEAR_MS && isFalling ? atRateMs : null;
+}
+
+/** Growth may go on below a derived threshold, until its floor. Forecasts end at the threshold. */
+function timeToFloorMs(
+  outlook: Omit<ThresholdOutlook, 'severity' | 'evictsInMs'>,
+  { restingBytes }: ThresholdBasis,
+  trends: Trends,
+): number | null {
+  const { amount, distance, crossedInMs, ratePerMinute } = outlook;
+  const marginBytes = amount - Number(restingBytes);
+  if (distance < 0)
+    return timeToCrossMs({ ...outlook, distance: distance + marginBytes }, { ...trends, forecasts: [] });
+  const leftMs = (crossedInMs ?? Infinity) + timeAtRateMs(marginBytes, ratePerMinute ?? 0);
+  return leftMs === Infinity ? null : leftMs;
 }
 
 const isMemory = ({ threshold }: ThresholdOutlook): boolean => starvedResource(threshold.signal) === 'memory';

@@ -112,6 +112,35 @@ describe('the next eviction', () => {
     expect(nodeOverview({ ...inputs, policy, forecasts }).next.when).toBe(when);
   });
 
+  it('stays with a leak that has crossed its derived threshold, beside a signal that falls too', () => {
+    const node = { hasKubelet: true, capacityBytes: 8192n * MI, podsLimitBytes: 8000n * MI };
+    const thresholds = derivedThresholds([hard('memory.available', '100Mi')], node, 'honest');
+    const accounting = {
+      availability: 'honest',
+      swap: 'ignore',
+      stall: { share: 0.1, durationMs: 1000 },
+    } as const;
+    const forecasts = thresholds
+      .filter(({ signal }) => signal === 'allocatableMemory.available')
+      .map((threshold) => ({ threshold, timeLeftMs: 360_000, fallPerSecond: 10 << 20 }));
+    const samples = [
+      { atMs: -1000, bytes: 260n * MI },
+      { atMs: 0, bytes: 250n * MI },
+    ];
+    const memory = {
+      ...INITIAL_EVICTION_STATE.memory,
+      trend: new Map([['memory.available', samples] as const]),
+    };
+    const reading = { available: 2000n * MI, honestBytes: 250n * MI, stallUs: 0n };
+    const { next } = nodeOverview({
+      ...overviewInputs(PODS, reading, { 'allocatableMemory.available': '4Gi' }),
+      policy: policyOf(thresholds, { accounting, evictsCause: true }),
+      state: { ...INITIAL_EVICTION_STATE, memory },
+      forecasts,
+    });
+    expect(next.when).toBe('in about 15 s, when memory.available is about to reach its floor of 100Mi');
+  });
+
   it('is for memory while a full disk can evict no pod', () => {
     const policy = policyOf([HARD, hard('nodefs.available', '10%')]);
     const { next, signals } = nodeOverview({
