@@ -1,5 +1,4 @@
 import { Judge, type Verdict, WRONG } from './judge.ts';
-import { HOUSEKEEPING_MS } from './kubelet.ts';
 import type { Life, LifePod, LifeStep } from './life.ts';
 import { playProtected } from './protect.ts';
 import { type Death, Twin } from './twin.ts';
@@ -21,7 +20,12 @@ export interface Comparison {
 
 /** Plays a story with the kubelet alone and with the agent, and compares the dead. */
 export async function compareTwins(life: Life): Promise<Comparison> {
-  const [alone, protect] = [playedAlone(life), new Twin(life)];
+  const alone = new Twin(life);
+  while (!alone.isOver) alone.time.next();
+  const byKubelet = new Map<string, Verdict>();
+  const protect: Twin = new Twin(life, (pod) => {
+    byKubelet.set(pod.spec.name, new Judge(protect).verdictOn(pod));
+  });
   const judge = new Judge(protect);
   const chosen = new Map<string, Loss>();
   const ended = new Set<string>();
@@ -47,15 +51,10 @@ export async function compareTwins(life: Life): Promise<Comparison> {
   });
   for (const death of firstDeaths(protect).filter(({ name }) => !hasLost(alone, name))) {
     const loss = death.by === 'agent' ? chosen.get(death.name) : undefined;
-    losses.push(loss ?? { name: death.name, verdict: verdictOnOthers(death, alone, protect) });
+    const { name } = death;
+    losses.push(loss ?? { name, verdict: verdictOnOthers(death, byKubelet.get(name), alone, protect) });
   }
   return { life, alone, protect, losses };
-}
-
-function playedAlone(life: Life, laterMs = 0): Twin {
-  const twin = new Twin(life, laterMs);
-  while (!twin.isOver) twin.time.next();
-  return twin;
 }
 
 export function isWrong({ verdict }: Loss): boolean {
@@ -78,21 +77,19 @@ function hasLost({ deaths }: Twin, name: string, byMs = Infinity): boolean {
   return deaths.some((death) => death.name === name && death.atMs <= byMs);
 }
 
-/** The kubelet looks every ten seconds, so whom it evicts in a short shortage depends on when it was started. */
-function livedByChance(name: string, life: Life): boolean {
-  for (let laterMs = 1000; laterMs < HOUSEKEEPING_MS; laterMs += 1000)
-    if (hasLost(playedAlone(life, laterMs), name)) return true;
-  return false;
-}
-
 /** Once the twins have lost different pods, the next shortage meets two different nodes. */
-function verdictOnOthers({ name, atMs, by, leftMi }: Death, alone: Twin, protect: Twin): Verdict {
+function verdictOnOthers(
+  { name, atMs, by, leftMi }: Death,
+  ofKubelet: Verdict | undefined,
+  alone: Twin,
+  protect: Twin,
+): Verdict {
   const hasLostMore = (one: Twin, other: Twin): boolean =>
     one.deaths.some(
       (death) => death.name !== name && death.atMs <= atMs && !hasLost(other, death.name, atMs),
     );
-  if (by !== 'agent' && hasLostMore(alone, protect) && livedByChance(name, alone.life))
-    return 'not by the agent, and lost without it too if the kubelet looks at other moments';
+  if (by === 'kubelet' && ofKubelet === 'case 1: growth into a request' && hasLostMore(alone, protect))
+    return 'case 1, by the kubelet, where another pod was saved';
   // A file that thrashes on the fuller node becomes active on this one, and the kubelet counts that as used.
   const isForCache = by === 'kubelet' && leftMi > protect.life.node.thresholdMi;
   return isForCache && hasLostMore(protect, alone)

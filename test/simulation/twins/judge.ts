@@ -8,7 +8,7 @@ export const RIGHT = [
   'case 1: growth into a request',
   'case 2: it ranks before the cause and ends the shortage',
   'case 3: the node stalls',
-  'not by the agent, and lost without it too if the kubelet looks at other moments',
+  'case 1, by the kubelet, where another pod was saved',
 ] as const;
 
 export const WRONG = [

@@ -30,8 +30,7 @@ export class Twin {
   readonly account: string[] = [];
   #lastStepAtMs = 0;
 
-  /** `laterMs` shifts the kubelet's checks, whose moments are a matter of chance. */
-  constructor(life: Life, laterMs = 0) {
+  constructor(life: Life, kubeletChooses?: (pod: PodWorkload) => void) {
     const { time, node } = this;
     const kernel = new TwinKernel(life.node);
     this.life = life;
@@ -41,6 +40,7 @@ export class Twin {
       node,
       kernel,
       evicts: (pod) => {
+        kubeletChooses?.(pod);
         this.dies(pod, 'kubelet');
       },
     });
@@ -57,7 +57,7 @@ export class Twin {
       this.#at(step.atSeconds * 1000, () => {
         this.#take(step);
       });
-    time.in((life.seed * 3701 + laterMs) % HOUSEKEEPING_MS, this.kubelet.housekeep);
+    time.in((life.seed * 3701) % HOUSEKEEPING_MS, this.kubelet.housekeep);
     this.#beat();
   }
 

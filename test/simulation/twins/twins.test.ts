@@ -24,6 +24,15 @@ it('leaves a pod alone that restarts after an OOM kill, beside a leak under a bu
   expect(losses).toEqual([]);
 });
 
+it('leaves the kubelet to make room for a request, once a pod is saved from the OOM killer', async () => {
+  const { alone, losses } = await compareTwins(lifeOf(1185));
+  expect(alone.deaths[0]).toMatchObject({ name: 'app-6', by: 'kubepods' });
+  expect(losses).toMatchObject([
+    { name: 'app-2', verdict: 'a burst or a start' },
+    { name: 'app-5', verdict: 'case 1, by the kubelet, where another pod was saved' },
+  ]);
+});
+
 it('makes no room for a small pod that had grown, when a critical one restarts', async () => {
   expect((await compareTwins(lifeOf(1490))).losses.filter(isWrong)).toEqual([]);
 });
