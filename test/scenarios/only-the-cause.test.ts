@@ -3,6 +3,7 @@ import { neededUsage } from '../../agent/decide/eviction/decide.ts';
 import { recheckEviction } from '../../agent/decide/eviction/recheck.ts';
 import { countedReadings } from '../../agent/decide/eviction/signals/accounting.ts';
 import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import { nodeOverview } from '../../agent/decide/overview/overview.ts';
 import { evictionQueue, situationOf, verdictEntry } from '../../agent/decide/overview/queue.ts';
 import type { PressureOrder } from '../../agent/model/eviction.ts';
 import { verdictSentence } from '../../agent/text/verdict.ts';
@@ -79,10 +80,11 @@ function live({ left: atFirst, pods, outside = () => 0, capacityGi = 8, seconds 
   const alive = new Map(Object.entries(pods));
   const sum = (of: (tenant: Tenant) => number) => [...alive.values()].reduce((all, one) => all + of(one), 0);
   const total = atFirst + sum((one) => heldAt(one, 0));
-  const evicted: { name: string; left: number; order: PressureOrder }[] = [];
+  const evicted: { name: string; left: number; second: number; order: PressureOrder }[] = [];
   const asked: string[] = [];
   const reasons = new Set<string>();
   const shown = new Set<string>();
+  const countdown: { second: number; dueSecond: number; when: string; severity: string }[] = [];
   let reads = 0;
   for (let tick = 0; tick * TICK_SECONDS < seconds; tick += 1) {
     const second = tick * TICK_SECONDS;
@@ -109,6 +111,9 @@ function live({ left: atFirst, pods, outside = () => 0, capacityGi = 8, seconds 
         policy: story.policy,
       };
       shown.add(verdictSentence(verdictEntry(evictionQueue(situationOf(inputs)))));
+      const { signals, next } = nodeOverview({ ...inputs, wallMs: 0 });
+      const inMs = signals[0]?.thresholds[0]?.evictsInMs ?? null;
+      if (inMs !== null) countdown.push({ ...next, second, dueSecond: second + inMs / 1000 });
     }
     for (const why of Object.values(story.withheld)) reasons.add(why);
     for (const order of story.orders) {
@@ -126,7 +131,7 @@ function live({ left: atFirst, pods, outside = () => 0, capacityGi = 8, seconds 
       asked.push(name);
       const isRefused = alive.get(name)?.hasBudget === true;
       story.end(second, isRefused ? { kind: 'refused', why: 'a budget refuses' } : { kind: 'gone' });
-      if (!isRefused && alive.delete(name)) evicted.push({ name, left, order });
+      if (!isRefused && alive.delete(name)) evicted.push({ name, left, second, order });
     }
   }
   return {
@@ -136,6 +141,7 @@ function live({ left: atFirst, pods, outside = () => 0, capacityGi = 8, seconds 
     reasons: [...reasons].join('\n'),
     reads,
     shown,
+    countdown,
   };
 }
 
@@ -407,6 +413,40 @@ describe('under the profile protect', () => {
     expect(name).toBe('leaker');
     expect(left).toBeGreaterThan(1100);
     expect(order.message).toContain('Other pods are using 1000Mi of page cache within their requests');
+  });
+
+  const DB = { holds: 100, request: 3200, activeCache: 3000 };
+  const FOR_CACHE = 'before a growing pod takes the 2.9Gi of page cache that other pods are using';
+  const AT_FLOOR = 'when memory.available is about to reach its floor of 100Mi';
+
+  it.each<[string, Life, string]>([
+    ['a slow leak', { left: 400, pods: { app: { holds: rising(10) } } }, AT_FLOOR],
+    ['a fast leak', { left: 2500, pods: { app: { holds: rising(100) } } }, AT_FLOOR],
+    ['a leak beside cache in use', { left: 5000, pods: { db: DB, app: { holds: rising(80) } } }, FOR_CACHE],
+    [
+      'a leak where all spare memory is cache in use',
+      { left: 3050, pods: { db: DB, app: { holds: rising(2, 0) } } },
+      FOR_CACHE,
+    ],
+    [
+      'growth into a request, which may take that cache',
+      { left: 3500, pods: { ...LARGE, db: DB, app: { holds: rising(150), request: 4000 } } },
+      AT_FLOOR,
+    ],
+  ])('top counts down to the eviction for %s', (_, life, reason) => {
+    const { evicted, countdown } = live({ ...life, isWatched: true });
+    const [{ second } = expect.unreachable()] = evicted;
+    expect(second - (countdown[0]?.second ?? Infinity)).toBeGreaterThan(4);
+    for (const { dueSecond, when, severity } of countdown) {
+      expect(Math.abs(dueSecond - second)).toBeLessThan(1);
+      expect([severity, when]).toEqual(['near', expect.stringContaining(reason)]);
+    }
+  });
+
+  it('top does not count down to the cache in use if a limit ends the growth before it', () => {
+    const app = { holds: rising(80, 20, 1500), limit: 1500 };
+    const { dead, countdown } = live({ left: 5000, pods: { db: DB, app }, isWatched: true });
+    expect([dead, countdown.filter(({ when }) => when.includes('page cache'))]).toEqual([[], []]);
   });
 
   it.each<[string, Life, string]>([

@@ -1,30 +1,26 @@
 import type { Signal, ThresholdBasis } from '../../../config/signal.ts';
 import type { Readings } from '../../model/node.ts';
+import type { Observation } from '../../model/observation.ts';
 import { humanDuration } from '../../text/human.ts';
 import { whereFirst } from '../../text/ordered-by.ts';
 import { amountText } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
+import type { Floor } from './floor.ts';
 import type { ThresholdOutlook } from './signals.ts';
 
 /** When a threshold evicts. Only an agent knows how much of a grace period has passed. */
 export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: boolean): string {
   if (outlook === undefined) return 'never: no observed signal has a threshold';
-  const { threshold, type, amount, distance, severity, evictsInMs } = outlook;
+  const { threshold, amount, distance, floor, severity, evictsInMs } = outlook;
   const { signal, gracePeriodMs } = threshold;
   const limit = signalAmountText(signal, amount);
-  if (severity !== 'met' && threshold.basis !== undefined) return floorText(outlook, threshold.basis);
-  if (severity !== 'met' && distance < 0)
-    return `once the node stalls or runs out of memory: ${signal} is below ${limit}`;
+  if (floor !== undefined) return severity === 'met' ? dueText(outlook, floor) : floorText(outlook, floor);
+  if (severity !== 'met' && distance < 0) return deferredText(outlook, 'threshold', amount);
   if (evictsInMs === null) {
     const grace = gracePeriodMs === 0 ? '' : ` for ${humanDuration(gracePeriodMs)}`;
     return `if ${signal} falls another ${signalAmountText(signal, distance)}, below ${limit}${grace}`;
   }
-  if (evictsInMs === 0) {
-    if (distance < 0) return `now: ${signal} is below its ${type} threshold of ${limit}`;
-    return threshold.minReclaim === null
-      ? `now: without the page cache that pods are using, ${signal} is below ${limit}`
-      : `now: ${signal} fell below ${limit}, and its minimum reclaim is not reached`;
-  }
+  if (evictsInMs === 0) return metText(outlook);
   const left = timeLeftText(evictsInMs);
   if (severity === 'met')
     return `${knowsGrace ? 'in' : 'within'} ${left}, unless ${signal} rises above ${limit}`;
@@ -33,16 +29,55 @@ export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: bool
     : `in about ${left}, once ${signal} stays below ${limit} for ${humanDuration(gracePeriodMs)}`;
 }
 
+function metText({ threshold: { signal }, type, amount, distance }: ThresholdOutlook): string {
+  const limit = signalAmountText(signal, amount);
+  return distance < 0
+    ? `now: ${signal} is below its ${type} threshold of ${limit}`
+    : `now: ${signal} fell below ${limit}, and its minimum reclaim is not reached`;
+}
+
+/** What still has to happen below a level, as in thresholds/confirmation.ts. */
+function deferredText(outlook: ThresholdOutlook, level: 'floor' | 'threshold', amount: number): string {
+  const { signal } = outlook.threshold;
+  const limit = signalAmountText(signal, amount);
+  if (level === 'threshold' && outlook.reserve > 0)
+    return `once the node stalls or runs out of memory: ${signal} is below ${limit}`;
+  const half = signalAmountText(signal, Math.floor(amount / 2));
+  return `once ${withReserve(outlook)}, already below its ${level} of ${limit}, falls below ${half} or is about to run out, or the node stalls`;
+}
+
 /** Crossing a derived threshold evicts nobody. Growth may go on until the floor. */
-function floorText(outlook: ThresholdOutlook, { restingBytes }: ThresholdBasis): string {
-  const { threshold, amount, distance, evictsInMs } = outlook;
+function floorText(outlook: ThresholdOutlook, { amount, distance, cacheInUse }: Floor): string {
+  const { threshold, evictsInMs } = outlook;
+  if (distance < 0) return deferredText(outlook, 'floor', amount);
+  const text = (bytes: number): string => signalAmountText(threshold.signal, bytes);
+  const time = evictsInMs === null ? undefined : `in about ${timeLeftText(evictsInMs)}`;
+  if (cacheInUse > 0)
+    return `${time ?? 'if the growth continues'}, before a growing pod takes the ${text(cacheInUse)} of page cache that other pods are using`;
+  return time === undefined
+    ? `if growth takes ${withReserve(outlook)} down by another ${text(distance)}, to its floor of ${text(amount)}`
+    : `${time}, when ${withReserve(outlook)} is about to reach its floor of ${text(amount)}`;
+}
+
+/** Why a derived threshold is met. */
+function dueText(outlook: ThresholdOutlook, floor: Floor): string {
+  const { threshold, amount, distance, confirmedBy } = outlook;
   const { signal } = threshold;
-  const floor = `its floor of ${amountText(signal, restingBytes)}`;
-  const aboveFloorBytes = distance + amount - Number(restingBytes);
-  if (aboveFloorBytes < 0) return `once the node stalls or runs out of memory: ${signal} is below ${floor}`;
-  return evictsInMs === null
-    ? `if growth takes ${signal} down by another ${signalAmountText(signal, aboveFloorBytes)}, to ${floor}`
-    : `in about ${timeLeftText(evictsInMs)}, when ${signal} is about to reach ${floor}`;
+  const limit = signalAmountText(signal, amount);
+  const itsFloor = `its floor of ${signalAmountText(signal, floor.amount)}`;
+  if (confirmedBy === 'stall')
+    return `now: the node is stalling, and ${signal} is below its threshold of ${limit}`;
+  if (floor.distance < 0)
+    return `now: ${withReserve(outlook)} is below ${confirmedBy === 'floor' ? 'half of ' : ''}${itsFloor}`;
+  if (confirmedBy !== 'running-out') return metText(outlook);
+  return floor.cacheInUse > 0 || distance >= 0
+    ? `now: without the page cache that pods are using, ${signal} is below ${limit}`
+    : `now: ${withReserve(outlook)} is about to reach ${itsFloor}`;
+}
+
+/** What a floor is compared with. */
+function withReserve({ threshold: { signal }, reserve }: ThresholdOutlook): string {
+  return reserve === 0 ? signal : `${signal} (with its reserve of ${signalAmountText(signal, reserve)})`;
 }
 
 /** What `eviction.lookahead` adds to the time of a threshold that is still ahead. */
@@ -57,7 +92,14 @@ export function lookaheadText(
 }
 
 /** Says so if a kubelet would evict for a threshold that is not met as nodeqos counts memory. */
-export function kubeletCaveat(outlooks: readonly ThresholdOutlook[], readings: Readings): string | null {
+export function kubeletCaveat(
+  outlooks: readonly ThresholdOutlook[],
+  { readings, node }: Observation,
+  { isLastResort, thresholds }: EvictionPolicy,
+): string | null {
+  // Without an agent, a kubelet is searched for only to derive thresholds.
+  const isDerived = thresholds.some(({ basis }) => basis !== undefined);
+  if (node?.hasKubelet === false || (isDerived && isLastResort === true)) return null;
   for (const { threshold, type, amount, severity } of outlooks.toSorted(
     whereFirst((one) => one.type === 'hard'),
   )) {

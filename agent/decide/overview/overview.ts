@@ -75,7 +75,7 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
       when: `${whenText(queue.outlook, inputs.state !== undefined)}${lookaheadText(queue.outlook, observation.readings, policy)}`,
       caveat: joinedCaveats(
         queue === served ? null : `no pod is evicted for ${verdict.signal}: ${verdict.why}`,
-        kubeletCaveat(outlooks, observation.readings),
+        kubeletCaveat(outlooks, observation, policy),
         caveatOf(queue, inputs),
       ),
     },

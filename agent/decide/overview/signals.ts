@@ -1,8 +1,7 @@
-import { atRest } from '../../../config/eviction/derived.ts';
 import { MINUTE_MS } from '../../../config/numbers/duration.ts';
 import { amountIn } from '../../../config/numbers/percent.ts';
-import type { Signal, Threshold, ThresholdBasis } from '../../../config/signal.ts';
-import type { ThresholdStatus } from '../../model/eviction.ts';
+import type { Signal, Threshold } from '../../../config/signal.ts';
+import type { Confirmation, ThresholdStatus } from '../../model/eviction.ts';
 import type { Forecast } from '../../model/forecast.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { OverviewSignal, OverviewThreshold, Severity } from '../../model/overview.ts';
@@ -12,6 +11,7 @@ import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
 import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
 import { urgencyOrder } from '../eviction/thresholds/thresholds.ts';
+import { type Floor, fallUntilDue } from './floor.ts';
 import { changePerMinute, isLastingFall, keepsFalling, type Sample } from './rates.ts';
 
 /** A threshold is near within this share of the capacity, or within this time at the present rate. */
@@ -36,6 +36,11 @@ export interface ThresholdOutlook extends OverviewThreshold {
   readonly threshold: Threshold;
   /** How far the signal is above it. */
   readonly distance: number;
+  /** Only a derived threshold has one. */
+  readonly floor: Floor | undefined;
+  /** What the kernel takes before it kills, beyond the signal. */
+  readonly reserve: number;
+  readonly confirmedBy: Confirmation | undefined;
   /** The change of the signal that its times rest on. */
   readonly ratePerMinute: number | null;
 }
@@ -45,27 +50,30 @@ export function thresholdOutlooks(
   statuses: readonly ThresholdStatus[],
   { readings, atMs }: TimedReadings,
   trends: Trends,
+  floors: ReadonlyMap<Signal, Floor>,
 ): readonly ThresholdOutlook[] {
   const thresholds = statuses.map(({ threshold }) => threshold);
   return statuses
-    .flatMap(({ threshold, metSinceMs }): readonly ThresholdOutlook[] => {
+    .flatMap(({ threshold, metSinceMs, confirmedBy }): readonly ThresholdOutlook[] => {
       const { signal, type, value, gracePeriodMs } = threshold;
       const reading = readings.get(signal);
       if (reading === undefined) return [];
       const amount = Number(amountIn(value, reading.capacity));
       const distance = Number(usable(reading)) - amount;
-      const ratePerMinute = shownRatePerMinute(signal, reading, thresholds, trends);
-      const known = { threshold, type, amount, distance, ratePerMinute };
+      const ratePerMinute = shownRatePerMinute(signal, reading, thresholds, trends, floors.get(signal));
+      const floor = threshold.basis && floors.get(signal);
+      const reserve = Number(reading.reserveBytes ?? 0n);
+      const known = { threshold, type, amount, distance, floor, reserve, confirmedBy, ratePerMinute };
       if (metSinceMs !== undefined) {
         const evictsInMs = Math.max(0, Math.ceil(metSinceMs + gracePeriodMs - atMs));
         return [{ ...known, severity: 'met', crossedInMs: null, evictsInMs }];
       }
       const crossedInMs = timeToCrossMs(known, trends);
-      const isNear = isNearby(distance, reading.capacity) || (crossedInMs ?? Infinity) < NEAR_MS;
       const dueInMs =
-        threshold.basis === undefined
-          ? crossedInMs
-          : timeToFloorMs({ ...known, crossedInMs }, threshold.basis, trends);
+        floor === undefined ? crossedInMs : timeToFloorMs({ ...known, crossedInMs }, floor, trends);
+      const isNear =
+        isNearby(distance, reading.capacity) ||
+        [crossedInMs, dueInMs].some((ms) => ms !== null && ms < NEAR_MS);
       const evictsInMs = dueInMs === null ? null : Math.max(1, dueInMs + gracePeriodMs);
       return [{ ...known, severity: isNear ? 'near' : 'ok', crossedInMs, evictsInMs }];
     })
@@ -104,13 +112,14 @@ function shownRatePerMinute(
   reading: SignalReading,
   thresholds: readonly Threshold[],
   trends: Trends,
+  floor: Floor | undefined,
 ): number | null {
   const [lasting, latest] = [lastingRatePerMinute(signal, trends), latestRatePerMinute(signal, trends)];
   const isImminent = thresholds.some((one) => {
     if (one.signal !== signal) return false;
-    const above = ({ value }: Threshold): number =>
-      Number(usable(reading) - amountIn(value, reading.capacity));
-    return above(atRest(one)) >= 0 && timeAtRateMs(above(one), latest) < IMMINENT_MS;
+    const distance = Number(usable(reading) - amountIn(one.value, reading.capacity));
+    const { distance: left = distance, cacheInUse = 0 } = (one.basis && floor) ?? {};
+    return left >= 0 && timeAtRateMs(distance - cacheInUse, latest) < IMMINENT_MS;
   });
   return isImminent ? Math.min(latest, lasting ?? 0) : lasting;
 }
@@ -143,15 +152,16 @@ function timeToCrossMs(
 /** Growth may go on below a derived threshold, until its floor. Forecasts end at the threshold. */
 function timeToFloorMs(
   outlook: Omit<ThresholdOutlook, 'severity' | 'evictsInMs'>,
-  { restingBytes }: ThresholdBasis,
+  floor: Floor,
   trends: Trends,
 ): number | null {
-  const { amount, distance, crossedInMs, ratePerMinute } = outlook;
-  const marginBytes = amount - Number(restingBytes);
-  if (distance < 0)
-    return timeToCrossMs({ ...outlook, distance: distance + marginBytes }, { ...trends, forecasts: [] });
-  const leftMs = (crossedInMs ?? Infinity) + timeAtRateMs(marginBytes, ratePerMinute ?? 0);
-  return leftMs === Infinity ? null : leftMs;
+  if (floor.distance < 0) return null;
+  const { distance, crossedInMs, ratePerMinute } = outlook;
+  const fall = fallUntilDue(floor, ratePerMinute ?? 0);
+  const leftMs = (crossedInMs ?? Infinity) + timeAtRateMs(fall - distance, ratePerMinute ?? 0);
+  return leftMs === Infinity
+    ? timeToCrossMs({ ...outlook, distance: fall }, { ...trends, forecasts: [] })
+    : leftMs;
 }
 
 const isMemory = ({ threshold }: ThresholdOutlook): boolean => starvedResource(threshold.signal) === 'memory';

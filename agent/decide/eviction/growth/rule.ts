@@ -10,9 +10,9 @@ import type { Cause, Causes, Grower, Headroom } from './causes.ts';
 /** Growth may stop at any time, so it gets until one tick before the floor, as long as a kill would still beat the OOM killer. */
 const LAST_MOMENT = { toFloorMs: 100, toOomMs: 300 } as const;
 /** Eviction begins this much earlier for a pod that is slow enough to get its SIGTERM, and for several, which go one at a time. */
-const SHUTDOWN_MS = 3000;
+export const SHUTDOWN_MS = 3000;
 /** Less page cache than this is not worth a pod. */
-const LEAST_CACHE_BYTES = 32n * MIB;
+export const LEAST_CACHE_BYTES = 32n * MIB;
 /** How long a pod's memory has to put the shortage off: if it is less entitled than the cause, and if it only ranks before it. */
 const WORTH_MS = { lessEntitled: MINUTE_MS, otherwise: 15 * MINUTE_MS } as const;
 
@@ -143,12 +143,12 @@ function paceOf({ beyondRequest, withinRequest, outside, fallBytesPerMs }: Cause
   return Math.min(Math.max(ofPods, outside[0]?.bytesPerMs ?? 0), 2 * fallBytesPerMs);
 }
 
-function isGoingOn({ bytesPerMs }: Grower): boolean {
+export function isGoingOn({ bytesPerMs }: Grower): boolean {
   return bytesPerMs > 0;
 }
 
 /** Whether limits and requests end all of this growth before it has taken that much. */
-function endsWithin(growers: readonly Grower[], bytes: bigint): boolean {
+export function endsWithin(growers: readonly Grower[], bytes: bigint): boolean {
   return (
     growers.every(({ roomBytes }) => roomBytes !== undefined) &&
     sum(growers, ({ roomBytes = 0n }) => roomBytes) <= bytes

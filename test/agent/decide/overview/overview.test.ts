@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decideEviction } from '../../../../agent/decide/eviction/decide.ts';
-import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
+import { type EvictionState, INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
 import { nodeOverview, overviewSample } from '../../../../agent/decide/overview/overview.ts';
 import { changePerMinute, type Sample, withOverviewSample } from '../../../../agent/decide/overview/rates.ts';
 import { podName } from '../../../../agent/decide/pods/pod.ts';
@@ -15,6 +15,8 @@ const pod = (name: string, usageMi: number, priority = 0): UsedPod =>
   memoryPod(name, usageMi, { memory: '100Mi', priority });
 const CRITICAL = pod('vital', 900, 2e9);
 const PODS = [CRITICAL, pod('small', 50), pod('hog', 400)];
+const BELOW_THRESHOLD =
+  'once memory.available, already below its threshold of 500Mi, falls below 250Mi or is about to run out, or the node stalls';
 
 describe('the next eviction', () => {
   it.each([
@@ -95,8 +97,13 @@ describe('the next eviction', () => {
   it.each([
     [2000n, [], 'if growth takes memory.available down by another 1.9Gi, to its floor of 100Mi'],
     [250n, [], 'if growth takes memory.available down by another 150Mi, to its floor of 100Mi'],
-    [600n, [30_000], 'in about 50 s, when memory.available is about to reach its floor of 100Mi'],
-    [80n, [], 'once the node stalls or runs out of memory: memory.available is below its floor of 100Mi'],
+    [600n, [30_000], 'in about 47 s, when memory.available is about to reach its floor of 100Mi'],
+    [
+      80n,
+      [],
+      'once memory.available, already below its floor of 100Mi, falls below 50Mi or is about to run out, or the node stalls',
+    ],
+    [40n, [], 'now: memory.available is below half of its floor of 100Mi'],
   ])('is at the floor of a derived threshold, with %sMi left', (mib, timesLeftMs, when) => {
     const node = { hasKubelet: true, capacityBytes: 8192n * MI };
     const thresholds = derivedThresholds([hard('memory.available', '100Mi')], node, 'honest');
@@ -110,6 +117,39 @@ describe('the next eviction', () => {
     }));
     const inputs = overviewInputs(PODS, { available: 2000n * MI, honestBytes: mib * MI, stallUs: 0n });
     expect(nodeOverview({ ...inputs, policy, forecasts }).next.when).toBe(when);
+  });
+
+  it.each<[object, Partial<EvictionState>, string]>([
+    [{ honestBytes: 80n * MI, stallUs: undefined }, {}, 'now: memory.available is below its floor of 100Mi'],
+    [{}, { overruns: ['memory.available'] }, 'now: memory.available is about to reach its floor of 100Mi'],
+    [
+      { stallUs: 900_000n },
+      {
+        memory: {
+          ...INITIAL_EVICTION_STATE.memory,
+          stalls: new Map([
+            ['memory.available', { atMs: -1000, totalUs: 0n, reclaimCount: 0n, lastedMs: 0 }],
+          ]),
+        },
+      },
+      'now: the node is stalling, and memory.available is below its threshold of 300Mi',
+    ],
+    [
+      { honestBytes: 80n * MI, lowProtectedBytes: 500n * MI },
+      {},
+      'if growth takes memory.available (with its reserve of 500Mi) down by another 480Mi, to its floor of 100Mi',
+    ],
+  ])('gives the reason that the agent has at a derived threshold: %#', (details, state, when) => {
+    const node = { hasKubelet: true, capacityBytes: 8192n * MI };
+    const thresholds = derivedThresholds([hard('memory.available', '100Mi')], node, 'honest');
+    const stall = { share: 0.1, durationMs: 1000 };
+    const accounting = { availability: 'honest', swap: 'ignore', stall } as const;
+    const { next } = nodeOverview({
+      ...overviewInputs(PODS, { available: 2000n * MI, honestBytes: 150n * MI, stallUs: 0n, ...details }),
+      policy: policyOf(thresholds, { accounting, evictsCause: true }),
+      state: { ...INITIAL_EVICTION_STATE, ...state },
+    });
+    expect(next.when).toBe(when);
   });
 
   it('stays with a leak that has crossed its derived threshold, beside a signal that falls too', () => {
@@ -138,7 +178,7 @@ describe('the next eviction', () => {
       state: { ...INITIAL_EVICTION_STATE, memory },
       forecasts,
     });
-    expect(next.when).toBe('in about 15 s, when memory.available is about to reach its floor of 100Mi');
+    expect(next.when).toBe('in about 12 s, when memory.available is about to reach its floor of 100Mi');
   });
 
   it('is for memory while a full disk can evict no pod', () => {
@@ -163,7 +203,7 @@ describe('the next eviction', () => {
       honestAvailableBytes: 400 << 20,
       next: {
         severity: 'near',
-        when: 'once the node stalls or runs out of memory: memory.available is below 500Mi',
+        when: BELOW_THRESHOLD,
       },
     });
   });
@@ -190,7 +230,7 @@ describe('the next eviction', () => {
 
   it.each([
     [600n, 'if memory.available falls another 100Mi, below 500Mi; up to 5 s sooner if it leaks fast'],
-    [400n, 'once the node stalls or runs out of memory: memory.available is below 500Mi'],
+    [400n, BELOW_THRESHOLD],
   ])('names the lookahead while the threshold is ahead: %s MiB', (mib, when) => {
     const stall = { share: 0.1, durationMs: 1000 };
     const accounting = { availability: 'honest', swap: 'ignore', stall } as const;
@@ -326,6 +366,9 @@ it.each([
     caveat,
   );
   expect(nodeOverview(inputs).next.caveat).toBeNull();
+  const observation = { ...inputs.observation, node: { hasKubelet: false } };
+  const policy = policyOf([HARD, SOFT], { accounting });
+  expect(nodeOverview({ ...inputs, observation, policy }).next.caveat).toBeNull();
 });
 
 it.each([
@@ -344,6 +387,7 @@ it.each([
   const inputs = overviewInputs(PODS, { available: mib * MI, honestBytes: 8000n * MI, stallUs: 0n });
   const policy = policyOf([{ ...HARD, basis }], { accounting });
   expect(nodeOverview({ ...inputs, policy }).next.caveat).toBe(caveat);
+  expect(nodeOverview({ ...inputs, policy: { ...policy, isLastResort: true } }).next.caveat).toBeNull();
 });
 
 it('gives no more time than the amount and the rate that it shows', () => {
