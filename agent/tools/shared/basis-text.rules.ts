@@ -3,10 +3,10 @@ import { amountIn } from '../../../config/numbers/percent.ts';
 import type { Threshold } from '../../../config/signal.ts';
 import { humanBytes } from '../../text/human.ts';
 
-/** The reasons for each threshold that the profile derives, a sentence each. */
-export function basisLines(
-  thresholds: readonly Pick<Threshold, 'signal' | 'value' | 'basis'>[],
-): readonly string[] {
+type Listed = Pick<Threshold, 'signal' | 'type' | 'value' | 'basis'>;
+
+/** The reasons for each threshold that the profile derives, a paragraph each. */
+export function basisLines(thresholds: readonly Listed[]): readonly string[] {
   return thresholds.toReversed().flatMap(({ signal, value, basis }) => {
     if (basis === undefined) return [];
     const { capacityBytes, limitBytes, kubeletBytes, kernelBytes, marginBytes, restingBytes } = basis;
@@ -23,7 +23,21 @@ export function basisLines(
       kernelBytes === undefined || kernelBytes === 0n
         ? ''
         : `, the kernel holds up to ${humanBytes(kernelBytes)} that it does not count`;
-    const above = `While more than ${humanBytes(restingBytes)} is left, a pod is evicted only if memory is running out or the node stalls.`;
+    const above = aboveFloorText(restingBytes, thresholds, capacityBytes);
     return `The threshold of ${signal} is ${humanBytes(amountIn(value, capacityBytes))}: ${kubelet}${where}${kernel}, and the margin for ${humanBytes(limitBytes ?? capacityBytes)} of memory is ${humanBytes(marginBytes)}.${signal === 'memory.available' ? ` ${above}` : ''}`;
   });
+}
+
+/** A soft threshold is listed beside derived ones only where no kubelet acts on it. */
+function aboveFloorText(floorBytes: bigint, thresholds: readonly Listed[], capacityBytes: bigint): string {
+  return [
+    `Above the floor of ${humanBytes(floorBytes)}, this threshold causes an eviction only if memory is running out or the node stalls.`,
+    'While a pod grows beyond its request, page cache that other pods are using does not count as available.',
+    ...thresholds
+      .filter(({ signal, type }) => signal === 'memory.available' && type === 'soft')
+      .map(
+        ({ value }) =>
+          `No kubelet is running, so nodeqos also enforces the soft threshold of ${humanBytes(amountIn(value, capacityBytes))}, even if no pod is growing.`,
+      ),
+  ].join(' ');
 }

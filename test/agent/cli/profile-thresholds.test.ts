@@ -50,6 +50,28 @@ describe('the derived threshold', () => {
     }
   });
 
+  it.each([
+    ['no kubelet', {}, true],
+    ['a kubelet', { pods: { source: 'api' } }, false],
+  ])('comes with all that can evict a pod above its floor, with %s', async (_, settings, isSoftEnforced) => {
+    const node = await BuiltNode.of({
+      pods: [runningPod('web', '100Mi')],
+      usage: { 'web/app': '200Mi' },
+      kubelet: {
+        evictionHard: { 'memory.available': '400Mi' },
+        evictionSoft: { 'memory.available': '1Gi' },
+        evictionSoftGracePeriod: { 'memory.available': '90s' },
+      },
+    });
+    for (const command of isSoftEnforced ? ['check', 'status'] : ['check']) {
+      const { stdout } = await node.run(command, ...configured(node, settings), ...PROTECT);
+      const text = stdout.replaceAll(/\s+/g, ' ');
+      expect(text).toContain('Above the floor of 400Mi, this threshold causes an eviction only if');
+      expect(text).toContain('page cache that other pods are using does not count as available');
+      expect(text.includes('nodeqos also enforces the soft threshold of 1Gi')).toBe(isSoftEnforced);
+    }
+  });
+
   it('leaves only the room of its floor', async () => {
     const { memoryRoom } = await checked(await bigKernel(), ...PROTECT);
     expect(memoryRoom).toMatchObject({ thresholdBytes: 840 * MI, floorBytes: 200 * MI, roomBytes: 200 * MI });
