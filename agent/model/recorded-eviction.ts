@@ -38,6 +38,7 @@ const shortage = z.object({
   capacity: integer,
   ownProtectedBytes: integer.optional(),
   honestBytes: integer.optional(),
+  cacheInUseBytes: integer.optional(),
   expectedGrowthBytes: integer.optional(),
   isHonest: z.boolean().optional(),
   memAvailableBytes: integer.optional(),

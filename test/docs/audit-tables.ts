@@ -34,6 +34,7 @@ const FOR_PRESSURE: EvictionOrder = {
     honestBytes: 0n,
     arcBytes: 1n,
     activeCacheBytes: 1n,
+    cacheInUseBytes: 1n,
     lowProtectedBytes: 1n,
     swappableBytes: 0n,
     stallUs: 0n,

@@ -66,16 +66,27 @@ function causeSentences(eviction: RecordedEviction): readonly string[] {
   const message = `The eviction message: ${quotedMessage(eviction.message)}.`;
   if ('taint' in cause) return [`The node had the NoExecute taint ${cause.taint.key}.`, message];
   if ('signal' in cause) return ['The pod exceeded one of its own local storage limits.', message];
-  const { signal, type, value } = cause.threshold;
-  const counted = cause.isHonest === true ? ', counted as free or reclaimable memory,' : '';
-  const met = cause.expectedGrowthBytes === undefined ? 'met' : 'was about to meet';
   const victim = victimOf(eviction);
   return [
-    `The node ran low on ${RESOURCES[starvedResource(signal)]}: ${signal}${counted} ${met} its ${type} threshold of ${valueText(signal, value)}.`,
+    `The node ran low on ${RESOURCES[starvedResource(cause.threshold.signal)]}: ${shortageText(cause)}.`,
     ...growthSentences(eviction),
     ...(victim === undefined ? [] : [`Why this pod: it ${victim.why}.`]),
     message,
   ];
+}
+
+function shortageText({
+  threshold,
+  isHonest,
+  cacheInUseBytes,
+  expectedGrowthBytes,
+}: RecordedShortage): string {
+  const { signal, type, value } = threshold;
+  const limit = `its ${type} threshold of ${valueText(signal, value)}`;
+  if (cacheInUseBytes !== undefined)
+    return `without the ${humanBytes(cacheInUseBytes)} of page cache that other pods were using, ${signal} was below ${limit}`;
+  const counted = isHonest === true ? ', counted as free or reclaimable memory,' : '';
+  return `${signal}${counted} ${expectedGrowthBytes === undefined ? 'met' : 'was about to meet'} ${limit}`;
 }
 
 function growthSentences({ forecast, growing = [] }: RecordedEviction): readonly string[] {
@@ -156,6 +167,7 @@ function nodeRows(shortage: RecordedShortage): readonly Row[] {
   const memoryRows: readonly Row[] = [
     ['Of that, held by nodeqos', bytes(shortage.ownProtectedBytes)],
     ['Free or reclaimable', bytes(shortage.honestBytes)],
+    ['Page cache in use', bytes(shortage.cacheInUseBytes)],
     ['Expected growth of pods', bytes(shortage.expectedGrowthBytes)],
     ['MemAvailable', bytes(shortage.memAvailableBytes)],
     ['Stalled on memory', psi ? `${psi.some.avg10}% of the last 10 s` : undefined],

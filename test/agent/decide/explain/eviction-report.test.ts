@@ -168,6 +168,16 @@ describe('an eviction report', () => {
       { isHonest: true, honestBytes: Number(MI) },
       /counted as free.*Free or reclaimable +1Mi/s,
     ],
+    [
+      { kind: 'gone' },
+      {
+        threshold: { signal: 'memory.available', type: 'hard', value: { quantity: 600 << 20 } },
+        isHonest: true,
+        honestBytes: 1000 << 20,
+        cacheInUseBytes: 900 << 20,
+      },
+      /on memory: without the 900Mi of page cache.*was\s+below\s+its.*reclaimable +1000Mi\s+Page cache in use +900Mi/s,
+    ],
     [{ kind: 'gone' }, { rank: [] }, /no advice can be given.*ranking is not known/s],
     [{ kind: 'dry-run', because: 'a kubelet runs' }, {}, /would have been evicted.*alone: a kubelet runs/s],
     [{ kind: 'refused', why: 'its budget' }, {}, /was chosen.*refused.*its budget/s],
