@@ -10,12 +10,15 @@ const READ_ONLY_PORT: Subject = { id: 'kubelet-read-only-port', group, title: 'K
 const ACCESS: Subject = { id: 'kubelet-access', group, title: 'Kubelet credentials' };
 
 /** Checks whether a kubelet is running, its configuration, and access to its API. */
-export function kubeletChecks({ kubelet, root }: DoctorFacts): readonly DoctorCheck[] {
+export function kubeletChecks({ kubelet, root, own }: DoctorFacts): readonly DoctorCheck[] {
   return [
     aliveCheck(kubelet, root.kind === 'host'),
     configurationCheck(CONFIGURATION, kubelet.configuration, {
       absent: {
-        consequence: "the kubelet's defaults are used: no memory.high, no protection, its default thresholds",
+        consequence:
+          own.policy.protects || own.policy.throttles
+            ? "nodeqos assumes that the kubelet's eviction thresholds are the default ones"
+            : "the kubelet's defaults are used: no memory.high, no protection, its default thresholds",
         remedy: 'give --kubelet-config FILE, or kubeletConfiguration.file in nodeqos.yaml',
       },
       refused: 'a kubelet would not start with it, and nodeqos commands reject it',

@@ -38,8 +38,20 @@ describe('the kubelet', () => {
     [
       'no configuration',
       'kubelet-configuration',
-      { kubelet: { configuration: { kind: 'absent', place: '/var/lib/kubelet/config.yaml' } } },
+      {
+        kubelet: { configuration: { kind: 'absent', place: '/var/lib/kubelet/config.yaml' } },
+        own: { policy: { throttles: false, protects: false } },
+      },
       "warning: /var/lib/kubelet/config.yaml is not there | the kubelet's defaults are used: no memory.high, no protection, its default thresholds | give --kubelet-config FILE, or kubeletConfiguration.file in nodeqos.yaml",
+    ],
+    [
+      'no configuration, where nodeqos protects',
+      'kubelet-configuration',
+      {
+        kubelet: { configuration: { kind: 'absent', place: '/var/lib/kubelet/config.yaml' } },
+        own: { policy: { throttles: false, protects: true } },
+      },
+      "warning: /var/lib/kubelet/config.yaml is not there | nodeqos assumes that the kubelet's eviction thresholds are the default ones | give --kubelet-config FILE, or kubeletConfiguration.file in nodeqos.yaml",
     ],
     [
       'a refused configuration',
