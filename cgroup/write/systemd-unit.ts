@@ -52,6 +52,11 @@ const PROPERTIES: Readonly<Record<PropertyFile, string>> = {
   'memory.swap.max': 'MemorySwapMax',
 };
 
+/** The property of a unit that holds a file's value, if there is one. */
+export function propertyNameOf(file: MemoryFile): string | undefined {
+  return file === 'memory.oom.group' ? undefined : PROPERTIES[file];
+}
+
 /**
  * Other files that systemd rewrites from its stored properties whenever any memory property is set. None of them may change as
  * a side effect.

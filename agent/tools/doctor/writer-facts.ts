@@ -1,7 +1,6 @@
 import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
-import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
 import { pruneJournal } from '../../../cgroup/write/journal.ts';
-import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
+import { propertyNameOf, unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
 import { readBootId } from '../../observe/node/machine.ts';
 import type { DoctorContext } from './context.ts';
 import { foreignValues, type JournalContents, unitDropIns } from './probes/foreign-values.ts';
@@ -49,19 +48,13 @@ function journalOf({ root, stateDirectory }: DoctorContext): JournalContents {
   }
 }
 
-const PROPERTIES: Readonly<Partial<Record<MemoryFile, string>>> = {
-  'memory.high': 'MemoryHigh',
-  'memory.low': 'MemoryLow',
-  'memory.min': 'MemoryMin',
-};
-
 /** Whether nodeqos set a property of a unit through systemd, which has kept it in a drop-in. */
 function setBySystemd(journal: JournalContents): (unit: string, key: string) => boolean {
   const records = 'whyUnavailable' in journal ? [] : [...journal.records.values()];
   const own = new Set(
     records
       .filter(({ writer }) => writer === 'systemd')
-      .map(({ cgroup, file }) => `${unitNameOf(cgroup) ?? ''} ${PROPERTIES[file] ?? ''}`),
+      .map(({ cgroup, file }) => `${unitNameOf(cgroup) ?? ''} ${propertyNameOf(file) ?? ''}`),
   );
   return (unit, key) => own.has(`${unit} ${key}`);
 }
