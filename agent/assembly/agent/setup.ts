@@ -29,7 +29,7 @@ export function memoryQosRules(
   { node, settings }: AgentInputs,
   { root, params }: AgentEnvironment,
 ): MemoryQosRules {
-  const { kubelet, policy, machine, nodeObject, layout } = node;
+  const { kubelet, layout } = node;
   const thresholds = statedThresholds(kubelet, settings);
   // After a single tick nobody would take a loan back.
   const needsLoans = (): boolean => !params.once && readLru(root.files) === 'multi-generational';
@@ -37,11 +37,7 @@ export function memoryQosRules(
     mode: settings.mode,
     // A single tick does all that there is to do.
     maxWritesPerTick: params.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
-    desired: desiredLimits(
-      { kubelet, policy, thresholds, machine, nodeObject, layout },
-      root.cgroups,
-      needsLoans,
-    ),
+    desired: desiredLimits({ ...node, thresholds }, root.cgroups, needsLoans),
     likelyWriter: (cgroup) =>
       likelyWriter(cgroup, {
         kubeletWrites: writesMemoryQos(kubelet) && liveKubelet(root) !== undefined,

@@ -139,16 +139,11 @@ function startWarnings(
   { params, clock }: AgentEnvironment,
   reader: NodeReader,
 ): readonly Warning[] {
-  const { kubelet, policy, machine, nodeObject, layout, machineWarnings, driverWarnings, kubeletWarning } =
-    node;
+  const { kubelet, policy, machine, machineWarnings, driverWarnings, kubeletWarning } = node;
   const inputs = {
+    ...node,
     pods: pods.list.read(clock.nowMs()).pods ?? [],
-    kubelet,
-    policy,
     thresholds: statedThresholds(kubelet, settings),
-    machine,
-    nodeObject,
-    layout,
     snapshot: undefined,
     hasAgent: true,
     warnings: [],
