@@ -120,16 +120,8 @@ async function connect(path: string, timeoutMs: number): Promise<Connection | st
 
 async function answerTo(call: BusCall, { bus, library, lost }: Connection): Promise<BusReply> {
   try {
-    const { destination, path, member, signature } = call;
     const body = call.body((type, value) => new library.Variant(type, value));
-    const message = new library.Message({
-      destination,
-      path,
-      interface: call.interface,
-      member,
-      signature,
-      body,
-    });
+    const message = new library.Message({ ...call, body });
     const reply = await Promise.race([bus.call(message), lost]);
     return typeof reply === 'string'
       ? { kind: 'away', why: reply }
