@@ -1,3 +1,4 @@
+import type { PressureAverages } from '../../cgroup/tree/parse.ts';
 import type { Signal } from '../../config/signal.ts';
 import type { Taint } from '../../config/taints/taint.ts';
 import type { Resources } from './pod.ts';
@@ -130,13 +131,6 @@ export interface TaintedNode {
   readonly name: string;
   /** Its file, as shown in messages. */
   readonly file: string;
-}
-
-interface PressureAverages {
-  readonly avg10: number;
-  readonly avg60: number;
-  readonly avg300: number;
-  readonly totalUs: bigint;
 }
 
 /** Pressure stall information; `full` is absent if the kernel prints none. */

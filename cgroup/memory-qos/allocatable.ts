@@ -52,10 +52,8 @@ export function statusAllocatableBytes(
 }
 
 /** The reservation fields of KubeletConfiguration. */
-export interface ReservationSettings {
+export interface ReservationSettings extends Reservations {
   readonly enforceNodeAllocatable: readonly string[];
-  readonly kubeReserved: ReadonlyMap<string, Quantity>;
-  readonly systemReserved: ReadonlyMap<string, Quantity>;
   readonly kubeReservedCgroup?: string;
   readonly systemReservedCgroup?: string;
 }

@@ -87,7 +87,7 @@ export function workingSetInText(
 }
 
 /** Averages in percent of time stalled, and the total in microseconds, as the kernel prints them. */
-interface PressureAverages {
+export interface PressureAverages {
   readonly avg10: number;
   readonly avg60: number;
   readonly avg300: number;
