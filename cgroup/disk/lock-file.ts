@@ -84,15 +84,7 @@ interface Contender {
 
 function acquireAs(contender: Contender, depth: number): Lock {
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
-    if (linkOnce(contender)) {
-      return {
-        kind: 'held',
-        isOurs: () => isOwner(contender),
-        release: () => {
-          release(contender);
-        },
-      };
-    }
+    if (linkOnce(contender)) return heldBy(contender);
     const current = readLockOwner(contender.path);
     if (current === 'damaged') return { kind: 'busy', message: damagedMessage(contender.path) };
     if (current !== 'missing') {
@@ -121,18 +113,22 @@ function takeOver(contender: Contender, dead: LockOwner, depth: number): Lock | 
       const copy = `${contender.own}.over`;
       linkSync(contender.own, copy);
       renameSync(copy, contender.path);
-      return {
-        kind: 'held',
-        isOurs: () => isOwner(contender),
-        release: () => {
-          release(contender);
-        },
-      };
+      return heldBy(contender);
     }
     return undefined;
   } finally {
     guard.release();
   }
+}
+
+function heldBy(contender: Contender): Lock {
+  return {
+    kind: 'held',
+    isOurs: () => isOwner(contender),
+    release: () => {
+      release(contender);
+    },
+  };
 }
 
 /** The temporary owner files of contenders; `.over` marks a takeover in progress. */
