@@ -6,6 +6,7 @@ import { isPodLevelResource } from '../../decide/pods/resources.ts';
 import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from '../../model/pod.ts';
 import { ANNOTATION_PREFIX } from '../../model/pod.ts';
 import { FieldFault, Fields, type SharedAmounts } from '../files/fields.ts';
+import { requiredName } from '../files/manifest-objects.ts';
 import { withClaimedResources } from './claimed-resources.ts';
 import {
   isResizeInProgress,
@@ -47,7 +48,7 @@ function podOf(pod: Fields): Pod {
   const hostPorts = readHostPorts(spec);
   const statusRequests = readStatusRequests(status);
   const resize = pendingResizeReason(status);
-  const name = nameOf(metadata);
+  const name = requiredName(pod, 'pod');
   const { uid, cgroupUid, isStatic, isMirror } = identityOf(metadata);
   const controller = metadata.maps('ownerReferences').find((owner) => owner.flag('controller') === true);
   const read: Pod = {
@@ -94,14 +95,6 @@ function podOf(pod: Fields): Pod {
     }),
   };
   return withClaimedResources(read, pod);
-}
-
-function nameOf(metadata: Fields): string {
-  const name = metadata.text('name');
-  if (name === undefined) {
-    throw new FieldFault([...metadata.path, 'name'], 'a pod needs a name');
-  }
-  return name;
 }
 
 /** The UIDs, and whether the pod is a static or a mirror one: facts that the kubelet keeps in annotations. */

@@ -1,5 +1,6 @@
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import type { Signal } from '../../../config/signal.ts';
+import { defined } from '../../../config/text/defined.ts';
 import {
   asInteger,
   asList,
@@ -94,7 +95,7 @@ function memoryReading(value: PlainValue | undefined, source: string): SignalRea
   const available = signedInteger(valueAt(memory, 'availableBytes'));
   const workingSet = unsignedCount(valueAt(memory, 'workingSetBytes'));
   if (available === undefined || workingSet === undefined) return undefined;
-  return { available, capacity: available + workingSet, ...atTime(timeOf(memory)), source };
+  return { available, capacity: available + workingSet, ...defined({ atMs: timeOf(memory) }), source };
 }
 
 function pidReading(rlimit: PlainRecord | undefined): SignalReading | undefined {
@@ -104,7 +105,7 @@ function pidReading(rlimit: PlainRecord | undefined): SignalReading | undefined 
   return {
     available: capacity - running,
     capacity,
-    ...atTime(timeOf(rlimit)),
+    ...defined({ atMs: timeOf(rlimit) }),
     source: 'node.rlimit of the summary',
   };
 }
@@ -122,7 +123,7 @@ function fsReading(
   atMs: number | undefined,
 ): SignalReading | undefined {
   if (available === undefined || capacity === undefined) return undefined;
-  return { available, capacity, ...atTime(atMs), source: FILESYSTEM_SOURCES[name] };
+  return { available, capacity, ...defined({ atMs }), source: FILESYSTEM_SOURCES[name] };
 }
 
 function summaryFilesystems(node: PlainRecord): ReadonlyMap<string, SummaryFilesystem> {
@@ -149,8 +150,4 @@ function statsOf(fs: PlainRecord): SummaryFilesystem {
 function timeOf(record: PlainRecord | undefined): number | undefined {
   const atMs = Date.parse(asString(valueAt(record, 'time')) ?? '');
   return Number.isNaN(atMs) ? undefined : atMs;
-}
-
-function atTime(atMs: number | undefined): { readonly atMs?: number } {
-  return atMs === undefined ? {} : { atMs };
 }
