@@ -71,7 +71,7 @@ function dueText(outlook: ThresholdOutlook, floor: Floor): string {
     return `now: ${withReserve(outlook)} is below ${confirmedBy === 'floor' ? 'half of ' : ''}${itsFloor}`;
   if (confirmedBy !== 'running-out') return metText(outlook);
   return floor.cacheInUse > 0 || distance >= 0
-    ? `now: without the page cache that pods are using, ${signal} is below ${limit}`
+    ? `now: ${signal}, minus the page cache that pods are using, is below ${limit}`
     : `now: ${withReserve(outlook)} is about to reach ${itsFloor}`;
 }
 

@@ -176,7 +176,7 @@ describe('an eviction report', () => {
         honestBytes: 1000 << 20,
         cacheInUseBytes: 900 << 20,
       },
-      /on memory: not counting the 900Mi of page cache.*was\s+below\s+its.*reclaimable +1000Mi\s+Page cache in use +900Mi/s,
+      /on memory: memory\.available, minus the 900Mi of page cache.*was\s+below\s+its.*reclaimable +1000Mi\s+Page cache in use +900Mi/s,
     ],
     [{ kind: 'gone' }, { rank: [] }, /no advice can be given.*ranking is not known/s],
     [{ kind: 'dry-run', because: 'a kubelet runs' }, {}, /would have been evicted.*alone: a kubelet runs/s],
