@@ -18,8 +18,8 @@ export interface Batch {
  * first, so that the machines finish together.
  */
 export function batchesOf(kernels: readonly KernelName[], wanted: RegExp | 'each-once'): readonly Batch[] {
-  const runsOn = ({ name, kernels: own = FASTEST }: KernelCase): readonly KernelName[] => {
-    if (wanted === 'each-once') return own.slice(-1);
+  const runsOn = ({ name, kernels: own = FASTEST, isFullOnly }: KernelCase): readonly KernelName[] => {
+    if (wanted === 'each-once') return isFullOnly === true ? [] : own.slice(-1);
     return wanted.test(name) ? own : [];
   };
   const of = (system: System, groups: readonly (readonly KernelCase[])[]): readonly Batch[] =>

@@ -152,6 +152,8 @@ export const IMAGE_CASES: readonly KernelCase[] = [
   {
     name: 'image: run as its DaemonSet says the agent writes limits on the host, evicts, and all is put back in the end',
     kernels: FULL_KERNEL,
+    // test/kubelet/daemonset.test.ts runs the same image beside a real kubelet.
+    isFullOnly: true,
     run: (notes) => onContainerd((node) => asDaemonSet(node, notes)),
   },
 ];
