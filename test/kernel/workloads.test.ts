@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type WorkloadMachine, workloadMachine } from '../bench/workloads/workload-machine.ts';
+import { IS_FULL } from '../tools/sizes.ts';
 import { kernelFolder } from './machine/kernels.ts';
 import { lackOf } from './machine/run-tool.ts';
 
@@ -17,9 +18,10 @@ const JVM =
   'a JVM with a heap of 90% of its limit passes the memory.high of a stated factor and keeps serving';
 const DUMP = 'pg_dump of a Guaranteed PostgreSQL that is larger than its limit gets nobody killed';
 
+const pattern = process.env['NODEQOS_KERNEL_CASES'];
 const isSelected = (name: string): boolean =>
   new RegExp(process.env['NODEQOS_KERNEL'] ?? '').test(KERNEL) &&
-  new RegExp(process.env['NODEQOS_KERNEL_CASES'] ?? '').test(name);
+  (pattern === undefined ? IS_FULL : new RegExp(pattern).test(name));
 const whyUnavailable = lackOf(['mmdebstrap']);
 const isSkipped = whyUnavailable !== undefined && process.env['CI'] !== 'true';
 

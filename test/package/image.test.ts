@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import pinned from '../../systemd/deb/runtime.json' with { type: 'json' };
+import { IS_FULL } from '../tools/sizes.ts';
 import { builtImage, VERSION } from './support/built.ts';
 import { expectDemoAndPlan } from './support/first-commands.ts';
 import { lackingPackage } from './support/tools.ts';
@@ -123,7 +124,7 @@ describe.skipIf(lackingPackage('what is in the image', TOOLS))('the image for am
     );
   });
 
-  it(
+  it.runIf(IS_FULL)(
     'is the same, byte for byte, built with another umask, time zone and language',
     () => {
       const folder = mkdtempSync(join(tmpdir(), 'nodeqos-image-'));
@@ -156,7 +157,7 @@ describe.skipIf(
     'arm64',
   ),
 )('the image for arm64', () => {
-  it(
+  it.runIf(IS_FULL)(
     'runs in the emulator with its own libraries',
     () => {
       const image = unpackedImage(builtImage('arm64'));

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { IS_FULL } from '../tools/sizes.ts';
 import { SOURCES, VERSION } from './support/built.ts';
 import { expectDemoAndPlan } from './support/first-commands.ts';
 import { lacking } from './support/tools.ts';
@@ -70,12 +71,9 @@ describe.skipIf(lacking('installing with npm', { git: 'git' }))('npm', { timeout
     expect(readFileSync(join(checkout, 'dist/NOTICES'), 'utf8')).toMatch(/^yargs [\d.]+ \(MIT\)$/m);
   });
 
-  it.each([
-    ['tarball', () => tarball],
-    ['repository', () => `git+file://${checkout}`],
-  ])('installs a working program from a %s, with only the native library', async (name, source) => {
+  async function expectInstalls(name: string, source: string): Promise<void> {
     const folder = emptyFolder(name);
-    await output(folder, 'npm', 'install', '--prefix', folder, source());
+    await output(folder, 'npm', 'install', '--prefix', folder, source);
     expectRuns(folder, 'node_modules/.bin/nodeqos');
     const [, ...packages] = (await output(folder, 'npm', 'ls', '--all', '--parseable')).split('\n');
     expect(packages.map((path) => basename(path)).sort()).toEqual([
@@ -83,7 +81,14 @@ describe.skipIf(lacking('installing with npm', { git: 'git' }))('npm', { timeout
       `koffi-${process.platform}-${process.arch}`,
       'nodeqos',
     ]);
-  });
+  }
+
+  it('installs a working program from a tarball, with only the native library', () =>
+    expectInstalls('tarball', tarball));
+
+  it.runIf(IS_FULL)('installs the same from a git URL', () =>
+    expectInstalls('repository', `git+file://${checkout}`),
+  );
 
   it('installs a working program globally', async () => {
     const prefix = emptyFolder('global');

@@ -4,6 +4,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, 
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { IS_FULL } from '../tools/sizes.ts';
 import { builtPackage, SOURCES, VERSION } from './support/built.ts';
 import { inlinedFolders } from './support/inlined.ts';
 import { lackingPackage } from './support/tools.ts';
@@ -27,7 +28,7 @@ function copyOfTheProject(to: string): void {
 
 const sumOf = (path: string): string => createHash('sha256').update(readFileSync(path)).digest('hex');
 
-describe.skipIf(lackingPackage('building the package twice'))('the package', () => {
+describe.skipIf(!IS_FULL || lackingPackage('building the package twice'))('the package', () => {
   let elsewhere = '';
   beforeAll(() => {
     elsewhere = mkdtempSync(join(tmpdir(), 'nodeqos-elsewhere-'));

@@ -18,8 +18,8 @@ if (await steps.run('build')) {
     (async () => {
       // The tests against real servers mostly wait. The machines with real kernels need the processors to themselves.
       await Promise.all([
-        steps.run('test:installed'),
-        inTurn(['test:cluster', 'test:peers'], { background: true }),
+        inTurn(['test:installed', 'test:peers']),
+        steps.run('test:cluster', { background: true }),
       ]);
       await inTurn(['test:kubelet', 'test:uml', 'test:kernel']);
     })(),

@@ -18,8 +18,3 @@ export const BOTH_LRUS: Kernels = ['qemu-6.12', 'uml-6.1'];
 export const FULL_KERNEL: Kernels = ['qemu-6.1'];
 
 export const BOTH_FULL_KERNELS: Kernels = ['qemu-6.1', 'qemu-6.12'];
-
-/** For cases that take minutes: they run only with NODEQOS_KERNEL_LONG=1. */
-export function onRequest(kernels: Kernels): Kernels {
-  return process.env['NODEQOS_KERNEL_LONG'] === '1' ? kernels : [];
-}

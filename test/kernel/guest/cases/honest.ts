@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { FASTEST, FULL_KERNEL, onRequest } from '../kernels.ts';
+import { FULL_KERNEL } from '../kernels.ts';
 import { counter, MIB, numberIn, sleep, until, writeCgroup } from '../machine.ts';
 import { reclaimIn } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
@@ -149,17 +149,18 @@ export const HONEST_CASES: readonly KernelCase[] = [
   },
   {
     name: 'honest availability below the threshold evicts only once the node stalls',
-    kernels: onRequest(FULL_KERNEL),
+    kernels: FULL_KERNEL,
+    isFullOnly: true,
     run: () => onNode(stallConfirms),
   },
   {
     name: 'counted swap defers a hard threshold while the pod may swap, and is part of its usage',
-    kernels: onRequest(FASTEST),
+    isFullOnly: true,
     run: () => withSwap(() => onNode(swapDefers)),
   },
   {
     name: 'forecast: a slow leak is announced with its pod five minutes ahead',
-    kernels: onRequest(FASTEST),
+    isFullOnly: true,
     run: (notes) => onNode((node) => slowLeakIsAnnounced(node, notes)),
   },
   {

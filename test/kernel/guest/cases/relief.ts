@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { FASTEST, onRequest } from '../kernels.ts';
 import { counter, MIB, numberIn, readCgroup, until, writeCgroup } from '../machine.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { availableMib, Shortage } from '../shortage.ts';
@@ -85,7 +84,7 @@ export const RELIEF_CASES: readonly KernelCase[] = [
   },
   {
     name: 'ladder: the same in 20 of 20 rounds',
-    kernels: onRequest(FASTEST),
+    isFullOnly: true,
     run: (notes) => onNode((node) => cacheSuffices(node, 20, notes)),
   },
   {

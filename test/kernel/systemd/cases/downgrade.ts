@@ -78,6 +78,7 @@ async function previousReleaseTakesOver(service: Service, notes: Notes): Promise
 export const DOWNGRADE_CASES: readonly KernelCase[] = [
   {
     name: 'downgrade: 0.1.0 names the settings to remove, then takes over journal, pending eviction, audit log and trace',
+    isFullOnly: true,
     run: (notes) => onService((service) => previousReleaseTakesOver(service, notes)),
   },
 ];
