@@ -8,17 +8,16 @@ import { causesOf, headroomOf } from '../eviction/growth/causes.ts';
 import { endsWithin, isGoingOn, LEAST_CACHE_BYTES, SHUTDOWN_MS } from '../eviction/growth/rule.ts';
 import type { GrowthSample } from '../eviction/state/state.ts';
 
-/** In bytes. */
 export interface Floor {
-  readonly amount: number;
+  readonly floorBytes: number;
   /** How far the threshold is above it. */
-  readonly margin: number;
+  readonly marginBytes: number;
   /** How far the signal is above it, reserve included. */
-  readonly distance: number;
+  readonly aboveFloorBytes: number;
   /** The page cache in use that counts as taken, since a pod is growing beyond its request; otherwise 0. */
-  readonly cacheInUse: number;
+  readonly cacheInUseBytes: number;
   /** What such pods may still take, even from that cache. */
-  readonly allowance: number;
+  readonly allowanceBytes: number;
 }
 
 /** Only an agent has the samples that show who is growing. */
@@ -41,11 +40,11 @@ export function floorsOf(
       const takesCache = growing.length > 0 && !endsWithin(growing, aboveFloorBytes - cacheInUseBytes);
       const allowedBytes = least(LEAST_CACHE_BYTES, aboveFloorBytes, cacheInUseBytes);
       const floor = {
-        amount: Number(basis.restingBytes),
-        margin: Number(aboveFloorBytes - aboveThresholdBytes),
-        distance: Number(aboveFloorBytes),
-        cacheInUse: takesCache ? Number(cacheInUseBytes) : 0,
-        allowance: takesCache
+        floorBytes: Number(basis.restingBytes),
+        marginBytes: Number(aboveFloorBytes - aboveThresholdBytes),
+        aboveFloorBytes: Number(aboveFloorBytes),
+        cacheInUseBytes: takesCache ? Number(cacheInUseBytes) : 0,
+        allowanceBytes: takesCache
           ? Number(growing.reduce((left, one) => left - one.takenBytes, allowedBytes))
           : 0,
       };
@@ -56,11 +55,11 @@ export function floorsOf(
 
 /** How much further the signal falls at this rate until the rule acts. A pod that is slow enough goes early, to get its SIGTERM. */
 export function fallUntilDue(
-  { amount, margin, distance, cacheInUse, allowance }: Floor,
+  { floorBytes, marginBytes, aboveFloorBytes, cacheInUseBytes, allowanceBytes }: Floor,
   ratePerMinute: number,
 ): number {
   const bytesPerMs = Math.max(0, -ratePerMinute) / MINUTE_MS;
-  const lead = Math.min(margin, bytesPerMs * SHUTDOWN_MS);
-  const isSlow = amount + cacheInUse + lead > bytesPerMs * KUBELET_ENDS_WITHIN_MS;
-  return Math.max(0, allowance, distance - cacheInUse - (isSlow ? lead : 0));
+  const leadBytes = Math.min(marginBytes, bytesPerMs * SHUTDOWN_MS);
+  const isSlow = floorBytes + cacheInUseBytes + leadBytes > bytesPerMs * KUBELET_ENDS_WITHIN_MS;
+  return Math.max(0, allowanceBytes, aboveFloorBytes - cacheInUseBytes - (isSlow ? leadBytes : 0));
 }

@@ -47,16 +47,19 @@ function deferredText(outlook: ThresholdOutlook, level: 'floor' | 'threshold', a
 }
 
 /** Crossing a derived threshold evicts nobody. Growth may go on until the floor. */
-function floorText(outlook: ThresholdOutlook, { amount, distance, cacheInUse }: Floor): string {
+function floorText(
+  outlook: ThresholdOutlook,
+  { floorBytes, aboveFloorBytes, cacheInUseBytes }: Floor,
+): string {
   const { threshold, evictsInMs } = outlook;
-  if (distance < 0) return deferredText(outlook, 'floor', amount);
+  if (aboveFloorBytes < 0) return deferredText(outlook, 'floor', floorBytes);
   const text = (bytes: number): string => signalAmountText(threshold.signal, bytes);
   const time = evictsInMs === null ? undefined : `in about ${timeLeftText(evictsInMs)}`;
-  if (cacheInUse > 0)
-    return `${time ?? 'if the growth continues'}, before a growing pod takes the ${text(cacheInUse)} of page cache that other pods are using`;
+  if (cacheInUseBytes > 0)
+    return `${time ?? 'if the growth continues'}, before a growing pod takes the ${text(cacheInUseBytes)} of page cache that other pods are using`;
   return time === undefined
-    ? `if growth takes ${withReserve(outlook)} down by another ${text(distance)}, to its floor of ${text(amount)}`
-    : `${time}, when ${withReserve(outlook)} is about to reach its floor of ${text(amount)}`;
+    ? `if growth takes ${withReserve(outlook)} down by another ${text(aboveFloorBytes)}, to its floor of ${text(floorBytes)}`
+    : `${time}, when ${withReserve(outlook)} is about to reach its floor of ${text(floorBytes)}`;
 }
 
 /** Why a derived threshold is met. */
@@ -64,13 +67,13 @@ function dueText(outlook: ThresholdOutlook, floor: Floor): string {
   const { threshold, amount, distance, confirmedBy } = outlook;
   const { signal } = threshold;
   const limit = signalAmountText(signal, amount);
-  const itsFloor = `its floor of ${signalAmountText(signal, floor.amount)}`;
+  const itsFloor = `its floor of ${signalAmountText(signal, floor.floorBytes)}`;
   if (confirmedBy === 'stall')
     return `now: the node is stalling, and ${signal} is below its threshold of ${limit}`;
-  if (floor.distance < 0)
+  if (floor.aboveFloorBytes < 0)
     return `now: ${withReserve(outlook)} is below ${confirmedBy === 'floor' ? 'half of ' : ''}${itsFloor}`;
   if (confirmedBy !== 'running-out') return metText(outlook);
-  return floor.cacheInUse > 0 || distance >= 0
+  return floor.cacheInUseBytes > 0 || distance >= 0
     ? `now: ${signal}, minus the page cache that pods are using, is below ${limit}`
     : `now: ${withReserve(outlook)} is about to reach ${itsFloor}`;
 }

@@ -118,8 +118,8 @@ function shownRatePerMinute(
   const isImminent = thresholds.some((one) => {
     if (one.signal !== signal) return false;
     const distance = Number(usable(reading) - amountIn(one.value, reading.capacity));
-    const { distance: left = distance, cacheInUse = 0 } = (one.basis && floor) ?? {};
-    return left >= 0 && timeAtRateMs(distance - cacheInUse, latest) < IMMINENT_MS;
+    const { aboveFloorBytes = distance, cacheInUseBytes = 0 } = (one.basis && floor) ?? {};
+    return aboveFloorBytes >= 0 && timeAtRateMs(distance - cacheInUseBytes, latest) < IMMINENT_MS;
   });
   return isImminent ? Math.min(latest, lasting ?? 0) : lasting;
 }
@@ -155,7 +155,7 @@ function timeToFloorMs(
   floor: Floor,
   trends: Trends,
 ): number | null {
-  if (floor.distance < 0) return null;
+  if (floor.aboveFloorBytes < 0) return null;
   const { distance, crossedInMs, ratePerMinute } = outlook;
   const fall = fallUntilDue(floor, ratePerMinute ?? 0);
   const leftMs = (crossedInMs ?? Infinity) + timeAtRateMs(fall - distance, ratePerMinute ?? 0);
