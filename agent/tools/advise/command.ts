@@ -80,12 +80,15 @@ export const adviseCommand = defineCommand({
   },
 });
 
+/** Fails rather than print an empty file, which kustomize rejects. */
 function printPatches({ patches, others }: Patches, io: Io): ExitStatus {
-  if (patches.length === 0)
-    throw new Failure(
-      EXIT.no,
-      'there is nothing to patch, and kustomize rejects an empty file; run advise without -o patch to see why',
-    );
+  if (patches.length === 0) {
+    const why =
+      others.length === 0
+        ? 'no container should be resized'
+        : 'the advice has no value, or is for pods that have no Deployment or other built-in workload to patch';
+    throw new Failure(EXIT.no, `there is nothing to patch: ${why}; run advise without -o patch for details`);
+  }
   io.out(patchText({ patches, others }));
   if (others.length > 0)
     io.warn(

@@ -191,6 +191,14 @@ it('has YAML for a StatefulSet of another API group', async () => {
   expect(await advised(node)).toMatch(/ resources: \{requests: \{memory: 464Mi\}\}$/);
 });
 
+it('says why there is nothing to patch', async () => {
+  const { root } = await nodeOf('400Mi', { request: '100Mi', apiVersion: 'apps.kruise.io/v1beta1' });
+  const patch = (...args: string[]) => run('advise', '--root', root, '-o', 'patch', ...args);
+  expect(await patch()).toMatchObject({ status: 1, stdout: '' });
+  expect((await patch()).stderr).toContain('no Deployment or other built-in workload to patch');
+  expect((await patch('-n', 'shop')).stderr).toContain('no container should be resized');
+});
+
 it("takes a node's advice by namespace and name, with a total and as a patch", async () => {
   const { root } = await nodeOf('7Gi');
   const advise = (...args: string[]) => run('advise', '--root', root, ...args);
