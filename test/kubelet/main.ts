@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { EXIT } from '../../agent/exit.ts';
 import { missingBinaries } from '../cluster/binaries.ts';
 import { Machine } from '../kernel/machine/machine.ts';
+import { IS_FULL } from '../tools/sizes.ts';
 import { keepCluster } from './keep.ts';
 
 function missingNetwork(): string | undefined {
@@ -28,7 +29,7 @@ export async function main(args: readonly string[]): Promise<number> {
   }
   const env = {
     ...process.env,
-    NODEQOS_KUBELET: words.includes('--full') ? 'full' : 'short',
+    NODEQOS_KUBELET: IS_FULL || words.includes('--full') ? 'full' : 'short',
     NODEQOS_KUBELET_LONG: String(words.includes('--long')),
     NODEQOS_SEED: seed,
   };
