@@ -1,7 +1,7 @@
 import { execFile, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { IS_FULL } from '../tools/sizes.ts';
@@ -30,7 +30,9 @@ describe.skipIf(lacking('installing with npm', { git: 'git' }))('npm', { timeout
     await output(checkout, 'git', 'init');
     await output(checkout, 'git', 'add', '.');
     await output(checkout, 'git', ...settings.flatMap((one) => ['-c', one]), 'commit', '-qm', 'Sources');
-    await output(checkout, 'npm', 'ci');
+    if (IS_FULL) await output(checkout, 'npm', 'ci');
+    else symlinkSync(resolve('node_modules'), join(checkout, 'node_modules'));
+    mkdirSync(join(checkout, 'dist/nodeqos-chunks'), { recursive: true });
     writeFileSync(join(checkout, 'dist/nodeqos-chunks/earlier-build.cjs'), '');
     await output(checkout, 'npm', 'pack');
     tarball = join(checkout, `nodeqos-${VERSION}.tgz`);
@@ -48,14 +50,17 @@ describe.skipIf(lacking('installing with npm', { git: 'git' }))('npm', { timeout
     expectDemoAndPlan(cwd, (...args) => spawnSync(join(cwd, program), args, { cwd, encoding: 'utf8' }));
   }
 
-  it.each(['10', '11'])('%s accepts the lock file, and leaves a checkout clean', async (major) => {
-    const npm = (...args: readonly string[]) => output(checkout, 'npx', '--yes', `npm@${major}`, ...args);
-    expect((await npm('--version')).split('.')[0]).toBe(major);
-    await npm('ci', '--dry-run', '--ignore-scripts');
-    await npm('install', '--ignore-scripts');
-    expect(await output(checkout, 'git', 'diff')).toBe('');
-    expect(await output(checkout, 'git', 'status', '--porcelain')).toBe('');
-  });
+  it.runIf(IS_FULL).each(['10', '11'])(
+    '%s accepts the lock file, and leaves a checkout clean',
+    async (major) => {
+      const npm = (...args: readonly string[]) => output(checkout, 'npx', '--yes', `npm@${major}`, ...args);
+      expect((await npm('--version')).split('.')[0]).toBe(major);
+      await npm('ci', '--dry-run', '--ignore-scripts');
+      await npm('install', '--ignore-scripts');
+      expect(await output(checkout, 'git', 'diff')).toBe('');
+      expect(await output(checkout, 'git', 'status', '--porcelain')).toBe('');
+    },
+  );
 
   it('packs this build and the licences of its libraries, without sources', async () => {
     const files = (await output(top, 'tar', '-tzf', tarball)).replaceAll(/^package\//gm, '').split('\n');

@@ -14,7 +14,7 @@ export interface KernelCase {
   readonly name: string;
   /** The kernels that it runs on; `FASTEST` by default. Unless NODEQOS_FULL=1 or its name asks for all, only the last. */
   readonly kernels?: readonly KernelName[];
-  /** It takes minutes, so it runs only with NODEQOS_FULL=1, or when its name is asked for. */
+  /** It takes minutes, or its machine does. So it runs only with NODEQOS_FULL=1, or when its name is asked for. */
   readonly isFullOnly?: true;
   run(notes: Notes): Promise<void> | void;
 }

@@ -19,16 +19,16 @@ export async function prepareApp(folder: string, batches: readonly Batch[]): Pro
   await makeAppDisk(join(folder, 'app.img'), [
     ...['busybox.mjs', 'systemd.mjs'].map((name) => join(folder, name)),
     ...(names.length > 0 ? [builtPackage({ compression: 'none' })] : []),
-    ...(has('package:') || has('downgrade:') ? [await olderPackage()] : []),
-    ...(has('upgrade:') ? [await previousPackage('0.2.0')] : []),
+    ...(has('package:') || has('upgrade:') ? [await olderPackage()] : []),
+    ...(has('downgrade:') ? [await previousPackage('0.1.0')] : []),
     ...(has('image:') ? [builtImage(), renderManifests(folder)] : []),
   ]);
 }
 
 async function olderPackage(): Promise<string> {
-  if (await hasPreviousReleases()) return await previousPackage('0.1.0');
+  if (await hasPreviousReleases()) return await previousPackage('0.2.0');
   console.log('the previous release is not in this clone, so the upgrade starts from the present sources');
-  return builtPackage({ version: RELEASES['0.1.0'].version, compression: 'none' });
+  return builtPackage({ version: RELEASES['0.2.0'].version, compression: 'none' });
 }
 
 function renderManifests(folder: string): string {

@@ -234,6 +234,7 @@ export const MEMORY_QOS_CASES: readonly KernelCase[] = [
   },
   {
     name: 'protection safe: cache that a Guaranteed pod has lost and read again is kept, although it is inactive',
+    isFullOnly: true,
     run: (notes) => onNode((node) => neededCacheIsKept(node, notes)),
   },
   {

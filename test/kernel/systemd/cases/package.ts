@@ -104,7 +104,7 @@ async function firstInstallation(notes: Notes): Promise<void> {
   await node();
   const before = limits();
   writeFileSync(ORIGINAL, JSON.stringify(before));
-  await install('0.1.0', notes);
+  await install('0.2.0', notes);
   assert.equal(await isWhat('is-enabled', UNIT), 'enabled');
   assert.equal(await isWhat('is-active', UNIT), 'active');
   assert.equal(await isWhat('is-enabled', 'nodeqos-apply.service'), 'disabled');

@@ -67,6 +67,7 @@ export const RUNTIME_CONTRACT_CASES: readonly KernelCase[] = [
   {
     name: "containerd's default AppArmor profile denies the PSI trigger, and doctor names it",
     kernels: FULL_KERNEL,
+    isFullOnly: true,
     run: appArmorIsNamed,
   },
   { name: "a pod from a file is evicted with its image's stop signal", run: () => onCri(stopSignalIsSent) },

@@ -234,7 +234,7 @@ export const SERVICE_CASES: readonly KernelCase[] = [
       running,
       enforcesAsItsOwnUser,
     ),
-    kernels: [...FASTEST, ...FULL_KERNEL],
+    kernels: [...FULL_KERNEL, ...FASTEST],
   },
   serviceCase('outlives the OOM killer, and evicts afterwards', running, outlivesTheOomKiller),
   serviceCase(
