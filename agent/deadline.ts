@@ -33,15 +33,27 @@ export function childController(parent: AbortSignal): AbortController {
   return child;
 }
 
-/** Runs work with a signal that aborts after `ms`, or when `parent` does. */
-export async function withDeadline<T>(
-  { clock, ms, parent }: { readonly clock: Clock; readonly ms: number; readonly parent: AbortSignal },
-  work: (signal: AbortSignal) => Promise<T>,
-): Promise<T> {
+interface Deadline {
+  readonly clock: Clock;
+  readonly ms: number;
+  readonly parent: AbortSignal;
+}
+
+/** A child controller that also aborts after `ms`. */
+export function timedController({ clock, ms, parent }: Deadline): AbortController {
   const child = childController(parent);
   void clock.sleep(Math.max(0, ms), child.signal).then(() => {
     child.abort();
   });
+  return child;
+}
+
+/** Runs work with a signal that aborts after `ms`, or when `parent` does. */
+export async function withDeadline<T>(
+  deadline: Deadline,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const child = timedController(deadline);
   try {
     return await work(child.signal);
   } finally {

@@ -1,7 +1,7 @@
 import { codeOf } from '../../cgroup/disk/system-error.ts';
 import type { Failure } from '../exit.ts';
 import { notPermitted, unavailable } from './https.ts';
-import { MAX_BODY_MB, TooLong } from './transport.ts';
+import { TooLong } from './transport.ts';
 import { blockedByUnit } from './unit-network.ts';
 
 /** A server, and the messages that name its own settings. Each continues a sentence that starts with `name`. */
@@ -29,7 +29,7 @@ const UNSENT = /^(?:ETIMEDOUT|EPERM|EAI_AGAIN)$/;
 export function connectionFailure(peer: Peer, error: unknown): Failure {
   const { name } = peer;
   if (error instanceof TooLong)
-    return unavailable(`${name} returned more than ${MAX_BODY_MB} MB; ${peer.checkEndpoint}`);
+    return unavailable(`${name} returned ${error.message}; ${peer.checkEndpoint}`);
   const code = codeOf(error) ?? '';
   const refusal = handshakeFault(peer, code);
   if (refusal !== undefined) return notPermitted(`${name} ${refusal}`);

@@ -6,10 +6,14 @@ import type { Failure } from '../exit.ts';
 import type { Clock } from '../ports.ts';
 
 /** 250 large pods take about 5 MB. Anything over this limit is from some other server, and would not fit the agent's memory. */
-export const MAX_BODY_MB = 64;
+export const MAX_LIST_MB = 64;
 
 /** A response exceeds the size limit. */
-export class TooLong extends Error {}
+export class TooLong extends Error {
+  constructor(limitMb: number) {
+    super(`more than ${limitMb} MB`);
+  }
+}
 
 /** A keep-alive connection turned out to be closed. */
 export class StaleConnection extends Error {}
@@ -54,11 +58,11 @@ export function send(
 }
 
 /** The whole body. Rejects where it breaks off, and with TooLong. */
-export async function readBody(response: IncomingMessage): Promise<Buffer> {
+export async function readBody(response: IncomingMessage, limitMb: number = MAX_LIST_MB): Promise<Buffer> {
   const requireFits = (bytes: number): void => {
-    if (bytes <= MAX_BODY_MB * 1024 * 1024) return;
+    if (bytes <= limitMb * 1024 * 1024) return;
     response.destroy();
-    throw new TooLong();
+    throw new TooLong(limitMb);
   };
   requireFits(Number(response.headers['content-length'] ?? 0));
   const chunks: Buffer[] = [];

@@ -12,8 +12,8 @@ interface Parts {
   readonly broken: (sentence: string) => void;
 }
 
-/** Two seconds for the API server's answer, and one for killed containers to exit. */
-const LONGEST_FREEZE_MS = 3500;
+/** Five seconds for the API server's answer, and some slack. */
+const LONGEST_FREEZE_MS = 5500;
 
 /** The promises of freeze, evict, kill. It outlives the agent, as frozen pods and their records do. */
 export class Freezing {

@@ -9,6 +9,7 @@ import {
   retryAfter,
   shortened,
   statusCauses,
+  statusKind,
   statusText,
 } from '../../peers/api/failures.ts';
 
@@ -21,12 +22,15 @@ export type Verdict =
   | { readonly kind: 'conflict'; readonly why: string }
   | { readonly kind: 'budget'; readonly why: string; readonly retryAfterMs?: number }
   | { readonly kind: 'refused'; readonly why: string }
+  /** A 429 or 5xx that is not a refusal: the same request may succeed in a moment. */
+  | { readonly kind: 'busy'; readonly why: string; readonly retryAfterMs?: number }
   /** About the server, the credentials or the role; it says nothing about the pod. */
-  | { readonly kind: 'unreachable'; readonly why: string; readonly retryAfterMs?: number };
+  | { readonly kind: 'unreachable'; readonly why: string };
 
 /**
  * Classifies the response to POST pods/NAME/eviction or DELETE pods/NAME. A disruption budget refuses with 429 and the
- * cause DisruptionBudget, or with 500 if several budgets cover the pod; 429 without that cause is throttling.
+ * cause DisruptionBudget, with 403 if it has too many pending evictions, or with 500 if several budgets cover the pod.
+ * A 429 without that cause is throttling.
  */
 export function readVerdict(answer: ApiAnswer, asked: RbacRequest): Verdict {
   if (isDone(answer)) return { kind: 'accepted' };
@@ -64,8 +68,9 @@ function isPodMissing(answer: ApiAnswer): boolean {
   return kind === 'pods' || kind === 'namespaces';
 }
 
-/** A terminating namespace accepts no new objects, and deletes its pods anyway. */
 function forbidden(answer: ApiAnswer, asked: RbacRequest): Verdict {
+  if (statusKind(answer) === 'poddisruptionbudget') return { kind: 'budget', why: statusText(answer) };
+  // A terminating namespace accepts no new objects, and deletes its pods anyway.
   return statusCauses(answer).some(({ reason }) => reason === 'NamespaceTerminating')
     ? { kind: 'accepted', isLeftToNamespace: true }
     : { kind: isAuthFailure(answer) ? 'unreachable' : 'refused', why: forbiddenText(answer, asked) };
@@ -74,7 +79,7 @@ function forbidden(answer: ApiAnswer, asked: RbacRequest): Verdict {
 function tooMany(answer: ApiAnswer): Verdict {
   const cause = statusCauses(answer).find(({ reason }) => reason === 'DisruptionBudget');
   const retry = retryAfter(answer);
-  if (cause === undefined) return { kind: 'unreachable', why: statusText(answer), ...retry };
+  if (cause === undefined) return { kind: 'busy', why: statusText(answer), ...retry };
   const why = cause.message === '' ? statusText(answer) : shortened(cause.message);
   return { kind: 'budget', why, ...retry };
 }
@@ -82,7 +87,7 @@ function tooMany(answer: ApiAnswer): Verdict {
 function serverFault(answer: ApiAnswer): Verdict {
   const why = statusText(answer);
   const isOfBudgets = answer.status === 500 && why.includes('more than one PodDisruptionBudget');
-  return isOfBudgets ? { kind: 'budget', why } : { kind: 'unreachable', why, ...retryAfter(answer) };
+  return isOfBudgets ? { kind: 'budget', why } : { kind: 'busy', why, ...retryAfter(answer) };
 }
 
 /** The status of a pod after its eviction was requested. */

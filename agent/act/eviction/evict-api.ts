@@ -23,6 +23,8 @@ const MAX_POLL_MS = 2000;
 const MIN_REQUEST_TIMEOUT_MS = 500;
 /** How long a deletion waits for the pod's condition to be set. */
 const CONDITION_TIMEOUT_MS = 1000;
+/** The pause before a busy server is asked again. Retry-After counts within these bounds, since the freeze is short. */
+const RETRY_DELAY_MS = { min: 500, max: 1000 } as const;
 const MS_PER_SECOND = 1000;
 const NOT_DELETED =
   'the API server answered that it was evicted, and has not deleted it; a mutating webhook may have made the eviction a dry run';
@@ -43,8 +45,8 @@ export interface ApiEvictorOptions {
  * new pod of the same name is never touched. The pod is gone when it is deleted, replaced, or in a terminal phase.
  *
  * The grace period is at least one second: 0 would force-delete the pod without its kubelet's confirmation. A pod that is
- * already terminating is only waited for. Neither refusals nor server errors are retried here: a tick decides each request
- * anew.
+ * already terminating is only waited for. A request is repeated here only while the pod is frozen; otherwise a tick decides
+ * each one anew.
  */
 export function createApiEvictor(options: ApiEvictorOptions): Evictor {
   return { name: 'api', evict: (target, signal) => evict(options, target, signal) };
@@ -108,9 +110,7 @@ class ApiEviction {
 
   /** Returns undefined once the server has accepted the eviction. */
   async #requestEviction(): Promise<EvictionOutcome | undefined> {
-    const first = this.#signal.aborted ? undefined : await this.#send('eviction');
-    const isOverridden = first?.kind === 'budget' && this.#options.budgetRefused === 'delete';
-    const verdict = isOverridden ? await this.#delete() : first;
+    const verdict = this.#signal.aborted ? undefined : await this.#askWhileFrozen();
     if (verdict === undefined || (this.#signal.aborted && verdict.kind === 'unreachable')) {
       return stillThere('the agent stopped before the API server had answered');
     }
@@ -122,6 +122,8 @@ class ApiEviction {
       case 'refused':
       case 'unreachable':
         return verdict;
+      case 'busy':
+        return { ...verdict, kind: 'unreachable' };
       case 'budget': {
         const { why, retryAfterMs } = verdict;
         return {
@@ -134,6 +136,20 @@ class ApiEviction {
         const status = await this.#getPod();
         return status.kind === 'gone' ? status : { kind: 'unreachable', why: verdict.why };
       }
+    }
+  }
+
+  /** A frozen pod has stopped growing, so no tick would choose it again, and thawing it would use up the last memory. */
+  async #askWhileFrozen(): Promise<Verdict> {
+    const { clock, budgetRefused } = this.#options;
+    const mayRetry = (): boolean => this.#target.isFrozen?.() === true && !this.#signal.aborted;
+    for (;;) {
+      const first = await this.#send('eviction');
+      const verdict = first.kind === 'budget' && budgetRefused === 'delete' ? await this.#delete() : first;
+      if (verdict.kind !== 'busy' || !mayRetry()) return verdict;
+      const { min, max } = RETRY_DELAY_MS;
+      await clock.sleep(Math.min(max, Math.max(min, verdict.retryAfterMs ?? 0)), this.#signal);
+      if (!mayRetry()) return verdict;
     }
   }
 

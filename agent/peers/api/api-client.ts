@@ -7,7 +7,7 @@ import { asRecord, asString, valueAt } from '../../../config/text/plain-value.ts
 import { childController } from '../../deadline.ts';
 import { Failure } from '../../exit.ts';
 import type { Clock } from '../../ports.ts';
-import { readBody, withTimeout } from '../transport.ts';
+import { MAX_LIST_MB, readBody, withTimeout } from '../transport.ts';
 import type { ApiAnswer, ApiClient, ApiRequest, WatchEnd, WatchListener } from './api-port.ts';
 import { type ApiCredentials, type CredentialSources, nameOf, readApiCredentials } from './credentials.ts';
 import {
@@ -36,7 +36,9 @@ export function apiClient(parts: ApiClientOptions): Promise<ApiClient> {
   });
 }
 
-/** A pod has at most 1.5 MB in etcd, and several times that as JSON. */
+/** An object has at most 1.5 MB in etcd, and several times that as JSON. */
+const MAX_OBJECT_MB = 8;
+/** An event that is too long would end the watch of all pods, so it gets more room. */
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
 
 /** Consumes a response whose headers have arrived. */
@@ -67,14 +69,18 @@ class HttpsApiClient implements ApiClient {
   async request(
     method: string,
     path: string,
-    { query = {}, body, contentType = 'application/json' }: ApiRequest,
+    { query = {}, body, contentType = 'application/json', isList }: ApiRequest,
     signal: AbortSignal,
   ): Promise<ApiAnswer> {
     const text = body === undefined ? undefined : stringify(body);
     const parts = { method, path, query, ...(text === undefined ? {} : { body: { text, contentType } }) };
     const open = childController(signal);
     try {
-      return await this.#withTimeout(open, () => this.#authenticated(parts, open.signal, this.#answer));
+      return await this.#withTimeout(open, () =>
+        this.#authenticated(parts, open.signal, (response, context) =>
+          this.#answer(response, context, isList),
+        ),
+      );
     } finally {
       open.abort();
     }
@@ -130,16 +136,17 @@ class HttpsApiClient implements ApiClient {
     }
   }
 
-  readonly #answer = async (response: IncomingMessage, context: RequestContext): Promise<ApiAnswer> => {
+  async #answer(response: IncomingMessage, context: RequestContext, isList = false): Promise<ApiAnswer> {
     const { statusCode: status = 0, headers } = response;
     if (status >= 300 && status < 400) {
       response.destroy();
       throw redirectFailure(context);
     }
-    const body = parseJson((await readBody(response)).toString('utf8'));
+    const limitMb = isList && status === 200 ? MAX_LIST_MB : MAX_OBJECT_MB;
+    const body = parseJson((await readBody(response, limitMb)).toString('utf8'));
     const retryAfterMs = this.#retryAfterMs(headers['retry-after']);
     return { status, body, ...defined({ retryAfterMs }) };
-  };
+  }
 
   /** Seconds, or a date (RFC 9110, 10.2.3). */
   #retryAfterMs(retryAfter: string | undefined): number | undefined {

@@ -8,6 +8,8 @@ export interface ApiRequest {
   readonly body?: PlainValue;
   /** Absent: application/json. A patch needs its own, such as application/strategic-merge-patch+json. */
   readonly contentType?: string;
+  /** The response is a list, which may be much larger than a single object. */
+  readonly isList?: boolean;
 }
 
 /** A response of any status except a redirect. */

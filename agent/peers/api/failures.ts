@@ -140,7 +140,12 @@ export function statusCauses(answer: ApiAnswer): readonly StatusCause[] {
 
 /** The kind of what a 404 is about, in the plural, such as `pods`; undefined for a path that no API server has. */
 export function missingKind(answer: ApiAnswer): string | undefined {
-  return answer.status === 404 ? asString(statusDetails(answer)['kind']) : undefined;
+  return answer.status === 404 ? statusKind(answer) : undefined;
+}
+
+/** The kind of object that an error is about. */
+export function statusKind(answer: ApiAnswer): string | undefined {
+  return asString(statusDetails(answer)['kind']);
 }
 
 /** The requested backoff: the Retry-After header, else retryAfterSeconds in the body. */

@@ -65,7 +65,12 @@ async function readPages(
   const pods: Pod[] = [];
   let next: Readonly<Record<string, string>> = {};
   for (let page = 0; page < MAX_PAGES; page += 1) {
-    const answer = await client.request('GET', PODS_PATH, { query: { ...query, ...next } }, signal);
+    const answer = await client.request(
+      'GET',
+      PODS_PATH,
+      { query: { ...query, ...next }, isList: true },
+      signal,
+    );
     if (isVersionUnavailable(answer)) return undefined;
     if (answer.status !== 200) throw refusalOf(client, 'list', answer);
     const read = readPodPage(client.name, answer.body);

@@ -1,17 +1,13 @@
 import type { Signal } from '../../../config/signal.ts';
-import { childController, finishesWithin } from '../../deadline.ts';
-import {
-  ANSWER_WITHIN_MS,
-  killDueAfterMs,
-  killReason,
-  leaksAlongside,
-  wouldNotLast,
-} from '../../decide/eviction/grace.ts';
+import { childController, finishesWithin, timedController } from '../../deadline.ts';
+import { killDueAfterMs, killReason, leaksAlongside, wouldNotLast } from '../../decide/eviction/grace.ts';
 import { bytesLeft, type MemoryTrend } from '../../decide/eviction/signals/memory-trend.ts';
 import type { Enforced, Kill } from '../../model/eviction.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { Clock, Freezer, PlacedPod } from '../../ports.ts';
 
+/** The longest freeze of the victim and of other leakers. Both are well below leases and the default liveness probe. */
+const MAX_FREEZE_MS = { victim: 5000, others: 3000 } as const;
 /** How long the request waits for the freeze, which waits for its record. A later freeze still takes effect. */
 const RECORD_WITHIN_MS = 100;
 /** How often other leakers and killed containers are looked at. */
@@ -108,10 +104,16 @@ export class Enforcement {
       await finishesWithin(this.#freeze(), RECORD_WITHIN_MS, this.#deps.clock);
   }
 
+  /** The watch can show the deletion before a busy API server answers. */
+  listed(pods: readonly Pod[]): void {
+    const { uid } = this.#eviction.pod;
+    if (this.isFrozen && pods.some((pod) => pod.uid === uid && pod.terminating)) this.accepted();
+  }
+
   /** The pod was seen terminating. */
   accepted(): void {
     const { clock } = this.#deps;
-    this.#acceptedAtMs = clock.nowMs();
+    this.#acceptedAtMs ??= clock.nowMs();
     this.#killIfDue();
     const dueMs = killDueAfterMs(this.#eviction.cutsGrace);
     void clock.sleep(dueMs, this.#over.signal).then(() => {
@@ -141,17 +143,17 @@ export class Enforcement {
   }
 
   async #freeze(): Promise<void> {
-    const [own, others] = [childController(this.#over.signal), childController(this.#over.signal)];
-    this.#own = own;
-    this.#others = others;
-    void this.#deps.clock.sleep(ANSWER_WITHIN_MS, own.signal).then(() => {
-      if (this.#killing === undefined) this.thaw();
-    });
+    const [own, others] = [this.#holdFor(MAX_FREEZE_MS.victim), this.#holdFor(MAX_FREEZE_MS.others)];
+    [this.#own, this.#others] = [own, others];
     const frozen = this.#freezeUntil(this.#eviction, own.signal);
     for (const pod of this.#eviction.next.growing) this.#freezeOther(pod, others.signal);
     const failure = await frozen;
     if (failure === undefined) void this.#freezeOtherLeakers(others.signal);
     else this.#failures.add(`it was not frozen: ${failure}`);
+  }
+
+  #holdFor(ms: number): AbortController {
+    return timedController({ clock: this.#deps.clock, ms, parent: this.#over.signal });
   }
 
   async #freezeUntil(target: PlacedPod, release: AbortSignal): Promise<string | undefined> {

@@ -49,6 +49,7 @@ export class Enforcements {
     for (const enforcement of this.#running) {
       if (enforcement.isOver) this.#running.delete(enforcement);
       else void enforcement.review(tick.trend, isAllowed(tick));
+      enforcement.listed(tick.pods);
     }
   }
 

@@ -109,6 +109,7 @@ export class RunningEvictions {
         run.isAnswered = true;
       },
       onDeleted: () => enforcement?.accepted(),
+      isFrozen: () => enforcement?.isFrozen === true,
       onWarning: (message) => warnings.push(message),
     };
     const outcome = await evictor

@@ -102,7 +102,7 @@ export async function unmarkNodes(
       );
     tokens.add(next);
     const query = { limit: String(PAGE_SIZE), ...(next === '' ? {} : { continue: next }) };
-    const answer = await client.request('GET', '/api/v1/nodes', { query }, signal);
+    const answer = await client.request('GET', '/api/v1/nodes', { query, isList: true }, signal);
     const list = isDone(answer) ? asRecord(answer.body) : undefined;
     if (list === undefined) throw answerFailure(answer, { client, verb: 'list', resource: 'nodes' });
     const nodes = (asList(list['items']) ?? []).map((item) => asRecord(item) ?? {});

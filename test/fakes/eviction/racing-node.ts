@@ -53,6 +53,10 @@ export class RacingNode {
   policy = policyOf([hard('memory.available', '300Mi')], { withinRequests: 'never' });
   budgetRefused: ApiEvictorOptions['budgetRefused'] = 'pass-over';
   answerMs = 300;
+  /** How long reading a pod takes. */
+  readMs = 0;
+  /** What the next requests to evict or delete end with. */
+  faults: (ApiAnswer | Error)[] = [];
   /** From the acceptance until the pod is gone. */
   kubeletMs = 3000;
   /** How long an audit record or the pending file takes. */
@@ -200,6 +204,7 @@ export class RacingNode {
       signal: AbortSignal,
     ): Promise<ApiAnswer> => {
       const { racer, uid, cgroup } = this.pod(path.split('/')[6] ?? '');
+      if (method === 'GET' && this.readMs > 0) await this.clock.sleep(this.readMs, signal);
       if (method === 'GET')
         return this.#isGone(racer)
           ? podNotFound(racer.name)
@@ -209,6 +214,9 @@ export class RacingNode {
       if (signal.aborted) throw noAnswer('it was broken off');
       if (method === 'PATCH') return TOLD;
       if (method === 'POST' && this.protectedPods.has(racer.name)) return BUDGET;
+      const fault = this.faults.shift();
+      if (fault instanceof Error) throw fault;
+      if (fault !== undefined) return fault;
       if (this.dryRunPods.has(racer.name)) return TOLD;
       this.#note(`accept ${cgroup}`);
       racer.endsAtMs ??= this.clock.nowMs() + this.kubeletMs;

@@ -203,7 +203,7 @@ describe('what there is no answer to', () => {
     expect(await asked(60_000)).toEqual(
       failure(
         69,
-        `the API server at ${server.url} returned more than 64 MB; check that the address points to the API server and not to a proxy`,
+        `the API server at ${server.url} returned more than 8 MB; check that the address points to the API server and not to a proxy`,
       ),
     );
   });

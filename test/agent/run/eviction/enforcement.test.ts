@@ -191,10 +191,10 @@ describe('a frozen pod is released untouched', () => {
     expect(node.done).toEqual([...FROZEN, 'thaw leaker', ...FROZEN, 'thaw leaker']);
   });
 
-  it('after two seconds without an answer, and is killed if the API accepts later', async () => {
+  it('after five seconds without an answer, and is killed if the API accepts later', async () => {
     const node = leakAt(100);
-    node.answerMs = 3000;
-    expect(await untilRecorded(node)).toMatchObject({ frozenMs: 2000, killedBecause: 'running-out' });
+    node.answerMs = 6000;
+    expect(await untilRecorded(node)).toMatchObject({ frozenMs: 5000, killedBecause: 'running-out' });
     expect(node.done).toEqual([...FROZEN, 'thaw leaker', 'accept leaker', 'kill leaker/app']);
   });
 
@@ -223,6 +223,15 @@ describe('a frozen pod is released untouched', () => {
     change(node);
     await untilRecorded(node);
     expect(node.done).toEqual([...FROZEN, 'thaw leaker', 'accept leaker']);
+  });
+
+  it('unless a budget that refuses with 403 is overridden', async () => {
+    const node = leakAt(1000);
+    const details = { name: 'web', group: 'policy', kind: 'poddisruptionbudget' };
+    node.faults = [{ status: 403, body: { message: 'DisruptedPods map too big', details } }];
+    node.budgetRefused = 'delete';
+    await untilRecorded(node);
+    expect(node.done).toEqual([...FROZEN, 'PATCH leaker', 'DELETE leaker', ...KILLED]);
   });
 
   it('unless budgets are overridden', async () => {
@@ -342,5 +351,66 @@ describe('a kill by the kernel during the eviction', () => {
     expect(node.lines.join('\n')).toContain(
       "the kernel's OOM killer killed shop/leaker before its eviction completed",
     );
+  });
+});
+
+describe('a busy API server', () => {
+  const failure = (status: number, message = '', retryAfterMs?: number) => ({
+    status,
+    body: { message },
+    retryAfterMs,
+  });
+
+  it.each([
+    ['a 429', failure(429, '', 1000), 1600],
+    ['a 429 whose Retry-After outlasts the freeze', failure(429, '', 32_000), 1600],
+    ['a 500', failure(500, 'etcdserver: leader changed'), 1100],
+    ['a 503', failure(503), 1100],
+  ])('is asked again after %s while the pod stays frozen', async (_, fault, frozenMs) => {
+    const node = leakAt(1000);
+    node.faults = [fault];
+    expect(await untilRecorded(node)).toMatchObject({ outcome: 'gone', frozenMs });
+    expect(node.done).toEqual([...FROZEN, 'POST leaker', ...KILLED]);
+    expect(node.leastLeftMib).toBeGreaterThan(100);
+  });
+
+  it('may take four seconds for each answer, since the pod list shows the deletion', async () => {
+    const node = Object.assign(leakAt(1000), { answerMs: 4000, readMs: 4000 });
+    expect(await untilRecorded(node)).toMatchObject({ outcome: 'gone', killedBecause: 'running-out' });
+    expect(node.done).toEqual([...FROZEN, ...KILLED]);
+  });
+
+  it('keeps the victim frozen for five seconds and other leakers for three, and nobody is killed', async () => {
+    const node = new RacingNode(
+      500,
+      ['a', 'b'].map((name) => ({ name, usedMib: 300, mibPerSecond: 100 })),
+    );
+    node.faults = Array.from({ length: 20 }, () => failure(429));
+    expect(await untilRecorded(node)).toMatchObject({ name: 'a', outcome: 'unreachable', frozenMs: 5000 });
+    expect(node.timeOf('thaw b') - node.timeOf('freeze a')).toBe(3000);
+    expect(node.done.filter((what) => /POST|kill/.test(what))).toEqual(new Array(7).fill('POST a'));
+  });
+
+  it('is not asked again once the stop file exists', async () => {
+    const node = leakAt(100);
+    node.faults = [failure(429, '', 1000)];
+    await untilAsked(node);
+    await node.runFor(500);
+    node.stopFile = '/var/lib/nodeqos/stop';
+    await node.runFor(5000);
+    expect(node.done).toEqual([...FROZEN, 'thaw leaker']);
+  });
+
+  it.each([
+    ['a 401', failure(401)],
+    ['a 403', failure(403)],
+    ["a webhook's 429", failure(429, 'admission webhook "guard" denied the request')],
+    ['a 500 for two budgets', failure(500, 'This pod has more than one PodDisruptionBudget')],
+    ['a refused connection', new Error('the API server refused the connection')],
+  ])('is not the cause of %s, which thaws the pod at once', async (_, fault) => {
+    const node = leakAt(100);
+    node.faults = [fault];
+    expect(await untilRecorded(node)).toMatchObject({ frozenMs: 300 });
+    expect(node.done).toEqual([...FROZEN, 'thaw leaker']);
   });
 });
