@@ -83,11 +83,14 @@ spec:
   matchConditions:
     - name: is-agent
       expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos(-enforce)?$')
+    # Skipping the other pods here is several times cheaper than in the validation.
+    - name: is-evicted-pod
+      expression: params.metadata.name == request.name
   variables:
     - name: node
       expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
   validations:
-    - expression: params.metadata.name != request.name || params.spec.?nodeName.orValue('') == variables.node
+    - expression: params.spec.?nodeName.orValue('') == variables.node
       message: an agent may evict only the pods of its own node
       reason: Forbidden
 ---
