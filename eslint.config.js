@@ -28,7 +28,14 @@ export default tseslint.config(
   {
     languageOptions: {
       parserOptions: {
-        projectService: { allowDefaultProject: ['*.js', 'test/bench/run.js', 'test/tools/count-tests.js'] },
+        projectService: {
+          allowDefaultProject: [
+            '*.js',
+            'systemd/install.js',
+            'test/bench/run.js',
+            'test/tools/count-tests.js',
+          ],
+        },
       },
     },
     linterOptions: { reportUnusedDisableDirectives: 'error' },

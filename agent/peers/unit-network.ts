@@ -10,7 +10,9 @@ const UNIT_DIRECTORIES = [
   '/run/systemd/system',
   '/usr/lib/systemd/system',
 ];
-const DROP_IN = '/usr/share/nodeqos/drop-ins/network.conf';
+/** systemd/install.js installs below /usr/local, and the Debian package below /usr. */
+const PREFIX = process.argv[1]?.startsWith('/usr/local/lib/nodeqos/') === true ? '/usr/local' : '/usr';
+const DROP_IN = `${PREFIX}/share/nodeqos/drop-ins/network.conf`;
 
 /** systemd.resource-control(5), IPAddressAllow. */
 const NAMED_NETWORKS: Readonly<Record<string, readonly string[]>> = {

@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { join, resolve } from 'node:path';
 import { build } from 'esbuild';
@@ -20,6 +20,7 @@ export async function prepareApp(folder: string, batches: readonly Batch[]): Pro
     ...['busybox.mjs', 'systemd.mjs'].map((name) => join(folder, name)),
     ...(names.length > 0 ? [builtPackage({ compression: 'none' })] : []),
     ...(has('package:') || has('upgrade:') ? [await olderPackage()] : []),
+    ...(has('install.js:') ? [npmFiles(folder)] : []),
     ...(has('downgrade:') ? [await previousPackage('0.1.0')] : []),
     ...(has('image:') ? [builtImage(), renderManifests(folder)] : []),
   ]);
@@ -29,6 +30,14 @@ async function olderPackage(): Promise<string> {
   if (await hasPreviousReleases()) return await previousPackage('0.2.0');
   console.log('the previous release is not in this clone, so the upgrade starts from the present sources');
   return builtPackage({ version: RELEASES['0.2.0'].version, compression: 'none' });
+}
+
+/** The files of the npm package, except for the bundle, which is on the disk already. */
+function npmFiles(folder: string): string {
+  const { files } = JSON.parse(readFileSync('package.json', 'utf8')) as { files: string[] };
+  for (const path of ['package.json', ...files.filter((file) => !file.startsWith('dist/'))])
+    cpSync(path, join(folder, 'npm-package', path), { recursive: true });
+  return join(folder, 'npm-package');
 }
 
 function renderManifests(folder: string): string {

@@ -85,6 +85,47 @@ async function state(isMet: (state: AgentState) => boolean, what: string): Promi
   }
 }
 
+/** The steps of docs/guide/install.md, from a project that has installed the npm package. */
+async function withoutPackage(): Promise<void> {
+  const modules = '/root/node_modules';
+  const installer = (...args: readonly string[]) =>
+    succeed(process.execPath, `${modules}/nodeqos/systemd/install.js`, ...args);
+  await succeed('cp', '-r', '/app/node_modules', modules);
+  await succeed('cp', '-r', '/app/npm-package', `${modules}/nodeqos`);
+  await succeed('ln', '-s', '/app', `${modules}/nodeqos/dist`);
+  await run('userdel', 'nodeqos');
+  await node();
+  const original = limits();
+  try {
+    await installer();
+    await succeed('systemctl', 'enable', '--now', 'nodeqos');
+    await state(({ agent }) => agent['mode'] === 'dry-run', 'an agent in dry-run');
+    const pid = await mainPid();
+    assert.equal(await succeed('stat', '-c', '%U', `/proc/${pid}`), 'nodeqos\n');
+    assert.deepEqual(limits(), original);
+
+    const enforcing = `${readFileSync(CONFIGURATION, 'utf8')}\nmode: enforce\n`;
+    writeFileSync(CONFIGURATION, enforcing);
+    await installer();
+    const sinceMs = Date.now();
+    await state((seen) => seen.agent['mode'] === 'enforce' && isSettled(seen, sinceMs), 'the written values');
+    assert.notEqual(await mainPid(), pid);
+    assert.ok(Object.values(limits()).includes(String(48 * MIB)));
+
+    await installer('--remove');
+    assert.deepEqual(limits(), original);
+    assert.equal(await mainPid(), '0');
+    assert.equal(
+      await succeed('find', '/usr/local', '/etc/polkit-1', '/etc/sysusers.d', '-name', 'nodeqos*'),
+      '',
+    );
+    assert.equal(readFileSync(CONFIGURATION, 'utf8'), enforcing);
+  } finally {
+    for (const path of [modules, '/etc/nodeqos', STATE]) rmSync(path, { recursive: true, force: true });
+    await leave();
+  }
+}
+
 async function mainPid(): Promise<string> {
   return (await succeed('systemctl', 'show', UNIT, '-p', 'MainPID', '--value')).trim();
 }
@@ -187,4 +228,9 @@ export const PACKAGE_CASES: readonly KernelCase[] = [
   },
   { name: 'package: removal puts every limit back, though the agent keeps them when it stops', run: removal },
   { name: 'package: a purge leaves nothing but the user', run: purge },
+  {
+    name: 'install.js: installs the service from a home directory, upgrades it and removes it',
+    isFullOnly: true,
+    run: withoutPackage,
+  },
 ];

@@ -1,0 +1,122 @@
+// Installs or upgrades the systemd service from a built clone or the npm package. --remove uninstalls it.
+import { execFileSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { parseArgs } from 'node:util';
+
+const SOURCE = dirname(import.meta.dirname);
+const PROGRAM = '/usr/local/lib/nodeqos';
+const COMMAND = '/usr/local/bin/nodeqos';
+const SHARE = '/usr/local/share/nodeqos';
+const UNIT_DIRECTORY = '/usr/local/lib/systemd/system';
+const SYSUSERS = '/etc/sysusers.d/nodeqos.conf';
+const POLKIT_RULE = '/etc/polkit-1/rules.d/nodeqos.rules';
+const CONFIGURATION = '/etc/nodeqos/nodeqos.yaml';
+const SERVICES = ['nodeqos.service', 'nodeqos-apply.service'];
+const UNITS = [...SERVICES, 'nodeqos.slice'];
+
+try {
+  const { values } = parseArgs({ options: { remove: { type: 'boolean' } } });
+  if (process.getuid() !== 0) throw new Error('this needs root; run it with sudo');
+  if (!existsSync('/run/systemd/system')) throw new Error('systemd is not running on this machine');
+  process.umask(0o022);
+  if (values.remove) remove();
+  else install();
+} catch (error) {
+  process.stderr.write(`install.js: ${error.message}\n`);
+  process.exitCode = 1;
+}
+
+function install() {
+  if (existsSync('/usr/lib/nodeqos'))
+    throw new Error('the Debian package is installed; upgrade that, or run apt remove nodeqos first');
+  if (!existsSync(`${SOURCE}/dist/nodeqos.mjs`))
+    throw new Error(`the program is not built; run npm start in ${SOURCE}`);
+  installProgram();
+  write(COMMAND, `#!/bin/sh\nexec ${PROGRAM}/node ${PROGRAM}/nodeqos.mjs "$@"\n`, 0o755);
+  for (const unit of UNITS) {
+    const text = readFileSync(`${SOURCE}/systemd/${unit}`, 'utf8');
+    write(`${UNIT_DIRECTORY}/${unit}`, text.replaceAll(/\/usr\/(?=(?:bin|share)\/nodeqos)/g, '/usr/local/'));
+  }
+  copy(`${SOURCE}/systemd/drop-ins`, `${SHARE}/drop-ins`);
+  copy(`${SOURCE}/systemd/polkit/nodeqos.rules`, POLKIT_RULE);
+  copy(`${SOURCE}/systemd/nodeqos.sysusers`, SYSUSERS);
+  if (!existsSync(CONFIGURATION)) copy(`${SOURCE}/config/nodeqos/nodeqos.yaml`, CONFIGURATION);
+  run('systemd-sysusers', SYSUSERS);
+  run('systemctl', 'daemon-reload');
+  run('systemctl', 'try-restart', 'nodeqos.service');
+  process.stdout.write(
+    `Installed, with the settings in ${CONFIGURATION}. To start it: systemctl enable --now nodeqos\n`,
+  );
+}
+
+/** The service cannot read home directories, so it gets a copy. An earlier version is replaced only by one that runs. */
+function installProgram() {
+  const staged = `${PROGRAM}.new`;
+  erase(staged);
+  try {
+    for (const name of ['nodeqos.mjs', 'nodeqos-chunks']) copy(`${SOURCE}/dist/${name}`, `${staged}/${name}`);
+    for (const name of ['koffi', `@koromix/koffi-linux-${process.arch}`])
+      copy(libraryDirectory(name), `${staged}/node_modules/${name}`);
+    // The distribution's Node.js is linked, so that it gets its security updates.
+    if (process.execPath.startsWith('/usr/bin/')) symlinkSync(process.execPath, `${staged}/node`);
+    else write(`${staged}/node`, readFileSync(process.execPath), 0o755);
+    run(`${staged}/node`, `${staged}/nodeqos.mjs`, '--version');
+    erase(PROGRAM);
+    renameSync(staged, PROGRAM);
+  } finally {
+    erase(staged);
+  }
+}
+
+/** Finds a part of the native library, which the service needs in order to tell systemd that it is ready. */
+function libraryDirectory(name) {
+  const parents = createRequire(import.meta.url).resolve.paths(name);
+  const directory = parents.map((parent) => join(parent, name)).find(existsSync);
+  if (directory === undefined)
+    throw new Error(`${name} is missing; run npm install again with --include=optional`);
+  return directory;
+}
+
+/** If the old cgroup values cannot be restored, the files stay, so that the removal can be repeated. */
+function remove() {
+  if (!existsSync(PROGRAM)) throw new Error(`there is no ${PROGRAM} to remove`);
+  run('systemctl', 'disable', '--now', ...SERVICES);
+  if (existsSync('/sys/fs/cgroup/cgroup.controllers')) run(COMMAND, 'reset');
+  erase(COMMAND, SHARE, SYSUSERS, POLKIT_RULE, ...UNITS.map((unit) => `${UNIT_DIRECTORY}/${unit}`), PROGRAM);
+  run('systemctl', 'daemon-reload');
+  process.stdout.write('Removed. /etc/nodeqos, /var/lib/nodeqos and the user nodeqos are kept.\n');
+}
+
+/** Unlike cpSync, this does not keep the permissions of the clone. */
+function copy(from, to) {
+  if (statSync(from).isDirectory())
+    for (const name of readdirSync(from)) copy(join(from, name), join(to, name));
+  else write(to, readFileSync(from));
+}
+
+/** Replaces a link instead of writing through it, since npm may have put one at COMMAND. */
+function write(path, content, mode = 0o644) {
+  mkdirSync(dirname(path), { recursive: true });
+  rmSync(path, { force: true });
+  writeFileSync(path, content, { mode });
+}
+
+function erase(...paths) {
+  for (const path of paths) rmSync(path, { recursive: true, force: true });
+}
+
+function run(command, ...args) {
+  execFileSync(command, args, { stdio: 'inherit' });
+}
