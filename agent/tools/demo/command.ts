@@ -10,8 +10,8 @@ import type { Io } from '../../io.ts';
 import { shellWord } from '../../text/shell-word.ts';
 import { visible } from '../../text/visible.ts';
 import { wrapText } from '../shared/wrap-text.ts';
-import { DEMO_MEMORY, demoFiles, LEAK, LEAKING_POD } from './demo-node.ts';
-import type { FakeNodeInputs } from './fake-node.ts';
+import { DEMO_MEMORY, demoFiles, LEAK, LEAKING_POD, MEMORY_QOS_KUBELET } from './demo-node.ts';
+import { type FakeNodeInputs, KUBELET_FILE } from './fake-node.ts';
 import { buildFakeTree } from './fake-tree-command.ts';
 import { foldedIo } from './folded-io.ts';
 import { LeakSimulation } from './leak.ts';
@@ -78,6 +78,7 @@ async function runDemo(runCommand: RunCommand, kept: string | undefined, io: Io)
 /** Builds the fake node in `root`, from input files in `directory`. */
 function buildNode(directory: string, root: string, io: Io): FakeNodeInputs {
   for (const [name, text] of demoFiles(LEAKING_POD)) writeFileSync(join(directory, name), text);
+  writeFileSync(join(directory, 'kubelet.yaml'), MEMORY_QOS_KUBELET);
   const params = {
     dir: root,
     pods: join(directory, 'pods.json'),
@@ -112,18 +113,33 @@ interface Scene {
 
 const SCENES: readonly Scene[] = [
   {
-    title: 'Preview the Memory QoS values',
+    title: 'Compute the Memory QoS values',
     intro:
-      "memory.low protects each container's request from reclaim. If you set a throttling factor, memory.high slows a container down before it reaches its limit. A plan writes nothing.",
-    argv: ['plan', '--profile', 'protect', '--throttling-factor', '0.9'],
-    shown: /^(?: +FILE |shop\/(?:catalog|postgres)| {2}(?:catalog|postgres) ).*/gm,
+      "nodeqos reads the kubelet's configuration. memory.min and memory.low protect a container's request from reclaim. memory.high, which throttles it, is request + factor × (limit − request).",
+    argv: ['apply', '--dry-run'],
+    shown: /^(?: +FILE |ci\/runner|shop\/(?:catalog|postgres)| {2}(?:build|catalog|postgres) ).*/gm,
+    play: playPlan,
+  },
+  {
+    title: 'Write them',
+    intro: 'Without --dry-run, the values go into the cgroup files.',
+    argv: ['apply'],
+    shown: /^(?:written +\S+ (?:build|catalog|postgres) |\d+ values written).*/gm,
+    play: playCommand,
+  },
+  {
+    title: 'Rank the pods for eviction',
+    intro:
+      "In the kubelet's order, pods over their request come first: lowest priority, then largest excess.",
+    argv: ['rank'],
+    shown: /^(?:EVICT | +[1-4]\. | +\d+\. +shop\/(?:postgres|recommender)).*/gm,
     play: playCommand,
   },
   {
     title: 'Stop a memory leak',
-    intro: `The agent starts and protects the pods. Then ${LEAK.pod} begins to leak ${LEAK.mibPerSecond}Mi a second. Several pods with a lower priority are also over their requests, but they are not growing.`,
+    intro: `The agent starts with the recommended profile. Then ${LEAK.pod} begins to leak ${LEAK.mibPerSecond}Mi a second. The pods that rank first are not growing, so evicting them would not help.`,
     argv: ['run', '--profile', 'protect', '--enforce', '--listen', 'none'],
-    shown: /(?:wrote memory\.low of shop\/postgres-0:|evict(?:ing|ed) \S+\/).*/gm,
+    shown: /evict(?:ing|ed) \S+\/.*/gm,
     play: playLeak,
   },
   {
@@ -146,6 +162,9 @@ const SCENES: readonly Scene[] = [
 function nextSteps(program: string, kept: string | undefined): string {
   const node = visible(shellWord(kept ?? 'demo-node'));
   return [
+    'To try your own KubeletConfiguration and directory of manifests:',
+    `  ${program} fake-tree --dir /dev/shm/node --kubelet-config FILE --pods DIRECTORY`,
+    '',
     'To check a node of your own, from any machine with kubectl (read-only):',
     `  ${program} advise --from-cluster NODE`,
     '',
@@ -194,6 +213,11 @@ async function playScenes(stage: Stage): Promise<ExitStatus> {
 
 async function playCommand({ runCommand, io, root }: Stage, scene: Scene): Promise<void> {
   await showExcerpt(io, scene, (inner) => runCommand([...scene.argv, '--root', root], inner));
+}
+
+async function playPlan(stage: Stage, scene: Scene): Promise<void> {
+  stage.io.out(`$ cat $NODE/${KUBELET_FILE}\n${stage.node.kubeletText ?? ''}\n`);
+  await playCommand(stage, scene);
 }
 
 async function playLeak({ io, root, node, config }: Stage, scene: Scene): Promise<void> {

@@ -84,6 +84,11 @@ evictionSoft: {memory.available: 800Mi}
 evictionSoftGracePeriod: {memory.available: 1m30s}
 `;
 
+/** The demo's own KubeletConfiguration, which turns on all three Memory QoS files. */
+export const MEMORY_QOS_KUBELET: string = `${KUBELET}memoryReservationPolicy: TieredReservation
+memoryThrottlingFactor: 0.9
+`;
+
 /** The container that leaks in the demo. */
 export const LEAK = { pod: 'shop/recommender-0', container: 'app', mibPerSecond: 100n } as const;
 

@@ -24,10 +24,10 @@ describe('the demo', () => {
     const io = new RecordingIo();
     expect(await runProgram(['demo'], io)).toBe(0);
     const titles = [...io.stdout.matchAll(/^(\d+)\. .*\n-+$/gm)].map(([, number]) => number);
-    expect(titles).toEqual(['1', '2', '3', '4']);
+    expect(titles).toEqual(['1', '2', '3', '4', '5', '6']);
     const lines = `${io.stdout}${io.stderr}`.split('\n');
     expect(lines.filter((line) => line.length > 100 && !line.includes('NODE='))).toEqual([]);
-    expect(lines.length).toBeLessThan(90);
+    expect(lines.length).toBeLessThan(120);
     expect(leftovers(io.stdout)).toEqual([]);
   });
 
@@ -59,8 +59,10 @@ describe('the demo', () => {
     const [, ...scenes] = io.stdout.split(/^\d\. /m).map((scene) => scene.replaceAll(/\s+/g, ' '));
     expect(scenes).toEqual(
       [
-        /catalog high max -> 947Mi .* 256Mi \+ 0\.9 × \(1Gi − 256Mi\) .* postgres low 0 -> 1Gi/,
-        /wrote memory\.low of shop\/postgres-0.* evicted shop\/recommender-0: .* 15 of the 16 pods are still running/,
+        /kind: KubeletConfiguration .* BestEffort build high .* Burstable catalog low 0 -> 256Mi .* 256Mi \+ 0\.9 × \(1Gi − 256Mi\) .* Guaranteed postgres min 0 -> 1Gi/,
+        /written shop\/postgres-0 postgres memory\.min 0 -> 1Gi .* values written/,
+        /PRIORITY .* 1\. team-lab\/notebook-alice .* shop\/recommender-0 /,
+        /evicted shop\/recommender-0: .* 15 of the 16 pods are still running/,
         /shop\/recommender-0 was evicted What happened .* grew by .* Find out why its memory grew/,
         / [1-9]\d* values restored/,
       ].map((shown): unknown => expect.stringMatching(shown)),
@@ -75,8 +77,8 @@ describe('the demo', () => {
       return status;
     });
     expect(await command.run(nothing, io)).toBe(1);
-    expect(io.stdout).toContain('\n3. ');
-    expect(io.stdout).not.toContain('\n4. ');
+    expect(io.stdout).toContain('\n5. ');
+    expect(io.stdout).not.toContain('\n6. ');
     expect(io.stderr).toContain('Stopped. The fake node is gone.');
     expect(leftovers(io.stdout)).toEqual([]);
   });
