@@ -54,6 +54,22 @@ function identityFaults(
   wanted: Identity,
   identity: 'needed' | 'optional',
 ): readonly Fault[] {
+  const { apiVersion, kind } = record;
+  const isOther = (value: unknown, own: string): boolean =>
+    typeof value === 'string' && value !== '' && value !== own;
+  // Correcting both fields would not turn another kind of file into this one.
+  if (isOther(kind, wanted.kind) && isOther(apiVersion, wanted.apiVersion)) {
+    const remedy =
+      kind === 'KubeletConfiguration'
+        ? 'give this file as --kubelet-config'
+        : 'check that it is the right file';
+    return [
+      {
+        path: ['kind'],
+        message: `is ${JSON.stringify(kind)}, not a ${wanted.kind} of ${wanted.apiVersion}; ${remedy}`,
+      },
+    ];
+  }
   return (['apiVersion', 'kind'] as const).flatMap((key): Fault[] => {
     const value = record[key] ?? '';
     if (value === wanted[key] || (value === '' && identity === 'optional')) return [];

@@ -53,7 +53,7 @@ export const POD_OPTIONS = {
     type: 'string',
     requiresArg: true,
     describe:
-      'PATH or file:PATH (Pod, PodList, List; YAML or JSON; - is stdin), dir:PATH (a manifest directory), kubelet:URL, api, pods-api:SOCKET, cri:SOCKET',
+      'YAML or JSON files or a directory of them (also file:PATH; - is stdin), dir:PATH (static pods, which are never evicted), kubelet:URL, api, pods-api:SOCKET, cri:SOCKET',
   },
   'node-name': {
     type: 'string',

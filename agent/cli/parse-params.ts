@@ -34,6 +34,8 @@ export interface NodeArguments {
   /** No option: set by the commands whose values are written once. */
   readonly withoutAgent?: boolean;
   readonly pods?: string;
+  /** No option: see `podArguments`. */
+  readonly morePods?: readonly string[];
   readonly nodeName?: string;
   readonly stats?: string;
 }
@@ -66,7 +68,7 @@ export function onNodeParams(args: NodeArguments): OnNodeParams {
       }),
       ...(args.withoutAgent === true && { withoutAgent: true }),
     },
-    pods: { source: args.pods, nodeName: args.nodeName },
+    pods: { source: args.pods, moreFiles: args.morePods, nodeName: args.nodeName },
     stats,
   };
 }

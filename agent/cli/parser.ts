@@ -4,7 +4,14 @@ import type { Io } from '../io.ts';
 import { VERSION } from '../version.ts';
 import type { AnyCommand, Command } from './console/command.ts';
 import { examples, optionGroups, overview } from './console/help.ts';
-import { lastOfRepeated, rejectEmptyValues, rejectFlagValues, usageMessage } from './console/usage.ts';
+import { podArguments } from './console/pod-arguments.ts';
+import {
+  lastOfRepeated,
+  rejectEmptyValues,
+  rejectFlagValues,
+  SEVERAL_POD_FILES,
+  usageMessage,
+} from './console/usage.ts';
 import { withNodeVariables } from './options.ts';
 
 /** A command with its validated arguments. */
@@ -16,15 +23,16 @@ export interface Invocation {
 /** Ends the parsing from a handler. If the handler returned, yargs would lay out the whole help page, just in case. */
 const PARSED = new Error('the command line is parsed');
 
-/** The one option that takes several files. */
+/** The one array option that can name standard input. */
 const FILE_LIST = '--snapshot';
 
 /** Returns what to run, or undefined after printing the help or the version. Throws Failure 64. */
 export async function parseArguments(
-  argv: readonly string[],
+  words: readonly string[],
   commands: readonly AnyCommand[],
   io: Io,
 ): Promise<Invocation | undefined> {
+  const { argv, morePods, dropsSource } = podArguments(words);
   let invocation: Invocation | undefined;
   let selected: AnyCommand | undefined;
   const columns = Math.min(io.columns, 110);
@@ -63,6 +71,9 @@ export async function parseArguments(
         if (argv.includes('-'))
           for (const name of Object.keys(command.positionals)) if (args[name] === '') args[name] = '-';
         rejectEmptyValues(args, command as Command);
+        if (morePods.length > 0) args['morePods'] = morePods;
+        if (dropsSource)
+          io.warn(`only the last --pods counts, so the earlier ones are ignored; ${SEVERAL_POD_FILES}`);
         invocation = { command, args: withNodeVariables(args, (command as Command).options, io.env) };
         throw PARSED;
       },

@@ -86,6 +86,8 @@ export interface MachineOverrides {
 export interface PodSelection {
   /** Overrides `pods.source` and has its syntax. Kept verbatim, since messages and captures quote it. */
   readonly source: string | undefined;
+  /** Files that are read together with a file `source`. */
+  readonly moreFiles?: readonly string[];
   /** A fetched PodList, in place of `source`. */
   readonly text?: TextFile;
   readonly nodeName: string | undefined;

@@ -9,8 +9,8 @@ import type { PodOrigin, PodSetup } from './pods.ts';
 import { rootRelative } from './root.ts';
 
 /** The pods of the named source, else of the capture, else undefined. Throws Failure 65, 66 and 77. */
-export function podsNamed({ namedSource, root, nodeName }: PodOrigin): PodSnapshot | undefined {
-  if (namedSource !== undefined) return readPods(namedSource, undefined, nodeName);
+export function podsNamed({ namedSource, moreFiles, root, nodeName }: PodOrigin): PodSnapshot | undefined {
+  if (namedSource !== undefined) return readPods(namedSource, undefined, nodeName, moreFiles);
   const captured = root?.captured;
   return (
     captured?.pods &&

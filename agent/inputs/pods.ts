@@ -35,12 +35,11 @@ export function countedPods(
   setup: PodOrigin & { readonly layout: CgroupLayout },
   read: PodSnapshot,
 ): LoadedPods {
-  const counted = podsOfNode(read.pods, setup.nodeName);
-  if (!counted.ok) throw new Failure(EXIT.badData, `${podSourceName(setup)}${counted.message}`);
   const { root, layout } = setup;
-  const pods =
-    root?.isFake === true ? identitiesInTree(counted.value.pods, layout, root.cgroups) : counted.value.pods;
-  return { pods, warnings: [...read.warnings, ...counted.value.warnings] };
+  const pods = root?.isFake === true ? identitiesInTree(read.pods, layout, root.cgroups) : read.pods;
+  const counted = podsOfNode(pods, setup.nodeName);
+  if (!counted.ok) throw new Failure(EXIT.badData, `${podSourceName(setup)}${counted.message}`);
+  return { pods: counted.value.pods, warnings: [...read.warnings, ...counted.value.warnings] };
 }
 
 /** Where pods can come from, and which node's are wanted. */
@@ -49,6 +48,8 @@ export interface PodOrigin {
   readonly root: InputRoot | undefined;
   /** The source that the command line names. */
   readonly namedSource: string | undefined;
+  /** Files that are read together with it. */
+  readonly moreFiles?: readonly string[];
   /** From the command line, the Node or the capture. */
   readonly nodeName: string | undefined;
 }
@@ -57,18 +58,23 @@ export interface PodOrigin {
 export interface PodSetup extends PodOrigin, Configuration {}
 
 export function podOrigin(
-  { source, nodeName }: PodSelection,
+  { source, moreFiles, nodeName }: PodSelection,
   root: InputRoot | undefined,
   nodeObject: NodeObject | undefined,
 ): PodOrigin {
-  return { root, namedSource: source, nodeName: nodeName ?? nodeObject?.name ?? root?.captured?.nodeName };
+  return {
+    root,
+    namedSource: source,
+    moreFiles,
+    nodeName: nodeName ?? nodeObject?.name ?? root?.captured?.nodeName,
+  };
 }
 
 /** The paths on this machine to watch for a change of `podsInFiles`, including those that decide which source is used. */
 export function podPaths(setup: PodSetup): readonly string[] {
-  const { namedSource, root } = setup;
+  const { namedSource, moreFiles = [], root } = setup;
   if (namedSource !== undefined)
-    return isRemote(parseSourceName(namedSource)) ? [] : [withoutScheme(namedSource)];
+    return isRemote(parseSourceName(namedSource)) ? [] : [withoutScheme(namedSource), ...moreFiles];
   const { source } = setup.nodeqos.pods;
   if (source !== 'auto')
     return isRemote(parseSourceName(source)) ? [] : [hostPath(root, withoutScheme(source))];
@@ -93,7 +99,7 @@ function withoutScheme(source: string): string {
 }
 
 /** `FILE: `, the prefix of a message about the whole pod list. */
-export function podSourceName({ namedSource, root }: PodOrigin): string {
+export function podSourceName({ namedSource, moreFiles = [], root }: PodOrigin): string {
   const name = namedSource ?? root?.captured?.pods?.file;
-  return name === undefined ? '' : `${name}: `;
+  return name === undefined ? '' : `${[name, ...moreFiles].join(', ')}: `;
 }

@@ -1,3 +1,4 @@
+import { wouldStall } from '../../cgroup/memory-qos/stall.ts';
 import type { PlanEntry } from '../../cgroup/plan/diff.ts';
 import { parseLimit } from '../../cgroup/tree/memory-files.ts';
 import { ownerField } from '../../cgroup/write/journal.ts';
@@ -100,7 +101,9 @@ export class Relief {
     const sample = reader.sample({ owner, cgroup });
     const to = sample && relievedStart(sample, planned, temporary.raisedFromBytes(cgroup) !== undefined);
     if (sample === undefined || to === undefined) return undefined;
-    const reason = `relieved: it would stall under the planned value of ${humanLimit(planned)}`;
+    const reason = wouldStall(sample.neededBytes, planned)
+      ? `relieved: it would stall under the planned value of ${humanLimit(planned)}`
+      : `still relieved: the planned value is now ${humanLimit(planned)}`;
     return { owner, cgroup, inode: sample.inode, from: sample.high, to, restoreTo: planned, reason };
   }
 

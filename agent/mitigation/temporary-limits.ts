@@ -223,7 +223,16 @@ export class TemporaryLimits {
     if (preparation.kind === 'not-journalled')
       return this.#report({ write, outcome: 'failed', error: preparation.message });
     const [prepared] = preparation.writes;
-    return prepared !== undefined && isWanted() && this.#report(await writePrepared(prepared, limits.files));
+    if (prepared === undefined || !isWanted()) return false;
+    // If only the value to restore has changed, the journal entry is all that is needed.
+    if (
+      isKnown &&
+      earlier.restoreTo !== undefined &&
+      write.from === write.desired &&
+      earlier.written === write.desired
+    )
+      return true;
+    return this.#report(await writePrepared(prepared, limits.files));
   }
 
   #restore(cgroup: string, reason: string): void {

@@ -101,10 +101,16 @@ describe('planWarnings', () => {
     [{ memoryQosGateStatedTrue: true }, /^the kubelet .* set featureGates.MemoryQoS: false/],
     [
       { ...release(37), memoryThrottlingFactor: 0.9 },
-      /has memoryThrottlingFactor; state that under memoryQos/,
+      /nodeqos, move memoryThrottlingFactor to memoryQos.throttlingFactor in nodeqos.yaml$/,
     ],
-    [{ ...release(99), unmodelled: ['protection'] }, /^kubelet 1\.99 .* has memoryReservationPolicy;/],
-    [{ memoryThrottlingFactor: 0.9, memoryReservationPolicy: 'Soft' }, /Factor and memoryReservationPolicy;/],
+    [
+      { ...release(99), unmodelled: ['protection'] },
+      /^kubelet 1\.99 .* replace memoryReservationPolicy with/,
+    ],
+    [
+      { memoryThrottlingFactor: 0.9, memoryReservationPolicy: 'Soft' },
+      /move memoryThrottlingFactor .* replace memoryReservationPolicy/,
+    ],
   ] as const)('a kubelet with %j does, and the remedy fits', (stated, message) => {
     const [gate] = warned({ kubelet: kubeletSettings({ ...GATE_ON, ...stated }) });
     expect([gate?.code, gate?.message]).toEqual(['memory-qos-gate', expect.stringMatching(message)]);
@@ -199,7 +205,7 @@ describe('protection that flows to others', () => {
       {
         code: 'protection-leak',
         message:
-          'system services would lose their page cache before the pods do, since the kernel passes the unused memory.min of kubepods.slice on (memory_recursiveprot): 3.5Ki to kubepods-besteffort.slice, 3.5Ki to kubepods-burstable.slice; set memoryQos.protection: safe, as profile: protect does (try --protection safe)',
+          '7Ki of unused memory.min passes to other pods, so system services would lose their page cache first; add --protection safe, or set memoryQos.protection: safe',
         cgroup: 'kubepods.slice',
         pod: null,
       },

@@ -212,7 +212,7 @@ describe("from the kubelet's statistics", () => {
     expect(outcomes(await answerOf(...offline, ...stats(SUMMARY)))).toEqual(EXPECTED);
     expect((await run(...offline, ...stats({ ...SUMMARY, node: { nodeName: 'n2' } }))).status).toBe(65);
     const { stdout } = await run(...offline);
-    expect(stdout).toMatch(/\n\nThe usage of 7 containers is not known.*\n.*add --stats summary:FILE.\n$/);
+    expect(stdout).toMatch(/\n\nThe usage of 7 containers is not known.*\n.*with --stats summary:FILE.\n$/);
   });
 
   it.each([

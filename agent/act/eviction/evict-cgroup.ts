@@ -132,6 +132,9 @@ async function killAndWait(
   if (waited === 'met') {
     return { kind: 'gone' };
   }
+  if (waited !== 'aborted' && !options.control.isCgroup2) {
+    return stillThere('cgroup.kill was written, but a fake node has no kernel to act on it');
+  }
   return stillThere(
     waited === 'aborted'
       ? 'it was killed, and the agent stopped before it was gone'

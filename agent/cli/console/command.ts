@@ -12,6 +12,9 @@ type CamelCase<Name extends string> = Name extends `${infer Head}-${infer Tail}`
 /** What a command's `run` gets: each option and positional under its camel-case name. */
 export type Arguments<O extends OptionTable> = {
   [Name in keyof InferredOptionTypes<O> as CamelCase<Name & string>]: InferredOptionTypes<O>[Name];
+} & {
+  /** The files that follow the first value of `--pods`. */
+  readonly morePods?: readonly string[];
 };
 
 /** A command: its options and its handler, which returns the exit status or throws a Failure. */

@@ -1,8 +1,12 @@
+import { existsSync } from 'node:fs';
 import { EXIT, Failure } from '../../exit.ts';
+import { isManifestName } from '../../observe/pods/source-name.ts';
 import { likelyWord } from '../../text/near-names.ts';
 import { type AnyCommand, type Command, commandName } from './command.ts';
 
 type OptionsOf = Pick<Command, 'options'>;
+
+export const SEVERAL_POD_FILES = 'to read several files, write --pods A.yaml B.yaml, or --pods DIRECTORY';
 
 /** Rejects `--check=foo`, which yargs would coerce to a boolean. `argv` is what follows `nodeqos`. Throws Failure 64. */
 export function rejectFlagValues(argv: readonly string[], commands: readonly OptionsOf[]): void {
@@ -77,7 +81,7 @@ export function usageMessage(message: string, { argv, commands, selected }: Reje
     return `${problem}; see nodeqos --help`;
   }
   // A mistyped option comes first: it is also why a required one is missing, or a word is left over.
-  return `${unknownOptions(argv, selected) ?? rephrased(line, selected)}; see nodeqos ${commandName(selected)} --help`;
+  return `${unknownOptions(argv, selected) ?? rephrased(line, selected, argv)}; see nodeqos ${commandName(selected)} --help`;
 }
 
 function suggestion(typed: string, words: readonly string[], prefix = ''): string {
@@ -110,7 +114,7 @@ function unknownOptions(argv: readonly string[], { options }: OptionsOf): string
     : `unknown option${unknown.length === 1 ? '' : 's'} ${unknown.join(', ')}`;
 }
 
-function rephrased(line: string, command: AnyCommand): string {
+function rephrased(line: string, command: AnyCommand, argv: readonly string[]): string {
   const choice = /^Invalid values: Argument: (\S+), Given: "(.*?)", Choices: (.*?)(?: Argument: |$)/s.exec(
     line,
   );
@@ -126,12 +130,26 @@ function rephrased(line: string, command: AnyCommand): string {
   if (line.startsWith('Not enough non-option arguments'))
     return `an argument is missing: nodeqos ${command.signature}`;
   const [, extra] = /^Unknown (?:argument|command)s?: ([^,]*)/.exec(line) ?? [];
-  return extra === undefined ? line : unexpectedArgument(extra, command);
+  return extra === undefined ? line : unexpectedArgument(extra, command, argv);
+}
+
+/** The option that would take this word. */
+function likelyOption(word: string): string | undefined {
+  if (/\.(?:tgz|tar\.gz)$/.test(word) || existsSync(`${word}/sys/fs/cgroup`)) return 'root';
+  if (isManifestName(word) || existsSync(word)) return 'pods';
+  return word.includes('/') ? undefined : 'from-cluster';
 }
 
 /** `plan worker-3` and `qos pods.json` lack an option's name. */
-function unexpectedArgument(word: string, { options }: OptionsOf): string {
-  const option = /\.(?:json|ya?ml)$/i.test(word) ? 'pods' : 'from-cluster';
-  const meant = Object.hasOwn(options, word) ? word : option in options ? `${option} ${word}` : undefined;
+function unexpectedArgument(word: string, { options }: OptionsOf, argv: readonly string[]): string {
+  const option = likelyOption(word);
+  // A second --pods would replace the first.
+  if (option === 'pods' && argv.some((given) => /^--pods(?:=|$)/.test(given)))
+    return `unexpected argument ${word} (${existsSync(word) ? SEVERAL_POD_FILES : 'there is no such file'})`;
+  const meant = Object.hasOwn(options, word)
+    ? word
+    : option !== undefined && option in options
+      ? `${option} ${word}`
+      : undefined;
   return `unexpected argument ${word}${meant === undefined ? '' : ` (did you mean --${meant}?)`}`;
 }

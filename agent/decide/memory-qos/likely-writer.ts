@@ -22,14 +22,39 @@ function mayBeOlder({ version, memoryQosGateStatedTrue }: GateSettings): boolean
   return version === undefined ? memoryQosGateStatedTrue === true : version.minor < DEFAULT_MINOR;
 }
 
-/** The fields of its configuration that make a kubelet of 1.37 write; none for one that may write without them. */
-export function memoryQosFields(kubelet: KubeletSettings): readonly string[] {
-  if (mayBeOlder(kubelet)) return [];
+/** The key in nodeqos.yaml for each Memory QoS field of the kubelet. */
+const OWN_KEYS = {
+  memoryThrottlingFactor: 'memoryQos.throttlingFactor',
+  memoryReservationPolicy: 'memoryQos.reservationPolicy',
+} as const;
+
+/** How to make nodeqos the only writer. The fields must move too: from 1.37, a kubelet rejects them if its gate is off. */
+export function handOverRemedy(kubelet: KubeletSettings): string {
+  // An older kubelet's /configz shows a default factor, which is in no file.
+  const isDefault = mayBeOlder(kubelet) && kubelet.memoryThrottlingFactorMayBeDefault === true;
+  const stated = isDefault ? { ...kubelet, memoryThrottlingFactor: null } : kubelet;
+  const fields = memoryQosFields(stated);
+  // nodeqos.yaml accepts none of the newer policies.
+  const movable = fields.filter(
+    (field) => field !== 'memoryReservationPolicy' || kubelet[field] === 'TieredReservation',
+  );
+  const moves = movable.map((field) => `${field} to ${OWN_KEYS[field]}`);
+  return [
+    ...(mayBeOlder(kubelet) ? ['set featureGates.MemoryQoS: false for the kubelet'] : []),
+    ...(moves.length === 0 ? [] : [`move ${moves.join(' and ')} in nodeqos.yaml`]),
+    ...(movable.length < fields.length
+      ? ['replace memoryReservationPolicy with profile: protect in nodeqos.yaml']
+      : []),
+  ].join(', and ');
+}
+
+/** The fields of its configuration that make a kubelet of 1.37 write. */
+function memoryQosFields(kubelet: KubeletSettings): readonly (keyof typeof OWN_KEYS)[] {
   const hasPolicy =
     kubelet.memoryReservationPolicy !== 'None' || kubelet.unmodelled?.includes('protection') === true;
   return [
-    ...(kubelet.memoryThrottlingFactor === null ? [] : ['memoryThrottlingFactor']),
-    ...(hasPolicy ? ['memoryReservationPolicy'] : []),
+    ...(kubelet.memoryThrottlingFactor === null ? [] : ['memoryThrottlingFactor' as const]),
+    ...(hasPolicy ? ['memoryReservationPolicy' as const] : []),
   ];
 }
 

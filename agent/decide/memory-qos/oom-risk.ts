@@ -13,7 +13,7 @@ import type { PlanInputs } from './plan-inputs.ts';
 const NEARLY_FULL_PERCENT = 90n;
 
 /** A stated `protection: kubelet` wins over the profile, so this holds whether or not the profile is on. */
-export const SAFE_REMEDY = 'set memoryQos.protection: safe, as profile: protect does (try --protection safe)';
+export const SAFE_REMEDY = 'add --protection safe, or set memoryQos.protection: safe';
 
 interface PodAtRisk {
   readonly pod: Pod;

@@ -43,6 +43,8 @@ export interface PlanInputs {
   readonly hasRelief?: boolean;
   /** `pods` is missing some running pods, so the plan lowers no protection. */
   readonly isListIncomplete?: boolean;
+  /** A fake node has no kubelet that could write the same files. */
+  readonly isFake?: boolean;
   /** An agent runs here in enforce mode. */
   readonly hasAgent?: boolean;
   /** Warnings from loading the inputs; the plan lists them first. */

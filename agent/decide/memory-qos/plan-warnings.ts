@@ -8,7 +8,7 @@ import { followsUsage, protectsRequests, type Reservation } from '../../../confi
 import { humanBytes } from '../../text/human.ts';
 import { baseName } from '../../text/paths.ts';
 import { exposedWarnings } from '../node/exposed-node.ts';
-import { memoryQosFields, writesMemoryQos } from './likely-writer.ts';
+import { handOverRemedy, writesMemoryQos } from './likely-writer.ts';
 import { SAFE_REMEDY } from './oom-risk.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
@@ -46,25 +46,25 @@ function kernelWarning(release: string | undefined): readonly Warning[] {
   return isOld ? [warning('kernel-too-old', message)] : [];
 }
 
-function gateWarning({ kubelet }: PlanInputs): readonly Warning[] {
-  if (!writesMemoryQos(kubelet)) return [];
+function gateWarning({ kubelet, isFake }: PlanInputs): readonly Warning[] {
+  if (isFake === true || !writesMemoryQos(kubelet)) return [];
   const name = kubelet.version === undefined ? 'the kubelet' : `kubelet 1.${kubelet.version.minor}`;
-  const fields = memoryQosFields(kubelet).join(' and ');
-  const message =
-    fields === ''
-      ? `${name} may write the same files, since its MemoryQoS feature gate is on; set featureGates.MemoryQoS: false to leave them to nodeqos`
-      : `${name} may write the same files, since its configuration has ${fields}; state that under memoryQos in nodeqos.yaml instead, or leave the files to the kubelet with memoryQos.enabled: false`;
+  const message = `${name} may write the same files; to leave them to nodeqos, ${handOverRemedy(kubelet)}`;
   return [warning('memory-qos-gate', message)];
 }
 
 /** By the rules of older releases, TieredReservation does not give Burstable pods the soft protection that it promises. */
-function releaseWarning({ policy }: PlanInputs): readonly Warning[] {
+function releaseWarning({ policy, kubelet }: PlanInputs): readonly Warning[] {
   const { name, isTiered, hasRootLow } = releaseRules(policy);
   if (policy.memoryReservationPolicy === 'None' || hasRootLow) return [];
   const effect = isTiered
     ? 'gives kubepods no memory.low, so that of Burstable pods does not hold against node-wide reclaim'
     : 'has no TieredReservation, so Burstable pods get the hard protection of memory.min';
-  const remedy = 'for the newest rules, turn its MemoryQoS gate off and omit --kubelet-version';
+  const steps = [
+    ...(kubelet.version?.source === 'option' ? ['omit --kubelet-version'] : []),
+    ...(writesMemoryQos(kubelet) ? [handOverRemedy(kubelet)] : []),
+  ];
+  const remedy = `for the newest rules, ${steps.join(', ')}`;
   return [warning('older-kubelet-rules', `${name} ${effect}; ${remedy}`)];
 }
 
@@ -159,8 +159,8 @@ function leakWarning(
   if (leaks.length === 0) {
     return [];
   }
-  const listed = leaks.map(({ cgroup, min }) => `${humanBytes(min)} to ${baseName(cgroup)}`).join(', ');
-  const message = `system services would lose their page cache before the pods do, since the kernel passes the unused memory.min of ${layout.kubepods} on (memory_recursiveprot): ${listed}; ${SAFE_REMEDY}`;
+  const leakedBytes = leaks.reduce((sum, { min }) => sum + min, 0n);
+  const message = `${humanBytes(leakedBytes)} of unused memory.min passes to other pods, so system services would lose their page cache first; ${SAFE_REMEDY}`;
   return [{ code: 'protection-leak', message, cgroup: layout.kubepods, pod: null }];
 }
 

@@ -24,7 +24,7 @@ export function readNodeFile(path: string, name?: string): NodeObject {
   } catch (error) {
     const isName = isDnsSubdomain(path) && !/\.(?:json|ya?ml)$/.test(path);
     if (!isName || !(error instanceof Failure) || error.status !== EXIT.noInput) throw error;
-    const remedy = `for the node of that name, use --from-cluster ${path}, or save it with kubectl get node ${path} -o json`;
+    const remedy = `for the node of that name, save it with kubectl get node ${path} -o json, or use --from-cluster ${path} if this command has it`;
     throw new Failure(error.status, `--node ${path}: there is no such file; ${remedy}`);
   }
 }

@@ -76,12 +76,17 @@ function digest(text: string): string {
 }
 
 /**
- * Fills in the generated ID of each container that has none and whose cgroup exists, so that the file that a fake node was
- * built from works with it unchanged. Missing pod UIDs are not filled in.
+ * Fills in each missing UID and container ID whose generated cgroup exists, so that the manifests that a fake node was built
+ * from work with it unchanged.
  */
 export function identitiesInTree(pods: readonly Pod[], layout: CgroupLayout, tree: FileTree): readonly Pod[] {
   const runtime = runtimeOf(pods);
   return pods.map((pod) => {
+    if (pod.cgroupUid === undefined) {
+      const identified = withIdentity(pod, runtime);
+      const cgroup = layout.podCgroup(qosClassInForce(pod), identified.cgroupUid ?? '');
+      return cgroup !== undefined && tree.readDirectory(cgroup).kind === 'read' ? identified : pod;
+    }
     if (pod.containers.every(hasId)) return pod;
     const directory = pod.cgroupUid && layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
     const candidates = withIdentity(pod, runtime).containers;

@@ -71,7 +71,7 @@ export interface MissingListContext {
 }
 
 const SOURCE_HINT =
-  'name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml';
+  'name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a directory of static pods (dir:PATH) in pods.source of nodeqos.yaml';
 const LIST_HINT = 'check that the list is complete and from this node';
 
 /**

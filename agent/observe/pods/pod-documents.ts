@@ -12,6 +12,7 @@ import {
 } from '../../decide/pods/priority.ts';
 import type { PriorityClass } from '../../model/cluster.ts';
 import type { Pod, PodSnapshot } from '../../model/pod.ts';
+import { truncatedList } from '../../text/sentences.ts';
 import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
 import type { ListFile } from '../files/list-file.ts';
 import {
@@ -39,7 +40,11 @@ interface Collected {
   readonly workloads: Workload[];
   readonly priorityClasses: Map<string, PriorityClass>;
   readonly groups: PodGroupCollector;
-  readonly others: { readonly document: StructuredDocument; readonly object: ManifestObject }[];
+  readonly others: {
+    readonly file: string;
+    readonly document: StructuredDocument;
+    readonly object: ManifestObject;
+  }[];
   readonly amounts: SharedAmounts;
   readonly manifests: ManifestCheck;
   holdsEmptyList: boolean;
@@ -49,13 +54,10 @@ interface Collected {
  * Reads the pods of a file: a Pod, a PodList, a List, or several such documents. A workload counts as one pod, unless its
  * own pods are there. PriorityClasses resolve priorities, and PodGroups and CompositePodGroups provide those of groups. Nodes
  * are skipped. Other kinds cause a warning, or an error if there are no pods. One malformed pod invalidates the file; other
- * mistakes in a manifest cause a warning.
+ * mistakes in a manifest cause a warning. The files in `more` are read as further documents.
  */
-export function readPodDocuments(input: ListFile): PodDocumentsReading {
-  const reading = readObjectDocuments(input);
-  if ('finding' in reading) {
-    return refusal(reading.finding);
-  }
+export function readPodDocuments(input: ListFile, more: readonly ListFile[] = []): PodDocumentsReading {
+  const inputs = [input, ...more];
   const collected: Collected = {
     pods: [],
     workloads: [],
@@ -66,15 +68,9 @@ export function readPodDocuments(input: ListFile): PodDocumentsReading {
     manifests: new ManifestCheck(),
     holdsEmptyList: false,
   };
-  for (const document of reading.documents) {
-    const finding = collect(
-      input,
-      input.items === undefined ? document : withoutPositions(document.value),
-      collected,
-    );
-    if (finding !== undefined) {
-      return refusal(finding);
-    }
+  for (const one of inputs) {
+    const finding = collectFile(one, collected);
+    if (finding !== undefined) return refusal(finding);
   }
   if (collected.pods.length === 0 && !collected.holdsEmptyList) {
     // A workload whose template is misspelt has no pod.
@@ -82,7 +78,7 @@ export function readPodDocuments(input: ListFile): PodDocumentsReading {
     const mistakes = collected.manifests.warnings.map(({ message }) => message);
     return { ok: false, message: [formatFinding(finding), ...mistakes].join('\n'), finding };
   }
-  return { ok: true, value: snapshotOf(input.file, collected) };
+  return { ok: true, value: snapshotOf(truncatedList(inputs.map(({ file }) => file)), collected) };
 }
 
 function snapshotOf(
@@ -125,6 +121,20 @@ function refusal(finding: Finding): PodDocumentsReading {
   return { ok: false, message: formatFinding(finding), finding };
 }
 
+function collectFile(input: ListFile, collected: Collected): Finding | undefined {
+  const reading = readObjectDocuments(input);
+  if ('finding' in reading) return reading.finding;
+  for (const document of reading.documents) {
+    const finding = collect(
+      input,
+      input.items === undefined ? document : withoutPositions(document.value),
+      collected,
+    );
+    if (finding !== undefined) return finding;
+  }
+  return undefined;
+}
+
 function collect(
   { file, items }: ListFile,
   document: StructuredDocument,
@@ -135,7 +145,7 @@ function collect(
     collected.holdsEmptyList ||= isEmptyList;
     for (const stated of objects) {
       const object = collected.manifests.named(stated);
-      collectObject(object, document, collected);
+      collectObject(object, file, document, collected);
       collected.manifests.check({ file, document, object });
     }
     return undefined;
@@ -149,7 +159,12 @@ function collect(
   }
 }
 
-function collectObject(object: ManifestObject, document: StructuredDocument, collected: Collected): void {
+function collectObject(
+  object: ManifestObject,
+  file: string,
+  document: StructuredDocument,
+  collected: Collected,
+): void {
   switch (object.kind) {
     case 'Pod':
       collected.pods.push(podOf(object, collected.amounts));
@@ -159,7 +174,7 @@ function collectObject(object: ManifestObject, document: StructuredDocument, col
       break;
     default:
       if (!collectWorkload(object, collected) && !collected.groups.add(object))
-        collected.others.push({ document, object });
+        collected.others.push({ file, document, object });
   }
 }
 
@@ -211,7 +226,7 @@ function noPods(file: string, collected: Collected): Finding {
   }
   const { document, object } = first;
   const fault = new FieldFault([...object.path, 'kind'], `found a ${object.kind}; ${POD_FILE_HINT}`);
-  return findingOf(file, document, fault);
+  return findingOf(first.file, document, fault);
 }
 
 /** One warning for all objects of a file that nodeqos has no use for. */

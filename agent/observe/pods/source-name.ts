@@ -16,6 +16,11 @@ export function parseSourceName(name: string): PodSourceName {
   return { kind: scheme === 'dir' ? 'dir' : 'file', path: rest };
 }
 
+/** Whether a file has one of the extensions that kubectl reads from a directory. */
+export function isManifestName(name: string): boolean {
+  return /\.(?:json|ya?ml)$/i.test(name);
+}
+
 /** Whether a source is queried over a connection and not read from files. */
 export function isRemote(name: PodSourceName): boolean {
   return name.kind === 'api' || name.kind === 'kubelet' || name.kind === 'pods-api' || name.kind === 'cri';

@@ -37,7 +37,8 @@ export const fakeTreeCommand = defineCommand({
       type: 'string',
       demandOption: true,
       requiresArg: true,
-      describe: 'The pods: PATH, file:PATH or dir:PATH',
+      describe:
+        'YAML or JSON files or a directory of them, or dir:PATH (static pods, which are never evicted)',
     },
     dir: {
       type: 'string',
@@ -69,20 +70,35 @@ export const fakeTreeCommand = defineCommand({
       describe: 'Node to select if the pods are on several nodes',
     },
   },
-  run: ({ pods, dir, driver, usage, memoryCapacity, kubeletConfig, kernel, nodeName }, io) => {
+  run: ({ pods, morePods, dir, driver, usage, memoryCapacity, kubeletConfig, kernel, nodeName }, io) => {
     const memoryCapacityBytes = capacityOf(memoryCapacity);
-    const params = { pods, dir, driver, usage, memoryCapacityBytes, kubeletConfig, kernel, nodeName };
+    const params = {
+      pods,
+      morePods,
+      dir,
+      driver,
+      usage,
+      memoryCapacityBytes,
+      kubeletConfig,
+      kernel,
+      nodeName,
+    };
     buildFakeTree(params, io);
+    if (pods.startsWith('dir:'))
+      io.warn(
+        'dir: reads one static pod from each file, and those are never evicted; for ordinary pods, leave out dir:',
+      );
     // The IDs in this file match the cgroup names.
     io.out(`${join(dir, PODS_FILE)}\n`);
     const root = `--root ${visible(shellWord(dir))}`;
-    io.err(`The fake node is ready. Try: nodeqos plan --profile protect ${root}, or nodeqos top ${root}\n`);
+    io.err(`The fake node is ready. Try: nodeqos plan ${root}, or nodeqos rank ${root}\n`);
     return Promise.resolve(EXIT.ok);
   },
 });
 
 interface FakeTreeParams {
   readonly pods: string;
+  readonly morePods?: readonly string[];
   readonly dir: string;
   readonly driver?: 'systemd' | 'cgroupfs';
   readonly usage?: string;
@@ -96,11 +112,12 @@ interface FakeTreeParams {
 export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): FakeNodeInputs {
   const directory = resolve(params.dir);
   const state = stateOf(directory, params.dir);
-  const read = readPods(params.pods, undefined, params.nodeName);
+  const read = readPods(params.pods, undefined, params.nodeName, params.morePods);
   reportWarnings(io, [...read.warnings, ...smallCapacityWarnings(params.memoryCapacityBytes)]);
   const pods = withIdentities(read.pods);
   const counted = podsOfNode(pods, params.nodeName);
   if (!counted.ok) throw new Failure(EXIT.badData, `${params.pods}: ${counted.message}`);
+  reportWarnings(io, counted.value.warnings);
   const kubeletText = kubeletTextOf(params, directory, state);
   const kubelet = settingsOf(kubeletText);
   const driver = params.driver ?? (kubelet.cgroupDriverStated ? kubelet.cgroupDriver : 'systemd');
@@ -164,7 +181,10 @@ function usageOf(params: FakeTreeParams, pods: readonly Pod[]): UsageByContainer
   );
   const unknown = [...usage.value.keys()].find((key) => !known.has(key));
   if (unknown !== undefined) {
-    throw new Failure(EXIT.badData, `${input.file}: ${unknown}: no such container is among the pods`);
+    throw new Failure(
+      EXIT.badData,
+      `${input.file}: ${unknown}: no such container is among the pods; correct the name, or leave out --usage`,
+    );
   }
   return usage.value;
 }

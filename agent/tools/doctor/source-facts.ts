@@ -94,9 +94,8 @@ function probePath(context: DoctorContext, named: NamedPath): SourceFacts {
   if (kind === 'dir' && !isDirectory) {
     return unavailable(`${file} is not a readable directory`, `name a directory in ${setting}`);
   }
-  if (kind === 'file' && isDirectory) {
-    const asDirectory = setting === 'pods.source' ? `, or dir:${path} for a manifest directory` : '';
-    return unavailable(`${file} is a directory`, `name a file in ${setting}${asDirectory}`);
+  if (setting === 'stats.source' && isDirectory) {
+    return unavailable(`${file} is a directory`, `name a file in ${setting}`);
   }
   return available(`${kind}:${file}`);
 }

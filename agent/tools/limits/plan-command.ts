@@ -51,7 +51,12 @@ interface PlanArguments extends NodeArguments {
 export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> {
   const params = nodeParams({ withoutAgent: args.output === 'sh', ...args });
   const { plan, node } = await loadPlan(params, io, args.check);
-  reportWarnings(io, plan.warnings);
+  // A table that is computed from manifests alone needs no UIDs.
+  const needsUids = args.output !== 'table' || (node.root ?? node.summary) !== undefined;
+  reportWarnings(
+    io,
+    plan.warnings.filter(({ code }) => needsUids || code !== 'pod-without-uid'),
+  );
   const hasWrites = plan.summary.write > 0;
   const isBrief = args.check && args.output === 'table' && !hasWrites;
   if (isBrief) io.out(nothingToWrite(plan));

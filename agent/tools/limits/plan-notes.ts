@@ -17,7 +17,7 @@ export function planVerdict(
   const lines = verdictLines(throttling).map(visible);
   const hasNoSource = (location ?? cluster) === undefined && (stats?.kind ?? 'cgroup') === 'cgroup';
   return hasNoSource && lines.length > 0
-    ? [...lines, 'To compare usage with memory.high, add --stats summary:FILE.']
+    ? [...lines, 'To compare usage with memory.high, run plan with --stats summary:FILE.']
     : lines;
 }
 
@@ -31,11 +31,17 @@ function featureNotes({ policy }: MemoryQosPlan, { kubelet, nodeqos }: LoadedNod
   const { profile } = nodeqos;
   const off = [
     ...(policy.memoryThrottlingFactor === null && profile !== 'protect'
-      ? [{ part: THROTTLING, option: '--throttling-factor 0.9' }]
+      ? [{ part: THROTTLING, option: '--throttling-factor 0.9', field: 'memoryThrottlingFactor' }]
       : []),
     ...(protectsRequests(policy) || policy.leftToKubelet?.includes('protection') === true
       ? []
-      : [{ part: 'Protection (memory.min, memory.low)', option: '--reservation-policy TieredReservation' }]),
+      : [
+          {
+            part: 'Protection (memory.min, memory.low)',
+            option: '--reservation-policy TieredReservation',
+            field: 'memoryReservationPolicy',
+          },
+        ]),
   ];
   const [first, second] = off;
   const gate =
@@ -58,7 +64,8 @@ function featureNotes({ policy }: MemoryQosPlan, { kubelet, nodeqos }: LoadedNod
           "or, for the kubelet's own values, which can stall or OOM-kill a healthy container:",
           options,
         ];
-  return [...gate, `${isOff} To see what it would do, add:`, ...ways];
+  const fields = `That overrides ${off.map(({ field }) => field).join(' and ')} of the KubeletConfiguration.`;
+  return [...gate, `${isOff} To see what it would do, add:`, ...ways, fields];
 }
 
 /** Such a kubelet's /configz still shows its default throttling factor, which looks like a setting in force. */
@@ -67,7 +74,6 @@ function isOffInKubelet({ version, memoryQosGateStatedTrue }: LoadedNode['kubele
 }
 
 function wrongMachineNotes({ warnings }: MemoryQosPlan): readonly string[] {
-  const note =
-    'No pod has a cgroup here. To plan for another node, add --offline or use --from-cluster NODE.';
+  const note = 'No pod has a cgroup here. For another node, run plan with --offline or --from-cluster NODE.';
   return warnings.some(({ code }) => code === 'kubepods-not-found') ? [note] : [];
 }

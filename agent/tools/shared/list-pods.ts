@@ -49,6 +49,7 @@ export async function podsOnNode(
   files: ConfigurationFiles,
   { name: nodeName }: NodeObject,
   context: LoadContext,
+  moreFiles?: readonly string[],
 ): Promise<LoadedPods> {
   const listRemote = async (namedSource: string): Promise<LoadedPods> => {
     const root = await loadRoot({ root: '/' });
@@ -56,7 +57,7 @@ export async function podsOnNode(
     return (await listPodsOnce(setup, context)) ?? { pods: [], warnings: [] };
   };
   const listNamed = async (name: string): Promise<LoadedPods> =>
-    isRemote(parseSourceName(name)) ? await listRemote(name) : readPods(name, undefined, nodeName);
+    isRemote(parseSourceName(name)) ? await listRemote(name) : readPods(name, undefined, nodeName, moreFiles);
   const [name, read] =
     typeof source === 'string' ? [source, await listNamed(source)] : [source.file, podsInText(source)];
   const counted = podsOfNode(read.pods, nodeName);
@@ -69,6 +70,6 @@ export async function podsOnNode(
 export function podsNotKnown(): Failure {
   return new Failure(
     EXIT.usage,
-    'no pod source was found: give --pods FILE (kubectl get pods -A -o json), dir:PATH, kubelet:URL, cri:SOCKET or api; plan, rank, status and explain also take --from-cluster NODE',
+    'no pod source was found: give --pods FILE (kubectl get pods -A -o json), a directory of manifests, kubelet:URL, cri:SOCKET or api; plan, rank, status and explain also take --from-cluster NODE',
   );
 }

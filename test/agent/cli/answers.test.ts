@@ -93,7 +93,9 @@ describe('plan', () => {
 
   it('points to --offline on a machine without pods', async () => {
     inputs.write('sys/fs/cgroup/cgroup.controllers', 'memory\n');
-    expect((await run('plan', '--root', inputs.folder, ...FILES)).stdout).toContain('add --offline');
+    expect((await run('plan', '--root', inputs.folder, ...FILES)).stdout).toContain(
+      'run plan with --offline',
+    );
   });
 
   it('says that an older kubelet does not use the factor in its /configz', async () => {
@@ -141,7 +143,9 @@ describe('a terminal', () => {
   });
 
   it('shows warnings after the answer, and after an error', async () => {
-    expect(await onTerminal('plan', ...OFFLINE)).toMatch(/^memory capacity .*TieredReservation\nwarning: /s);
+    expect(await onTerminal('plan', ...OFFLINE)).toMatch(
+      /^memory capacity .*KubeletConfiguration\.\nwarning: /s,
+    );
     expect(await onTerminal('explain', 'a/b', ...OFFLINE)).toMatch(/^nodeqos: no pod .*\nwarning: /s);
   });
 

@@ -23,7 +23,7 @@ beforeAll(async () => {
     '--driver',
     'systemd',
   );
-  const stderr = `The fake node is ready. Try: nodeqos plan --profile protect --root ${node}, or nodeqos top --root ${node}\n`;
+  const stderr = `The fake node is ready. Try: nodeqos plan --root ${node}, or nodeqos rank --root ${node}\n`;
   expect(built).toEqual({ status: 0, stdout: `${node}/pods.json\n`, stderr, warnings: [] });
 });
 afterAll(() => {
@@ -215,7 +215,7 @@ describe('fake-tree refuses', () => {
       'usage of a container that is not there',
       () => ['--dir', work.path('x'), '--usage', work.write('u1', 'shop/web/nobody: {current: 1Mi}')],
       65,
-      /u1: shop\/web\/nobody: no such container is among the pods\n$/,
+      /u1: shop\/web\/nobody: no such container is among the pods; correct the name, or leave out --usage\n$/,
     ],
     [
       'usage by pod',

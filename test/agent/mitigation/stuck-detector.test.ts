@@ -362,6 +362,15 @@ describe('lifting the throttles for a stop', () => {
     await expect.poll(highLater, { timeout: 20_000 }).toBe('max');
   });
 
+  it('reports no write when only the planned value of a relieved container changes, and later restores that', async () => {
+    const { node, high, plans, wants } = await relievedNode();
+    const writes = node.events('write').length;
+    await plans(170);
+    expect([high(), node.events('write').length]).toEqual([200, writes]);
+    await wants(60, 340);
+    expect(high()).toBe(170);
+  });
+
   it('keeps a relieved container relieved in the next run', async () => {
     const { node, high, plans, wants } = await relievedNode();
     await wants(60, 1);

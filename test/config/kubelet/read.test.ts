@@ -318,8 +318,7 @@ describe('the document itself', () => {
       'another kind',
       'apiVersion: v1\nkind: Pod\nmaxPods: x',
       [
-        'f:1:1: apiVersion: is "v1"; write kubelet.config.k8s.io/v1beta1',
-        'f:2:1: kind: is "Pod"; write KubeletConfiguration',
+        'f:2:1: kind: is "Pod", not a KubeletConfiguration of kubelet.config.k8s.io/v1beta1; check that it is the right file',
       ],
     ],
     [

@@ -153,7 +153,7 @@ describe('run', () => {
       rmSync(calm.node.path('pods.json'));
       const agent = await calm.started([]);
       const sentence =
-        'no pod source was found, while pods run below kubepods.slice: no pod can be evicted, and no limit is written; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml';
+        'no pod source was found, while pods run below kubepods.slice: no pod can be evicted, and no limit is written; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a directory of static pods (dir:PATH) in pods.source of nodeqos.yaml';
       await agent.says(`pods: ${sentence}`);
       const { troubles, pods } = await calm.state(agent, (state) => state.troubles.length > 0, 'a trouble');
       expect(troubles).toContain(`pods: ${sentence}`);

@@ -65,12 +65,14 @@ function evictorCheck(facts: DoctorFacts): DoctorCheck {
   if (evictor.unavailable === undefined || because !== evictor.unavailable) {
     return ok(EVICTOR, because === undefined ? evictor.name : `none: ${because}`);
   }
+  // A kubelet would restart what the cgroup evictor kills.
+  const otherwise = facts.kubelet.alive === null ? ', or set eviction.evictor: cgroup' : '';
   return problem(EVICTOR, 'missing', evictor.unavailable, {
     consequence: 'no pod is evicted, however low memory is',
     remedy:
       evictor.name === 'api'
-        ? 'name a valid kubeconfig in api.kubeconfig, or set eviction.evictor: cgroup'
-        : 'name the socket of the runtime in runtime.endpoint, or set eviction.evictor: cgroup',
+        ? `name a valid kubeconfig in api.kubeconfig${otherwise}`
+        : `name the socket of the runtime in runtime.endpoint${otherwise}`,
   });
 }
 

@@ -121,7 +121,7 @@ interface AdmissionReport extends AdmissionAnswer {
 async function simulateAdmission(args: AdmitArguments, context: LoadContext): Promise<AdmissionReport> {
   const node = readNodeFile(args.node, args.nodeName);
   const incoming = incomingPod(args);
-  const read = await podsOnNode(args.pods, configurationFiles(args), node, context);
+  const read = await podsOnNode(args.pods, configurationFiles(args), node, context, args.morePods);
   const { pod } = incoming;
   const answer = kubeletAdmission(pod, node, read.pods);
   const allocatable = allocatableOf(node);

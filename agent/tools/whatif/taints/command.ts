@@ -208,7 +208,9 @@ async function simulateTaints(args: TaintsArguments, context: LoadContext): Prom
     throw new Failure(EXIT.usage, 'taints needs a Node; use --from-cluster NODE or --node FILE');
   const podSource = listed.text ?? listed.source;
   const read =
-    podSource === undefined ? { pods: [], warnings: [] } : await podsOnNode(podSource, files, node, context);
+    podSource === undefined
+      ? { pods: [], warnings: [] }
+      : await podsOnNode(podSource, files, node, context, listed.moreFiles);
   const pods = read.pods.map((pod) =>
     plugins.reduce(withAdmissionPlugin, args.withDefaults ? withAutomaticTolerations(pod) : pod),
   );

@@ -105,7 +105,7 @@ describe('a pod of a fake tree', () => {
     const before = contents();
     expect(await evictWeb()).toEqual({
       kind: 'still-there',
-      why: 'it was killed and is still there after 2 s (3 processes)',
+      why: 'cgroup.kill was written, but a fake node has no kernel to act on it',
     });
     const after = contents();
     const changed = [...after].filter(([name, text]) => before.get(name) !== text);

@@ -62,15 +62,11 @@ describe('pods of a file', () => {
     ]);
   });
 
-  it('are refused where the path is missing, a folder, or below a file', () => {
+  it('are refused where the path is missing or below a file', () => {
     const path = write('pods.yaml', MANIFEST);
     expect(failure(() => readPods(`${folder}/none`))).toEqual([
       66,
       'FOLDER/none: there is no such file; check the path',
-    ]);
-    expect(failure(() => readPods(folder))).toEqual([
-      66,
-      'FOLDER: this is a directory; name a file, or the manifest directory as dir:FOLDER',
     ]);
     expect(failure(() => readInputFile(folder))).toEqual([
       66,
@@ -86,7 +82,7 @@ describe('pods of a file', () => {
     for (const source of ['', 'file:', 'dir:']) {
       expect(failure(() => readPods(source))).toEqual([
         64,
-        `--pods ${source}: a path is missing; give PATH, file:PATH or dir:PATH`,
+        `--pods ${source}: a path is missing; name a file or a directory`,
       ]);
     }
   });

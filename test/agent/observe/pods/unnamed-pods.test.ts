@@ -39,10 +39,10 @@ function noticeFor(
 describe('a node without a pod source', () => {
   it.each(Object.entries(TREES))('has %s: that is said, with the remedy', (_what, file) => {
     expect(noticeFor({ pods: undefined, ageMs: 0 }, file)).toBe(
-      'no pod source was found, while pods run below kubepods: no pod can be evicted, and no limit is written; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml',
+      'no pod source was found, while pods run below kubepods: no pod can be evicted, and no limit is written; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a directory of static pods (dir:PATH) in pods.source of nodeqos.yaml',
     );
     expect(noticeFor({ pods: [], ageMs: 0 }, file)).toBe(
-      'there is no manifest of a static pod, while pods run below kubepods: none of them can be evicted or given limits; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml',
+      'there is no manifest of a static pod, while pods run below kubepods: none of them can be evicted or given limits; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a directory of static pods (dir:PATH) in pods.source of nodeqos.yaml',
     );
     expect(noticeFor({ pods: [], ageMs: 0 }, file, 'named')).toBe(
       'the pod list is empty, while pods run below kubepods: none of them can be evicted or given limits; check that the list is complete and from this node',
@@ -52,7 +52,7 @@ describe('a node without a pod source', () => {
   it('has no pods: that nothing would name them is said all the same', () => {
     for (const file of [NOBODY, 'memory.stat']) {
       expect(noticeFor({ pods: undefined, ageMs: 0 }, file)).toBe(
-        'no pod source was found: no pod can be evicted, and no limit is written; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a manifest directory (dir:PATH) in pods.source of nodeqos.yaml',
+        'no pod source was found: no pod can be evicted, and no limit is written; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a directory of static pods (dir:PATH) in pods.source of nodeqos.yaml',
       );
       expect(noticeFor({ pods: [], ageMs: 0 }, file)).toBeUndefined();
     }

@@ -43,7 +43,7 @@ describe('the sources of a node', () => {
   it.each([
     ['pods: {source: "file:/srv/pods.yaml"}', '0 ok: file:NODE/srv/pods.yaml'],
     ['pods: {source: "file:/srv/none.yaml"}', '69 missing: NODE/srv/none.yaml is not there'],
-    ['pods: {source: "file:/srv"}', '69 missing: NODE/srv is a directory'],
+    ['pods: {source: "file:/srv"}', '0 ok: file:NODE/srv'],
     ['pods: {source: "dir:/srv"}', '0 ok: dir:NODE/srv'],
     ['pods: {source: "dir:/srv/"}', '0 ok: dir:NODE/srv/'],
     ['pods: {source: "dir:/none"}', '69 missing: NODE/none is not there'],

@@ -227,7 +227,7 @@ describe('which pods qos lists', () => {
   it('have to be named', async () => {
     expect(await refusal({})).toEqual([
       64,
-      'no pod source was found: give --pods FILE (kubectl get pods -A -o json), dir:PATH, kubelet:URL, cri:SOCKET or api; plan, rank, status and explain also take --from-cluster NODE',
+      'no pod source was found: give --pods FILE (kubectl get pods -A -o json), a directory of manifests, kubelet:URL, cri:SOCKET or api; plan, rank, status and explain also take --from-cluster NODE',
     ]);
   });
 });

@@ -1,0 +1,33 @@
+import { existsSync } from 'node:fs';
+import { isManifestName, parseSourceName } from '../../observe/pods/source-name.ts';
+
+interface PodArguments {
+  /** The command line with one value for each `--pods`. */
+  readonly argv: readonly string[];
+  /** The other files of the last `--pods`. */
+  readonly morePods: readonly string[];
+  /** Whether the last `--pods` replaces a source that an earlier one names. */
+  readonly dropsSource: boolean;
+}
+
+/**
+ * Supports `--pods a.yaml b.yaml`, which is what the shell makes of a pattern. An array option of yargs would also swallow
+ * the pod in `explain --pods a.yaml shop/web`, so only existing manifests continue the list.
+ */
+export function podArguments(words: readonly string[]): PodArguments {
+  const argv: string[] = [];
+  const lists: string[][] = [];
+  let files: string[] | undefined;
+  for (const word of words) {
+    if (files !== undefined && isManifestName(word) && existsSync(word)) {
+      files.push(word);
+      continue;
+    }
+    const source = argv.at(-1) === '--pods' ? word : /^--pods=(.*)/s.exec(word)?.[1];
+    if (source !== undefined) lists.push([source]);
+    files = source !== undefined && parseSourceName(source).kind === 'file' ? lists.at(-1) : undefined;
+    argv.push(word);
+  }
+  const last = lists.pop() ?? [];
+  return { argv, morePods: last.slice(1), dropsSource: lists.flat().some((one) => !last.includes(one)) };
+}

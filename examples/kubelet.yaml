@@ -1,0 +1,10 @@
+apiVersion: kubelet.config.k8s.io/v1beta1
+kind: KubeletConfiguration
+cgroupDriver: systemd
+# Guaranteed pods get memory.min, and Burstable pods get memory.low.
+memoryReservationPolicy: TieredReservation
+# memory.high = request + 0.8 × (limit − request)
+memoryThrottlingFactor: 0.8
+evictionHard:
+  memory.available: 500Mi
+mergeDefaultEvictionSettings: true
