@@ -1,9 +1,19 @@
 import { execFile, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { expectReadmeSession } from '../docs/readme-session.ts';
 import { IS_FULL } from '../tools/sizes.ts';
 import { SOURCES, VERSION } from './support/built.ts';
 import { expectDemoAndPlan } from './support/first-commands.ts';
@@ -24,7 +34,15 @@ describe.skipIf(lacking('installing with npm', { git: 'git' }))('npm', { timeout
   beforeAll(async () => {
     top = mkdtempSync(join(tmpdir(), 'nodeqos-npm-'));
     checkout = join(top, 'checkout');
-    for (const path of [...SOURCES, '.gitignore', '.npmrc', 'CHANGELOG.md', 'LICENSE', 'README.md'])
+    for (const path of [
+      ...SOURCES,
+      'examples',
+      '.gitignore',
+      '.npmrc',
+      'CHANGELOG.md',
+      'LICENSE',
+      'README.md',
+    ])
       cpSync(path, join(checkout, path), { recursive: true });
     const settings = ['user.name=test', 'user.email=test@example.invalid', 'commit.gpgSign=false'];
     await output(checkout, 'git', 'init');
@@ -64,13 +82,22 @@ describe.skipIf(lacking('installing with npm', { git: 'git' }))('npm', { timeout
 
   it('packs this build and the licences of its libraries, without sources', async () => {
     const files = (await output(top, 'tar', '-tzf', tarball)).replaceAll(/^package\//gm, '').split('\n');
-    expect(files.filter((path) => !path.startsWith('dist/nodeqos-chunks/')).sort()).toEqual([
+    expect(
+      files.filter((path) => !/^(?:dist\/nodeqos-chunks|examples|systemd\/drop-ins)\//.test(path)).sort(),
+    ).toEqual([
       'CHANGELOG.md',
       'LICENSE',
       'README.md',
+      'config/nodeqos/nodeqos.yaml',
       'dist/NOTICES',
       'dist/nodeqos.mjs',
       'package.json',
+      'systemd/install.js',
+      'systemd/nodeqos-apply.service',
+      'systemd/nodeqos.service',
+      'systemd/nodeqos.slice',
+      'systemd/nodeqos.sysusers',
+      'systemd/polkit/nodeqos.rules',
     ]);
     expect(files).not.toContain('dist/nodeqos-chunks/earlier-build.cjs');
     expect(readFileSync(join(checkout, 'dist/NOTICES'), 'utf8')).toMatch(/^yargs [\d.]+ \(MIT\)$/m);
@@ -81,19 +108,27 @@ describe.skipIf(lacking('installing with npm', { git: 'git' }))('npm', { timeout
     await output(folder, 'npm', 'install', '--prefix', folder, source);
     expectRuns(folder, 'node_modules/.bin/nodeqos');
     const [, ...packages] = (await output(folder, 'npm', 'ls', '--all', '--parseable')).split('\n');
-    expect(packages.map((path) => basename(path)).sort()).toEqual([
-      'koffi',
-      `koffi-${process.platform}-${process.arch}`,
-      'nodeqos',
-    ]);
+    const names = packages.map((path) => basename(path));
+    expect(names).toEqual(expect.arrayContaining(['yargs', `koffi-${process.platform}-${process.arch}`]));
+    expect(names).not.toContain('vitest');
+    expectReadmeSession(join(folder, 'node_modules/nodeqos'));
   }
 
-  it('installs a working program from a tarball, with only the native library', () =>
+  it('installs a working program from a tarball, without the development tools', () =>
     expectInstalls('tarball', tarball));
 
   it.runIf(IS_FULL)('installs the same from a git URL', () =>
     expectInstalls('repository', `git+file://${checkout}`),
   );
+
+  it.runIf(IS_FULL)('starts a fresh clone without the development tools, and leaves it clean', async () => {
+    const clone = emptyFolder('clone');
+    await output(top, 'git', 'clone', checkout, clone);
+    expect(await output(clone, 'npm', 'start')).toContain('Restore the old values');
+    expect(existsSync(join(clone, 'node_modules/vitest'))).toBe(false);
+    expect(await output(clone, 'git', 'status', '--porcelain')).toBe('');
+    expectReadmeSession(clone);
+  });
 
   it('installs a working program globally', async () => {
     const prefix = emptyFolder('global');
