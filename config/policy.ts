@@ -27,6 +27,8 @@ export interface MemoryQosPolicy {
   readonly protection: 'kubelet' | 'safe';
   /** A share of the limit that `safe` leaves unprotected. */
   readonly headroom: number;
+  /** The system's services get a memory.low too. */
+  readonly protectsServices?: true;
   /** Absent: memory.swap.max is left to the runtime. */
   readonly swap?: SwapBehavior;
   readonly overrides?: OverrideSettings;
@@ -64,6 +66,7 @@ export function memoryQosPolicy(
         ? 'kubelet'
         : protection,
     headroom: own.headroom,
+    ...servicePolicy(nodeqos, memoryReservationPolicy),
     ...(own.swap === undefined || leftToKubelet.includes('swap') ? {} : { swap: own.swap }),
     ...(leftToKubelet.length > 0 && { leftToKubelet }),
     overrides: nodeqos.overrides,
@@ -75,6 +78,14 @@ export function memoryQosPolicy(
     kubeletMinor,
     ...(kubeletMinor < FIRST_TIERED_MINOR && ownReservation !== 'None' ? { protectsByDefault: true } : {}),
   };
+}
+
+function servicePolicy(
+  { profile, memoryQos }: NodeQosSettings,
+  reservation: MemoryReservationPolicy,
+): Pick<MemoryQosPolicy, 'protectsServices'> {
+  const isOn = profile === 'protect' && reservation === 'Soft' && memoryQos.protectServices;
+  return isOn ? { protectsServices: true } : {};
 }
 
 /** Whether the kubelet's own configuration protects requests. */
@@ -137,8 +148,8 @@ export function followsUsage(policy: Reservation & Pick<MemoryQosPolicy, 'protec
   return policy.protection === 'safe' && protectsRequests(policy);
 }
 
-/** Whether the only memory.min of pods is what the running agent lends under the multi-generational LRU. */
-export function lendsMin(policy: Pick<MemoryQosPolicy, 'protection' | 'memoryReservationPolicy'>): boolean {
+/** Whether pods have the protection of `protect`: a memory.low of their requests, under parents that follow their usage. */
+export function isSafeSoft(policy: Pick<MemoryQosPolicy, 'protection' | 'memoryReservationPolicy'>): boolean {
   return policy.protection === 'safe' && policy.memoryReservationPolicy === 'Soft';
 }
 

@@ -104,7 +104,7 @@ export class Agent {
   use(config: ActiveConfiguration): void {
     if (config.memoryQos === undefined) {
       this.#turnedOff = this.#config.memoryQos ?? this.#turnedOff;
-      this.#turnedOff?.halt('Memory QoS is turned off');
+      this.#turnedOff?.halt();
     } else {
       this.#turnedOff = undefined;
     }
@@ -179,14 +179,14 @@ export class Agent {
   }
 
   /**
-   * Reconciles once per interval, and at once when the pods change, a value drifts or too much is lent. Faster ticks only watch the signals,
+   * Reconciles once per interval, and at once when the pods change, a value drifts or memory.min pins too much. Faster ticks only watch the signals,
    * to spare a starving node. After a slow pass it pauses for as long as the pass took, so
    * that the ticks in between are quick, unless there are more writes than one tick may start.
    */
   async #reconcile({ pods }: CachedPods, atMs: number): Promise<void> {
     const { memoryQos, intervals } = this.#config;
     if (memoryQos === undefined || pods === undefined) {
-      memoryQos?.halt('the pods are not known');
+      memoryQos?.halt();
       await this.#turnedOff?.settle(atMs);
       this.#memoryQos = undefined;
       return;

@@ -32,7 +32,7 @@ export function protectionClaims(
       ),
     );
   return values
-    .filter(({ level }) => level === 'node')
+    .filter(({ level, isService }) => level === 'node' && isService !== true)
     .flatMap(({ cgroup, file, desired }) => {
       if (cgroup === null || desired === 'max' || (file !== 'memory.min' && file !== 'memory.low')) return [];
       // Older kubelets give kubepods no memory.low, whatever its pods have.

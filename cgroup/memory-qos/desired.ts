@@ -3,7 +3,7 @@ import { isProtectionFile, type MemoryFile, toKernelLimit } from '../tree/memory
 import type { DesiredValue, QosContainer, QosInputs, QosPod } from './model.ts';
 import { oomGroup, podSwapMax, swapMax } from './optional-files.ts';
 import { containerClaimant, lowProtection, minProtection, podClaimant } from './protection.ts';
-import { keptLoan, keptPodValue } from './safe-plan.ts';
+import { keptPodMin } from './safe-plan.ts';
 import type { ExplainedLimit } from './throttling.ts';
 import { containerHigh, podHigh } from './throttling-overrides.ts';
 import { tierProtection } from './tier-protection.ts';
@@ -17,8 +17,7 @@ export function desiredMemoryQos(pods: readonly QosPod[], inputs: QosInputs): re
   for (const pod of pods) {
     pushPod(values, pod, inputs);
   }
-  const planned = managed(values, inputs);
-  return inputs.node.hasLoans === true ? planned.map((value) => keptLoan(value, inputs)) : planned;
+  return managed(values, inputs);
 }
 
 /** The values of one pod and its containers. They depend on no other pod. */
@@ -57,7 +56,7 @@ function managed(values: readonly DesiredValue[], { policy }: QosInputs): readon
 
 type Owner = Pick<DesiredValue, 'level' | 'namespace' | 'pod' | 'uid' | 'container' | 'qosClass' | 'cgroup'>;
 
-const NO_POD = { namespace: null, pod: null, uid: null, container: null, qosClass: null } as const;
+export const NO_POD = { namespace: null, pod: null, uid: null, container: null, qosClass: null } as const;
 
 /**
  * Clears a tier's file that the rules do not use, if it holds a value. Under memory_recursiveprot that would protect every pod
@@ -86,8 +85,8 @@ function pushPod(values: DesiredValue[], pod: QosPod, inputs: QosInputs): void {
     cgroup: pod.cgroup,
   };
   const claimant = podClaimant(pod);
-  push(values, owner, 'memory.min', keptPodValue(pod, 'min', minProtection(pod, claimant, inputs), inputs));
-  push(values, owner, 'memory.low', keptPodValue(pod, 'low', lowProtection(pod, claimant, inputs), inputs));
+  push(values, owner, 'memory.min', keptPodMin(pod, minProtection(pod, claimant, inputs), inputs));
+  push(values, owner, 'memory.low', lowProtection(pod, claimant, inputs));
   push(values, owner, 'memory.high', podHigh(pod, inputs));
   push(values, owner, 'memory.swap.max', podSwapMax(pod, inputs));
   if (pod.sandbox === undefined) {

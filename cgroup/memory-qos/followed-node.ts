@@ -1,7 +1,7 @@
-// One step of `protection: safe` in `run`: from the last state and a reading of the node to the next state.
+// One step of `protection: safe` under TieredReservation or Hard: from the last state and a reading of the node to the next state.
 import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
 import { claimOf, type Followed, followPod, followSum, type Moment, SPARE_BYTES, STEPS } from './followed.ts';
-import { grantedMins, lentBytes, worthLending } from './loans.ts';
+import { grantedMins, lentBytes } from './loans.ts';
 import {
   type CacheUse,
   doubtfulBytes,
@@ -19,8 +19,6 @@ export interface ProtectedPod {
   /** The one that it has in plans. */
   readonly file: 'memory.min' | 'memory.low';
   readonly plannedBytes: bigint;
-  /** The most that may be lent to it as memory.min, beside its memory.low. */
-  readonly lendableBytes: bigint;
   /** Whether its value leaves out idle page cache. */
   readonly yieldsIdleCache: boolean;
 }
@@ -29,14 +27,14 @@ export interface ProtectedPod {
 export interface PodReading extends ProtectedPod {
   /** Its usage, up to the planned value. */
   readonly heldBytes: bigint;
-  /** Only for a pod whose own values follow it. */
+  /** Only for a pod with a memory.min. */
   readonly use: CacheUse | undefined;
 }
 
 export interface NodeReading {
   readonly atMs: number;
   readonly pods: readonly PodReading[];
-  /** What is available above the nearest memory threshold. If that is unknown, nothing is lent and a planned value is not bounded. */
+  /** What is available above the nearest memory threshold. If that is unknown, no value is bounded. */
   readonly spareBytes: bigint | undefined;
 }
 
@@ -116,7 +114,7 @@ export function followNode(
       pod,
       need,
       value,
-      wantedBytes: pod.file === 'memory.min' ? value.bytes : least(value.bytes, pod.lendableBytes),
+      wantedBytes: value.bytes,
       takenBytes: takenBytes(use),
       provenBytes: least(need.provenBytes, use.cacheBytes),
       likelyBytes: need.provenBytes + need.freshBytes,
@@ -128,9 +126,7 @@ export function followNode(
   let [lent, isBounded] = [0n, false];
   for (const [at, borrower] of followed.entries()) {
     const { pod, need, value, wantedBytes, takenBytes: taken } = borrower;
-    const bytes = granted[at] ?? 0n;
-    const plannedMin = spareBytes === undefined ? wantedBytes : bytes;
-    const minBytes = pod.file === 'memory.min' ? plannedMin : worthLending(borrower, bytes, spareBytes ?? 0n);
+    const minBytes = spareBytes === undefined ? wantedBytes : (granted[at] ?? 0n);
     pods.set(pod.cgroup, { need, value, plannedBytes: pod.plannedBytes, minBytes });
     lent += lentBytes(minBytes, taken);
     isBounded ||= minBytes < wantedBytes;
@@ -156,12 +152,10 @@ function shareOf(
   pod: FollowedPod | undefined,
   ofSum: ProtectedPod['file'],
 ): Share | undefined {
-  const isPlanned = file === ofSum;
-  if (pod === undefined)
-    return isPlanned ? { claimedBytes: heldBytes, mostBytes: plannedBytes, plannedBytes } : undefined;
-  if (!isPlanned && ofSum === 'memory.low') return undefined;
+  if (file !== ofSum) return undefined;
+  if (pod === undefined) return { claimedBytes: heldBytes, mostBytes: plannedBytes, plannedBytes };
   // A parent hands what its children do not claim to whoever is there, so a sum may pin no more than is granted.
-  const mostBytes = ofSum === 'memory.min' ? pod.minBytes : plannedBytes;
+  const mostBytes = pod.minBytes;
   return {
     claimedBytes: least(claimOf(pod.value, pod.need, plannedBytes), mostBytes),
     mostBytes,

@@ -1,7 +1,8 @@
-// How much memory.min the pods may have. What a value covers beyond a pod's unreclaimable memory is lent: no other process can
+// How much memory.min the pods may have under TieredReservation or Hard with `protection: safe`.
+// What a value covers beyond a pod's unreclaimable memory is lent: no other process can
 // get it, and the kernel kills rather than take it. So all loans together stay below half of what the node can spare. The
 // bound is on each pod, since reclaim at the limit of kubepods ignores the value of kubepods itself.
-import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
+import { greatest, least } from '../../config/numbers/bytes.ts';
 
 /** A pod that asks for a memory.min. */
 export interface Borrower {
@@ -51,15 +52,4 @@ export function grantedMins(borrowers: readonly Borrower[], spareBytes: bigint):
     const isNear = heldBytes * 10n >= share * 9n && heldBytes * 4n <= share * 5n;
     return isNear && share > 0n && grantedBytes <= wantedBytes ? grantedBytes : takenBytes + share;
   });
-}
-
-/** Lending begins with this much to spare, and ends with none, so that a node near its threshold has no writes. */
-const FIRST_SPARE_BYTES = 64n * MIB;
-
-/** What was granted to a pod that has no memory.min in plans, or 0 if that would cover little but its anonymous memory. */
-export function worthLending(borrower: Borrower, minBytes: bigint, spareBytes: bigint): bigint {
-  const isRunning = borrower.grantedBytes > 0n;
-  if (spareBytes <= (isRunning ? 0n : FIRST_SPARE_BYTES)) return 0n;
-  const isCrumb = lentBytes(minBytes, borrower.takenBytes) < (isRunning ? MIB / 2n : MIB);
-  return isCrumb && minBytes < borrower.wantedBytes ? 0n : minBytes;
 }

@@ -65,8 +65,6 @@ interface QosNode {
   readonly unwritable?: string;
   /** An enforcing agent runs, so a value that follows usage is its business. */
   readonly hasAgent?: boolean;
-  /** That agent lends memory.min. */
-  readonly hasLoans?: boolean;
 }
 
 interface CurrentValues {
@@ -96,8 +94,10 @@ export interface DesiredValue {
   readonly isOuter?: true;
   /** The agent adjusts it whenever usage moves. */
   readonly followsUsage?: true;
-  /** A memory.min that depends on what the node can spare: one that no plan has, or a planned one that is cut. */
-  readonly loan?: 'lent' | 'bounded';
+  /** A memory.min that is cut to what the node can spare. */
+  readonly loan?: 'bounded';
+  /** The memory.low of system services. It is written directly, and never below a value that someone else has set. */
+  readonly isService?: true;
 }
 
 export interface QosInputs {

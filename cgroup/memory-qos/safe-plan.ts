@@ -1,20 +1,21 @@
 // `protection: safe` from one reading. Without a history a plan cannot tell needed page cache from idle, so it leaves a value
 // alone that a running agent may have arrived at (followed.ts).
+
 import { humanLimit, least } from '../../config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import { SPARE_BYTES, STEPS, TOLERATED_STEPS } from './followed.ts';
-import type { DesiredValue, QosInputs, QosPod } from './model.ts';
+import type { QosInputs, QosPod } from './model.ts';
 import { containerClaimant, lowProtection, minProtection, plannedProtection } from './protection.ts';
+import { softParents } from './soft-parents.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 /**
- * The protection of a parent for the pods of these classes. An unknown working set counts in full, so an unmeasured pod loses
+ * The memory.min of kubepods for the pods of these classes. An unknown working set counts in full, so an unmeasured pod loses
  * no protection.
  */
-export function safeSum(
+export function safeRootMin(
   pods: readonly QosPod[],
   classes: readonly QosPod['qosClass'][],
-  { cgroup, kind }: { readonly cgroup: string; readonly kind: 'min' | 'low' },
   inputs: QosInputs,
 ): ExplainedLimit {
   const { node } = inputs;
@@ -27,13 +28,36 @@ export function safeSum(
   const neededBytes = used.reduce((sum, ofClass) => sum + ofClass.neededBytes, 0n);
   const mostBytes = used.reduce((sum, ofClass) => sum + ofClass.mostBytes, 0n);
   const target = floorToPage(neededBytes, node.pageSizeBytes);
-  const reason = `${classes.join(' and ')} pods use ${humanLimit(neededBytes)} of their memory.${kind}`;
+  const reason = `${classes.join(' and ')} pods use ${humanLimit(neededBytes)} of their memory.min`;
   const planned = { limit: toKernelLimit(neededBytes, node.pageSizeBytes), reason };
   const allBytes = used.reduce((sum, ofClass) => sum + ofClass.allBytes, 0n);
-  const current = node.current?.get(cgroup)?.[kind];
+  const current = node.current?.get(inputs.layout.kubepods)?.min;
   // A higher value is that of another layout.
   const isOurs = typeof current === 'bigint' && current > 0n && current <= allBytes + tolerance(allBytes);
   return keptBetween(planned, current, target, mostBytes, isOurs && node.hasAgent);
+}
+
+/** The memory.low of kubepods and the Burstable tier under Soft. */
+export function safeSoftParents(pods: readonly QosPod[], inputs: QosInputs): ReturnType<typeof softParents> {
+  const { layout, node } = inputs;
+  const [rootLow, burstableLow] = [layout.kubepods, layout.burstable].map(
+    (cgroup) => node.current?.get(cgroup)?.low,
+  );
+  const usageOf = ({ cgroup }: QosPod): bigint | undefined => {
+    const reading = node.current?.get(cgroup ?? '');
+    // A pod that has no cgroup in the tree yet uses nothing.
+    return node.current !== undefined && reading === undefined ? 0n : reading?.currentBytes;
+  };
+  const planned = softParents(pods, usageOf, { rootLow, burstableLow }, inputs);
+  const kept = (value: ExplainedLimit, current: Limit | undefined): ExplainedLimit =>
+    node.hasAgent === true && typeof current === 'bigint' && current > 0n
+      ? leftToAgent(value, current)
+      : value;
+  return { rootLow: kept(planned.rootLow, rootLow), burstableLow: kept(planned.burstableLow, burstableLow) };
+}
+
+function leftToAgent({ reason }: ExplainedLimit, current: Limit): ExplainedLimit {
+  return { limit: current, reason: `${reason}; the running agent makes it follow usage` };
 }
 
 /** The sum of the Burstable requests, or the lower value in the file if that covers what they use. */
@@ -50,33 +74,17 @@ export function keptBurstableSum(
   return keptBetween(planned, current, neededBytes, mostBytes, inputs.node.hasAgent);
 }
 
-/** The protection of a pod, or the lower value in the file if that leaves out only inactive page cache. */
-export function keptPodValue(
-  pod: QosPod,
-  kind: 'min' | 'low',
-  planned: ExplainedLimit,
-  inputs: QosInputs,
-): ExplainedLimit {
-  const { [kind]: current, currentBytes } = inputs.node.current?.get(pod.cgroup ?? '') ?? {};
+/** The memory.min of a pod, or the lower value in the file if that leaves out only inactive page cache. */
+export function keptPodMin(pod: QosPod, planned: ExplainedLimit, inputs: QosInputs): ExplainedLimit {
+  const { min: current, currentBytes } = inputs.node.current?.get(pod.cgroup ?? '') ?? {};
   const { workingSetBytes, overrides } = pod;
   if (workingSetBytes === undefined || currentBytes === undefined) return planned;
-  if (kind === 'low' && inputs.policy.memoryReservationPolicy !== 'Soft') return planned;
   if (!isLowered(planned, current, inputs) || overrides?.protection?.value === 'kubelet') return planned;
   if (!isApplied(pod, inputs)) return planned;
   const { minBytes, lowBytes } = plannedProtection(pod, inputs);
   const plannedBytes = minBytes + lowBytes;
   const mostBytes = currentBytes + tolerance(plannedBytes);
   return keptBetween(planned, current, least(workingSetBytes, plannedBytes), mostBytes, inputs.node.hasAgent);
-}
-
-/** A memory.min of 0, or what the running agent has lent. */
-export function keptLoan(value: DesiredValue, { node }: QosInputs): DesiredValue {
-  const { cgroup, file } = value;
-  const isLendable = file === 'memory.min' && !node.reserved.some((one) => one.cgroup === cgroup);
-  const current = isLendable ? (node.current?.get(cgroup ?? '')?.min ?? 0n) : 0n;
-  return current === 0n
-    ? value
-    : { ...value, desired: current, reason: 'lent by the running agent', loan: 'lent' };
 }
 
 function isLowered({ limit }: ExplainedLimit, current: Limit | undefined, { policy }: QosInputs): boolean {
@@ -92,7 +100,7 @@ function isApplied(pod: QosPod, inputs: QosInputs): boolean {
     return (
       current === undefined ||
       container.cgroup === inputs.node.unwritable ||
-      ((inputs.node.hasLoans === true || current.min === minProtection(pod, claimant, inputs).limit) &&
+      (current.min === minProtection(pod, claimant, inputs).limit &&
         current.low === lowProtection(pod, claimant, inputs).limit)
     );
   });
@@ -126,8 +134,7 @@ function keptBetween(
   mostBytes: bigint,
   hasAgent = false,
 ): ExplainedLimit {
-  if (hasAgent && current !== undefined)
-    return { limit: current, reason: `${planned.reason}; the running agent makes it follow usage` };
+  if (hasAgent && current !== undefined) return leftToAgent(planned, current);
   const fits =
     typeof current === 'bigint' && current >= neededBytes - tolerance(neededBytes) && current <= mostBytes;
   return fits

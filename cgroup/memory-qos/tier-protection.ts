@@ -4,7 +4,7 @@ import { toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
 import { floored, NO_POLICY, noLow, ONLY_LOW } from './protection.ts';
 import { releaseRules } from './releases.ts';
-import { keptBurstableSum, safeSum } from './safe-plan.ts';
+import { keptBurstableSum, safeRootMin, safeSoftParents } from './safe-plan.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 const BOTH_CLASSES = ['Guaranteed', 'Burstable'] as const;
@@ -34,18 +34,10 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
   const isSafe = policy.protection === 'safe';
   if (policy.memoryReservationPolicy === 'Soft') {
     if (!isSafe) return { rootMin: ONLY_LOW, rootLow: allRequests(pods, inputs), burstableLow: burstable };
-    return {
-      rootMin: ONLY_LOW,
-      rootLow: safeSum(pods, BOTH_CLASSES, { cgroup: layout.kubepods, kind: 'low' }, inputs),
-      burstableMin: ONLY_LOW,
-      // With all their requests, the tier would claim what kubepods has for the Guaranteed pods.
-      burstableLow: safeSum(pods, ['Burstable'], { cgroup: layout.burstable, kind: 'low' }, inputs),
-    };
+    return { rootMin: ONLY_LOW, burstableMin: ONLY_LOW, ...safeSoftParents(pods, inputs) };
   }
   const classes = rules.isTiered ? (['Guaranteed'] as const) : BOTH_CLASSES;
-  const rootMin = isSafe
-    ? safeSum(pods, classes, { cgroup: layout.kubepods, kind: 'min' }, inputs)
-    : allRequests(pods, inputs);
+  const rootMin = isSafe ? safeRootMin(pods, classes, inputs) : allRequests(pods, inputs);
   if (!rules.isTiered) {
     const burstableMin = keptBurstableSum(pods, burstable, node.current?.get(layout.burstable)?.min, inputs);
     return { rootMin, rootLow: noLow(inputs), burstableMin, burstableLow: noLow(inputs) };

@@ -82,6 +82,7 @@ function plannedItem(value: DesiredValue, current: Limit | undefined, action: Pl
       isOuter: value.isOuter,
       followsUsage: value.followsUsage,
       loan: value.loan,
+      isService: value.isService,
     },
     change: { cgroup, file, from: current ?? kernelDefault(file), to: desired },
   };
@@ -162,7 +163,7 @@ export function readDifferences(
   };
 }
 
-/** As planEntries, for optional files, which no snapshot has. They follow all other entries. `tree` is undefined offline. */
+/** As planEntries, for optional files and services, which no snapshot has. They follow all other entries. `tree` is undefined offline. */
 export function planOptionalEntries(
   desired: readonly DesiredValue[],
   tree: FileTree | undefined,

@@ -24,7 +24,7 @@ export interface PostponedLowerings {
 
 /**
  * Drops writes that would lower one of these targets and counts them as kept. Raises proceed, and other writers are not
- * affected. A loan is always taken back. Any write might lower an unreadable value, so that is postponed too.
+ * affected. A bounded memory.min is always lowered. Any write might lower an unreadable value, so that is postponed too.
  */
 export function postponeLowerings(
   differences: Differences,
@@ -53,7 +53,7 @@ export function postponeLowerings(
 /** The entries of a plan with every write that may lower a memory.min or memory.low turned into `keep`. */
 export function raisesOnly(entries: readonly PlanEntry[]): readonly PlanEntry[] {
   return entries.map((entry) =>
-    entry.action === 'write' && isProtectionFile(entry.file) && mayLower(entry)
+    entry.action === 'write' && isProtectionFile(entry.file) && entry.isService !== true && mayLower(entry)
       ? { ...entry, action: 'keep', reason: `${entry.reason}; not lowered while the pod list is incomplete` }
       : entry,
   );

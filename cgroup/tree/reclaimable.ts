@@ -30,13 +30,15 @@ const MAX_DEPTH = 8;
 export class ReclaimableScan {
   readonly #tree: FileTree;
   readonly #isRecursive: boolean;
+  readonly #lowOnlyIn: string;
   readonly #texts = new Map<string, string>();
   readonly #listings = new Map<string, readonly string[]>();
 
-  /** `isRecursive`: the mount has memory_recursiveprot. */
-  constructor(tree: FileTree, isRecursive: boolean) {
+  /** `isRecursive`: the mount has memory_recursiveprot. `lowOnlyIn`: memory.low is ignored outside this cgroup. */
+  constructor(tree: FileTree, isRecursive: boolean, lowOnlyIn = '') {
     this.#tree = tree;
     this.#isRecursive = isRecursive;
+    this.#lowOnlyIn = lowOnlyIn;
   }
 
   /** The cache that is spared when `target` runs out of memory; '' is the node. Nothing in `except` counts, or is read. */
@@ -95,7 +97,8 @@ export class ReclaimableScan {
   }
 
   #configured(cgroup: string): Protection {
-    return { cgroup, min: this.#limit(cgroup, 'memory.min'), low: this.#limit(cgroup, 'memory.low') };
+    const low = cgroup.startsWith(this.#lowOnlyIn) ? this.#limit(cgroup, 'memory.low') : 0n;
+    return { cgroup, min: this.#limit(cgroup, 'memory.min'), low };
   }
 
   /** Children without the memory controller are charged to their parent, which is then a leaf. */

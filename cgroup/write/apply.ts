@@ -12,8 +12,11 @@ import { type CgroupOwner, type JournalRecord, ownerField } from './journal.ts';
 export interface LimitWrite extends LimitTarget {
   readonly desired: string;
   readonly owner?: CgroupOwner;
-  readonly isLent?: true;
+  readonly isService?: true;
 }
+
+/** Setting a service's MemoryLow through systemd would replace the administrator's, and needs more privilege. */
+const DIRECT: WriteRoute = { writer: 'cgroupfs' };
 
 export type Outcome = 'written' | 'failed' | 'vanished';
 
@@ -98,14 +101,14 @@ export async function prepareWrites<W extends LimitWrite>(
     if (read.kind === 'read') {
       const { cgroup, file, desired } = write;
       const target = { cgroup, file, inode: read.inode };
-      const { writer, ...why } = (await ports.files.routeOf?.(target)) ?? {};
+      const { writer, ...why } = write.isService ? DIRECT : ((await ports.files.routeOf?.(target)) ?? {});
       records.push({
         ...target,
         before: read.text,
         written: desired,
         ...writerIf(writer, 'systemd'),
         ...ownerField(write.owner),
-        ...(write.isLent && { isLent: true }),
+        ...(write.isService && { isService: true }),
       });
       const text = `${desired}\n`;
       prepared.push({

@@ -52,9 +52,9 @@ export interface BackoffUpdate<W> {
   readonly toReport: readonly WriteResult<W>[];
 }
 
-/** Whether a failure is of the kind that ends a batch, since the next write would likely fail the same way. */
-export function isRefusal({ outcome, code }: WriteResult<unknown>): boolean {
-  return outcome === 'failed' && REFUSALS.has(code);
+/** Whether a failure is of the kind that ends a batch, since the next write would likely fail the same way. Services say nothing about the pods. */
+export function isRefusal({ write, outcome, code }: WriteResult<LimitWrite>): boolean {
+  return outcome === 'failed' && REFUSALS.has(code) && write.isService !== true;
 }
 
 /**
@@ -116,7 +116,10 @@ function recordFailure<W extends LimitWrite>(draft: Draft<W>, result: WriteResul
   const { write, code, error } = result;
   const key = targetKey(write);
   const earlier = draft.targets.get(key);
-  const isKnown = earlier?.desired === write.desired && earlier.code === code;
+  const isKnown =
+    earlier !== undefined &&
+    earlier.code === code &&
+    (write.isService === true || earlier.desired === write.desired);
   const isRefused = isRefusal(result);
   if (!isKnown && !(isRefused && draft.blocker !== undefined)) {
     draft.toReport.push(result);

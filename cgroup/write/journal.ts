@@ -38,8 +38,10 @@ const RECORD = z.object({
   owner: lenient(OWNER),
   /** Set while `written` is temporary: the limit to put back. Any later record without it ends that. */
   restoreTo: lenient(z.string()),
-  /** `written` is a memory.min that only a running agent may leave in force. */
+  /** `written` is a memory.min that 0.3.0 lent, and that the next start clears. */
   isLent: lenient(z.literal(true)),
+  /** The memory.low of system services. Its `before` is the last value that someone else left there. */
+  isService: lenient(z.literal(true)),
 });
 
 /** The `owner` field for a value that names a pod, such as a plan entry. */
@@ -92,9 +94,15 @@ export function recordWrites(journal: Journal, writes: readonly JournalRecord[])
 }
 
 function writtenAgain(earlier: JournalRecord, write: JournalRecord): JournalRecord {
+  if (write.isService === true && !isOwnValue(earlier, write.before)) return write;
   const { before } = earlier;
   const { previous = write.before, writer = earlier.writer, owner = earlier.owner } = write;
   return { ...write, before, previous: previous === before ? undefined : previous, writer, owner };
+}
+
+/** Whether a file with this content holds a value of nodeqos. That is `previous` if the last write never happened. */
+export function isOwnValue({ written, previous }: JournalRecord, text: string): boolean {
+  return [written, previous?.trimEnd()].includes(text.trimEnd());
 }
 
 /** The journal without the records of these targets. */

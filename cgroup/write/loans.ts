@@ -1,4 +1,4 @@
-// Taking back a memory.min that the running agent has lent, or has to bound.
+// Taking back a memory.min that nodeqos 0.3.0 has lent, or that the node cannot spare.
 import type { PlanEntry } from '../plan/diff.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';

@@ -2,7 +2,7 @@ import { type Change, inWriteOrder } from '../plan/write-order.ts';
 import type { LimitRead } from '../tree/limit-port.ts';
 import { isOptionalFile, kernelDefault, limitText, parseLimit } from '../tree/memory-files.ts';
 import type { LimitWrite, Prepared } from './apply.ts';
-import { type Journal, type JournalRecord, ownerField } from './journal.ts';
+import { isOwnValue, type Journal, type JournalRecord, ownerField } from './journal.ts';
 
 /** A value that `reset` writes. */
 export interface ResetWrite extends LimitWrite {
@@ -19,19 +19,22 @@ export interface Restorations {
   readonly done: readonly JournalRecord[];
   /** How many of `done` already have their original value. */
   readonly unchanged: number;
-  /** Files that another writer changed since; they are restored anyway. */
+  /** Files that another writer changed since; they are restored anyway, except those of services. */
   readonly changedByOthers: readonly JournalRecord[];
 }
 
 /**
  * Decides what `reset` does with each record: restore the original value if the cgroup is the same and the file differs.
- * Later changes by other writers are overwritten and reported, so that the node returns to its state before nodeqos.
+ * Later changes by other writers are overwritten and reported, so that the node returns to its state before nodeqos; only a
+ * service keeps such a value.
  * `reads` is keyed by `targetKey`. A value that systemd may have stored is restored through systemd even if the file
  * matches, or the next daemon-reload would bring it back. All others are written directly, regardless of the current
  * setting.
  */
 export function restorations(journal: Journal, reads: ReadonlyMap<string, LimitRead>): Restorations {
   const writes: Prepared<ResetWrite>[] = [];
+  // These go first: restoring the memory.min of a reserved slice makes systemd store the memory.low that it has then.
+  const ofServices: Prepared<ResetWrite>[] = [];
   const done: JournalRecord[] = [];
   const changedByOthers: JournalRecord[] = [];
   let unchanged = 0;
@@ -45,16 +48,27 @@ export function restorations(journal: Journal, reads: ReadonlyMap<string, LimitR
     } else if (read.text === record.before && record.writer === undefined) {
       done.push(record);
       unchanged += 1;
+    } else if (record.isService === true && !isOwnValue(record, read.text)) {
+      done.push(record);
+      changedByOthers.push(record);
     } else {
       const write = restoration(record, limitText(read.text));
       const target = { ...record, writer: record.writer ?? 'cgroupfs' };
-      writes.push({ kind: 'ready', write, target, text: record.before });
-      if (limitText(read.text) !== record.written && read.text !== record.before) {
-        changedByOthers.push(record);
-      }
+      (record.isService === true ? ofServices : writes).push({
+        kind: 'ready',
+        write,
+        target,
+        text: record.before,
+      });
+      if (isOverwritten(record, read.text)) changedByOthers.push(record);
     }
   }
-  return { writes: inWriteOrder(writes, changeOfPrepared), done, unchanged, changedByOthers };
+  const ordered = [ofServices, writes].flatMap((some) => inWriteOrder(some, changeOfPrepared));
+  return { writes: ordered, done, unchanged, changedByOthers };
+}
+
+function isOverwritten({ isService, written, before }: JournalRecord, text: string): boolean {
+  return isService !== true && limitText(text) !== written && text !== before;
 }
 
 function restoration(record: JournalRecord, current: string | null): ResetWrite {
@@ -83,8 +97,13 @@ export function changeOf({ cgroup, file, current, desired }: ResetWrite): Change
 
 /**
  * The records that `reset --neutral` restores. Optional files have no neutral value: the kernel's defaults would give every
- * container unlimited swap and turn off its group OOM kill.
+ * container unlimited swap and turn off its group OOM kill. Nor have the services, whose protection may be the administrator's.
  */
 export function optionalRecords({ bootId, records }: Journal): Journal {
-  return { bootId, records: new Map([...records].filter(([, { file }]) => isOptionalFile(file))) };
+  return {
+    bootId,
+    records: new Map(
+      [...records].filter(([, { file, isService }]) => isService === true || isOptionalFile(file)),
+    ),
+  };
 }

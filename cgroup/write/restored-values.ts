@@ -1,12 +1,13 @@
 import type { DesiredValue } from '../memory-qos/model.ts';
+import { serviceOwner } from '../memory-qos/services.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { type Limit, parseLimit } from '../tree/memory-files.ts';
-import type { Journal, JournalRecord } from './journal.ts';
+import { isOwnValue, type Journal, type JournalRecord } from './journal.ts';
 import { optionalRecords } from './reset.ts';
 
 /**
- * Adds the original value of each optional file that nodeqos wrote and no longer manages, as after an annotation was removed.
+ * Adds the original value of each optional file or service that nodeqos no longer manages, as after an annotation was removed.
  * A container that `desired` does not name is left alone: the pod list may be incomplete. Returns `desired` itself if there
  * is nothing to add.
  */
@@ -21,7 +22,7 @@ export function withRestoredValues(
   const owners = new Map(desired.map((value) => [value.cgroup, value]));
   const managed = new Set(desired.map(({ cgroup, file }) => targetKey({ cgroup: cgroup ?? '', file })));
   const restored = records.flatMap((record): readonly DesiredValue[] => {
-    const owner = owners.get(record.cgroup);
+    const owner = record.isService === true ? serviceOwner(record.cgroup) : owners.get(record.cgroup);
     if (owner === undefined || managed.has(targetKey(record))) return [];
     const original = valueToRestore(record, tree);
     if (original === undefined) return [];
@@ -31,10 +32,9 @@ export function withRestoredValues(
   return restored.length === 0 ? desired : [...desired, ...restored];
 }
 
-/** Only while the file contains nodeqos' value, which is `previous` if the last write never happened. Any other is the runtime's. */
+/** Only while the file contains nodeqos' value. Any other is the runtime's or the administrator's. */
 function valueToRestore(record: JournalRecord, tree: FileTree): Limit | undefined {
   const read = tree.readFile(targetKey(record));
   if (read.kind !== 'read' || tree.inodeOf(record.cgroup) !== record.inode) return undefined;
-  const isOurs = read.text.trimEnd() === record.written || read.text === record.previous;
-  return isOurs && read.text !== record.before ? parseLimit(record.before) : undefined;
+  return isOwnValue(record, read.text) && read.text !== record.before ? parseLimit(record.before) : undefined;
 }

@@ -70,6 +70,8 @@ kind: NodeQosConfiguration
 #  protection: kubelet
 #  # What safe leaves of a container's limit without memory.min.
 #  headroom: 10%
+#  # Whether profile protect also gives system.slice and the like a memory.low, so that services keep their code in memory.
+#  protectServices: true
 #  # If set, memory.swap.max of every container is what the kubelet computes for NoSwap or LimitedSwap.
 #  # swap: LimitedSwap
 #  # cgroupfs: limits are written to their files; systemd: as runtime properties of units, which outlive daemon-reload;

@@ -114,6 +114,12 @@ const memoryQos = z.strictObject({
   headroom: shareBelowOne()
     .prefault('10%')
     .describe('Share of a limit that safe protection leaves without memory.min'),
+  protectServices: z
+    .boolean()
+    .default(true)
+    .describe(
+      "Whether profile protect also gives the system's services a memory.low, so that they keep their code in memory",
+    ),
   swap: z
     .enum(['NoSwap', 'LimitedSwap'])
     .optional()

@@ -121,3 +121,41 @@ describe('what only 0.2.0 stored', () => {
     expect(JSON.parse(stdout)).toMatchObject({ basis: { watched: 2, watchedMs: 9839 }, warnings: [] });
   });
 });
+
+describe('the memory.min that a killed 0.3.0 had lent', () => {
+  async function nodeWithLoans() {
+    const node = await nodeLeftBy('0.3.0-loans');
+    const { root, mount } = node;
+    const kubelet =
+      '{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, cgroupDriver: cgroupfs}';
+    writeFileSync(`${root}/var/lib/kubelet/config.yaml`, kubelet);
+    const files = read(`${FIXTURES}/0.3.0-loans/limits.txt`).match(/^.*memory\.min/gm) ?? [];
+    const start = async (settings: string) => {
+      writeFileSync(
+        `${root}/own.yaml`,
+        `{apiVersion: nodeqos.dev/v1alpha1, kind: NodeQosConfiguration, profile: protect, ${settings}}`,
+      );
+      const { status, stderr, warnings } = await run(
+        ...['run', '--once', '--root', root, '--pods', `${root}/pods.json`, '--config', `${root}/own.yaml`],
+      );
+      return { status, said: [stderr, ...warnings].join() };
+    };
+    return { ...node, start, loans: () => files.filter((file) => read(`${mount}/${file}`) !== '0\n').length };
+  }
+
+  it('is named by a dry run and cleared by the first enforcing one, and reset restores the rest', async () => {
+    const { root, start, loans, limits, originalLimits } = await nodeWithLoans();
+    expect((await start('mode: dry-run')).said).toMatch(/has left memory.min lent to pods.*enforce again/);
+    expect(loans()).toBeGreaterThan(2);
+    expect((await start('mode: enforce')).said).toContain('it is taken back now');
+    expect(loans()).toBe(0);
+    expect((await start('mode: enforce')).said).not.toContain('lent');
+    await run('reset', '--root', root);
+    expect(limits()).toEqual(originalLimits);
+  });
+
+  it('is cleared even if the configuration is invalid', async () => {
+    const { start, loans } = await nodeWithLoans();
+    expect([(await start('mode: enforce, misspelt: true')).status, loans()]).toEqual([78, 0]);
+  });
+});

@@ -61,7 +61,6 @@ export class LimitWrites {
   readonly #open = new Map<string, RequestedWrite>();
   readonly #started = new Set<string>();
   #batch: Promise<void> | undefined;
-  #writing: Promise<void> = Promise.resolve();
   #isEnding = false;
   #results: WriteResult<RequestedWrite>[] = [];
   #notBegun: RequestedWrite[] = [];
@@ -130,11 +129,6 @@ export class LimitWrites {
     }
   }
 
-  /** Resolves when the write of a memory.min or memory.low that has begun is over. It does not wait for the journal. */
-  written(): Promise<unknown> {
-    return this.#writing.catch(() => undefined);
-  }
-
   /** Resolves when nothing is being written any more. */
   async idle(): Promise<void> {
     do {
@@ -173,8 +167,7 @@ export class LimitWrites {
         this.#highQueue.add(() => this.#writeHigh(one));
         isBehindHighs = true;
       } else {
-        this.#writing = this.#write(one);
-        await this.#writing;
+        await this.#write(one);
       }
     }
   }

@@ -16,7 +16,7 @@ export interface Restored {
   readonly results: readonly WriteResult<ResetWrite>[];
   /** How many files already had their original value. */
   readonly unchanged: number;
-  /** Values that another writer had changed since nodeqos wrote them; they were restored anyway. */
+  /** Values that another writer had changed since nodeqos wrote them; they were restored anyway, except those of services. */
   readonly changedByOthers: readonly JournalRecord[];
   /** Why the restored records could not be removed from the journal. */
   readonly notForgotten: StateFailure | undefined;

@@ -5,7 +5,7 @@ import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
-import { followsUsage, lendsMin } from '../../../config/policy.ts';
+import { followsUsage } from '../../../config/policy.ts';
 import { ancestorWarnings } from '../../decide/memory-qos/ancestor-warnings.ts';
 import {
   ineffectiveValueSummaries,
@@ -19,7 +19,8 @@ import { qosPods } from '../../decide/memory-qos/qos-pods.ts';
 import { oncePerPod } from '../../decide/pods/per-pod.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
-import { UsageFollower } from './followed-usage.ts';
+import { UsageFollower } from '../memory-qos/followed-usage.ts';
+import { SoftFollower } from '../memory-qos/soft-follower.ts';
 
 type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
 
@@ -39,14 +40,9 @@ const LIMIT_TTL_MS = 25_000;
 
 /**
  * The desired values of `plan`, computed incrementally: an unchanged pod keeps its value objects, and of its limit files only
- * memory.max is read for them, where it is throttled. Under `protection: safe` some of them follow the pods' usage, and
- * memory.min is lent while `needsLoans` says so.
+ * memory.max is read for them, where it is throttled. Under `protection: safe` some of them follow the pods' usage.
  */
-export function desiredLimits(
-  configured: Configured,
-  tree: FileTree,
-  needsLoans = (): boolean => false,
-): MemoryQosRules['desired'] {
+export function desiredLimits(configured: Configured, tree: FileTree): MemoryQosRules['desired'] {
   const { layout, policy, machine } = configured;
   const inputsOf = (snapshot?: CgroupSnapshot) =>
     qosInputs({ ...configured, pods: [], snapshot, warnings: [] });
@@ -74,8 +70,10 @@ export function desiredLimits(
   const resolve = (pod: Pod, snapshot?: CgroupSnapshot) => resolvePod(pod, configured, tree, snapshot);
   const cached = oncePerPod((pod) => resolve(pod));
   const warningsOf = planWarner(layout.kubepods, tree);
-  const shouldLend = (): boolean => lendsMin(policy) && needsLoans();
-  const follower = followsUsage(policy) ? new UsageFollower(podInputs, tree, shouldLend) : undefined;
+  const soft =
+    policy.memoryReservationPolicy === 'Soft' ? new SoftFollower(configured, podInputs, tree) : undefined;
+  const hard = soft === undefined && followsUsage(policy) ? new UsageFollower(podInputs, tree) : undefined;
+  const follower = soft ?? hard;
   return (pods, atMs, spareBytes) => {
     const entries = pods.map(cached);
     const resolved = new Set(entries.map(({ listed, needsTree }) => (needsTree ? null : listed[0]?.cgroup)));
@@ -104,6 +102,7 @@ export function desiredLimits(
           values,
           planned.flatMap((pod) => pod.warnings),
         ),
+        ...(soft?.warnings ?? []),
         ...ineffectiveValueSummaries([
           ...entries.flatMap((entry) => entry.warnings),
           ...planned.flatMap((pod) => pod.ineffective),
@@ -111,7 +110,7 @@ export function desiredLimits(
       ],
       followUsage:
         follower && ((nowMs, nowSpare) => follower.follow(values, { atMs: nowMs, spareBytes: nowSpare })),
-      isOverdrawn: follower && ((nowSpare) => follower.isOverdrawn(nowSpare)),
+      isOverdrawn: hard && ((nowSpare) => hard.isOverdrawn(nowSpare)),
     };
   };
 }

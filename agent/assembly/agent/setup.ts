@@ -1,4 +1,4 @@
-import { followsUsage, lendsMin, statedThresholds } from '../../../config/policy.ts';
+import { followsUsage, statedThresholds } from '../../../config/policy.ts';
 import { defined } from '../../../config/text/defined.ts';
 import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { likelyWriter, writesMemoryQos } from '../../decide/memory-qos/likely-writer.ts';
@@ -6,7 +6,6 @@ import { ladderInForce } from '../../mitigation/ladder.rules.ts';
 import type { MitigationRules } from '../../mitigation/mitigations.ts';
 import { withHonestMemory } from '../../observe/node/honest-memory.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
-import { readLru } from '../../observe/node/lru.ts';
 import { nodeReader, tierReader } from '../../observe/node/node-reader.ts';
 import { countingOwnPages } from '../../observe/node/own-memory.ts';
 import { withReclaimCounts } from '../../observe/node/reclaim-counts.ts';
@@ -31,13 +30,11 @@ export function memoryQosRules(
 ): MemoryQosRules {
   const { kubelet, layout } = node;
   const thresholds = statedThresholds(kubelet, settings);
-  // After a single tick nobody would take a loan back.
-  const needsLoans = (): boolean => !params.once && readLru(root.files) === 'multi-generational';
   return {
     mode: settings.mode,
     // A single tick does all that there is to do.
     maxWritesPerTick: params.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
-    desired: desiredLimits({ ...node, thresholds }, root.cgroups, needsLoans),
+    desired: desiredLimits({ ...node, thresholds }, root.cgroups),
     likelyWriter: (cgroup) =>
       likelyWriter(cgroup, {
         kubeletWrites: writesMemoryQos(kubelet) && liveKubelet(root) !== undefined,
@@ -100,7 +97,7 @@ export function readerFor(
   const isBounded = followsUsage(node.policy) && settings.mode === 'enforce' && settings.memoryQos.enabled;
   const reader = withHonestMemory(
     countingOwnPages(withStrayNotice(createReader(inputs, env), root.cgroups), root),
-    { ...node, root, podsGiveWay: isBounded || lendsMin(node.policy) },
+    { ...node, root, podsGiveWay: isBounded },
     { ...policy, isTraced },
   );
   return policy.accounting !== undefined || isTraced

@@ -23,13 +23,9 @@ export async function drain(daemon: Daemon): Promise<void> {
   const { io, clock } = daemon.env;
   if (resetsOnStop(daemon))
     io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
-  // A throttle that stays behind can hang its container, and a loan can cause an OOM kill, so
-  // undoing them may take longer than a signal allows.
+  // A throttle that stays behind can hang its container, so lifting it may take longer than a signal allows.
   let isDraining = true;
-  io.signals?.waiveDeadlineWhile(
-    () =>
-      resetsOnStop(daemon) || (isDraining && (daemon.mitigations.isLifting || daemon.memoryQos.isTakingBack)),
-  );
+  io.signals?.waiveDeadlineWhile(() => resetsOnStop(daemon) || (isDraining && daemon.mitigations.isLifting));
   const finished = Promise.all([daemon.agent.idle(), daemon.mitigations.stop()]);
   const drained = Promise.race([finished, afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
   await finishesWithin(drained, LAST_WRITES_MS, clock);

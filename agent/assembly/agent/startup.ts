@@ -12,7 +12,9 @@ import { defined } from '../../../config/text/defined.ts';
 import { hostProcesses } from '../../act/eviction/processes.ts';
 import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
 import { alwaysMetWarnings } from '../../decide/eviction/thresholds/thresholds.ts';
+import { lruWarnings } from '../../decide/memory-qos/lru-leak.ts';
 import { planWarnings } from '../../decide/memory-qos/plan-warnings.ts';
+import { missingServicesWarnings } from '../../decide/memory-qos/service-plan.ts';
 import { podGroupWarnings } from '../../decide/pods/group-priority.ts';
 import { tolerationWarnings } from '../../decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '../../exit.ts';
@@ -36,6 +38,7 @@ import { VERSION } from '../../version.ts';
 import { chooseLimitWriter, type LimitWriterChoice } from '../limits/limit-writer.ts';
 import { thawLeftovers } from '../limits/thaw.ts';
 import { writablePaths } from '../limits/write-session.ts';
+import { takeBackLeftLoans } from '../memory-qos/left-loans.ts';
 import { Daemon } from './daemon.ts';
 import { reportedEvictionMode } from './eviction-mode.ts';
 import {
@@ -47,7 +50,6 @@ import {
   readSettings,
   withEvictionMode,
 } from './inputs.ts';
-import { takeBackLeftLoans } from './left-loans.ts';
 import { NodeWatch } from './node-watch.ts';
 import { SampleTimes } from './sample-times.ts';
 
@@ -136,7 +138,7 @@ export async function reportStart(daemon: Daemon): Promise<void> {
 /** The warnings beyond those that loading the configuration has printed. */
 function startWarnings(
   { node, settings, pods, taints, resolvedMode }: AgentInputs,
-  { params, clock }: AgentEnvironment,
+  { params, clock, root }: AgentEnvironment,
   reader: NodeReader,
 ): readonly Warning[] {
   const { kubelet, policy, machine, machineWarnings, driverWarnings, kubeletWarning } = node;
@@ -151,6 +153,8 @@ function startWarnings(
   const ofPlan = settings.memoryQos.enabled
     ? [
         ...planWarnings(inputs, undefined),
+        ...lruWarnings(machine, policy),
+        ...missingServicesWarnings(node, root.cgroups),
         ...capacityWarning(machine.memoryCapacityBytes),
         ...profileWarnings(node, params.policy),
         ...(settings.profile === 'protect' ? [] : noPolicyWarning(policy)),

@@ -13,9 +13,10 @@ import { isOptionalFile, isProtectionFile, type Limit } from '../../../cgroup/tr
 import type { CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { withRestoredValues } from '../../../cgroup/write/restored-values.ts';
+import { withServiceFloor } from '../../../cgroup/write/service-floors.ts';
 import { API_VERSION } from '../../../config/api-version.ts';
 import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
-import { lendsMin, type MemoryQosPolicy } from '../../../config/policy.ts';
+import type { MemoryQosPolicy } from '../../../config/policy.ts';
 import { defined } from '../../../config/text/defined.ts';
 import type { Lru } from '../../model/node.ts';
 import { counted } from '../../text/human.ts';
@@ -27,6 +28,7 @@ import { type ThrottlingOutlook, throttlingOutlook } from './outlook.ts';
 import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
 import { planWarnings } from './plan-warnings.ts';
 import { qosPods } from './qos-pods.ts';
+import { servicePlan } from './service-plan.ts';
 
 /** The node the plan was computed for; unknown fields are absent. */
 interface PlannedNode {
@@ -67,14 +69,17 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
   const { machine, policy, snapshot, layout, tree } = inputs;
   const node = plannedNode(inputs);
   const { desired, warnings } = desiredValues(inputs);
+  const services = servicePlan(inputs, qosInputs(inputs));
   const optional = planOptionalEntries(
-    withRestoredValues(desired, inputs.journal, inputs.tree).filter(({ file }) => isOptionalFile(file)),
-    inputs.tree,
+    withRestoredValues([...desired, ...services.values], inputs.journal, tree).filter(
+      ({ file, isService }) => isService === true || isOptionalFile(file),
+    ),
+    tree,
   );
   const wanted = planEntries(
     desired.filter(({ file }) => !isOptionalFile(file)),
     snapshot,
-  ).concat(optional.entries);
+  ).concat(optional.entries.map((entry) => (tree ? withServiceFloor(entry, inputs.journal, tree) : entry)));
   const entries = inputs.isListIncomplete === true ? raisesOnly(wanted) : wanted;
   const postponed = new Set(entries.filter(isPostponed).map(fileKey));
   const written = postponed.size === 0 ? desired : desired.filter((value) => !postponed.has(fileKey(value)));
@@ -90,6 +95,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
     warnings: [
       ...read,
       ...warnings,
+      ...services.warnings,
       ...planWarnings(inputs, effective),
       ...ancestorWarnings(tree ? shortfalls(protectionClaims(desired, layout.kubepods), tree) : []),
       ...oomRiskWarnings(desired, inputs),
@@ -163,7 +169,6 @@ export function qosInputs(inputs: PlanInputs): QosInputs {
       current: snapshot?.byCgroup,
       unwritable: machine.ownNamespaceRoot,
       hasAgent: inputs.hasAgent,
-      hasLoans: inputs.hasAgent === true && lendsMin(policy) && machine.lru === 'multi-generational',
     },
     policy,
     layout,

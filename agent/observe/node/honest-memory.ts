@@ -1,6 +1,7 @@
 import { textOf } from '../../../cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { ReclaimableScan } from '../../../cgroup/tree/reclaimable.ts';
+import { isSafeSoft, type MemoryQosPolicy } from '../../../config/policy.ts';
 import type { Signal, Threshold } from '../../../config/signal.ts';
 import { countedReadings, type MemoryAccounting } from '../../decide/eviction/signals/accounting.ts';
 import {
@@ -24,7 +25,8 @@ interface ScannedNode {
   readonly root: NodeRoot;
   readonly layout: CgroupLayout;
   readonly machine: Machine;
-  /** The pods' protection gives way before memory runs out: it is a memory.low, or the agent takes it back. */
+  readonly policy?: MemoryQosPolicy;
+  /** The agent lowers the pods' protection before memory runs out. */
   readonly podsGiveWay?: boolean;
 }
 
@@ -50,13 +52,16 @@ const FIRST_SCAN_AGE_MS = 5000;
 
 /** Walks the cgroup tree for protected page cache, and for swap if the node has any, unless `swapOf` has that. Throws nothing. */
 export function scanMemory(
-  { root, layout, machine, podsGiveWay = false }: ScannedNode,
+  { root, layout, machine, policy, podsGiveWay = false }: ScannedNode,
   { swapFreeBytes }: MemoryTotals,
   swapOf?: MemoryScan,
 ): MemoryScan {
-  const scan = new ReclaimableScan(root.cgroups, machine.memoryRecursiveProt === true);
+  // The memory.low that `protect` gives to pods and services must not bring an eviction forward.
+  const except = podsGiveWay || (policy !== undefined && isSafeSoft(policy)) ? layout.kubepods : undefined;
+  const lowOnlyIn = policy?.protectsServices === true ? (layout.ancestors[0] ?? layout.kubepods) : '';
+  const scan = new ReclaimableScan(root.cgroups, machine.memoryRecursiveProt === true, lowOnlyIn);
   const of = (signal: Signal, target: string): ScannedSignal => {
-    const cache = scan.protectedCache(target, podsGiveWay ? layout.kubepods : undefined);
+    const cache = scan.protectedCache(target, except);
     if (swapFreeBytes === undefined) return cache;
     const known = swapOf?.get(signal)?.swap;
     if (known !== undefined) return { ...cache, swap: known };

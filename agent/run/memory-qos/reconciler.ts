@@ -19,6 +19,7 @@ import {
   updateDrift,
 } from '../../../cgroup/write/drift.ts';
 import { writesOfTick } from '../../../cgroup/write/reconcile.ts';
+import { withServiceFloors } from '../../../cgroup/write/service-floors.ts';
 import { endFormerThrottles, keepTemporaryValues } from '../../../cgroup/write/temporary.ts';
 import { LimitWrites, type WritableLimits } from '../../act/memory-qos/limit-writes.ts';
 import { likelyResetter } from '../../decide/memory-qos/likely-writer.ts';
@@ -115,8 +116,8 @@ export class MemoryQosReconciler {
   readonly #dryRunWrites: DryRunWrites;
   readonly #cache: LimitCache;
   readonly #recalls: Recalls;
-  /** Whether a pass has been made since all loans were last taken back. */
-  #mayHaveLoans = false;
+  /** Whether an enforcing pass has been made since the last halt. */
+  #isEnforcing = false;
 
   constructor(deps: ReconcilerDependencies, rules: MemoryQosRules) {
     this.#deps = deps;
@@ -127,10 +128,10 @@ export class MemoryQosReconciler {
     this.#dryRunWrites = new DryRunWrites(deps.reporter, deps.wouldStartRelieved);
   }
 
-  /** Applies new rules from the next tick on. Switching to dry-run drops the writes that have not started, and ends all loans. */
+  /** Applies new rules from the next tick on. Switching to dry-run drops the writes that have not started. */
   use(rules: MemoryQosRules): void {
     this.#rules = rules;
-    if (rules.mode === 'dry-run') this.halt('the mode is dry-run now');
+    if (rules.mode === 'dry-run') this.halt();
   }
 
   /** The results of all writes since startup. */
@@ -154,11 +155,11 @@ export class MemoryQosReconciler {
     const { tree } = this.#deps;
     const journal = this.#limits?.journal.journal;
     const values = this.#removed.addTo(this.#postponed.applyTo(wanted, journal, tree), journal, tree);
-    const read = this.#cache.differences(values, atMs);
+    const read = withServiceFloors(this.#cache.differences(values, atMs), journal, tree);
     const lasting = keepTemporaryValues(endFormerThrottles(read, values, journal), journal, tree);
     const { differences, held } = postponeLowerings(lasting, wanted.notLowered);
     // Before anything that can wait for the disk.
-    const others = this.#recall(differences.differing, wanted, atMs);
+    const others = this.#recall(differences.differing, atMs);
     this.#desired = wanted;
     this.#differences = differences;
     await recorded;
@@ -172,13 +173,16 @@ export class MemoryQosReconciler {
       await this.#clearRepairFailures(atMs);
       return { ...differences.summary, leftAlone: 0, notInForce: 0, inFlight: 0 };
     }
-    const planned = differences.differing.filter(({ loan }) => loan !== 'lent');
-    const { paused, routine } = await this.#reportDrift(planned, { wanted, held, inFlight }, atMs);
+    const { paused, routine } = await this.#reportDrift(
+      differences.differing,
+      { wanted, held, inFlight },
+      atMs,
+    );
     if (writes !== undefined) {
       this.#start(writes, others, { paused, routine, inFlight, atMs });
       this.#alarm.expect(this.#notInBackoff(lasting.differing, atMs));
     }
-    const notInForce = await this.#reportShortfalls(planned, paused, atMs);
+    const notInForce = await this.#reportShortfalls(differences.differing, paused, atMs);
     return {
       ...differences.summary,
       leftAlone: paused.size,
@@ -189,13 +193,8 @@ export class MemoryQosReconciler {
 
   /** Whether a pass has to come at once, to take back memory.min that the node cannot spare. */
   mustRecall(spareBytes: bigint | undefined): boolean {
-    if (!this.#mayHaveLoans) return false;
+    if (!this.#isEnforcing) return false;
     return this.#recalls.isOwed || this.#desired?.isOverdrawn?.(spareBytes) === true;
-  }
-
-  /** Whether loans are being ended. */
-  get isTakingBack(): boolean {
-    return this.#recalls.isEnding;
   }
 
   /** Whether another writer has changed a value since the last pass. */
@@ -222,29 +221,28 @@ export class MemoryQosReconciler {
 
   /** Records finished writes and starts no new ones. Used once Memory QoS is disabled. */
   async settle(atMs: number): Promise<void> {
-    this.halt('Memory QoS is turned off');
+    this.halt();
     await this.#recordResults(atMs);
     this.#alarm.clear();
     await this.#clearRepairFailures(atMs);
     await this.#reportWarnings([]);
   }
 
-  /** Starts no further write, except to take back all that is lent: nobody looks after it until the next pass. */
-  halt(why = 'nodeqos is stopping'): void {
+  /** Starts no further write until the next pass. */
+  halt(): void {
     this.#writes?.stop();
-    if (this.#mayHaveLoans) this.#recalls.endAll(why, this.#writes?.written());
-    this.#mayHaveLoans = false;
+    this.#recalls.stop();
+    this.#isEnforcing = false;
   }
 
   #inFlight(): ReadonlySet<string> {
     return new Set([...(this.#writes?.inFlight() ?? []), ...this.#recalls.inFlight()]);
   }
 
-  /** Starts to take back what is lent beyond these values, and returns the entries that are left to write. */
-  #recall(differing: readonly PlanEntry[], wanted: CachedDesired, atMs: number): readonly PlanEntry[] {
+  /** Starts to lower the memory.min that the node cannot spare, and returns the entries that are left to write. */
+  #recall(differing: readonly PlanEntry[], atMs: number): readonly PlanEntry[] {
     if (this.#rules.mode === 'dry-run') return differing;
-    this.#mayHaveLoans = true;
-    if (wanted.atMs !== this.#desired?.atMs) this.#recalls.review(wanted.values);
+    this.#isEnforcing = true;
     return this.#recalls.start(differing, () => targetsInBackoff(this.#backoff, atMs));
   }
 

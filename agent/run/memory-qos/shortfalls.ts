@@ -15,7 +15,7 @@ export interface Shortfall {
   readonly sinceMs: number;
 }
 
-/** Follows protection that is planned and not in force, from pass to pass. */
+/** Follows protection that is planned and not in force, from pass to pass. For services, the failed write is reported instead. */
 export class Shortfalls {
   #open = new Map<string, Shortfall>();
 
@@ -23,7 +23,7 @@ export class Shortfalls {
   update(differing: readonly PlanEntry[], atMs: number): void {
     const before = this.#open;
     this.#open = new Map();
-    for (const entry of differing) {
+    for (const entry of differing.filter(({ isService }) => isService !== true)) {
       const { cgroup, file, current, desired } = entry;
       if (cgroup === null || !isProtectionFile(file) || !isBelow(current, desired)) continue;
       const key = targetKey({ cgroup, file });

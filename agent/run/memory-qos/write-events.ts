@@ -73,8 +73,7 @@ export function driftEvent(drift: Drift, differing: readonly PlanEntry[]): Agent
 export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly RequestedWrite[] {
   const { cgroup, file, current, desired, reason } = entry;
   const inode = tree.inodeOf(cgroup);
-  const isLent = entry.loan === 'lent' || undefined;
-  const isAdjustment = isLent ?? (current === '0' ? undefined : entry.followsUsage);
+  const isAdjustment = current === '0' ? undefined : entry.followsUsage;
   return inode === undefined
     ? []
     : [
@@ -88,7 +87,7 @@ export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly Re
           from: current,
           reason,
           isAdjustment,
-          ...(isLent && { isLent }),
+          isService: entry.isService,
         },
       ];
 }

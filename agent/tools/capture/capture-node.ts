@@ -2,6 +2,7 @@ import { stringify } from 'lossless-json';
 import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { servicesIn } from '../../../cgroup/tree/service-cgroups.ts';
 import type { TextFile } from '../../../config/finding.ts';
 import type { KubeletFlags } from '../../../config/kubelet/flags.ts';
 import { unwrappedConfiguration } from '../../../config/kubelet/wrappers.ts';
@@ -9,6 +10,7 @@ import { formatQuantity } from '../../../config/numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../../../config/result.ts';
 import { parseJson } from '../../../config/text/document.ts';
 import { asRecord } from '../../../config/text/plain-value.ts';
+import { protectedServices } from '../../decide/memory-qos/service-plan.ts';
 import { isCordonTaint } from '../../decide/taints/taint.ts';
 import type { WithRoot } from '../../inputs/node-setup.ts';
 import type { OnNodeParams } from '../../inputs/params.ts';
@@ -68,7 +70,14 @@ export async function captureNode(
   captured.copyFile(root.files, LRU_FILE, LRU_FILE);
   const layouts = [cgroupLayout('systemd', kubelet.cgroupRoot), cgroupLayout('cgroupfs', kubelet.cgroupRoot)];
   const reserved = layouts.flatMap((layout) => reservedCgroups(kubelet, layout)).map(({ cgroup }) => cgroup);
-  captureCgroups(captured, root.cgroups, layouts, reserved);
+  const services = (cgroup: string): readonly string[] => [
+    cgroup,
+    ...servicesIn(root.cgroups, cgroup).flatMap(services),
+  ];
+  captureCgroups(captured, root.cgroups, layouts, [
+    ...reserved,
+    ...protectedServices(node, root.cgroups).flatMap(services),
+  ]);
   const history = historyDirectoryOf(node);
   if (history !== undefined) addHistory(captured, history);
   const inputs = addInputs(captured, node, params, summary);

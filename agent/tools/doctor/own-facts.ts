@@ -1,5 +1,8 @@
 import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
-import { lendsMin, memoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
+import { textOf } from '../../../cgroup/tree/file-tree.ts';
+import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
+import { serviceCgroups } from '../../../cgroup/tree/service-cgroups.ts';
+import { memoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
 import type { Signal } from '../../../config/signal.ts';
 import { plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
 import { signalReadings } from '../../decide/eviction/signals/signals.ts';
@@ -39,8 +42,9 @@ export function ownFacts(context: DoctorContext): NodeqosFacts {
     policy: {
       throttles: policy.memoryThrottlingFactor !== null,
       protects: protectsRequests(policy),
-      lends: lendsMin(policy),
+      isSoft: policy.memoryReservationPolicy === 'Soft',
     },
+    areServicesProtected: areServicesProtected(context),
     memoryRoom: hidden && memoryHeadroom(thresholds, hidden, nodeqos.eviction),
     signals: {
       wanted: sorted(thresholds.map(({ signal }) => signal)),
@@ -64,4 +68,12 @@ function sorted(signals: readonly Signal[]): readonly Signal[] {
 function isSupported(version: string): boolean {
   const [major = 0, minor = 0] = version.split('.').map(Number);
   return major > OLDEST_NODE[0] || (major === OLDEST_NODE[0] && minor >= OLDEST_NODE[1]);
+}
+
+/** By what the files hold now, whoever wrote it. */
+function areServicesProtected({ root, layout, kubelet }: DoctorContext): boolean {
+  const lows = serviceCgroups(root.cgroups, layout, kubelet).map(
+    (cgroup) => parseLimit(textOf(root.cgroups, `${cgroup}/memory.low`)) ?? 0n,
+  );
+  return lows.length > 0 && !lows.includes(0n);
 }

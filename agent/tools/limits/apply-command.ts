@@ -92,8 +92,8 @@ async function writePlan(entries: readonly PlanEntry[], root: NodeRoot, session:
 
 /** Records the inode right after planning, so that a cgroup that is recreated later is not written to. */
 function plannedWrite(entry: PlanEntry, root: NodeRoot): readonly PlannedWrite[] {
-  const { cgroup, file, desired, action } = entry;
+  const { cgroup, file, desired, action, isService } = entry;
   if (action !== 'write' || cgroup === null) return [];
   const inode = root.cgroups.inodeOf(cgroup);
-  return [{ entry, ...ownerField(entry), cgroup, file, desired, inode }];
+  return [{ entry, ...ownerField(entry), cgroup, file, desired, inode, isService }];
 }

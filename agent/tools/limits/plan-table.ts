@@ -1,7 +1,8 @@
 import { compareBytewise } from '../../../cgroup/byte-order.ts';
 import { containerLabel, type PlanEntry } from '../../../cgroup/plan/diff.ts';
 import { isOptionalFile, WRITABLE_FILES } from '../../../cgroup/tree/memory-files.ts';
-import { lendsMin, protectsRequests } from '../../../config/policy.ts';
+import { protectsRequests } from '../../../config/policy.ts';
+import { lruConsequence } from '../../decide/memory-qos/lru-leak.ts';
 import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
 import { isThrottledAtOnce, judgementFinder } from '../../decide/memory-qos/outlook.ts';
 import { groupedBy } from '../../text/grouped-by.ts';
@@ -9,7 +10,6 @@ import { counted, humanBytes } from '../../text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '../../text/limit-change.ts';
 import { orderedBy, whereFirst } from '../../text/ordered-by.ts';
 import { visible } from '../../text/visible.ts';
-import { lruConsequence } from '../shared/lru-text.rules.ts';
 import { usageCell } from './outlook-text.rules.ts';
 
 /** About a screenful. */
@@ -103,7 +103,7 @@ function headLines({ node, policy }: MemoryQosPlan): readonly string[] {
     ...releaseLines(policy),
     ...(node.lru === undefined || !protectsRequests(policy)
       ? []
-      : [`${node.lru} LRU: ${lruConsequence(node.lru, lendsMin(policy))}`]),
+      : [`${node.lru} LRU: ${lruConsequence(node)}`]),
     '',
   ];
 }

@@ -1,11 +1,11 @@
 import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
 import { closeMount } from '../../../cgroup/disk/mount.ts';
 import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { type LimitFiles, type LimitTarget, targetKey } from '../../../cgroup/tree/limit-port.ts';
+import { type LimitFiles, targetKey } from '../../../cgroup/tree/limit-port.ts';
 import { MEMORY_FILES } from '../../../cgroup/tree/memory-files.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import { applyWrites, type WriteResult } from '../../../cgroup/write/apply.ts';
-import { emptyJournal, type Journal } from '../../../cgroup/write/journal.ts';
+import { emptyJournal, type Journal, type JournalRecord } from '../../../cgroup/write/journal.ts';
 import { optionalRecords, type ResetWrite, restorations } from '../../../cgroup/write/reset.ts';
 import { readLimits, restoreJournal } from '../../act/memory-qos/restore.ts';
 import { thawLeftovers } from '../../assembly/limits/thaw.ts';
@@ -192,7 +192,7 @@ async function makeNeutral(
   if (applied.kind === 'not-journalled') {
     throw new Failure(
       statusOf(applied.code),
-      `${optional.results.length === 0 ? 'nothing was' : 'only memory.swap.max and memory.oom.group were'} written, since the old values cannot be journalled: ${applied.message}`,
+      `${optional.results.length === 0 ? 'nothing was' : 'only memory.swap.max, memory.oom.group and the values of services were'} written, since the old values cannot be journalled: ${applied.message}`,
     );
   }
   const failed = new Set(
@@ -239,7 +239,8 @@ async function planNeutral(
   return { cgroups, writes: neutralWrites(cgroups, await readLimits(targets, files)), others: {}, warnings };
 }
 
-function changedByOther(record: LimitTarget): Warning {
-  const message = `${record.cgroup}/${record.file} was changed by another writer since nodeqos wrote it; the original value is restored anyway`;
+function changedByOther(record: JournalRecord): Warning {
+  const outcome = record.isService === true ? 'it is left as it is' : 'the original value is restored anyway';
+  const message = `${record.cgroup}/${record.file} was changed by another writer since nodeqos wrote it; ${outcome}`;
   return { ...warning('changed-by-others', message), cgroup: record.cgroup };
 }

@@ -1,5 +1,4 @@
 import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { lendsMin } from '../../../config/policy.ts';
 import { accountingRules, countedReadings } from '../../decide/eviction/signals/accounting.ts';
 import { withMemoryDetails } from '../../decide/eviction/signals/honest.ts';
 import {
@@ -128,11 +127,7 @@ function withHonest(readings: Readings, { root, layout, machine, nodeqos, policy
   if (root === undefined) return readings;
   const { counters } = readNodeCounters(root, layout, machine);
   const totals = { ...counters, psi: counters.memoryPressure };
-  const detailed = withMemoryDetails(
-    readings,
-    totals,
-    scanMemory({ root, layout, machine, podsGiveWay: lendsMin(policy) }, totals),
-  );
+  const detailed = withMemoryDetails(readings, totals, scanMemory({ root, layout, machine, policy }, totals));
   return countedReadings(detailed, accountingRules(nodeqos.eviction, 'nodeqos').accounting);
 }
 

@@ -121,14 +121,17 @@ describe('the verdicts', () => {
     expect(faults(run('unpack', 'protect', {}, { agent: { ...AGENT, systemOomKills: 1 } }))).toHaveLength(1);
   });
 
-  it('compare runs of the same LRU only, and allow the multi-generational one a tenth', () => {
+  it('compare runs of the same LRU only, and expect a gain on the multi-generational one only at the limit of kubepods', () => {
     const lru = 'multi-generational';
     const none = run('nginx', 'none', {}, { lru });
     const protect = (refaults: number) => run('nginx', 'protect', { refaults }, { lru });
 
-    expect(faults(run('nginx', 'none'), protect(201))).toEqual([]);
-    expect(faults(none, protect(200))).toEqual([]);
-    expect(faults(none, protect(201))).toEqual(['nginx, nginx: 201 pages against 2000']);
+    expect(faults(run('nginx', 'none'), protect(2501))).toEqual([]);
+    expect(faults(none, protect(2500))).toEqual([]);
+    expect(faults(none, protect(2501))).toEqual(['nginx, nginx: 2501 pages against 2000']);
+    expect(
+      faults(run('db-limit', 'none', {}, { lru }), run('db-limit', 'protect', { refaults: 41 }, { lru })),
+    ).toEqual(['db-limit, guaranteed: 41 pages against 2000']);
   });
 
   it('allow 25 pages where there is nothing to gain', () => {

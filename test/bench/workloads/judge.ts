@@ -6,7 +6,6 @@ import { type Aim, type PodPlan, STORY_NAMES, type StoryName, storyOf } from './
 /** One pod of one story: its runs under the variant that is judged, and those to compare them with. */
 interface Case {
   readonly story: StoryName;
-  readonly lru: Lru;
   readonly runs: readonly PodRun[];
   readonly none: readonly PodRun[];
   readonly alone: readonly PodRun[];
@@ -22,6 +21,8 @@ interface Clause {
   readonly isAbout?: (pod: PodPlan, index: number) => boolean;
   /** It is about this variant only. */
   readonly under?: 'protect' | 'throttled';
+  /** It is about this LRU only. */
+  readonly on?: Lru;
   /** What it compares with. */
   readonly base?: 'none' | 'alone';
   /** What is wrong; false if nothing. */
@@ -83,10 +84,10 @@ function slowerThan(allowedMs: (withoutMs: number) => number): Clause['fault'] {
 /** So few pages, 100Ki, are as good as none. */
 const FEW_REFAULTS = 25;
 
-function readsAgainMoreThan(allowed: (without: number, lru: Lru) => number): Clause['fault'] {
-  return ({ runs, none, lru }) => {
+function readsAgainMoreThan(allowed: (without: number) => number): Clause['fault'] {
+  return ({ runs, none }) => {
     const [pages, without] = [middle(runs, 'refaults'), middle(none, 'refaults')];
-    return pages > Math.max(allowed(without, lru), FEW_REFAULTS) && `${pages} pages against ${without}`;
+    return pages > Math.max(allowed(without), FEW_REFAULTS) && `${pages} pages against ${without}`;
   };
 }
 
@@ -105,6 +106,10 @@ function endlessHold({ isCut, firstHighEventMs, highs, jobMs }: PodRun): string 
   return heldMs > 15_000 && `held for ${seconds(heldMs)}`;
 }
 
+function isServer({ isExtra, isService }: PodPlan): boolean {
+  return !isExtra && !isService;
+}
+
 const CLAUSES: readonly Clause[] = [
   { text: 'The kernel kills nobody but a leaker', isAbout: () => true, fault: deaths('limit', 'node') },
   {
@@ -119,13 +124,13 @@ const CLAUSES: readonly Clause[] = [
   },
   {
     text: 'A leaker without a limit is evicted before the kernel kills it',
-    only: ['slab-leak'],
+    only: ['slab-leak', 'db-leak'],
     isAbout: ({ isCause = false }) => isCause,
     fault: ({ runs }) => inRuns(runs, ({ endedBy }) => endedBy === 'node' && ENDS.node),
   },
   {
     text: 'No story about memory that is short or shared hangs',
-    aims: ['cache', 'survives'],
+    aims: ['cache', 'steady', 'survives'],
     isAbout: (_, index) => index === 0,
     fault: ({ runs }) => inRuns(runs, ({ isCut }) => isCut && 'hung'),
   },
@@ -180,14 +185,33 @@ const CLAUSES: readonly Clause[] = [
     fault: ({ runs }) => inRuns(runs, endlessHold),
   },
   {
-    text: 'A server reads again at most 2% of the pages that it does without Memory QoS; 10% on the multi-generational LRU',
-    aims: ['cache'],
+    text: 'Beside a neighbour beyond its request, a server reads again at most 2% of the pages that it does without Memory QoS',
+    only: [
+      'db-single',
+      'db-reread',
+      'db-stream',
+      'db-grow',
+      'nginx',
+      'db-roomy',
+      'db-filled',
+      'db-service-stream',
+      'db-service-leak',
+    ],
+    on: 'classic',
+    isAbout: isServer,
     base: 'none',
-    fault: readsAgainMoreThan((without, lru) => (lru === 'classic' ? 0.02 : 0.1) * without),
+    fault: readsAgainMoreThan((without) => 0.02 * without),
   },
   {
-    text: 'No protected server reads again a quarter more than without',
-    aims: ['cache'],
+    text: 'At the limit of kubepods, a server reads again at most 2% of the pages that it does without Memory QoS',
+    only: ['db-limit'],
+    isAbout: isServer,
+    base: 'none',
+    fault: readsAgainMoreThan((without) => 0.02 * without),
+  },
+  {
+    text: 'No protected server or service reads again a quarter more than without',
+    aims: ['cache', 'steady'],
     base: 'none',
     fault: readsAgainMoreThan((without) => 1.25 * without),
   },
@@ -224,7 +248,7 @@ export interface Verdict {
 export function verdicts(results: readonly Result[]): readonly Verdict[] {
   return LRUS.flatMap((lru) =>
     (['protect', 'throttled', 'kubelet'] as const).flatMap((variant) =>
-      CLAUSES.flatMap((clause) => {
+      CLAUSES.filter(({ on = lru }) => on === lru).flatMap((clause) => {
         const stories = STORY_NAMES.filter((story) => isJudged(clause, story, variant));
         const own = results.filter((one) => one.lru === lru);
         return stories.length === 0 ? [] : [verdictOf(clause, { variant, lru }, stories, own)];
@@ -255,7 +279,7 @@ function verdictOf(
         const needed = base === undefined ? [variant] : [variant, base];
         const found =
           needed.every((one) => under(one).length > 0) &&
-          fault({ story, lru, runs: under(variant), none: under('none'), alone: under('alone') });
+          fault({ story, runs: under(variant), none: under('none'), alone: under('alone') });
         return {
           faults: found === false ? [] : [`${story}, ${name}: ${found}`],
           isComplete: needed.every((one) => under(one).length >= RUNS),

@@ -16,7 +16,7 @@ export function whyInvalid(result: Result): string | undefined {
 
 function whyHarmless({ story, variant }: Result, own: readonly PodResult[]): string | undefined {
   const { aim, pods: plans } = storyOf(story);
-  if (aim === 'survives') return undefined;
+  if (aim === 'survives' || aim === 'steady') return undefined;
   if (aim === 'cache') {
     const isSpared = variant === 'none' && story !== 'db-stream' && own.every((pod) => pod.refaults === 0);
     return isSpared ? 'the neighbour took no page cache' : undefined;
@@ -55,7 +55,7 @@ export interface Selection {
 export function isPlayed(story: StoryName, variant: VariantName): boolean {
   const { aim } = storyOf(story);
   if (variant === 'alone') return aim === 'cache';
-  return variant !== 'throttled' || (aim !== 'cache' && aim !== 'survives');
+  return variant !== 'throttled' || !['cache', 'steady', 'survives'].includes(aim);
 }
 
 /** The runs without a valid result. The variants of a story follow each other, in an order that turns with each round. */

@@ -23,9 +23,10 @@ export interface PodPlan {
  * - `held`: it leaks on a node without room, and must be held for a while.
  * - `saws`: it crosses memory.high again and again on a node without room, and must not be held for ever.
  * - `cache`: servers must keep their page cache.
+ * - `steady`: so must two databases under a steady load, and a system service its code.
  * - `survives`: nobody must die of anybody's protection.
  */
-export type Aim = 'fits' | 'leaks' | 'streams' | 'held' | 'saws' | 'cache' | 'survives';
+export type Aim = 'fits' | 'leaks' | 'streams' | 'held' | 'saws' | 'cache' | 'steady' | 'survives';
 
 export interface Story {
   readonly aim: Aim;
@@ -84,9 +85,30 @@ const databases: Story = {
   ],
 };
 
+function steady(...extras: readonly PodPlan[]): Story {
+  const burstable = { name: 'burstable', requestMib: 128, limitMib: 256 };
+  return {
+    aim: 'steady',
+    programs: 'postgres',
+    pods: [guaranteed('guaranteed', 128), burstable, service, ...extras],
+  };
+}
+
+function podBallast(mib: number): PodPlan {
+  return { ...guaranteed('ballast', mib), isExtra: true };
+}
+
+const start = shortage(
+  guaranteed('starter', 920),
+  guaranteed('guaranteed', 208),
+  { name: 'burstable', requestMib: 208, limitMib: 416 },
+  systemBallast,
+  bystander,
+);
+
 const idleRequest = shortage(service, guaranteed('idle', 640), { name: 'cache', isExtra: true });
 
-/** What happens in each is in guest/plays.ts and guest/shortages.ts. */
+/** What happens in each is in guest/plays.ts, guest/steady.ts and guest/shortages.ts. */
 const STORIES = {
   jvm: { ...jvm, ...both },
   'jvm-restart': { ...jvm, ...both, restartOf: 'jvm' },
@@ -131,6 +153,13 @@ const STORIES = {
     ...databases,
     pods: databases.pods.map((pod) => (pod === neighbour ? { ...pod, isCause: true } : pod)),
   },
+  'db-roomy': steady(neighbour),
+  'db-filled': steady(neighbour, podBallast(1024)),
+  'db-limit': { ...steady(neighbour, podBallast(768)), reservedMib: 400 },
+  'db-overbooked': steady({ ...neighbour, requestMib: 1100 }, systemBallast),
+  'db-service-stream': steady({ ...neighbour, isService: true }, podBallast(1024)),
+  'db-service-leak': steady(neighbour, { ...systemBallast, name: 'leaker' }),
+  'db-leak': steady({ ...neighbour, isCause: true }, podBallast(768)),
   nginx: {
     aim: 'cache',
     programs: 'files',
@@ -159,6 +188,10 @@ const STORIES = {
   'stall-small': shortage(guaranteed('reader', 416), systemBallast, bystander),
   'fast-pod': shortage(guaranteed('starter', 896), guaranteed('reader', 416), systemBallast, bystander),
   'fast-service': shortage(service, guaranteed('reader', 416), systemBallast, bystander),
+  'start-running': start,
+  'start-starved': start,
+  'start-stopped': start,
+  'start-killed': start,
 } as const satisfies Record<string, Story>;
 
 export type StoryName = keyof typeof STORIES;

@@ -67,6 +67,12 @@ interface Table {
 
 const TABLES: readonly Table[] = [
   {
+    title: 'Two databases and a system service under a steady load',
+    aims: ['steady'],
+    base: 'none',
+    columns: { ...COMMON, ...MEMORY, Queries: least((run) => run.transactions) },
+  },
+  {
     title: 'Servers beside a neighbour; ratios to `alone`',
     aims: ['cache'],
     base: 'alone',

@@ -1,5 +1,4 @@
 import { parseDuration } from '../../../../config/numbers/duration.ts';
-import { lendsMin } from '../../../../config/policy.ts';
 import { defineCommand } from '../../../cli/console/command.ts';
 import { ON_NODE_OPTIONS } from '../../../cli/options.ts';
 import { ifGiven, onNodeParams, parseAll } from '../../../cli/parse-params.ts';
@@ -216,7 +215,7 @@ type Sampler = (
 
 /** Samples the same way as the agent. */
 function treeSampler(root: NodeRoot, setup: NodeSetup, pods: PodCache): Sampler {
-  const node = { root, layout: setup.layout, machine: setup.machine, podsGiveWay: lendsMin(setup.policy) };
+  const node = { root, layout: setup.layout, machine: setup.machine, policy: setup.policy };
   const rules = { ...policyOf(setup, new Map(), 'nodeqos'), isTraced: true };
   const honest = withHonestMemory(countingOwnPages(nodeReader({ ...node, pods }), root), node, rules);
   const reader = withReclaimCounts(honest, root, setup.layout);

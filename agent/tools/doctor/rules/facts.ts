@@ -216,8 +216,10 @@ export interface NodeqosFacts {
   readonly runtimeError?: string;
   /** The error with which `run` would reject api.kubeconfig. */
   readonly kubeconfigError?: string;
-  /** Whether the active policy sets any memory.high, any memory.min or memory.low, and whether it lends memory.min. */
-  readonly policy: { readonly throttles: boolean; readonly protects: boolean; readonly lends?: boolean };
+  /** Whether the active policy sets any memory.high, any memory.min or memory.low, and whether memory.low is its only protection. */
+  readonly policy: { readonly throttles: boolean; readonly protects: boolean; readonly isSoft?: boolean };
+  /** Whether every top-level cgroup of system services has a memory.low. */
+  readonly areServicesProtected?: boolean;
   /** Signals that have a threshold, and signals that could be observed; both sorted. */
   readonly signals: { readonly wanted: readonly Signal[]; readonly observed: readonly Signal[] };
   /** null: there is no hard memory threshold. Absent: the node's memory is not known. */

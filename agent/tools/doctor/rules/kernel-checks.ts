@@ -1,6 +1,6 @@
+import { leaksLow, lruConsequence, lruRemedy } from '../../../decide/memory-qos/lru-leak.ts';
 import { EXPOSED, isExposed } from '../../../decide/node/exposed-node.ts';
 import { humanBytes } from '../../../text/human.ts';
-import { lruConsequence } from '../../shared/lru-text.rules.ts';
 import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KernelFacts, NodeqosFacts } from './facts.ts';
 
@@ -115,9 +115,16 @@ function pageSizeCheck({ pageSizeBytes }: KernelFacts): DoctorCheck {
     : ok(PAGE_SIZE, `${pageSizeBytes} bytes`);
 }
 
-/** Both are in order. A root without /sys does not tell. */
-function lruChecks({ lru }: KernelFacts, { policy }: NodeqosFacts): readonly DoctorCheck[] {
-  return lru === undefined ? [] : [ok(LRU, `${lru}: ${lruConsequence(lru, policy.lends === true)}`)];
+/** A root without /sys does not show its LRU. */
+function lruChecks({ lru, release }: KernelFacts, own: NodeqosFacts): readonly DoctorCheck[] {
+  if (lru === undefined) return [];
+  const kernel = { lru, kernelRelease: release };
+  const found = `${lru}: ${lruConsequence(kernel)}`;
+  if (own.policy.isSoft !== true || !leaksLow(kernel)) return [ok(LRU, found)];
+  const consequence = 'a pod that reads or writes many files can push out the page cache of protected pods';
+  return [
+    problem(LRU, 'warning', found, { consequence, remedy: lruRemedy(own.areServicesProtected === true) }),
+  ];
 }
 
 function swapCheck({ swapTotalBytes }: KernelFacts): DoctorCheck {

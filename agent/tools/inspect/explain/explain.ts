@@ -1,7 +1,6 @@
 import { effectiveProtection } from '../../../../cgroup/memory-qos/effective.ts';
 import { isProtectionFile } from '../../../../cgroup/tree/memory-files.ts';
 import type { Warning } from '../../../../cgroup/warning.ts';
-import { lendsMin } from '../../../../config/policy.ts';
 import type { Signal } from '../../../../config/signal.ts';
 import { consumption, groundsOf, type RankedPod } from '../../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
@@ -100,7 +99,7 @@ async function explainActive(
   return {
     ...facts,
     happened,
-    sections: [past, ...explanationSections(facts, positions, lendsMin(node.policy))],
+    sections: [past, ...explanationSections(facts, positions, node.machine.kernelRelease)],
     warnings,
   };
 }

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type Warning, warning } from '../../../../cgroup/warning.ts';
 import { defined } from '../../../../config/text/defined.ts';
+import { lruWarnings } from '../../../decide/memory-qos/lru-leak.ts';
 import { evictionQueue, situationOf, verdictEntry } from '../../../decide/overview/queue.ts';
 import type { LoadContext, NodeParams } from '../../../inputs/params.ts';
 import { parseStatsSource } from '../../../inputs/stats-source.ts';
@@ -45,12 +46,13 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
   const { podsFailure } = node;
   if (podsFailure !== undefined && known.status.agent?.pid === undefined) throw podsFailure;
   const ofSource = podsFailure === undefined ? [] : [warning('pods-unavailable', podsFailure.message)];
+  const ofLru = node.nodeqos.memoryQos.enabled ? lruWarnings(node.machine, node.policy) : [];
   return {
     status: {
       ...known.status,
       ...((await verdictOfAgent(known, params, context)) ?? ownVerdict(node, tick)),
     },
-    warnings: [...node.warnings, ...ofSource, ...ofList, ...ofSignals, ...known.warnings],
+    warnings: [...node.warnings, ...ofSource, ...ofList, ...ofSignals, ...ofLru, ...known.warnings],
     root: node.root,
     hugepagesBytes: node.machine.hugepagesBytes,
     gapEvidence: node.root && {

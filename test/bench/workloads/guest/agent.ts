@@ -1,6 +1,6 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { counter, MIB, numberIn } from '../../../kernel/guest/machine.ts';
+import { counter, MIB, numberIn, writeCgroup } from '../../../kernel/guest/machine.ts';
 import { run, systemctl } from '../../../kernel/systemd/commands.ts';
 import { AUDIT_LOG, POD_LIST, takeAuditRecords } from '../../support/guest.ts';
 import type { Measurement } from '../entries.ts';
@@ -12,10 +12,17 @@ function cpuMs(): number {
   return counter('nodeqos.slice', 'cpu.stat', 'usage_usec') / 1000;
 }
 
+async function shippedCpuWeight(): Promise<string> {
+  return (await run('systemctl', 'show', '--value', '-pCPUWeight', 'nodeqos.slice')).stdout.trim();
+}
+
 function systemOomKills(): number {
   const kills = (slice: string): number => counter(slice, 'memory.events', 'oom_kill');
   return kills('nodeqos.slice') + kills('system.slice');
 }
+
+/** `starved`: it has no more CPU weight than the pods. `stopped` and `killed`: by SIGSTOP and SIGKILL. */
+export type AgentState = 'running' | 'starved' | 'stopped' | 'killed';
 
 /** The bundle, run by the shipped unit. */
 export class Agent {
@@ -42,6 +49,7 @@ export class Agent {
       throw new Error(
         `nodeqos did not start:\n${(await run('journalctl', '-n8', '-ocat', '-u', UNIT)).stdout}`,
       );
+    writeCgroup('nodeqos.slice', 'cpu.weight', await shippedCpuWeight());
     return new Agent();
   }
 
@@ -49,6 +57,15 @@ export class Agent {
     const beforeMs = cpuMs();
     await systemctl('restart', UNIT);
     this.#restartCpuMs = Math.round(cpuMs() - beforeMs);
+  }
+
+  async become(state: AgentState): Promise<void> {
+    if (state === 'starved') writeCgroup('nodeqos.slice', 'cpu.weight', '100');
+    if (state === 'stopped') await systemctl('kill', '--signal=STOP', UNIT);
+    if (state !== 'killed') return;
+    await systemctl('kill', '--signal=KILL', UNIT);
+    // systemd would restart it.
+    await systemctl('stop', UNIT);
   }
 
   /** Gives what it did. */

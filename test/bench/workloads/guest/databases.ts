@@ -10,7 +10,7 @@ const PORT = 5432;
 /** PostgreSQL's first question, whether the server speaks TLS. */
 const SSL_REQUEST = '\x00\x00\x00\x08\x04\xd2\x16\x2f';
 
-function client(program: string, index: number): string {
+export function client(program: string, index: number): string {
   return `${program} -h /tmp -p ${PORT + index} -U postgres`;
 }
 
@@ -31,7 +31,7 @@ export const dump: Play = async ({ subject }) => {
 };
 
 /** A warm database has read its data twice, which makes them active page cache; a cold one once. */
-async function startDatabase(container: Container, index: number, reads: number): Promise<void> {
+export async function startDatabase(container: Container, index: number, reads: number): Promise<void> {
   await startPostgres(container, `small-${index}`, index);
   const read = "select pg_prewarm('pgbench_accounts', 'read'), pg_prewarm('pgbench_accounts_pkey', 'read');";
   await outputOf(spawnInImage(`exec ${client('psql', index)} -c "${read.repeat(reads)}"`));

@@ -11,11 +11,13 @@ import { PLAYS } from './plays.ts';
 import { SCENES } from './shortages.ts';
 
 const SAMPLE_MS = 100;
+/** The steady stories are long, and only count pages. */
+const STEADY_SAMPLE_MS = 1000;
 /** A run is cut once a container has been throttled for this long in all: it has lost by then. */
 const HUNG_MS = HAS_PSI ? 6000 : 60_000;
 const HELD_TOO_LONG_MS = 20_000;
 /** For any other hang. */
-const LONGEST_MS = HAS_PSI ? 120_000 : 500_000;
+const LONGEST_MS = HAS_PSI ? 300_000 : 500_000;
 
 /** Samples the containers until the story is over or hangs. */
 async function watch(
@@ -30,7 +32,10 @@ async function watch(
       (aim === 'held' || aim === 'saws' ? HELD_TOO_LONG_MS : HUNG_MS);
   let lowestMib = Number.POSITIVE_INFINITY;
   for (;;) {
-    const failure = await Promise.race([played, sleep(SAMPLE_MS).then(() => undefined)]);
+    const failure = await Promise.race([
+      played,
+      sleep(aim === 'steady' ? STEADY_SAMPLE_MS : SAMPLE_MS).then(() => undefined),
+    ]);
     // A neighbour is sampled only at its end, since each reading takes from the one CPU.
     for (const pod of pods) if (!pod.plan.isExtra) pod.sample();
     lowestMib = Math.min(lowestMib, meminfoMib('MemAvailable'));

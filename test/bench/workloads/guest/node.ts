@@ -9,8 +9,8 @@ import type { Lru } from '../entries.ts';
 /** Where the programs' disk is mounted: the root of every container. */
 export const IMAGE = '/image';
 export const KUBEPODS = 'kubepods';
-/** Services of the node that nobody protects. */
-export const SERVICES = 'services';
+/** The services of the stories. systemd leaves this cgroup alone, and nodeqos knows its name from Talos. */
+export const SERVICES = 'system';
 
 const CONTROLLERS = '+memory +pids +cpu +io';
 

@@ -4,8 +4,16 @@ import { plannedHighMib, type StoryName } from '../stories.ts';
 import { ask, httpGet, probe, type Request, serve, workOf } from './clients.ts';
 import { type Container, outputOf, spawnInImage } from './container.ts';
 import { besideNeighbour, dump, startReading } from './databases.ts';
-import { growingService, pastSlab, takeSpare, thrash, withBystanders } from './shortages.ts';
+import {
+  growingService,
+  pastSlab,
+  startBesideReaders,
+  takeSpare,
+  thrash,
+  withBystanders,
+} from './shortages.ts';
 import { type Play, podOf, whileRunning } from './stage.ts';
+import { steadyQueries } from './steady.ts';
 
 const PORT = 8080;
 
@@ -97,6 +105,9 @@ const nginx: Play = async (stage) => {
 };
 
 const UNPACK = 'dd if=/dev/zero of=/tmp/unpacked bs=1M count=600';
+/** At 250 MiB/s: each part of 1600Mi twice, or all of the archive once. */
+const REREAD = 'cycle 0 1600 2 250';
+const STREAM = 'cycle 0 57600 1 250';
 const SCAN = 'select sum(length(body)) from rows;';
 
 export const PLAYS: Readonly<Record<StoryName, Play>> = {
@@ -121,6 +132,13 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'db-reread': besideNeighbour('reread'),
   'db-stream': besideNeighbour('stream'),
   'db-grow': besideNeighbour('grow'),
+  'db-roomy': steadyQueries({ seconds: 120, load: REREAD }),
+  'db-filled': steadyQueries({ seconds: 120, load: REREAD, leftMib: 400 }),
+  'db-limit': steadyQueries({ seconds: 120, load: REREAD, leftMib: 650 }),
+  'db-overbooked': steadyQueries({ seconds: 30, load: REREAD, leftMib: 900 }),
+  'db-service-stream': steadyQueries({ seconds: 30, load: STREAM, leftMib: 400 }),
+  'db-service-leak': steadyQueries({ seconds: 30, load: REREAD, leakMib: 750 }),
+  'db-leak': steadyQueries({ seconds: 40, load: 'grow 2000 30', leftMib: 650 }),
   nginx,
   'service-unused': growingService(16),
   'service-cache': growingService(512),
@@ -133,4 +151,8 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'stall-small': thrash,
   'fast-pod': takeSpare,
   'fast-service': takeSpare,
+  'start-running': startBesideReaders('running', 5000),
+  'start-starved': startBesideReaders('starved', 5000),
+  'start-stopped': startBesideReaders('stopped', 500),
+  'start-killed': startBesideReaders('killed', 500),
 };

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { sleep } from '../../../kernel/guest/machine.ts';
 import { meminfoMib } from '../../support/guest.ts';
 import type { StoryName } from '../stories.ts';
+import type { AgentState } from './agent.ts';
 import type { Container } from './container.ts';
 import { IMAGE } from './node.ts';
 import { type Play, podOf, whileRunning } from './stage.ts';
@@ -14,7 +15,7 @@ const FLOOR_MIB = 100;
 const REST_MS = 3000;
 
 /** Resolves once it holds so much, or has ended. */
-async function grow(container: Container, mib: number, mibPerSecond: number): Promise<void> {
+export async function grow(container: Container, mib: number, mibPerSecond: number): Promise<void> {
   const goalMib = Math.round(mib);
   const file = `${IMAGE}/dev/shm/pace-${goalMib}`;
   const pace = (): number => (existsSync(file) ? Number(readFileSync(file, 'utf8')) : 0);
@@ -23,7 +24,7 @@ async function grow(container: Container, mib: number, mibPerSecond: number): Pr
   if (container.isRunning) container.work = { jobMs: container.ageMs, mibPerSecond: pace() };
 }
 
-async function growUntil(container: Container, leftMib: number, mibPerSecond: number): Promise<void> {
+export async function growUntil(container: Container, leftMib: number, mibPerSecond: number): Promise<void> {
   await grow(container, meminfoMib('MemAvailable') - leftMib, mibPerSecond);
 }
 
@@ -62,6 +63,10 @@ export const SCENES: Readonly<Partial<Record<StoryName, Play>>> = {
   // Without memory outside the pods, requests that fit the node could not make it short.
   'fast-pod': ballast(1100),
   'fast-service': ballast(1100),
+  'start-running': ballast(1150),
+  'start-starved': ballast(1150),
+  'start-stopped': ballast(1150),
+  'start-killed': ballast(1150),
 };
 
 /** A Guaranteed pod puts more into the page cache than the node has left. */
@@ -108,3 +113,16 @@ export const takeSpare: Play = async (stage) => {
   await growUntil(stage.subject, FLOOR_MIB + 150, 500);
   await sleep(REST_MS);
 };
+
+/** Two pods keep reading 192Mi each. A third takes all but 250Mi, within its request, whatever has become of the agent. */
+export function startBesideReaders(agentIs: AgentState, mibPerSecond: number): Play {
+  return async (stage) => {
+    for (const [index, name] of ['guaranteed', 'burstable'].entries())
+      void podOf(stage, name).start(`exec python3 scripts/load.py cycle ${index * 1024} 192 1 200`);
+    await sleep(2 * REST_MS);
+    const goalMib = Math.min(meminfoMib('MemAvailable') - FLOOR_MIB - 150, 900);
+    await stage.agent?.become(agentIs);
+    await grow(stage.subject, goalMib, mibPerSecond);
+    await sleep(1000);
+  };
+}

@@ -3,7 +3,7 @@ import { truncateSync, writeFileSync } from 'node:fs';
 import { BOTH_LRUS } from '../kernels.ts';
 import { counter, HAS_PSI, MIB, numberIn, readCgroup, sleep, until, writeCgroup } from '../machine.ts';
 import type { TestPod } from '../pod.ts';
-import { hasGenerations, reclaimAll, reclaimIn } from '../reclaim.ts';
+import { reclaimAll, reclaimIn } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { onNode, type TestNode } from '../test-node.ts';
 import { fillTo, hog, readFileAgain, readFileIn, Workload } from '../workload.ts';
@@ -134,11 +134,10 @@ async function usedCacheGivesWay(node: TestNode): Promise<void> {
   const mins = (): readonly boolean[] =>
     [node.kubepods, db.cgroup, db.container].map((cgroup) => numberIn(cgroup, 'memory.min') > 0);
   assert.equal(numberIn(db.container, 'memory.low'), 512 * MIB);
-  await until(() => mins().every((isLent) => isLent === hasGenerations()), 'the memory.min of this LRU');
+  assert.deepEqual(mins(), [false, false, false]);
+  await agent.kill('SIGKILL');
   await hog(late.container, 900);
   assert.equal(counter(node.kubepods, 'memory.events', 'oom_kill'), 0);
-  await agent.kill('SIGTERM');
-  assert.deepEqual(mins(), [false, false, false]);
 }
 
 interface PlanWithEffective {

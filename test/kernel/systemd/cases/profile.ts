@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { MIB, readCgroup, until } from '../../guest/machine.ts';
 import type { KernelCase } from '../../guest/result.ts';
 import { hog } from '../../guest/workload.ts';
-import { systemctl } from '../commands.ts';
+import { run, succeed, systemctl } from '../commands.ts';
 import { APPLY_UNIT, onService, UNIT } from '../service.ts';
 import { startPod, startTiers, stopTiers } from '../unit-node.ts';
 
@@ -13,6 +13,16 @@ const KUBELET = {
   kind: 'KubeletConfiguration',
   cgroupDriver: 'systemd',
 };
+
+const servicesLow = (): number => Number(readCgroup('system.slice', 'memory.low'));
+
+/** systemd does not know of the value, and so resets it at a reload. */
+async function servicesStayProtected(): Promise<void> {
+  await until(() => servicesLow() > 0, 'protected services');
+  await systemctl('daemon-reload');
+  assert.equal((await run('systemctl', 'show', '--value', '-pMemoryLow', 'system.slice')).stdout, '0\n');
+  await until(() => servicesLow() > 0, 'protected services after a reload');
+}
 
 async function withTwoLines(): Promise<void> {
   await startTiers();
@@ -25,6 +35,7 @@ async function withTwoLines(): Promise<void> {
       service.list(web);
       await service.enforce({ profile: 'protect', eviction: {} });
       assert.deepEqual(left(), [20 * MIB, 'max']);
+      await servicesStayProtected();
       await systemctl('stop', UNIT);
       writeFileSync(
         '/var/lib/kubelet/config.yaml',
@@ -42,6 +53,8 @@ async function withTwoLines(): Promise<void> {
       writeFileSync('/var/lib/kubelet/config.yaml', JSON.stringify(KUBELET));
       await systemctl('start', APPLY_UNIT);
       assert.deepEqual(left(), [20 * MIB, 'max']);
+      await succeed('nodeqos', 'reset');
+      assert.equal(servicesLow(), 0);
     } finally {
       await stopTiers();
     }

@@ -4,6 +4,7 @@ import type { Warning } from '../../../../../cgroup/warning.ts';
 import type { Signal } from '../../../../../config/signal.ts';
 import type { RankedPod } from '../../../../decide/eviction/ranking/entries.ts';
 import { starvedResource } from '../../../../decide/eviction/signals/usage.ts';
+import { lruConsequence } from '../../../../decide/memory-qos/lru-leak.ts';
 import type { ThrottlingOutlook } from '../../../../decide/memory-qos/outlook.ts';
 import type { PodTaintEntry } from '../../../../decide/taints/tolerations.ts';
 import type { Lru } from '../../../../model/node.ts';
@@ -15,7 +16,6 @@ import { listed } from '../../../../text/sentences.ts';
 import { assumptionLines, verdictSentence } from '../../../../text/verdict.ts';
 import { verdictSentences } from '../../../limits/outlook-text.rules.ts';
 import type { PodEntry } from '../../../limits/pod-entry.rules.ts';
-import { lruConsequence } from '../../../shared/lru-text.rules.ts';
 import { taintLines } from '../../../whatif/rules/taints/taint-report.ts';
 
 type Protection = Pick<EffectiveProtection, 'min' | 'low'>;
@@ -102,11 +102,11 @@ export interface QueuePosition {
   readonly grounds: string;
 }
 
-/** Explains a pod as it is now. `lends`: the policy lends memory.min under the multi-generational LRU. */
+/** Explains a pod as it is now. */
 export function explanationSections(
   facts: PodFacts,
   positions: readonly QueuePosition[],
-  lends = false,
+  kernelRelease?: string,
 ): readonly Section[] {
   const { pod, cgroups, throttling, next, assumes, taints } = facts;
   return [
@@ -121,7 +121,7 @@ export function explanationSections(
         ...protectionLine(cgroups),
         ...(facts.lru === undefined
           ? []
-          : [`The node has the ${facts.lru} LRU: ${lruConsequence(facts.lru, lends)}.`]),
+          : [`The node has the ${facts.lru} LRU: ${lruConsequence({ lru: facts.lru, kernelRelease })}.`]),
         ...verdictSentences(throttling),
       ],
     },

@@ -2,6 +2,8 @@
 
 load.py reread | stream | spin | hot MIB | spike MIB | saw MIB MORE_MIB
 load.py once | grow MIB MIB_PER_SECOND
+load.py cycle FIRST_MIB MIB TIMES MIB_PER_SECOND
+load.py code MIB
 """
 import itertools
 import mmap
@@ -35,6 +37,22 @@ def read_once(goal_mib, mib_per_second):
     with open("archive", "rb") as archive, open(os.devnull, "wb") as sink:
         for mib in paced(goal_mib, mib_per_second):
             os.sendfile(sink.fileno(), archive.fileno(), mib * MIB, 4 * MIB)
+
+
+def cycle(first_mib, size_mib, times, mib_per_second):
+    """Like read, for one range of the archive and at a pace."""
+    archive, sink = os.open("archive", os.O_RDONLY), os.open(os.devnull, os.O_WRONLY)
+    for part_mib in itertools.cycle(range(first_mib, first_mib + size_mib, PART_MIB)):
+        for mib in paced(times * PART_MIB, mib_per_second):
+            os.sendfile(sink, archive, (part_mib + mib % PART_MIB) * MIB, 4 * MIB)
+
+
+def run_code(size_mib):
+    """Maps a file as a program is mapped, and touches each of its pages every two seconds."""
+    code = mmap.mmap(os.open("lines", os.O_RDONLY), size_mib * MIB, mmap.MAP_PRIVATE, mmap.PROT_READ | mmap.PROT_EXEC)
+    while True:
+        for mib in paced(size_mib, size_mib / 2):
+            code[mib * MIB : (mib + 4) * MIB : mmap.PAGESIZE]
 
 
 def take(goal_mib, mib_per_second):
@@ -80,6 +98,10 @@ match sys.argv[1:]:
         grow(int(goal), int(rate))
     case ["once", goal, rate]:
         read_once(int(goal), int(rate))
+    case ["cycle", first, mib, times, rate]:
+        cycle(int(first), int(mib), int(times), int(rate))
+    case ["code", mib]:
+        run_code(int(mib))
     case ["hot", mib]:
         while True:
             read_once(int(mib), 400)

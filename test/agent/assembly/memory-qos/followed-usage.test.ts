@@ -34,7 +34,6 @@ class Node {
   #wanted: ReturnType<ReturnType<typeof desiredLimits>> | undefined;
   #atMs = 0;
   #spareBytes: bigint | undefined;
-  isMultiGenerational = false;
   writes = 0;
   pods: readonly Pod[];
   readonly policy: MemoryQosPolicy;
@@ -43,7 +42,7 @@ class Node {
     this.pods = pods;
     this.policy = policy;
     this.tree = treeOf(pods);
-    this.#desired = desiredLimits(planInputs([], { policy }), this.tree, () => this.isMultiGenerational);
+    this.#desired = desiredLimits(planInputs([], { policy }), this.tree);
     for (const { name } of pods) this.use(name, {});
   }
 
@@ -90,11 +89,7 @@ class Node {
   }
 
   restart(): this {
-    this.#desired = desiredLimits(
-      planInputs([], { policy: this.policy }),
-      this.tree,
-      () => this.isMultiGenerational,
-    );
+    this.#desired = desiredLimits(planInputs([], { policy: this.policy }), this.tree);
     return this.list(this.pods);
   }
 
@@ -290,121 +285,98 @@ describe('page cache', () => {
 });
 
 describe('the profile protect', () => {
-  const databases = (isMultiGenerational: boolean) => {
-    const node = new Node([pod('db'), pod('b', 500, 2000)], PROTECT).spare(8000);
-    node.isMultiGenerational = isMultiGenerational;
-    return node.use('db', { anon: 100, active: 300 }).use('b', { anon: 100, active: 100 }).run(1);
-  };
-  const mins = (node: Node) => [node.root, node.mib(layout.burstable), node.min('db'), node.min('b')];
+  const databases = () =>
+    new Node([pod('db'), pod('b', 500, 2000)], PROTECT)
+      .use('db', { anon: 100, active: 300 })
+      .use('b', { anon: 100, inactive: 100 })
+      .run(1);
+  const parents = (node: Node) =>
+    [layout.kubepods, layout.burstable].map((one) => node.mib(one, 'memory.low'));
 
-  it('has only memory.low on the classic LRU, and its parents have what the pods use', () => {
-    const node = databases(false).run(120);
-    expect(mins(node)).toEqual([0, 0, 0, 0]);
-    expect([node.low('db'), node.low('b')]).toEqual([1000, 500]);
-    expect([layout.kubepods, layout.burstable].map((one) => node.mib(one, 'memory.low'))).toEqual([615, 205]);
-    expect(node.planned()).toEqual([]);
+  it('gives pods their requests as memory.low, and parents what the pods use plus 16Mi each', () => {
+    const node = databases();
+    expect([node.root, node.mib(layout.burstable), node.min('db'), node.min('b')]).toEqual([0, 0, 0, 0]);
+    expect([node.low('db'), node.low('b'), ...parents(node)]).toEqual([1000, 500, 632, 216]);
   });
 
-  it.each(['inactive', 'slab'])('leaves idle memory unprotected: %s', (kind) => {
-    const node = new Node([pod('db'), pod('b', 1000, 2000)], PROTECT).run(1);
-    for (const name of ['db', 'b']) node.use(name, { anon: 50, [kind]: 600 });
-    node.run(180);
-    for (const name of ['db', 'b']) expectBetween(node.low(name), 50, 130);
-    expectBetween(node.mib(layout.kubepods, 'memory.low'), 100, 270);
-  });
-
-  it('does not take the blocks of a walked tree for cache in use, although they are active', () => {
-    const node = new Node([pod('db')], PROTECT).use('db', { anon: 50, active: 200 }).run(1);
-    node.use('db', { active: 350, slab: 600 }).run(600);
-    expectBetween(node.low('db'), 250, 320);
-    // Reclaim takes the slab first.
-    expectBetween(node.use('db', { slab: 10 }).run(60).low('db'), 250, 320);
-    expect(node.use('db', { refaulted: 10 }).run(31).low('db')).toBe(1000);
-  });
-
-  it('drops cache that was read once as soon as something unprotected is about to meet it', () => {
-    const fallenTo = (mib: number, anon = 50) => {
-      const node = new Node([pod('db')], PROTECT)
-        .spare(mib + 200)
-        .use('db', { anon: 50 })
-        .run(1);
-      return node.use('db', { inactive: 600 }).run(1).spare(mib).use('db', { anon }).run(1).low('db');
-    };
-    expect([fallenTo(8000), fallenTo(1000), fallenTo(1000, 250)]).toEqual([1000, 51, 1000]);
-  });
-
-  it('drops it too where the node has no room for it, although nothing else grows', () => {
-    const withSpare = (mib: number) =>
-      new Node([pod('db')], PROTECT)
-        .spare(mib)
-        .use('db', { anon: 50 })
-        .run(1)
-        .use('db', { inactive: 600 })
-        .run(6)
-        .low('db');
-    expect([withSpare(700), withSpare(500)]).toEqual([1000, 75]);
-  });
-
-  it('keeps the cache of a database that begins to read it again slowly', () => {
-    const node = new Node([pod('db', 128)], PROTECT).use('db', { anon: 20 }).run(1);
-    node.use('db', { inactive: 64 }).run(20);
-    for (let active = 0.5; active < 15; active += 0.5)
-      expect(
-        node
-          .use('db', { active, inactive: 64 - active })
-          .run(1)
-          .low('db'),
-      ).toBe(128);
-  });
-
-  it('lends to both classes under the multi-generational LRU, within the request and below the limit', () => {
-    expect(mins(databases(true))).toEqual([746, 271, 900, 500]);
-  });
-
-  it('has loans that a plan keeps while the agent runs, and takes back without it', () => {
-    const { tree, pods } = databases(true).use('db', { inactive: 400 }).run(120);
-    const machine = { ...planInputs([]).machine, lru: 'multi-generational' } as const;
-    const written = (hasAgent: boolean) =>
-      planOn(tree, pods, { policy: PROTECT, machine, hasAgent }).entries.filter(
-        ({ action }) => action === 'write',
-      );
-    expect(written(true)).toEqual([]);
-    expect(
-      written(false).filter(({ file, desired }) => file === 'memory.min' && desired === '0'),
-    ).toHaveLength(6);
-  });
-
-  it('follows a switch of the LRU both ways', () => {
-    const node = databases(false);
-    node.isMultiGenerational = true;
-    expect(node.run(5).min('db')).toBe(900);
-    node.isMultiGenerational = false;
-    expect(mins(node.run(5))).toEqual([0, 0, 0, 0]);
-  });
-
-  it('takes all back at the threshold, writes nothing near it, and lends again once there is room', () => {
-    const node = databases(true).spare(0).run(1);
-    expect(mins(node)).toEqual([0, 0, 0, 0]);
+  it('does not fade, even if all cache looks idle and the node has nothing to spare', () => {
+    const node = databases().use('db', { active: 0, inactive: 300 }).spare(0);
     node.writes = 0;
-    for (const mib of [20, -20, 60, 0]) node.spare(mib).run(1);
-    expect(node.writes).toBe(0);
-    expect(node.spare(8000).run(1).min('db')).toBe(900);
+    expect(node.run(3600).restart().writes).toBe(0);
   });
 
-  it('never lends more than half of what is spare, at the pods or at their parents', () => {
-    const mib = fc.integer({ min: 0, max: 330 });
+  it('follows growth and a large drop by the next pass, up to the requests', () => {
+    const node = databases();
+    expect(parents(node.use('b', { inactive: 900 }).run(1))).toEqual([916, 500]);
+    expect(parents(node.use('db', { active: 0 }).run(1))).toEqual([616, 500]);
+  });
+
+  it('writes nothing for a heap that stays within the slack', () => {
+    const node = databases();
+    node.writes = 0;
+    for (const anon of [105, 50, 80, 107, 45]) node.use('db', { anon }).run(1);
+    expect(node.writes).toBe(0);
+  });
+
+  it('bounds the room of many small pods, which would protect a neighbour', () => {
+    const node = new Node(
+      Array.from({ length: 50 }, (_, index) => pod(`db${index}`)),
+      PROTECT,
+    );
+    expect(parents(node.run(1))).toEqual([64, 0]);
+  });
+
+  it('counts nothing for a pod without a cgroup, and the request of one that cannot be read', () => {
+    const node = new Node([pod('db')], PROTECT);
+    node.tree.write(`${node.cgroupOf('db')}/memory.current`, '');
+    expect(parents(node.list([pod('db'), pod('pending')]))).toEqual([1025, 0]);
+  });
+
+  it('reads no pod while kubepods rests', () => {
+    const node = databases();
+    node.tree.reads.length = 0;
+    expect(node.run(20).tree.reads.filter((path) => path.includes('poddb'))).toEqual([]);
+  });
+
+  it('covers what the pods claim, and agrees with plan, after any history', () => {
+    fc.assert(
+      fc.property(fc.array(fc.tuple(fc.nat(1000), fc.nat(1000)), { maxLength: 6 }), (steps) => {
+        const node = new Node([pod('db'), pod('b', 500, 2000)], PROTECT);
+        for (const [db, b] of steps) {
+          node.use('db', { anon: db }).use('b', { inactive: b }).list(node.pods);
+          const [root = 0, tier = 0] = parents(node);
+          expectBetween(tier, Math.min(b, 500), 500);
+          expectBetween(root - tier, db - 1, db + 90);
+          expect(node.planned()).toEqual([]);
+        }
+      }),
+      { numRuns: 30 },
+    );
+  });
+});
+
+describe('a memory.min under TieredReservation', () => {
+  it('leaves out the blocks of a walked tree, although they are active', () => {
+    const node = new Node([pod('db')]).use('db', { anon: 50, active: 200 }).run(1);
+    node.use('db', { active: 350, slab: 600 }).run(600);
+    expectBetween(node.min('db'), 250, 320);
+    expect(node.use('db', { slab: 10, refaulted: 10 }).run(31).min('db')).toBe(900);
+  });
+
+  it('never pins more than half of what is spare', () => {
+    const mib = fc.nat(330);
     const use = fc.record({ anon: mib, active: mib, inactive: mib, slab: mib });
     const step = fc.tuple(use, use, fc.integer({ min: -100, max: 3000 }));
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 6 }), (steps) => {
-        const node = databases(true);
-        for (const [db, b, spareMib] of steps) {
+        const node = new Node([pod('db'), pod('other')]);
+        for (const [db, other, spareMib] of steps) {
           // Long enough for both pods to be read anew.
-          node.use('db', db).use('b', b).spare(spareMib).run(31);
-          const lentMib = Math.max(node.min('db') - db.anon, 0) + Math.max(node.min('b') - b.anon, 0);
-          expect(lentMib).toBeLessThanOrEqual(Math.max(spareMib, 0) / 2 + 1);
-          expect(node.root).toBeLessThanOrEqual(node.min('db') + node.min('b') + 1);
-          expect(node.mib(layout.burstable)).toBeLessThanOrEqual(node.min('b'));
+          node.use('db', db).use('other', other).spare(spareMib).run(31);
+          const pinnedMib =
+            Math.max(node.min('db') - db.anon, 0) + Math.max(node.min('other') - other.anon, 0);
+          expect(pinnedMib).toBeLessThanOrEqual(Math.max(spareMib, 0) / 2 + 1);
+          expect(node.root).toBeLessThanOrEqual(node.min('db') + node.min('other') + 1);
         }
       }),
       { numRuns: 30 },

@@ -1,15 +1,16 @@
-// Reads the usage that `protection: safe` follows, as seldom as the node allows.
+// Reads the usage that `protection: safe` follows under TieredReservation or Hard, as seldom as the node allows.
+
 import { STEPS } from '../../../cgroup/memory-qos/followed.ts';
 import {
   type FollowedNode,
   followNode,
   nextChangeMs,
   type PodReading,
+  type ProtectedPod,
 } from '../../../cgroup/memory-qos/followed-node.ts';
 import {
   type FollowedValues,
   followedValues,
-  type PodWithLoans,
   protectedPod,
 } from '../../../cgroup/memory-qos/followed-values.ts';
 import { mostLentBytes } from '../../../cgroup/memory-qos/loans.ts';
@@ -17,15 +18,11 @@ import type { DesiredValue, QosInputs, QosPod } from '../../../cgroup/memory-qos
 import { type CacheUse, idleBytes, parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
 import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
-import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
+import { greatest, least } from '../../../config/numbers/bytes.ts';
+import { isAtRest, MIN_NOISE_BYTES, readCacheUse } from './rest.ts';
 
 /** On a node whose memory rests, the pods are read this often. So is the memory.stat of a pod that rests. */
 const REST_MS = 30_000;
-/** It rests while kubepods has moved by less than this share of its usage, or than the least. */
-const MOVED_DIVISOR = 256n;
-const LEAST_MOVED_BYTES = 4n * MIB;
-/** A switch of the LRU is noticed within this time. */
-const LRU_CHECK_MS = 5000;
 
 /** When a pass is made, and what the node can spare then. */
 interface Moment {
@@ -36,11 +33,8 @@ interface Moment {
 export class UsageFollower {
   readonly #inputs: QosInputs;
   readonly #tree: FileTree;
-  readonly #shouldLend: () => boolean;
-  #lending = { isOn: false, checkedAtMs: Number.NEGATIVE_INFINITY };
-  #listed: readonly QosPod[] = [];
-  #pods: readonly PodWithLoans[] = [];
-  #protected = new WeakMap<QosPod, readonly PodWithLoans[]>();
+  #pods: readonly ProtectedPod[] = [];
+  readonly #protected = new WeakMap<QosPod, readonly ProtectedPod[]>();
   #values: FollowedValues = new Map();
   /** What replaces a planned value. It stays the same object while it can, since the file of a new one is read again. */
   readonly #replacements = new WeakMap<DesiredValue, DesiredValue>();
@@ -50,17 +44,14 @@ export class UsageFollower {
     | { readonly node: FollowedNode; readonly kubepods: CacheUse | undefined; readonly dueMs: number }
     | undefined;
 
-  /** `shouldLend` is asked every few seconds. */
-  constructor(inputs: QosInputs, tree: FileTree, shouldLend: () => boolean) {
+  constructor(inputs: QosInputs, tree: FileTree) {
     this.#inputs = inputs;
     this.#tree = tree;
-    this.#shouldLend = shouldLend;
   }
 
   /** The planned values of these pods and their node, with those that follow usage replaced. */
   adjust(values: readonly DesiredValue[], pods: readonly QosPod[], now: Moment): readonly DesiredValue[] {
     const before = this.#pods;
-    this.#checkLending(now.atMs);
     this.#list(pods);
     const isSame = before.length === this.#pods.length && before.every((pod, at) => pod === this.#pods[at]);
     if (this.#last !== undefined && isSame) this.#hasMoved(now);
@@ -70,30 +61,18 @@ export class UsageFollower {
 
   /** The same for the planned values of the last `adjust`; undefined while none that follows usage has changed. */
   follow(values: readonly DesiredValue[], now: Moment): readonly DesiredValue[] | undefined {
-    if (this.#checkLending(now.atMs)) return this.adjust(values, this.#listed, now);
     return this.#hasMoved(now) ? this.#replaced(values) : undefined;
   }
 
   /** Whether more is lent than the node can spare by now. */
   isOverdrawn(spareBytes: bigint | undefined): boolean {
     const lentBytes = this.#last?.node.lentBytes ?? 0n;
-    if (spareBytes === undefined) return this.#lending.isOn && lentBytes > 0n;
-    return lentBytes > mostLentBytes(spareBytes);
-  }
-
-  /** Returns whether lending has been turned on or off. */
-  #checkLending(atMs: number): boolean {
-    const { isOn, checkedAtMs } = this.#lending;
-    if (atMs - checkedAtMs < LRU_CHECK_MS) return false;
-    this.#lending = { isOn: this.#shouldLend(), checkedAtMs: atMs };
-    if (this.#lending.isOn !== isOn) this.#protected = new WeakMap();
-    return this.#lending.isOn !== isOn;
+    return spareBytes !== undefined && lentBytes > mostLentBytes(spareBytes);
   }
 
   #list(pods: readonly QosPod[]): void {
-    this.#listed = pods;
     this.#pods = pods.flatMap((pod) => {
-      const known = this.#protected.get(pod) ?? protectedPod(pod, this.#inputs, this.#lending.isOn);
+      const known = this.#protected.get(pod) ?? protectedPod(pod, this.#inputs);
       this.#protected.set(pod, known);
       return known;
     });
@@ -138,32 +117,32 @@ export class UsageFollower {
       },
     );
     this.#last = { node, kubepods, dueMs: Math.min(atMs + REST_MS, nextChangeMs(node)) };
-    this.#values = followedValues(node, this.#pods, this.#inputs, this.#lending.isOn);
+    this.#values = followedValues(node, this.#inputs);
   }
 
   /** A pod without a cgroup holds nothing, and one that cannot be read loses no planned protection. */
   #readPod(
-    pod: PodWithLoans,
+    pod: ProtectedPod,
     stat: { readonly use: CacheUse; readonly atMs: number } | undefined,
     atMs: number,
   ): PodReading {
-    const { cgroup, isGuaranteed, file, plannedBytes, lendableBytes, yieldsIdleCache } = pod;
+    const { cgroup, isGuaranteed, file, plannedBytes, yieldsIdleCache } = pod;
     const read = this.#tree.readFile(`${cgroup}/memory.current`);
     const current = read.kind === 'read' ? read.text : '';
     const currentBytes = parseCounter(current);
     const heldBytes = read.kind === 'missing' ? 0n : least(currentBytes ?? plannedBytes, plannedBytes);
     let use: CacheUse | undefined;
-    if (currentBytes !== undefined && (yieldsIdleCache || file === 'memory.min' || lendableBytes > 0n)) {
+    if (currentBytes !== undefined && file === 'memory.min') {
       const isKept =
         stat !== undefined && atMs - stat.atMs < REST_MS && this.#rests(pod, stat.use, currentBytes);
       use = isKept ? stat.use : this.#useOf(cgroup, current);
       if (use !== undefined) this.#stats.set(cgroup, isKept ? stat : { use, atMs });
     }
-    return { cgroup, isGuaranteed, file, plannedBytes, lendableBytes, yieldsIdleCache, heldBytes, use };
+    return { cgroup, isGuaranteed, file, plannedBytes, yieldsIdleCache, heldBytes, use };
   }
 
   /** Whether memory.stat can show nothing new: the pod has hardly moved, and has no idle page cache that it could start to use. */
-  #rests({ cgroup, plannedBytes }: PodWithLoans, then: CacheUse, currentBytes: bigint): boolean {
+  #rests({ cgroup, plannedBytes }: ProtectedPod, then: CacheUse, currentBytes: bigint): boolean {
     const need = this.#last?.node.pods.get(cgroup)?.need;
     const restBytes = currentBytes / STEPS / 2n;
     const movedBytes = currentBytes - then.currentBytes;
@@ -172,8 +151,7 @@ export class UsageFollower {
   }
 
   #kubepods(): CacheUse | undefined {
-    const { kubepods } = this.#inputs.layout;
-    return this.#useOf(kubepods, textOf(this.#tree, `${kubepods}/memory.current`));
+    return readCacheUse(this.#tree, this.#inputs.layout.kubepods, this.#inputs.node.pageSizeBytes);
   }
 
   #useOf(cgroup: string, current: string): CacheUse | undefined {
@@ -188,18 +166,7 @@ export class UsageFollower {
 /** Memory outside the pods can come free while they rest. */
 function canLendMore({ isBounded, reading }: FollowedNode, { spareBytes = 0n }: Moment): boolean {
   const thenBytes = greatest(reading.spareBytes ?? 0n, 0n);
-  return isBounded && spareBytes > thenBytes + thenBytes / 4n + LEAST_MOVED_BYTES;
-}
-
-/** On a full node the usage of kubepods stays the same while reclaim moves memory from one pod to another. */
-function isAtRest(then: CacheUse | undefined, now: CacheUse | undefined): boolean {
-  if (then === undefined || now === undefined) return false;
-  const restBytes = greatest(now.currentBytes / MOVED_DIVISOR, LEAST_MOVED_BYTES);
-  return [
-    now.currentBytes - then.currentBytes,
-    now.activeBytes - then.activeBytes,
-    now.reclaimedBytes - then.reclaimedBytes,
-  ].every((bytes) => bytes < restBytes && -bytes < restBytes);
+  return isBounded && spareBytes > thenBytes + thenBytes / 4n + MIN_NOISE_BYTES;
 }
 
 function areSame(some: FollowedValues, others: FollowedValues): boolean {

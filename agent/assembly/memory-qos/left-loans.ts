@@ -1,4 +1,4 @@
-// The memory.min that a killed agent has left lent.
+// Under `protect`, nodeqos 0.3.0 lent memory.min to pods, and left it in place when it was killed.
 
 import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
 import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
@@ -7,8 +7,8 @@ import { takeBack } from '../../act/memory-qos/take-back.ts';
 import { Failure } from '../../exit.ts';
 import { salvagedForUndo } from '../../inputs/configuration.ts';
 import { readBootId } from '../../observe/node/machine.ts';
+import type { AgentEnvironment } from '../agent/inputs.ts';
 import { withWriteSession, writablePaths } from '../limits/write-session.ts';
-import type { AgentEnvironment } from './inputs.ts';
 
 const LEFT = 'a run that was killed has left memory.min lent to pods';
 const DANGER = 'the kernel will OOM-kill a process rather than reclaim the page cache that it protects';
@@ -40,8 +40,7 @@ export async function takeBackLeftLoans({ params, root, io }: AgentEnvironment):
       { ...writer, withoutLock: () => undefined },
       async (session) => {
         const loans = openLoans(session.journal.journal, root.cgroups);
-        const { results, journalled } = await takeBack(loans, session, 'the run that lent it was killed');
-        await journalled;
+        const results = await takeBack(loans, session);
         return results.find(({ outcome }) => outcome === 'failed');
       },
     );

@@ -1,0 +1,101 @@
+import type { DesiredValue, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
+import type { CacheUse } from '../../../cgroup/memory-qos/need.ts';
+import { planServices, type ServicePlan } from '../../../cgroup/memory-qos/services.ts';
+import { softParents } from '../../../cgroup/memory-qos/soft-parents.ts';
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
+import { parseCounter } from '../../../cgroup/tree/parse.ts';
+import { isSafeSoft } from '../../../config/policy.ts';
+import { protectedServices, type ServiceNode } from '../../decide/memory-qos/service-plan.ts';
+import { isAtRest, readCacheUse } from './rest.ts';
+
+type Values = readonly DesiredValue[];
+
+/**
+ * Keeps the memory.low of the pods' parents and of the system's services up to date under Soft, by the formulas of `plan`. It
+ * starts from its own last values rather than from the files, which dry-run does not write and systemd resets.
+ */
+export class SoftFollower {
+  readonly #node: ServiceNode;
+  readonly #inputs: QosInputs;
+  readonly #tree: FileTree;
+  #pods: readonly QosPod[] = [];
+  #groups: readonly string[] = [];
+  #parents: ReturnType<typeof softParents> | undefined;
+  #services: ServicePlan = { values: [], warnings: [] };
+  /** The usage of each top-level cgroup when its values were last computed. */
+  readonly #usage = new Map<string, CacheUse | undefined>();
+
+  constructor(node: ServiceNode, inputs: QosInputs, tree: FileTree) {
+    this.#node = node;
+    this.#inputs = inputs;
+    this.#tree = tree;
+  }
+
+  get warnings(): readonly string[] {
+    return this.#services.warnings.map(({ message }) => message);
+  }
+
+  /** The planned values with those of the parents replaced, and those of the services added. */
+  adjust(planned: Values, pods: readonly QosPod[]): Values {
+    this.#pods = pods;
+    this.#groups = protectedServices(this.#node, this.#tree);
+    this.#usage.clear();
+    return this.follow(planned) ?? this.#merged(planned);
+  }
+
+  /** The same for the pods of the last `adjust`; undefined if no value has changed. */
+  follow(planned: Values): Values | undefined {
+    return [this.#updateParents(), this.#updateServices()].includes(true) ? this.#merged(planned) : undefined;
+  }
+
+  #updateParents(): boolean {
+    const { layout, policy } = this.#inputs;
+    if (!isSafeSoft(policy) || !this.#hasMoved(layout.kubepods)) return false;
+    const before = this.#parents;
+    const lowOf = (cgroup: string) => parseCounter(textOf(this.#tree, `${cgroup}/memory.low`));
+    const rootLow = before?.rootLow.limit ?? lowOf(layout.kubepods);
+    const burstableLow = before?.burstableLow.limit ?? lowOf(layout.burstable);
+    const usageOf = ({ cgroup }: QosPod): bigint | undefined => {
+      const read = cgroup === null ? undefined : this.#tree.readFile(`${cgroup}/memory.current`);
+      if (read?.kind === 'failed') return undefined;
+      return read?.kind === 'read' ? parseCounter(read.text) : 0n;
+    };
+    this.#parents = softParents(this.#pods, usageOf, { rootLow, burstableLow }, this.#inputs);
+    return this.#parents.rootLow.limit !== rootLow || this.#parents.burstableLow.limit !== burstableLow;
+  }
+
+  #updateServices(): boolean {
+    const isRecursive = this.#node.machine.memoryRecursiveProt === true;
+    // The check is worthwhile only where it saves reading every service.
+    const moved = this.#groups.map((cgroup) => isRecursive || this.#hasMoved(cgroup));
+    if (moved.length > 0 && !moved.includes(true)) return false;
+    const before = this.#services.values;
+    const previous = new Map(before.map((value) => [value.cgroup, value]));
+    const { node } = this.#inputs;
+    this.#services = planServices(this.#groups, { tree: this.#tree, node, isRecursive, previous });
+    const { values } = this.#services;
+    return values.length !== before.length || values.some((value, index) => value !== before[index]);
+  }
+
+  #hasMoved(cgroup: string): boolean {
+    const usage = readCacheUse(this.#tree, cgroup, this.#inputs.node.pageSizeBytes);
+    if (isAtRest(this.#usage.get(cgroup), usage)) return false;
+    this.#usage.set(cgroup, usage);
+    return true;
+  }
+
+  #merged(planned: Values): Values {
+    const { kubepods, burstable } = this.#inputs.layout;
+    const parents = new Map([
+      [kubepods, this.#parents?.rootLow],
+      [burstable, this.#parents?.burstableLow],
+    ]);
+    const values = planned.map((value): DesiredValue => {
+      const low = value.file === 'memory.low' ? parents.get(value.cgroup ?? '') : undefined;
+      return low === undefined
+        ? value
+        : { ...value, desired: low.limit, reason: low.reason, followsUsage: true };
+    });
+    return [...values, ...this.#services.values];
+  }
+}

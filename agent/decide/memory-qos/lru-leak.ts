@@ -1,0 +1,32 @@
+// When the whole node is short, the multi-generational LRU takes cgroups in turn. It postpones one that is within its memory.low
+// once, and then reclaims it, however much unprotected cache is left (kernel: shrink_one in mm/vmscan.c).
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import type { MemoryQosPolicy } from '../../../config/policy.ts';
+import type { PlannedMachine } from './plan-inputs.ts';
+
+type Kernel = Pick<PlannedMachine, 'lru' | 'kernelRelease'>;
+
+/** Linux 6.1 has no such rotation. An older release with this LRU has a backport, which may. */
+export function leaksLow({ lru, kernelRelease = '' }: Kernel): boolean {
+  return lru === 'multi-generational' && !/^6\.1(?![0-9])/.test(kernelRelease);
+}
+
+/** What a node's LRU means for protection. */
+export function lruConsequence(kernel: Kernel): string {
+  return leaksLow(kernel)
+    ? 'memory.low keeps page cache at the limit of kubepods, but not when the whole node is short'
+    : 'memory.low keeps page cache';
+}
+
+/** On the classic LRU, protected pods push out the code of unprotected services, so it is not suggested for such a node. */
+export function lruRemedy(areServicesProtected: boolean): string {
+  return areServicesProtected
+    ? 'if your databases depend on page cache, switch to the classic LRU at boot or on a drained node: write n to /sys/kernel/mm/lru_gen/enabled; heavy file I/O can get slower'
+    : "keep this LRU while the system's services have no memory.low; profile: protect gives them one in enforce mode (memoryQos.protectServices)";
+}
+
+/** Only where memory.low is all the protection that pods have. */
+export function lruWarnings(kernel: Kernel, policy: MemoryQosPolicy): readonly Warning[] {
+  const message = `under the multi-generational LRU, ${lruConsequence(kernel)}; nodeqos doctor says what you can do`;
+  return policy.memoryReservationPolicy === 'Soft' && leaksLow(kernel) ? [warning('lru-leaks', message)] : [];
+}

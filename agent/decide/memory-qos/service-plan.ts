@@ -1,0 +1,33 @@
+import type { QosInputs } from '../../../cgroup/memory-qos/model.ts';
+import { planServices, type ServicePlan } from '../../../cgroup/memory-qos/services.ts';
+import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { serviceCgroups } from '../../../cgroup/tree/service-cgroups.ts';
+import { type Warning, warning } from '../../../cgroup/warning.ts';
+import type { PlanInputs } from './plan-inputs.ts';
+
+export type ServiceNode = Pick<PlanInputs, 'policy' | 'layout' | 'kubelet' | 'machine'>;
+
+/** The top-level cgroups whose services the policy protects. `tree` is undefined offline. */
+export function protectedServices(node: ServiceNode, tree: FileTree | undefined): readonly string[] {
+  return wantsServices(node, tree) ? serviceCgroups(tree, node.layout, node.kubelet) : [];
+}
+
+export function servicePlan(inputs: PlanInputs, { node }: QosInputs): ServicePlan {
+  const { tree, machine } = inputs;
+  const groups = protectedServices(inputs, tree);
+  return tree === undefined || groups.length === 0
+    ? { values: [], warnings: missingServicesWarnings(inputs, tree) }
+    : planServices(groups, { tree, node, isRecursive: machine.memoryRecursiveProt === true });
+}
+
+export function missingServicesWarnings(node: ServiceNode, tree: FileTree | undefined): readonly Warning[] {
+  const message =
+    "the system's services are not protected, since there is no top-level cgroup for them, such as system.slice; name theirs as the kubelet's systemReservedCgroup, or set memoryQos.protectServices: false";
+  const isMissing = wantsServices(node, tree) && protectedServices(node, tree).length === 0;
+  return isMissing ? [warning('services-not-found', message)] : [];
+}
+
+/** Without kubepods there are no protected pods that could squeeze them. */
+function wantsServices({ policy, layout }: ServiceNode, tree: FileTree | undefined): tree is FileTree {
+  return policy.protectsServices === true && tree?.inodeOf(layout.kubepods) !== undefined;
+}

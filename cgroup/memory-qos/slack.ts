@@ -1,0 +1,23 @@
+import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
+
+/** On a large node, both margins are at least this share of what is needed: 2.5%. */
+const MARGIN_DIVISOR = 40n;
+const TOLERATED_EXCESS_BYTES = 64n * MIB;
+
+/** What a memory.low that follows usage has to cover. */
+export interface Demand {
+  readonly neededBytes: bigint;
+  /** For growth until the next reading. */
+  readonly roomBytes: bigint;
+  readonly maxBytes?: bigint;
+}
+
+/** The need plus room to grow. To keep writes rare, the current value stays until half of the room is used up, or it is far too high. */
+export function withSlack({ neededBytes, roomBytes, maxBytes }: Demand, currentBytes: bigint): bigint {
+  const marginBytes = neededBytes / MARGIN_DIVISOR;
+  const bounded = (bytes: bigint): bigint => least(bytes, maxBytes ?? bytes);
+  const targetBytes = bounded(neededBytes + greatest(roomBytes, marginBytes));
+  const lowestBytes = (neededBytes + targetBytes) / 2n;
+  const highestBytes = bounded(targetBytes + greatest(TOLERATED_EXCESS_BYTES, marginBytes));
+  return currentBytes >= lowestBytes && currentBytes <= highestBytes ? currentBytes : targetBytes;
+}

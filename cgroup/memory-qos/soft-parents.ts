@@ -1,0 +1,56 @@
+// The memory.low of kubepods and of the Burstable tier under `protect`. A pod claims min(usage, request) from its parent. If the
+// parent has less, the kernel cuts every claim; if it has more, memory_recursiveprot hands the surplus to pods beyond their requests.
+import { greatest, humanLimit, least, MIB } from '../../config/numbers/bytes.ts';
+import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
+import type { QosInputs, QosPod } from './model.ts';
+import { plannedProtection } from './protection.ts';
+import { withSlack } from './slack.ts';
+import type { ExplainedLimit } from './throttling.ts';
+
+/** Each pod gets room to grow until the next reading. Few grow at once, and unused room protects the neighbours, so the sum is bounded. */
+const ROOM_PER_POD_BYTES = 16n * MIB;
+const MAX_ROOM_BYTES = 64n * MIB;
+
+type Parents<T> = Readonly<Record<'rootLow' | 'burstableLow', T>>;
+
+/** `usageOf` gives a pod's memory.current. If that is unknown, the whole request counts. */
+export function softParents(
+  pods: readonly QosPod[],
+  usageOf: (pod: QosPod) => bigint | undefined,
+  current: Parents<Limit | undefined>,
+  inputs: QosInputs,
+): Parents<ExplainedLimit> {
+  const { pageSizeBytes } = inputs.node;
+  const share = (qosClass: QosPod['qosClass'], currentBytes: bigint) => {
+    let [neededBytes, roomBytes, maxBytes] = [0n, 0n, 0n];
+    for (const pod of pods.filter((one) => one.qosClass === qosClass)) {
+      const { lowBytes } = plannedProtection(pod, inputs);
+      const usedBytes = least(usageOf(pod) ?? lowBytes, lowBytes);
+      neededBytes += usedBytes;
+      roomBytes += least(lowBytes - usedBytes, ROOM_PER_POD_BYTES);
+      maxBytes += lowBytes;
+    }
+    const demand = { neededBytes, roomBytes: least(roomBytes, MAX_ROOM_BYTES), maxBytes };
+    return { neededBytes, bytes: floorToPage(withSlack(demand, currentBytes), pageSizeBytes) };
+  };
+  const explained = (who: string, neededBytes: bigint, bytes: bigint): ExplainedLimit => ({
+    limit: toKernelLimit(bytes, pageSizeBytes),
+    reason: `${who} pods use ${humanLimit(neededBytes)} of their memory.low`,
+  });
+  const tierBytes = finite(current.burstableLow);
+  const burstable = share('Burstable', tierBytes);
+  // The tier can claim all of its value, so kubepods has that on top of what the Guaranteed pods need.
+  const guaranteed = share('Guaranteed', greatest(finite(current.rootLow) - tierBytes, 0n));
+  return {
+    rootLow: explained(
+      'Guaranteed and Burstable',
+      guaranteed.neededBytes + burstable.neededBytes,
+      guaranteed.bytes + burstable.bytes,
+    ),
+    burstableLow: explained('Burstable', burstable.neededBytes, burstable.bytes),
+  };
+}
+
+function finite(limit: Limit | undefined): bigint {
+  return typeof limit === 'bigint' ? limit : 0n;
+}

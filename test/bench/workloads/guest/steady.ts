@@ -1,0 +1,44 @@
+// Two databases answer queries at a fixed pace, and a system service keeps running its code, while something else wants their memory.
+
+import { sleep } from '../../../kernel/guest/machine.ts';
+import { meminfoMib } from '../../support/guest.ts';
+import { outputOf, spawnInImage } from './container.ts';
+import { client, startDatabase } from './databases.ts';
+import { grow, growUntil } from './shortages.ts';
+import { type Play, podOf } from './stage.ts';
+
+const QUERIES_PER_SECOND = 60;
+const CODE_MIB = 48;
+
+interface Scene {
+  readonly seconds: number;
+  /** The neighbour's arguments to load.py. */
+  readonly load: string;
+  /** The ballast grows until so much is available. Without it the node is roomy. */
+  readonly leftMib?: number;
+  /** A service named `leaker` takes so much during the story. */
+  readonly leakMib?: number;
+}
+
+export function steadyQueries({ seconds, load, leftMib, leakMib }: Scene): Play {
+  return async (stage) => {
+    const databases = [podOf(stage, 'guaranteed'), podOf(stage, 'burstable')];
+    const neighbour = podOf(stage, 'neighbour');
+    void podOf(stage, 'service').start(`exec python3 scripts/load.py code ${CODE_MIB}`);
+    for (const [index, database] of databases.entries()) await startDatabase(database, index, 2);
+    if (leftMib !== undefined) await growUntil(podOf(stage, 'ballast'), leftMib, 2000);
+    // Reclaim begins with the queries, however much was free.
+    const freeMib = Math.max(Math.round(meminfoMib('MemFree')) - 128, 0);
+    await neighbour.exec(`dd if=archive of=/dev/null bs=1M skip=60000 count=${freeMib}`);
+    await sleep(2000);
+    void neighbour.start(`exec python3 scripts/load.py ${load}`);
+    if (leakMib !== undefined) void grow(podOf(stage, 'leaker'), leakMib, Math.round(leakMib / seconds));
+    const options = `-n -S -M prepared --rate ${QUERIES_PER_SECOND} --time ${seconds}`;
+    await Promise.all(
+      databases.map(async (database, index) => {
+        const report = await outputOf(spawnInImage(`exec ${client('pgbench', index)} ${options} postgres`));
+        database.work = { ...database.work, transactions: Number(/processed: (\d+)/.exec(report)?.[1]) };
+      }),
+    );
+  };
+}

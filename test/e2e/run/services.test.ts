@@ -1,0 +1,210 @@
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
+import { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
+
+const MIB = 2 ** 20;
+const SLICE = 'system.slice';
+
+/** A node of 4Gi under `protect`. Its services hold 200Mi of anonymous memory and map 100Mi of their 500Mi of page cache. */
+async function protectedNode(kubelet = 'cgroupDriver: systemd') {
+  const place = new Workplace();
+  onTestFinished(() => {
+    place.remove();
+  });
+  const root = place.path('node');
+  const mount = `${root}/sys/fs/cgroup`;
+  const config = `{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, ${kubelet}}`;
+  await run(
+    ...['fake-tree', '--dir', root, '--memory-capacity', '4Gi', '--pods', 'test/fixtures/releases/pods.yaml'],
+    ...['--kubelet-config', place.write('kubelet.yaml', config)],
+  );
+  const write = (path: string, text: string): void => {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, `${text}\n`);
+  };
+  const node = {
+    root,
+    mount,
+    write,
+    run: (...args: readonly string[]) => run(...args, '--root', root),
+    low: (cgroup = SLICE) => Number(readFileSync(`${mount}/${cgroup}/memory.low`, 'utf8')) / MIB,
+    setLow: (mib: number) => {
+      write(`${mount}/${SLICE}/memory.low`, String(mib * MIB));
+    },
+    use: ({ anon = 200, mapped = 100, cache = 500 }, cgroup = SLICE) => {
+      write(`${mount}/${cgroup}/memory.current`, String((anon + cache) * MIB));
+      write(`${mount}/${cgroup}/memory.stat`, `file_mapped ${mapped * MIB}\ninactive_file ${cache * MIB}`);
+    },
+    configure: (settings: string) => {
+      write(
+        `${root}/etc/nodeqos/nodeqos.yaml`,
+        `{apiVersion: nodeqos.dev/v1alpha1, kind: NodeQosConfiguration, pods: {source: "file:/pods.json"}, ${settings}}`,
+      );
+    },
+    /** The memory.low of a cgroup after a command, in Mi. */
+    after: async (command: string, cgroup = SLICE): Promise<number> => {
+      expect(await node.run(...command.split(' '))).toMatchObject({ status: 0 });
+      return node.low(cgroup);
+    },
+  };
+  node.configure('profile: protect');
+  node.use({});
+  return node;
+}
+
+describe("the memory.low of the system's services", () => {
+  it.each(['systemd', 'cgroupfs'])('is planned, written and reset under the %s driver', async (driver) => {
+    const node = await protectedNode(`cgroupDriver: ${driver}`);
+    expect((await node.run('apply', '--dry-run')).stdout).toMatch(/^system.slice\n +low +0 -> 332Mi/m);
+    expect([node.low(), await node.after('apply'), node.low(`${SLICE}/kubelet.service`)]).toEqual([
+      0, 332, 0,
+    ]);
+    expect([await node.after('plan --check'), await node.after('reset')]).toEqual([332, 0]);
+    expect([await node.after('apply'), await node.after('reset --neutral')]).toEqual([332, 0]);
+  });
+
+  it.each([
+    ['leaves out streamed files', { cache: 3000 }, 332, false],
+    ['covers a leak, which would expose every service', { anon: 1100 }, 1232, false],
+    ['covers mapped files up to a tenth of the node, and warns', { mapped: 2000, cache: 2000 }, 641.6, true],
+  ])('%s', async (_, usage, mib, isCapped) => {
+    const node = await protectedNode();
+    node.use(usage);
+    const { warnings } = await node.run('apply');
+    expect(node.low()).toBeCloseTo(mib, 1);
+    expect(warnings.join().includes('map more than')).toBe(isCapped);
+  });
+
+  it('goes to each service too without memory_recursiveprot, also in the plan of a capture', async () => {
+    const node = await protectedNode();
+    const [mounts, capture] = [`${node.root}/proc/mounts`, `${node.root}.tar.gz`];
+    node.write(mounts, readFileSync(mounts, 'utf8').replace(',memory_recursiveprot', ''));
+    node.use({ anon: 60, mapped: 40 }, `${SLICE}/kubelet.service`);
+    await node.run('capture', capture);
+    expect((await run('plan', '--root', capture)).stdout).toMatch(/kubelet.service\n +low +0 -> 108Mi/);
+    expect(await node.after('apply', `${SLICE}/kubelet.service`)).toBe(108);
+    expect(await node.after('reset', `${SLICE}/kubelet.service`)).toBe(0);
+  });
+
+  it.each([
+    ['podruntime', 'cgroupDriver: cgroupfs', 332],
+    ['daemons.slice', 'cgroupDriver: systemd, kubeReservedCgroup: /daemons-kube.slice', 332],
+    ['user.slice', 'cgroupDriver: systemd', 0],
+  ])('in %s, with %s, is %iMi', async (name, kubelet, mib) => {
+    const node = await protectedNode(kubelet);
+    for (const unit of ['kubelet', 'containerd'])
+      rmSync(`${node.mount}/${SLICE}/${unit}.service`, { recursive: true });
+    renameSync(`${node.mount}/${SLICE}`, `${node.mount}/${name}`);
+    const { status, warnings } = await node.run('apply');
+    expect([status, node.low(name), warnings.join().includes('no top-level cgroup')]).toEqual([
+      0,
+      mib,
+      mib === 0,
+    ]);
+  });
+
+  it('goes to any slice that holds the kubelet, unless the pods are in it too', async () => {
+    const node = await protectedNode();
+    renameSync(`${node.mount}/${SLICE}`, `${node.mount}/node.slice`);
+    expect(await node.after('apply', 'node.slice')).toBe(332);
+    expect(await (await protectedNode('cgroupDriver: systemd, cgroupRoot: /system')).after('apply')).toBe(0);
+  });
+
+  it.each([
+    'profile: protect, memoryQos: {protectServices: false}',
+    'profile: protect, memoryQos: {reservationPolicy: TieredReservation}',
+    'profile: kubelet',
+  ])('is restored under %s', async (settings) => {
+    const node = await protectedNode();
+    await node.after('apply');
+    node.configure(settings);
+    expect(await node.after('apply')).toBe(0);
+  });
+
+  it("never goes below another writer's value, whether that came before or after", async () => {
+    const node = await protectedNode();
+    node.setLow(250);
+    expect(await node.after('apply')).toBe(332);
+    node.use({ anon: 10 });
+    expect(await node.after('apply')).toBe(250);
+    node.setLow(600);
+    expect(await node.after('apply')).toBe(600);
+    node.use({ anon: 700 });
+    expect([await node.after('apply'), await node.after('reset')]).toEqual([832, 600]);
+    await node.after('apply');
+    node.setLow(900);
+    expect((await node.run('reset')).warnings).toEqual([expect.stringContaining('it is left as it is')]);
+    expect(node.low()).toBe(900);
+  });
+
+  it('does not reduce the memory that counts as available', async () => {
+    const node = await protectedNode();
+    const signals = async () =>
+      (JSON.parse((await node.run('status', '-o', 'json')).stdout) as { signals: unknown[] }).signals.slice(
+        0,
+        2,
+      );
+    const before = await signals();
+    expect(JSON.stringify(before)).toContain('honestBytes');
+    await node.after('apply');
+    expect(await signals()).toEqual(before);
+  });
+
+  it('is kept up to date and repaired by the agent', async () => {
+    const node = await protectedNode();
+    const agent = new RunningNodeqos([
+      'run',
+      '--enforce',
+      '--root',
+      node.root,
+      '--listen',
+      'none',
+      '--interval',
+      '100ms',
+    ]);
+    onTestFinished(async () => {
+      await agent.kill();
+    });
+    const reaches = (mib: number) => agent.until(() => node.low() === mib, `${mib}Mi`);
+    await reaches(332);
+    node.setLow(0);
+    await reaches(332);
+    node.use({ anon: 500 });
+    await reaches(632);
+    node.use({ anon: 100 });
+    await reaches(232);
+  });
+});
+
+describe('the multi-generational LRU', () => {
+  async function onKernel(release: string) {
+    const node = await protectedNode();
+    node.write(`${node.root}/sys/kernel/mm/lru_gen/enabled`, '0x0007');
+    node.write(`${node.root}/proc/sys/kernel/osrelease`, release);
+    return node;
+  }
+
+  it.each([
+    ['6.12.9', 1],
+    ['5.14.0-503.el9', 1],
+    ['6.1.0-28-amd64', 0],
+  ])('on Linux %s is called leaky %i times by each command', async (release, count) => {
+    const node = await onKernel(release);
+    for (const command of ['doctor', 'status', 'plan', 'explain shop/db', 'run --once']) {
+      const { stdout, stderr, warnings } = await node.run(...command.split(' '));
+      const text = [stdout, stderr, ...warnings].join().replaceAll(/\s+/g, ' ');
+      expect(text.match(/not when the whole node is short/g) ?? [], command).toHaveLength(count);
+    }
+  });
+
+  it('is to be switched off only once the services are protected', async () => {
+    const node = await onKernel('6.12.9');
+    const suggestsClassic = async () =>
+      (await node.run('doctor', '-o', 'json')).stdout.includes('lru_gen/enabled');
+    expect(await suggestsClassic()).toBe(false);
+    await node.after('apply');
+    expect(await suggestsClassic()).toBe(true);
+  });
+});
