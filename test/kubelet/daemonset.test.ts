@@ -136,6 +136,10 @@ it(
       await chart.install('profile=protect,mode=enforce,conditions=true');
       await chart.expectPageCacheHarmless();
       await expectResetsRepaired(node, 'report');
+      const areServicesProtected = async (): Promise<boolean> =>
+        Number(await node.machine.succeed('cat /sys/fs/cgroup/system.slice/memory.low')) > 0;
+      await node.machine.succeed('systemctl daemon-reload');
+      await node.until('the services are protected after a daemon-reload', areServicesProtected);
       await chart.expectCommandsToSeeTheNode();
       await chart.expectNoStandInForBudget();
       await chart.expectJobEvicted();
@@ -154,6 +158,7 @@ it(
       await expectEviction(node);
 
       await rollOut(node, 'enforce', ['evict', 'reset']);
+      expect(await areServicesProtected()).toBe(false);
       expect(await limitsMib(node)).toEqual({});
     });
   },
