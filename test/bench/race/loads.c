@@ -3,12 +3,14 @@
 //   loads pod CGROUP OOM_SCORE_ADJ KIND HELD_MIB MIB_PER_SECOND GOAL_MIB [FILE FILE_MIB]
 //       Takes HELD_MIB, prints "ready" and waits for a line. Then works in steps of 2 MiB, and prints "started" after the
 //       first and "done" at the goal. KIND is hold, leak, deaf, fork, read or write. A leak stops at its goal, if it has one.
+//       The kind swing waits for no line: it grows to its goal, frees all of that, and starts over.
 //   loads container KIND HELD_MIB ...
 //       The same as the first process of a real container. All but the deaf print "SIGTERM" when it comes, and exit.
 //   loads trace GO_FIFO PODS_CGROUP TIMEOUT_MS [CGROUP...]
 //       Writes a line into the FIFO for each container. Then prints "MS left MIB" whenever that changes, and "MS frozen|thawed|ended
 //       INDEX", until just after the last has ended. What is left is MemAvailable, or the room in the pods' cgroup if less.
 //   loads watch PID...   Samples the node until it reads a line, then prints what it saw as JSON.
+//   loads pipes MIB      Holds kernel memory, which the kubelet counts as available.
 //   loads pin FILE...    Keeps files in memory.
 #define _GNU_SOURCE
 #include <fcntl.h>
@@ -48,10 +50,11 @@ static void write_file(const char *path, const char *text) {
 }
 
 // One call for many pages: a fault for each is ten times as slow in these machines.
-static void take(long bytes) {
+static void *take(long bytes) {
   int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE;
   void *memory = (void *)checked((long)mmap(NULL, bytes, PROT_READ | PROT_WRITE, flags, -1, 0), "mmap");
   madvise(memory, bytes, MADV_DONTFORK);
+  return memory;
 }
 
 static void hold(void) {
@@ -76,6 +79,16 @@ static void step(const char *kind, int file, off_t offset) {
   }
 }
 
+static void swing(long steps, double step_ms) {
+  for (void *parts[steps];;) {
+    for (long i = 0; i < steps; i++) {
+      parts[i] = take(STEP_MIB * MIB);
+      usleep(step_ms * 1e3);
+    }
+    for (long i = 0; i < steps; i++) checked(munmap(parts[i], STEP_MIB * MIB), "munmap");
+  }
+}
+
 static void work(int count, char **args) {
   const char *kind = args[0];
   long held_mib = atol(args[1]), goal_mib = atol(args[3]), file_mib = count > 4 ? atol(args[5]) : 1;
@@ -85,6 +98,7 @@ static void work(int count, char **args) {
   if (file != -1) checked(ftruncate(file, file_mib * MIB), args[4]);
   if (held_mib > 0) take(held_mib * MIB);
   puts("ready");
+  if (strcmp(kind, "swing") == 0) swing(goal_mib / STEP_MIB, step_ms);
   // Unbuffered, since containers share their input.
   char line;
   if (strcmp(kind, "hold") == 0 || read(STDIN_FILENO, &line, 1) != 1) hold();
@@ -219,6 +233,17 @@ static void pin(int count, char **paths) {
   hold();
 }
 
+static void pipes(long mib) {
+  static char block[MIB];
+  for (int ends[2]; mib > 0; mib--) {
+    checked(pipe(ends), "pipe");
+    checked(fcntl(ends[1], F_SETPIPE_SZ, sizeof block), "F_SETPIPE_SZ");
+    checked(write(ends[1], block, sizeof block), "write");
+  }
+  puts("ready");
+  hold();
+}
+
 int main(int count, char **args) {
   setlinebuf(stdout);
   if ((count == 8 || count == 10) && strcmp(args[1], "pod") == 0) pod(count - 2, args + 2);
@@ -226,5 +251,6 @@ int main(int count, char **args) {
   else if (count > 4 && strcmp(args[1], "trace") == 0) trace(count - 2, args + 2);
   else if (count > 2 && strcmp(args[1], "watch") == 0) watch(count - 2, args + 2);
   else if (count > 2 && strcmp(args[1], "pin") == 0) pin(count - 2, args + 2);
+  else if (count == 3 && strcmp(args[1], "pipes") == 0) pipes(atol(args[2]));
   else return 64;
 }

@@ -7,7 +7,7 @@ export interface PodPlan {
   readonly class: TestPodOptions['class'];
   readonly requestMib?: number;
   readonly limitMib?: number;
-  readonly kind: 'hold' | 'leak' | 'deaf' | 'fork' | 'read' | 'write';
+  readonly kind: 'hold' | 'leak' | 'deaf' | 'fork' | 'read' | 'write' | 'swing';
   readonly heldMib?: number;
   readonly mibPerSecond?: number;
   readonly goalMib?: number;

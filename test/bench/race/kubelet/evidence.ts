@@ -107,6 +107,18 @@ export function measure(evidence: Evidence): Measurement {
   return { pods, oomKills, ...memoryFigures(trace.filter(({ what }) => what === 'left')), records };
 }
 
+/** Two rounds as one run. The later one has the neighbours that survived the earlier one. */
+export function joinRounds<Round extends Measurement>(earlier: Round, later: Round): Round {
+  return {
+    ...later,
+    pods: [...earlier.pods.filter(({ isActor, endedBy }) => isActor || endedBy !== null), ...later.pods],
+    oomKills: [...earlier.oomKills, ...later.oomKills],
+    lowestMib: Math.min(earlier.lowestMib, later.lowestMib),
+    backMs: earlier.backMs === null || later.backMs === null ? null : Math.max(earlier.backMs, later.backMs),
+    records: [...earlier.records, ...later.records],
+  };
+}
+
 /** The actors whose containers the kernel saw end. */
 export function endedActors(trace: string, actors: readonly RacePod[]): readonly RacePod[] {
   return traceLines(trace).flatMap(({ what, value }) => (what === 'ended' ? (actors[value] ?? []) : []));

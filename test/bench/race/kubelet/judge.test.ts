@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { measure } from './evidence.ts';
+import { joinRounds, measure } from './evidence.ts';
 import { holdsAlso, remainingEntries, resultTable, verdict } from './judge.ts';
 
 const pod = (name: string, status = {}) => ({
@@ -66,8 +66,8 @@ describe('the race beside a kubelet', () => {
     ['it crashes', run('steady', { evictions: [], after: [exited('leaker', 1), BYSTANDER] }), 'invalid'],
     ['a budget leaves it to the kernel', run('budget', REFUSED), 'won'],
     ['it is killed in spite of its budget', run('budget', { ...REFUSED, noted: STARTED }), 'lost'],
-    ['a near miss survives', run('near-miss', DONE), 'won'],
-    ['a near miss is evicted', run('near-miss'), 'lost'],
+    ['a burst survives', run('fast-burst', DONE), 'won'],
+    ['a burst is evicted', run('fast-burst'), 'lost'],
     ['a cache fills', run('hot-cache', DONE, { unusedMib: 200 }), 'won'],
     ['a cache never fills', run('hot-cache', DONE, { unusedMib: 400 }), 'invalid'],
   ])('judges a run in which %s', (_, result, expected) => {
@@ -91,11 +91,17 @@ describe('the race beside a kubelet', () => {
     expect(run('several', { trace: `${trace}4000 left 10\n` }).backMs).toBeNull();
   });
 
+  it('counts each death of several rounds once', () => {
+    const after = [pod('bystander', { phase: 'Failed', reason: 'Evicted' })];
+    const rounds = [run('returning'), run('returning', { after }), run('returning', { others: [] })];
+    expect(resultTable([rounds.reduce(joinRounds)])).toContain('| 0 of 1 | nodeqos 3 | kubelet 1 |');
+  });
+
   it('repeats an invalid run, and never a lost one', () => {
-    const results = [run('near-miss'), run('near-miss', AT_REST, { seed: 2 })];
+    const results = [run('fast-burst'), run('fast-burst', AT_REST, { seed: 2 })];
     const seeds = (contestant: string, story: string) =>
       remainingEntries({ contestant, stories: [story], runs: undefined }, results).map(({ seed }) => seed);
-    expect(seeds('protect', 'near-miss')).toEqual([2, 3]);
+    expect(seeds('protect', 'fast-burst')).toEqual([2, 3]);
     expect([seeds('protect', 'steady').length, seeds('kubelet', 'steady').length]).toEqual([20, 3]);
   });
 

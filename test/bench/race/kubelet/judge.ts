@@ -3,6 +3,8 @@ import type { Ender, PodFate, Result } from './evidence.ts';
 import { CONTESTANTS, type Entry, STORIES, type Story, type StoryName, THRESHOLD_MIB } from './stories.ts';
 
 const RUNS = 3;
+/** A shorter freeze has missed the API server's pause, or has not lasted through it. */
+const HELD_MS = 2500;
 
 type Verdict = 'won' | 'lost' | 'invalid';
 
@@ -37,6 +39,7 @@ const ALSO: Readonly<Record<NonNullable<Story['also']>, (actor: PodFate, result:
   'SIGTERM and preStop': ({ notes }) => notes.includes('SIGTERM') && notes.includes('preStop'),
   DisruptionTarget: (_, { jobReason }) => jobReason === 'PodFailurePolicy',
   'frozen once': ({ freezes }) => freezes.length === 1 && freezes[0]?.end === 'thawed',
+  'held frozen': ({ freezes }) => freezes.length === 1 && (freezes[0]?.forMs ?? 0) > HELD_MS,
 };
 
 /** Whether what the story asks for besides has held. */
@@ -61,7 +64,7 @@ export function remainingEntries(
   return stories
     .flatMap((story) => {
       const { runs: more = RUNS }: Story = STORIES[story];
-      const length = runs ?? (contestant === 'protect' ? more : RUNS);
+      const length = runs ?? (contestant === 'protect' ? more : Math.min(more, RUNS));
       return Array.from({ length }, (_, index) => ({ contestant, story, seed: index + 1 }));
     })
     .toSorted((a, b) => a.seed - b.seed)
@@ -128,7 +131,7 @@ function alsoCell(runs: readonly Result[]): string {
   const { also }: Partial<Story> = first === undefined ? {} : STORIES[first.story];
   if (also === undefined) return '';
   const count = `${also}: ${runs.filter(holdsAlso).length} of ${runs.length}`;
-  if (also !== 'frozen once') return count;
+  if (!also.includes('frozen')) return count;
   const actors = runs.flatMap(({ pods }) => pods.filter(({ isActor }) => isActor));
   const frozenMs = actors.flatMap(({ freezes }) => freezes.map(({ forMs }) => forMs));
   return frozenMs.length === 0 ? '' : `${count}, for ${spread(frozenMs, Math.max, 0)} ms`;

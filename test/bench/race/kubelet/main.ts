@@ -15,8 +15,7 @@ const OPTIONS = {
   contestants: { array: true, choices: CONTESTANTS, describe: '[default: all]' },
   runs: {
     type: 'number',
-    describe:
-      'Runs of each story; 0 only prints the table [default: 3, and 20 of steady and unpaced for protect]',
+    describe: 'Runs of each story; 0 only prints the table [default: 1 to 20, by story]',
   },
   results: {
     type: 'string',
@@ -54,7 +53,7 @@ export async function raceBesideKubelet(args: readonly string[]): Promise<number
 
 /** Each contestant has a cluster and a machine of its own. */
 async function race(selection: Selection, file: string, interrupt: AbortSignal): Promise<void> {
-  await RaceNode.use(selection.contestant, async (node) => {
+  await RaceNode.use(selection.contestant, selection.stories, async (node) => {
     const entries = remainingEntries(selection, readResults(file));
     for (const [index, entry] of entries.entries()) {
       if (interrupt.aborted) return;

@@ -9,6 +9,7 @@ notes=/run/race pods=/sys/fs/cgroup/kubepods.slice audit=/var/lib/nodeqos/audit.
 prepare() {
   mkdir $notes
   mkfifo $notes/.go
+  [[ ! -e /app/java.tar ]] || tar -xf /app/java.tar -C /
   systemd-run --quiet --property=StandardError=append:/run/hooks busybox httpd -f -vv -p 127.0.0.1:8080 -h $notes
   # Free pages on per-CPU lists are missing from MemAvailable: tens of MiB after a kill, which would shift the next start.
   echo 1000 >/proc/sys/vm/percpu_pagelist_high_fraction
@@ -72,12 +73,42 @@ service() {
   systemd-run --quiet --collect --slice=system-growing.slice sh -c "echo | /app/loads container leak 0 $1 $2"
 }
 
+# hide MIB: from now on, holds this much kernel memory outside the pods.
+hide() {
+  [[ ! -e /sys/fs/cgroup/system.slice/hidden.service ]] || systemctl stop hidden
+  (($1 > 0)) || return 0
+  : >$notes/.hidden
+  systemd-run --quiet --collect --unit=hidden -p OOMScoreAdjust=-1000 -p StandardOutput=file:$notes/.hidden /app/loads pipes "$1"
+  until [[ -s $notes/.hidden ]]; do systemctl is-active --quiet hidden; done
+}
+
 # trace TIMEOUT_MS CONTAINER_ID...: lets the story take its course.
 trace() {
   local timeout_ms=$1 cgroups=() id
   shift
   for id; do cgroups+=("$pods"/{*,*/*}/"cri-containerd-$id.scope"); done
   exec /app/loads trace $notes/.go $pods "$timeout_ms" "${cgroups[@]}"
+}
+
+# trace_until MIB TIMEOUT_MS CONTAINER_ID...: the same in the background. Returns when less than MIB is available.
+trace_until() {
+  local key kib _ idle
+  trace "${@:2}" >$notes/.trace &
+  local tracer=$!
+  echo $tracer >$notes/.tracer
+  # A read that times out is a sleep that starts no process.
+  exec {idle}<> <(:)
+  while [[ -e /proc/$tracer/exe ]]; do
+    while read -r key kib _ && [[ $key != MemAvailable: ]]; do :; done </proc/meminfo
+    ((kib >> 10 >= $1)) || break
+    read -r -t 0.05 -u "$idle" _ || true
+  done
+}
+
+# Prints that trace once it has ended.
+whole_trace() {
+  while [[ -e /proc/$(<$notes/.tracer)/exe ]]; do sleep 1; done
+  cat $notes/.trace
 }
 
 # begin CONTAINER_ID...: the same for a story whose end the host decides.

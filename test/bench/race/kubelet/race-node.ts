@@ -1,6 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { seededStory } from '../plans.ts';
-import { containerId, endedActors, isEnded, measure, type RacePod, type Result } from './evidence.ts';
+import {
+  containerId,
+  endedActors,
+  isEnded,
+  joinRounds,
+  measure,
+  type RacePod,
+  type Result,
+} from './evidence.ts';
 import {
   type ContestantName,
   type Entry,
@@ -9,6 +17,7 @@ import {
   RESERVED_MIB,
   STORIES,
   type Story,
+  type StoryName,
   THRESHOLD_MIB,
 } from './stories.ts';
 import { isPodOf, StoryNode } from './story-node.ts';
@@ -17,15 +26,38 @@ import { BUDGETS, heldMibOf, JOBS, type Workload } from './workloads.ts';
 /** nodeqos remembers a fall of memory for this long, so an earlier one would give it a head start. */
 const QUIET_MS = 5000;
 const NOTICEABLE_MIB = 50;
+/** The kubelet's interval: an eviction that it begins late still belongs to the story. */
+const AFTERMATH_MS = 10_000;
+/** nodeqos takes evictions within two minutes for one shortage. */
+const BETWEEN_ROUNDS_MS = 120_000;
+/** At 100 MiB/s, this is less than a second before `protect` evicts. */
+const PAUSE_API_BELOW_MIB = 180;
 
-/** A node with a kubelet, its neighbours and one contestant, which stays up from run to run. */
+type Outcome = Omit<Result, keyof Entry | 'hostLoad'>;
+
+interface Cast {
+  readonly actors: readonly RacePod[];
+  readonly others: readonly RacePod[];
+}
+
+/** A node with a kubelet and one contestant, which stays up from run to run. */
 export class RaceNode {
   readonly #node: StoryNode;
   #quietSinceMs = 0;
 
   /** Boots one for `act`, which starts over if the machine breaks. */
-  static async use(contestant: ContestantName, act: (node: RaceNode) => Promise<void>): Promise<void> {
-    const options = { contestant, linux: '6.1', lru: 'classic', reservedMib: RESERVED_MIB } as const;
+  static async use(
+    contestant: ContestantName,
+    stories: readonly StoryName[],
+    act: (node: RaceNode) => Promise<void>,
+  ): Promise<void> {
+    const options = {
+      contestant,
+      linux: '6.1',
+      lru: 'classic',
+      reservedMib: RESERVED_MIB,
+      hasJava: stories.includes('jvm'),
+    } as const;
     await StoryNode.use(options, (node) => act(new RaceNode(node)));
   }
 
@@ -33,16 +65,36 @@ export class RaceNode {
     this.#node = node;
   }
 
-  /** A neighbour that ends after the story is counted in the next run: no time between two runs goes unjudged. */
-  async run(entry: Entry): Promise<Omit<Result, keyof Entry | 'hostLoad'>> {
-    const node = this.#node;
+  /** Each run has new neighbours, since nodeqos spares a pod only once. */
+  async run(entry: Entry): Promise<Outcome> {
     const story = seededStory<Story>(STORIES[entry.story], entry);
     const startMs = Date.now();
-    const others = await this.#neighbours();
-    const actors = await this.#stage(story);
+    let cast = await this.#stage(story, await this.#neighbours(story));
     await sleep(story.pauseMs);
-    const trace = await node.step('trace', story.timeoutMs, ...actors.map(containerId));
-    this.#quietSinceMs = performance.now();
+    let outcome = await this.#play(story, cast, { ...entry, startMs });
+    for (let round = 2; round <= (story.rounds ?? 1); round += 1) {
+      await sleep(BETWEEN_ROUNDS_MS);
+      const survivors = outcome.pods.flatMap(({ name, endedBy }) => (endedBy === null ? name : []));
+      cast = {
+        actors: await this.#start(story.pods.map((plan) => ({ ...plan, name: `${plan.name}-${round}` }))),
+        others: cast.others.filter(({ metadata }) => survivors.includes(metadata.name)),
+      };
+      await sleep(QUIET_MS);
+      outcome = joinRounds(outcome, await this.#play(story, cast, { ...entry, startMs }));
+    }
+    await this.#node.removeAllBut([]);
+    await this.#node.step('forget');
+    return outcome;
+  }
+
+  async #play(
+    story: Story,
+    { actors, others }: Cast,
+    { contestant, startMs }: Entry & { readonly startMs: number },
+  ): Promise<Outcome> {
+    const node = this.#node;
+    const trace = await this.#trace(story, actors);
+    const aftermath = sleep(AFTERMATH_MS);
     const unusedMib = story.cacheLeavesMib === undefined ? null : Number(await node.step('unused'));
 
     const ended = endedActors(trace, actors);
@@ -52,28 +104,36 @@ export class RaceNode {
     });
     const isJob = story.pods.some(({ owner }) => owner === 'Job');
     const jobReason = isJob && ended.length > 0 ? await this.#jobReason() : null;
-    await node.removeAllBut(NEIGHBOURS);
-    const after = [...settled.filter((pod) => !isNeighbour(pod)), ...(await node.pods())];
+    const kept = [...(story.neighbours ?? NEIGHBOURS), ...newcomersOf(story)];
+    await node.removeAllBut(kept);
+    await aftermath;
+    const after = [
+      ...settled.filter((pod) => !kept.some((one) => isPodOf(one, pod))),
+      ...(await node.pods()),
+    ];
     const noted = await node.step('evidence');
     const evictions = node.evictionsSince(startMs);
-    const { contestant } = entry;
     const measurement = measure({ contestant, actors, others, after, evictions, trace, noted });
-    for (const { name, isActor, endedBy } of measurement.pods)
-      if (!isActor && endedBy !== null) await node.remove((pod) => pod.metadata.name === name);
     return { ...measurement, jobReason, unusedMib };
   }
 
-  /** Starts those that the last run has ended, or all at first. */
-  async #neighbours(): Promise<readonly RacePod[]> {
-    const present = (await this.#node.pods()).filter(isNeighbour);
-    const missing = NEIGHBOURS.filter((one) => !present.some((pod) => isPodOf(one, pod)));
-    if (missing.length === 0) return present;
-    await this.#node.step('fill', heldMibOf(missing) + 2 * THRESHOLD_MIB);
-    return [...present, ...(await this.#start(missing))];
+  async #trace({ timeoutMs, apiPauseMs }: Story, actors: readonly RacePod[]): Promise<string> {
+    const node = this.#node;
+    const args = [timeoutMs, ...actors.map(containerId)];
+    if (apiPauseMs === undefined) return await node.step('trace', ...args);
+    await node.step('trace_until', PAUSE_API_BELOW_MIB, ...args);
+    await node.pauseApiServer(apiPauseMs);
+    return await node.step('whole_trace');
+  }
+
+  async #neighbours({ neighbours = NEIGHBOURS, hiddenMib = 0 }: Story): Promise<readonly RacePod[]> {
+    await this.#node.step('fill', heldMibOf(neighbours) + hiddenMib + 2 * THRESHOLD_MIB);
+    await this.#node.step('hide', hiddenMib);
+    return await this.#start(neighbours);
   }
 
   /** Starts the story's pods, which wait for the signal, and leaves the node at rest at the story's distance from the threshold. */
-  async #stage(story: Story): Promise<readonly RacePod[]> {
+  async #stage(story: Story, neighbours: readonly RacePod[]): Promise<Cast> {
     const node = this.#node;
     const leftMib = THRESHOLD_MIB + story.leadMib;
     const fill = async (mib: number): Promise<void> => {
@@ -81,7 +141,7 @@ export class RaceNode {
     };
     // kubepods is filled by the leaker itself, while the node keeps room.
     const isPods = story.limit === 'kubepods';
-    await fill(isPods ? NODE_MIB : heldMibOf(story.pods) + leftMib);
+    await fill(isPods ? NODE_MIB : heldMibOf([...story.pods, ...newcomersOf(story)]) + leftMib);
     const sizes = {
       ...(isPods && { heldMib: Number(await node.step('room')) - leftMib }),
       ...(story.cacheLeavesMib !== undefined && {
@@ -89,11 +149,12 @@ export class RaceNode {
       }),
     };
     const actors = await this.#start(story.pods.map((plan) => ({ ...plan, ...sizes })));
+    const others = [...neighbours, ...(await this.#start(newcomersOf(story)))];
     if (!isPods) await fill(leftMib);
     if (story.pods.some(({ hasBudget }) => hasBudget))
       await node.until('the budget counts its pod', () => this.#isBudgetKnown());
     await sleep(Math.max(0, this.#quietSinceMs + QUIET_MS - performance.now()));
-    return actors;
+    return { actors, others };
   }
 
   async #start(workloads: readonly Workload[]): Promise<readonly RacePod[]> {
@@ -122,6 +183,6 @@ export class RaceNode {
   }
 }
 
-function isNeighbour(pod: RacePod): boolean {
-  return NEIGHBOURS.some((one) => isPodOf(one, pod));
+function newcomersOf({ newcomer }: Story): readonly Workload[] {
+  return newcomer === undefined ? [] : [newcomer];
 }

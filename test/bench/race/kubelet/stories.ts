@@ -1,3 +1,4 @@
+import { JVM } from './jvm.ts';
 import type { Workload } from './workloads.ts';
 
 export const NODE_MIB = 3072;
@@ -13,6 +14,16 @@ export interface Story {
   /** What is to become of the story's pods: ended before the kernel does it, left alone, or left to the kubelet and the kernel. */
   readonly aim: 'end' | 'survive' | 'spare';
   readonly pods: readonly Workload[];
+  /** In place of the usual ones. */
+  readonly neighbours?: readonly Workload[];
+  /** A neighbour that starts last, a few seconds before the story. */
+  readonly newcomer?: Workload;
+  /** Kernel memory outside the pods, which the kubelet counts as available. */
+  readonly hiddenMib?: number;
+  /** The API server is paused for this long, from just before the eviction. */
+  readonly apiPauseMs?: number;
+  /** How many times its pods come, beside the same neighbours. */
+  readonly rounds?: number;
   /** How far above the threshold memory is at the start. */
   readonly leadMib: number;
   /** Where memory runs short; on the node unless stated. */
@@ -21,18 +32,16 @@ export interface Story {
   readonly cacheLeavesMib?: number;
   readonly timeoutMs: number;
   /** What has to hold as well. */
-  readonly also?: 'SIGTERM and preStop' | 'DisruptionTarget' | 'frozen once';
-  /** Runs of `protect`, where they are more than those of the others. */
+  readonly also?: 'SIGTERM and preStop' | 'DisruptionTarget' | 'frozen once' | 'held frozen';
+  /** Runs of `protect`, if not three. The others get at most three. */
   readonly runs?: number;
 }
 
 const SMALL = { class: 'Burstable', requestMib: 16, kind: 'hold', heldMib: 24 } as const;
 
-/**
- * On the node in every story. In the kubelet's order `bystander`, `small-low` and `large` come before a leaker. The memory of none would
- * put the shortage off for long, so none may go in its place.
- */
-export const NEIGHBOURS: readonly Workload[] = [
+const LARGE = { name: 'large', class: 'Burstable', requestMib: 64, kind: 'hold', heldMib: 500 } as const;
+
+const ALL_BUT_LARGE: readonly Workload[] = [
   {
     name: 'database',
     class: 'Guaranteed',
@@ -43,11 +52,24 @@ export const NEIGHBOURS: readonly Workload[] = [
     priority: 'high',
   },
   { name: 'web', class: 'Burstable', requestMib: 96, limitMib: 192, kind: 'hold', heldMib: 64 },
-  { name: 'large', class: 'Burstable', requestMib: 64, kind: 'hold', heldMib: 500 },
   { name: 'bystander', class: 'BestEffort', kind: 'hold', heldMib: 40, priority: 'low' },
   { name: 'small-low', ...SMALL, priority: 'low' },
   { name: 'small-high', ...SMALL, priority: 'high' },
 ];
+
+/** In the kubelet's order, `bystander`, `small-low` and `large` come before most leakers. */
+export const NEIGHBOURS: readonly Workload[] = [...ALL_BUT_LARGE, LARGE];
+
+const SWINGS_MIB: Readonly<Record<string, number>> = {
+  'small-low': 16,
+  'small-high': 24,
+  bystander: 28,
+  large: 30,
+};
+const SWINGING = NEIGHBOURS.map((one): Workload => {
+  const goalMib = SWINGS_MIB[one.name];
+  return goalMib === undefined ? one : { ...one, kind: 'swing', goalMib, mibPerSecond: 7 };
+});
 
 const LEAKER = {
   name: 'leaker',
@@ -59,6 +81,20 @@ const LEAKER = {
 const STEADY = { aim: 'end', pods: [LEAKER], leadMib: 200, timeoutMs: 90_000 } as const;
 /** More than any machine reaches. */
 const UNPACED = 1e6;
+/** It starts just within its request, and the kubelet would evict most neighbours first. */
+const SERVICE = { ...LEAKER, kind: 'leak', priority: 'high', requestMib: 512, heldMib: 500 } as const;
+const CREEPING = {
+  aim: 'end',
+  pods: [{ ...SERVICE, mibPerSecond: 5 }],
+  leadMib: 50,
+  timeoutMs: 360_000,
+} as const;
+
+/** It goes 300 MiB beyond its request and leaves about 140. The kubelet then checks at least once more. */
+function burst(mibPerSecond: number, timeoutMs: number): Story {
+  const pods = [{ ...SERVICE, name: 'burster', mibPerSecond, goalMib: 312 }];
+  return { aim: 'survive', pods, leadMib: 152, timeoutMs };
+}
 
 export const STORIES = {
   steady: { ...STEADY, runs: 20 },
@@ -80,6 +116,25 @@ export const STORIES = {
     also: 'frozen once',
   },
   kubepods: { ...STEADY, limit: 'kubepods' },
+  'kubepods-unpaced': {
+    ...STEADY,
+    pods: [{ ...LEAKER, mibPerSecond: UNPACED }],
+    leadMib: 400,
+    limit: 'kubepods',
+  },
+  priority: { ...STEADY, pods: [SERVICE] },
+  creeping: CREEPING,
+  swinging: { ...CREEPING, pods: [{ ...SERVICE, mibPerSecond: 4 }], neighbours: SWINGING },
+  newcomer: { ...STEADY, pods: [SERVICE], leadMib: 100, neighbours: ALL_BUT_LARGE, newcomer: LARGE },
+  hidden: { ...STEADY, pods: [SERVICE], leadMib: 100, hiddenMib: 150 },
+  'within-request': { ...STEADY, pods: [{ ...SERVICE, heldMib: 200, mibPerSecond: 30 }], leadMib: 140 },
+  // The limit would fit if the neighbours of lower priority gave up what they hold beyond their requests.
+  limited: { ...STEADY, pods: [{ ...SERVICE, limitMib: 1150 }], runs: 1 },
+  jvm: { ...CREEPING, neighbours: [...ALL_BUT_LARGE, JVM], runs: 1 },
+  'paused-api': { ...STEADY, pods: [SERVICE], apiPauseMs: 4000, also: 'held frozen', runs: 1 },
+  returning: { ...STEADY, pods: [{ ...SERVICE, mibPerSecond: 30 }], leadMib: 100, rounds: 3, runs: 1 },
+  'slow-burst': burst(20, 32_000),
+  'fast-burst': burst(100, 16_000),
   // Its file is sized at the start. It is reread for longer than the kubelet's interval.
   'hot-cache': {
     aim: 'survive',
@@ -87,13 +142,6 @@ export const STORIES = {
     leadMib: 400,
     cacheLeavesMib: 200,
     timeoutMs: 13_000,
-  },
-  // It looks like `steady` until it stops, 50 MiB short of the threshold.
-  'near-miss': {
-    aim: 'survive',
-    pods: [{ ...LEAKER, name: 'starter', goalMib: 150 }],
-    leadMib: 200,
-    timeoutMs: 6000,
   },
 } as const satisfies Record<string, Story>;
 

@@ -1,4 +1,5 @@
 import { basename } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Api } from '../../../cluster/api.ts';
 import { missingBinaries } from '../../../cluster/binaries.ts';
 import { ControlPlane, WHOLE_CLUSTER_NODE } from '../../../cluster/control-plane.ts';
@@ -9,6 +10,7 @@ import { KubeletNode, PODS } from '../../../kubelet/kubelet-node.ts';
 import { builtImage } from '../../../package/support/built.ts';
 import { racePrograms } from '../programs.ts';
 import { isEnded, isRunning, type RacePod } from './evidence.ts';
+import { javaFiles } from './jvm.ts';
 import { type ContestantName, NODE_MIB } from './stories.ts';
 import {
   BUDGETS,
@@ -30,6 +32,8 @@ export interface StoryNodeOptions {
   /** Only the kernel `psi` has the multi-generational one. */
   readonly lru: 'classic' | 'mglru';
   readonly reservedMib: number;
+  /** The machine has what the workload of jvm.ts needs. */
+  readonly hasJava?: boolean;
 }
 
 /** What has to be installed first; undefined if nothing. */
@@ -59,7 +63,7 @@ export class StoryNode {
 
   /** Starts one for `act`, which starts over on a new machine if this one breaks. */
   static async use(options: StoryNodeOptions, act: (node: StoryNode) => Promise<void>): Promise<void> {
-    const { contestant, linux, lru, reservedMib } = options;
+    const { contestant, linux, lru, reservedMib, hasJava } = options;
     const images = contestant === 'protect' ? [builtImage()] : [];
     const plane = await ControlPlane.startWhole();
     try {
@@ -75,7 +79,12 @@ export class StoryNode {
         driver: 'systemd',
         runtime: 'runc',
         configuration: { kubeReserved: { memory: `${reservedMib}Mi` } },
-        files: ['test/bench/race/kubelet/race-node.sh', ...(await racePrograms(plane.folder)), ...images],
+        files: [
+          'test/bench/race/kubelet/race-node.sh',
+          ...(await racePrograms(plane.folder)),
+          ...(hasJava === true ? await javaFiles(plane.folder) : []),
+          ...images,
+        ],
       } as const;
       await KubeletNode.use(plane, machine, async (kubeletNode) => {
         const node = new StoryNode(plane, kubeletNode);
@@ -110,6 +119,10 @@ export class StoryNode {
     return this.#plane.audit
       .requests()
       .filter(({ permission, atMs }) => permission === 'create pods/eviction' && atMs >= startMs);
+  }
+
+  async pauseApiServer(ms: number): Promise<void> {
+    await this.#plane.whileHanging(() => sleep(ms));
   }
 
   /** Does not wait for them to start. */

@@ -25,6 +25,8 @@ interface Setting {
   readonly unpackMib?: number;
   /** What the container runs, if it does more than `loads`. It has /data. */
   readonly script?: string;
+  /** Paths of the node, by where the container has them. */
+  readonly hostPaths?: Readonly<Record<string, string>>;
 }
 
 export type Workload = PodPlan & Setting;
@@ -53,6 +55,7 @@ export function objectsOf(plan: Workload): readonly (readonly [string, object])[
 
 function podSpec(plan: Workload): object {
   const { owner, preStop, priority, unpackMib, script } = plan;
+  const hostPaths = Object.entries({ '/loads': '/app/loads', ...plan.hostPaths });
   const shell = (text: string): readonly string[] => ['/bin/busybox', 'sh', '-ec', text];
   const hooks = {
     // A web server of the node notes it. To start a process in a container can take this machine all of the second that a hook has.
@@ -70,7 +73,7 @@ function podSpec(plan: Workload): object {
     resources: resourcesOf(plan),
     lifecycle: preStop === undefined ? undefined : { preStop: hooks[preStop] },
     volumeMounts: [
-      { name: 'loads', mountPath: '/loads', readOnly: true },
+      ...hostPaths.map(([mountPath], index) => ({ name: `host-${index}`, mountPath, readOnly: true })),
       { name: 'notes', mountPath: NOTES },
       ...((plan.fileMib ?? unpackMib ?? script) === undefined ? [] : [{ name: 'data', mountPath: '/data' }]),
     ],
@@ -95,7 +98,7 @@ function podSpec(plan: Workload): object {
     initContainers: unpackMib === undefined ? [] : [unpack(unpackMib)],
     containers: [container],
     volumes: [
-      { name: 'loads', hostPath: { path: '/app/loads' } },
+      ...hostPaths.map(([, path], index) => ({ name: `host-${index}`, hostPath: { path } })),
       { name: 'notes', hostPath: { path: NOTES } },
       { name: 'data', emptyDir: {} },
     ],
