@@ -26,7 +26,7 @@ import {
 } from '../../decide/eviction/thresholds/memory-headroom.ts';
 import { Failure } from '../../exit.ts';
 import { configurationPaths, warnWithoutKubelet, withPodsFromApi } from '../../inputs/configuration.ts';
-import { kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
+import { type KubeletInputs, kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
 import { machineOf, nodeObjectOf } from '../../inputs/machine.ts';
 import type { LoadContext, NodeParams } from '../../inputs/params.ts';
 import { type InputRoot, loadRoot } from '../../inputs/root.ts';
@@ -38,6 +38,7 @@ import { readHiddenMemory } from '../../observe/node/own-memory.ts';
 import type { NodeRoot } from '../../observe/node/root.ts';
 import { checkInputs } from './inputs.ts';
 import { type ProfileReport, profileReport } from './profile-report.rules.ts';
+import { softThresholdWarning } from './soft-threshold.rules.ts';
 
 export interface ConfigReport {
   readonly apiVersion: typeof API_VERSION;
@@ -125,7 +126,14 @@ function checkFiles(
   const useless =
     kubelet.settings === undefined ? [] : thresholdsBehindKubelet(kubelet.settings, nodeqos, facts);
   const report = configReport(
-    { ...kubelet, warnings: [...kubelet.warnings, ...missing] },
+    {
+      ...kubelet,
+      warnings: [
+        ...kubelet.warnings,
+        ...missing,
+        ...softFindings(inputs, kubelet.settings && softThresholdWarning(kubelet.settings, nodeqos, facts)),
+      ],
+    },
     {
       ...nodeqosReading,
       warnings: [
@@ -144,6 +152,20 @@ function checkFiles(
     },
     paths: configurationPaths(params, inputs.paths),
   };
+}
+
+/** Names the source that sets evictionSoft last: the flags, a drop-in, or the main file. */
+function softFindings(
+  { flags, main, dropIns }: KubeletInputs,
+  message: string | undefined,
+): readonly Finding[] {
+  if (message === undefined) return [];
+  const path = 'evictionSoft';
+  const source =
+    flags?.fields[path] === undefined
+      ? (dropIns.findLast(({ text }) => /\bevictionSoft\b/.test(text)) ?? main)
+      : flags;
+  return [{ file: source?.file ?? 'KubeletConfiguration', path, message }];
 }
 
 function versionReport(version: KubeletVersion, settings: KubeletSettings | undefined): VersionReport {

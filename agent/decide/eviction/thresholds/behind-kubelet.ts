@@ -52,7 +52,8 @@ function covers(
   return amountIn(value, capacityBytes) >= amountIn(own.value, capacityBytes);
 }
 
-function statedText({ signal, value }: Threshold): string {
+/** A threshold's amount or percentage, as a configuration would state it. */
+export function statedText({ signal, value }: Threshold): string {
   return 'quantity' in value
     ? amountText(signal, value.quantity)
     : `${Number((value.percentage * 100).toFixed(3))}%`;
