@@ -29,6 +29,8 @@ export interface NodeSetup extends PodSetup {
   readonly driverWarnings: readonly Warning[];
   /** Set by `withPublishedKubelet` if the kubelet's files are out of sight, or its Node contradicts them. */
   readonly kubeletWarning?: Warning;
+  /** Set if amounts were inferred from the Node: the limit of kubepods that told the reservations from the threshold. */
+  readonly inferredFrom?: { readonly podsLimitBytes: bigint | undefined };
 }
 
 /** The answer to OnNodeParams always has a root. */

@@ -50,8 +50,7 @@ export function withPublishedKubelet<Setup extends NodeSetup>(
   params: NodeParams,
 ): Setup {
   const { inputs, settings } = reread(setup, published);
-  const limit = setup.root?.cgroups.readFile(`${setup.layout.kubepods}/memory.max`);
-  const podsLimitBytes = limit?.kind === 'read' ? parseCounter(limit.text) : undefined;
+  const podsLimitBytes = readPodsLimit(setup);
   const differs = published?.memory && disagreement(settings, published.memory, podsLimitBytes);
   const hasFiles = inputs.main !== undefined || inputs.dropIns.length > 0;
   const corrected = hasFiles || unreadFiles(inputs) === undefined ? withHigherThreshold : withImpliedAmounts;
@@ -61,12 +60,23 @@ export function withPublishedKubelet<Setup extends NodeSetup>(
     kubelet,
     policy: memoryQosPolicy(kubelet, setup.nodeqos, params.policy),
     texts: { ...setup.texts, kubelet: inputs },
+    inferredFrom: differs && { podsLimitBytes },
     kubeletWarning: warningOf(inputs, differs, {
       areMounted: params.files.areMounted === true,
       hasNode: published?.memory !== undefined,
       isFromApi: setup.nodeqos.pods.source === 'api',
     }),
   };
+}
+
+/** Until the kubelet has limited kubepods, a reservation that only the Node shows is mistaken for a threshold. */
+export function isInferenceOutdated(setup: NodeSetup): boolean {
+  return setup.inferredFrom !== undefined && setup.inferredFrom.podsLimitBytes !== readPodsLimit(setup);
+}
+
+function readPodsLimit({ root, layout }: NodeSetup): bigint | undefined {
+  const limit = root?.cgroups.readFile(`${layout.kubepods}/memory.max`);
+  return limit?.kind === 'read' ? parseCounter(limit.text) : undefined;
 }
 
 function reread(

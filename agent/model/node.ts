@@ -17,6 +17,10 @@ export interface MemoryDetails {
   readonly honestAloneBytes?: bigint;
   /** What the cache of ZFS can give back: part of `honestBytes`, and not of MemAvailable. */
   readonly arcBytes?: bigint;
+  /** What a raised vm.watermark_scale_factor takes off MemAvailable. It is part of `honestBytes`. */
+  readonly watermarkBytes?: bigint;
+  /** Slab that the kernel calls reclaimable although it is in use. It is not part of `honestBytes`. */
+  readonly slabInUseBytes?: bigint;
   /** The active page cache that the kubelet's number counts as used and the honest one does not; absent if there is none. */
   readonly activeCacheBytes?: bigint;
   /** Set for the eviction of a pod that grows beyond its request: the page cache that others keep reading. It counts as used. */
@@ -39,6 +43,8 @@ export const MEMORY_DETAILS = [
   'limitBytes',
   'honestAloneBytes',
   'arcBytes',
+  'watermarkBytes',
+  'slabInUseBytes',
   'activeCacheBytes',
   'cacheInUseBytes',
   'lowProtectedBytes',
@@ -161,12 +167,13 @@ export interface NestedMemory {
   readonly limitBytes: bigint | undefined;
   /** The counterpart of MemAvailable under that limit, or under the capacity. */
   readonly freeableBytes: bigint;
+  readonly slabInUseBytes?: bigint;
   /** Undefined if /proc/meminfo does not describe the host. */
   readonly host: HostUse | undefined;
 }
 
 /** The numbers behind honest availability and the ladder that every tick reads anyway. */
-export interface MemoryTotals {
+export interface MemoryTotals extends Pick<MemoryDetails, 'watermarkBytes' | 'slabInUseBytes'> {
   readonly memAvailableBytes?: bigint;
   /** What the cache of ZFS can give back; undefined without ZFS. */
   readonly arcBytes?: bigint;
@@ -174,6 +181,7 @@ export interface MemoryTotals {
   readonly activeFileBytes?: bigint;
   /** The counterpart of MemAvailable under the memory.max of the pods' cgroup. */
   readonly podsFreeableBytes?: bigint;
+  readonly podsSlabInUseBytes?: bigint;
   /** Absent unless the node is a container. */
   readonly nested?: NestedMemory;
   /** Absent on a node without swap. */

@@ -174,6 +174,8 @@ export interface PodUsage {
   readonly reclaimableSlabBytes?: bigint;
   /** Huge pages within its working set; only a mount with memory_hugetlb_accounting charges them. */
   readonly hugetlbBytes?: bigint;
+  /** The part of its working set that memory.stat does not show yet, and that may well be page cache. */
+  readonly unflushedBytes?: bigint;
   /** It is stuck at memory.high on a node without room, and `stuckContainers.withoutRoom` is `evict-first`. */
   readonly isStuck?: true;
   /** Memory that is in swap only; absent on a node without swap. */
@@ -213,6 +215,7 @@ export const USAGE_NUMBERS = [
   'activeFileBytes',
   'reclaimableSlabBytes',
   'hugetlbBytes',
+  'unflushedBytes',
   'swapBytes',
   'processCount',
   'taskCount',

@@ -33,6 +33,8 @@ const FOR_PRESSURE: EvictionOrder = {
     expectedGrowthBytes: 1n,
     honestBytes: 0n,
     arcBytes: 1n,
+    watermarkBytes: 1n,
+    slabInUseBytes: 1n,
     activeCacheBytes: 1n,
     cacheInUseBytes: 1n,
     lowProtectedBytes: 1n,

@@ -10,9 +10,11 @@ import { derivesThresholds } from '../../../config/policy.ts';
 import { MEMORY_SIGNALS } from '../../decide/eviction/signals/memory-trend.ts';
 import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
 import { driverOf, machineOf, withKubeletsCapacity } from '../../inputs/machine.ts';
+import { isInferenceOutdated } from '../../inputs/published-kubelet.ts';
 import { interruptibly } from '../../io.ts';
 import type { MachineChange } from '../../model/agent-event.ts';
 import { type Machine, memoryCapacityOf, readMeminfo } from '../../observe/node/machine.ts';
+import { hasNewKubeletFlags } from '../../observe/node/running-kubelet.ts';
 import type { Evictor } from '../../ports.ts';
 import { counted } from '../../text/human.ts';
 import { writablePaths } from '../limits/write-session.ts';
@@ -135,7 +137,13 @@ function evictionModeCheck(daemon: Daemon): () => void {
     if (nowMs - checkedAtMs < CHECK_INTERVAL_MS && !hasNewSource && !isResized && !hasNewKubelet) return;
     checkedAtMs = nowMs;
     followEvictionMode(daemon);
+    if (hasKubeletChanged(daemon)) daemon.reload.request();
   };
+}
+
+/** An agent that starts before the kubelet has seen neither its flags nor the limit that it gives kubepods. */
+function hasKubeletChanged({ inputs: { node, resolvedMode }, env }: Daemon): boolean {
+  return isInferenceOutdated(node) || (resolvedMode.node.hasKubelet && hasNewKubeletFlags(env.root.files));
 }
 
 /** Gives the agent the mode and the thresholds of this moment. */

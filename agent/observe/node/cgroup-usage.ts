@@ -16,6 +16,7 @@ import type { Compatibility } from '../../decide/pods/resources.ts';
 import type { Pod, PodUsage, UsageByUid, UsageDetail } from '../../model/pod.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import type { SwapUse } from './node-counters.ts';
+import { CHARGE_KEYS, readMaxLagBytes, unflushedBytes } from './stat-lag.ts';
 
 /** Stands in for the listing of a cgroup without children, which costs more than reading its files. */
 const LEAF: DirectoryRead = { kind: 'read', directories: [], files: [] };
@@ -47,6 +48,7 @@ export function readCgroupUsage(
   const usage = new Map<string, PodUsage>();
   const absent: Warning[] = [];
   const unreadable: Warning[] = [];
+  const maxLagBytes = readMaxLagBytes(cgroups);
   for (const pod of pods) {
     if (isFinished(pod) || pod.cgroupUid === undefined) continue;
     const cgroup = layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
@@ -57,7 +59,7 @@ export function readCgroupUsage(
       continue;
     }
     const reader = new CgroupReader(cgroups);
-    const memory = cgroup === undefined ? {} : readMemory(reader, pod, cgroup);
+    const memory = cgroup === undefined ? {} : readMemory(reader, pod, cgroup, maxLagBytes);
     if (cgroup === undefined || (reader.warnings.length > 0 && isMissing(cgroups, cgroup))) {
       absent.push(absentCgroup(pod, cgroup));
       continue;
@@ -118,11 +120,20 @@ function absentCgroup(pod: Pod, cgroup: string | undefined): Warning {
   return podWarning('no-cgroup', name, `${name} has ${where}: its usage is not known`);
 }
 
-function readMemory(reader: CgroupReader, pod: Pod, cgroup: string): PodUsage {
+function readMemory(
+  reader: CgroupReader,
+  pod: Pod,
+  cgroup: string,
+  maxLagBytes: bigint | undefined,
+): PodUsage {
   const name = `${pod.namespace}/${pod.name}`;
   const consequence = 'the working set is not known';
   const current = reader.counter(cgroup, 'memory.current', name, consequence);
-  const keys = { needed: ['inactive_file'], wanted: ['active_file', 'slab_reclaimable', 'hugetlb'] } as const;
+  const charges = maxLagBytes === undefined ? [] : CHARGE_KEYS;
+  const keys = {
+    needed: ['inactive_file'],
+    wanted: ['active_file', 'slab_reclaimable', 'hugetlb', ...charges],
+  } as const;
   const stat = reader.memoryStat(cgroup, keys, name, consequence);
   return {
     ...(current === undefined || stat.inactive_file === undefined
@@ -132,6 +143,7 @@ function readMemory(reader: CgroupReader, pod: Pod, cgroup: string): PodUsage {
       activeFileBytes: stat.active_file,
       reclaimableSlabBytes: stat.slab_reclaimable,
       hugetlbBytes: stat.hugetlb,
+      unflushedBytes: unflushedBytes(current, stat, maxLagBytes),
     }),
   };
 }
@@ -179,12 +191,13 @@ function workingSetOf(cgroups: FileTree, cgroup: string): bigint | undefined {
   return workingSetInText(current, textOf(cgroups, `${cgroup}/memory.stat`));
 }
 
-/** Pages in the swap cache are in memory too, and so in the working set. */
+/** The swap cache and the compressed pages of zswap are in memory too, and so in the working set. */
 function swappedBytes(cgroups: FileTree, cgroup: string): bigint | undefined {
   const bytes = parseCounter(textOf(cgroups, `${cgroup}/memory.swap.current`));
   if (bytes === undefined || bytes === 0n) return bytes;
-  const cached = flatKeyedValue(textOf(cgroups, `${cgroup}/memory.stat`), 'swapcached') ?? 0n;
-  return bytes > cached ? bytes - cached : 0n;
+  const stat = textOf(cgroups, `${cgroup}/memory.stat`);
+  const resident = (flatKeyedValue(stat, 'swapcached') ?? 0n) + (flatKeyedValue(stat, 'zswap') ?? 0n);
+  return bytes > resident ? bytes - resident : 0n;
 }
 
 /** The processes in a cgroup and below it, as the kubelet counts them: without their threads. */

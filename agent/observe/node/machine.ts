@@ -80,7 +80,7 @@ export function observeMachine(root: NodeRoot): MachineObservation {
 }
 
 /** Numbers of /proc/meminfo by key; those in kB as bytes, plain counts as they are. */
-type Meminfo = Pick<ReadonlyMap<string, bigint>, 'get' | 'has'>;
+export type Meminfo = Pick<ReadonlyMap<string, bigint>, 'get' | 'has'>;
 
 const MEMINFO_VALUE = /[ \t]+(\d+)( kB)?[ \t\r]*$/my;
 

@@ -7,6 +7,7 @@ import { greatest, least } from '../../../config/numbers/bytes.ts';
 import { withArc } from '../../decide/eviction/signals/honest.ts';
 import type { KubepodsMemory, NodeCounters } from '../../decide/eviction/signals/signals.ts';
 import type { MemoryTotals, NodeFilesystems, Pressure } from '../../model/node.ts';
+import { readNodeSlabInUseBytes, readSlabInUseBytes, readWatermarkBytes } from './available-memory.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import { filesystemsOf } from './disk.ts';
 import { hugepageReservation, type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
@@ -34,6 +35,8 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
     memAvailableBytes: meminfo.get('MemAvailable'),
     activeFileBytes: stat.active_file,
     arcBytes: readArcBytes(root.files),
+    watermarkBytes: readWatermarkBytes(root.files, meminfo, machine),
+    slabInUseBytes: readNodeSlabInUseBytes(root.files, meminfo),
     swapFreeBytes: swapFreeIn(meminfo),
     cacheTurnoverBytes:
       stat.file === undefined || stat.pgsteal === undefined
@@ -49,7 +52,7 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
   };
   if (machine.nesting === undefined) return { counters, warnings: reader.warnings };
   const hostBytes = machine.nesting.hasOwnMeminfo ? undefined : meminfo.get('MemTotal');
-  const ofContainer = readContainer(root.cgroups, reader, { counters, stat, hostBytes });
+  const ofContainer = readContainer(root, reader, { counters, stat, hostBytes });
   return { counters: { ...counters, ...ofContainer }, warnings: reader.warnings };
 }
 
@@ -64,7 +67,7 @@ interface ReadSoFar {
 
 /** What a node that is a container has in its root cgroup, in place of the host's numbers in /proc. */
 function readContainer(
-  cgroups: FileTree,
+  { files, cgroups }: NodeRoot,
   reader: CgroupReader,
   { counters, stat, hostBytes }: ReadSoFar,
 ): Partial<CountersRead['counters']> {
@@ -79,6 +82,7 @@ function readContainer(
     nested: {
       limitBytes: sizeBytes < capacityBytes ? sizeBytes : undefined,
       freeableBytes: greatest(sizeBytes - ownBytes, 0n),
+      slabInUseBytes: slabInUseOf(files, stat),
       host:
         hostBytes === undefined || hostFreeBytes === undefined
           ? undefined
@@ -100,11 +104,19 @@ function takenBytes(
     : currentBytes - inactive - active - slab / 2n;
 }
 
+/** How much is in use of the slab that `takenBytes` counts as free. */
+function slabInUseOf(
+  files: FileTree,
+  { inactive_file: inactive = 0n, active_file: active = 0n, slab_reclaimable: slab = 0n }: CacheStat,
+): bigint | undefined {
+  return readSlabInUseBytes(files, slab / 2n, inactive + active);
+}
+
 function readKubepods(
   root: NodeRoot,
   cgroup: string,
   reader: CgroupReader,
-): { readonly kubepods?: KubepodsMemory; readonly podsFreeableBytes?: bigint } {
+): { readonly kubepods?: KubepodsMemory } & Pick<MemoryTotals, 'podsFreeableBytes' | 'podsSlabInUseBytes'> {
   // The listing tells missing from forbidden, but is too slow for every tick.
   if (root.cgroups.inodeOf(cgroup) === undefined && root.cgroups.readDirectory(cgroup).kind === 'missing') {
     const name = root.cgroups.nameOf(cgroup);
@@ -126,7 +138,7 @@ function readKubepods(
   const usedBytes = takenBytes(currentBytes, stat);
   if (typeof max !== 'bigint' || usedBytes === undefined || stat.active_file === undefined)
     return { kubepods };
-  return { kubepods, podsFreeableBytes: max - usedBytes };
+  return { kubepods, podsFreeableBytes: max - usedBytes, podsSlabInUseBytes: slabInUseOf(root.files, stat) };
 }
 
 /** What leaks and fork bombs fill, besides AnonPages. */

@@ -15,6 +15,7 @@ import type { Pod, QosClass } from '../../model/pod.ts';
 import type { TierStats } from '../../model/tick.ts';
 import type { CachedPods, CgroupIdentity, NodeReader, PodCache, SignalObservation } from '../../ports.ts';
 import { unlistedPodCount } from '../pods/pods-in-tree.ts';
+import { readWatermarkBytes } from './available-memory.ts';
 import { readCgroupUsage } from './cgroup-usage.ts';
 import { type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
 import { readNodeCounters, swapUseIn } from './node-counters.ts';
@@ -34,8 +35,13 @@ export interface NodeReaderOptions {
 export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): NodeReader {
   return {
     signals: (nowMs) => readSignals({ root, layout, machine }, nowMs),
-    memAvailableBytes: () =>
-      withArc(readMeminfo(root.files).get('MemAvailable'), { arcBytes: readArcBytes(root.files) }),
+    memAvailableBytes: () => {
+      const meminfo = readMeminfo(root.files);
+      return withArc(meminfo.get('MemAvailable'), {
+        arcBytes: readArcBytes(root.files),
+        watermarkBytes: readWatermarkBytes(root.files, meminfo, machine),
+      });
+    },
     podsUsageBytes: () => parseCounter(textOf(root.cgroups, `${layout.kubepods}/memory.current`)),
     pods: (nowMs): CachedPods => pods.read(nowMs),
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
@@ -69,6 +75,9 @@ function readSignals(
     psi: counters.memoryPressure ?? null,
     ...defined({ memAvailableBytes }),
     arcBytes: counters.arcBytes,
+    watermarkBytes: counters.watermarkBytes,
+    slabInUseBytes: counters.slabInUseBytes,
+    podsSlabInUseBytes: counters.podsSlabInUseBytes,
     activeFileBytes: counters.activeFileBytes,
     podsFreeableBytes,
     nested: counters.nested,

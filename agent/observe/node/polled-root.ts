@@ -2,7 +2,8 @@ import { OpenFiles } from '../../../cgroup/disk/open-files.ts';
 import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
 import type { NodeRoot } from './root.ts';
 
-const POLLED_IN_PROC = /^proc\/(?:meminfo|loadavg|pressure\/memory|sys\/kernel\/(?:pid_max|threads-max))$/;
+const POLLED_IN_PROC =
+  /^proc\/(?:meminfo|loadavg|pressure\/memory|sys\/kernel\/(?:pid_max|threads-max)|sys\/vm\/watermark_scale_factor)$/;
 /** The memory files outside pods. Those of pods are thousands, and few of them are read in a tick. */
 const POLLED_IN_CGROUPS = /^(?!.*?[/-]pod)(?:.*\/)?memory\.[a-z.]+$/;
 

@@ -1,4 +1,5 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
 import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { type KubeletFlags, parseKubeletFlags } from '../../../config/kubelet/flags.ts';
 import { kubeletPids } from './kubelet-process.ts';
@@ -29,6 +30,14 @@ export function runningKubelet(files: FileTree): RunningKubelet | undefined {
     }
   }
   return lastSeen.get(files);
+}
+
+/** Whether a kubelet has started since the last look, with flags other than those seen then. */
+export function hasNewKubeletFlags(files: FileTree): boolean {
+  const before = lastSeen.get(files);
+  if (before !== undefined && textOf(files, `proc/${before.pid}/comm`).trim() === 'kubelet') return false;
+  const settingsOf = (kubelet?: RunningKubelet): unknown => kubelet && { ...kubelet.flags, file: undefined };
+  return !isDeepStrictEqual(settingsOf(before), settingsOf(runningKubelet(files)));
 }
 
 /**

@@ -128,11 +128,11 @@ function offTheirLists(stat: string, anonBytes: bigint): Record<'lockedBytes' | 
   };
 }
 
-/** The key `kernel` came with Linux 5.18. */
+/** The key `kernel` came with Linux 5.18. It includes the pool of zswap, whose pages already count as swap. */
 function kernelBytesIn(stat: string): bigint {
   const bytes = (key: string): bigint => flatKeyedValue(stat, key) ?? 0n;
   const kernel =
     flatKeyedValue(stat, 'kernel') ??
     bytes('kernel_stack') + bytes('pagetables') + bytes('percpu') + bytes('slab');
-  return greatest(kernel - bytes('slab_reclaimable'), 0n) + bytes('sock');
+  return greatest(kernel - bytes('slab_reclaimable') - bytes('zswap'), 0n) + bytes('sock');
 }

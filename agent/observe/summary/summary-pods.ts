@@ -38,6 +38,7 @@ function podUsage(entry: PlainRecord, volumes: readonly PodVolume[]): PodUsage {
     activeFileBytes: undefined,
     reclaimableSlabBytes: undefined,
     hugetlbBytes: undefined,
+    unflushedBytes: undefined,
     isStuck: undefined,
     // A kubelet reports 0 on a node without swap too.
     swapBytes: swapBytes === 0n ? undefined : swapBytes,

@@ -18,6 +18,7 @@ export function procFiles(machine: FakeMachine): ReadonlyMap<string, string> {
     ['meminfo', meminfo(machine)],
     ['mounts', MOUNTS],
     ['pressure/memory', pressure(machine)],
+    ['sys/fs/dentry-state', '20000\t12000\t45\t0\t3000\t0\n'],
     ['sys/kernel/osrelease', `${kernelRelease}\n`],
     ['sys/kernel/pid_max', '4194304\n'],
     ['sys/kernel/random/boot_id', `${uuidOf('the one boot of a fake node')}\n`],

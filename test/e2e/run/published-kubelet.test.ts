@@ -174,6 +174,27 @@ describe.concurrent('the kubelet, held against its Node', () => {
     }),
   );
 
+  it.each([
+    ['whose reservation is out of sight', 350, [], 350],
+    [
+      'whose flags differ from its file',
+      200,
+      [`--config=/${FILE}`, '--eviction-hard=memory.available<400Mi'],
+      400,
+    ],
+  ])('follows a kubelet that starts after the agent, and %s', (_, nodeMib, flags, kubeletMib) =>
+    withNode(nodeMib, async (on) => {
+      const limit = 'sys/fs/cgroup/kubepods.slice/memory.max';
+      if (flags.length === 0) rmSync(on.node.path(FILE));
+      on.node.write(limit, 'max\n');
+      const { agent, ...before } = await observed(on);
+      expect(before.kubeletMib).not.toBe(kubeletMib);
+      runKubelet(on, ...flags);
+      on.node.write(limit, `${(2048 - 256) * MIB}\n`);
+      await on.state(agent, (state) => kubeletMibIn(state) === kubeletMib, "the kubelet's threshold");
+    })(),
+  );
+
   it(
     'goes by the file, and says so, under a role that may not get the Node',
     withNode(350, async (on, server) => {

@@ -80,12 +80,13 @@ export function countedMemoryBytes(
     activeFileBytes = 0n,
     reclaimableSlabBytes = 0n,
     hugetlbBytes = 0n,
+    unflushedBytes = 0n,
     swapBytes = 0n,
   }: PodUsage,
   accounting: Omit<MemoryAccounting, 'stall'> | undefined,
 ): bigint | undefined {
   if (memoryWorkingSetBytes === undefined || accounting === undefined) return memoryWorkingSetBytes;
-  const uncountedBytes = activeFileBytes + reclaimableSlabBytes + hugetlbBytes;
+  const uncountedBytes = activeFileBytes + reclaimableSlabBytes + hugetlbBytes + unflushedBytes;
   const resident = memoryWorkingSetBytes - (accounting.availability === 'honest' ? uncountedBytes : 0n);
   return (resident > 0n ? resident : 0n) + (accounting.swap === 'count' ? swapBytes : 0n);
 }

@@ -32,12 +32,12 @@ export function withNewlyProtected(before: MemoryScan | undefined, scan: MemoryS
   return new Map([...scan].map(counted));
 }
 
-/** All that the kernel can hand out: MemAvailable misses the cache of ZFS, which fills a node and shrinks under pressure. */
+/** All that the kernel can hand out: MemAvailable misses the cache of ZFS, and the memory below widened watermarks. */
 export function withArc(
   memAvailableBytes: bigint | undefined,
-  { arcBytes = 0n }: Pick<MemoryTotals, 'arcBytes'> = {},
+  { arcBytes = 0n, watermarkBytes = 0n }: Pick<MemoryTotals, 'arcBytes' | 'watermarkBytes'> = {},
 ): bigint | undefined {
-  return memAvailableBytes === undefined ? undefined : memAvailableBytes + arcBytes;
+  return memAvailableBytes === undefined ? undefined : memAvailableBytes + arcBytes + watermarkBytes;
 }
 
 /** Adds honest availability, swap and stalls to the scanned signals. `hostBefore` is the recent past of a nested node's host. */
@@ -68,8 +68,10 @@ export function withMemoryDetails(
 type Details = MemoryDetails & { readonly honestBytes: bigint };
 
 function podsDetails(totals: MemoryTotals, scanned: ScannedSignal): Details | undefined {
-  const { podsFreeableBytes } = totals;
-  return podsFreeableBytes === undefined ? undefined : detailsOf(podsFreeableBytes, totals, scanned);
+  const { podsFreeableBytes, podsSlabInUseBytes: slabInUseBytes } = totals;
+  return podsFreeableBytes === undefined
+    ? undefined
+    : detailsOf(podsFreeableBytes, { ...totals, slabInUseBytes }, scanned);
 }
 
 /** A node that is a container has what is left under its limit, or what its host has left if that is less. */
@@ -78,13 +80,17 @@ function nodeDetails(
   scanned: ScannedSignal,
   hostBefore: readonly HostUse[],
 ): Details | undefined {
-  const { nested, arcBytes } = totals;
+  const { nested, arcBytes, watermarkBytes } = totals;
   const machineBytes = withArc(totals.memAvailableBytes, totals);
-  const arc = arcBytes === undefined ? {} : { arcBytes };
+  const added = defined({ arcBytes, watermarkBytes });
   if (nested === undefined)
-    return machineBytes === undefined ? undefined : { ...arc, ...detailsOf(machineBytes, totals, scanned) };
+    return machineBytes === undefined ? undefined : { ...added, ...detailsOf(machineBytes, totals, scanned) };
   const limit = nested.limitBytes === undefined ? {} : { limitBytes: nested.limitBytes };
-  const alone = detailsOf(nested.freeableBytes, totals, scanned);
+  const alone = detailsOf(
+    nested.freeableBytes,
+    { ...totals, slabInUseBytes: nested.slabInUseBytes },
+    scanned,
+  );
   if (nested.host === undefined || machineBytes === undefined) return { ...limit, ...alone };
   const spareBytes = machineBytes - alone.honestBytes;
   if (spareBytes >= 0n) {
@@ -93,7 +99,7 @@ function nodeDetails(
   }
   return {
     ...limit,
-    ...arc,
+    ...added,
     // Protection within the container does not hold against the host's reclaim.
     ...detailsOf(machineBytes, totals, { ...scanned, minBytes: 0n, lowBytes: 0n }),
     ...(isOthersDoing(nested.host, hostBefore) && { honestAloneBytes: alone.honestBytes }),
@@ -102,15 +108,16 @@ function nodeDetails(
 
 function detailsOf(
   freeable: bigint,
-  { swapFreeBytes, psi }: MemoryTotals,
+  { swapFreeBytes, psi, slabInUseBytes }: MemoryTotals,
   { minBytes, lowBytes, newlyProtectedBytes, swap }: ScannedSignal,
 ): Details {
-  const obtainable = within(freeable - minBytes, freeable);
+  // The slab that is in use may be the same that memory.min protects, and must not be taken off twice.
+  const obtainable = within(freeable - greatest(minBytes, slabInUseBytes ?? 0n), freeable);
   const lowProtectedBytes = within(lowBytes, obtainable);
   const details = {
     honestBytes: obtainable - lowProtectedBytes,
     ...(lowProtectedBytes === 0n ? {} : { lowProtectedBytes }),
-    ...defined({ newlyProtectedBytes, stallUs: psi?.full?.totalUs }),
+    ...defined({ slabInUseBytes, newlyProtectedBytes, stallUs: psi?.full?.totalUs }),
   };
   if (swap === undefined || swapFreeBytes === undefined) return details;
   const swappedSince = within(swap.freeBytes - swapFreeBytes, swap.roomBytes);

@@ -169,14 +169,19 @@ function memoryNotes(view: StatusView): readonly string[] {
 }
 
 function honestNotes(memory: SignalEntry, isNested: boolean): readonly string[] {
-  const { honestBytes, limitBytes, arcBytes, swappableBytes, isHonest } = memory;
+  const { honestBytes, limitBytes, swappableBytes, isHonest } = memory;
   if (honestBytes === undefined) return [];
   const use = isHonest === true ? '; thresholds use this' : '; thresholds do not use this';
-  const arc = arcBytes === undefined ? '' : ` plus ${humanBytes(arcBytes)} of ZFS cache,`;
+  const part = (sign: string, bytes: bigint | undefined, name: string): string =>
+    bytes === undefined ? '' : ` ${sign} ${humanBytes(bytes)} ${name},`;
+  const corrections =
+    part('plus', memory.arcBytes, 'of ZFS cache') +
+    part('plus', memory.watermarkBytes, 'for vm.watermark_scale_factor') +
+    part('less', memory.slabInUseBytes, 'of slab in use');
   const room = limitBytes === undefined ? 'capacity' : `limit of ${humanBytes(limitBytes)}`;
   const what = isNested
     ? `the node is a container: what is left of its ${room}, or on its host if that is less`
-    : `MemAvailable${arc} less protected page cache`;
+    : `MemAvailable${corrections} less protected page cache`;
   return [
     `Honest availability: ${humanBytes(honestBytes)} (${what})${use}`,
     ...(swappableBytes === undefined ? [] : [`Swap: pods could swap out ${humanBytes(swappableBytes)} more`]),

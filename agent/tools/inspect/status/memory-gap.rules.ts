@@ -21,16 +21,21 @@ export function memoryGapNote(
     available,
     capacity,
     arcBytes = 0n,
+    watermarkBytes = 0n,
     honestBytes,
-  }: Pick<SignalAmounts, 'available' | 'capacity' | 'arcBytes' | 'honestBytes'>,
+  }: Pick<SignalAmounts, 'available' | 'capacity' | 'arcBytes' | 'watermarkBytes' | 'honestBytes'>,
   memAvailableBytes: bigint,
   evidence: GapEvidence | undefined,
 ): string | undefined {
   const gapBytes = available - memAvailableBytes;
   if (magnitude(gapBytes) * 20n <= capacity) return undefined;
+  const [missedBytes, missed] =
+    arcBytes >= watermarkBytes
+      ? [arcBytes, 'that the cache of ZFS can give back']
+      : [watermarkBytes, 'because vm.watermark_scale_factor is raised'];
   const cause =
-    gapBytes > 0n && arcBytes * 2n >= gapBytes
-      ? `MemAvailable misses ${humanBytes(arcBytes)} that the cache of ZFS can give back`
+    gapBytes > 0n && missedBytes * 2n >= gapBytes
+      ? `MemAvailable misses ${humanBytes(missedBytes)} ${missed}`
       : evidence &&
         causeOf(gapBytes, capacity, evidence, honestBytes !== undefined && honestBytes <= available);
   return `The two are ${humanBytes(magnitude(gapBytes))} apart: ${cause ?? 'the cause is not known'}.`;

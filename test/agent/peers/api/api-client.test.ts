@@ -208,6 +208,12 @@ describe('what there is no answer to', () => {
     );
   });
 
+  it('a list does not end', async () => {
+    server.misbehave({ kind: 'endless' });
+    const list = (await pod.client(60_000)).request('GET', '/api/v1/pods', { isList: true }, signal);
+    await expect(list).rejects.toThrow('returned more than 64 MB');
+  });
+
   it('a redirect is not followed', async () => {
     const other = new ApiServer();
     await other.start();

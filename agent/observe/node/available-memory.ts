@@ -1,0 +1,95 @@
+// Two corrections to the kernel's estimate of available memory (si_mem_available).
+import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
+import { parseCounter } from '../../../cgroup/tree/parse.ts';
+import { greatest, least } from '../../../config/numbers/bytes.ts';
+import type { Machine, Meminfo } from './machine.ts';
+
+/** The default of vm.watermark_scale_factor, in ten-thousandths of the memory. */
+const DEFAULT_SCALE_FACTOR = 10n;
+/** A generous size for a directory entry together with its inode. */
+const DENTRY_BYTES = 2048n;
+
+/**
+ * How much higher MemAvailable would be with the default watermarks; undefined if they were not widened. Wider ones make kswapd
+ * start sooner, but pods can still allocate that memory. The estimate is computed anew, since the kernel's stops at zero.
+ */
+export function readWatermarkBytes(
+  files: FileTree,
+  meminfo: Meminfo,
+  { pageSizeBytes, nesting }: Machine,
+): bigint | undefined {
+  if (nesting?.hasOwnMeminfo === true || scaleFactor(files) <= DEFAULT_SCALE_FACTOR) return undefined;
+  const [freeBytes, availableBytes] = [meminfo.get('MemFree'), meminfo.get('MemAvailable')];
+  const reservePages = lowmemReservePages(files, meminfo.get('MemTotal'));
+  if (freeBytes === undefined || availableBytes === undefined || reservePages === undefined) return undefined;
+  const { lowBytes, highBytes } = defaultWatermarks(files, meminfo);
+  const reclaimableBytes =
+    countedBytes(pageCacheBytes(meminfo), lowBytes) +
+    countedBytes(meminfo.get('SReclaimable') ?? 0n, lowBytes);
+  const reserveBytes = highBytes + reservePages * BigInt(pageSizeBytes);
+  return positive(freeBytes + reclaimableBytes - reserveBytes - availableBytes);
+}
+
+/**
+ * The part of `slabBytes` that reclaim cannot free, such as the inodes of open or watched files; undefined if there is no sign
+ * of any. Reclaimable slab belongs to unused directory entries or to page cache, and what exceeds both is in use.
+ */
+export function readSlabInUseBytes(
+  files: FileTree,
+  slabBytes: bigint,
+  cacheBytes: bigint,
+): bigint | undefined {
+  if (slabBytes <= cacheBytes) return undefined;
+  const [, unused] = /^\d+\s+(\d+)/.exec(textOf(files, 'proc/sys/fs/dentry-state')) ?? [];
+  return unused === undefined ? undefined : positive(slabBytes - cacheBytes - BigInt(unused) * DENTRY_BYTES);
+}
+
+/** The same for the slab that MemAvailable includes. */
+export function readNodeSlabInUseBytes(files: FileTree, meminfo: Meminfo): bigint | undefined {
+  const [slabBytes = 0n, cacheBytes] = [meminfo.get('SReclaimable'), pageCacheBytes(meminfo)];
+  if (slabBytes <= cacheBytes) return undefined;
+  const { lowBytes } = defaultWatermarks(files, meminfo);
+  return readSlabInUseBytes(files, countedBytes(slabBytes, lowBytes), cacheBytes);
+}
+
+/** MemAvailable leaves out half of each cache, up to the low watermark. */
+function countedBytes(cacheBytes: bigint, lowBytes: bigint): bigint {
+  return cacheBytes - least(cacheBytes / 2n, lowBytes);
+}
+
+function pageCacheBytes(meminfo: Meminfo): bigint {
+  return (meminfo.get('Active(file)') ?? 0n) + (meminfo.get('Inactive(file)') ?? 0n);
+}
+
+function scaleFactor(files: FileTree): bigint {
+  return parseCounter(textOf(files, 'proc/sys/vm/watermark_scale_factor')) ?? DEFAULT_SCALE_FACTOR;
+}
+
+/** The sums over all zones (__setup_per_zone_wmarks). */
+function defaultWatermarks(files: FileTree, meminfo: Meminfo): Record<'lowBytes' | 'highBytes', bigint> {
+  const minBytes = (parseCounter(textOf(files, 'proc/sys/vm/min_free_kbytes')) ?? 0n) * 1024n;
+  const stepBytes = greatest(
+    minBytes / 4n,
+    ((meminfo.get('MemTotal') ?? 0n) * DEFAULT_SCALE_FACTOR) / 10_000n,
+  );
+  return { lowBytes: minBytes + stepBytes, highBytes: minBytes + 2n * stepBytes };
+}
+
+/** /proc/zoneinfo has several lines for each CPU and zone, so it is read again only when the memory's size changes. */
+const lowmemReserves = new WeakMap<FileTree, Record<'totalBytes' | 'pages', bigint | undefined>>();
+
+/** What the lower zones keep from ordinary allocations; undefined if the zones are unknown. */
+function lowmemReservePages(files: FileTree, totalBytes: bigint | undefined): bigint | undefined {
+  const known = lowmemReserves.get(files);
+  if (known?.pages !== undefined && known.totalBytes === totalBytes) return known.pages;
+  const zones = textOf(files, 'proc/zoneinfo').matchAll(/managed +(\d+)[^(]*\((\d+(?:, \d+)*)\)/g);
+  let pages: bigint | undefined;
+  for (const [, managed = '', protection = ''] of zones)
+    pages = (pages ?? 0n) + least(BigInt(managed), greatest(0n, ...protection.split(',').map(BigInt)));
+  lowmemReserves.set(files, { totalBytes, pages });
+  return pages;
+}
+
+function positive(bytes: bigint): bigint | undefined {
+  return bytes > 0n ? bytes : undefined;
+}
