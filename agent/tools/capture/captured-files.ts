@@ -51,7 +51,6 @@ export const CAPTURED_CGROUP_FILES = [
   'cgroup.controllers',
   'cgroup.events',
   'cgroup.procs',
-  'cpuset.cpus.effective',
   'memory.current',
   'memory.events',
   'memory.events.local',

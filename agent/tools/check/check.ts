@@ -125,14 +125,13 @@ function checkFiles(
   });
   const useless =
     kubelet.settings === undefined ? [] : thresholdsBehindKubelet(kubelet.settings, nodeqos, facts);
+  // Only a live node can show that it has no kubelet.
+  const hasKubelet = facts.hasKubelet || node?.kind !== 'host';
+  const soft = kubelet.settings && softThresholdWarning(kubelet.settings, nodeqos, { ...facts, hasKubelet });
   const report = configReport(
     {
       ...kubelet,
-      warnings: [
-        ...kubelet.warnings,
-        ...missing,
-        ...softFindings(inputs, kubelet.settings && softThresholdWarning(kubelet.settings, nodeqos, facts)),
-      ],
+      warnings: [...kubelet.warnings, ...missing, ...softFindings(inputs, soft)],
     },
     {
       ...nodeqosReading,

@@ -46,12 +46,12 @@ describe('usage from the tree', () => {
     expect(totals(files).usage.get('u1')).toEqual({ memoryWorkingSetBytes: 70n, processCount: 1n });
     expect(totals({})).toEqual(usageOf({}));
   });
-  it('reads three files of a pod to follow its memory, while nothing is in swap', () => {
+  it('reads three files of a pod and one of the node to follow its memory, while nothing is in swap', () => {
     const tree = new LiteralTree({ [`${CGROUP}/memory.current`]: '100\n', [`${CGROUP}/memory.stat`]: STAT });
     const calls = [vi.spyOn(tree, 'readFile'), vi.spyOn(tree, 'readDirectory'), vi.spyOn(tree, 'inodeOf')];
     const { usage } = readCgroupUsage(tree, LAYOUT, [POD], { detail: 'memory', swap: 'empty' });
     expect(usage.get('u1')).toEqual({ memoryWorkingSetBytes: 70n, swapBytes: 0n });
-    expect(calls.map(({ mock }) => mock.calls.length)).toEqual([3, 0, 0]);
+    expect(calls.map(({ mock }) => mock.calls.length)).toEqual([3 + 1, 0, 0]);
   });
   it('has the page cache in use where memory.stat reports it', () => {
     const files = {
