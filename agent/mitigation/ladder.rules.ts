@@ -8,7 +8,7 @@ import {
 import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
 import type { Threshold } from '../../config/signal.ts';
 import type { Candidate } from '../decide/eviction/ranking/candidate.ts';
-import { withArc } from '../decide/eviction/signals/honest.ts';
+import { obtainableBytes } from '../decide/eviction/signals/honest.ts';
 import { NOISE_BYTES, type Sample } from '../decide/eviction/signals/memory-trend.ts';
 import { usable } from '../decide/eviction/signals/own-pages.ts';
 import { podKey } from '../decide/eviction/state/state.ts';
@@ -145,7 +145,7 @@ function isUrgent(node: LadderObservation, cacheBytes: bigint, remainingMs: numb
   });
   // MemAvailable knows the kernel's own memory, and the signals know which cache is ours to take.
   const ofNode = readings.get('memory.available');
-  const kernelsBytes = withArc(memAvailableBytes, ofNode) ?? ofSignals[0] ?? 0n;
+  const kernelsBytes = obtainableBytes(memAvailableBytes, ofNode) ?? ofSignals[0] ?? 0n;
   // Neither MemAvailable nor the kubelet's signals know the limit of a node that is a container.
   const { limitBytes, honestBytes = kernelsBytes, lowProtectedBytes = 0n } = ofNode ?? {};
   const ownBytes = limitBytes === undefined ? kernelsBytes : honestBytes + lowProtectedBytes;

@@ -1,6 +1,6 @@
 import type { ForecastSettings } from '../../config/nodeqos/settings.ts';
 import { nextSampleInMs } from '../decide/eviction/lookahead.ts';
-import { withArc } from '../decide/eviction/signals/honest.ts';
+import { obtainableBytes } from '../decide/eviction/signals/honest.ts';
 import {
   type LastTwoSamples,
   nextTickInMs,
@@ -140,7 +140,7 @@ export class Agent {
     const forecasts = await this.#forecasts.run({ atMs, signals, pods }, decision, this.#config);
     const now = {
       readings: signals.readings,
-      memAvailableBytes: withArc(signals.memAvailableBytes, signals),
+      memAvailableBytes: obtainableBytes(signals.memAvailableBytes, signals),
       atMs,
     };
     const samples = this.#before === undefined ? { now } : { before: this.#before, now };

@@ -4,7 +4,7 @@ import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { parseCounter, parsePressure } from '../../../cgroup/tree/parse.ts';
 import type { Warning } from '../../../cgroup/warning.ts';
 import { greatest, least } from '../../../config/numbers/bytes.ts';
-import { withArc } from '../../decide/eviction/signals/honest.ts';
+import { obtainableBytes } from '../../decide/eviction/signals/honest.ts';
 import type { KubepodsMemory, NodeCounters } from '../../decide/eviction/signals/signals.ts';
 import type { MemoryTotals, NodeFilesystems, Pressure } from '../../model/node.ts';
 import { readNodeSlabInUseBytes, readSlabInUseBytes, readWatermarkBytes } from './available-memory.ts';
@@ -76,7 +76,7 @@ function readContainer(
   const ownBytes = takenBytes(currentBytes, stat);
   if (ownBytes === undefined || capacityBytes === undefined) return { root: undefined };
   const sizeBytes = least(capacityBytes, rootLimitBytes(cgroups) ?? capacityBytes);
-  const hostFreeBytes = withArc(counters.memAvailableBytes, counters);
+  const hostFreeBytes = obtainableBytes(counters.memAvailableBytes, counters);
   return {
     root: { ...counters.root, currentBytes },
     nested: {

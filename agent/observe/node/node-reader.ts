@@ -3,7 +3,7 @@ import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import { isPopulated } from '../../../cgroup/tree/placement.ts';
 import { defined } from '../../../config/text/defined.ts';
-import { withArc } from '../../decide/eviction/signals/honest.ts';
+import { obtainableBytes } from '../../decide/eviction/signals/honest.ts';
 import { plausiblePodUsage, plausibleReadings } from '../../decide/eviction/signals/plausibility.ts';
 import { filesystemLayout, signalReadings } from '../../decide/eviction/signals/signals.ts';
 import { oncePerPod } from '../../decide/pods/per-pod.ts';
@@ -37,7 +37,7 @@ export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): 
     signals: (nowMs) => readSignals({ root, layout, machine }, nowMs),
     memAvailableBytes: () => {
       const meminfo = readMeminfo(root.files);
-      return withArc(meminfo.get('MemAvailable'), {
+      return obtainableBytes(meminfo.get('MemAvailable'), {
         arcBytes: readArcBytes(root.files),
         watermarkBytes: readWatermarkBytes(root.files, meminfo, machine),
       });

@@ -2,7 +2,7 @@ import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { compareLimits, type Limit, parseLimit } from '../../../cgroup/tree/memory-files.ts';
 import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
 import { defined } from '../../../config/text/defined.ts';
-import { withArc } from '../../decide/eviction/signals/honest.ts';
+import { obtainableBytes } from '../../decide/eviction/signals/honest.ts';
 import {
   type OwnMemory,
   ownProtectedBytes,
@@ -52,7 +52,11 @@ export function countingOwnPages(reader: NodeReader, root: NodeRoot): NodeReader
       const reading = signals.readings.get('memory.available');
       const own = readOwnMemory(root.cgroups, cgroup);
       if (reading === undefined || own === undefined) return signals;
-      const bytes = ownProtectedBytes(reading.available, own, withArc(signals.memAvailableBytes, signals));
+      const bytes = ownProtectedBytes(
+        reading.available,
+        own,
+        obtainableBytes(signals.memAvailableBytes, signals),
+      );
       return { ...signals, readings: withOwnProtected(signals.readings, bytes) };
     },
   };

@@ -95,6 +95,7 @@ export function captureCgroups(
     if (depth > 0) for (const child of children) copy(inside(child), depth - 1);
   };
   copy('', 1);
+  captured.copyFile(cgroups, 'cpuset.cpus.effective', `${CAPTURED_CGROUPS}/cpuset.cpus.effective`);
   for (const { ancestors, kubepods } of layouts) {
     for (const ancestor of ancestors) copy(ancestor, 1);
     copy(kubepods, MAX_DEPTH);

@@ -88,6 +88,13 @@ describe('a request is not lowered below', () => {
     expect(await advised(node)).toBe('none');
   });
 
+  it('what it has in zswap, counted once', async () => {
+    const node = await watchedNode();
+    node.edit(`${CONTAINER}/memory.swap.current`, () => `${2 * GI}\n`);
+    charge(node, CONTAINER, GI + 40 * MI, { kernel: GI, zswap: GI, zswapped: 2 * GI, pgsteal: 1 });
+    expect(await advised(node)).toMatch(/--requests=memory=2\d{3}Mi$/);
+  });
+
   it('what an earlier run has left in a memory emptyDir', async () => {
     const node = await watchedNode();
     charge(node, POD, 3 * GI + 40 * MI, { file: 3 * GI, shmem: 3 * GI });

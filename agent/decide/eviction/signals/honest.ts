@@ -33,7 +33,7 @@ export function withNewlyProtected(before: MemoryScan | undefined, scan: MemoryS
 }
 
 /** All that the kernel can hand out: MemAvailable misses the cache of ZFS, and the memory below widened watermarks. */
-export function withArc(
+export function obtainableBytes(
   memAvailableBytes: bigint | undefined,
   { arcBytes = 0n, watermarkBytes = 0n }: Pick<MemoryTotals, 'arcBytes' | 'watermarkBytes'> = {},
 ): bigint | undefined {
@@ -81,7 +81,7 @@ function nodeDetails(
   hostBefore: readonly HostUse[],
 ): Details | undefined {
   const { nested, arcBytes, watermarkBytes } = totals;
-  const machineBytes = withArc(totals.memAvailableBytes, totals);
+  const machineBytes = obtainableBytes(totals.memAvailableBytes, totals);
   const added = defined({ arcBytes, watermarkBytes });
   if (nested === undefined)
     return machineBytes === undefined ? undefined : { ...added, ...detailsOf(machineBytes, totals, scanned) };

@@ -1,7 +1,7 @@
 // loop.pollMemory: between ticks only a number or two are read, so that a sudden leak is noticed without the cost of fast ticks.
 import { greatest, least } from '../../../../config/numbers/bytes.ts';
 import type { TickRecord } from '../../../model/tick.ts';
-import { withArc } from '../signals/honest.ts';
+import { obtainableBytes } from '../signals/honest.ts';
 import { NOISE_BYTES } from '../signals/memory-trend.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';
 import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds.ts';
@@ -35,7 +35,7 @@ export function memoryPoll({
   memAvailableBytes,
   nextInMs,
 }: TickRecord): MemoryPoll | undefined {
-  const startBytes = withArc(memAvailableBytes, readings.get('memory.available'));
+  const startBytes = obtainableBytes(memAvailableBytes, readings.get('memory.available'));
   const thresholds = decision.thresholds.map(({ threshold }) => threshold);
   const hard = hardMemoryThresholds(thresholds, readings);
   if (startBytes === undefined || hard.length === 0) return undefined;
