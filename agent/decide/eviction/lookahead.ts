@@ -7,7 +7,7 @@ import type { Readings, SignalReading } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import type { Pod } from '../../model/pod.ts';
 import { chooseEvictions } from './choose.ts';
-import { growthOf } from './growth/rise.ts';
+import { risesBehind } from './growth/rise.ts';
 import { roomToLimitBytes } from './growth/samples.ts';
 import {
   isFalling,
@@ -123,7 +123,7 @@ function leakOfFirstInLine(
 ): { readonly pod: Pod; readonly expectedGrowthBytes: bigint } | undefined {
   const { state, observation, policy } = context;
   const { queue, next } = verdict(threshold.signal, threshold, context);
-  const { pods, fallBytesPerMs } = growthOf(state.growthSamples, threshold.signal);
+  const { pods, fallBytesPerMs } = risesBehind(state.growthSamples, threshold.signal);
   const withinLookahead = (bytesPerMs: number): bigint =>
     BigInt(Math.round(bytesPerMs * (policy.lookaheadMs ?? 0)));
   const expectedOf = (pod: Pod): bigint => {

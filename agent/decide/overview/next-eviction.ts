@@ -1,21 +1,23 @@
-import type { Signal, ThresholdBasis } from '../../../config/signal.ts';
+import type { Signal } from '../../../config/signal.ts';
 import type { Readings } from '../../model/node.ts';
 import type { Observation } from '../../model/observation.ts';
 import { humanDuration } from '../../text/human.ts';
 import { whereFirst } from '../../text/ordered-by.ts';
+import { type Headroom, kubeletThresholdBytes } from '../eviction/growth/headroom.ts';
 import { amountText } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
-import type { Floor } from './floor.ts';
-import type { ThresholdOutlook } from './signals.ts';
+import { criticalBytes } from '../eviction/thresholds/confirmation.ts';
+import { type ThresholdOutlook, untilDueAt } from './signals.ts';
 
 /** When a threshold evicts. Only an agent knows how much of a grace period has passed. */
 export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: boolean): string {
   if (outlook === undefined) return 'never: no observed signal has a threshold';
-  const { threshold, amount, distance, floor, severity, evictsInMs } = outlook;
+  const { threshold, amount, distance, headroom, severity, evictsInMs } = outlook;
   const { signal, gracePeriodMs } = threshold;
   const limit = signalAmountText(signal, amount);
-  if (floor !== undefined) return severity === 'met' ? dueText(outlook, floor) : floorText(outlook, floor);
-  if (severity !== 'met' && distance < 0) return deferredText(outlook, 'threshold', amount);
+  if (headroom !== undefined)
+    return severity === 'met' ? dueText(outlook, headroom) : notDueText(outlook, headroom);
+  if (severity !== 'met' && distance < 0) return deferredText(outlook);
   if (evictsInMs === null) {
     const grace = gracePeriodMs === 0 ? '' : ` for ${humanDuration(gracePeriodMs)}`;
     return `if ${signal} falls another ${signalAmountText(signal, distance)}, below ${limit}${grace}`;
@@ -36,49 +38,48 @@ function metText({ threshold: { signal }, type, amount, distance }: ThresholdOut
     : `now: ${signal} fell below ${limit}, and its minimum reclaim is not reached`;
 }
 
-/** What still has to happen below a level, as in thresholds/confirmation.ts. */
-function deferredText(outlook: ThresholdOutlook, level: 'floor' | 'threshold', amount: number): string {
-  const { signal } = outlook.threshold;
+/** What still has to happen below a stated threshold. */
+function deferredText({ threshold: { signal }, amount, reserve }: ThresholdOutlook): string {
   const limit = signalAmountText(signal, amount);
-  if (level === 'threshold' && outlook.reserve > 0)
-    return `once the node stalls or runs out of memory: ${signal} is below ${limit}`;
-  const half = signalAmountText(signal, Math.floor(amount / 2));
-  return `once ${withReserve(outlook)}, already below its ${level} of ${limit}, falls below ${half} or is about to run out, or the node stalls`;
+  if (reserve > 0) return `once the node stalls or runs out of memory: ${signal} is below ${limit}`;
+  const critical = amountText(signal, criticalBytes(BigInt(amount)));
+  return `once ${signal}, already below its threshold of ${limit}, falls below ${critical} or is about to run out, or the node stalls`;
 }
 
-/** Crossing a derived threshold evicts nobody. Growth may go on until the floor. */
-function floorText(
-  outlook: ThresholdOutlook,
-  { floorBytes, aboveFloorBytes, cacheInUseBytes }: Floor,
-): string {
-  const { threshold, evictsInMs } = outlook;
-  if (aboveFloorBytes < 0) return deferredText(outlook, 'floor', floorBytes);
-  const text = (bytes: number): string => signalAmountText(threshold.signal, bytes);
-  const time = evictsInMs === null ? undefined : `in about ${timeLeftText(evictsInMs)}`;
-  if (cacheInUseBytes > 0)
-    return `${time ?? 'if the growth continues'}, before a growing pod takes the ${text(cacheInUseBytes)} of page cache that other pods are using`;
-  return time === undefined
-    ? `if growth takes ${withReserve(outlook)} down by another ${text(aboveFloorBytes)}, to its floor of ${text(floorBytes)}`
-    : `${time}, when ${withReserve(outlook)} is about to reach its floor of ${text(floorBytes)}`;
+const CLOSE_TO = {
+  kubelet: "close to the kubelet's hard threshold",
+  'oom-killer': 'close to running out',
+} as const;
+
+/** Crossing a derived threshold evicts nobody, so this says when the rule of the profile protect acts. */
+function notDueText(outlook: ThresholdOutlook, headroom: Headroom): string {
+  const { threshold, evictsInMs, ratePerMinute } = outlook;
+  const { bytes, before } = untilDueAt(headroom, ratePerMinute);
+  const signal = withoutCache(outlook, headroom);
+  if (bytes < 0n) return `once a pod over its request has grown substantially: ${signal} is already low`;
+  return evictsInMs === null
+    ? `if growth takes another ${amountText(threshold.signal, bytes)}, so that ${signal} is ${CLOSE_TO[before]}`
+    : `in about ${timeLeftText(evictsInMs)}, when ${signal} is ${CLOSE_TO[before]}`;
 }
 
 /** Why a derived threshold is met. */
-function dueText(outlook: ThresholdOutlook, floor: Floor): string {
-  const { threshold, amount, distance, confirmedBy } = outlook;
+function dueText(outlook: ThresholdOutlook, headroom: Headroom): string {
+  const { threshold, amount, confirmedBy, ratePerMinute } = outlook;
   const { signal } = threshold;
-  const limit = signalAmountText(signal, amount);
-  const itsFloor = `its floor of ${signalAmountText(signal, floor.floorBytes)}`;
   if (confirmedBy === 'stall')
-    return `now: the node is stalling, and ${signal} is below its threshold of ${limit}`;
-  if (floor.aboveFloorBytes < 0)
-    return `now: ${withReserve(outlook)} is below ${confirmedBy === 'floor' ? 'half of ' : ''}${itsFloor}`;
-  if (confirmedBy !== 'running-out') return metText(outlook);
-  return floor.cacheInUseBytes > 0 || distance >= 0
-    ? `now: ${signal}, minus the page cache that pods are using, is below ${limit}`
-    : `now: ${withReserve(outlook)} is about to reach ${itsFloor}`;
+    return `now: the node is stalling, and ${signal} is below its threshold of ${signalAmountText(signal, amount)}`;
+  if (confirmedBy === undefined) return metText(outlook);
+  if ((headroom.toKubeletBytes ?? 0n) < 0n) return `now: ${signal} is below the kubelet's hard threshold`;
+  return `now: ${withoutCache(outlook, headroom)} is ${CLOSE_TO[untilDueAt(headroom, ratePerMinute).before]}`;
 }
 
-/** What a floor is compared with. */
+function withoutCache(outlook: ThresholdOutlook, { cacheInUseBytes }: Headroom): string {
+  const { signal } = outlook.threshold;
+  return cacheInUseBytes === 0n
+    ? withReserve(outlook)
+    : `${signal}, minus the ${amountText(signal, cacheInUseBytes)} of page cache that pods are using,`;
+}
+
 function withReserve({ threshold: { signal }, reserve }: ThresholdOutlook): string {
   return reserve === 0 ? signal : `${signal} (with its reserve of ${signalAmountText(signal, reserve)})`;
 }
@@ -109,7 +110,7 @@ export function kubeletCaveat(
     const { signal, gracePeriodMs } = threshold;
     const reading = readings.get(signal);
     if (severity === 'met' || reading === undefined) continue;
-    const knownBytes = threshold.basis && kubeletsOwnBytes(threshold.basis);
+    const knownBytes = threshold.basis && kubeletThresholdBytes(threshold.basis);
     if (reading.available >= (knownBytes ?? amount)) continue;
     const counts = `the kubelet counts only ${amountText(signal, reading.available)} of ${signal}`;
     if (knownBytes !== undefined)
@@ -118,15 +119,6 @@ export function kubeletCaveat(
     return `${counts}: if its ${type} threshold is ${signalAmountText(signal, amount)} too, it evicts ${when}`;
   }
   return null;
-}
-
-/** The kubelet's threshold that one of the profile was derived from; 0 if it never acts. */
-function kubeletsOwnBytes({
-  kubeletBytes,
-  capacityBytes = 0n,
-  limitBytes = capacityBytes,
-}: ThresholdBasis): bigint {
-  return kubeletBytes === 0n ? 0n : kubeletBytes + capacityBytes - limitBytes;
 }
 
 /** Several caveats as one; null if there is none. */

@@ -15,7 +15,6 @@ import type { Context } from '../eviction/verdict/context.ts';
 import { withheldFor } from '../eviction/verdict/reasons.ts';
 import { type Verdict, verdict } from '../eviction/verdict/verdict.ts';
 import { podName } from '../pods/pod.ts';
-import { floorsOf } from './floor.ts';
 import { type ThresholdOutlook, type Trends, thresholdOutlooks } from './signals.ts';
 
 const PROMOTIONS = {
@@ -50,9 +49,8 @@ export function situationOf(inputs: DecisionInputs & Omit<Trends, 'memoryTrend'>
     policy,
   );
   const state = inputs.state ?? { ...before, firstSeenMs, pastGrace, memory, layout: observation.layout };
-  const floors = floorsOf(policy.thresholds, observation, before.growthSamples);
   const trends = { ...inputs, memoryTrend: before.memory.trend };
-  const outlooks = thresholdOutlooks(statuses, observation, trends, floors);
+  const outlooks = thresholdOutlooks(statuses, observation, trends, before.growthSamples);
   return { state, observation, policy, outlooks, conditions };
 }
 

@@ -6,12 +6,14 @@ import type { Forecast } from '../../model/forecast.ts';
 import type { Readings, SignalReading } from '../../model/node.ts';
 import type { OverviewSignal, OverviewThreshold, Severity } from '../../model/overview.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '../../text/ordered-by.ts';
+import { type Headroom, headroomOf } from '../eviction/growth/headroom.ts';
+import { untilDue } from '../eviction/growth/rule.ts';
 import { type MemoryTrend, NOISE_BYTES } from '../eviction/signals/memory-trend.ts';
 import { usable } from '../eviction/signals/own-pages.ts';
 import { starvedResource } from '../eviction/signals/usage.ts';
+import type { GrowthSample } from '../eviction/state/state.ts';
 import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
 import { urgencyOrder } from '../eviction/thresholds/thresholds.ts';
-import { type Floor, fallUntilDue } from './floor.ts';
 import { changePerMinute, isLastingFall, keepsFalling, type Sample } from './rates.ts';
 
 /** A threshold is near within this share of the capacity, or within this time at the present rate. */
@@ -37,7 +39,7 @@ export interface ThresholdOutlook extends OverviewThreshold {
   /** How far the signal is above it. */
   readonly distance: number;
   /** Only a derived threshold has one. */
-  readonly floor: Floor | undefined;
+  readonly headroom: Headroom | undefined;
   /** What the kernel takes before it kills, beyond the signal. */
   readonly reserve: number;
   readonly confirmedBy: Confirmation | undefined;
@@ -50,7 +52,7 @@ export function thresholdOutlooks(
   statuses: readonly ThresholdStatus[],
   { readings, atMs }: TimedReadings,
   trends: Trends,
-  floors: ReadonlyMap<Signal, Floor>,
+  growthSamples: readonly GrowthSample[],
 ): readonly ThresholdOutlook[] {
   const thresholds = statuses.map(({ threshold }) => threshold);
   return statuses
@@ -60,17 +62,17 @@ export function thresholdOutlooks(
       if (reading === undefined) return [];
       const amount = Number(amountIn(value, reading.capacity));
       const distance = Number(usable(reading)) - amount;
-      const ratePerMinute = shownRatePerMinute(signal, reading, thresholds, trends, floors.get(signal));
-      const floor = threshold.basis && floors.get(signal);
+      const ratePerMinute = shownRatePerMinute(signal, reading, thresholds, trends, growthSamples);
+      const headroom = threshold.basis && headroomOf(threshold, reading, growthSamples);
       const reserve = Number(reading.reserveBytes ?? 0n);
-      const known = { threshold, type, amount, distance, floor, reserve, confirmedBy, ratePerMinute };
+      const known = { threshold, type, amount, distance, headroom, reserve, confirmedBy, ratePerMinute };
       if (metSinceMs !== undefined) {
         const evictsInMs = Math.max(0, Math.ceil(metSinceMs + gracePeriodMs - atMs));
         return [{ ...known, severity: 'met', crossedInMs: null, evictsInMs }];
       }
       const crossedInMs = timeToCrossMs(known, trends);
       const dueInMs =
-        floor === undefined ? crossedInMs : timeToFloorMs({ ...known, crossedInMs }, floor, trends);
+        headroom === undefined ? crossedInMs : timeUntilDueMs({ ...known, crossedInMs }, headroom, trends);
       const isNear =
         isNearby(distance, reading.capacity) ||
         [crossedInMs, dueInMs].some((ms) => ms !== null && ms < NEAR_MS);
@@ -112,14 +114,15 @@ function shownRatePerMinute(
   reading: SignalReading,
   thresholds: readonly Threshold[],
   trends: Trends,
-  floor: Floor | undefined,
+  growthSamples: readonly GrowthSample[],
 ): number | null {
   const [lasting, latest] = [lastingRatePerMinute(signal, trends), latestRatePerMinute(signal, trends)];
   const isImminent = thresholds.some((one) => {
     if (one.signal !== signal) return false;
     const distance = Number(usable(reading) - amountIn(one.value, reading.capacity));
-    const { aboveFloorBytes = distance, cacheInUseBytes = 0 } = (one.basis && floor) ?? {};
-    return aboveFloorBytes >= 0 && timeAtRateMs(distance - cacheInUseBytes, latest) < IMMINENT_MS;
+    const { toOomBytes = distance, cacheInUseBytes = 0n } =
+      (one.basis && headroomOf(one, reading, growthSamples)) ?? {};
+    return toOomBytes >= 0 && timeAtRateMs(distance - Number(cacheInUseBytes), latest) < IMMINENT_MS;
   });
   return isImminent ? Math.min(latest, lasting ?? 0) : lasting;
 }
@@ -149,15 +152,20 @@ function timeToCrossMs(
   return atRateMs < NEAR_MS && isFalling ? atRateMs : null;
 }
 
-/** Growth may go on below a derived threshold, until its floor. Forecasts end at the threshold. */
-function timeToFloorMs(
+/** What the rule of the profile protect answers for a signal that changes at this rate. */
+export function untilDueAt(headroom: Headroom, ratePerMinute: number | null): ReturnType<typeof untilDue> {
+  return untilDue(headroom, Math.max(0, -(ratePerMinute ?? 0)) / MINUTE_MS);
+}
+
+/** A forecast ends at the threshold, but growth may continue below a derived one until an eviction is due. */
+function timeUntilDueMs(
   outlook: Omit<ThresholdOutlook, 'severity' | 'evictsInMs'>,
-  floor: Floor,
+  headroom: Headroom,
   trends: Trends,
 ): number | null {
-  if (floor.aboveFloorBytes < 0) return null;
   const { distance, crossedInMs, ratePerMinute } = outlook;
-  const fall = fallUntilDue(floor, ratePerMinute ?? 0);
+  const fall = Number(untilDueAt(headroom, ratePerMinute).bytes);
+  if (fall < 0) return null;
   const leftMs = (crossedInMs ?? Infinity) + timeAtRateMs(fall - distance, ratePerMinute ?? 0);
   return leftMs === Infinity
     ? timeToCrossMs({ ...outlook, distance: fall }, { ...trends, forecasts: [] })

@@ -119,15 +119,15 @@ export function oomKillEvent(
   };
 }
 
-/** The Event about the Node that names a cause which is not evicted; none in dry-run. A refusal has an Event of its own. */
+const LEFT_TO_KUBELET = ['no-cause', 'outside-pods', 'cause-stays', 'bounded-growth', 'spared-before'];
+
+/** The Event about the Node that says why a shortage is left to the kubelet; none in dry-run. A refusal has an Event of its own. */
 export function causeEvents(
   { event, mode, wallMs }: TimedEvent,
   nodeName: string,
 ): readonly KubernetesEvent[] {
   if (mode !== 'enforce' || event.kind !== 'no-eviction' || 'taint' in event) return [];
-  const isOfCause =
-    event.reason === 'outside-pods' || (event.reason === 'cause-stays' && event.waitsFor === undefined);
-  if (!isOfCause) return [];
+  if (!LEFT_TO_KUBELET.includes(event.reason) || event.waitsFor !== undefined) return [];
   return [
     {
       involved: { kind: 'Node', name: nodeName, uid: nodeName },

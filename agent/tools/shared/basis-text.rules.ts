@@ -1,6 +1,7 @@
 import { MARGIN } from '../../../config/eviction/derived.ts';
 import { amountIn } from '../../../config/numbers/percent.ts';
 import type { Threshold } from '../../../config/signal.ts';
+import { MIN_GAIN_BYTES } from '../../decide/eviction/growth/causes.ts';
 import { humanBytes } from '../../text/human.ts';
 
 type Listed = Pick<Threshold, 'signal' | 'type' | 'value' | 'basis'>;
@@ -9,7 +10,7 @@ type Listed = Pick<Threshold, 'signal' | 'type' | 'value' | 'basis'>;
 export function basisLines(thresholds: readonly Listed[]): readonly string[] {
   return thresholds.toReversed().flatMap(({ signal, value, basis }) => {
     if (basis === undefined) return [];
-    const { capacityBytes, limitBytes, kubeletBytes, kernelBytes, marginBytes, restingBytes } = basis;
+    const { capacityBytes, limitBytes, kubeletBytes, kernelBytes, marginBytes } = basis;
     if (capacityBytes === undefined) {
       const range = `${MARGIN.percent}% of the memory, between ${humanBytes(MARGIN.leastBytes)} and ${humanBytes(MARGIN.mostBytes)}`;
       return signal === 'memory.available'
@@ -23,16 +24,16 @@ export function basisLines(thresholds: readonly Listed[]): readonly string[] {
       kernelBytes === undefined || kernelBytes === 0n
         ? ''
         : `, the kernel holds up to ${humanBytes(kernelBytes)} that it does not count`;
-    const above = aboveFloorText(restingBytes, thresholds, capacityBytes);
-    return `The threshold of ${signal} is ${humanBytes(amountIn(value, capacityBytes))}: ${kubelet}${where}${kernel}, and the margin for ${humanBytes(limitBytes ?? capacityBytes)} of memory is ${humanBytes(marginBytes)}.${signal === 'memory.available' ? ` ${above}` : ''}`;
+    const rule = ruleText(thresholds, capacityBytes);
+    return `The threshold of ${signal} is ${humanBytes(amountIn(value, capacityBytes))}: ${kubelet}${where}${kernel}, and the margin for ${humanBytes(limitBytes ?? capacityBytes)} of memory is ${humanBytes(marginBytes)}.${signal === 'memory.available' ? ` ${rule}` : ''}`;
   });
 }
 
 /** A soft threshold is listed beside derived ones only where no kubelet acts on it. */
-function aboveFloorText(floorBytes: bigint, thresholds: readonly Listed[], capacityBytes: bigint): string {
+function ruleText(thresholds: readonly Listed[], capacityBytes: bigint): string {
   return [
-    `Above the floor of ${humanBytes(floorBytes)}, this threshold causes an eviction only if memory is running out or the node stalls.`,
-    'While a pod grows beyond its request, page cache that other pods are using does not count as available.',
+    `Below it, a pod over its request that has grown by ${humanBytes(MIN_GAIN_BYTES)} is evicted once the OOM killer or the kubelet's threshold is near, or the node stalls.`,
+    'For that decision, page cache that pods are using within their requests does not count as available.',
     ...thresholds
       .filter(({ signal, type }) => signal === 'memory.available' && type === 'soft')
       .map(

@@ -1,111 +1,57 @@
-import { Judge, type Verdict, WRONG } from './judge.ts';
+import { Judge, type Violation } from './judge.ts';
 import type { Life, LifePod, LifeStep } from './life.ts';
 import { playProtected } from './protect.ts';
-import { type Death, Twin } from './twin.ts';
-
-/** A pod that is worse off under `protect`. */
-export interface Loss {
-  readonly name: string;
-  readonly verdict: Verdict;
-  /** The agent ended it, and what was growing would have stopped above the floor. */
-  readonly wouldHaveFitted?: boolean;
-}
+import { Twin } from './twin.ts';
+import type { PodWorkload } from './workload.ts';
 
 export interface Comparison {
   readonly life: Life;
   readonly alone: Twin;
   readonly protect: Twin;
-  readonly losses: readonly Loss[];
+  /** What the agent did against its rule, each with the pod's name. */
+  readonly violations: readonly string[];
 }
 
-/** Plays a story with the kubelet alone and with the agent, and compares the dead. */
+/** Plays a story with the kubelet alone, and again with the agent. */
 export async function compareTwins(life: Life): Promise<Comparison> {
   const alone = new Twin(life);
-  while (!alone.isOver) alone.time.next();
-  const byKubelet = new Map<string, Verdict>();
-  const protect: Twin = new Twin(life, (pod) => {
-    byKubelet.set(pod.spec.name, new Judge(protect).verdictOn(pod));
-  });
+  while (!alone.isOver) alone.advance();
+  const protect = new Twin(life);
   const judge = new Judge(protect);
-  const chosen = new Map<string, Loss>();
-  const ended = new Set<string>();
-  const losses: Loss[] = [];
+  const ended = new Set<PodWorkload>();
+  const violations = new Set<string>();
+  const note = (pod: PodWorkload, violation: Violation | undefined): void => {
+    if (violation !== undefined) violations.add(`${pod.spec.name}: ${violation}`);
+  };
   await playProtected(protect, {
+    starts: () => {
+      judge.agentStarted();
+    },
     // The node can change before the API server has answered, so a choice is judged when it is made.
     chooses: (pod) => {
-      const { name } = pod.spec;
-      if (ended.has(name)) return;
-      chosen.set(name, { name, verdict: judge.verdictOn(pod), wouldHaveFitted: judge.wouldFit });
+      if (!ended.has(pod)) note(pod, judge.ofEviction(pod));
     },
     ends: (pod) => {
-      const { name } = pod.spec;
-      if (ended.has(name)) return;
-      ended.add(name);
-      protect.dies(pod, 'agent');
+      if (!ended.has(pod)) protect.dies(pod, 'agent');
+      ended.add(pod);
     },
     freezes: (pod) => {
-      const { name } = pod.spec;
-      protect.say(`${name} is frozen`);
-      if (!judge.isGrowing(pod)) losses.push({ name, verdict: 'frozen though it was not growing' });
+      protect.say(`${pod.spec.name} is frozen`);
+      note(pod, judge.ofFreeze(pod));
     },
   });
-  for (const death of firstDeaths(protect).filter(({ name }) => !hasLost(alone, name))) {
-    const loss = death.by === 'agent' ? chosen.get(death.name) : undefined;
-    const { name } = death;
-    losses.push(loss ?? { name, verdict: verdictOnOthers(death, byKubelet.get(name), alone, protect) });
-  }
-  return { life, alone, protect, losses };
-}
-
-export function isWrong({ verdict }: Loss): boolean {
-  return WRONG.some((wrong) => wrong === verdict);
-}
-
-/** How many pods other than its leaker a twin lost, in a story with a leak. */
-export function bystandersOfLeak(twin: Twin): number {
-  const leak = twin.life.steps.find((step) => step.kind === 'leak');
-  if (leak === undefined) return 0;
-  return firstDeaths(twin).filter(({ name, atMs }) => name !== leak.name && atMs >= leak.atSeconds * 1000)
-    .length;
-}
-
-export function firstDeaths({ deaths }: Twin): readonly Death[] {
-  return deaths.filter((death) => deaths.find(({ name }) => name === death.name) === death);
-}
-
-function hasLost({ deaths }: Twin, name: string, byMs = Infinity): boolean {
-  return deaths.some((death) => death.name === name && death.atMs <= byMs);
-}
-
-/** Once the twins have lost different pods, the next shortage meets two different nodes. */
-function verdictOnOthers(
-  { name, atMs, by, leftMi }: Death,
-  ofKubelet: Verdict | undefined,
-  alone: Twin,
-  protect: Twin,
-): Verdict {
-  const hasLostMore = (one: Twin, other: Twin): boolean =>
-    one.deaths.some(
-      (death) => death.name !== name && death.atMs <= atMs && !hasLost(other, death.name, atMs),
-    );
-  if (by === 'kubelet' && ofKubelet === 'case 1: growth into a request' && hasLostMore(alone, protect))
-    return 'case 1, by the kubelet, where another pod was saved';
-  // A file that thrashes on the fuller node becomes active on this one, and the kubelet counts that as used.
-  const isForCache = by === 'kubelet' && leftMi > protect.life.node.thresholdMi;
-  return isForCache && hasLostMore(protect, alone)
-    ? 'by the kubelet, for page cache that an earlier eviction made room for'
-    : 'by the kubelet or the kernel';
+  return { life, alone, protect, violations: [...violations] };
 }
 
 /** The story and what became of it, for a person. */
-export function accountOf({ life, alone, protect, losses }: Comparison): string {
+export function accountOf({ life, alone, protect, violations }: Comparison): string {
   const { capacityMi, reservedMi, thresholdMi, systemMi } = life.node;
   const section = (title: string, lines: readonly string[]) => [
     `  ${title}`,
     ...lines.map((line) => `    ${line}`),
   ];
   return [
-    `Seed ${life.seed}: ${losses.map(({ name, verdict }) => `${name} (${verdict})`).join(', ') || 'no loss'}`,
+    `Seed ${life.seed}: ${violations.join('; ') || 'the agent kept its rule'}`,
     `  ${capacityMi}Mi, ${reservedMi}Mi reserved, ${systemMi}Mi outside the pods, ${life.leftMi}Mi left, threshold ${thresholdMi}Mi`,
     ...section(
       'Pods',
@@ -120,9 +66,13 @@ export function accountOf({ life, alone, protect, losses }: Comparison): string 
   ].join('\n');
 }
 
-function podText({ name, owner, usedMi, requestMi, limitMi, priority }: LifePod, { budgets }: Life): string {
+function podText(
+  { name, owner, usedMi, requestMi, limitMi, priority, swing }: LifePod,
+  { budgets }: Life,
+): string {
   const limit = limitMi === undefined ? '' : `, limit ${limitMi}Mi`;
-  return `${name} uses ${usedMi}Mi, request ${requestMi}Mi${limit}, priority ${priority}${budgets.includes(owner) ? ', budget' : ''}`;
+  const swings = swing === undefined ? '' : ` and up to ${swing.mi}Mi more every ${swing.seconds} s`;
+  return `${name} uses ${usedMi}Mi${swings}, request ${requestMi}Mi${limit}, priority ${priority}${budgets.includes(owner) ? ', budget' : ''}`;
 }
 
 function stepText(step: LifeStep, life: Life): string {

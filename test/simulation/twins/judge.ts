@@ -1,113 +1,113 @@
-// Who may die under `protect`, judged from what the model knows. The bounds are wider than the rule's, since an agent samples.
+// Holds the agent's own evictions and freezes to its rule, from what the model knows and not from the agent's reasons. The bounds
+// are wider than the rule's, since an agent only has samples.
 import type { Twin } from './twin.ts';
-import { byKubeletOrder, type PodWorkload, sumOf, type Workload } from './workload.ts';
+import { byKubeletOrder, type PodWorkload, sumOf } from './workload.ts';
 
-export const RIGHT = [
-  'a leak',
-  'a burst or a start',
-  'case 1: growth into a request',
-  'case 2: it ranks before the cause and ends the shortage',
-  'case 3: the node stalls',
-  'case 1, by the kubelet, where another pod was saved',
-] as const;
+export type Violation =
+  | 'it is critical, or within its request'
+  | 'it has no substantial gain'
+  | 'another pod is the cause'
+  | 'memory is not running out'
+  | 'limits end the growth in time'
+  | 'it spares a pod a second time'
+  | 'it is frozen although it is not growing';
 
-export const WRONG = [
-  'within its request',
-  'its growth had ended',
-  'nothing was growing',
-  'a bystander of a cause',
-  'a bystander of growth that fits its request',
-  'a bystander of a service',
-  'by the kubelet, for page cache that an earlier eviction made room for',
-  'by the kubelet or the kernel',
-  'frozen though it was not growing',
-] as const;
-
-export type Verdict = (typeof RIGHT)[number] | (typeof WRONG)[number];
-
-/** Growth counts as going on until an agent can have seen it end. */
-const GOES_ON_MS = 1000;
-const FALL_MS = 10_000;
-const SUBSTANTIAL_SHARE = 0.1;
-const STALL_MS = 3000;
-/** Half of the times for which another pod has to put the shortage off. */
-const LONG_SECONDS = { lowerPriority: 30, otherwise: 450 } as const;
+const MIN_GAIN_MI = 99;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+/** Growth or a stall counts as continuing until an agent can have seen it end. */
+const CONTINUES_MS = 3000;
 
 export class Judge {
   readonly #twin: Twin;
-  /** The pod that was chosen in place of each cause. */
-  readonly #standIns = new Map<PodWorkload, PodWorkload>();
+  readonly #sparedAtMs = new Map<PodWorkload, number>();
+  #agentSinceMs = 0;
 
   constructor(twin: Twin) {
     this.#twin = twin;
   }
 
-  isGrowing(workload: Workload): boolean {
-    return this.#grownMi(workload, GOES_ON_MS) > 0;
+  /** An agent that restarts knows nothing of the past. */
+  agentStarted(): void {
+    this.#agentSinceMs = this.#twin.time.nowMs;
+    this.#sparedAtMs.clear();
+  }
+
+  ofFreeze(pod: PodWorkload): Violation | undefined {
+    const isGrowing = pod.spec.swing !== undefined || pod.grownMi(this.#twin.time.nowMs, CONTINUES_MS) > 0;
+    return isGrowing ? undefined : 'it is frozen although it is not growing';
   }
 
   /** Of a pod that the agent chooses now. */
-  verdictOn(victim: PodWorkload): Verdict {
+  ofEviction(victim: PodWorkload): Violation | undefined {
     const { kernel, time } = this.#twin;
-    const causes = kernel.pods.filter((pod) => this.#isCause(pod));
-    const beyond = causes.filter(({ heldMi, spec }) => heldMi > spec.requestMi);
-    if (beyond.includes(victim)) return toComeMi(victim) === Infinity ? 'a leak' : 'a burst or a start';
-    if (victim.excessMi <= 0) return 'within its request';
-    const within = causes.filter((pod) => !beyond.includes(pod));
-    const claimedMi = sumOf(within, ({ spec, heldMi }) => spec.requestMi - heldMi);
-    if (within.length > 0 && claimedMi > this.#roomMi) return 'case 1: growth into a request';
-    const cause = beyond.find(
-      (one) => (this.#standIns.get(one) ?? victim) === victim && this.#endsShortage(victim, one),
+    if (victim.isCritical || victim.heldMi <= victim.spec.requestMi)
+      return 'it is critical, or within its request';
+    if (!this.#hasGain(victim)) return 'it has no substantial gain';
+    if (victim.grownMi(time.nowMs, 30_000) === 0 && kernel.pods.some((pod) => this.#isPlainCause(pod)))
+      return 'another pod is the cause';
+    if (!this.#isDue) return 'memory is not running out';
+    if (this.#isBounded) return 'limits end the growth in time';
+    return this.#sparesAgain(victim) ? 'it spares a pod a second time' : undefined;
+  }
+
+  #hasGain(pod: PodWorkload): boolean {
+    const { nowMs } = this.#twin.time;
+    const watchedMs = nowMs - this.#agentSinceMs;
+    const grownMi = pod.grownMi(nowMs, watchedMs);
+    if (grownMi >= 1 || pod.swungMi === 0) return grownMi + pod.swungMi >= MIN_GAIN_MI;
+    // It only swings. Each of the rule's windows knows the samples of one of these two periods.
+    const periods = [
+      [this.#agentSinceMs, this.#agentSinceMs + watchedMs / 8],
+      [Math.max(this.#agentSinceMs, nowMs - 2 * HOUR_MS), nowMs - Math.min(HOUR_MS, (watchedMs * 7) / 8)],
+    ] as const;
+    return periods.some(([fromMs, toMs]) =>
+      pod.samples.every(({ atMs, mi }) => atMs < fromMs || atMs > toMs || pod.heldMi - mi >= MIN_GAIN_MI),
     );
-    if (cause !== undefined) {
-      this.#standIns.set(cause, victim);
-      return 'case 2: it ranks before the cause and ends the shortage';
-    }
-    if (time.nowMs - kernel.stalledAtMs < STALL_MS && !beyond.some((one) => this.#mayGo(one)))
-      return 'case 3: the node stalls';
-    if (beyond.length > 0) return 'a bystander of a cause';
-    if (within.length > 0) return 'a bystander of growth that fits its request';
-    if (this.isGrowing(kernel.system)) return 'a bystander of a service';
-    return this.#grownMi(victim, FALL_MS) > 0 ? 'its growth had ended' : 'nothing was growing';
   }
 
-  /** Whether all growth that is under way would end above the floor. */
-  get wouldFit(): boolean {
-    const { pods, system } = this.#twin.kernel;
-    return sumOf([system, ...pods], toComeMi) <= this.#roomMi;
+  /** A pod that may be evicted, and is quickly growing beyond both its request and all that it has ever held. */
+  #isPlainCause(pod: PodWorkload): boolean {
+    const peakMi = pod.peakMi(this.#twin.time.nowMs - 5000);
+    return this.#mayBeEvicted(pod) && pod.heldMi - Math.max(pod.spec.requestMi, peakMi) > 2 * MIN_GAIN_MI;
   }
 
-  /** What is left above the floor. */
-  get #roomMi(): number {
-    return this.#twin.leftMi - this.#twin.life.node.thresholdMi;
+  get #isDue(): boolean {
+    const { kernel, kubelet, time, leftMi } = this.#twin;
+    const soonMi = sumOf(kernel.pods, (pod) => 4 * pod.grownMi(time.nowMs, 300) + pod.swingMiPerSecond);
+    return (
+      leftMi - kernel.ofPods('activeMi') - soonMi < 51 ||
+      kubelet.aboveThresholdMi < 33 ||
+      time.nowMs - kernel.stalledAtMs < CONTINUES_MS
+    );
   }
 
-  #grownMi(workload: Workload, withinMs: number): number {
-    return workload.grownMi(this.#twin.time.nowMs, withinMs);
+  get #isBounded(): boolean {
+    const { kernel, kubelet, time } = this.#twin;
+    const grown = kernel.pods.filter((pod) => pod.swungMi + pod.grownMi(time.nowMs, Infinity) > 0);
+    const untilLimitsMi = sumOf(grown, (pod) => pod.limitMi - pod.heldMi);
+    return (
+      kernel.system.grownMi(time.nowMs, Infinity) === 0 &&
+      untilLimitsMi < kubelet.aboveThresholdMi - kernel.ownMi
+    );
   }
 
-  /** Below the floor, its growth may have ended. */
-  #isCause(pod: PodWorkload): boolean {
-    const { pods, system } = this.#twin.kernel;
-    const isSubstantial = (withinMs: number): boolean =>
-      this.#grownMi(pod, withinMs) >
-      SUBSTANTIAL_SHARE * sumOf([system, ...pods], (one) => this.#grownMi(one, withinMs));
-    return (this.isGrowing(pod) || this.#roomMi < 0) && [GOES_ON_MS, FALL_MS, Infinity].some(isSubstantial);
+  #sparesAgain(victim: PodWorkload): boolean {
+    const { kernel, time } = this.#twin;
+    const spared = kernel.pods.filter(
+      (pod) =>
+        this.#mayBeEvicted(pod) &&
+        byKubeletOrder(pod, victim) < 0 &&
+        pod.excessMi - pod.activeMi > victim.excessMi,
+    );
+    const ages = spared.map((pod) => time.nowMs - (this.#sparedAtMs.get(pod) ?? time.nowMs));
+    if (this.#mayBeEvicted(victim))
+      for (const pod of spared) if (!this.#sparedAtMs.has(pod)) this.#sparedAtMs.set(pod, time.nowMs);
+    return ages.some((ms) => ms > 130_000 && ms < DAY_MS);
   }
 
-  #endsShortage(victim: PodWorkload, cause: PodWorkload): boolean {
-    if (byKubeletOrder(victim, cause) >= 0) return false;
-    if (cause.limitMi - cause.heldMi <= this.#roomMi + victim.workingSetMi) return true;
-    const miPerSecond = sumOf(cause.rises, (rise) => rise.miPerSecond);
-    const seconds = LONG_SECONDS[victim.spec.priority < cause.spec.priority ? 'lowerPriority' : 'otherwise'];
-    return victim.workingSetMi >= miPerSecond * seconds;
+  #mayBeEvicted(pod: PodWorkload): boolean {
+    const { life, kubelet } = this.#twin;
+    return !pod.isCritical && !life.budgets.includes(pod.spec.owner) && !kubelet.isEnding(pod);
   }
-
-  #mayGo({ isCritical, spec }: PodWorkload): boolean {
-    return !isCritical && !this.#twin.life.budgets.includes(spec.owner);
-  }
-}
-
-function toComeMi({ rises }: Workload): number {
-  return sumOf(rises, ({ restMi }) => restMi);
 }

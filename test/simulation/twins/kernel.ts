@@ -2,7 +2,7 @@ import type { LifeNode } from './life.ts';
 import { type FileWork, type PodWorkload, sumOf, Workload } from './workload.ts';
 
 /** Memory moves in steps of this length, so both twins are the same until somebody acts. */
-const STEP_MS = 20;
+export const STEP_MS = 20;
 export const DISK_MI_PER_SECOND = 500;
 /** The share of the time in which tasks wait while a file that is reread does not fit. */
 const STALL_SHARE = 0.25;
@@ -16,7 +16,7 @@ export class TwinKernel {
   /** The kernel's own memory, which the kubelet counts as available. */
   readonly ownMi: number;
   readonly system = new Workload();
-  /** The page cache of pods that are gone stays charged to kubepods. */
+  /** What else is charged to kubepods: the page cache of pods that are gone, and the agent. */
   readonly leftovers = new Workload();
   pods: PodWorkload[] = [];
   readonly reclaimedPages = { node: 0, kubepods: 0, limit: 0 };
@@ -39,33 +39,53 @@ export class TwinKernel {
   }
 
   /** What is charged to kubepods. */
-  ofPods(part: 'heldMi' | 'activeMi' | 'inactiveMi' | 'cacheMi' | 'workingSetMi'): number {
+  ofPods(part: 'heldMi' | 'activeMi' | 'inactiveMi'): number {
     return this.leftovers[part] + sumOf(this.pods, (pod) => pod[part]);
+  }
+
+  get workingSetMi(): number {
+    return this.leftovers.workingSetMi + this.pods.reduce((sum, pod) => sum + pod.workingSetMi, 0);
   }
 
   /** What can be had before the OOM killer. */
   obtainableMi(of: 'node' | 'kubepods'): number {
     const forPodsMi =
       of === 'node' ? this.node.capacityMi - this.ownMi - this.system.heldMi : this.podsLimitMi;
-    return forPodsMi - this.ofPods('heldMi');
+    let heldMi = 0;
+    for (const pod of this.pods) heldMi += pod.heldMi;
+    return forPodsMi - (this.leftovers.heldMi + heldMi);
+  }
+
+  /** How fast memory is being taken at most. */
+  get miPerSecond(): number {
+    let sum = 0;
+    for (const { swingMiPerSecond, rises } of this.pods) {
+      sum += swingMiPerSecond;
+      for (const { miPerSecond } of rises) sum += miPerSecond;
+    }
+    return sum;
   }
 
   advanceTo(nowMs: number): void {
-    while (this.#nowMs + STEP_MS <= nowMs) {
-      this.#nowMs += STEP_MS;
-      const busy = this.pods.filter(
-        ({ rises, files, cgroup }) =>
-          rises.length + files.length > 0 && cgroup.containerRuns && !cgroup.isFrozen,
-      );
-      if (busy.length > 0 || this.system.rises.length > 0) this.#step(busy);
-    }
+    while (this.#nowMs + STEP_MS <= nowMs) this.stepTo(this.#nowMs + STEP_MS);
   }
 
-  #step(busy: readonly PodWorkload[]): void {
-    this.movedAtMs = this.#nowMs;
-    this.#grow(this.system);
+  /** Moves memory in one step. Files need steps of `STEP_MS`. */
+  stepTo(nowMs: number): void {
+    const stepMs = nowMs - this.#nowMs;
+    this.#nowMs = nowMs;
+    const busy = this.pods.filter(
+      ({ rises, files, spec, cgroup }) =>
+        (rises.length + files.length > 0 || spec.swing !== undefined) &&
+        cgroup.containerRuns &&
+        !cgroup.isFrozen,
+    );
+    if (busy.length === 0 && this.system.rises.length === 0) return;
+    this.movedAtMs = nowMs;
+    this.#grow(this.system, stepMs);
     for (const pod of busy) {
-      this.#grow(pod);
+      this.#grow(pod, stepMs);
+      pod.swingFor(stepMs);
       pod.files = pod.files.filter(({ untilMs }) => untilMs >= this.#nowMs);
       for (const file of pod.files) useFile(pod, file);
       if (pod.heldMi > pod.limitMi) this.oomKill(pod, 'limit');
@@ -80,9 +100,10 @@ export class TwinKernel {
     }
   }
 
-  #grow(workload: Workload): void {
+  #grow(workload: Workload, stepMs: number): void {
+    if (workload.rises.length === 0) return;
     for (const rise of workload.rises) {
-      const mi = Math.min(rise.restMi, (rise.miPerSecond * STEP_MS) / 1000);
+      const mi = Math.min(rise.restMi, (rise.miPerSecond * stepMs) / 1000);
       rise.restMi -= mi;
       workload.hold(workload.heldMi + mi, this.#nowMs);
       if (rise.restMi <= 0) rise.done?.();
@@ -99,8 +120,10 @@ export class TwinKernel {
       if (victim === undefined) break;
       this.oomKill(victim, of);
     }
-    const lackingMi = this.ofPods('cacheMi') - this.obtainableMi(of);
-    this.#reclaim([this.leftovers, ...this.pods], lackingMi, of);
+    let cacheMi = 0;
+    for (const pod of this.pods) cacheMi += pod.cacheMi;
+    const lackingMi = this.leftovers.cacheMi + cacheMi - this.obtainableMi(of);
+    if (lackingMi > 0) this.#reclaim([this.leftovers, ...this.pods], lackingMi, of);
     return lackingMi > 0;
   }
 

@@ -32,6 +32,13 @@ export class TwinKubelet {
     this.#parts = parts;
   }
 
+  /** By its own count, of the node or of kubepods, whichever is less. */
+  get aboveThresholdMi(): number {
+    const { kernel } = this.#parts;
+    const forPodsMi = Math.min(kernel.node.capacityMi - kernel.system.heldMi, kernel.podsLimitMi);
+    return forPodsMi - kernel.workingSetMi - kernel.node.thresholdMi;
+  }
+
   isEnding(pod: PodWorkload): boolean {
     return this.#ending.has(pod);
   }
@@ -76,9 +83,7 @@ export class TwinKubelet {
   /** After an eviction it waits for the pod's removal, and looks again at once. */
   readonly housekeep = (): void => {
     const { time, kernel, evicts } = this.#parts;
-    const { capacityMi, thresholdMi } = kernel.node;
-    const forPodsMi = Math.min(capacityMi - kernel.system.heldMi, kernel.podsLimitMi);
-    const isMet = forPodsMi - kernel.ofPods('workingSetMi') < thresholdMi;
+    const isMet = this.aboveThresholdMi < 0;
     const [victim] = isMet ? kernel.pods.filter(({ isCritical }) => !isCritical).sort(byKubeletOrder) : [];
     if (victim === undefined) {
       time.in(HOUSEKEEPING_MS, this.housekeep);

@@ -1,4 +1,5 @@
-// The ordinary life of a node, from a seed. It is plain data, so that a model and a real node can play the same story.
+// The first family of stories: a few minutes on a node that is often nearly full. A story is plain data, generated from a seed, so
+// that a model and a real node can both play it.
 import { SimRandom } from '../../fakes/simulation/sim-random.ts';
 
 export interface LifeNode {
@@ -26,6 +27,14 @@ export interface LifePod {
   readonly startMiPerSecond: number;
   /** How long it takes to exit after SIGTERM. */
   readonly exitSeconds: number;
+  readonly swing?: Swing;
+}
+
+/** Usage that keeps rising by `mi` and falling back: at once like a collected heap, or as slowly as it rose. */
+export interface Swing {
+  readonly shape: 'sawtooth' | 'triangle';
+  readonly mi: number;
+  readonly seconds: number;
 }
 
 export type FileUse = 'write' | 'stream' | 'reread';
@@ -60,13 +69,19 @@ export interface Life {
   readonly budgets: readonly string[];
   /** In the order of time. */
   readonly steps: readonly LifeStep[];
+  /** Only for a story of hours or days. `agentMi` is the agent's own memory, which is charged to kubepods. */
+  readonly long?: {
+    readonly seconds: number;
+    readonly agentMi: number;
+    readonly agentRestartSeconds?: number;
+  };
 }
 
 export const REREAD_SECONDS = 15;
 /** That of system-cluster-critical. */
 export const CRITICAL_PRIORITY = 2_000_000_000;
 
-const PRIORITIES = [
+export const PRIORITIES = [
   [3, -10],
   [10, 0],
   [5, 1000],
@@ -243,8 +258,12 @@ class Author {
     return { atSeconds: this.#random.whole(...BEGIN_SECONDS) };
   }
 
-  /** A whole number between two multiples of `unit`. Each doubling is as likely as the next. */
   #between(least: number, most: number, unit = 1): number {
-    return Math.round(unit * least * (most / least) ** this.#random.share());
+    return logUniform(this.#random, least, most, unit);
   }
+}
+
+/** A whole number between two multiples of `unit`. Each doubling is as likely as the next. */
+export function logUniform(random: SimRandom, least: number, most: number, unit: number): number {
+  return Math.round(unit * least * (most / least) ** random.share());
 }

@@ -1,68 +1,64 @@
-// npm run twins -- [--stories N] [--from SEED] [--accounts N]; --seed SEED tells one story.
+// npm run twins -- [--family minutes|days] [--stories N] [--from SEED] [--accounts N]; --seed SEED tells one story.
 import { parseArgs } from 'node:util';
-import { accountOf, bystandersOfLeak, compareTwins, firstDeaths, isWrong, type Loss } from './compare.ts';
-import { RIGHT, type Verdict, WRONG } from './judge.ts';
-import { lifeOf } from './life.ts';
+import { accountOf, compareTwins } from './compare.ts';
+import { daysOf } from './days.ts';
+import { type Life, lifeOf } from './life.ts';
+import { COUNTS } from './totals.ts';
 
-type SeededLoss = Loss & { readonly seed: number };
-
-const SEEDS_SHOWN = 12;
+const FAMILIES = new Map<string, (seed: number) => Life>([
+  ['minutes', lifeOf],
+  ['days', daysOf],
+]);
 
 export async function main(args: string[]): Promise<number> {
   const { values } = parseArgs({
     args,
     options: {
+      family: { type: 'string', default: 'minutes' },
       stories: { type: 'string', default: '2000' },
       from: { type: 'string', default: '1' },
       accounts: { type: 'string', default: '3' },
       seed: { type: 'string', multiple: true },
     },
   });
-  if (values.seed === undefined)
-    return await survey(Number(values.from), Number(values.stories), Number(values.accounts));
-  for (const seed of values.seed) say(accountOf(await compareTwins(lifeOf(Number(seed)))));
-  return 0;
-}
-
-async function survey(from: number, stories: number, accounts: number): Promise<number> {
-  const losses: SeededLoss[] = [];
-  const dead = { alone: 0, protect: 0 };
-  const bystanders = { alone: 0, protect: 0 };
-  let [leaks, failed] = [0, 0];
-  for (let seed = from; seed < from + stories; seed += 1) {
-    const comparison = await compareTwins(lifeOf(seed));
-    losses.push(...comparison.losses.map((loss) => ({ ...loss, seed })));
-    for (const twin of ['alone', 'protect'] as const) {
-      dead[twin] += firstDeaths(comparison[twin]).length;
-      bystanders[twin] += bystandersOfLeak(comparison[twin]);
-    }
-    if (comparison.life.steps.some(({ kind }) => kind === 'leak')) leaks += 1;
-    if (!comparison.losses.some(isWrong)) continue;
-    failed += 1;
-    if (failed <= accounts) say(`${accountOf(comparison)}\n`);
+  const storyOf = FAMILIES.get(values.family);
+  if (storyOf === undefined) {
+    process.stderr.write(`--family must be ${[...FAMILIES.keys()].join(' or ')}\n`);
+    return 64;
   }
-  say(`${stories} stories, ${leaks} with a leak, ${failed} failed`);
-  say(`Pods lost: ${dead.alone} with the kubelet alone, ${dead.protect} under protect`);
-  say(`Bystanders of leaks: ${bystanders.alone} with the kubelet alone, ${bystanders.protect} under protect`);
-  say('Lost only under protect, as the rule allows:');
-  for (const verdict of RIGHT) say(countLine(verdict, losses));
-  say('Wrong:');
-  for (const verdict of WRONG) say(countLine(verdict, losses));
+  if (values.seed !== undefined) {
+    for (const seed of values.seed) say(accountOf(await compareTwins(storyOf(Number(seed)))));
+    return 0;
+  }
+  const stories = Array.from({ length: Number(values.stories) }, (_, at) =>
+    storyOf(Number(values.from) + at),
+  );
+  return await survey(stories, Number(values.accounts));
+}
+
+async function survey(stories: readonly Life[], accounts: number): Promise<number> {
+  const totals = Object.entries(COUNTS).map(([title, count]) => ({ title, count, alone: 0, protect: 0 }));
+  let failed = 0;
+  for (const story of stories) {
+    const comparison = await compareTwins(story);
+    for (const total of totals) {
+      total.alone += total.count(comparison.alone);
+      total.protect += total.count(comparison.protect);
+    }
+    if (comparison.violations.length === 0) continue;
+    failed += 1;
+    say(
+      failed <= accounts ? accountOf(comparison) : `Seed ${story.seed}: ${comparison.violations.join('; ')}`,
+    );
+  }
+  const leaks = stories.filter(({ steps }) => steps.some(({ kind }) => kind === 'leak')).length;
+  say(`${stories.length} stories, ${leaks} with a leak, ${failed} failed`);
+  for (const { title, alone, protect } of [
+    { title: '', alone: 'Kubelet alone', protect: 'protect' },
+    ...totals,
+  ])
+    say(`${title.padEnd(32)}${String(alone).padStart(14)}${String(protect).padStart(10)}`);
   return failed === 0 ? 0 : 1;
-}
-
-function countLine(verdict: Verdict, all: readonly SeededLoss[]): string {
-  const losses = all.filter((loss) => loss.verdict === verdict);
-  const fitted = losses.filter(({ wouldHaveFitted }) => wouldHaveFitted === true);
-  const line = `${String(losses.length).padStart(6)}  ${verdict}${seedsOf(losses)}`;
-  return fitted.length === 0
-    ? line
-    : `${line}\n        in ${fitted.length} the growth would have fitted${seedsOf(fitted)}`;
-}
-
-function seedsOf(losses: readonly SeededLoss[]): string {
-  const seeds = [...new Set(losses.map(({ seed }) => seed))].slice(0, SEEDS_SHOWN);
-  return seeds.length === 0 ? '' : ` (seeds ${seeds.join(' ')})`;
 }
 
 function say(text: string): void {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Judge } from './judge.ts';
+import { daysOf } from './days.ts';
+import { Judge, type Violation } from './judge.ts';
 import { type Life, type LifePod, type LifeStep, lifeOf } from './life.ts';
 import { Twin } from './twin.ts';
 import { sumOf } from './workload.ts';
@@ -36,7 +37,7 @@ function burst(mi: number): LifeStep {
 
 function played(life: Life, untilMs = Infinity): Twin {
   const twin = new Twin(life);
-  while (!twin.isOver && twin.time.nowMs < untilMs) twin.time.next();
+  while (!twin.isOver && twin.time.nowMs < untilMs) twin.advance();
   return twin;
 }
 
@@ -60,31 +61,46 @@ describe('a node without the agent', () => {
   });
 });
 
-describe('the judge, four seconds into a story', () => {
-  it.each<[string, string, Life]>([
-    ['grower', 'a leak', lifeWith(leak(100))],
-    ['grower', 'a burst or a start', lifeWith(burst(350))],
-    ['grower', 'its growth had ended', lifeWith(burst(100))],
-    ['batch', 'nothing was growing', lifeWith(burst(100))],
-    ['db', 'within its request', lifeWith(leak(100))],
-    ['large', 'a bystander of a cause', lifeWith(leak(100), { priority: 1000 })],
-    [
-      'large',
-      'case 2: it ranks before the cause and ends the shortage',
-      lifeWith(leak(100), { limitMi: 900 }),
-    ],
-    ['large', 'case 1: growth into a request', lifeWith(burst(600), { requestMi: 800 })],
-    ['large', 'a bystander of growth that fits its request', lifeWith(burst(350), { requestMi: 460 })],
-    [
-      'large',
-      'a bystander of a service',
-      lifeWith({ atSeconds: 1, kind: 'service', mi: 500, miPerSecond: 100 }),
-    ],
-  ])('says of %s: %s', (name, verdict, life) => {
-    const twin = played(life, 4000);
-    const victim = twin.podNamed(name);
-    expect(victim && new Judge(twin).verdictOn(victim)).toBe(verdict);
+describe('the judge', () => {
+  const HEAP = { swing: { shape: 'sawtooth', mi: 390, seconds: 2 } } as const;
+
+  it.each<[string, number, Violation | undefined, Life]>([
+    ['grower', 4.8, undefined, lifeWith(leak(100))],
+    ['grower', 3, 'memory is not running out', lifeWith(leak(100))],
+    ['db', 4.8, 'it is critical, or within its request', lifeWith(leak(100))],
+    ['large', 4.8, 'it has no substantial gain', lifeWith(leak(100))],
+    ['grower', 1.3, 'limits end the growth in time', lifeWith(leak(1000), { limitMi: 440 })],
+  ])('finds in the eviction of %s after %d s: %s', (name, seconds, violation, life) => {
+    const twin = played(life, seconds * 1000);
+    expect(new Judge(twin).ofEviction(twin.podNamed(name) ?? expect.unreachable())).toBe(violation);
   });
+
+  it('finds no gain in a heap whose peak the agent has sampled', () => {
+    const twin = played(lifeWith(burst(0), HEAP), 41_900);
+    const heap = twin.podNamed('grower') ?? expect.unreachable();
+    expect(new Judge(twin).ofEviction(heap)).toBeUndefined();
+    heap.samples.push({ atMs: 1900, mi: 470 });
+    expect(new Judge(twin).ofEviction(heap)).toBe('it has no substantial gain');
+  });
+
+  it('lets only a growing pod be frozen', () => {
+    const twin = played(lifeWith(leak(100)), 4000);
+    const allowed = twin.kernel.pods.filter((one) => new Judge(twin).ofFreeze(one) === undefined);
+    expect(allowed.map(({ spec }) => spec.name)).toEqual(['grower']);
+  });
+});
+
+it('the long stories have nodes up to 1Ti, and every kind of workload', () => {
+  const stories = Array.from({ length: 50 }, (_, at) => daysOf(at + 1));
+  const pods = stories.flatMap((one) => [
+    ...one.pods,
+    ...one.steps.flatMap((step) => (step.kind === 'start' ? step.pod : [])),
+  ]);
+  expect(new Set(pods.map(({ name }) => name.split('-')[0]))).toEqual(
+    new Set(['steady', 'heap', 'web', 'cache', 'job', 'new']),
+  );
+  expect(Math.max(...stories.map(({ node }) => node.capacityMi))).toBe(2 ** 20);
+  expect(stories.some(({ long }) => long?.agentRestartSeconds !== undefined)).toBe(true);
 });
 
 it('every story begins with what it says is left, and with requests that a scheduler would grant', () => {

@@ -8,7 +8,7 @@ import { withHonestMemory } from '../../../agent/observe/node/honest-memory.ts';
 import { observeMachine } from '../../../agent/observe/node/machine.ts';
 import { nodeReader } from '../../../agent/observe/node/node-reader.ts';
 import { withReclaimCounts } from '../../../agent/observe/node/reclaim-counts.ts';
-import type { Clock, Freezer } from '../../../agent/ports.ts';
+import type { Clock, Freezer, NodeReader } from '../../../agent/ports.ts';
 import { type ActiveConfiguration, Agent } from '../../../agent/run/agent.ts';
 import { EventReporter } from '../../../agent/run/event-reporter.ts';
 import { EvictionStep } from '../../../agent/run/eviction/step.ts';
@@ -21,12 +21,14 @@ import { SimApi } from '../../fakes/simulation/sim-api.ts';
 import { SimControl } from '../../fakes/simulation/sim-control.ts';
 import { Lifeline, SimClock, untilAllWait } from '../../fakes/simulation/sim-time.ts';
 import { MANAGER } from '../simulated-agent.ts';
+import { FastForward } from './fast-forward.ts';
 import { twinRoot } from './files.ts';
 import type { Twin } from './twin.ts';
 import { bytesOf, type PodWorkload } from './workload.ts';
 
 /** Told of what the agent does to a pod, before it takes effect. */
 export interface Watcher {
+  starts(): void;
   chooses(pod: PodWorkload): void;
   ends(pod: PodWorkload): void;
   freezes(pod: PodWorkload): void;
@@ -41,6 +43,17 @@ const DIES_AFTER_MS = 40;
 
 /** Lives the story through with the agent on the node. */
 export async function playProtected(twin: Twin, watcher: Watcher): Promise<void> {
+  const { agentMi = 0, agentRestartSeconds = Infinity } = twin.life.long ?? {};
+  twin.kernel.leftovers.heldMi = agentMi;
+  await runAgent(twin, watcher, agentRestartSeconds * 1000);
+  if (twin.isOver) return;
+  twin.say('the agent restarts');
+  await runAgent(twin, watcher, Infinity);
+}
+
+/** One process of the agent. It is not stopped during an eviction, which the other simulation covers. */
+async function runAgent(twin: Twin, watcher: Watcher, untilMs: number): Promise<void> {
+  watcher.starts();
   const lifeline = new Lifeline(() => undefined, false);
   const clock = new SimClock(twin.time, lifeline);
   const { signal } = new AbortController();
@@ -70,7 +83,12 @@ export async function playProtected(twin: Twin, watcher: Watcher): Promise<void>
     { clock, reporter, evictions, processStatus },
     configurationOf(twin, watcher, clock),
   );
-  const betweenTicks = () => Promise.resolve(false);
+  const fastForward = twin.life.long && new FastForward(twin, twin.life.long.seconds);
+  const isEvicting = () => evictions.pending.some(({ goneAtMs }) => goneAtMs === undefined);
+  const betweenTicks = async () => {
+    if (!isEvicting()) await fastForward?.hold();
+    return false;
+  };
   const loop = runLoop({
     agent,
     clock,
@@ -82,12 +100,13 @@ export async function playProtected(twin: Twin, watcher: Watcher): Promise<void>
   });
   const live = async (): Promise<void> => {
     await untilAllWait();
-    while (!twin.isOver) {
-      twin.time.next();
+    while (!twin.isOver && (twin.time.nowMs < untilMs || isEvicting())) {
+      (fastForward ?? twin).advance();
       await untilAllWait();
     }
   };
   await Promise.race([loop, live()]);
+  lifeline.kill('its end');
 }
 
 function configurationOf(twin: Twin, watcher: Watcher, clock: Clock): ActiveConfiguration {
@@ -107,7 +126,16 @@ function configurationOf(twin: Twin, watcher: Watcher, clock: Clock): ActiveConf
   const policy = evictionPolicy(kubeletSettings({ evictionThresholds }), SETTINGS, 'nodeqos', facts);
   const root = twinRoot(node, kernel);
   const place = { root, layout: node.layout, machine: observeMachine(root) };
-  const reader = nodeReader({ ...place, pods: { read: () => ({ pods: kubelet.listed, ageMs: 0 }) } });
+  const plain = nodeReader({ ...place, pods: { read: () => ({ pods: kubelet.listed, ageMs: 0 }) } });
+  const reader: NodeReader = {
+    ...plain,
+    usage: (pods, detail) => {
+      if (pods === kubelet.listed)
+        for (const pod of kernel.pods) pod.samples.push({ atMs: clock.nowMs(), mi: pod.heldMi });
+      return plain.usage(pods, detail);
+    },
+  };
+  const { minIntervalMs } = SETTINGS.loop;
   const client = apiOf(twin, watcher).client(clock, () => undefined);
   return {
     mode: 'enforce',
@@ -125,8 +153,8 @@ function configurationOf(twin: Twin, watcher: Watcher, clock: Clock): ActiveConf
       isTraced: false,
       node: facts,
     },
-    forecast: SETTINGS.forecast,
-    intervals: SETTINGS.loop,
+    // In a long story, FastForward does the waiting and the polling.
+    intervals: twin.life.long === undefined ? SETTINGS.loop : { intervalMs: minIntervalMs, minIntervalMs },
     memoryQos: undefined,
     evictionsBecause: undefined,
     remoteInputs: { pods: true, statistics: false },
@@ -177,6 +205,9 @@ function freezerOf(twin: Twin, watcher: Watcher, lifeline: Lifeline, clock: Cloc
 }
 
 function tell(twin: Twin, { event }: TimedEvent): void {
-  if (event.kind === 'evicting') twin.say(`the agent evicts ${event.order.pod.name}: ${event.order.message}`);
+  if (event.kind === 'evicting')
+    twin.say(
+      `the agent evicts ${event.order.pod.name}: ${event.order.candidates.find(({ evictable }) => evictable)?.why ?? ''}`,
+    );
   if (event.kind === 'no-eviction') twin.say(`the agent waits: ${event.why}`);
 }

@@ -1,6 +1,6 @@
 import { SimNode } from '../../fakes/simulation/sim-node.ts';
 import { SimTime } from '../../fakes/simulation/sim-time.ts';
-import { DISK_MI_PER_SECOND, type Shortage, TwinKernel } from './kernel.ts';
+import { DISK_MI_PER_SECOND, type Shortage, STEP_MS, TwinKernel } from './kernel.ts';
 import { HOUSEKEEPING_MS, TwinKubelet } from './kubelet.ts';
 import { type Life, type LifeStep, REREAD_SECONDS } from './life.ts';
 import type { PodWorkload } from './workload.ts';
@@ -8,13 +8,14 @@ import type { PodWorkload } from './workload.ts';
 export interface Death {
   readonly name: string;
   readonly atMs: number;
-  readonly leftMi: number;
+  readonly priority: number;
   /** A shortage stands for the OOM killer. */
   readonly by: Shortage | 'kubelet' | 'agent';
 }
 
 const DEFAULT_GRACE_SECONDS = 30;
 const HEARTBEAT_MS = 100;
+const MIN_STEP_MI = 8;
 /** Ends a story whose containers are killed and restarted for ever. */
 const LONGEST_MS = 180_000;
 
@@ -30,7 +31,7 @@ export class Twin {
   readonly account: string[] = [];
   #lastStepAtMs = 0;
 
-  constructor(life: Life, kubeletChooses?: (pod: PodWorkload) => void) {
+  constructor(life: Life) {
     const { time, node } = this;
     const kernel = new TwinKernel(life.node);
     this.life = life;
@@ -40,13 +41,13 @@ export class Twin {
       node,
       kernel,
       evicts: (pod) => {
-        kubeletChooses?.(pod);
         this.dies(pod, 'kubelet');
       },
     });
     time.nowMs = 0;
     time.passes = () => {
-      kernel.advanceTo(time.nowMs);
+      if (life.long === undefined) kernel.advanceTo(time.nowMs);
+      else kernel.stepTo(time.nowMs);
     };
     kernel.oomKill = (pod, at) => {
       this.dies(pod, at);
@@ -58,11 +59,28 @@ export class Twin {
         this.#take(step);
       });
     time.in((life.seed * 3701) % HOUSEKEEPING_MS, this.kubelet.housekeep);
-    this.#beat();
+    if (life.long === undefined) this.#beat();
   }
 
-  /** Nothing has moved since the kubelet last looked. */
+  /** Lets the next thing happen. In a long story, memory moves by no more than half the way to the kubelet's threshold meanwhile. */
+  advance(): void {
+    const { time, kernel, life } = this;
+    if (life.long === undefined) {
+      time.next();
+      return;
+    }
+    const stepMi = Math.max(MIN_STEP_MI, (this.leftMi - life.node.thresholdMi) / 2);
+    const cancel = time.in(
+      Math.max(STEP_MS, Math.floor((1000 * stepMi) / kernel.miPerSecond)),
+      () => undefined,
+    );
+    time.next();
+    cancel();
+  }
+
+  /** A short story ends when nothing has moved since the kubelet last looked. */
   get isOver(): boolean {
+    if (this.life.long !== undefined) return this.time.nowMs > this.life.long.seconds * 1000;
     const lastMs = Math.max(this.#lastStepAtMs, this.kernel.movedAtMs, this.deaths.at(-1)?.atMs ?? 0);
     return this.time.nowMs > Math.min(LONGEST_MS, lastMs + HOUSEKEEPING_MS);
   }
@@ -76,8 +94,8 @@ export class Twin {
     return this.kernel.pods.find(({ spec }) => spec.name === name);
   }
 
-  dies({ spec: { name }, heldMi }: PodWorkload, by: Death['by']): void {
-    this.deaths.push({ name, atMs: this.time.nowMs, leftMi: this.leftMi, by });
+  dies({ spec: { name, priority }, heldMi }: PodWorkload, by: Death['by']): void {
+    this.deaths.push({ name, atMs: this.time.nowMs, priority, by });
     const how = by === 'kubelet' || by === 'agent' ? `is ended by the ${by}` : `is OOM-killed (${by})`;
     this.say(`${name} ${how} with ${Math.round(heldMi)}Mi`);
   }

@@ -1,38 +1,33 @@
 import { expect, it } from 'vitest';
-import { accountOf, bystandersOfLeak, type Comparison, compareTwins, isWrong } from './compare.ts';
+import { accountOf, type Comparison, compareTwins } from './compare.ts';
+import { daysOf } from './days.ts';
 import { lifeOf } from './life.ts';
+import { COUNTS } from './totals.ts';
 import { sumOf } from './workload.ts';
 
-const STORIES = 40;
-
-it(`only a cause pays, in ${STORIES} stories that are played twice`, { timeout: 600_000 }, async () => {
-  const comparisons: Comparison[] = [];
-  for (let seed = 1; seed <= STORIES; seed += 1) comparisons.push(await compareTwins(lifeOf(seed)));
-  expect(comparisons.filter(({ losses }) => losses.some(isWrong)).map(accountOf)).toEqual([]);
-  const bystanders = (twin: 'alone' | 'protect') => sumOf(comparisons, (one) => bystandersOfLeak(one[twin]));
-  expect(bystanders('protect')).toBeLessThan(bystanders('alone'));
-});
+it.each([
+  [40, 'minutes', lifeOf],
+  [20, 'days', daysOf],
+])(
+  'keeps its rule and saves bystanders in %i stories of %s',
+  { timeout: 600_000 },
+  async (stories, _, storyOf) => {
+    const comparisons: Comparison[] = [];
+    for (let seed = 1; seed <= stories; seed += 1) comparisons.push(await compareTwins(storyOf(seed)));
+    expect(comparisons.filter(({ violations }) => violations.length > 0).map(accountOf)).toEqual([]);
+    for (const count of [COUNTS['Bystanders of leaks'], COUNTS['Node-wide OOM kills']])
+      expect(sumOf(comparisons, (one) => count(one.protect))).toBeLessThan(
+        sumOf(comparisons, (one) => count(one.alone)),
+      );
+  },
+);
 
 it('evicts no bystander for a stall while the evicted leaker is still terminating', async () => {
   const { protect } = await compareTwins(lifeOf(1038));
   expect(protect.deaths.filter(({ by }) => by === 'agent')).toMatchObject([{ name: 'app-1' }]);
 });
 
-it('leaves a pod alone that restarts after an OOM kill, beside a leak under a budget', async () => {
-  const { protect, losses } = await compareTwins(lifeOf(1236));
-  expect(protect.deaths.filter(({ by }) => by === 'agent')).toEqual([]);
-  expect(losses).toEqual([]);
-});
-
-it('leaves the kubelet to make room for a request, once a pod is saved from the OOM killer', async () => {
-  const { alone, losses } = await compareTwins(lifeOf(1185));
-  expect(alone.deaths[0]).toMatchObject({ name: 'app-6', by: 'kubepods' });
-  expect(losses).toMatchObject([
-    { name: 'app-2', verdict: 'a burst or a start' },
-    { name: 'app-5', verdict: 'case 1, by the kubelet, where another pod was saved' },
-  ]);
-});
-
-it('makes no room for a small pod that had grown, when a critical one restarts', async () => {
-  expect((await compareTwins(lifeOf(1490))).losses.filter(isWrong)).toEqual([]);
+it('does not freeze a cause that stopped growing between two samples', async () => {
+  const { protect, violations } = await compareTwins(lifeOf(9114));
+  expect([protect.deaths[0], violations]).toMatchObject([{ name: 'new-0', by: 'agent' }, []]);
 });

@@ -17,18 +17,18 @@ export interface FileWork {
   readonly untilMs: number;
 }
 
-/** How far back the model remembers what a pod held. */
-const MEMORY_MS = 60_000;
-
 /** What runs in one pod of the model, or outside the pods. The model counts in Mi. */
 export class Workload {
   /** Anonymous memory, which reclaim cannot take. */
   heldMi = 0;
+  /** The part of it that comes and goes with a swing. */
+  swungMi = 0;
   activeMi = 0;
   inactiveMi = 0;
   rises: Rise[] = [];
   files: FileWork[] = [];
-  readonly #past: { readonly atMs: number; readonly heldMi: number }[] = [];
+  /** What it held until each change, apart from its swing. */
+  protected readonly past: { readonly atMs: number; readonly mi: number }[] = [];
 
   get workingSetMi(): number {
     return this.heldMi + this.activeMi;
@@ -39,14 +39,14 @@ export class Workload {
   }
 
   hold(mi: number, atMs: number): void {
-    this.#past.push({ atMs, heldMi: this.heldMi });
+    this.past.push({ atMs, mi: this.heldMi - this.swungMi });
     this.heldMi = mi;
   }
 
-  /** Its rise above the least that it has held in that time. */
-  grownMi(nowMs: number, withinMs = MEMORY_MS): number {
-    const recent = this.#past.filter(({ atMs }) => atMs > nowMs - withinMs);
-    return recent.reduce((most, { heldMi }) => Math.max(most, this.heldMi - heldMi), 0);
+  /** Its rise above the least that it has held in that time, apart from its swing. */
+  grownMi(nowMs: number, withinMs: number): number {
+    const recent = this.past.filter(({ atMs }) => atMs > nowMs - withinMs);
+    return recent.reduce((most, { mi }) => Math.max(most, this.heldMi - this.swungMi - mi), 0);
   }
 }
 
@@ -56,6 +56,9 @@ export class PodWorkload extends Workload {
   /** The pod as the API server has it. */
   pod: Pod;
   restarts = 0;
+  /** What it held each time that the agent read it. */
+  readonly samples: { readonly atMs: number; readonly mi: number }[] = [];
+  #swungMs = 0;
 
   constructor(spec: LifePod, cgroup: SimCgroup) {
     super();
@@ -77,8 +80,31 @@ export class PodWorkload extends Workload {
     return this.workingSetMi - this.spec.requestMi;
   }
 
+  get swingMiPerSecond(): number {
+    const { swing } = this.spec;
+    return swing === undefined ? 0 : (swing.mi / swing.seconds) * (swing.shape === 'triangle' ? 2 : 1);
+  }
+
+  /** The most that it can have held up to that time. */
+  peakMi(untilMs: number): number {
+    const thenMi = this.past.find(({ atMs }) => atMs > untilMs)?.mi ?? this.heldMi;
+    const earlier = this.past.filter(({ atMs }) => atMs <= untilMs);
+    return earlier.reduce((most, { mi }) => Math.max(most, mi), thenMi) + (this.spec.swing?.mi ?? 0);
+  }
+
+  swingFor(ms: number): void {
+    const { swing } = this.spec;
+    if (swing === undefined) return;
+    this.#swungMs += ms;
+    const phase = (this.#swungMs / 1000 / swing.seconds) % 1;
+    const mi = swing.mi * (swing.shape === 'sawtooth' ? phase : 1 - Math.abs(2 * phase - 1));
+    this.heldMi += mi - this.swungMi;
+    this.swungMi = mi;
+  }
+
   override hold(mi: number, atMs: number): void {
     super.hold(mi, atMs);
+    if (mi === 0) [this.swungMi, this.#swungMs] = [0, 0];
     this.cgroup.taken.memoryBytes = BigInt(bytesOf(mi));
   }
 }

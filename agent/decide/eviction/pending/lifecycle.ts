@@ -1,5 +1,6 @@
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '../../../model/eviction.ts';
 import type { Observation } from '../../../model/observation.ts';
+import { withSpared } from '../growth/spared.ts';
 import { availableInForce } from '../signals/own-pages.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
@@ -81,6 +82,7 @@ export function evictionEnded(
     backOffUntilMs,
     failures: failuresAfter(state.failures, order, end),
     outage: outageAfter(state.outage, order, end),
+    sparedAtMs: outcome.kind === 'gone' ? withSpared(state, order, atMs) : state.sparedAtMs,
     recent: isUnharmed && order.cause.kind !== 'taint' ? uncounted(state.recent, order.pod) : state.recent,
   };
 }

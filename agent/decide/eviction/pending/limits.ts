@@ -1,12 +1,10 @@
 // The evictions that count towards eviction.limits.
-import { MINUTE_MS } from '../../../../config/numbers/duration.ts';
+import { HOUR_MS } from '../../../../config/numbers/duration.ts';
 import type { RecentEviction } from '../../../model/eviction.ts';
 import type { Observation } from '../../../model/observation.ts';
 import type { Pod } from '../../../model/pod.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
-
-export const HOUR_MS = 60 * MINUTE_MS;
 
 /** Counts an eviction towards the limits, and forgets those that are outside every window. */
 export function evictionCounted(

@@ -107,5 +107,10 @@ export function confirmation(
   if (reading.isHonest !== true) return 'no-swap';
   if (reading.stallUs === undefined) return 'no-psi';
   if (timeLeftMs(trend, threshold.signal) < RUNNING_OUT_MS) return 'running-out';
-  return leftBytes * 2n < restingBytes ? 'floor' : undefined;
+  return leftBytes < criticalBytes(restingBytes) ? 'floor' : undefined;
+}
+
+/** Below half of a threshold, a shortage needs no other confirmation. */
+export function criticalBytes(thresholdBytes: bigint): bigint {
+  return (thresholdBytes + 1n) / 2n;
 }

@@ -46,6 +46,17 @@ export interface QueueEntry {
   readonly skipReason: SkipReason | undefined;
 }
 
+export interface QueueChoice {
+  /** Every pod in eviction order, each with the reason to skip it, if any. */
+  readonly queue: readonly QueueEntry[];
+  /** The first evictable pod, unless the rule of the profile protect evicts nobody. */
+  readonly next: Candidate | undefined;
+  /** The pods that this rule spares by evicting `next`. */
+  readonly spared?: readonly Pod[];
+  /** Why no pod is evicted; undefined if `next` is. */
+  readonly skipReason: SkipReason | undefined;
+}
+
 export type SkippedEntry = QueueEntry & { readonly skipReason: SkipReason };
 
 /** What the evictions under way do for a threshold. */

@@ -1,10 +1,10 @@
 // What keeps every pod from being evicted. verdict.ts has their order.
 
-import { MINUTE_MS } from '../../../../config/numbers/duration.ts';
+import { HOUR_MS, MINUTE_MS } from '../../../../config/numbers/duration.ts';
 import type { Signal, Threshold } from '../../../../config/signal.ts';
 import { podName } from '../../pods/pod.ts';
 import { comesInTime } from '../pending/in-time.ts';
-import { HOUR_MS, within } from '../pending/limits.ts';
+import { within } from '../pending/limits.ts';
 import { shortfall } from '../pending/pending.ts';
 import { isMet } from '../thresholds/thresholds.ts';
 import type { Context, Outlook, Shortage } from './context.ts';

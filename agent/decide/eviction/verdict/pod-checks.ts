@@ -1,13 +1,12 @@
 // What spares a pod whatever the other pods do. verdict.ts has their order.
 
 import { MINUTE_MS } from '../../../../config/numbers/duration.ts';
-import type { Signal } from '../../../../config/signal.ts';
 import type { Pod, PodUsage } from '../../../model/pod.ts';
 import { overrideOf } from '../../overrides/resolve.ts';
 import { effectiveGroup, rankingPriority } from '../../pods/group-priority.ts';
 import { isCritical, isCriticalPriority, podName } from '../../pods/pod.ts';
 import { priorityOf } from '../../pods/priority.ts';
-import { growthOf } from '../growth/rise.ts';
+import { risesBehind } from '../growth/rise.ts';
 import { isEmptied, isMemoryBack } from '../pending/emptied.ts';
 import { graceLeftMs } from '../pending/in-time.ts';
 import { isSuccessor, ownerOf, within } from '../pending/limits.ts';
@@ -17,7 +16,8 @@ import { MEMORY_SIGNALS } from '../signals/memory-trend.ts';
 import { requestFor } from '../signals/usage.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { podKey, usageOf } from '../state/state.ts';
-import type { Backlog, Context, PodContext } from './context.ts';
+import { isCause } from './by-cause.ts';
+import type { Backlog, Context, PodContext, Shortage } from './context.ts';
 import type { Protection, SkipReason } from './reasons.ts';
 
 /** If groups count, a group's priority protects a pod just as its own does. */
@@ -98,10 +98,11 @@ const MAX_BLOCKED_MS = 10 * MINUTE_MS;
  */
 export function notCarriedOut(
   pod: Pod,
-  context: PodContext & { readonly signal?: Signal },
+  context: PodContext & Partial<Pick<Shortage, 'signal' | 'ranking'>>,
 ): SkipReason | undefined {
   const { keys, running, growing } = context.backlog;
   if (running === undefined || (pod.terminating && keys.has(podKey(pod)))) return undefined;
+  if (context.ranking?.some((one) => one.pod === pod && isCause(one)) === true) return undefined;
   const isForMemory = MEMORY_SIGNALS.some((one) => one === context.signal);
   const usedBytes = countedMemoryBytes(usageIn(context, pod) ?? {}, context.policy.accounting) ?? 0n;
   const exceeds = usedBytes > (requestFor(pod, 'memory.available', 'nodeqos') ?? 0n);
@@ -127,7 +128,8 @@ export function backlogOf(context: Context): Backlog {
     return hasTasks(pod, context) && !isMemoryBack(eviction.usage, usageNowIn(context, pod));
   });
   const growing =
-    running && new Set(MEMORY_SIGNALS.flatMap((one) => [...growthOf(state.growthSamples, one).pods.keys()]));
+    running &&
+    new Set(MEMORY_SIGNALS.flatMap((one) => [...risesBehind(state.growthSamples, one).pods.keys()]));
   return { keys: new Set(late.keys()), running, growing };
 }
 

@@ -20,10 +20,8 @@ type NodeSkipReason =
   | { readonly kind: 'stop-file'; readonly path: string }
   | { readonly kind: 'rate-limit'; readonly limit: 'perMinute' | 'perHour'; readonly count: number }
   | { readonly kind: 'no-statistics' | 'page-cache' | 'host-short' }
-  /** No pod grows beyond its request: none grows at all, or memory goes to something else. */
-  | { readonly kind: 'no-cause' | 'outside-pods' }
-  /** `pod` is taking the memory, and may stop above the floor. */
-  | { readonly kind: 'may-fit'; readonly pod: string }
+  | { readonly kind: 'outside-pods' }
+  | (UnhandledShortage & { readonly isLastResort?: boolean })
   /** `pod` is taking the memory, and is skipped for the reason `behind`. */
   | { readonly kind: 'cause-stays'; readonly pod: string; readonly behind: SkipReason }
   /** Each pod has a reason of its own. */
@@ -32,6 +30,15 @@ type NodeSkipReason =
       readonly skipReasons: readonly SkipReason[];
       readonly unlistedPods: number;
     };
+
+/** Why the rule of the profile protect evicts nobody. */
+type UnhandledShortage =
+  /** No pod over its request has a substantial gain. `withinRequest` has one, and `furthestOver` exceeds its request the most. */
+  | { readonly kind: 'no-cause'; readonly withinRequest?: string; readonly furthestOver?: string }
+  /** `pod` is taking the memory, but may stop in time, or will be stopped by its limit. */
+  | { readonly kind: 'may-fit' | 'bounded-growth'; readonly pod: string }
+  /** `pod` is taking the memory, but evicting it would spare `spared` a second time. */
+  | { readonly kind: 'spared-before'; readonly pod: string; readonly spared: string };
 
 type PodSkipReason =
   | { readonly kind: 'critical'; readonly by: Criticality }
@@ -117,8 +124,19 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
   'host-short': () => ({
     why: "this node is a container that is within its own limit; other processes have used up the host's memory",
   }),
-  'no-cause': () => ({
-    why: 'no pod is seen growing beyond its request; nodeqos would evict such a pod first, and leaves the others to the kubelet',
+  'no-cause': ({ withinRequest, furthestOver, isLastResort }) => {
+    const growth =
+      withinRequest === undefined
+        ? 'no pod over its request has grown substantially'
+        : `${withinRequest} is growing within its request`;
+    const remedy = furthestOver && `; raise the memory request of ${furthestOver}, which exceeds it the most`;
+    return { why: `${growth}, ${consequence(isLastResort)}${remedy ?? ''}` };
+  },
+  'bounded-growth': ({ pod, isLastResort }) => ({
+    why: `${pod} is growing, but there is room for it to reach its limit, or pods of lower priority can make room, ${consequence(isLastResort)}; raise the memory request of ${pod}`,
+  }),
+  'spared-before': ({ pod, spared, isLastResort }) => ({
+    why: `${pod} is growing, but ${spared} is further over its request and was already spared in an earlier shortage, ${consequence(isLastResort)}; raise the memory request of ${spared}`,
   }),
   'may-fit': ({ pod }) => ({
     why: `${pod} is using up the memory, but may stop in time, so no pod is evicted yet`,
@@ -130,7 +148,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     behind.kind === 'evicted' || behind.kind === 'terminating' || behind.kind === 'backoff'
       ? { why: `${pod} caused the shortage and is already terminating`, waitsFor: 'release' }
       : {
-          why: `${pod} is using up the memory, but cannot be evicted: ${behind.kind === 'within-request' ? 'it is within its request' : causeOf(behind)}`,
+          why: `${pod} is using up the memory, but cannot be evicted: ${causeOf(behind)}`,
         },
   'all-spared': (skipReason) => ({ why: allSpared(skipReason) }),
 
@@ -226,6 +244,10 @@ export function skipText(skipReason: SkipReason): string {
 /** The same in a few words. */
 export function skipLabel(skipReason: SkipReason): string {
   return wordingOf(skipReason).label ?? skipReason.kind;
+}
+
+function consequence(isLastResort = false): string {
+  return isLastResort ? 'so no pod is evicted yet' : 'so the shortage is left to the kubelet';
 }
 
 function shieldedBy({ pod, behind }: SkipReasonOf<'stand-in'>): Wording {

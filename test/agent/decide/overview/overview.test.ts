@@ -95,16 +95,16 @@ describe('the next eviction', () => {
   });
 
   it.each([
-    [2000n, [], 'if growth takes memory.available down by another 1.9Gi, to its floor of 100Mi'],
-    [250n, [], 'if growth takes memory.available down by another 150Mi, to its floor of 100Mi'],
-    [600n, [30_000], 'in about 47 s, when memory.available is about to reach its floor of 100Mi'],
     [
-      80n,
+      2000n,
       [],
-      'once memory.available, already below its floor of 100Mi, falls below 50Mi or is about to run out, or the node stalls',
+      "if growth takes another 1.8Gi, so that memory.available is close to the kubelet's hard threshold",
     ],
-    [40n, [], 'now: memory.available is below half of its floor of 100Mi'],
-  ])('is at the floor of a derived threshold, with %sMi left', (mib, timesLeftMs, when) => {
+    [250n, [], 'if growth takes another 200Mi, so that memory.available is close to running out'],
+    [600n, [30_000], 'in about 55 s, when memory.available is close to running out'],
+    [80n, [], 'if growth takes another 30Mi, so that memory.available is close to running out'],
+    [40n, [], 'now: memory.available is close to running out'],
+  ])('is when the rule says, below a derived threshold, with %sMi left', (mib, timesLeftMs, when) => {
     const node = { hasKubelet: true, capacityBytes: 8192n * MI };
     const thresholds = derivedThresholds([hard('memory.available', '100Mi')], node, 'honest');
     const stall = { share: 0.1, durationMs: 1000 };
@@ -120,8 +120,17 @@ describe('the next eviction', () => {
   });
 
   it.each<[object, Partial<EvictionState>, string]>([
-    [{ honestBytes: 80n * MI, stallUs: undefined }, {}, 'now: memory.available is below its floor of 100Mi'],
-    [{}, { overruns: ['memory.available'] }, 'now: memory.available is about to reach its floor of 100Mi'],
+    [
+      { available: 80n * MI, honestBytes: 80n * MI, stallUs: undefined },
+      {},
+      "now: memory.available is below the kubelet's hard threshold",
+    ],
+    [
+      { available: 120n * MI },
+      {},
+      'once a pod over its request has grown substantially: memory.available is already low',
+    ],
+    [{}, { overruns: ['memory.available'] }, 'now: memory.available is close to running out'],
     [
       { stallUs: 900_000n },
       {
@@ -137,7 +146,7 @@ describe('the next eviction', () => {
     [
       { honestBytes: 80n * MI, lowProtectedBytes: 500n * MI },
       {},
-      'if growth takes memory.available (with its reserve of 500Mi) down by another 480Mi, to its floor of 100Mi',
+      'if growth takes another 530Mi, so that memory.available (with its reserve of 500Mi) is close to running out',
     ],
   ])('gives the reason that the agent has at a derived threshold: %#', (details, state, when) => {
     const node = { hasKubelet: true, capacityBytes: 8192n * MI };
@@ -178,7 +187,7 @@ describe('the next eviction', () => {
       state: { ...INITIAL_EVICTION_STATE, memory },
       forecasts,
     });
-    expect(next.when).toBe('in about 12 s, when memory.available is about to reach its floor of 100Mi');
+    expect(next.when).toBe('in about 20 s, when memory.available is close to running out');
   });
 
   it('is for memory while a full disk can evict no pod', () => {

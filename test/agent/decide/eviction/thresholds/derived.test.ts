@@ -97,18 +97,18 @@ describe('within the margin of 100Mi to 300Mi', () => {
       (s) => ({ honestBytes: mi(200), stallUs: stalling(s), reclaimCount: 0n }),
     ],
     [
-      'thrashes',
-      'evicted at 200Mi',
+      'thrashes although no pod grows',
+      'a condition',
       (s) => ({ honestBytes: mi(200), stallUs: stalling(s), reclaimCount: stalling(s) }),
     ],
-    ['gets a leak of 100 MiB/s', 'evicted at 110Mi', (s) => ({ honestBytes: mi(1000 - 100 * s) })],
+    ['gets a leak of 100 MiB/s', 'evicted at 130Mi', (s) => ({ honestBytes: mi(1000 - 100 * s) })],
     [
       'rests, and then gets that leak',
-      'evicted at 110Mi',
+      'evicted at 130Mi',
       (s) => ({ honestBytes: mi(Math.min(250, 1250 - 100 * s)) }),
     ],
-    ['gets one of 10 MiB/s', 'evicted at 130Mi', (s) => ({ honestBytes: mi(400 - 10 * s), stallUs: 0n })],
-    ['creeps through it without PSI', 'evicted at 109Mi', (s) => ({ honestBytes: mi(320 - 3 * s) })],
+    ['gets one of 10 MiB/s', 'evicted at 131Mi', (s) => ({ honestBytes: mi(400 - 10 * s), stallUs: 0n })],
+    ['creeps through it without PSI', 'evicted at 131Mi', (s) => ({ honestBytes: mi(320 - 3 * s) })],
   ])('a node that %s: %s', (_name, expected, node) => {
     expect(outcome(node)).toBe(expected);
     expect(outcome(node, 'kubelet')).toBe(expected);

@@ -1,0 +1,48 @@
+// How far a memory signal is from each level that matters to the rule of the profile protect.
+import { atRest } from '../../../../config/eviction/derived.ts';
+import { amountIn } from '../../../../config/numbers/percent.ts';
+import type { Threshold, ThresholdBasis } from '../../../../config/signal.ts';
+import type { SignalReading } from '../../../model/node.ts';
+import { usableWithReserve } from '../signals/own-pages.ts';
+import type { GrowthSample } from '../state/state.ts';
+import { cacheInUseBytes } from './samples.ts';
+
+/** A distance is negative once the signal is below that level. */
+export interface Headroom {
+  /** The page cache that pods are using within their requests. It counts as taken in the next two distances. */
+  readonly cacheInUseBytes: bigint;
+  readonly toOomBytes: bigint;
+  readonly toThresholdBytes: bigint;
+  /** To the kubelet's hard threshold, as the kubelet counts memory; undefined if it has none. */
+  readonly toKubeletBytes: bigint | undefined;
+  /** To where nodeqos evicts in the kubelet's place, on a host without one. */
+  readonly toFloorBytes: bigint;
+}
+
+/** `freedBytes` is what the evictions under way will give back. */
+export function headroomOf(
+  threshold: Threshold,
+  reading: SignalReading,
+  samples: readonly GrowthSample[],
+  freedBytes = 0n,
+): Headroom {
+  const leftBytes = usableWithReserve(reading) + freedBytes;
+  const cacheBytes = cacheInUseBytes(samples, reading);
+  const kubeletBytes = threshold.basis === undefined ? 0n : kubeletThresholdBytes(threshold.basis);
+  return {
+    cacheInUseBytes: cacheBytes,
+    toOomBytes: leftBytes - cacheBytes,
+    toThresholdBytes: leftBytes - cacheBytes - amountIn(threshold.value, reading.capacity),
+    toKubeletBytes: kubeletBytes === 0n ? undefined : reading.available + freedBytes - kubeletBytes,
+    toFloorBytes: leftBytes - amountIn(atRest(threshold).value, reading.capacity),
+  };
+}
+
+/** The kubelet's threshold that one of the profile was derived from; 0 if the kubelet never reaches it. */
+export function kubeletThresholdBytes({
+  kubeletBytes,
+  capacityBytes = 0n,
+  limitBytes = capacityBytes,
+}: ThresholdBasis): bigint {
+  return kubeletBytes === 0n ? 0n : kubeletBytes + capacityBytes - limitBytes;
+}

@@ -1,0 +1,26 @@
+// Remembers the pods that kept running because the cause of a shortage was evicted ahead of them.
+import { HOUR_MS, MINUTE_MS } from '../../../../config/numbers/duration.ts';
+import type { EvictionOrder } from '../../../model/eviction.ts';
+import type { Pod } from '../../../model/pod.ts';
+import { type EvictionState, podKey } from '../state/state.ts';
+
+/** Evictions within this time belong to one shortage, as when several pods leak at once. */
+const SAME_SHORTAGE_MS = 2 * MINUTE_MS;
+const REMEMBERED_MS = 24 * HOUR_MS;
+
+/** Adds the pods that a successful eviction has spared. A pod keeps the time when it was first spared. */
+export function withSpared(
+  { sparedAtMs }: EvictionState,
+  { spared = [] }: EvictionOrder,
+  nowMs: number,
+): EvictionState['sparedAtMs'] {
+  return new Map([
+    ...spared.map((pod) => [podKey(pod), nowMs] as const),
+    ...[...sparedAtMs].filter(([, atMs]) => nowMs - atMs < REMEMBERED_MS),
+  ]);
+}
+
+export function wasSparedEarlier({ sparedAtMs }: EvictionState, pod: Pod, nowMs: number): boolean {
+  const ageMs = nowMs - (sparedAtMs.get(podKey(pod)) ?? nowMs);
+  return ageMs > SAME_SHORTAGE_MS && ageMs < REMEMBERED_MS;
+}

@@ -1,0 +1,429 @@
+import { describe, expect, it } from 'vitest';
+import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import { derivedThresholds } from '../../config/eviction/derived.ts';
+import { hard } from '../fakes/eviction/eviction.ts';
+import { type Life, live, restarting, rising, SIGNAL, sawtooth } from '../fakes/eviction/growing-pods.ts';
+
+const IDLE = { idle: { holds: 40 }, small: { holds: 30, request: 10 } };
+const LARGE = { search: { holds: 2000, request: 512 } };
+
+describe('under the profile protect', () => {
+  it.each<[string, Life]>([
+    [
+      'a rolling update that has ended',
+      { left: 380, pods: { ...IDLE, surge: { holds: rising(300, 0, 120), request: 100 } } },
+    ],
+    [
+      'a pod that takes 60Mi of its request',
+      { left: 240, pods: { ...IDLE, db: { holds: rising(300, 20, 80), request: 900 } } },
+    ],
+    [
+      'a start that its limit ends in time',
+      {
+        capacityGi: 64,
+        left: 4000,
+        pods: { ...IDLE, jvm: { holds: rising(900, 0, 3036), request: 3036, limit: 3036 } },
+      },
+    ],
+    [
+      'a burst that its limit ends just in time',
+      { left: 1000, pods: { ...IDLE, job: { holds: rising(200, 0, 830), request: 10, limit: 830 } } },
+    ],
+    [
+      'a start on a large node that stops with 700Mi left',
+      { capacityGi: 64, left: 4000, pods: { ...IDLE, job: { holds: rising(160, 0, 3300) } } },
+    ],
+    [
+      'one large allocation',
+      { left: 900, pods: { ...IDLE, job: { holds: (second) => (second < 9 ? 20 : 770) } } },
+    ],
+    [
+      'a start that stops short of a request which would not fit',
+      { left: 400, pods: { ...IDLE, ...LARGE, web: { holds: rising(50, 0, 270), request: 700 } } },
+    ],
+    [
+      "a burst that stops 40Mi above the kubelet's threshold",
+      { left: 540, pods: { ...LARGE, job: { holds: rising(20, 0, 400), priority: 9 } } },
+    ],
+    ['a gain of less than 100Mi', { left: 160, seconds: 90, pods: { ...LARGE, app: { holds: rising(1) } } }],
+    ['a stall while nothing grows', { left: 200, isStalled: true, pods: { ...LARGE, ...IDLE } }],
+    [
+      'a pod that is only new to the list',
+      { left: 60, pods: { ...IDLE, old: { holds: 900, listedFrom: 10 } } },
+    ],
+    [
+      'a heap that swings to ten times its size while a service takes the last memory',
+      {
+        left: 1080,
+        seconds: 200,
+        outside: (second) => rising(1, 0, 70)(second - 100),
+        pods: { heap: { holds: sawtooth(100, 900, 20) } },
+      },
+    ],
+    [
+      'a burst that has ended, when a leak under a budget follows',
+      {
+        left: 500,
+        pods: {
+          job: { holds: rising(150, 0, 150) },
+          leaker: { holds: (second) => rising(200, 0)(second - 2), hasBudget: true },
+        },
+      },
+    ],
+    ['a stall that small pods could not end', { left: 200, isStalled: true, pods: IDLE }],
+    [
+      'a stall during which a small pod starts',
+      { left: 270, isStalled: true, pods: { ...IDLE, web: { holds: rising(10, 0, 54), request: 33 } } },
+    ],
+    ...[20, 40, 90, 120].map((at): [string, Life] => [
+      `a start ${at} s before a service slowly takes the node to its floor`,
+      {
+        left: 940,
+        seconds: at + 15,
+        outside: (second) => rising(3, 0, 30)(second - at),
+        pods: {
+          ...IDLE,
+          web: {
+            holds: (second) => rising(400, 0, 820)(second) + (Math.round(second * 10) % 2) / 4,
+            request: 560,
+            limit: 830,
+          },
+        },
+      },
+    ]),
+    ['a node that rests below its floor', { left: 40, pods: { ...IDLE, ...LARGE } }],
+    [
+      'growth that another pod makes room for',
+      {
+        left: 250,
+        pods: {
+          up: { holds: rising(100, 0, 900) },
+          down: { holds: (second) => 1000 - rising(100, 0, 900)(second) },
+        },
+      },
+    ],
+    [
+      'page cache in use, while a pod grows into its request',
+      {
+        left: 1500,
+        pods: {
+          ...IDLE,
+          db: { holds: 100, request: 1200, activeCache: 1000 },
+          app: { holds: rising(100, 0, 900), request: 2000 },
+        },
+      },
+    ],
+  ])('no pod is evicted for %s', (_, life) => {
+    expect(live(life).dead).toEqual([]);
+  });
+
+  it.each<[string, Life, readonly string[]]>([
+    [
+      'a fast leak beside a larger steady pod',
+      { left: 1000, pods: { ...LARGE, leaker: { holds: rising(130) } } },
+      ['leaker'],
+    ],
+    ['a slow one', { left: 400, pods: { ...LARGE, leaker: { holds: rising(12) } } }, ['leaker']],
+    [
+      'a creeping one',
+      { left: 400, seconds: 300, pods: { ...IDLE, leaker: { holds: rising(1), priority: 9 } } },
+      ['leaker'],
+    ],
+    [
+      'a leak of 2Gi a second',
+      { capacityGi: 64, left: 9000, pods: { ...IDLE, leaker: { holds: rising(2048) } } },
+      ['leaker'],
+    ],
+    [
+      'a leak of high priority',
+      { left: 600, pods: { ...IDLE, leaker: { holds: rising(60), priority: 1000 } } },
+      ['leaker'],
+    ],
+    [
+      'two leaks, the larger gain first',
+      {
+        left: 900,
+        pods: { ...IDLE, high: { holds: rising(80), priority: 9 }, low: { holds: rising(40), priority: 1 } },
+      },
+      ['high', 'low'],
+    ],
+    [
+      'a leak that begins with a restart',
+      { left: 400, pods: { ...LARGE, leaker: { holds: restarting(600, 600, Infinity) } } },
+      ['leaker'],
+    ],
+    [
+      'two leaks, of which the smaller is marked evict: first',
+      {
+        left: 900,
+        pods: { fast: { holds: rising(80) }, marked: { holds: rising(40), isEvictedFirst: true } },
+      },
+      ['marked', 'fast'],
+    ],
+    [
+      'a leak beside a steady pod that is marked evict: first',
+      { left: 900, pods: { leaker: { holds: rising(80) }, marked: { holds: 900, isEvictedFirst: true } } },
+      ['leaker'],
+    ],
+    [
+      'a slow leak beside a heap that is collected',
+      {
+        left: 700,
+        seconds: 600,
+        pods: { heap: { holds: sawtooth(900, 150, 12.5) }, leaker: { holds: rising(1) } },
+      },
+      ['leaker'],
+    ],
+    [
+      'a slow leak beside ten pods that swing',
+      {
+        left: 550,
+        seconds: 400,
+        pods: {
+          ...Object.fromEntries(
+            Array.from({ length: 10 }, (_, at) => [`web-${at}`, { holds: sawtooth(600, 20, 5 + at / 2) }]),
+          ),
+          leaker: { holds: rising(1) },
+        },
+      },
+      ['leaker'],
+    ],
+    [
+      'a leak just after a larger start',
+      {
+        left: 1500,
+        pods: {
+          started: { holds: rising(450, 2, 900) },
+          leaker: { holds: (second) => rising(150)(second - 8) },
+        },
+      },
+      ['leaker'],
+    ],
+    [
+      'a leak that is only just over its request',
+      { left: 480, pods: { ...LARGE, leaker: { holds: rising(30, 200), request: 512 } } },
+      ['leaker'],
+    ],
+    [
+      'a fast leak of high priority, whose limit would fit without a pod of lower priority',
+      {
+        left: 800,
+        pods: { ...LARGE, leaker: { holds: rising(100), request: 10, limit: 1500, priority: 9 } },
+      },
+      ['leaker'],
+    ],
+    [
+      'two bursts whose limits fit one at a time, but not together',
+      {
+        left: 640,
+        pods: {
+          a: { holds: rising(40, 0, 290), request: 10, limit: 290 },
+          b: { holds: rising(35, 0, 265), request: 10, limit: 265 },
+        },
+      },
+      ['a'],
+    ],
+    [
+      'a small leak at a stated threshold',
+      {
+        left: 550,
+        policy: { thresholds: [hard(SIGNAL, '500Mi')] },
+        seconds: 20,
+        pods: { ...LARGE, leaker: { holds: rising(20) } },
+      },
+      ['leaker'],
+    ],
+    [
+      'a stall that follows a large allocation',
+      { left: 900, isStalled: true, pods: { ...LARGE, job: { holds: (second) => (second < 2 ? 20 : 720) } } },
+      ['job'],
+    ],
+    [
+      'a leak at a stated threshold',
+      {
+        left: 800,
+        policy: { thresholds: [hard(SIGNAL, '500Mi')] },
+        pods: { ...LARGE, leaker: { holds: rising(100) } },
+      },
+      ['leaker'],
+    ],
+  ])('%s ends with the right pods gone', (_, life, dead) => {
+    expect(live(life).dead).toEqual(dead);
+  });
+
+  it.each([
+    [100, 140, 130],
+    [300, 150, 120],
+    [2000, 500, 300],
+  ])(
+    'growth of %iMi a second may stop with %iMi left, and is otherwise ended near %iMi',
+    (pace, fits, ended) => {
+      const until = (most: number) =>
+        live({ left: 2100, capacityGi: 64, seconds: 25, pods: { app: { holds: rising(pace, 0, most) } } });
+      expect(until(2100 - fits).dead).toEqual([]);
+      const [{ left } = expect.unreachable()] = until(Infinity).evicted;
+      expect(Math.abs(left - ended)).toBeLessThanOrEqual(10);
+    },
+  );
+
+  it('a kubelet without a memory threshold leaves only the OOM killer to forestall', () => {
+    const thresholds = derivedThresholds([], { hasKubelet: true, capacityBytes: 8n << 30n }, 'honest');
+    const { evicted } = live({ left: 400, policy: { thresholds }, pods: { leaker: { holds: rising(10) } } });
+    expect(evicted[0]?.left).toBeCloseTo(51, 0);
+  });
+
+  it('a slow leak goes with time for its SIGTERM, and the record says that it is the cause', () => {
+    const [{ left, order } = expect.unreachable()] = live({
+      left: 400,
+      pods: { ...IDLE, leaker: { holds: rising(10) } },
+    }).evicted;
+    expect(left).toBeGreaterThan(120);
+    expect(left).toBeLessThanOrEqual(132);
+    expect(order.isSteady).toBeUndefined();
+    expect(order.candidates[0]).toMatchObject({ name: 'leaker', firstBy: 'growth' });
+    expect(order.candidates[0]?.why).toMatch(
+      /it is a cause of the shortage: it grew by \d+Mi in .*first to be evicted/,
+    );
+  });
+
+  it('a cause that stopped growing two seconds ago is not frozen', () => {
+    const { evicted } = live({
+      left: 500,
+      pods: {
+        job: { holds: rising(150, 0, 150) },
+        db: { holds: (second) => rising(300, 0, 400)(second - 2), request: 400 },
+      },
+    });
+    expect(evicted).toMatchObject([{ name: 'job', order: { isSteady: true } }]);
+  });
+
+  it.each([
+    [60, []],
+    [120, ['app']],
+  ])(
+    'where all spare memory is cache in use, a start that ends %iMi over its request costs %j',
+    (over, dead) => {
+      const db = { holds: 500, request: 2000, activeCache: 600 };
+      const app = { holds: rising(40, 0, 30 + over), request: 30 };
+      expect(live({ left: 720, seconds: 10, pods: { db, app } }).dead).toEqual(dead);
+    },
+  );
+
+  it('a leak goes before it takes the page cache that a database keeps reading within its request', () => {
+    const db = { holds: 100, request: 1200, activeCache: 1000 };
+    const [{ name, left, order } = expect.unreachable()] = live({
+      left: 2000,
+      pods: { db, leaker: { holds: rising(100) } },
+    }).evicted;
+    expect(name).toBe('leaker');
+    expect(left).toBeGreaterThan(1100);
+    expect(order.message).toContain('Other pods are using 1000Mi of page cache within their requests');
+  });
+
+  const DB = { holds: 100, request: 3200, activeCache: 3000 };
+  const FOR_CACHE = 'minus the 2.9Gi of page cache that pods are using';
+  const NEAR_KUBELET = "when memory.available is close to the kubelet's hard threshold";
+
+  it.each<[string, Life, string]>([
+    ['a slow leak', { left: 400, pods: { app: { holds: rising(10) } } }, NEAR_KUBELET],
+    ['a fast leak', { left: 2500, pods: { app: { holds: rising(100) } } }, NEAR_KUBELET],
+    ['a leak beside cache in use', { left: 5000, pods: { db: DB, app: { holds: rising(80) } } }, FOR_CACHE],
+  ])('top counts down to the eviction for %s', (_, life, reason) => {
+    const { evicted, countdown } = live({ ...life, isWatched: true });
+    const [{ second } = expect.unreachable()] = evicted;
+    expect(second - (countdown[0]?.second ?? Infinity)).toBeGreaterThan(4);
+    for (const { dueSecond, when, severity } of countdown) {
+      expect(Math.abs(dueSecond - second)).toBeLessThan(1);
+      expect([severity, when]).toEqual(['near', expect.stringContaining(reason)]);
+    }
+  });
+
+  it.each<[string, Life, string]>([
+    [
+      'a critical pod',
+      { left: 600, pods: { ...LARGE, ...IDLE, leaker: { holds: rising(20), priority: 2_000_001_000 } } },
+      'default/leaker is using up the memory',
+    ],
+    [
+      'a pod under a budget',
+      { left: 600, pods: { ...LARGE, ...IDLE, leaker: { holds: rising(15), hasBudget: true } } },
+      'default/leaker is first in line',
+    ],
+    [
+      'a system service',
+      { left: 600, outside: rising(60, 0), pods: { ...LARGE, ...IDLE } },
+      'memory usage is growing outside the pods',
+    ],
+    [
+      'a pod within its request',
+      { left: 800, pods: { ...LARGE, ...IDLE, db: { holds: rising(200, 0, 1000), request: 1000 } } },
+      'default/db is growing within its request, so the shortage is left to the kubelet; raise the memory request of default/search',
+    ],
+    [
+      'several pods by a little each',
+      { left: 200, seconds: 130, pods: { ...LARGE, a: { holds: rising(0.5) }, b: { holds: rising(0.5) } } },
+      'no pod over its request has grown substantially, so the shortage is left to the kubelet; raise the memory request of default/search',
+    ],
+    [
+      'a pod whose limit fits',
+      { left: 1000, pods: { job: { holds: rising(800, 0, 890), request: 10, limit: 890 } } },
+      'default/job is growing, but there is room for it to reach its limit',
+    ],
+    [
+      'a slow pod whose limit fits without a pod of lower priority',
+      {
+        left: 400,
+        seconds: 160,
+        pods: { ...LARGE, app: { holds: rising(2), request: 10, limit: 1500, priority: 9 } },
+      },
+      'raise the memory request of default/app',
+    ],
+  ])('the growth of %s is explained, and left to the kubelet', (_, life, words) => {
+    const { dead, reasons } = live(life);
+    expect(dead).toEqual([]);
+    expect(reasons).toContain(words);
+  });
+
+  it.each<[string, number, Partial<EvictionPolicy>, RegExp]>([
+    ['that it will be evicted', 9, {}, /default\/leaker is evicted first.*it is a cause/],
+    [
+      'nobody, if it may not go',
+      2_000_001_000,
+      {},
+      /no pod is evicted: default\/leaker is using up the memory/,
+    ],
+    [
+      'the last resort',
+      2_000_001_000,
+      { isLastResort: true },
+      /default\/search is evicted first.*default\/leaker is using up the memory/,
+    ],
+  ])('the views name a cause beforehand, and %s', (_, priority, policy, sentence) => {
+    const pods = { ...LARGE, leaker: { holds: rising(30), priority } };
+    const shown = [...live({ left: 700, pods, policy, isWatched: true }).shown];
+    expect(shown[0]).toMatch(sentence);
+    expect(shown.filter((one) => !one.includes('default/leaker'))).toEqual([]);
+  });
+
+  it('a cause that a budget refuses is asked for again before its backoff is over', () => {
+    const { asked } = live({ left: 400, pods: { ...IDLE, leaker: { holds: rising(10), hasBudget: true } } });
+    expect(asked.length).toBeGreaterThan(1);
+    expect(new Set(asked)).toEqual(new Set(['leaker']));
+  });
+
+  it('without a kubelet, the order of the kubelet holds at the floor and not before', () => {
+    const { evicted } = live({
+      left: 600,
+      seconds: 20,
+      outside: rising(60, 0),
+      pods: { ...LARGE, ...IDLE },
+      policy: { isLastResort: true },
+    });
+    expect(evicted.map(({ name }) => name)).toEqual(['search']);
+    expect(evicted[0]?.left).toBeLessThan(100);
+  });
+
+  it('the pods of a node that rests within its margin are read once a minute', () => {
+    expect(live({ left: 200, seconds: 150, pods: { ...LARGE, ...IDLE } }).reads).toBe(3);
+  });
+});
