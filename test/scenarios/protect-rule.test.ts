@@ -156,7 +156,7 @@ describe('under the profile protect', () => {
       'two leaks, of which the smaller is marked evict: first',
       {
         left: 900,
-        pods: { fast: { holds: rising(80) }, marked: { holds: rising(40), isEvictedFirst: true } },
+        pods: { fast: { holds: rising(50) }, marked: { holds: rising(40), isEvictedFirst: true } },
       },
       ['marked', 'fast'],
     ],

@@ -68,16 +68,13 @@ export function apiGraceMs(pod: Pod, askedSeconds: number, killed: Kill | undefi
 }
 
 /** How long the kubelet may take to end a pod with a grace period of 1 s: a preStop hook, its 2 s, and its own delays. */
-export const KUBELET_ENDS_WITHIN_MS = 5000;
+const KUBELET_ENDS_WITHIN_MS = 5000;
 /** With memory to spare, a kubelet that is merely slow gets this long, so that the pod keeps its hook and its signal. */
 const OVERDUE_AFTER_MS = 8000;
 /** How long memory must last in any case, for the next tick and for a kill to free it. */
 const MIN_LASTING_MS = 1500;
 /** A fall counts as spread over this long at least. The signal moves in steps, and starting a hook takes memory too. */
 const FALL_SPAN_MS = 1000;
-
-/** A frozen pod is released if the API server has not answered by then. */
-export const ANSWER_WITHIN_MS = 2000;
 
 /** Whether memory would run out before the kubelet has ended a pod, of whose eviction it learned that long ago. */
 export function wouldNotLast(trend: MemoryTrend, signal: Signal, sinceAcceptedMs = 0): boolean {

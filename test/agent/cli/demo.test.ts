@@ -49,7 +49,7 @@ describe('the demo', () => {
     expect(page?.memory.length).toBeGreaterThan(20);
     expect(page?.overview.next).toMatchObject({
       pod: 'shop/recommender-0',
-      when: 'now: memory.available, minus the page cache that pods are using, is below 600Mi',
+      when: "now: memory.available, minus the 232Mi of page cache that pods are using, is close to the kubelet's hard threshold",
     });
   });
 
