@@ -148,6 +148,7 @@ function startWarnings(
     thresholds: statedThresholds(kubelet, settings),
     snapshot: undefined,
     hasAgent: true,
+    isFake: node.root?.isFake,
     warnings: [],
   };
   const ofPlan = settings.memoryQos.enabled

@@ -6,6 +6,7 @@ import { SystemBus } from '../../act/systemd/system-bus.ts';
 import { polkitSupport, serviceUser, systemdVersion } from '../../act/systemd/unit-manager.ts';
 import { hasSystemd } from '../../assembly/limits/limit-writer.ts';
 import { SYSTEM_BUS } from '../../assembly/limits/systemd-writer.ts';
+import { handOverRemedy, writesMemoryQos } from '../../decide/memory-qos/likely-writer.ts';
 import type { OnNodeParams } from '../../inputs/params.ts';
 import type { Io } from '../../io.ts';
 import { liveKubelet } from '../../observe/node/kubelet-process.ts';
@@ -42,6 +43,7 @@ export async function gatherFacts(params: OnNodeParams, env: Io['env']): Promise
       version: nodeObject?.kubeletVersion ?? (kubelet.version && `v1.${kubelet.version.minor}`),
       gate: kubelet.memoryQosGateStatedFalse ? false : kubelet.memoryQosGateStatedTrue,
       reservesMemory: kubeletFacts.kind === 'valid' ? hasOwnReservation(kubelet) : undefined,
+      handOver: writesMemoryQos(kubelet) ? handOverRemedy(kubelet) : undefined,
       readOnlyPort: kubelet.readOnlyPort,
       credentials: credentialsOf(context),
     },

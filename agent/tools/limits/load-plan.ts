@@ -129,6 +129,7 @@ export function planOfNode(node: LoadedNode & { readonly hasAgent?: boolean }): 
     tree: root?.cgroups,
     journal,
     hasAgent: node.hasAgent,
+    isFake: root?.isFake,
     reportedMemory: loadReportedMemory(node),
     hasRelief: nodeqos.stuckContainers.mode === 'enforce',
     isListIncomplete: coverage.unlisted.length > 0,
@@ -179,7 +180,7 @@ function reliefWarnings(journal: Journal): readonly Warning[] {
     if (plannedBytes === undefined || owner === undefined) return [];
     const pod = ownerName(owner);
     const name = owner.container === null ? pod : `${pod} (${owner.container})`;
-    const message = `${name} is relieved: it stalled under a memory.high of ${humanBytes(plannedBytes)}, so nodeqos run keeps a higher one than this plan until it fits again`;
+    const message = `${name} is relieved: to prevent a stall, nodeqos run keeps its memory.high above the planned ${humanBytes(plannedBytes)} for now`;
     return [podWarning('high-relieved', pod, message)];
   });
 }

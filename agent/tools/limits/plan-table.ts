@@ -96,7 +96,8 @@ function headLines({ node, policy }: MemoryQosPlan): readonly string[] {
   const factor = policy.memoryThrottlingFactor ?? 'none';
   const size = (bytes: bigint | undefined): string => (bytes === undefined ? 'not known' : humanBytes(bytes));
   const capacity = size(node.memoryCapacityBytes);
-  const allocatable = size(node.memoryAllocatableBytes);
+  const note = node.memoryAllocatableBytes === undefined ? '' : ' before thresholds';
+  const allocatable = `${size(node.memoryAllocatableBytes)}${note}`;
   return [
     `memory capacity ${capacity}, allocatable ${allocatable}, page size ${size(BigInt(node.pageSizeBytes))}, cgroup driver ${node.cgroupDriver}`,
     `throttling factor ${factor}, reservation policy ${policy.memoryReservationPolicy}, protection ${policy.protection}`,
@@ -118,9 +119,11 @@ function summaryLine({ summary, effective }: MemoryQosPlan, hidden: number): str
   const { write, keep, missing } = summary;
   const defaults =
     hidden === 0 ? '' : ` (${counted(BigInt(hidden), 'kernel default is', 'kernel defaults are')} not shown)`;
+  if (effective === undefined && keep + missing === 0) {
+    const others = hidden === 0 ? '' : `, and ${hidden} at the kernel's default (not shown)`;
+    return `${counted(BigInt(write - hidden), 'value', 'values')} to set${others}; the current values are not known`;
+  }
   const toWrite = `${counted(BigInt(write), 'value', 'values')} to write`;
-  if (effective === undefined && keep + missing === 0)
-    return `${toWrite}${defaults}; the current values are not known`;
   return `${toWrite}, ${keep} to keep${defaults}${missing === 0 ? '' : `, ${missing} missing: no such cgroup or file`}`;
 }
 

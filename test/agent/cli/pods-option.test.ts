@@ -41,6 +41,12 @@ describe('--pods', () => {
     });
   });
 
+  it('counts the rows of an offline plan apart from the defaults that it hides', async () => {
+    const { stdout } = await run(...plan, '--pods', 'examples/pods');
+    expect(stdout.match(/ (?:min|low|high) {2}/g)).toHaveLength(9);
+    expect(stdout).toContain("9 values to set, and 12 at the kernel's default");
+  });
+
   it('gives admit the pods of every file', async () => {
     const admit = (...files: string[]) =>
       run('admit', '--node', node, '--pod', 'examples/pods/batch.yaml', '--pods', ...files);

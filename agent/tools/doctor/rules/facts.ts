@@ -132,6 +132,8 @@ export type ConfigurationFacts =
   | { readonly kind: 'unreadable'; readonly message: string };
 
 export interface KubeletFacts {
+  /** How to stop it from writing Memory QoS values, if its configuration says that it does. */
+  readonly handOver?: string;
   /** How a running kubelet was detected; null: none is running. */
   readonly alive?: string | null;
   readonly configuration: ConfigurationFacts;

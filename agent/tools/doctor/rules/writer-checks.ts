@@ -53,7 +53,7 @@ export function kubeletRewrites({ gate, version, reservesMemory }: KubeletFacts)
   return reservesMemory !== false || mayBeOlder;
 }
 
-function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
+function kubeletCheck({ kubelet, own }: DoctorFacts): DoctorCheck {
   const { alive, gate, version } = kubelet;
   if (gate === false) return ok(KUBELET, 'its gate is false: it leaves memory.min, low and high alone');
   if (alive === null) return ok(KUBELET, 'no kubelet is running');
@@ -64,14 +64,15 @@ function kubeletCheck({ kubelet }: DoctorFacts): DoctorCheck {
       'its memoryReservationPolicy is None: it writes limits only when it starts, and when it creates or resizes a container',
     );
   }
+  if (!own.settings.memoryQos.enabled)
+    return ok(KUBELET, 'Memory QoS is left to it (memoryQos.enabled is false)');
   const found =
     gate === true
       ? 'its gate is enabled in the KubeletConfiguration'
       : 'its gate is not set to false, and it is enabled by default since 1.37';
   return problem(KUBELET, alive === undefined ? 'not-known' : 'warning', found, {
     consequence: 'it may write the same files each minute, and values are then changed back and forth',
-    remedy:
-      'set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
+    remedy: `${kubelet.handOver ?? 'turn off Memory QoS in the KubeletConfiguration'}, or leave Memory QoS to the kubelet (memoryQos.enabled: false)`,
   });
 }
 

@@ -50,7 +50,9 @@ describe('plan as a table', () => {
       [POD]: {},
     });
     const table = planTable(planOn(tree, [podOf(WEB)]));
-    expect(table).toBe(`memory capacity 16Gi, allocatable 15Gi, page size 4Ki, cgroup driver systemd
+    expect(
+      table,
+    ).toBe(`memory capacity 16Gi, allocatable 15Gi before thresholds, page size 4Ki, cgroup driver systemd
 throttling factor 0.9, reservation policy TieredReservation, protection kubelet
 
          FILE  NOW -> WANTED    WHY

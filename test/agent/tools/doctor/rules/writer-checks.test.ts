@@ -35,25 +35,25 @@ describe('other writers', () => {
       'a kubelet before 1.37 whose gate is on',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: 'v1.36.9', gate: true } },
-      'warning: its gate is enabled in the KubeletConfiguration | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
+      'warning: its gate is enabled in the KubeletConfiguration | it may write the same files each minute, and values are then changed back and forth | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
     ],
     [
       'a kubelet of 1.37',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: 'v1.37.0' } },
-      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
+      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
     ],
     [
       'a kubelet of no version',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: undefined } },
-      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
+      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
     ],
     [
       'a kubelet of a version that is none',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: 'devel' } },
-      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
+      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
     ],
     [
       'a version without a v',
@@ -65,7 +65,7 @@ describe('other writers', () => {
       'a kubelet that cannot be seen',
       'kubelet-memory-qos',
       { kubelet: { alive: undefined, version: undefined } },
-      'not-known: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | set featureGates: {MemoryQoS: false} for the kubelet, or leave Memory QoS to it (memoryQos.enabled: false)',
+      'not-known: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
     ],
     ['no drop-ins', 'unit-drop-ins', {}, 'ok: none sets a memory limit'],
     [
