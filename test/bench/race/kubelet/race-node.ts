@@ -68,6 +68,7 @@ export class RaceNode {
   /** Each run has new neighbours, since nodeqos spares a pod only once. */
   async run(entry: Entry): Promise<Outcome> {
     const story = seededStory<Story>(STORIES[entry.story], entry);
+    await this.#clear();
     const startMs = Date.now();
     let cast = await this.#stage(story, await this.#neighbours(story));
     await sleep(story.pauseMs);
@@ -82,8 +83,6 @@ export class RaceNode {
       await sleep(QUIET_MS);
       outcome = joinRounds(outcome, await this.#play(story, cast, { ...entry, startMs }));
     }
-    await this.#node.removeAllBut([]);
-    await this.#node.step('forget');
     return outcome;
   }
 
@@ -124,6 +123,13 @@ export class RaceNode {
     await node.step('trace_until', PAUSE_API_BELOW_MIB, ...args);
     await node.pauseApiServer(apiPauseMs);
     return await node.step('whole_trace');
+  }
+
+  /** One pod at a time: on a busy host, containerd times out if several exit at once. */
+  async #clear(): Promise<void> {
+    for (const { metadata } of await this.#node.pods())
+      await this.#node.remove((pod) => pod.metadata.uid === metadata.uid);
+    await this.#node.step('forget');
   }
 
   async #neighbours({ neighbours = NEIGHBOURS, hiddenMib = 0 }: Story): Promise<readonly RacePod[]> {
