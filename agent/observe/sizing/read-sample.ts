@@ -104,7 +104,7 @@ export function readSample(
     sharedBytes: flatKeyedValue(stat, 'shmem') ?? 0n,
     kernelBytes: kernelBytesIn(stat),
     // Only reclaim puts pages in swap.
-    swapBytes: use.reclaimedBytes === 0n ? 0n : (parseCounter(text('memory.swap.current')) ?? 0n),
+    swapBytes: use.reclaimedBytes === 0n ? 0n : swappedBytes(text('memory.swap.current'), stat),
     stalledUs: parsePressure(text('memory.pressure'))?.some?.totalUs,
     highEvents: flatKeyedValue(events, 'high'),
     maxEvents: flatKeyedValue(events, 'max'),
@@ -128,11 +128,16 @@ function offTheirLists(stat: string, anonBytes: bigint): Record<'lockedBytes' | 
   };
 }
 
-/** The key `kernel` came with Linux 5.18. It includes the pool of zswap, whose pages already count as swap. */
+/** The compressed pages of zswap are already part of memory.current. */
+function swappedBytes(swapCurrent: string, stat: string): bigint {
+  return greatest((parseCounter(swapCurrent) ?? 0n) - (flatKeyedValue(stat, 'zswap') ?? 0n), 0n);
+}
+
+/** The key `kernel` came with Linux 5.18. */
 function kernelBytesIn(stat: string): bigint {
   const bytes = (key: string): bigint => flatKeyedValue(stat, key) ?? 0n;
   const kernel =
     flatKeyedValue(stat, 'kernel') ??
     bytes('kernel_stack') + bytes('pagetables') + bytes('percpu') + bytes('slab');
-  return greatest(kernel - bytes('slab_reclaimable') - bytes('zswap'), 0n) + bytes('sock');
+  return greatest(kernel - bytes('slab_reclaimable'), 0n) + bytes('sock');
 }
