@@ -93,5 +93,5 @@ free_api() { echo 0 >$proxy; }
 find_agent() { agent=$(pgrep -of 'nodeqos(.mjs)? run'); }
 signal_agent() { kill "-$1" "$agent"; }
 
-# Several steps in one process, since a freeze lasts two seconds at most.
+# Several steps in one process, since a freeze lasts five seconds at most.
 for step; do $step; done

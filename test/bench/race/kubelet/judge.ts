@@ -3,8 +3,6 @@ import type { Ender, PodFate, Result } from './evidence.ts';
 import { CONTESTANTS, type Entry, STORIES, type Story, type StoryName, THRESHOLD_MIB } from './stories.ts';
 
 const RUNS = 3;
-/** A shorter freeze has missed the API server's pause, or has not lasted through it. */
-const HELD_MS = 2500;
 
 type Verdict = 'won' | 'lost' | 'invalid';
 
@@ -39,7 +37,7 @@ const ALSO: Readonly<Record<NonNullable<Story['also']>, (actor: PodFate, result:
   'SIGTERM and preStop': ({ notes }) => notes.includes('SIGTERM') && notes.includes('preStop'),
   DisruptionTarget: (_, { jobReason }) => jobReason === 'PodFailurePolicy',
   'frozen once': ({ freezes }) => freezes.length === 1 && freezes[0]?.end === 'thawed',
-  'held frozen': ({ freezes }) => freezes.length === 1 && (freezes[0]?.forMs ?? 0) > HELD_MS,
+  'held frozen': ({ freezes }) => freezes.some(({ forMs }) => forMs >= STORIES['paused-api'].apiPauseMs),
 };
 
 /** Whether what the story asks for besides has held. */

@@ -90,18 +90,17 @@ trace() {
   exec /app/loads trace $notes/.go $pods "$timeout_ms" "${cgroups[@]}"
 }
 
-# trace_until MIB TIMEOUT_MS CONTAINER_ID...: the same in the background. Returns when less than MIB is available.
-trace_until() {
-  local key kib _ idle
-  trace "${@:2}" >$notes/.trace &
+# trace_until_frozen TIMEOUT_MS CONTAINER_ID...: the same in the background. Returns when a container is frozen, or the trace ends.
+trace_until_frozen() {
+  local text='' idle _
+  : >$notes/.trace
+  trace "$@" >$notes/.trace &
   local tracer=$!
   echo $tracer >$notes/.tracer
   # A read that times out is a sleep that starts no process.
   exec {idle}<> <(:)
-  while [[ -e /proc/$tracer/exe ]]; do
-    while read -r key kib _ && [[ $key != MemAvailable: ]]; do :; done </proc/meminfo
-    ((kib >> 10 >= $1)) || break
-    read -r -t 0.05 -u "$idle" _ || true
+  while [[ -e /proc/$tracer/exe && $text != *frozen* ]]; do
+    read -r -t 0.05 -u "$idle" _ || read -r -d '' text <$notes/.trace || true
   done
 }
 

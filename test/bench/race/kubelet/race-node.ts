@@ -30,8 +30,6 @@ const NOTICEABLE_MIB = 50;
 const AFTERMATH_MS = 10_000;
 /** nodeqos takes evictions within two minutes for one shortage. */
 const BETWEEN_ROUNDS_MS = 120_000;
-/** At 100 MiB/s, this is less than a second before `protect` evicts. */
-const PAUSE_API_BELOW_MIB = 180;
 
 type Outcome = Omit<Result, keyof Entry | 'hostLoad'>;
 
@@ -120,8 +118,10 @@ export class RaceNode {
     const node = this.#node;
     const args = [timeoutMs, ...actors.map(containerId)];
     if (apiPauseMs === undefined) return await node.step('trace', ...args);
-    await node.step('trace_until', PAUSE_API_BELOW_MIB, ...args);
-    await node.pauseApiServer(apiPauseMs);
+    await node.whileApiIsPaused(async () => {
+      await node.step('trace_until_frozen', ...args);
+      await sleep(apiPauseMs);
+    });
     return await node.step('whole_trace');
   }
 

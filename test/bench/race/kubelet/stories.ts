@@ -20,7 +20,7 @@ export interface Story {
   readonly newcomer?: Workload;
   /** Kernel memory outside the pods, which the kubelet counts as available. */
   readonly hiddenMib?: number;
-  /** The API server is paused for this long, from just before the eviction. */
+  /** The API server is paused from the start until this long after a pod is frozen or has ended. */
   readonly apiPauseMs?: number;
   /** How many times its pods come, beside the same neighbours. */
   readonly rounds?: number;

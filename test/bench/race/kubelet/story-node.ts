@@ -1,5 +1,4 @@
 import { basename } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Api } from '../../../cluster/api.ts';
 import { missingBinaries } from '../../../cluster/binaries.ts';
 import { ControlPlane, WHOLE_CLUSTER_NODE } from '../../../cluster/control-plane.ts';
@@ -121,8 +120,8 @@ export class StoryNode {
       .filter(({ permission, atMs }) => permission === 'create pods/eviction' && atMs >= startMs);
   }
 
-  async pauseApiServer(ms: number): Promise<void> {
-    await this.#plane.whileHanging(() => sleep(ms));
+  async whileApiIsPaused(during: () => Promise<void>): Promise<void> {
+    await this.#plane.whileHanging(during);
   }
 
   /** Does not wait for them to start. */
