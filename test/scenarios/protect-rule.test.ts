@@ -91,6 +91,10 @@ describe('under the profile protect', () => {
         },
       },
     ]),
+    [
+      'a pod that takes back what it had released',
+      { left: 110, pods: { ...IDLE, web: { holds: restarting(600, 600, 600) } } },
+    ],
     ['a node that rests below its floor', { left: 40, pods: { ...IDLE, ...LARGE } }],
     [
       'growth that another pod makes room for',
@@ -148,8 +152,8 @@ describe('under the profile protect', () => {
       ['high', 'low'],
     ],
     [
-      'a leak that begins with a restart',
-      { left: 400, pods: { ...LARGE, leaker: { holds: restarting(600, 600, Infinity) } } },
+      'a leak that returns after a restart, below its earlier peak',
+      { left: 20, pods: { ...LARGE, leaker: { holds: restarting(900, 300, Infinity), restartsAt: 22 } } },
       ['leaker'],
     ],
     [

@@ -7,6 +7,7 @@ import type { EvictionPolicy } from '../../../agent/decide/eviction/state/policy
 import { nodeOverview } from '../../../agent/decide/overview/overview.ts';
 import { evictionQueue, situationOf, verdictEntry } from '../../../agent/decide/overview/queue.ts';
 import type { PressureOrder } from '../../../agent/model/eviction.ts';
+import type { Pod } from '../../../agent/model/pod.ts';
 import { verdictSentence } from '../../../agent/text/verdict.ts';
 import { derivedThresholds } from '../../../config/eviction/derived.ts';
 import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
@@ -22,7 +23,9 @@ const accounting = {
   swap: 'ignore',
   stall: { share: 0.1, durationMs: 5000 },
 } as const;
-const overrides = readNodeQosConfiguration(undefined, []).settings?.overrides;
+const overrides = readNodeQosConfiguration(undefined, [
+  { file: 'nodeqos.yaml', text: 'overrides: { annotations: { allow: [evict-first] } }' },
+]).settings?.overrides;
 const mi = (count: number): bigint => BigInt(Math.round(count * Number(MI)));
 
 /** All amounts are in Mi. */
@@ -33,6 +36,7 @@ interface Tenant {
   readonly priority?: number;
   readonly activeCache?: number;
   readonly hasBudget?: boolean;
+  readonly restartsAt?: number;
   readonly isEvictedFirst?: boolean;
   /** It runs before this second, but the agent does not know of it. */
   readonly listedFrom?: number;
@@ -69,18 +73,25 @@ export const sawtooth = (base: number, swing: number, seconds: number) => (secon
 
 const heldAt = ({ holds }: Tenant, second: number) => (typeof holds === 'number' ? holds : holds(second));
 
+/** Parsing a pod at every tick would take most of a test's time. */
+const parsed = new Map<string, Pod>();
+
 function podAt(name: string, tenant: Tenant, second: number) {
-  const { request, limit, priority, activeCache = 0 } = tenant;
+  const { request, limit, priority, activeCache = 0, restartsAt = Infinity, isEvictedFirst = false } = tenant;
   const memory = (count?: number) => (count === undefined ? {} : { memory: `${count}Mi` });
-  return used(name, {
-    priority,
-    annotations: tenant.isEvictedFirst === true ? { 'nodeqos.dev/evict': 'first' } : {},
-    spec: { containers: [container('main', memory(request), memory(limit))] },
-    usage: {
-      memoryWorkingSetBytes: mi(heldAt(tenant, second) + activeCache),
-      activeFileBytes: mi(activeCache),
-    },
-  });
+  const restartCount = second >= restartsAt ? 1 : 0;
+  const key = [name, request, limit, priority, restartCount, isEvictedFirst].join();
+  const pod =
+    parsed.get(key) ??
+    used(name, {
+      priority,
+      annotations: isEvictedFirst ? { 'nodeqos.dev/evict': 'first' } : {},
+      status: { containerStatuses: [{ name: 'main', restartCount }] },
+      spec: { containers: [container('main', memory(request), memory(limit))] },
+    }).pod;
+  parsed.set(key, pod);
+  const memoryWorkingSetBytes = mi(heldAt(tenant, second) + activeCache);
+  return { pod, usage: { memoryWorkingSetBytes, activeFileBytes: mi(activeCache) } };
 }
 
 /** Ticks until the time is up or memory is gone. Pods are read only when the agent asks, and an evicted one is gone at once. */

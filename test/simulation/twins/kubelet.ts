@@ -76,8 +76,14 @@ export class TwinKubelet {
     const backOffMs = pod.restarts === 1 || this.isEnding(pod) ? 0 : 10_000 * 2 ** (pod.restarts - 2);
     time.in(NOTICE_AFTER_MS + backOffMs, () => {
       if (this.isEnding(pod)) this.#remove(pod);
-      else startUp(pod);
+      else this.#restart(pod);
     });
+  }
+
+  #restart(pod: PodWorkload): void {
+    startUp(pod);
+    pod.pod = podFor(pod.spec, pod.restarts);
+    this.#publish();
   }
 
   /** After an eviction it waits for the pod's removal, and looks again at once. */

@@ -127,13 +127,16 @@ export function byKubeletOrder(a: PodWorkload, b: PodWorkload): number {
   );
 }
 
-export function podFor({ name, owner, requestMi, limitMi, priority }: LifePod): Pod {
+export function podFor({ name, owner, requestMi, limitMi, priority }: LifePod, restartCount = 0): Pod {
   const requests = requestMi === 0 ? {} : { cpu: '100m', memory: `${requestMi}Mi` };
   const limits = limitMi === undefined ? {} : { cpu: '100m', memory: `${limitMi}Mi` };
   const ownerReferences = [{ kind: 'ReplicaSet', name: owner, controller: true }];
   return podOf({
     metadata: { name, namespace: 'default', uid: `uid-${name}`, ownerReferences },
     spec: { priority, containers: [container('main', requests, limits)] },
-    status: { phase: 'Running', containerStatuses: [{ name: 'main', containerID: `containerd://${name}` }] },
+    status: {
+      phase: 'Running',
+      containerStatuses: [{ name: 'main', containerID: `containerd://${name}`, restartCount }],
+    },
   });
 }
