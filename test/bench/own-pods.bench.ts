@@ -1,15 +1,14 @@
-// How long a real API server takes for one eviction under the policy nodeqos-own-pods, by the number of pods in the namespace.
+// The CPU time that one eviction costs a real API server under the policy nodeqos-own-pods, by the number of pods in the namespace.
 import { availableParallelism, loadavg } from 'node:os';
 import { text } from 'node:stream/consumers';
 import type { Api } from '../cluster/api.ts';
 import { missingBinaries } from '../cluster/binaries.ts';
 import { Cluster, SERVICE_ACCOUNT } from '../cluster/cluster.ts';
 import { until } from '../cluster/until.ts';
-import { spread } from './support/figures.ts';
 
 const PODS = '/api/v1/namespaces/nodeqos/pods';
-const POD_COUNTS = [10, 1000, 3000];
-const RUNS = 9;
+const POD_COUNTS = [10, 1000];
+const RUNS = 10;
 
 async function createPod(api: Api, name: string, nodeName: string): Promise<void> {
   const env = Array.from({ length: 15 }, (_, index) => ({ name: `SETTING_${index}`, value: 'on' }));
@@ -29,6 +28,11 @@ async function evict(api: Api, name: string, token: string): Promise<number | un
   return response.statusCode;
 }
 
+async function cpuMs(api: Api): Promise<number> {
+  const metrics = await text(await api.open('GET', '/metrics'));
+  return 1000 * Number(/^process_cpu_seconds_total (.+)$/m.exec(metrics)?.[1]);
+}
+
 async function measure(api: Api): Promise<void> {
   await createPod(api, 'agent', 'mine');
   const spec = { boundObjectRef: { apiVersion: 'v1', kind: 'Pod', name: 'agent' } };
@@ -42,14 +46,12 @@ async function measure(api: Api): Promise<void> {
       'the policy guards the last pod',
       async () => (await evict(api, `pod-${count - 1}`, token)) === 403,
     );
-    const timesMs: number[] = [];
-    while (timesMs.length < RUNS) {
-      const startMs = performance.now();
+    const beforeMs = await cpuMs(api);
+    for (let run = 0; run < RUNS; run += 1) {
       const status = await evict(api, 'agent', token);
       if (status !== 201) throw new Error(`the eviction of the agent's own pod failed with status ${status}`);
-      timesMs.push(performance.now() - startMs);
     }
-    console.log(`  ${count} pods, median (slowest): ${spread(timesMs, Math.max, 0)} ms`);
+    console.log(`  ${count} pods: ${(((await cpuMs(api)) - beforeMs) / RUNS).toFixed(0)} ms of CPU`);
   }
   console.log(`  ${availableParallelism()} cores, load ${loadavg()[0]?.toFixed(1)}`);
 }

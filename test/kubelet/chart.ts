@@ -24,8 +24,8 @@ const LEFT_MIB = 200;
 const hold = (mib: string): string => `dd if=/dev/zero bs=${mib}M count=1 2>/dev/null`;
 
 /**
- * Leaks as much as a file says, while that exists. Growth that has ended evicts nobody, and a starved agent can miss its end, so it
- * begins anew. As PID 1 it ignores SIGTERM.
+ * Leaks as much as a file says, while that exists. A starved agent can miss the peak, so it frees everything and begins anew, which counts
+ * as a restart. As PID 1 it ignores SIGTERM.
  */
 const LEAK = `while :; do
   until [ -s /data/leak ]; do sleep 0.2; done

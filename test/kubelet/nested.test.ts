@@ -153,8 +153,8 @@ describe.runIf(IS_FULL)('under the chart with the profile protect', () => {
     };
     const leftMib = (signals.find(({ signal }) => signal === 'memory.available')?.honestBytes ?? 0) / MIB;
     expect(leftMib).toBeLessThan(LIMIT_MIB);
-    // It stops short of the limit, so that a starved host does not decide the outcome.
-    await node.create(filling('leaker', leftMib - 64));
+    // It gets within the 50Mi at which the agent acts, but stops short of the limit, so that a starved host does not decide the outcome.
+    await node.create(filling('leaker', leftMib - 24));
     await node.until('the leaker is gone', async () => !(await names()).includes('leaker'));
     expect(await names()).toEqual(['bystander']);
     expect(await node.machine.succeed('cat /sys/fs/cgroup/memory.events')).toMatch(/^oom_kill 0$/m);

@@ -131,7 +131,15 @@ export const STORIES = {
   // The limit would fit if the neighbours of lower priority gave up what they hold beyond their requests.
   limited: { ...STEADY, pods: [{ ...SERVICE, limitMib: 1150 }], runs: 1 },
   jvm: { ...CREEPING, neighbours: [...ALL_BUT_LARGE, JVM], runs: 1 },
-  'paused-api': { ...STEADY, pods: [SERVICE], apiPauseMs: 4000, also: 'held frozen', runs: 1 },
+  // When the whole node is short, this kernel's reclaim can slow a leak so much that it needs no freeze.
+  'paused-api': {
+    ...STEADY,
+    pods: [SERVICE],
+    limit: 'kubepods',
+    apiPauseMs: 4000,
+    also: 'held frozen',
+    runs: 1,
+  },
   returning: { ...STEADY, pods: [{ ...SERVICE, mibPerSecond: 30 }], leadMib: 100, rounds: 3, runs: 1 },
   'slow-burst': burst(20, 32_000),
   'fast-burst': burst(100, 16_000),
