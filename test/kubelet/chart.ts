@@ -23,14 +23,9 @@ const LEFT_MIB = 200;
 /** Anonymous memory, which dd holds while nobody reads its pipe. */
 const hold = (mib: string): string => `dd if=/dev/zero bs=${mib}M count=1 2>/dev/null`;
 
-/**
- * Leaks as much as a file says, while that exists. A starved agent can miss the peak, so it frees everything and begins anew, which counts
- * as a restart. As PID 1 it ignores SIGTERM.
- */
-const LEAK = `while :; do
-  until [ -s /data/leak ]; do sleep 0.2; done
-  ${hold('$(cat /data/leak)')} | { head -c 1 >/dev/null; touch /data/leaked; sleep 6; }
-done`;
+/** Takes as much as a file says and keeps it, since a return to an earlier peak is no gain. As PID 1 it ignores SIGTERM. */
+const LEAK = `until [ -s /data/leak ]; do sleep 0.2; done
+${hold('$(cat /data/leak)')} | { head -c 1 >/dev/null; touch /data/leaked; sleep 1000000; }`;
 
 interface AgentState {
   readonly agent: { readonly lastTickAt: string; readonly evictions: string };
