@@ -42,6 +42,8 @@ interface Cast {
 export class RaceNode {
   readonly #node: StoryNode;
   #quietSinceMs = 0;
+  /** The neighbours of the last run that the next one may keep. */
+  #reusable: readonly Workload[] = [];
 
   /** Boots one for `act`, which starts over if the machine breaks. */
   static async use(
@@ -63,12 +65,12 @@ export class RaceNode {
     this.#node = node;
   }
 
-  /** Each run has new neighbours, since nodeqos spares a pod only once. */
   async run(entry: Entry): Promise<Outcome> {
     const story = seededStory<Story>(STORIES[entry.story], entry);
-    await this.#clear();
+    const kept = (story.neighbours ?? NEIGHBOURS).filter((one) => this.#reusable.includes(one));
+    await this.#clear(kept);
     const startMs = Date.now();
-    let cast = await this.#stage(story, await this.#neighbours(story));
+    let cast = await this.#stage(story, await this.#neighbours(story, kept));
     await sleep(story.pauseMs);
     let outcome = await this.#play(story, cast, { ...entry, startMs });
     for (let round = 2; round <= (story.rounds ?? 1); round += 1) {
@@ -81,6 +83,7 @@ export class RaceNode {
       await sleep(QUIET_MS);
       outcome = joinRounds(outcome, await this.#play(story, cast, { ...entry, startMs }));
     }
+    this.#reusable = reusableAfter(story, outcome);
     return outcome;
   }
 
@@ -126,16 +129,21 @@ export class RaceNode {
   }
 
   /** One pod at a time: on a busy host, containerd times out if several exit at once. */
-  async #clear(): Promise<void> {
-    for (const { metadata } of await this.#node.pods())
-      await this.#node.remove((pod) => pod.metadata.uid === metadata.uid);
+  async #clear(kept: readonly Workload[]): Promise<void> {
+    const others = (await this.#node.pods()).filter((pod) => !kept.some((one) => isPodOf(one, pod)));
+    for (const { metadata } of others) await this.#node.remove((pod) => pod.metadata.uid === metadata.uid);
     await this.#node.step('forget');
   }
 
-  async #neighbours({ neighbours = NEIGHBOURS, hiddenMib = 0 }: Story): Promise<readonly RacePod[]> {
-    await this.#node.step('fill', heldMibOf(neighbours) + hiddenMib + 2 * THRESHOLD_MIB);
+  async #neighbours(
+    { neighbours = NEIGHBOURS, hiddenMib = 0 }: Story,
+    kept: readonly Workload[],
+  ): Promise<readonly RacePod[]> {
+    const running = await this.#node.pods();
+    const fresh = neighbours.filter((one) => !kept.includes(one));
+    await this.#node.step('fill', heldMibOf(fresh) + hiddenMib + 2 * THRESHOLD_MIB);
     await this.#node.step('hide', hiddenMib);
-    return await this.#start(neighbours);
+    return [...running, ...(await this.#start(fresh))];
   }
 
   /** Starts the story's pods, which wait for the signal, and leaves the node at rest at the story's distance from the threshold. */
@@ -187,6 +195,17 @@ export class RaceNode {
       (await this.#node.api.list<Job>(JOBS))[0]?.status.conditions?.[0]?.reason;
     return await this.#node.until('the Job has failed', reason);
   }
+}
+
+/**
+ * nodeqos spares a pod only once, so a neighbour that it may have spared is replaced. The others stay, since starting pods takes
+ * most of a run. A leaker that starts near its request ends far further over it than a small neighbour is.
+ */
+function reusableAfter({ neighbours = NEIGHBOURS, pods }: Story, outcome: Outcome): readonly Workload[] {
+  const excessMib = ({ heldMib = 0, requestMib = 0 }: Workload): number => heldMib - requestMib;
+  const mostMib = pods.every((one) => excessMib(one) > -NOTICEABLE_MIB) ? NOTICEABLE_MIB : 0;
+  const survivors = outcome.pods.flatMap(({ name, endedBy }) => (endedBy === null ? name : []));
+  return neighbours.filter((one) => excessMib(one) <= mostMib && survivors.includes(one.name));
 }
 
 function newcomersOf({ newcomer }: Story): readonly Workload[] {
