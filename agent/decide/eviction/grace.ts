@@ -76,12 +76,25 @@ const MIN_LASTING_MS = 1500;
 /** A fall counts as spread over this long at least. The signal moves in steps, and starting a hook takes memory too. */
 const FALL_SPAN_MS = 1000;
 
-/** Whether memory would run out before the kubelet has ended a pod, of whose eviction it learned that long ago. */
-export function wouldNotLast(trend: MemoryTrend, signal: Signal, sinceAcceptedMs = 0): boolean {
+/** Whether what is left outlasts the kubelet's termination of a pod that gains at this pace. */
+export function isSlowLeak(bytesPerMs: number, leftBytes: bigint): boolean {
+  return bytesPerMs * KUBELET_ENDS_WITHIN_MS < Number(leftBytes);
+}
+
+/**
+ * Whether memory would run out before the kubelet has ended a pod, of whose eviction it learned that long ago. Beside a slow leak,
+ * a quick fall is usually a neighbour's swing, so it counts only at the last moment.
+ */
+export function wouldNotLast(
+  trend: MemoryTrend,
+  signal: Signal,
+  sinceAcceptedMs = 0,
+  isSlow = false,
+): boolean {
   const samples = trend.get(signal) ?? [];
   const now = samples.at(-1);
   if (now === undefined) return false;
-  const neededMs = Math.max(MIN_LASTING_MS, KUBELET_ENDS_WITHIN_MS - sinceAcceptedMs);
+  const neededMs = Math.max(MIN_LASTING_MS, isSlow ? 0 : KUBELET_ENDS_WITHIN_MS - sinceAcceptedMs);
   return samples.some(({ atMs, bytes }) => {
     const fallBytes = bytes - now.bytes;
     const spanMs = Math.max(FALL_SPAN_MS, now.atMs - atMs);
@@ -97,12 +110,13 @@ export interface AcceptedEviction {
   readonly isFrozen: boolean;
   /** It was terminating before, so the kubelet goes by another grace period. */
   readonly cutsGrace: boolean;
+  readonly isSlow?: boolean;
 }
 
 /** Why nodeqos has to kill the pod's containers itself now; undefined: that is left to the kubelet. */
 export function killReason(eviction: AcceptedEviction, trend: MemoryTrend): Kill['because'] | undefined {
-  const { signal, sinceAcceptedMs, isFrozen, cutsGrace } = eviction;
-  if (isFrozen || wouldNotLast(trend, signal, sinceAcceptedMs)) return 'running-out';
+  const { signal, sinceAcceptedMs, isFrozen, cutsGrace, isSlow } = eviction;
+  if (isFrozen || wouldNotLast(trend, signal, sinceAcceptedMs, isSlow)) return 'running-out';
   if (sinceAcceptedMs < killDueAfterMs(cutsGrace)) return undefined;
   return cutsGrace ? 'grace-cut' : 'overdue';
 }

@@ -39,6 +39,7 @@ export interface EnforcedEviction extends PlacedPod {
   readonly signal: Signal;
   /** The pod was terminating before, with a longer grace period. */
   readonly cutsGrace: boolean;
+  readonly isSlow?: boolean;
   readonly next: NextInLine;
   /** Whether the pod may be frozen; asking uses up its one freeze. */
   takeFreeze(): boolean;
@@ -97,7 +98,7 @@ export class Enforcement {
     if (!isAllowed) this.thaw();
     else if (this.#acceptedAtMs !== undefined) this.#killIfDue();
     else if (
-      wouldNotLast(trend, this.#eviction.signal) &&
+      wouldNotLast(trend, this.#eviction.signal, 0, this.#eviction.isSlow) &&
       !this.#over.signal.aborted &&
       this.#eviction.takeFreeze()
     )
@@ -195,12 +196,11 @@ export class Enforcement {
     const { clock, freezer } = this.#deps;
     if (this.#acceptedAtMs === undefined || !this.#isAllowed) return;
     if (this.#over.signal.aborted || this.#killing !== undefined) return;
-    const { signal, cutsGrace } = this.#eviction;
     const sinceAcceptedMs = Math.max(waitedMs, clock.nowMs() - this.#acceptedAtMs);
     const { isFrozen } = this;
     // After a kill, whatever runs was restarted by a kubelet that had not seen the deletion yet.
     const because =
-      this.#killed?.because ?? killReason({ signal, cutsGrace, sinceAcceptedMs, isFrozen }, this.#trend);
+      this.#killed?.because ?? killReason({ ...this.#eviction, sinceAcceptedMs, isFrozen }, this.#trend);
     if (because === undefined) return;
     if (!freezer.isRunning(this.#eviction)) {
       if (this.#killed !== undefined) this.#emptiedAtMs ??= clock.nowMs();

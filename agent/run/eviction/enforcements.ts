@@ -86,6 +86,7 @@ export class Enforcements {
         place,
         signal,
         takeFreeze,
+        isSlow: order.isSlow,
         cutsGrace: pod.terminating && !isResumed,
         next: this.#nextInLine(order, tick),
       },

@@ -31,3 +31,33 @@ it('does not freeze a cause that stopped growing between two samples', async () 
   const { protect, violations } = await compareTwins(lifeOf(9114));
   expect([protect.deaths[0], violations]).toMatchObject([{ name: 'new-0', by: 'agent' }, []]);
 });
+
+it.each([
+  [4, false],
+  [60, true],
+])(
+  'beside a neighbour that swings quickly, a leak of %iMi a second is frozen: %s',
+  async (miPerSecond, isFrozen) => {
+    const pod = {
+      requestMi: 100,
+      limitMi: undefined,
+      priority: 0,
+      usedMi: 1100,
+      startMiPerSecond: 100,
+      exitSeconds: 1,
+    };
+    const { protect } = await compareTwins({
+      seed: 0,
+      node: { capacityMi: 3072, reservedMi: 372, thresholdMi: 100, systemMi: 300 },
+      leftMi: 500,
+      pods: [
+        { ...pod, name: 'web', owner: 'web', swing: { shape: 'sawtooth', mi: 80, seconds: 2 } },
+        { ...pod, name: 'leaker', owner: 'leaker' },
+      ],
+      budgets: [],
+      steps: [{ atSeconds: 1, kind: 'leak', name: 'leaker', miPerSecond }],
+    });
+    expect(protect.deaths).toMatchObject([{ name: 'leaker', by: 'agent' }]);
+    expect(protect.account.some((line) => line.endsWith('leaker is frozen'))).toBe(isFrozen);
+  },
+);
