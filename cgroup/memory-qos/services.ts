@@ -14,6 +14,8 @@ import { type Demand, withSlack } from './slack.ts';
 
 const GROUP_ROOM_BYTES = 32n * MIB;
 const SERVICE_ROOM_BYTES = 8n * MIB;
+/** A service that outgrows its value loses its code at once, so a growing one gets room for this many more readings. */
+const READINGS_AHEAD = 3n;
 /** A service that maps less than this gets no value of its own. */
 const MIN_MAPPED_BYTES = MIB;
 /** Only page cache is capped. Covering unreclaimable memory costs the pods nothing, and one leak must not expose every service. */
@@ -22,15 +24,14 @@ const CACHE_CAP = { minBytes: 256n * MIB, capacityDivisor: 10n } as const;
 export interface ServiceInputs {
   readonly tree: FileTree;
   readonly node: QosInputs['node'];
-  /** With memory_recursiveprot, the value of a top-level cgroup reaches the services in it. */
-  readonly isRecursive: boolean;
-  /** The values planned last time, by cgroup. Without one, the file's content counts. */
-  readonly previous?: ReadonlyMap<string | null, DesiredValue>;
+  /** The agent's last plan. Without one, the files' contents count. */
+  readonly previous?: ServicePlan['byCgroup'];
 }
 
 export interface ServicePlan {
   readonly values: readonly DesiredValue[];
   readonly warnings: readonly Warning[];
+  readonly byCgroup?: ReadonlyMap<string, CgroupPlan>;
 }
 
 interface ServiceUsage {
@@ -39,12 +40,14 @@ interface ServiceUsage {
   readonly mappedBytes: bigint;
 }
 
-/** The values for these top-level cgroups. One whose usage cannot be read gets none. */
+/** The values for these top-level cgroups and the services in them. One whose usage cannot be read gets none. */
 export function planServices(groups: readonly string[], inputs: ServiceInputs): ServicePlan {
   const plans = groups.flatMap((cgroup) => planCgroup(cgroup, inputs));
   const capBytes = cacheCapBytes(inputs);
+  const all = plans.flatMap(withDescendants);
   return {
-    values: plans.flatMap(({ values }) => values),
+    values: all.map(({ value }) => value),
+    byCgroup: new Map(all.map((plan) => [plan.cgroup, plan])),
     warnings: plans.flatMap(({ cgroup, usage }) => {
       const message = `the services in ${cgroup} map more than ${humanLimit(capBytes)} of files, which is all that nodeqos protects, so they may have to reread their code; to protect more, set a higher memory.low (MemoryLow) on it yourself`;
       const lowBytes = (): bigint | undefined => parseCounter(textOf(inputs.tree, `${cgroup}/memory.low`));
@@ -65,38 +68,52 @@ interface CgroupPlan {
   readonly usage: ServiceUsage;
   /** What it takes of its parent's protection. */
   readonly claimedBytes: bigint;
-  /** Its own, and those below it. */
-  readonly values: readonly DesiredValue[];
+  readonly value: DesiredValue;
+  readonly children: readonly CgroupPlan[];
+}
+
+function withDescendants(plan: CgroupPlan): readonly CgroupPlan[] {
+  return [plan, ...plan.children.flatMap(withDescendants)];
 }
 
 function planCgroup(cgroup: string, inputs: ServiceInputs): CgroupPlan | readonly [] {
-  const { tree, node, isRecursive, previous } = inputs;
-  const isGroup = !cgroup.includes('/');
+  const { tree, node, previous } = inputs;
   const usage = readUsage(cgroup, inputs);
-  const known = previous?.get(cgroup);
   if (usage === undefined) return [];
   const { currentBytes, unreclaimableBytes, mappedBytes } = usage;
+  const known = previous?.get(cgroup)?.value;
   const current = known?.desired ?? parseCounter(textOf(tree, `${cgroup}/memory.low`));
   const lowBytes = typeof current === 'bigint' ? current : 0n;
-  if (!isGroup && lowBytes === 0n && mappedBytes < MIN_MAPPED_BYTES) return [];
-  const children = isRecursive ? [] : servicesIn(tree, cgroup).flatMap((child) => planCgroup(child, inputs));
+  if (cgroup.includes('/') && lowBytes === 0n && mappedBytes < MIN_MAPPED_BYTES) return [];
+  // memory_recursiveprot would share the parent's value out by usage, and so give most of it to a service that streams files.
+  const children = servicesIn(tree, cgroup).flatMap((child) => planCgroup(child, inputs));
+  const demand = demandOf({ cgroup, usage, children }, inputs);
+  const isLeftToAgent = node.hasAgent === true && lowBytes > 0n;
+  const desired = isLeftToAgent ? lowBytes : floorToPage(withSlack(demand, lowBytes), node.pageSizeBytes);
+  const reason = `system services: ${humanLimit(unreclaimableBytes)} unreclaimable + ${humanLimit(mappedBytes)} of mapped files + room to grow`;
+  const value: DesiredValue =
+    known?.desired === desired ? known : { ...serviceOwner(cgroup), desired, reason, followsUsage: true };
+  return { cgroup, usage, claimedBytes: least(desired, currentBytes), value, children };
+}
+
+function demandOf(
+  { cgroup, usage, children }: Pick<CgroupPlan, 'cgroup' | 'usage' | 'children'>,
+  inputs: ServiceInputs,
+): Demand {
+  const { unreclaimableBytes, mappedBytes } = usage;
   const claimedBytes = children.reduce((sum, child) => sum + child.claimedBytes, 0n);
-  const demand: Demand = {
+  const before = inputs.previous?.get(cgroup)?.usage ?? usage;
+  const grownBytes = unreclaimableBytes - before.unreclaimableBytes;
+  return {
     neededBytes: least(
       greatest(unreclaimableBytes + mappedBytes, claimedBytes),
       unreclaimableBytes + cacheCapBytes(inputs),
     ),
-    roomBytes: isGroup ? GROUP_ROOM_BYTES : SERVICE_ROOM_BYTES,
+    roomBytes: greatest(
+      cgroup.includes('/') ? SERVICE_ROOM_BYTES : GROUP_ROOM_BYTES,
+      grownBytes * READINGS_AHEAD,
+    ),
   };
-  const isLeftToAgent = node.hasAgent === true && lowBytes > 0n;
-  const bytes = isLeftToAgent ? lowBytes : floorToPage(withSlack(demand, lowBytes), node.pageSizeBytes);
-  const reason = `system services: ${humanLimit(unreclaimableBytes)} unreclaimable + ${humanLimit(mappedBytes)} of mapped files`;
-  const value: DesiredValue =
-    known?.desired === bytes
-      ? known
-      : { ...serviceOwner(cgroup), desired: bytes, reason, followsUsage: true };
-  const values = [value, ...children.flatMap((child) => child.values)];
-  return { cgroup, usage, claimedBytes: least(bytes, currentBytes), values };
 }
 
 function readUsage(cgroup: string, { tree, node }: ServiceInputs): ServiceUsage | undefined {

@@ -1,4 +1,4 @@
-// One reading of kubepods tells whether the pods need to be read at all.
+// One reading of a parent tells whether its pods or services need to be read at all.
 import { type CacheUse, parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
 import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { greatest, MIB } from '../../../config/numbers/bytes.ts';

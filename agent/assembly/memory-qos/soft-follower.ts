@@ -65,14 +65,11 @@ export class SoftFollower {
   }
 
   #updateServices(): boolean {
-    const isRecursive = this.#node.machine.memoryRecursiveProt === true;
-    // The check is worthwhile only where it saves reading every service.
-    const moved = this.#groups.map((cgroup) => isRecursive || this.#hasMoved(cgroup));
+    const moved = this.#groups.map((cgroup) => this.#hasMoved(cgroup));
     if (moved.length > 0 && !moved.includes(true)) return false;
-    const before = this.#services.values;
-    const previous = new Map(before.map((value) => [value.cgroup, value]));
+    const { values: before, byCgroup: previous } = this.#services;
     const { node } = this.#inputs;
-    this.#services = planServices(this.#groups, { tree: this.#tree, node, isRecursive, previous });
+    this.#services = planServices(this.#groups, { tree: this.#tree, node, previous });
     const { values } = this.#services;
     return values.length !== before.length || values.some((value, index) => value !== before[index]);
   }

@@ -5,7 +5,7 @@ import { serviceCgroups } from '../../../cgroup/tree/service-cgroups.ts';
 import { type Warning, warning } from '../../../cgroup/warning.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
-export type ServiceNode = Pick<PlanInputs, 'policy' | 'layout' | 'kubelet' | 'machine'>;
+export type ServiceNode = Pick<PlanInputs, 'policy' | 'layout' | 'kubelet'>;
 
 /** The top-level cgroups whose services the policy protects. `tree` is undefined offline. */
 export function protectedServices(node: ServiceNode, tree: FileTree | undefined): readonly string[] {
@@ -13,11 +13,11 @@ export function protectedServices(node: ServiceNode, tree: FileTree | undefined)
 }
 
 export function servicePlan(inputs: PlanInputs, { node }: QosInputs): ServicePlan {
-  const { tree, machine } = inputs;
+  const { tree } = inputs;
   const groups = protectedServices(inputs, tree);
   return tree === undefined || groups.length === 0
     ? { values: [], warnings: missingServicesWarnings(inputs, tree) }
-    : planServices(groups, { tree, node, isRecursive: machine.memoryRecursiveProt === true });
+    : planServices(groups, { tree, node });
 }
 
 export function missingServicesWarnings(node: ServiceNode, tree: FileTree | undefined): readonly Warning[] {

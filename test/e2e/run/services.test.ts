@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
@@ -51,6 +51,8 @@ async function protectedNode(kubelet = 'cgroupDriver: systemd') {
   };
   node.configure('profile: protect');
   node.use({});
+  for (const unit of readdirSync(`${mount}/${SLICE}`).filter((name) => name.endsWith('.service')))
+    node.use({ anon: 1, mapped: 0, cache: 0 }, `${SLICE}/${unit}`);
   return node;
 }
 
@@ -77,10 +79,9 @@ describe("the memory.low of the system's services", () => {
     expect(warnings.join().includes('map more than')).toBe(isCapped);
   });
 
-  it('goes to each service too without memory_recursiveprot, also in the plan of a capture', async () => {
+  it('goes to each service that maps files, also in the plan of a capture', async () => {
     const node = await protectedNode();
-    const [mounts, capture] = [`${node.root}/proc/mounts`, `${node.root}.tar.gz`];
-    node.write(mounts, readFileSync(mounts, 'utf8').replace(',memory_recursiveprot', ''));
+    const capture = `${node.root}.tar.gz`;
     node.use({ anon: 60, mapped: 40 }, `${SLICE}/kubelet.service`);
     await node.run('capture', capture);
     expect((await run('plan', '--root', capture)).stdout).toMatch(/kubelet.service\n +low +0 -> 108Mi/);

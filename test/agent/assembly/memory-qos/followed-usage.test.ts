@@ -332,6 +332,16 @@ describe('the profile protect', () => {
     expect(parents(node.list([pod('db'), pod('pending')]))).toEqual([1025, 0]);
   });
 
+  it('keeps the value of the services ahead of their growth, but only while that lasts', () => {
+    const node = new Node([pod('db')], { ...PROTECT, protectsServices: true });
+    node.tree.write('system.slice/memory.low', '0\n').write('system.slice/memory.stat', 'inactive_file 0\n');
+    const lows = [100, 300, 300].map((mib) => {
+      node.tree.write('system.slice/memory.current', `${mib * MIB}\n`);
+      return node.list(node.pods).mib('system.slice', 'memory.low');
+    });
+    expect(lows).toEqual([132, 900, 332]);
+  });
+
   it('reads no pod while kubepods rests', () => {
     const node = databases();
     node.tree.reads.length = 0;

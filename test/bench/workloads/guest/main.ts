@@ -11,8 +11,8 @@ import { PLAYS } from './plays.ts';
 import { SCENES } from './shortages.ts';
 
 const SAMPLE_MS = 100;
-/** The steady stories are long, and only count pages. */
-const STEADY_SAMPLE_MS = 1000;
+/** For the stories that count pages and deaths rather than stalls. */
+const COARSE_SAMPLE_MS = 1000;
 /** A run is cut once a container has been throttled for this long in all: it has lost by then. */
 const HUNG_MS = HAS_PSI ? 6000 : 60_000;
 const HELD_TOO_LONG_MS = 20_000;
@@ -34,7 +34,7 @@ async function watch(
   for (;;) {
     const failure = await Promise.race([
       played,
-      sleep(aim === 'steady' ? STEADY_SAMPLE_MS : SAMPLE_MS).then(() => undefined),
+      sleep(aim === 'steady' || aim === 'survives' ? COARSE_SAMPLE_MS : SAMPLE_MS).then(() => undefined),
     ]);
     // A neighbour is sampled only at its end, since each reading takes from the one CPU.
     for (const pod of pods) if (!pod.plan.isExtra) pod.sample();
