@@ -1,15 +1,17 @@
 // The values that no overlay has.
-import { readFileSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { PLATFORMS } from '../../config/kubelet/platforms.ts';
+import { Workplace } from '../fakes/program/fake-nodes.ts';
 import type { DaemonSetObject } from '../package/support/daemonset.ts';
 import type { RenderedObject } from '../package/support/kubectl.ts';
 import { CHART, helm, lacksHelm } from './helm.ts';
 
 const POOLS = 'profile=protect,enforceOn.label=example.com/pool,enforceOn.values={batch,web}';
 const NAME = 'app.kubernetes.io/name';
+const NO_FARGATE = { key: 'eks.amazonaws.com/compute-type', operator: 'NotIn', values: ['fargate'] };
 
 async function rendered(values: string, ...options: string[]) {
   const text = await helm(tmpdir(), 'template', 'nodeqos', CHART, '--set', values, ...options);
@@ -67,8 +69,16 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
       },
     ];
     expect(pods).toMatchObject([
-      { serviceAccountName: 'nodeqos', affinity: affinity(pools('NotIn')), containers: cgroups(true) },
-      { serviceAccountName: 'nodeqos-enforce', affinity: affinity(pools('In')), containers: cgroups(false) },
+      {
+        serviceAccountName: 'nodeqos',
+        affinity: affinity(NO_FARGATE, pools('NotIn')),
+        containers: cgroups(true),
+      },
+      {
+        serviceAccountName: 'nodeqos-enforce',
+        affinity: affinity(NO_FARGATE, pools('In')),
+        containers: cgroups(false),
+      },
     ]);
   });
 
@@ -144,6 +154,50 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     };
     expect(all('DaemonSet')).toMatchObject([{ spec }, { spec }]);
     expect(all('ResourceQuota')).toEqual([]);
+  });
+
+  it("is a conditional dependency that takes its parent's global values", async () => {
+    const parent = new Workplace();
+    onTestFinished(() => {
+      parent.remove();
+    });
+    cpSync(CHART, parent.path('charts/nodeqos'), { recursive: true });
+    const dependencies = [{ name: 'nodeqos', version: '*', condition: 'nodeqos.enabled' }];
+    parent.write(
+      'Chart.yaml',
+      JSON.stringify({ apiVersion: 'v2', name: 'parent', version: '1.0.0', dependencies }),
+    );
+    const global = {
+      ...{ imageRegistry: 'mirror.example', imagePullSecrets: ['a', { name: 'b' }], unrelated: true },
+      ...{
+        commonLabels: { team: 'parent', cost: 7 },
+        podLabels: { tier: 'x' },
+        podAnnotations: { note: 'y' },
+      },
+    };
+    const nodeqos = {
+      mode: 'enforce',
+      conditions: true,
+      commonLabels: { team: 'own' },
+      imagePullSecrets: [{ name: 'b' }, { name: 'c' }],
+    };
+    parent.write('values.yaml', JSON.stringify({ global, nodeqos }));
+    const template = (values: string) =>
+      helm(parent.folder, 'template', 'parent', parent.folder, '--set', values);
+    const objects = parseAllDocuments(await template('nodeqos.enabled=true')).map(
+      (one) => one.toJS() as RenderedObject | null,
+    );
+    const spec = {
+      imagePullSecrets: ['a', 'b', 'c'].map((name) => ({ name })),
+      containers: [{ image: expect.stringContaining('mirror.example/nodeqos:') as unknown }],
+    };
+    const metadata = { labels: { team: 'own', cost: '7', tier: 'x' }, annotations: { note: 'y' } };
+    expect(objects.filter((one) => one?.kind === 'DaemonSet' || one?.kind === 'Job')).toMatchObject([
+      { spec: { template: { metadata, spec } } },
+      { spec: { template: { spec } } },
+    ]);
+    expect((await template('nodeqos.enabled=false')).trim()).toBe('');
+    await expect(template('nodeqos.enabeld=true')).rejects.toThrow("'enabeld' not allowed");
   });
 
   it('has every value in its README', () => {

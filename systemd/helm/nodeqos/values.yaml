@@ -24,6 +24,7 @@ imagePullSecrets: []
 global:
   # Replaces the registry of image.repository.
   imageRegistry: ""
+  # A parent chart's global imagePullSecrets, commonLabels, podLabels and podAnnotations are added to this chart's own.
 
 evict:
   # Whether to evict; unset, it does under profile protect. With false it has no role for it, and evicts nothing even while
@@ -81,6 +82,7 @@ nodeSelector:
   kubernetes.io/os: linux
 tolerations:
   - operator: Exists
+# Fargate nodes cannot run a DaemonSet, and are always excluded.
 affinity: {}
 priorityClassName: system-node-critical
 # Or type: OnDelete. There is no surge, since a node has a single writer.

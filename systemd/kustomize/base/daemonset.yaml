@@ -29,6 +29,15 @@ spec:
       priorityClassName: system-node-critical
       nodeSelector:
         kubernetes.io/os: linux
+      # Fargate cannot run a DaemonSet, so its pods would stay Pending there.
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions:
+                  - key: eks.amazonaws.com/compute-type
+                    operator: NotIn
+                    values: [fargate]
       # A node under pressure, drained or cordoned still runs pods.
       tolerations:
         - operator: Exists

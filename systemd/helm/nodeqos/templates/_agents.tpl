@@ -40,21 +40,40 @@ matchLabels:
   {{- end }}
 {{- end }}
 
-{{/* The affinity of the DaemonSet .name: that of the values, with the pools added to each of its alternatives. */}}
+{{/* The affinity of the DaemonSet .name. Each alternative in the values is narrowed to its pools, and excludes Fargate. */}}
 {{- define "nodeqos.affinity" }}
-  {{- $affinity := deepCopy (.Values.affinity | default dict) }}
+  {{- $required := list (dict "key" "eks.amazonaws.com/compute-type" "operator" "NotIn" "values" (list "fargate")) }}
   {{- if include "nodeqos.hasPools" . }}
     {{- $on := .Values.enforceOn }}
-    {{- $pools := dict "key" $on.label "operator" (ternary "NotIn" "In" (eq .name "nodeqos")) "values" (toStrings $on.values) }}
-    {{- $ofNodes := $affinity.nodeAffinity | default dict }}
-    {{- $terms := ($ofNodes.requiredDuringSchedulingIgnoredDuringExecution | default dict).nodeSelectorTerms | default (list (dict)) }}
-    {{- range $terms }}
-      {{- $_ := set . "matchExpressions" (append (.matchExpressions | default list) $pools) }}
-    {{- end }}
-    {{- $_ := set $ofNodes "requiredDuringSchedulingIgnoredDuringExecution" (dict "nodeSelectorTerms" $terms) }}
-    {{- $_ := set $affinity "nodeAffinity" $ofNodes }}
+    {{- $required = append $required (dict "key" $on.label "operator" (ternary "NotIn" "In" (eq .name "nodeqos")) "values" (toStrings $on.values)) }}
   {{- end }}
-  {{- with $affinity }}{{ toYaml . }}{{ end }}
+  {{- $affinity := deepCopy (.Values.affinity | default dict) }}
+  {{- $ofNodes := $affinity.nodeAffinity | default dict }}
+  {{- $terms := ($ofNodes.requiredDuringSchedulingIgnoredDuringExecution | default dict).nodeSelectorTerms | default (list (dict)) }}
+  {{- range $terms }}
+    {{- $_ := set . "matchExpressions" (concat (.matchExpressions | default list) $required) }}
+  {{- end }}
+  {{- $_ := set $ofNodes "requiredDuringSchedulingIgnoredDuringExecution" (dict "nodeSelectorTerms" $terms) }}
+  {{- set $affinity "nodeAffinity" $ofNodes | toYaml }}
+{{- end }}
+
+{{/* Takes the context and the name of a map of strings. Gives the chart's own map merged over the global one, as JSON. */}}
+{{- define "nodeqos.withGlobal" }}
+  {{- $values := (first .).Values }}
+  {{- $merged := dict }}
+  {{- range list (get ($values.global | default dict) (last .)) (get $values (last .)) }}
+    {{- range $key, $value := . | default dict }}{{ $_ := set $merged $key (toString $value) }}{{ end }}
+  {{- end }}
+  {{- toJson $merged }}
+{{- end }}
+
+{{/* The global pull secrets and the chart's own, as JSON. Parent charts list them either as names or as objects. */}}
+{{- define "nodeqos.imagePullSecrets" }}
+  {{- $secrets := list }}
+  {{- range concat ((.Values.global | default dict).imagePullSecrets | default list) (.Values.imagePullSecrets | default list) }}
+    {{- $secrets = append $secrets (ternary (dict "name" .) . (kindIs "string" .)) }}
+  {{- end }}
+  {{- uniq $secrets | toJson }}
 {{- end }}
 
 {{/*
@@ -62,7 +81,7 @@ The labels of an object, as a key of its metadata. Takes the context and further
 values cannot displace the one that the selectors rest on.
 */}}
 {{- define "nodeqos.labels" }}
-  {{- $labels := omit ((first .).Values.commonLabels | default dict) "app.kubernetes.io/name" }}
+  {{- $labels := omit (include "nodeqos.withGlobal" (list (first .) "commonLabels") | fromJson) "app.kubernetes.io/name" }}
   {{- range rest . }}{{ $labels = mergeOverwrite $labels (. | default dict) }}{{ end }}
   {{- with $labels }}
   labels:

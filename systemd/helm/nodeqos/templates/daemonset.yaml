@@ -53,16 +53,16 @@ spec:
     {{- end }}
   template:
     metadata:
-      {{- include "nodeqos.labels" (list . .Values.podLabels $own) | trimPrefix "\n" | nindent 4 }}
+      {{- include "nodeqos.labels" (list . (include "nodeqos.withGlobal" (list . "podLabels") | fromJson) $own) | trimPrefix "\n" | nindent 4 }}
       annotations:
         {{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9477" "prometheus.io/path" "/metrics" }}
-        {{- mergeOverwrite $scrape (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
+        {{- mergeOverwrite $scrape (include "nodeqos.withGlobal" (list . "podAnnotations") | fromJson) | toYaml | nindent 8 }}
     spec:
       serviceAccountName: {{ .name }}
       automountServiceAccountToken: true
       enableServiceLinks: false
       priorityClassName: {{ include "nodeqos.priorityClassName" . | quote }}
-      {{- with .Values.imagePullSecrets }}
+      {{- with include "nodeqos.imagePullSecrets" . | fromJsonArray }}
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -74,10 +74,8 @@ spec:
       tolerations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with include "nodeqos.affinity" . }}
       affinity:
-        {{- . | nindent 8 }}
-      {{- end }}
+        {{- include "nodeqos.affinity" . | nindent 8 }}
       hostPID: true
       terminationGracePeriodSeconds: 30
       securityContext:

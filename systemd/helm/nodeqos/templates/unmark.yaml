@@ -72,7 +72,7 @@ spec:
       serviceAccountName: nodeqos-unmark
       restartPolicy: Never
       enableServiceLinks: false
-      {{- with .Values.imagePullSecrets }}
+      {{- with include "nodeqos.imagePullSecrets" . | fromJsonArray }}
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
