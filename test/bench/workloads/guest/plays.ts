@@ -10,6 +10,7 @@ import {
   startBesideReaders,
   takeSpare,
   thrash,
+  thrashAfterGrowth,
   withBystanders,
 } from './shortages.ts';
 import { type Play, podOf, whileRunning } from './stage.ts';
@@ -147,7 +148,7 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'read-once': withBystanders('python3 scripts/load.py once 600 200'),
   unpack: withBystanders(UNPACK),
   'unpack-pods': withBystanders(UNPACK),
-  stall: thrash,
+  stall: thrashAfterGrowth,
   'stall-small': thrash,
   'fast-pod': takeSpare,
   'fast-service': takeSpare,

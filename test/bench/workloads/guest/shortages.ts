@@ -55,10 +55,7 @@ export const SCENES: Readonly<Partial<Record<StoryName, Play>>> = {
   unpack: ballast(500),
   // About 400Mi are left below the limit of kubepods.
   'unpack-pods': ballast(700),
-  stall: async (stage) => {
-    await grow(podOf(stage, 'large'), 400, 2000);
-    await ballast(200)(stage);
-  },
+  stall: ballast(600),
   'stall-small': ballast(200),
   // Without memory outside the pods, requests that fit the node could not make it short.
   'fast-pod': ballast(1100),
@@ -104,6 +101,13 @@ export function pastSlab(grower: 'service' | 'leaker'): Play {
 export const thrash: Play = async ({ subject }) => {
   void subject.start('exec python3 scripts/load.py hot 400');
   await sleep(5 * REST_MS);
+};
+
+/** The same, after a pod that the agent has seen at rest has taken 400Mi. */
+export const thrashAfterGrowth: Play = async (stage) => {
+  await sleep(8 * REST_MS);
+  await grow(podOf(stage, 'large'), 400, 200);
+  await thrash(stage);
 };
 
 /** The spare memory goes at 500 MiB/s, and with it much of the page cache that a pod keeps reading. */
