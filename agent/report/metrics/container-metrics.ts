@@ -2,6 +2,7 @@ import { lastMinute } from '../../decide/sizing/samples.ts';
 import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
 import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
 import { visible } from '../../text/visible.ts';
+import { labelText } from './label-text.ts';
 import type { MetricSet, Value } from './metric-set.ts';
 
 /** More than a node of 110 pods with a sidecar each. */
@@ -17,7 +18,7 @@ export function containerMetrics(
   let ranked: ReturnType<typeof worstFirst> | undefined;
   const counter = (name: string, help: string, read: (sample: ContainerSample) => Value): void => {
     metrics.scraped(name, help, ['namespace', 'pod', 'container'], () =>
-      (ranked ?? []).slice(0, MAX_CONTAINERS).map(({ labels, latest }) => [labels, read(latest)]),
+      (ranked ?? []).slice(0, MAX_CONTAINERS).map(({ key, latest }) => [key, read(latest)]),
     );
   };
   counter(
@@ -45,13 +46,13 @@ export function containerMetrics(
   // These are most of the series, and on a node at rest none changes between two scrapes.
   let last: { readonly containers: readonly WatchedContainer[]; readonly text: string } | undefined;
   return async (containers, nowMs) => {
-    if (nowMs === undefined) return await metrics.registry.metrics();
+    if (nowMs === undefined) return await metrics.text();
     if (
       last?.containers.length !== containers.length ||
       containers.some((one, at) => one !== last?.containers[at])
     ) {
       ranked = worstFirst(containers, nowMs);
-      last = { containers, text: await metrics.registry.metrics() };
+      last = { containers, text: await metrics.text() };
     }
     return last.text;
   };
@@ -61,11 +62,13 @@ function worstFirst(containers: readonly WatchedContainer[], nowMs: number) {
   const running = containers
     .filter(({ endedAtMs }) => endedAtMs === undefined)
     .map((one) => {
-      const labels = containerLabels(one.pod, one.container.name);
-      return { labels, key: JSON.stringify(labels), latest: one.latest, rise: lastMinute(one, nowMs) };
+      const key = labelText(containerLabels(one.pod, one.container.name));
+      return { key, latest: one.latest, rise: lastMinute(one, nowMs) };
     });
   // Of a pod and its replacement under the same name, the later one counts.
-  return [...new Map(running.map((one) => [one.key, one])).values()].sort(
+  const unique = [...new Map(running.map((one) => [one.key, one])).values()];
+  if (unique.length <= MAX_CONTAINERS) return unique;
+  return unique.sort(
     orderedBy(
       byNumber(({ rise }) => -(rise.stalledUs ?? 0n)),
       byNumber(({ rise }) => -(rise.highEvents ?? 0n)),

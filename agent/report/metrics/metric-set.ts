@@ -5,10 +5,12 @@ import Histogram from 'prom-client/lib/histogram.js';
 import Registry from 'prom-client/lib/registry.js';
 import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
 import type { TickRecord } from '../../model/tick.ts';
+import { labelText } from './label-text.ts';
 
 /** An unknown value has no series. It is never reported as 0. */
 export type Value = number | bigint | undefined;
-export type Series = readonly [labels: Readonly<Record<string, string>>, value: Value];
+/** Labels that are given as text are printed as they are. */
+export type Series = readonly [labels: Readonly<Record<string, string>> | string, value: Value];
 
 type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
 
@@ -18,6 +20,7 @@ export class MetricSet {
   readonly #registers = [this.registry];
   readonly #onEvent: ((timed: TimedEvent) => void)[] = [];
   readonly #onTick: ((record: TickRecord) => void)[] = [];
+  readonly #scraped = new Map<string, () => readonly Series[]>();
   lastTick: TickRecord | undefined;
 
   /** Every combination of the given label values starts at 0, since a rate needs a series before the first event. */
@@ -40,18 +43,21 @@ export class MetricSet {
 
   /** A metric that is read at each scrape, which keeps ticks cheap. By convention, a name in `_total` is a counter. */
   scraped(name: string, help: string, labelNames: readonly string[], read: () => readonly Series[]): void {
-    const collect = (): void => {
-      metric.reset();
-      // prom-client resets a metric without labels to 0, which would look like a measurement.
-      if (labelNames.length === 0) metric.remove();
-      for (const [labels, value] of read()) {
-        if (value === undefined) continue;
-        if (metric instanceof Gauge) metric.set(labels, Number(value));
-        else metric.inc(labels, Number(value));
-      }
-    };
-    const config = { name, help, labelNames, collect, registers: this.#registers };
+    const config = { name, help, labelNames, registers: this.#registers };
     const metric = name.endsWith('_total') ? new Counter(config) : new Gauge(config);
+    // prom-client starts a metric without labels at 0, which would look like a measurement.
+    if (labelNames.length === 0) metric.remove();
+    this.#scraped.set(name, read);
+  }
+
+  /** Scraped series bypass prom-client, which would validate, hash, keep and copy the labels of each. */
+  async text(): Promise<string> {
+    const parts: string[] = [];
+    for (const { name } of this.registry.getMetricsAsArray()) {
+      const lines = seriesLines(name, this.#scraped.get(name)?.() ?? []);
+      parts.push([await this.registry.getSingleMetricAsString(name), ...lines].join('\n'));
+    }
+    return `${parts.join('\n\n')}\n`;
   }
 
   on<K extends AgentEvent['kind']>(kind: K, update: (event: EventOf<K>, wallMs: number) => void): void {
@@ -72,4 +78,16 @@ export class MetricSet {
     this.lastTick = record;
     for (const update of this.#onTick) update(record);
   };
+}
+
+/** The format allows each series only once, so of several values the last one counts. */
+function seriesLines(name: string, all: readonly Series[]): Iterable<string> {
+  const lines = new Map<string, string>();
+  for (const [labels, value] of all) {
+    if (value === undefined) continue;
+    const text = typeof labels === 'string' ? labels : labelText(labels);
+    const number = value === Number.POSITIVE_INFINITY ? '+Inf' : Number(value);
+    lines.set(text, text === '' ? `${name} ${number}` : `${name}{${text}} ${number}`);
+  }
+  return lines.values();
 }

@@ -45,7 +45,7 @@ export async function createMetrics(
     text: async () => {
       sampleProcess(stats());
       showSizes(workloads?.());
-      return `${await metrics.registry.metrics()}\n${await containerText(containers(), metrics.lastTick?.atMs)}`;
+      return `${await metrics.text()}\n${await containerText(containers(), metrics.lastTick?.atMs)}`;
     },
     contentType: metrics.registry.contentType,
   };

@@ -14,6 +14,7 @@ import {
   WORKLOAD_SERIES,
 } from '../../model/workload-series.ts';
 import { signalOf } from './event-metrics.ts';
+import { labelText } from './label-text.ts';
 import type { MetricSet, Series, Value } from './metric-set.ts';
 
 /** A node of 250 pods with a sidecar each, all of different workloads. */
@@ -27,48 +28,48 @@ export function sizeMetrics(
   metrics: MetricSet,
 ): (histories: readonly ContainerHistory[] | undefined) => void {
   let all: readonly ContainerHistory[] | undefined;
+  let shown: readonly { readonly one: ContainerHistory; readonly names: string }[] = [];
   const declare = (
     name: string,
     help: string,
     labelNames: readonly string[],
-    read: (history: ContainerHistory) => readonly Series[],
+    read: (history: ContainerHistory, names: string) => readonly Series[],
   ): void => {
     metrics.scraped(name, help, [...CONTAINER_LABELS, ...labelNames], () =>
-      (all ?? []).slice(0, MAX_CONTAINERS).flatMap((one) => {
-        const names = { ...workloadLabels(one), workload_container: one.container };
-        return read(one).map(([labels, value]): Series => [{ ...names, ...labels }, value]);
-      }),
+      shown.flatMap(({ one, names }) => read(one, names)),
     );
   };
   declare(
     WORKLOAD_SERIES.peak,
     "Today's peaks of a workload's container over its replicas on the node, in bytes.",
     ['of'],
-    (one) => Object.entries(PEAKS).map(([of, key]) => [{ of }, one[key]]),
+    (one, names) => seriesBy(`${names},of`, PEAKS, (key) => one[key]),
   );
   declare(
     WORKLOAD_SERIES.size,
     "The request and limit of that container in its newest pod, and the node's room for it, in bytes.",
     ['of'],
-    (one) => Object.entries(sizesOf(one)).map(([of, bytes]) => [{ of }, bytes]),
+    (one, names) => seriesBy(`${names},of`, sizesOf(one), (bytes) => bytes),
   );
   declare(
     WORKLOAD_SERIES.seen,
     'What else was seen of it today, such as a start; 1, or the number of OOM kills. No series for what was not.',
     ['what'],
-    (one) => Object.entries(sightingsOf(one)).map(([what, seen]) => [{ what }, Number(seen) || undefined]),
+    (one, names) => seriesBy(`${names},what`, sightingsOf(one), (seen) => Number(seen) || undefined),
   );
-  declare(WORKLOAD_SERIES.replicas, 'Its replicas on the node.', [], ({ listed }) => [
-    [{}, listed?.replicas ?? 0],
+  declare(WORKLOAD_SERIES.replicas, 'Its replicas on the node.', [], ({ listed }, names) => [
+    [names, listed?.replicas ?? 0],
   ]);
-  declare(WORKLOAD_SERIES.watched, 'For how long it was watched today, in seconds.', [], ({ watchedMs }) => [
-    [{}, watchedMs / 1000],
+  declare(WORKLOAD_SERIES.watched, 'For how long it was watched today, in seconds.', [], (one, names) => [
+    [names, one.watchedMs / 1000],
   ]);
   declare(
     WORKLOAD_SERIES.podStart,
     'When its newest pod started, in seconds since the epoch; the labels are those traits of that pod that hold.',
     ['guaranteed', 'critical', 'init', 'standalone', 'owner_group'],
-    (one) => [[traitsOf(one), (one.podStartMs ?? one.firstSeenMs) / 1000]],
+    (one, names) => [
+      [[names, labelText(traitsOf(one))].filter(Boolean).join(), (one.podStartMs ?? one.firstSeenMs) / 1000],
+    ],
   );
   metrics.scraped(
     WORKLOAD_SERIES.omitted,
@@ -78,7 +79,20 @@ export function sizeMetrics(
   );
   return (histories) => {
     all = histories;
+    shown = (all ?? []).slice(0, MAX_CONTAINERS).map((one) => ({
+      one,
+      names: `${labelText(workloadLabels(one))},${labelText({ workload_container: one.container })}`,
+    }));
   };
+}
+
+function seriesBy<T>(label: string, all: Readonly<Record<string, T>>, read: (one: T) => Value): Series[] {
+  const series: Series[] = [];
+  for (const key in all) {
+    const value = read(all[key] as T);
+    if (value !== undefined) series.push([`${label}="${key}"`, value]);
+  }
+  return series;
 }
 
 /** The names are bounded and plain already. */
