@@ -41,6 +41,8 @@ export interface WatchedContainer {
   readonly minute: readonly ContainerSample[];
   /** memory.peak at the latest sample; absent before Linux 5.19. */
   readonly peakBytes?: bigint;
+  /** How far above the latest sample it was while it went unchecked, if memory.peak shows that. */
+  readonly missedBytes?: bigint;
   /** What its pod is charged beyond all its running containers: the shared memory and page cache of those that have ended. */
   readonly inheritedBytes?: bigint;
   /** It started while the node was watched. */

@@ -6,7 +6,7 @@ import {
   nextTickInMs,
   type TickIntervals,
 } from '../decide/eviction/thresholds/tick-interval.ts';
-import { spareBytes } from '../decide/memory-qos/spare.ts';
+import { hasRoom, spareBytes } from '../decide/memory-qos/spare.ts';
 import type { AgentMode, OomKill } from '../model/agent-event.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
 import type { Forecast } from '../model/forecast.ts';
@@ -58,8 +58,8 @@ export interface AgentDependencies {
   readonly reporter: EventReporter;
   readonly evictions: EvictionStep;
   processStatus(): ProcessStatus;
-  /** Follows the memory of each container. Returns whether it has looked at them. */
-  watchContainers?(pods: readonly Pod[], atMs: number): boolean;
+  /** Follows the memory of each container. Returns whether any of them has changed. */
+  watchContainers?(pods: readonly Pod[], atMs: number, hasRoom: boolean): boolean;
   /** Absent for a single tick. */
   readonly history?: HistoryStep;
   /** OOM kills since the previous call. */
@@ -129,14 +129,16 @@ export class Agent {
     const signals = reader.signals(atMs);
     const pods = reader.pods(atMs);
     await this.#visibility.update({ atMs, signals, pods }, eviction, this.#config.remoteInputs);
-    const hasLooked = pods.pods !== undefined && this.#deps.watchContainers?.(pods.pods, atMs) === true;
+    this.#spareBytes = spareBytes(signals.readings, eviction.policy.thresholds);
+    const hasChanged =
+      pods.pods !== undefined &&
+      this.#deps.watchContainers?.(pods.pods, atMs, hasRoom(this.#spareBytes)) === true;
     const oomKills = this.#deps.oomKills?.(pods.pods ?? [], atMs) ?? [];
     const decision = await evictions.run({ atMs, signals, pods, oomKills, grownPods }, reader, eviction);
     await reporter.events(oomKills.map((kill) => ({ kind: 'oom-kill', ...kill })));
-    this.#spareBytes = spareBytes(signals.readings, eviction.policy.thresholds);
     await this.#reconcile(pods, atMs);
     if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
-    this.#deps.history?.run(pods.pods ?? [], hasLooked, oomKills);
+    this.#deps.history?.run(pods.pods ?? [], hasChanged, oomKills);
     const forecasts = await this.#forecasts.run({ atMs, signals, pods }, decision, this.#config);
     const now = {
       readings: signals.readings,

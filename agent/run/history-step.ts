@@ -43,12 +43,12 @@ export class HistoryStep {
     this.#storedAtMs = this.#startedAtMs;
   }
 
-  /** `hasLooked`: the containers may have changed since the last call. */
-  run(pods: readonly Pod[], hasLooked: boolean, oomKills: readonly OomKill[]): void {
+  /** `hasChanged`: the containers may have changed since the last call. */
+  run(pods: readonly Pod[], hasChanged: boolean, oomKills: readonly OomKill[]): void {
     const now = this.#now();
     this.#pods = pods;
     if (now.atMs - (this.#ended?.atMs ?? now.atMs) >= LINGER_MS) this.#ended = undefined;
-    if (hasLooked) this.#today.note(this.#deps.containers.all, now);
+    if (hasChanged) this.#today.note(this.#deps.containers.all, now);
     for (const kill of oomKills) this.#noteOomKill(kill, pods, now);
     const { least, most } = STORE_EVERY_MS;
     const everyMs = this.#today.hasNews

@@ -239,12 +239,13 @@ export class Daemon {
           psiTrigger: this.isPressureTriggerArmed,
           ...this.reload.status,
         }),
-        watchContainers: (pods, atMs) => {
+        watchContainers: (pods, atMs, hasRoom) => {
           const { layout, machine } = this.inputs.node;
           return containers.update(
             { tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes },
             pods,
             atMs,
+            hasRoom,
           );
         },
         oomKills: (pods, atMs) => {

@@ -6,6 +6,8 @@ import { greatest, MIB } from '../../../config/numbers/bytes.ts';
 /** Ignore changes below 1/256 of a cgroup's usage or 4Mi, whichever is larger. */
 const NOISE_DIVISOR = 256n;
 export const MIN_NOISE_BYTES = 4n * MIB;
+/** Protection matters only to reclaim. While there is none and the node has room, usage may change by this much more. */
+const CALM_FACTOR = 8n;
 
 export function readCacheUse(tree: FileTree, cgroup: string, pageSizeBytes: number): CacheUse | undefined {
   const text = (file: string): string => textOf(tree, `${cgroup}/${file}`);
@@ -13,11 +15,12 @@ export function readCacheUse(tree: FileTree, cgroup: string, pageSizeBytes: numb
 }
 
 /** Usage alone cannot tell: on a full node it stays the same while reclaim moves memory from one child to another. */
-export function isAtRest(then: CacheUse | undefined, now: CacheUse | undefined): boolean {
+export function isAtRest(then: CacheUse | undefined, now: CacheUse | undefined, hasRoom = false): boolean {
   if (then === undefined || now === undefined) return false;
   const noiseBytes = greatest(now.currentBytes / NOISE_DIVISOR, MIN_NOISE_BYTES);
+  const isCalm = hasRoom && now.reclaimedBytes === then.reclaimedBytes;
   return [
-    now.currentBytes - then.currentBytes,
+    (now.currentBytes - then.currentBytes) / (isCalm ? CALM_FACTOR : 1n),
     now.activeBytes - then.activeBytes,
     now.reclaimedBytes - then.reclaimedBytes,
   ].every((bytes) => bytes < noiseBytes && -bytes < noiseBytes);

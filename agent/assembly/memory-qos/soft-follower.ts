@@ -6,6 +6,7 @@ import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
 import { parseCounter } from '../../../cgroup/tree/parse.ts';
 import { isSafeSoft } from '../../../config/policy.ts';
 import { protectedServices, type ServiceNode } from '../../decide/memory-qos/service-plan.ts';
+import { hasRoom } from '../../decide/memory-qos/spare.ts';
 import { isAtRest, readCacheUse } from './rest.ts';
 
 type Values = readonly DesiredValue[];
@@ -19,6 +20,7 @@ export class SoftFollower {
   readonly #inputs: QosInputs;
   readonly #tree: FileTree;
   #pods: readonly QosPod[] = [];
+  #hasRoom = false;
   #groups: readonly string[] = [];
   #parents: ReturnType<typeof softParents> | undefined;
   #services: ServicePlan = { values: [], warnings: [] };
@@ -44,7 +46,8 @@ export class SoftFollower {
   }
 
   /** The same for the pods of the last `adjust`; undefined if no value has changed. */
-  follow(planned: Values): Values | undefined {
+  follow(planned: Values, { spareBytes }: { readonly spareBytes?: bigint } = {}): Values | undefined {
+    this.#hasRoom = hasRoom(spareBytes);
     return [this.#updateParents(), this.#updateServices()].includes(true) ? this.#merged(planned) : undefined;
   }
 
@@ -76,7 +79,7 @@ export class SoftFollower {
 
   #hasMoved(cgroup: string): boolean {
     const usage = readCacheUse(this.#tree, cgroup, this.#inputs.node.pageSizeBytes);
-    if (isAtRest(this.#usage.get(cgroup), usage)) return false;
+    if (isAtRest(this.#usage.get(cgroup), usage, this.#hasRoom)) return false;
     this.#usage.set(cgroup, usage);
     return true;
   }

@@ -29,6 +29,7 @@ export function agentOverviews(daemon: Daemon): OverviewReader {
   }, FORGET_AFTER_MS).unref();
   return () => {
     forget.refresh();
+    daemon.containers.noteViewer(daemon.env.clock.nowMs());
     if (daemon.agent.last === undefined) return Promise.resolve(undefined);
     if (read === undefined) {
       const series = new OverviewSeries();

@@ -63,6 +63,7 @@ export class OverviewSeries {
   ): OverviewInputs['containers'] {
     if (root === undefined) return [];
     const node = { tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes };
+    this.#containers.noteViewer(observation.atMs);
     this.#containers.update(node, observation.pods, observation.atMs);
     return this.#containers.all;
   }

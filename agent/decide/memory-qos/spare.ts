@@ -19,3 +19,10 @@ export function spareBytes(readings: Readings, thresholds: readonly Threshold[])
   });
   return ofNode === undefined ? undefined : least(ofNode, ofPods ?? ofNode);
 }
+
+const ROOM_BYTES = 2048n * MIB;
+
+/** Whether the node is far enough from every memory threshold for its pods to be read less often. */
+export function hasRoom(spare: bigint | undefined): boolean {
+  return spare !== undefined && spare >= ROOM_BYTES;
+}

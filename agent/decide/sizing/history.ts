@@ -1,7 +1,8 @@
 import { greatest } from '../../../config/numbers/bytes.ts';
 import type { Container, Pod } from '../../model/pod.ts';
-import type { ContainerHistory } from '../../model/sizing.ts';
+import type { ContainerHistory, Size, WorkloadContainer } from '../../model/sizing.ts';
 import { byNumber, byText, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
+import { oncePerPod } from '../pods/per-pod.ts';
 import type { ContainerNeed } from './need.ts';
 import { sizeOf, workloadContainer, workloadKey } from './workload.ts';
 
@@ -15,6 +16,24 @@ export function dayOf(wallMs: number, daysAgo = 0): string {
   return new Date(wallMs - daysAgo * DAY_MS).toISOString().slice(0, 'YYYY-MM-DD'.length);
 }
 
+interface Described {
+  readonly names: WorkloadContainer;
+  readonly key: string;
+  readonly size: Size;
+}
+
+const describedIn = oncePerPod(() => new Map<Container, Described>());
+
+/** What a pod's spec says about a container. Every sample and every scrape needs it, so it is computed once. */
+export function described(pod: Pod, container: Container): Described {
+  const known = describedIn(pod).get(container);
+  if (known !== undefined) return known;
+  const names = workloadContainer(pod, container.name);
+  const result = { names, key: workloadKey(names), size: sizeOf(pod, container) };
+  describedIn(pod).set(container, result);
+  return result;
+}
+
 /** The history of a single reading. */
 export function seenOnce(
   pod: Pod,
@@ -22,9 +41,10 @@ export function seenOnce(
   need: ContainerNeed,
   wallMs: number,
 ): ContainerHistory {
+  const { names, size } = described(pod, container);
   return {
-    ...workloadContainer(pod, container.name),
-    ...sizeOf(pod, container),
+    ...names,
+    ...size,
     firstSeenMs: wallMs,
     lastSeenMs: wallMs,
     watchedMs: 0,

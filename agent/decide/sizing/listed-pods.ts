@@ -3,11 +3,14 @@ import { greatest } from '../../../config/numbers/bytes.ts';
 import type { Container, Pod } from '../../model/pod.ts';
 import type { ContainerHistory, ListedReplicas } from '../../model/sizing.ts';
 import { byNumber } from '../../text/ordered-by.ts';
+import { oncePerPod } from '../pods/per-pod.ts';
 import { isStaticOrMirror, oomExit } from '../pods/pod.ts';
 import { memoryRequestBytes, podMemoryRequestBytes } from '../pods/resources.ts';
-import { dayOf, KEPT_DAYS, seenOnce } from './history.ts';
+import { dayOf, described, KEPT_DAYS, seenOnce } from './history.ts';
 import { NO_NEED } from './need.ts';
-import { sizeOf, workloadContainer, workloadKey } from './workload.ts';
+import { workloadKey } from './workload.ts';
+
+const podRequestBytes = oncePerPod(podMemoryRequestBytes);
 
 /** A pod that has yet to start is the newest. */
 export function startMs({ startTime = '' }: Pick<Pod, 'startTime'>): number {
@@ -64,15 +67,14 @@ export function withListedPods(
   allocatableBytes: bigint | undefined,
 ): readonly ContainerHistory[] {
   const isOnEveryNode = (pod: Pod): boolean => pod.controllerKind === 'DaemonSet' || isStaticOrMirror(pod);
-  const daemonBytes = pods.filter(isOnEveryNode).reduce((sum, pod) => sum + podMemoryRequestBytes(pod), 0n);
+  const daemonBytes = pods.filter(isOnEveryNode).reduce((sum, pod) => sum + podRequestBytes(pod), 0n);
   const newest = new Map<string, ContainerHistory>();
   for (const pod of oldestFirst(pods))
     for (const container of pod.containers) {
-      const key = workloadKey(workloadContainer(pod, container.name));
+      const { key, size } = described(pod, container);
       const history = histories.get(key);
       if (history === undefined) continue;
-      const size = sizeOf(pod, container);
-      const podBytes = podMemoryRequestBytes(pod);
+      const podBytes = podRequestBytes(pod);
       // An init container runs before the others.
       const siblingBytes = container.type === 'init' ? 0n : podBytes - memoryRequestBytes(container);
       const takenBytes = siblingBytes + daemonBytes - (isOnEveryNode(pod) ? podBytes : 0n);

@@ -29,13 +29,13 @@ export const NO_NEED: ContainerNeed = { heldBytes: 0n, neededBytes: 0n, mostByte
  * the classic LRU shows which that is. Under the multi-generational one, cache that is read all day stays inactive.
  */
 export function needOf(container: WatchedContainer, lru: Lru | undefined): ContainerNeed {
-  const { latest, peakBytes, inheritedBytes = 0n } = container;
+  const { latest, peakBytes, inheritedBytes = 0n, missedBytes = 0n } = container;
   const shown = shownNeed(container);
   const inactiveBytes = latest.cacheBytes - latest.activeCacheBytes;
   const keptBytes = latest.currentBytes + latest.swapBytes - (lru === 'classic' ? inactiveBytes : 0n);
   return {
     ...shown,
-    mostBytes: greatest(shown.neededBytes, keptBytes) + inheritedBytes,
+    mostBytes: greatest(shown.neededBytes, keptBytes + missedBytes) + inheritedBytes,
     peakBytes,
     unjudgedCacheBytes: lru === 'classic' ? undefined : inactiveBytes,
     hasOtherOomKill: (latest.oomKills ?? 0n) > 0n || undefined,

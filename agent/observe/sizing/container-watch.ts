@@ -1,6 +1,15 @@
-import { least, MIB } from '../../../config/numbers/bytes.ts';
+import { greatest, least } from '../../../config/numbers/bytes.ts';
 import { MINUTE_MS } from '../../../config/numbers/duration.ts';
-import { heldBytes, nextMinute, riseBetween } from '../../decide/sizing/samples.ts';
+import { heldBytes, nextMinute } from '../../decide/sizing/samples.ts';
+import {
+  hasMoved,
+  jumpBytes,
+  NO_ACTIVITY,
+  nextActivity,
+  nextSampling,
+  outdatedBeforeMs,
+  type Sampling,
+} from '../../decide/sizing/sampling.ts';
 import type { Pod } from '../../model/pod.ts';
 import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
 import {
@@ -9,137 +18,206 @@ import {
   placedContainers,
   readCurrentBytes,
   readInheritedBytes,
+  readLimitHits,
   readPeakBytes,
   readSample,
   type SampledNode,
 } from './read-sample.ts';
 
-/** Faster ticks are those of a shortage, and have better things to do. */
+/** Ticks are faster than this only in a shortage, when they have more urgent work. */
 const SCAN_EVERY_MS = 900;
-const MOVED_BYTES = 2n * MIB;
-const STALLED_US = 10_000n;
+/** How often a container is checked on a node with room, unless it is followed closely. */
+const RARE_CHECK_MS = 10_000;
+/** Every check and sample that a move of kubepods calls for is done within this time. */
+const SETTLED_MS = MINUTE_MS + RARE_CHECK_MS;
 
-/** What kubepods has done since the containers were last looked at, and how old their samples may get meanwhile. */
-const MAX_AGE_MS = {
-  resting: 15 * MINUTE_MS,
-  moving: MINUTE_MS,
-  activating: 15_000,
-  struggling: 5000,
-} as const;
-type Activity = keyof typeof MAX_AGE_MS;
+interface Entry {
+  watched: WatchedContainer;
+  sampling: Sampling;
+  checkedAtMs: number;
+  /** Whether a check was left out since the last one. */
+  wasSkipped: boolean;
+}
 
-/**
- * Follows the memory of every container, second by second. The counters of kubepods include all below it, so while they rest
- * nothing else is read. Otherwise each container costs one small file, and its statistics only if it has moved.
- */
+interface Scan {
+  readonly node: SampledNode;
+  readonly atMs: number;
+  readonly outdatedBeforeMs: number;
+  readonly checksAll: boolean;
+  readonly isViewed: boolean;
+}
+
+/** Follows the memory of every container. The counters of kubepods include all below it, so while they rest nothing else is read. */
 export class ContainerWatch {
-  /** Both by the first name that a container's cgroup may have. */
-  readonly #watched = new Map<string, WatchedContainer>();
+  /** Both are keyed by the first name that a container's cgroup may have. */
+  readonly #entries = new Map<string, Entry>();
   #listed: ReadonlyMap<string, PlacedContainer> = new Map();
+  /** undefined after a change. */
+  #all: readonly WatchedContainer[] | undefined;
   #pods: readonly Pod[] = [];
+  /** As of its last move. */
   #kubepods: ContainerSample | undefined;
-  #scannedAtMs = Number.NEGATIVE_INFINITY;
-  #struggledAtMs = Number.NEGATIVE_INFINITY;
-  #activatedAtMs = Number.NEGATIVE_INFINITY;
-  #sweptAtMs = Number.NEGATIVE_INFINITY;
+  #activity = NO_ACTIVITY;
+  /** The least that kubepods has held since its last jump. */
+  #troughBytes = 0n;
+  #scannedAtMs = -Infinity;
+  #sweptAtMs = -Infinity;
+  #viewedUntilMs = -Infinity;
 
   /** The containers that run, and those that ended within the last minute or two. */
   get all(): readonly WatchedContainer[] {
-    return [...this.#watched.values()];
+    this.#all ??= Array.from(this.#entries.values(), ({ watched }) => watched);
+    return this.#all;
   }
 
-  /** Returns whether it has looked at the containers. Throws nothing. */
-  update(node: SampledNode, pods: readonly Pod[], atMs: number): boolean {
+  /** Someone is looking at the containers, so every move is sampled for the next minute. */
+  noteViewer(atMs: number): void {
+    // Catch up on the small moves since each container's last sample.
+    if (atMs > this.#viewedUntilMs) this.#kubepods = undefined;
+    this.#viewedUntilMs = atMs + MINUTE_MS;
+  }
+
+  /** Returns whether `all` has changed. Throws nothing. */
+  update(node: SampledNode, pods: readonly Pod[], atMs: number, hasRoom = false): boolean {
     if (atMs - this.#scannedAtMs < SCAN_EVERY_MS) return false;
     this.#scannedAtMs = atMs;
-    const kubepods = readSample(node, node.layout.kubepods, atMs);
-    const seen = activityOf(this.#kubepods, kubepods);
-    const [before, now] = [this.#kubepods?.activeCacheBytes, kubepods?.activeCacheBytes];
-    if (before !== undefined && now !== undefined && now - before >= MOVED_BYTES) this.#activatedAtMs = atMs;
-    if (seen !== 'resting') this.#kubepods = kubepods;
-    if (seen === 'struggling') this.#struggledAtMs = atMs;
-    // The end of a stall has to be read too. So has page cache that turned active, which moves no memory.current.
-    const calm =
-      atMs - this.#activatedAtMs <= MAX_AGE_MS.activating + 2 * SCAN_EVERY_MS ? 'activating' : seen;
-    const activity =
-      atMs - this.#struggledAtMs <= MAX_AGE_MS.struggling + SCAN_EVERY_MS ? 'struggling' : calm;
-    if (activity === 'resting' && pods === this.#pods && atMs - this.#sweptAtMs < MINUTE_MS) return false;
-    if (pods !== this.#pods) this.#list(node, pods);
-    const isNew = this.#sweptAtMs > Number.NEGATIVE_INFINITY;
-    this.#sweptAtMs = atMs;
-    for (const [key, known] of this.#watched) {
-      if (atMs - (known.endedAtMs ?? atMs) > MINUTE_MS) this.#watched.delete(key);
-      else if (!this.#listed.has(key)) this.#watched.set(key, ended(known, atMs));
-    }
-    for (const [key, placed] of this.#listed) {
-      const known = this.#watched.get(key);
-      const first = known === undefined ? firstReading(node, placed, atMs) : undefined;
-      const next = known === undefined ? first && { ...first, isNew } : followed(node, known, activity, atMs);
-      if (next !== undefined)
-        this.#watched.set(
-          key,
-          next.pod === placed.pod ? next : { ...next, pod: placed.pod, container: placed.container },
-        );
-    }
-    return true;
+    const hasJumped = this.#readKubepods(node, atMs);
+    const isSettled = this.#sweptAtMs - this.#activity.movedAtMs > SETTLED_MS;
+    if (isSettled && pods === this.#pods && atMs - this.#sweptAtMs < MINUTE_MS) return false;
+    const before = this.all;
+    if (pods !== this.#pods) this.#list(node, pods, atMs);
+    const isViewed = atMs <= this.#viewedUntilMs;
+    this.#sweep({
+      node,
+      atMs,
+      outdatedBeforeMs: outdatedBeforeMs(this.#activity, atMs),
+      checksAll: hasJumped || isViewed || !hasRoom,
+      isViewed,
+    });
+    return this.all !== before;
   }
 
-  #list({ layout }: SampledNode, pods: readonly Pod[]): void {
+  /** Returns whether it has jumped or had an OOM kill, or cannot be read. */
+  #readKubepods(node: SampledNode, atMs: number): boolean {
+    const [before, now] = [this.#kubepods, readSample(node, node.layout.kubepods, atMs)];
+    const activity = nextActivity(this.#activity, before, now, atMs);
+    if (activity === this.#activity) return false;
+    this.#activity = activity;
+    this.#kubepods = now;
+    if (now === undefined) return true;
+    const bytes = heldBytes(now);
+    const hasJumped = bytes - this.#troughBytes > jumpBytes(this.#listed.size);
+    if (hasJumped || bytes < this.#troughBytes) this.#troughBytes = bytes;
+    return hasJumped || now.oomKills !== before?.oomKills;
+  }
+
+  #list({ layout }: SampledNode, pods: readonly Pod[], atMs: number): void {
     this.#pods = pods;
-    const placed = pods.flatMap((pod) => placedContainers(pod, layout));
-    this.#listed = new Map(placed.map((one) => [one.cgroups[0] ?? '', one]));
+    const all = pods.flatMap((pod) => placedContainers(pod, layout));
+    this.#listed = new Map(all.map((one) => [one.cgroups[0] ?? '', one]));
+    for (const [key, entry] of this.#entries) {
+      const placed = this.#listed.get(key);
+      if (placed === undefined) this.#end(entry, atMs);
+      else if (placed.pod !== entry.watched.pod)
+        this.#set(entry, { ...entry.watched, pod: placed.pod, container: placed.container });
+    }
+  }
+
+  #sweep(scan: Scan): void {
+    let followed = 0;
+    this.#entries.forEach((entry, key) => {
+      const { endedAtMs } = entry.watched;
+      if (endedAtMs !== undefined && scan.atMs - endedAtMs > MINUTE_MS) {
+        this.#entries.delete(key);
+        this.#all = undefined;
+      } else if (endedAtMs === undefined || this.#listed.has(key)) {
+        followed += 1;
+        this.#follow(entry, scan);
+      }
+    });
+    if (followed < this.#listed.size) this.#addNew(scan);
+    this.#sweptAtMs = scan.atMs;
+  }
+
+  #addNew({ node, atMs }: Scan): void {
+    this.#listed.forEach((placed, key) => {
+      const first = this.#entries.has(key) ? undefined : firstReading(node, placed, atMs);
+      if (first === undefined) return;
+      const watched = { ...first, isNew: this.#sweptAtMs > -Infinity };
+      const sampling = nextSampling(undefined, watched);
+      this.#entries.set(key, { watched, sampling, checkedAtMs: atMs, wasSkipped: false });
+      this.#all = undefined;
+    });
+  }
+
+  #follow(entry: Entry, scan: Scan): void {
+    const { watched, sampling, checkedAtMs } = entry;
+    const { atMs } = scan;
+    const isFresh = watched.endedAtMs === undefined && watched.latest.atMs >= scan.outdatedBeforeMs;
+    if (isFresh && checkedAtMs >= this.#activity.movedAtMs) return;
+    if (isFresh && !scan.checksAll && atMs > sampling.closelyUntilMs && atMs - checkedAtMs < RARE_CHECK_MS) {
+      entry.wasSkipped = true;
+      return;
+    }
+    if (!isFresh || needsSample(entry, scan)) this.#sample(entry, scan);
+    entry.checkedAtMs = atMs;
+    entry.wasSkipped = false;
+  }
+
+  #sample(entry: Entry, { node, atMs }: Scan): void {
+    const next = sampled(node, entry, atMs);
+    if (next === undefined) {
+      this.#end(entry, atMs);
+      return;
+    }
+    entry.sampling = nextSampling(entry.sampling, next);
+    this.#set(entry, next);
+  }
+
+  #end(entry: Entry, atMs: number): void {
+    if (entry.watched.endedAtMs === undefined) this.#set(entry, { ...entry.watched, endedAtMs: atMs });
+  }
+
+  #set(entry: Entry, watched: WatchedContainer): void {
+    entry.watched = watched;
+    this.#all = undefined;
   }
 }
 
-function activityOf(before: ContainerSample | undefined, now: ContainerSample | undefined): Activity {
-  if (before === undefined || now === undefined) return 'moving';
-  const { refaultedBytes, reclaimedBytes, stalledUs = 0n, highEvents = 0n } = riseBetween(before, now);
-  if (refaultedBytes >= MOVED_BYTES || stalledUs >= STALLED_US || highEvents > 0n) return 'struggling';
-  const changes = [
-    reclaimedBytes,
-    now.currentBytes - before.currentBytes,
-    now.activeCacheBytes - before.activeCacheBytes,
-    heldBytes(now) - heldBytes(before),
-  ];
-  return changes.some(hasMoved) ? 'moving' : 'resting';
+function needsSample({ watched, sampling, wasSkipped }: Entry, { node, isViewed }: Scan): boolean {
+  const { cgroup, latest, peakBytes = 0n } = watched;
+  const bytes = readCurrentBytes(node, cgroup);
+  if (bytes === undefined || bytes <= sampling.lowBytes || bytes >= sampling.highBytes) return true;
+  if (isViewed && hasMoved(bytes - latest.currentBytes)) return true;
+  // At a limit, memory.current stands still while anonymous memory takes the place of page cache.
+  const hits = (latest.highEvents ?? 0n) + (latest.maxEvents ?? 0n);
+  if (hits > 0n && readLimitHits(node, cgroup) !== hits) return true;
+  return wasSkipped && hasMoved((readPeakBytes(node, cgroup) ?? 0n) - peakBytes);
 }
 
-function hasMoved(bytes: bigint): boolean {
-  return bytes >= MOVED_BYTES || -bytes >= MOVED_BYTES;
-}
-
-function followed(
+/** undefined if its cgroup is gone. */
+function sampled(
   node: SampledNode,
-  known: WatchedContainer,
-  activity: Activity,
+  { watched, wasSkipped }: Entry,
   atMs: number,
-): WatchedContainer {
-  const { pod, container, cgroup, latest, minute, isNew, inheritedBytes = 0n } = known;
-  const isCurrent = (): boolean => {
-    // At a limit, memory.current stands still while anonymous memory takes the place of page cache.
-    if ((latest.highEvents ?? 0n) + (latest.maxEvents ?? 0n) > 0n) return false;
-    const currentBytes = readCurrentBytes(node, cgroup);
-    return currentBytes !== undefined && !hasMoved(currentBytes - latest.currentBytes);
-  };
-  const isFresh = known.endedAtMs === undefined && atMs - latest.atMs < MAX_AGE_MS[activity];
-  if (isFresh && (activity === 'resting' || isCurrent())) return known;
-  const sample = readSample(node, cgroup, atMs);
-  if (sample === undefined) return ended(known, atMs);
+): WatchedContainer | undefined {
+  const { pod, container, cgroup, minute, isNew, inheritedBytes = 0n } = watched;
+  const latest = readSample(node, cgroup, atMs);
+  if (latest === undefined) return undefined;
+  const peakBytes = readPeakBytes(node, cgroup);
+  const hasPeaked = wasSkipped && peakBytes !== undefined && peakBytes > (watched.peakBytes ?? peakBytes);
   return {
     pod,
     container,
     cgroup,
     isNew,
-    latest: sample,
-    minute: nextMinute(minute, sample),
-    peakBytes: readPeakBytes(node, cgroup),
+    latest,
+    minute: nextMinute(minute, latest),
+    peakBytes,
+    missedBytes: hasPeaked ? greatest(peakBytes - latest.currentBytes, 0n) : undefined,
     // It can only shrink. What a sibling leaves behind is inherited by that one's next run.
     inheritedBytes: hasMoved(inheritedBytes)
       ? least(inheritedBytes, readInheritedBytes(node, cgroup))
       : inheritedBytes,
   };
-}
-
-function ended(known: WatchedContainer, atMs: number): WatchedContainer {
-  return known.endedAtMs === undefined ? { ...known, endedAtMs: atMs } : known;
 }

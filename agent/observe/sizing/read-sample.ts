@@ -64,6 +64,12 @@ export function readCurrentBytes({ tree }: SampledNode, cgroup: string): bigint 
   return parseCounter(textOf(tree, `${cgroup}/memory.current`));
 }
 
+/** How often it has reached memory.high or memory.max. */
+export function readLimitHits({ tree }: SampledNode, cgroup: string): bigint {
+  const events = textOf(tree, `${cgroup}/memory.events`);
+  return (flatKeyedValue(events, 'high') ?? 0n) + (flatKeyedValue(events, 'max') ?? 0n);
+}
+
 export function readPeakBytes({ tree }: SampledNode, cgroup: string): bigint | undefined {
   return parseCounter(textOf(tree, `${cgroup}/memory.peak`));
 }

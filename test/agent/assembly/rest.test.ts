@@ -1,0 +1,21 @@
+import { expect, it } from 'vitest';
+import { isAtRest } from '../../../agent/assembly/memory-qos/rest.ts';
+import { MIB } from '../../../config/numbers/bytes.ts';
+
+const BEFORE = {
+  currentBytes: 10_000n * MIB,
+  cacheBytes: 0n,
+  activeBytes: 0n,
+  refaultedBytes: 0n,
+  reclaimedBytes: 0n,
+};
+
+it.each([
+  ['can wait on a node with room', {}, true, true],
+  ['counts on a full node', {}, false, false],
+  ['counts as soon as a page is reclaimed', { reclaimedBytes: 4096n }, true, false],
+  ['counts if it is page cache in use', { activeBytes: 100n * MIB }, true, false],
+  ['counts if it is large', { currentBytes: 10_400n * MIB }, true, false],
+])('a rise in usage %s', (_, change, hasRoom, expected) => {
+  expect(isAtRest(BEFORE, { ...BEFORE, currentBytes: 10_100n * MIB, ...change }, hasRoom)).toBe(expected);
+});
