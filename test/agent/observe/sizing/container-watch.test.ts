@@ -11,6 +11,7 @@ async function settledNode({ app = podNamed('app'), hasMemoryPeak = true } = {})
   for (let index = 0; index < NEIGHBOURS; index += 1) node.add(podNamed(`p${index}`), { anon: 50 });
   await node.tick();
   node.add(app, { anon: 100 });
+  node.use('p0', { anon: 150 });
   await node.tick();
   node.use('p0', { anon: 47 });
   await node.tick(1, 20 * 60_000);
@@ -79,6 +80,7 @@ describe('a peak of two seconds on a node with room', () => {
   it('is sampled during a start', async () => {
     const node = await settledNode({ app: podNamed('other') });
     node.add(podNamed('app'), { anon: 100 });
+    node.use('p1', { anon: 150 });
     await node.tick(5, 60_000);
     node.use('p1', { anon: 47 });
     await node.tick();
