@@ -44,8 +44,8 @@ export class Judge {
     if (victim.isCritical || victim.heldMi <= victim.spec.requestMi)
       return 'it is critical, or within its request';
     if (!this.#hasGain(victim)) return 'it has no substantial gain';
-    if (victim.grownMi(time.nowMs, 30_000) === 0 && kernel.pods.some((pod) => this.#isPlainCause(pod)))
-      return 'another pod is the cause';
+    const isAtRest = victim.swungMi + victim.grownMi(time.nowMs, 30_000) === 0;
+    if (isAtRest && kernel.pods.some((pod) => this.#isPlainCause(pod))) return 'another pod is the cause';
     if (!this.#isDue) return 'memory is not running out';
     if (this.#isBounded) return 'limits end the growth in time';
     return this.#sparesAgain(victim) ? 'it spares a pod a second time' : undefined;
