@@ -4,6 +4,8 @@ import type { CgroupLayout } from './layout.ts';
 
 /** The groups of services that systemd, EKS, Bottlerocket and Talos use. */
 const SERVICE_GROUP = /^(?:system|runtime|podruntime)(?:\.slice)?$/;
+/** systemd itself, without which no container starts or stops under its cgroup driver. */
+const INIT_SCOPE = 'init.scope';
 /** A kubelet or a container runtime, under systemd or OpenRC. */
 const NODE_SERVICE =
   /^(?:openrc\.)?(?:kubelet|containerd|crio|k3s|k3s-agent|rke2-server|rke2-agent)(?:\.service|\.slice)?$/;
@@ -22,6 +24,7 @@ export function serviceCgroups(
     topOf(layout.reservedCgroup(name ?? '')),
   );
   const holdsServices = (cgroup: string): boolean =>
+    cgroup === INIT_SCOPE ||
     SERVICE_GROUP.test(cgroup) ||
     reserved.includes(cgroup) ||
     [cgroup, ...directoriesIn(tree, cgroup)].some((name) => NODE_SERVICE.test(name));

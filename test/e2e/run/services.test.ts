@@ -63,6 +63,7 @@ describe("the memory.low of the system's services", () => {
     expect([node.low(), await node.after('apply'), node.low(`${SLICE}/kubelet.service`)]).toEqual([
       0, 332, 0,
     ]);
+    expect(node.low('init.scope')).toBeGreaterThan(32);
     expect([await node.after('plan --check'), await node.after('reset')]).toEqual([332, 0]);
     expect([await node.after('apply'), await node.after('reset --neutral')]).toEqual([332, 0]);
   });
@@ -95,6 +96,7 @@ describe("the memory.low of the system's services", () => {
     ['user.slice', 'cgroupDriver: systemd', 0],
   ])('in %s, with %s, is %iMi', async (name, kubelet, mib) => {
     const node = await protectedNode(kubelet);
+    rmSync(`${node.mount}/init.scope`, { recursive: true });
     for (const unit of ['kubelet', 'containerd'])
       rmSync(`${node.mount}/${SLICE}/${unit}.service`, { recursive: true });
     renameSync(`${node.mount}/${SLICE}`, `${node.mount}/${name}`);

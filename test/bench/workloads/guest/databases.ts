@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { sleep, writeCgroup } from '../../../kernel/guest/machine.ts';
 import { meminfoMib } from '../../support/guest.ts';
 import { probe, workOf } from './clients.ts';
@@ -14,13 +14,18 @@ export function client(program: string, index: number): string {
   return `${program} -h /tmp -p ${PORT + index} -U postgres`;
 }
 
-async function startPostgres(container: Container, folder: string, index: number): Promise<void> {
+async function startPostgres(
+  container: Container,
+  folder: string,
+  index: number,
+  isProbed = true,
+): Promise<void> {
   const port = PORT + index;
   void container.start(`exec setpriv --reuid 70 --regid 70 --clear-groups postgres -D ${folder} -p ${port}`);
-  await probe(container, { at: `${IMAGE}/tmp/.s.PGSQL.${port}`, text: SSL_REQUEST });
+  if (isProbed) await probe(container, { at: `${IMAGE}/tmp/.s.PGSQL.${port}`, text: SSL_REQUEST });
   // It answers before it takes queries.
   const pidFile = `${IMAGE}/data/${folder}/postmaster.pid`;
-  await whileRunning(container, () => readFileSync(pidFile, 'utf8').includes('ready'));
+  await whileRunning(container, () => existsSync(pidFile) && readFileSync(pidFile, 'utf8').includes('ready'));
 }
 
 /** The backup of a database that is larger than its limit. */
@@ -31,8 +36,13 @@ export const dump: Play = async ({ subject }) => {
 };
 
 /** A warm database has read its data twice, which makes them active page cache; a cold one once. */
-export async function startDatabase(container: Container, index: number, reads: number): Promise<void> {
-  await startPostgres(container, `small-${index}`, index);
+export async function startDatabase(
+  container: Container,
+  index: number,
+  reads: number,
+  isProbed = true,
+): Promise<void> {
+  await startPostgres(container, `small-${index}`, index, isProbed);
   const read = "select pg_prewarm('pgbench_accounts', 'read'), pg_prewarm('pgbench_accounts_pkey', 'read');";
   await outputOf(spawnInImage(`exec ${client('psql', index)} -c "${read.repeat(reads)}"`));
 }

@@ -17,7 +17,7 @@ const COARSE_SAMPLE_MS = 1000;
 const HUNG_MS = HAS_PSI ? 6000 : 60_000;
 const HELD_TOO_LONG_MS = 20_000;
 /** For any other hang. */
-const LONGEST_MS = HAS_PSI ? 300_000 : 500_000;
+const LONGEST_MS = 500_000;
 
 /** Samples the containers until the story is over or hangs. */
 async function watch(

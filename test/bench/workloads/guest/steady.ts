@@ -25,7 +25,8 @@ export function steadyQueries({ seconds, load, leftMib, leakMib }: Scene): Play 
     const databases = [podOf(stage, 'guaranteed'), podOf(stage, 'burstable')];
     const neighbour = podOf(stage, 'neighbour');
     void podOf(stage, 'service').start(`exec python3 scripts/load.py code ${CODE_MIB}`);
-    for (const [index, database] of databases.entries()) await startDatabase(database, index, 2);
+    // PostgreSQL forks for each probe, which would take most of the one CPU.
+    for (const [index, database] of databases.entries()) await startDatabase(database, index, 2, false);
     if (leftMib !== undefined) await growUntil(podOf(stage, 'ballast'), leftMib, 2000);
     // Reclaim begins with the queries, however much was free.
     const freeMib = Math.max(Math.round(meminfoMib('MemFree')) - 128, 0);
