@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { API_VERSION } from '../../config/api-version.ts';
@@ -17,16 +17,31 @@ export interface Usage {
   readonly descriptors: number;
 }
 
+const CLOCK_TICK_MS = 10;
+
+/** schedstat counts in nanoseconds, but not every kernel has it. */
+function cpuMsOf(pid: number): number {
+  const read = (file: string): string => readFileSync(`/proc/${pid}/${file}`, 'latin1');
+  if (!existsSync('/proc/self/schedstat')) {
+    const [user, system] = read('stat')
+      .replace(/^.*\) /, '')
+      .split(' ')
+      .slice(11);
+    return (Number(user) + Number(system)) * CLOCK_TICK_MS;
+  }
+  return readdirSync(`/proc/${pid}/task`).reduce(
+    (sum, task) => sum + Number.parseFloat(read(`task/${task}/schedstat`)) / 1e6,
+    0,
+  );
+}
+
 export function usageOf({ pid = Number.NaN }: { readonly pid?: number }): Usage {
   const read = (file: string): string => readFileSync(`/proc/${pid}/${file}`, 'latin1');
   const status = read('status');
   const mb = (key: string): number =>
     (Number(new RegExp(`^${key}:\\s+(\\d+)`, 'm').exec(status)?.[1]) * 1024) / 1e6;
   return {
-    cpuMs: readdirSync(`/proc/${pid}/task`).reduce(
-      (sum, task) => sum + Number.parseFloat(read(`task/${task}/schedstat`)) / 1e6,
-      0,
-    ),
+    cpuMs: cpuMsOf(pid),
     residentMb: mb('VmRSS'),
     anonymousMb: mb('RssAnon'),
     peakMb: mb('VmHWM'),
@@ -39,11 +54,13 @@ const started: ChildProcess[] = [];
 process.on('exit', () => {
   for (const child of started) child.kill('SIGKILL');
 });
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1));
 
 /** Node.js in the environment of the service. NODE_EXTRA_CA_CERTS, for one, would make an empty process larger. */
 export function startNode(binary: string, args: readonly string[]): ChildProcess {
   const env = { NODE_OPTIONS: '--max-old-space-size=128' };
-  const child = spawn(binary, args, { env, stdio: ['ignore', 'ignore', 'inherit'] });
+  // The scheduler shares the CPU among sessions. In one session, agents would starve each other on a busy host.
+  const child = spawn(binary, args, { env, detached: true, stdio: ['ignore', 'ignore', 'inherit'] });
   started.push(child);
   return child;
 }
@@ -53,6 +70,12 @@ const NODE_OPTIONS = (process.env['NODEQOS_BENCH_NODE_OPTIONS'] ?? '')
   .split(' ')
   .filter((word) => word !== '');
 
+export interface Launch {
+  readonly binary?: string;
+  readonly entry?: string;
+  readonly nodeOptions?: readonly string[];
+}
+
 /** The built agent, enforcing on a fake node and serving its routes. */
 export class BenchAgent {
   readonly #node: BenchNode;
@@ -60,7 +83,12 @@ export class BenchAgent {
   readonly #process: ChildProcess;
   readonly #exited: Promise<unknown>;
 
-  constructor(node: BenchNode, options: readonly string[], settings = '', binary = process.execPath) {
+  constructor(
+    node: BenchNode,
+    options: readonly string[],
+    settings = '',
+    { binary = process.execPath, entry = 'dist/nodeqos.mjs', nodeOptions = [] }: Launch = {},
+  ) {
     this.#node = node;
     this.#socketPath = join(node.root, 'agent.sock');
     const config = join(node.root, 'nodeqos.yaml');
@@ -68,7 +96,8 @@ export class BenchAgent {
     const places = ['--root', node.root, '--config', config, '--listen', `unix:${this.#socketPath}`];
     this.#process = startNode(binary, [
       ...NODE_OPTIONS,
-      'dist/nodeqos.mjs',
+      ...nodeOptions,
+      entry,
       'run',
       '--enforce',
       ...places,
@@ -81,8 +110,12 @@ export class BenchAgent {
     return usageOf(this.#process);
   }
 
-  async ask(path: string): Promise<void> {
-    await answerOf({ socketPath: this.#socketPath }, path).catch(() => undefined);
+  signal(name: NodeJS.Signals): void {
+    this.#process.kill(name);
+  }
+
+  async ask(path: string): Promise<{ readonly text: string } | undefined> {
+    return await answerOf({ socketPath: this.#socketPath }, path).catch(() => undefined);
   }
 
   /** Resolves when the agent has found all cgroups of this many pods, and written their limits. */

@@ -56,7 +56,12 @@ export interface BenchNode {
 }
 
 /** Builds a fake node of `count` pods on a tmpfs with the shipped command. `stated` is the kubelet's Memory QoS. */
-export function benchNode(count: number, containers = 3, stated: object = MEMORY_QOS): BenchNode {
+export function benchNode(
+  count: number,
+  containers = 3,
+  stated: object = MEMORY_QOS,
+  capacity = '256Gi',
+): BenchNode {
   const base = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
   const folder = mkdtempSync(join(base, `nodeqos-bench-${count}-`));
   const pods = join(folder, 'pods.json');
@@ -65,7 +70,7 @@ export function benchNode(count: number, containers = 3, stated: object = MEMORY
   writeFileSync(pods, podList(count, containers));
   writeFileSync(kubelet, JSON.stringify({ ...KUBELET, ...stated }));
   const args = ['dist/nodeqos.mjs', 'fake-tree', '--pods', pods, '--dir', root, '--kubelet-config', kubelet];
-  const run = spawnSync(process.execPath, [...args, '--memory-capacity', '256Gi'], { encoding: 'utf8' });
+  const run = spawnSync(process.execPath, [...args, '--memory-capacity', capacity], { encoding: 'utf8' });
   if (run.status !== 0) throw new Error(run.stderr);
   return { root, pods };
 }
