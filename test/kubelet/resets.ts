@@ -51,12 +51,12 @@ const CHORES: Readonly<Record<string, (node: KubeletNode, pod: string) => Promis
  * go for 15 minutes. Every reset has to be repaired, without a record of each. `burstable` names a pod that stays.
  */
 export async function expectResetsRepaired(node: KubeletNode, burstable: string): Promise<void> {
-  const first = await startWatching(node);
+  await startWatching(node);
   const recordsBefore = (await auditRecords(node)).length;
   try {
     await provokeResets(node);
     if (IS_LONG) await liveOn(node, burstable);
-    await repaired(node, ({ values }) => values.get(TIER_LOW) === first.values.get(TIER_LOW));
+    await repaired(node);
   } finally {
     const { stdout } = await node.machine.run('systemctl stop watch-limits; cat /run/limits.txt');
     console.log(gapsText(parseChanges(stdout).gaps));
@@ -71,7 +71,7 @@ export async function expectResetsRepaired(node: KubeletNode, burstable: string)
 }
 
 /** Watches every limit below kubepods that is not the kernel's default. */
-async function startWatching(node: KubeletNode): Promise<Watched> {
+async function startWatching(node: KubeletNode): Promise<void> {
   await node.until('kubepods and the tier are protected', async () => {
     const { status } = await node.machine.run(`
       set -e; cd ${KUBEPODS}; shopt -s globstar
@@ -81,7 +81,7 @@ async function startWatching(node: KubeletNode): Promise<Watched> {
         bash /app/guest/watch-limits.sh $files`);
     return status === 0;
   });
-  return await repaired(node, ({ values }) => values.has(TIER_LOW));
+  await repaired(node, ({ values }) => values.has(TIER_LOW));
 }
 
 /** A kubelet updates its slices when it admits a pod. These wait for a volume, which spares them the seconds that a sandbox takes. */

@@ -237,7 +237,7 @@ export const MEMORY_QOS_CASES: readonly KernelCase[] = [
     run: (notes) => onNode((node) => neededCacheIsKept(node, notes)),
   },
   {
-    name: 'profile protect: cache that a Guaranteed pod uses gives way to a pod that grows within its request, and a stop leaves no memory.min',
+    name: 'profile protect: cache that a Guaranteed pod uses gives way to a pod that grows within its request, even after the agent was killed',
     kernels: BOTH_LRUS,
     run: () => onNode(usedCacheGivesWay),
   },

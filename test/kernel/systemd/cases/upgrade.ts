@@ -50,7 +50,11 @@ async function thereAndBack(service: Service, notes: Notes): Promise<void> {
 
   await install('present', notes);
   await service.settled();
-  assert.deepEqual(service.records('drift'), []);
+  // Each installation reloads systemd, which resets the values of the services.
+  assert.deepEqual(
+    service.records('drift').filter((record) => cgroups.includes(String(record['cgroup']))),
+    [],
+  );
   await systemctl('stop', UNIT);
   await succeed('nodeqos', 'reset');
   assert.deepEqual(values(), before);
