@@ -1,5 +1,6 @@
 import type { Faults } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
+import { ZERO } from '../numbers/quantity.ts';
 import { defined } from '../text/defined.ts';
 import { asInteger, asList, asRecord, asString, type PlainRecord, valueAt } from '../text/plain-value.ts';
 import { readEviction } from './eviction.ts';
@@ -7,7 +8,7 @@ import { addedAfter, withoutLaterFields } from './fields.ts';
 import { configuredGate } from './gates.ts';
 import { checkRules, enforcedKeys, readReserved } from './rules/node.ts';
 import type { KubeletSettings, UnmodelledFiles } from './settings.ts';
-import { textAt } from './values.ts';
+import { asQuantity, entriesAt, listAt, numberAt, textAt } from './values.ts';
 
 export interface Derived extends Faults {
   readonly settings: KubeletSettings;
@@ -46,6 +47,7 @@ export function deriveSettings(
       ...(configuration['cgroupsPerQOS'] === false && { hasNoPodCgroups: true }),
       kubeReserved: kubeReserved.amounts,
       systemReserved: systemReserved.amounts,
+      ...reservedMemory(configuration),
       enforceNodeAllocatable: enforcedKeys(configuration),
       staticPodPath: text('staticPodPath') || null,
       ...shutdownGrace(configuration),
@@ -77,6 +79,14 @@ function reservationAndSwap(
   if (policy === undefined && stated !== '') unmodelled.push('protection');
   if (!['', 'NoSwap', 'LimitedSwap'].includes(swap)) unmodelled.push('swap');
   return { memoryReservationPolicy: policy ?? 'None', ...(unmodelled.length > 0 && { unmodelled }) };
+}
+
+function reservedMemory(configuration: PlainRecord): Pick<KubeletSettings, 'reservedMemory'> {
+  const entries = listAt(configuration, 'reservedMemory').map((entry) => ({
+    numaNode: numberAt(entry, 'numaNode') ?? 0,
+    limits: new Map(entriesAt(entry, 'limits').map(([name, amount]) => [name, asQuantity(amount) ?? ZERO])),
+  }));
+  return entries.length === 0 ? {} : { reservedMemory: entries };
 }
 
 /** Periods beyond 2^53 seconds lose precision, which is harmless. */

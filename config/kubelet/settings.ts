@@ -45,6 +45,13 @@ export interface KubeletSettings {
   readonly hasNoPodCgroups?: true;
   readonly kubeReserved: ReadonlyMap<string, Quantity>;
   readonly systemReserved: ReadonlyMap<string, Quantity>;
+  /** The reserved memory is only the sum that the Node implies, because the configuration is out of sight. */
+  readonly isReservationImplied?: true;
+  /** The memory manager's reservations by NUMA node, if there are any. */
+  readonly reservedMemory?: readonly {
+    readonly numaNode: number;
+    readonly limits: ReadonlyMap<string, Quantity>;
+  }[];
   readonly kubeReservedCgroup?: string;
   readonly systemReservedCgroup?: string;
   readonly enforceNodeAllocatable: readonly string[];

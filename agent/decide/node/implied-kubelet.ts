@@ -76,6 +76,7 @@ export function withImpliedAmounts(kubelet: KubeletSettings, { implied }: Disagr
     kubeReserved: new Map(kubelet.kubeReserved).set('memory', quantityOf(implied.reservedBytes)),
     kubeReservedCgroup: undefined,
     systemReserved,
+    isReservationImplied: true,
   };
 }
 

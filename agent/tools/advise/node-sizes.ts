@@ -31,7 +31,10 @@ export function loadNodeSizes(node: LoadedNode, context: LoadContext): Omit<Node
     PROTECT.eviction.availability,
   ).filter(({ signal }) => signal === 'memory.available');
   const requests = pods.map(podMemoryRequestBytes).filter((bytes) => bytes > 0n);
+  const requestedBytes = requests.reduce((sum, bytes) => sum + bytes, 0n);
   return {
+    kubelet,
+    requestedBytes,
     allocatableBytes:
       allocatableBytesOf(node) ?? (capacityBytes && absoluteAllocatableBytes(capacityBytes, kubelet)),
     outsideBytes: outsideBytesOf(node),
@@ -46,7 +49,7 @@ export function loadNodeSizes(node: LoadedNode, context: LoadContext): Omit<Node
         ? undefined
         : {
             protectedPods: requests.length,
-            protectedBytes: requests.reduce((sum, bytes) => sum + bytes, 0n),
+            protectedBytes: requestedBytes,
             thresholdBytes: amountIn(derived.value, capacityBytes ?? 0n),
           },
   };
@@ -60,7 +63,9 @@ function reservedOf({ root, files, kubelet, nodeObject }: LoadedNode): NodeSizes
     bytesIn(kubelet.kubeReserved),
     bytesIn(kubelet.systemReserved),
   ];
-  if (root !== undefined || files.kubelet !== undefined || kubeReservedBytes + systemReservedBytes > 0n)
+  const isKnown =
+    root !== undefined || files.kubelet !== undefined || kubeReservedBytes + systemReservedBytes > 0n;
+  if (isKnown && kubelet.isReservationImplied === undefined)
     return { kubeReservedBytes, systemReservedBytes };
   const { memoryCapacityBytes, memoryAllocatableBytes, hugepagesCapacityBytes = 0n } = nodeObject ?? {};
   return memoryCapacityBytes === undefined || memoryAllocatableBytes === undefined

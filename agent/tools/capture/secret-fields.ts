@@ -29,6 +29,7 @@ const KUBELET_TEXTS: ReadonlySet<unknown> = new Set([
   'kubeReserved',
   'kubeReservedCgroup',
   'memoryReservationPolicy',
+  'reservedMemory',
   'reservedSystemCPUs',
   'staticPodPath',
   'systemCgroups',

@@ -99,6 +99,6 @@ export function headroomRemedy({
   const advisedBytes = (isHonest === true ? 0n : kernelBytes) + greatest(ADVISED_HEADROOM_BYTES, growthBytes);
   const amount = `${Math.ceil(Number(advisedBytes / MIB) / 100) * 100}Mi`;
   return growsForMs === undefined
-    ? `raise memory.available to ${amount} in evictionHard, or in eviction.thresholds.hard of nodeqos.yaml`
+    ? `raise memory.available to ${amount} in evictionHard (and any reservedMemory by as much), or in eviction.thresholds.hard of nodeqos.yaml`
     : `write eviction.evictor: auto, which stops the pod's growth at once, or raise memory.available to ${amount} in eviction.thresholds.hard`;
 }

@@ -8,14 +8,14 @@ import {
 } from '../../../decide/eviction/thresholds/memory-headroom.ts';
 import type { Advice } from '../../../model/sizing.ts';
 import { preciseBytes as size } from '../../../text/human.ts';
-import { percentOf, quantityText, roundedUp } from './amounts.ts';
+import { percentOf, roundedUp } from './amounts.ts';
+import { type ReservingNode, raisedReservation } from './reservation.ts';
 
 const RESERVATION_MARGIN_PERCENT = 125n;
 const WORTH_RESERVING_BYTES = 64n * MIB;
 
 /** An absent amount is not known. */
-export interface NodeSizes {
-  readonly allocatableBytes?: bigint;
+export interface NodeSizes extends ReservingNode {
   /** The sum of the peaks that the running containers have held. */
   readonly peaksBytes: bigint;
   /** The anonymous and shared memory of all that is no pod. */
@@ -61,7 +61,8 @@ function overcommitted({ peaksBytes, allocatableBytes }: NodeSizes): Advice | un
   };
 }
 
-function reservation({ outsideBytes, reserved }: NodeSizes): Advice | undefined {
+function reservation(node: NodeSizes): Advice | undefined {
+  const { outsideBytes, reserved } = node;
   if (outsideBytes === undefined || reserved === undefined) return undefined;
   const bothBytes =
     'withheldBytes' in reserved
@@ -78,19 +79,22 @@ function reservation({ outsideBytes, reserved }: NodeSizes): Advice | undefined 
     };
   const { kubeReservedBytes, systemReservedBytes } = reserved;
   const reservedBytes = roundedUp(percentOf(outsideBytes, RESERVATION_MARGIN_PERCENT) - kubeReservedBytes);
+  const { note, paste } = raisedReservation(node, reservedBytes);
   const reserves = bothBytes === 0n ? 'nothing' : size(bothBytes);
   return {
     code: 'reservation-too-low',
     severity: 'medium',
-    sentence: `Programs outside pods hold at least ${size(outsideBytes)}, and the kubelet reserves ${reserves} for them, so pods are promised more memory than is available (one reading). In the KubeletConfiguration:`,
+    sentence: `Programs outside pods hold at least ${size(outsideBytes)}, and the kubelet reserves ${reserves} for them, so pods are promised more memory than is available (one reading). ${note}`,
     evidence: { outsideBytes, kubeReservedBytes, systemReservedBytes, watchedMs: 0 },
-    suggested: { reservedBytes, paste: `systemReserved: {memory: ${quantityText(reservedBytes)}}` },
+    suggested: paste === undefined ? null : { reservedBytes, paste },
   };
 }
 
 function threshold({ headroom, profile: protect }: NodeSizes): Advice | undefined {
   const remedy =
-    headroom === null ? 'set memory.available in evictionHard' : headroom && headroomRemedy(headroom);
+    headroom === null
+      ? 'set memory.available in eviction.thresholds.hard of nodeqos.yaml'
+      : headroom && headroomRemedy(headroom);
   if (headroom === undefined || remedy === undefined) return undefined;
   const fault =
     headroom === null

@@ -118,7 +118,8 @@ export function headroomCheck(headroom: MemoryHeadroom | null | undefined): Doct
   if (headroom === null) {
     return problem(HEADROOM, 'warning', 'memory.available has no hard threshold', {
       consequence,
-      remedy: 'set one in evictionHard, or in eviction.thresholds.hard of nodeqos.yaml',
+      remedy:
+        'set one in evictionHard (and raise any reservedMemory by as much), or in eviction.thresholds.hard of nodeqos.yaml',
     });
   }
   const remedy = headroomRemedy(headroom);
