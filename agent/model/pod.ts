@@ -115,6 +115,8 @@ export interface Pod extends StatusRequests, Claiming {
   /** What an Event about the controller needs besides. */
   readonly controllerUid?: string;
   readonly controllerApiVersion?: string;
+  /** The containers that its controller created it with, without those that admission added. Absent if the source does not say. */
+  readonly templateContainers?: readonly string[];
   /** spec.hostNetwork. */
   readonly hostNetwork: boolean;
   /** Host ports of regular containers and sidecars; absent if there are none. */

@@ -80,6 +80,10 @@ export interface Size {
   readonly podStartMs?: number;
   /** It is among the pod's `initContainers`, as a sidecar is too. */
   readonly isInit?: true;
+  /** The containers of that pod's template, in the form of decide/sizing/template.ts. */
+  readonly template?: string;
+  /** The pod's labels say that a Helm chart made its workload. */
+  readonly isFromHelm?: true;
 }
 
 /** What all the replicas of a container have needed in some time. A line of the stored history. */
@@ -132,9 +136,13 @@ export interface ContainerHistory extends WorkloadContainer, Size {
   readonly isFromSummary?: true;
   /** Absent if it is gone. Never stored. */
   readonly listed?: ListedReplicas;
-  /** Only from Prometheus: the nodes that it was seen on, and whether the agents see all its replicas. */
+  /** Only from Prometheus: the nodes that it was seen on, and whether the agents saw all its replicas of the week. */
   readonly nodes?: number;
   readonly coverage?: 'all' | 'partial' | 'unknown';
+  /** Only from Prometheus: why the coverage is not `all`, as a clause. */
+  readonly coverageGap?: string;
+  /** The newest pod of its workload no longer has this container. Never stored. */
+  readonly isRemoved?: true;
   /** Only from Prometheus: dry-run would have evicted a pod of its workload for growing. */
   readonly wasTrialCause?: true;
 }

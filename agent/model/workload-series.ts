@@ -15,6 +15,17 @@ export const WORKLOAD_SERIES = {
 export const WORKLOAD_LABELS = ['workload_namespace', 'workload_kind', 'workload_name'] as const;
 export const CONTAINER_LABELS = [...WORKLOAD_LABELS, 'workload_container'] as const;
 
+/** The labels of `podStart`, which describe the newest pod. */
+export const TRAIT_LABELS = [
+  'guaranteed',
+  'critical',
+  'init',
+  'standalone',
+  'owner_group',
+  'template',
+  'helm',
+] as const;
+
 /** The label `of` of a peak, with its field of a ContainerHistory. */
 export const PEAKS = {
   held: 'heldBytes',

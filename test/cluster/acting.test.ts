@@ -100,6 +100,35 @@ async function policiesLoaded(token: string): Promise<void> {
   }
 }
 
+/** Adds Linux nodes for a moment, and lists the pods that the DaemonSet controller creates for them. */
+async function agentsOnNewNodes(): Promise<readonly string[]> {
+  const { api } = cluster.plane;
+  // Fargate comes first, so the controller has dealt with it by the time that the others have pods.
+  const names = ['fargate-a', 'fargate-b', 'ec2-a', 'ec2-b', 'plain'];
+  for (const name of names) {
+    const [type, zone] = name.split('-');
+    const labels = {
+      'kubernetes.io/os': 'linux',
+      ...(zone !== undefined && { zone, 'eks.amazonaws.com/compute-type': type }),
+    };
+    await api.send('POST', '/api/v1/nodes', { metadata: { name, labels } });
+  }
+  const agents = async () =>
+    (
+      await api.list<{ spec: { affinity?: object; serviceAccountName: string } }>(
+        '/api/v1/namespaces/tools/pods',
+      )
+    ).flatMap(({ spec }) =>
+      names
+        .filter((name) => JSON.stringify(spec.affinity ?? {}).includes(`"${name}"`))
+        .map((name) => `${name} ${spec.serviceAccountName}`),
+    );
+  await until('the new nodes have agents', async () => (await agents()).length >= 3);
+  const found = await agents();
+  for (const name of names) await api.send('DELETE', `/api/v1/nodes/${name}`);
+  return found.sort();
+}
+
 describe.skipIf(lacksHelm())('the Helm chart', () => {
   it('is installed in another namespace, upgraded to act on its own node, reset and uninstalled', async () => {
     const { plane } = cluster;
@@ -132,6 +161,8 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     await policiesLoaded(enforcer);
     expect(await verdict(enforcer, evict('mine'))).toBe('allowed');
     expect(await verdict(token, evict('mine'))).toContain('cannot create resource');
+
+    expect(await agentsOnNewNodes()).toEqual(['ec2-a nodeqos-enforce', 'ec2-b nodeqos', 'plain nodeqos']);
 
     // The hook needs a kubelet: test/kubelet runs it.
     await run('uninstall', 'nodeqos', '--no-hooks');

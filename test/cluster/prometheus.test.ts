@@ -49,7 +49,7 @@ async function served(text: () => Promise<string | undefined>): Promise<string> 
 async function stateMetrics(): Promise<string> {
   const pods = await cluster.plane.api.list<OwnedPod>(PODS);
   const lines = pods.flatMap(({ metadata: { name, ownerReferences }, spec, status }) => [
-    `kube_pod_info{namespace="shop",pod="${name}",node="${spec.nodeName}",created_by_kind="ReplicaSet",created_by_name="${ownerReferences[0]?.name}"} 1\n`,
+    `kube_pod_info{namespace="shop",pod="${name}",node="${spec.nodeName || ''}",created_by_kind="ReplicaSet",created_by_name="${ownerReferences[0]?.name}"} 1\n`,
     `kube_pod_status_phase{namespace="shop",pod="${name}",phase="${status.phase}"} 1\n`,
   ]);
   return [...lines, ...[...nodes.keys()].map(({ name }) => `kube_node_info{node="${name}"} 1\n`)].join('');
@@ -227,6 +227,8 @@ it.skipIf(isLacking)(
       sentence: expect.stringMatching(/never needed more than 600Mi.* on 4 nodes; 3 replicas now/) as string,
       suggested: { requestBytes: 800 * MIB, limitBytes: 800 * MIB },
     });
+    // This comes from the managedFields that the API server has recorded.
+    expect(advice['api']?.evidence['template']).toBe('/main');
     expect(ofC).toMatchObject({ code: 'request-unproven', suggested: null });
     for (const peak of ['heldBytes', 'neededBytes', 'mostBytes', 'peakBytes'])
       expect(advice['api']?.evidence[peak]).toBe(ofC?.evidence[peak]);

@@ -44,14 +44,21 @@ const NODES: Record<string, (ago: number) => ContainerHistory[] | undefined> = {
     exported('db', 3000, { ...BURSTABLE, kind: 'StatefulSet' }),
     ...(ago < 3 ? [exported('new', 100)] : []),
     ...(ago > 36 || (ago > 9 && ago < 11)
-      ? [exported('backup', 200, { kind: 'CronJob', isInit: true, podStartMs: agoMs(ago > 36 ? 40 : 11) })]
+      ? [
+          exported('backup', 200, {
+            kind: 'CronJob',
+            isInit: true,
+            template: 'app/main',
+            podStartMs: agoMs(ago > 36 ? 40 : 11),
+          }),
+        ]
       : []),
   ],
 };
 /** The pods that kube-state-metrics knows. */
 const PODS = {
   ...{ api: 1, 'half-seen': 2, killed: 1, upgraded: 1, 'old-kernel': 1, 'never-started': 1 },
-  ...{ 'warmed-up': 1, leaking: 1, rolling: 2, new: 1 },
+  ...{ 'warmed-up': 1, spike: 1, leaking: 1, rolling: 2, new: 1 },
 };
 /** On which node dry-run decides on which pod, by the hours ago. */
 const EVICTED = { 40: ['old', 'past-0'], 33: ['spot', 'db-0'], 25: ['spot', 'db-0'], 5: ['old', 'db-1'] };
@@ -112,7 +119,7 @@ const OF_CLUSTER = [
   ...['old', 'young'].map((node) => `kube_node_info{node="${node}"} 1`),
   ...Object.entries(PODS).flatMap(([name, count]) =>
     Array.from({ length: count }, (_, index) => `namespace="shop",pod="${name}-${index}"`).flatMap((pod) => [
-      `kube_pod_info{${pod},node="any",created_by_kind="ReplicaSet",created_by_name="${name}-5d4f"} 1`,
+      `kube_pod_info{${pod},node="${name === 'api' ? 'young' : 'old'}",created_by_kind="ReplicaSet",created_by_name="${name}-5d4f"} 1`,
       `kube_pod_status_phase{${pod},phase="Running"} 1`,
     ]),
   ),

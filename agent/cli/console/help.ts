@@ -32,7 +32,7 @@ const OPTION_GROUPS: Groups = {
     'selector',
     'timeout',
   ],
-  'From Prometheus:': ['prometheus', 'prometheus-token-file', 'prometheus-cluster'],
+  'From Prometheus:': ['prometheus', 'prometheus-token-file', 'prometheus-header-file', 'prometheus-cluster'],
   'Memory QoS overrides:': ['throttling-factor', 'reservation-policy', 'protection'],
   'Inputs:': ['pods', 'node', 'node-name', 'stats', 'offline', 'root', 'cgroup-root'],
   'Configuration:': ['profile', 'config', 'kubelet-config', 'kubelet-config-dir', 'kubelet-version'],

@@ -3,9 +3,10 @@ import type { Size, WorkloadContainer } from '../../model/sizing.ts';
 import { isCritical, isStaticOrMirror } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { memoryLimitBytes, memoryRequestBytes } from '../pods/resources.ts';
+import { templateOf } from './template.ts';
 
 /** A CronJob names each Job after the minute of its start, counted from 1970. A date such as 20260301 is less. */
-const JOB_OF_CRONJOB = /^(.+)-(?:2[5-9]|[3-9]\d)\d{6}$/;
+export const JOB_OF_CRONJOB: RegExp = /^(.+)-(?:2[5-9]|[3-9]\d)\d{6}$/;
 
 /** For pods whose labels were left out. Argo names its ReplicaSets alike. */
 const HASH = /-([b-df-hj-np-tv-xz2-9]{8,10})$/;
@@ -42,16 +43,16 @@ export function workloadContainer(pod: Pod, container: string): WorkloadContaine
     workload: bounded(workload),
     container: bounded(container, LABEL_LENGTH),
   });
+  const rolloutHash = labels.get('rollouts-pod-template-hash');
   const hash =
+    rolloutHash ??
     labels.get('pod-template-hash') ??
-    (controllerKind === 'ReplicaSet' && !labels.has('rollouts-pod-template-hash')
-      ? HASH.exec(controllerName ?? '')?.[1]
-      : undefined);
+    (controllerKind === 'ReplicaSet' ? HASH.exec(controllerName ?? '')?.[1] : undefined);
   // A container runtime reports labels and no controller.
   const replicaSet =
     controllerKind === 'ReplicaSet' ? controllerName : name.slice(0, Math.max(0, name.lastIndexOf('-')));
   if (hash !== undefined && replicaSet?.endsWith(`-${hash}`) === true)
-    return named('Deployment', replicaSet.slice(0, -hash.length - 1));
+    return named(rolloutHash === undefined ? 'Deployment' : 'Rollout', replicaSet.slice(0, -hash.length - 1));
   if (controllerKind === undefined || controllerName === undefined || controllerKind === 'Node')
     return named('Pod', name);
   const cronJob = controllerKind === 'Job' ? JOB_OF_CRONJOB.exec(controllerName)?.[1] : undefined;
@@ -65,6 +66,13 @@ export function workloadKey({ namespace, kind, workload, container }: WorkloadCo
 /** Whether it runs now and then, so that the time in which it is watched stays short. */
 export function isJob({ kind }: WorkloadContainer): boolean {
   return kind === 'CronJob' || kind === 'Job';
+}
+
+function isFromHelm({ labels }: Pod): boolean {
+  return (
+    labels.has('helm.sh/chart') ||
+    (labels.get('app.kubernetes.io/managed-by') ?? labels.get('heritage')) === 'Helm'
+  );
 }
 
 export function sizeOf(pod: Pod, container: Container): Size {
@@ -86,6 +94,8 @@ export function sizeOf(pod: Pod, container: Container): Size {
     isOnlyReplica: !isReplica || undefined,
     podStartMs: startMs > 0 ? startMs : undefined,
     isInit: container.type === 'init' || container.type === 'sidecar' || undefined,
+    template: templateOf(pod),
+    isFromHelm: isFromHelm(pod) || undefined,
     run:
       controllerKind === 'Job'
         ? bounded(controllerUid ?? controllerName?.slice(-LABEL_LENGTH) ?? '', LABEL_LENGTH)

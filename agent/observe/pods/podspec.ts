@@ -15,6 +15,7 @@ import {
   readHostPorts,
   readStatusRequests,
 } from './container-spec.ts';
+import { readTemplateContainers } from './managed-fields.ts';
 import { readDisruption } from './past-status.ts';
 
 /** A pod, or what is wrong with it and where below the pod: assignable to Parsed<Pod>. */
@@ -51,6 +52,7 @@ function podOf(pod: Fields): Pod {
   const name = requiredName(pod, 'pod');
   const { uid, cgroupUid, isStatic, isMirror } = identityOf(metadata);
   const controller = metadata.maps('ownerReferences').find((owner) => owner.flag('controller') === true);
+  const containers = readContainers(spec, status);
   const read: Pod = {
     namespace: metadata.text('namespace') ?? 'default',
     name,
@@ -58,7 +60,7 @@ function podOf(pod: Fields): Pod {
     isMirror,
     terminating: metadata.has('deletionTimestamp'),
     hostNetwork: spec.flag('hostNetwork') === true,
-    containers: readContainers(spec, status),
+    containers,
     overhead: spec.quantities('overhead'),
     tolerations: spec.maps('tolerations').map(readToleration),
     volumes: spec.maps('volumes').map(volumeOf),
@@ -81,6 +83,7 @@ function podOf(pod: Fields): Pod {
       controllerName: controller?.text('name'),
       controllerUid: controller?.text('uid'),
       controllerApiVersion: controller?.text('apiVersion'),
+      templateContainers: controller && readTemplateContainers(metadata.plain('managedFields'), containers),
       reportedQosClass: qosClassOf(status.text('qosClass')),
       podLevel,
       hostPorts: hostPorts.length === 0 ? undefined : hostPorts,

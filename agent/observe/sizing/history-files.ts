@@ -41,6 +41,8 @@ const LINE: z.ZodType<ContainerHistory> = z.object({
   run: text.optional(),
   podStartMs: milliseconds.optional(),
   isInit: flag,
+  template: text.optional(),
+  isFromHelm: flag,
   firstSeenMs: milliseconds,
   lastSeenMs: milliseconds,
   watchedMs: milliseconds,

@@ -9,6 +9,7 @@ import {
   PEAKS,
   type Sighting,
   type SizeName,
+  TRAIT_LABELS,
   type TrialReason,
   WORKLOAD_LABELS,
   WORKLOAD_SERIES,
@@ -66,7 +67,7 @@ export function sizeMetrics(
   declare(
     WORKLOAD_SERIES.podStart,
     'When its newest pod started, in seconds since the epoch; the labels are those traits of that pod that hold.',
-    ['guaranteed', 'critical', 'init', 'standalone', 'owner_group'],
+    TRAIT_LABELS,
     (one, names) => [
       [[names, labelText(traitsOf(one))].filter(Boolean).join(), (one.podStartMs ?? one.firstSeenMs) / 1000],
     ],
@@ -130,6 +131,8 @@ function traitsOf(one: ContainerHistory): Record<string, string> {
     init: one.isInit,
     standalone: one.isOnlyReplica,
     owner_group: one.ownerGroup,
+    template: one.template,
+    helm: one.isFromHelm,
   };
   return Object.fromEntries(
     Object.entries(traits).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]])),

@@ -76,6 +76,7 @@ export function podDocument(pod: Pod): PlainRecord {
       deletionTimestamp: pod.terminating ? '1970-01-01T00:00:00Z' : undefined,
       labels: unlessEmpty(Object.fromEntries(pod.labels)),
       annotations: unlessEmpty(annotations(pod)),
+      managedFields: pod.templateContainers && [templateFields(pod, pod.templateContainers)],
       ownerReferences:
         pod.controllerKind === undefined
           ? undefined
@@ -133,6 +134,21 @@ function annotations(pod: Pod): PlainRecord {
     'kubernetes.io/config.hash': hash,
     ...Object.fromEntries(pod.annotations ?? []),
   });
+}
+
+/** An entry of managedFields that owns only the names of these containers. */
+function templateFields(pod: Pod, names: readonly string[]): PlainRecord {
+  const owned = (...types: readonly Container['type'][]): PlainRecord =>
+    Object.fromEntries(
+      ofTypes(pod, ...types)
+        .filter(({ name }) => names.includes(name))
+        .map(({ name }) => [`k:${JSON.stringify({ name })}`, { 'f:name': {} }]),
+    );
+  return {
+    fieldsV1: {
+      'f:spec': { 'f:initContainers': owned('init', 'sidecar'), 'f:containers': owned('regular') },
+    },
+  };
 }
 
 function portOf({ protocol, hostIp, port }: HostPort): PlainRecord {

@@ -63,12 +63,12 @@ export const adviseCommand = defineCommand({
       args.prometheus === undefined
         ? await fromNode(args, filter, io)
         : await fromPrometheus({ ...args, prometheus: args.prometheus }, filter, io);
-    const { histories, ofNode, nodes, warnings } = source;
+    const { histories, others, nodes, warnings } = source;
     const flags = kubectlFlags(args);
-    const { basis, ...advised } = adviceReport(histories, ofNode, minWatchedMs, flags);
+    const { basis, ...advised } = adviceReport(histories, others, minWatchedMs, flags);
     const report = { ...advised, basis: { ...basis, nodes } };
     reportWarnings(io, warnings);
-    if (histories.length === 0 && filter.words !== '')
+    if (histories.length + others.length === 0 && filter.words !== '')
       io.warn(`no workload that was measured matches ${filter.words}`);
     if (args.output === 'patch') return printPatches(patchesOf(histories, report.advice), io);
     printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'Advice', ...report, warnings }, () => {
@@ -86,7 +86,7 @@ function printPatches({ patches, others }: Patches, io: Io): ExitStatus {
     const why =
       others.length === 0
         ? 'no container should be resized'
-        : 'the advice has no value, or is for pods that have no Deployment or other built-in workload to patch';
+        : 'the advice has no value, is for containers that are not known to be in the pod template, or is for pods that have no Deployment or other built-in workload to patch';
     throw new Failure(EXIT.no, `there is nothing to patch: ${why}; run advise without -o patch for details`);
   }
   io.out(patchText({ patches, others }));
@@ -116,8 +116,8 @@ function closingText(
 /** What the advice rests on. */
 interface Source {
   readonly histories: readonly ContainerHistory[];
-  /** The advice about the node itself, which no filter asks for. */
-  readonly ofNode: readonly Advice[];
+  /** The entries about the node itself, or about whole workloads. */
+  readonly others: readonly Advice[];
   readonly nodes?: number;
   /** Seen from afar: `namespace/name` of the pod in which the node's agent runs, which has the history. */
   readonly agentPod?: string;
@@ -144,7 +144,7 @@ async function fromPrometheus(
       EXIT.usage,
       `--prometheus answers for all nodes, and cannot be combined with ${conflict}; leave one of them out`,
     );
-  return { ...(await loadClusterHistory(args, filter, io.env)), ofNode: [] };
+  return await loadClusterHistory(args, filter, io.env);
 }
 
 /** Throws Failure. */
@@ -153,8 +153,11 @@ async function fromNode(
   filter: WorkloadFilter,
   io: Io,
 ): Promise<Source> {
-  if ((args.prometheusTokenFile ?? args.prometheusCluster) !== undefined)
-    throw new Failure(EXIT.usage, '--prometheus-token-file and --prometheus-cluster need --prometheus URL');
+  if ((args.prometheusTokenFile ?? args.prometheusHeaderFile ?? args.prometheusCluster) !== undefined)
+    throw new Failure(
+      EXIT.usage,
+      '--prometheus-token-file, --prometheus-header-file and --prometheus-cluster need --prometheus URL',
+    );
   const node = await loadNode(
     nodeParams(args),
     { pods: 'required', cgroups: 'unless-summary', statistics: 'optional' },
@@ -166,7 +169,7 @@ async function fromNode(
   );
   return {
     histories: histories.filter(filter.passes),
-    ofNode: filter.words === '' ? nodeAdvice({ ...loadNodeSizes(node, io), peaksBytes }) : [],
+    others: filter.words === '' ? nodeAdvice({ ...loadNodeSizes(node, io), peaksBytes }) : [],
     agentPod: node.root === undefined ? agent && podName(agent) : undefined,
     warnings: [...node.warnings, ...warnings],
   };

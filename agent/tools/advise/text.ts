@@ -15,17 +15,23 @@ export function adviceText(
   screen: Screen,
 ): string {
   const entries = advice.slice(0, most).map((one) => {
-    const paste = one.suggested === null ? '' : `    ${one.suggested.paste}\n`;
+    const paste = one.suggested === null ? '' : `${one.suggested.paste.replace(/^/gm, '    ')}\n`;
     return `${one.severity.toUpperCase().padEnd('MEDIUM'.length)}  ${visible(subjectOf(one))}\n${paragraph(`  ${one.sentence}`, screen)}${paste}`;
   });
   const more = advice.length > most ? `and ${advice.length - most} more: ${rest}\n` : '';
-  return `${entries.join('')}${more}`;
+  const hasCommand = advice
+    .slice(0, most)
+    .some(({ suggested }) => suggested?.paste.startsWith('kubectl') === true);
+  return `${entries.join('')}${more}${hasCommand ? `\n${paragraph(HELM_NOTE, screen, 0)}` : ''}`;
 }
 
-function subjectOf({ namespace = '', workload, container = '' }: Advice): string {
-  return workload === undefined
-    ? 'the node'
-    : `${workload.kind} ${namespace}/${workload.name}, container ${container}`;
+/** Many charts leave no label of Helm on their pods. */
+const HELM_NOTE =
+  'If Helm manages a workload, change its values instead: kubectl can make the next upgrade fail.';
+
+function subjectOf({ namespace = '', workload, container }: Advice): string {
+  if (workload === undefined) return 'the node';
+  return `${workload.kind} ${namespace}/${workload.name}${container === undefined ? '' : `, container ${container}`}`;
 }
 
 /** How many containers need no change, and how much is known. `withHistory` says how to get more. */
@@ -67,6 +73,7 @@ function totalsText({ addBytes, freeBytes }: AdviceReport['totals']): string {
 const PATCH_HEAD = `# Memory sizes from nodeqos advise. List this file under patches: in a kustomization that has these workloads.
 # If that same kustomization sets their namespace, delete the lines with namespace: here.
 # A workload that is sized well has no patch, so add a later file to this one and do not replace it.
+# kustomize puts the containers named here first. When you add, rename or remove a container, do so here too.
 `;
 
 /** Each patch follows the sentences that it rests on, as comments. */

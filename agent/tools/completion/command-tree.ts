@@ -51,6 +51,7 @@ const FILES: readonly string[] = [
   'snapshot',
   'file',
   'kubeconfig',
+  'prometheus-header-file',
   'prometheus-token-file',
 ];
 const DIRECTORIES: readonly string[] = ['kubelet-config-dir', 'cgroup-root', 'dir'];

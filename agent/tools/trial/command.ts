@@ -10,6 +10,7 @@ import { visible } from '../../text/visible.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { printDocument } from '../shared/print.ts';
 import { PROMETHEUS_OPTIONS, scrapedAgents } from '../shared/prometheus/agents.ts';
+import { nodeNames } from '../shared/prometheus/nodes.rules.ts';
 import { type Row, workloadOf } from '../shared/prometheus/queries.rules.ts';
 import { WORKLOAD_OPTIONS, workloadFilter } from '../shared/workload-filter.ts';
 import { wrapText } from '../shared/wrap-text.ts';
@@ -29,13 +30,17 @@ export const trialCommand = defineCommand({
     const filter = workloadFilter(args);
     const { server, cluster, agents, ...scraped } = await scrapedAgents(args, io.env);
     const answers = await server.askAll(trialQueries(cluster, filter.namespace));
-    const result = trialResult(answers, filter.passes);
+    const result = trialResult(answers, filter.passes, scraped);
     if (result.basis.nodes === 0 && result.evictions.length === 0)
       throw unavailable(
         `${server.name} has seen no trial in the last week: its agents enforce, or have evictions off; a trial is profile: protect with mode: dry-run`,
       );
     const having = (mode: string): readonly Row[] =>
       agents.filter(({ labels }) => labels['evictions'] === mode);
+    const about = (rows: readonly Row[], code: string, what: string): readonly Warning[] =>
+      rows.length === 0
+        ? []
+        : [warning(code, `the agents on ${truncatedList(nodeNames(rows, scraped.nodeOf))} ${what}`)];
     const warnings = [
       ...scraped.warnings,
       ...about(
@@ -76,11 +81,6 @@ export const trialCommand = defineCommand({
   },
 });
 
-function about(agents: readonly Row[], code: string, what: string): readonly Warning[] {
-  const nodes = agents.map(({ labels }) => labels['node'] ?? '').sort();
-  return nodes.length === 0 ? [] : [warning(code, `the agents on ${truncatedList(nodes)} ${what}`)];
-}
-
 function trialText({ evictions, basis }: TrialResult, filter: string, { columns }: Screen): string {
   const paragraph = (text: string, indent = 0): string => `${wrapText(visible(text), columns, indent)}\n`;
   const time = humanDuration(basis.watchedMs);
@@ -92,7 +92,7 @@ function trialText({ evictions, basis }: TrialResult, filter: string, { columns 
     (one) => `${visible(subjectOf(one))}\n${paragraph(`  ${accountOf(one)}`, 2)}`,
   );
   return `${entries.join('')}\n${paragraph(
-    `${trial}, pods of ${counted(BigInt(workloads), 'workload', 'workloads')}${among} would have been evicted. Unless that is a leak, raise the request before you enforce: nodeqos advise, with the same options, shows what each needed.`,
+    `${trial}, pods of ${counted(BigInt(workloads), 'workload', 'workloads')}${among} would have been evicted. Unless that is a leak, raise the request before you enforce: nodeqos advise --all, with the same options, shows what each needed.`,
   )}`;
 }
 

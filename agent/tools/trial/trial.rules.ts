@@ -2,12 +2,14 @@
 import { WORKLOAD_SERIES as SERIES, TRIAL_REASONS, WORKLOAD_LABELS } from '../../model/workload-series.ts';
 import { groupedBy } from '../../text/grouped-by.ts';
 import { byNumber, byText, orderedBy, reversed } from '../../text/ordered-by.ts';
+import { type NodeOf, nodeNames } from '../shared/prometheus/nodes.rules.ts';
 import {
   type Row,
+  type Scope,
   selector,
+  TARGET,
   WEEK,
   WEEK_SECONDS,
-  withNode,
   workloadOf,
 } from '../shared/prometheus/queries.rules.ts';
 
@@ -15,27 +17,24 @@ const STEP_MINUTES = 5;
 
 type Query = 'times' | 'last' | 'nodes' | 'steps' | 'uptime' | 'blind' | 'plain' | 'workloads';
 
-export function trialQueries(
-  cluster: string | undefined,
-  namespace: string | undefined,
-): Record<Query, string> {
-  const evicted = `${selector(SERIES.trial, { cluster, workload_namespace: namespace })}[${WEEK}]`;
-  const each = `by (${WORKLOAD_LABELS.join(', ')}, node, signal, reason)`;
-  const dry = selector('nodeqos_agent_info', { cluster, evictions: 'dry' });
+export function trialQueries(cluster: Scope, namespace: string | undefined): Record<Query, string> {
+  const scope = { ...cluster, workload_namespace: namespace };
+  const evicted = selector(SERIES.trial, scope);
+  const each = `max by (${WORKLOAD_LABELS.join(', ')}, ${TARGET}, signal, reason)`;
+  const dry = selector('nodeqos_agent_info', { ...cluster, evictions: 'dry' });
   // An agent of 0.2.0 was in dry-run too, but did not say whom it would have evicted.
-  const exporting = selector(SERIES.omitted, { cluster });
-  const blind = selector('nodeqos_trouble', { cluster, part: 'blindness' });
-  // An agent shows its last eviction for ever, so the first value of a series can be from before the week.
-  const times = `changes(${evicted}) + (min_over_time(${evicted}) > bool time() - ${WEEK_SECONDS})`;
+  const exporting = selector(SERIES.omitted, cluster);
+  const blind = selector('nodeqos_trouble', { ...cluster, part: 'blindness' });
   return {
-    times: `sum ${each} (${withNode(times)})`,
-    last: `max ${each} (${withNode(`max_over_time(${evicted})`)})`,
-    nodes: `max by (node) (${withNode(`max_over_time(${dry}[${WEEK}]) and ignoring (mode, evictions) max_over_time(${exporting}[${WEEK}])`)})`,
+    // Each new value is the time of an eviction. `last` adds those that came after the last step.
+    times: `${each} (${evicted} unless ${evicted} == ${evicted} offset 1m)[${WEEK}:1m]`,
+    last: `${each} (max_over_time(${evicted}[${WEEK}]))`,
+    nodes: `max by (${TARGET}) (max_over_time(${dry}[${WEEK}]) and ignoring (mode, evictions) max_over_time(${exporting}[${WEEK}]))`,
     steps: `count_over_time(max(${dry} and ignoring (mode, evictions) ${exporting})[${WEEK}:${STEP_MINUTES}m])`,
-    uptime: `clamp_min(max(time() - ${selector('process_start_time_seconds', { cluster })} and ignoring (mode, evictions) ${dry}), 0)`,
-    plain: `max by (node) (${withNode(selector('nodeqos_profile_info', { cluster }, 'profile!="protect"'))})`,
-    workloads: `max by (${WORKLOAD_LABELS.join(', ')}) (${selector(SERIES.replicas, { cluster, workload_namespace: namespace })})`,
-    blind: `max by (node) (${withNode(`max_over_time(${blind}[${WEEK}])`)}) > 0`,
+    uptime: `clamp_min(max(time() - ${selector('process_start_time_seconds', cluster)} and ignoring (mode, evictions) ${dry}), 0)`,
+    plain: `max by (${TARGET}) (${selector('nodeqos_profile_info', cluster, 'profile!="protect"')})`,
+    workloads: `max by (${WORKLOAD_LABELS.join(', ')}) (${selector(SERIES.replicas, scope)})`,
+    blind: `max by (${TARGET}) (max_over_time(${blind}[${WEEK}])) > 0`,
   };
 }
 
@@ -67,13 +66,16 @@ export interface TrialResult {
 export function trialResult(
   { times, last, nodes, steps, uptime }: Record<Query, readonly Row[]>,
   passes: (one: ReturnType<typeof workloadOf>) => boolean,
+  { nodeOf, nowSeconds }: { readonly nodeOf: NodeOf; readonly nowSeconds: number },
 ): TrialResult {
   const keyOf = (row: Row): string =>
     [...Object.values(workloadOf(row)), row.labels['signal'], row.labels['reason']].join('\0');
-  const lastOf = groupedBy(last, keyOf);
-  const counted = times.filter((row) => row.value > 0 && passes(workloadOf(row)));
-  const evictions = [...groupedBy(counted.toSorted(byText(keyOf)), keyOf)].flatMap(([key, rows]) =>
-    rows[0] === undefined ? [] : [evictionOf(rows[0], rows, lastOf.get(key) ?? [])],
+  // An agent shows its last eviction for ever, so a value can be from before the week.
+  const counted = [...times, ...last].filter(
+    (row) => row.value > nowSeconds - WEEK_SECONDS && passes(workloadOf(row)),
+  );
+  const evictions = [...groupedBy(counted.toSorted(byText(keyOf)), keyOf).values()].flatMap((rows) =>
+    rows[0] === undefined ? [] : [evictionOf(rows[0], rows, nodeOf)],
   );
   const stepMs = STEP_MINUTES * 60_000;
   // The first minutes fall between the steps.
@@ -81,15 +83,19 @@ export function trialResult(
   const watchedMs = Math.max(youngMs, ((steps[0]?.value ?? 0) - 1) * stepMs);
   return {
     evictions: evictions.toSorted(reversed(byNumber((one) => one.times))),
-    basis: { nodes: nodes.length, watchedMs },
+    basis: { nodes: nodeNames(nodes, nodeOf).length, watchedMs },
   };
 }
 
-function evictionOf(first: Row, rows: readonly Row[], last: readonly Row[]): TrialEviction {
+function evictionOf(first: Row, rows: readonly Row[], nodeOf: NodeOf): TrialEviction {
   const { namespace, kind, workload: name } = workloadOf(first);
   const { signal = '', reason = '' } = first.labels;
-  const nodes = rows.map(({ labels, value }) => ({ name: labels['node'] ?? '', times: value }));
-  const lastSeconds = last.reduce((latest, { value }) => Math.max(latest, value), 0);
+  // Copies of a series show the same times.
+  const nodes = [...groupedBy(rows, nodeOf)].map(([node, own]) => ({
+    name: node,
+    times: new Set(own.map(({ value }) => Math.floor(value))).size,
+  }));
+  const lastSeconds = rows.reduce((latest, { value }) => Math.max(latest, value), 0);
   return {
     namespace,
     workload: { kind, name },

@@ -18,6 +18,7 @@ interface Parts {
   readonly generation?: number;
   readonly startTime?: string;
   readonly status?: PlainRecord;
+  readonly metadata?: PlainRecord;
 }
 
 /** The replica db-0 of a StatefulSet, on a node of 16Gi. */
@@ -26,7 +27,7 @@ function nodeOf(anon: string, parts: Parts = {}): Promise<BuiltNode> {
   const ownerReferences = [{ apiVersion, kind: 'StatefulSet', name: 'db', uid: 'db', controller: true }];
   const pod = podDocument({
     name: 'db-0',
-    metadata: { uid: 'db-0', generation, ownerReferences },
+    metadata: { uid: 'db-0', generation, ownerReferences, ...parts.metadata },
     spec: { nodeName: 'n1', containers: [container('app', { memory: request }, { memory: limit })] },
     status: {
       phase: 'Running',
@@ -37,11 +38,12 @@ function nodeOf(anon: string, parts: Parts = {}): Promise<BuiltNode> {
   return BuiltNode.of({ pods: [pod], usage: { 'db-0/app': anon } });
 }
 
-/** With a day in which it needed 40Mi, and no start. */
-async function watchedNode(): Promise<BuiltNode> {
-  const node = await nodeOf('40Mi');
+/** With a day in which it needed 40Mi, and no start. Only a pod without a controller is lowered on one node's history. */
+async function watchedNode(isReplica = false): Promise<BuiltNode> {
+  const node = await nodeOf('40Mi', isReplica ? {} : { metadata: { ownerReferences: [] } });
   const line = {
-    ...{ namespace: 'default', kind: 'StatefulSet', workload: 'db', container: 'app', pod: 'db-0' },
+    ...(isReplica ? { kind: 'StatefulSet', workload: 'db' } : { kind: 'Pod', workload: 'db-0' }),
+    ...{ namespace: 'default', container: 'app', pod: 'db-0' },
     ...{ isGuaranteed: false, firstSeenMs: 1, lastSeenMs: DAY_MS, watchedMs: DAY_MS, oomKills: 0 },
     ...{ heldBytes: 40 * MI, neededBytes: 40 * MI, mostBytes: 40 * MI },
   };
@@ -76,10 +78,12 @@ async function entryOf(...argv: readonly string[]): Promise<string> {
 const advised = ({ root }: BuiltNode): Promise<string> => entryOf('advise', '--root', root);
 
 describe('a request is not lowered below', () => {
-  it('what it needs, and says that other replicas were not seen', async () => {
-    expect(await advised(await watchedNode())).toMatch(
-      /^request-too-high: .*not read.*--requests=memory=4\dMi$/,
-    );
+  it('what it needs', async () => {
+    expect(await advised(await watchedNode())).toMatch(/^request-too-high: .*requests: \{memory: 4\dMi/);
+  });
+
+  it('anything, while other replicas were not seen', async () => {
+    expect(await advised(await watchedNode(true))).toMatch(/^request-unproven: .*other nodes.*No number/);
   });
 
   it('a file that is locked in memory', async () => {
@@ -92,13 +96,13 @@ describe('a request is not lowered below', () => {
     const node = await watchedNode();
     node.edit(`${CONTAINER}/memory.swap.current`, () => `${2 * GI}\n`);
     charge(node, CONTAINER, GI + 40 * MI, { kernel: GI, zswap: GI, zswapped: 2 * GI, pgsteal: 1 });
-    expect(await advised(node)).toMatch(/--requests=memory=2\d{3}Mi$/);
+    expect(await advised(node)).toMatch(/requests: \{memory: 2\d{3}Mi/);
   });
 
   it('what an earlier run has left in a memory emptyDir', async () => {
     const node = await watchedNode();
     charge(node, POD, 3 * GI + 40 * MI, { file: 3 * GI, shmem: 3 * GI });
-    expect(await advised(node)).toMatch(/--requests=memory=3584Mi$/);
+    expect(await advised(node)).toMatch(/requests: \{memory: 3584Mi/);
   });
 
   it('inactive page cache under the multi-generational LRU, also in a capture', async () => {
@@ -119,7 +123,7 @@ describe('a request is not lowered below', () => {
     node.edit(`${CONTAINER}/memory.peak`, () => `${2600 * MI}\n`);
     await node.run('capture', node.path('node.tar.gz'));
     for (const root of [node.root, node.path('node.tar.gz')])
-      expect(await entryOf('advise', '--root', root)).toMatch(/--requests=memory=3Gi$/);
+      expect(await entryOf('advise', '--root', root)).toMatch(/requests: \{memory: 3Gi/);
   });
 
   it('anything, after a kill that only memory.events counts', async () => {
@@ -196,6 +200,37 @@ describe('an OOM kill in the status', () => {
 it('has YAML for a StatefulSet of another API group', async () => {
   const node = await nodeOf('400Mi', { request: '100Mi', apiVersion: 'apps.kruise.io/v1beta1' });
   expect(await advised(node)).toMatch(/ resources: \{requests: \{memory: 464Mi\}\}$/);
+});
+
+it('sends Helm users to their values', async () => {
+  const metadata = { labels: { 'app.kubernetes.io/managed-by': 'Helm' } };
+  expect(await advised(await nodeOf('7Gi', { metadata }))).toMatch(/chart's values\. resources: /);
+  expect((await (await nodeOf('7Gi')).run('advise')).stdout).toContain(
+    'If Helm manages a workload, change its values',
+  );
+});
+
+it('knows an injected container by its managedFields, also in a capture', async () => {
+  const fieldsV1 = { 'f:spec': { 'f:containers': { 'k:{"name":"app"}': { 'f:name': {} } } } };
+  const pod = podDocument({
+    metadata: {
+      uid: 'web',
+      ownerReferences: [{ kind: 'StatefulSet', name: 'web', controller: true }],
+      managedFields: [{ fieldsV1 }],
+    },
+    spec: {
+      nodeName: 'n1',
+      containers: ['tracer', 'app'].map((name) => container(name, { memory: '64Mi' })),
+    },
+    status: { phase: 'Running' },
+  });
+  const node = await BuiltNode.of({ pods: [pod], usage: { 'web/app': '200Mi', 'web/tracer': '200Mi' } });
+  await node.run('capture', node.path('node.tar.gz'));
+  for (const root of [node.root, node.path('node.tar.gz')]) {
+    const { stdout } = await run('advise', '--root', root, '-o', 'patch');
+    expect(stdout.match(/- name: .*/g)).toEqual(['- name: app']);
+    expect(stdout).toMatch(/container tracer: .*is injected/);
+  }
 });
 
 it('says why there is nothing to patch', async () => {

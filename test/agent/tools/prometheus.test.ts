@@ -41,6 +41,12 @@ const FAULTS: [string, Answer, number, string][] = [
     64,
     'cluster a, b; choose',
   ],
+  [
+    'tells two clusters apart by another label',
+    (r) => r.end(vector([{ k8s_cluster: 'a' }, { k8s_cluster: 'b' }])),
+    64,
+    '--prometheus-cluster k8s_cluster=VALUE',
+  ],
   ['is another program', (r) => r.end('<html>'), 69, 'path prefix'],
   ['has a prefix', (r) => r.writeHead(404).end(), 69, 'path prefix'],
   [
@@ -86,7 +92,7 @@ it.each(FAULTS)('says nothing of workloads if the server %s', async (_, answer, 
 
 it('gives up on a server that is silent, or gone', async () => {
   const { server, url } = await serving(() => undefined);
-  const client = new Prometheus({ url: new URL(url), token: undefined, timeoutMs: 1 }, {});
+  const client = new Prometheus({ url: new URL(url), headers: new Map(), timeoutMs: 1 }, {});
   await expect(client.askAll({ up: 'up' })).rejects.toThrow('has not answered within 1 ms');
   server.close().closeAllConnections();
   expect((await run('advise', '--prometheus', url)).stderr).toContain('refused the connection');
@@ -125,15 +131,63 @@ it("sends the token below the prefix, and asks for one cluster and namespace at 
   expect(new Set(asked.map((one) => `${one.url.pathname} ${one.token}`))).toEqual(
     new Set(['/p/api/v1/query Bearer s3cret']),
   );
-  expect(asked).toHaveLength(20);
-  for (const { searchParams } of asked.slice(4).map((one) => one.url)) {
+  expect(asked).toHaveLength(25);
+  for (const { searchParams } of asked.slice(8).map((one) => one.url)) {
     expect(searchParams.get('time')).toBe('1700');
-    for (const matchers of searchParams.get('query')?.match(/\{.*?\}/g) ?? [])
-      expect(matchers).toMatch(/cluster="b",(workload_)?namespace="shop"/);
+    for (const matchers of searchParams.get('query')?.match(/(?<=\w\w)\{.*?\}/g) ?? [])
+      expect(matchers).toMatch(/cluster="b",(workload_|exported_)?namespace="shop"/);
   }
 });
 
+function headerFile(text: string): string[] {
+  const place = new Workplace();
+  onTestFinished(() => {
+    place.remove();
+  });
+  return ['--prometheus-header-file', place.write('headers', text)];
+}
+
+const BASIC = `Basic ${btoa('reader:hunter2')}`;
+const ECHO = `${BASIC} is hunter2 of team-7`;
+
+it.each<[string, Answer]>([
+  ['an error', (r) => r.end(JSON.stringify({ status: 'error', error: ECHO }))],
+  ['a warning', (r) => r.end(vector([], { warnings: [ECHO] }))],
+  ['a redirect', (r) => r.writeHead(307, { location: `/${encodeURIComponent(ECHO)}` }).end()],
+])('sends the headers of a file, and hides them when the server echoes them in %s', async (_, answer) => {
+  const sent = new Set<string>();
+  const { url } = await serving((response, query, request) => {
+    sent.add(
+      [request.url?.split('?')[0], request.headers.authorization, request.headers['x-scope-orgid']].join(),
+    );
+    answer(response, query, request);
+  });
+  const headers = headerFile(`# For the gateway\r\nAuthorization: ${BASIC}\r\n\r\nX-Scope-OrgID:team-7\r\n`);
+  for (const command of ['advise', 'trial']) {
+    const { stderr } = await run(command, '--prometheus', url, ...headers);
+    expect(stderr).toContain('***');
+    expect(stderr).not.toMatch(new RegExp(`hunter2|team-7|${BASIC.slice(6, 16)}`));
+  }
+  expect([...sent]).toEqual([`/api/v1/query,${BASIC},team-7`]);
+});
+
 it.each([
+  ['A: b\nhunter2', [], 65, 'headers:2: this is not a header'],
+  ['A: hunter2\rB: c', [], 65, 'headers:1: this is not a header'],
+  ['A: hunter2\na: hunter2', [], 65, 'same header'],
+  ['Host: hunter2', [], 65, 'cannot be set'],
+  ['\n', [], 65, 'has no header'],
+  ['Authorization: hunter2', ['--prometheus-token-file', 'absent'], 64, 'both set Authorization'],
+  ['A: hunter2', ['--prometheus-cluster', 'a"}=b'], 64, 'write LABEL=VALUE'],
+])('refuses the headers %j with %j, and does not quote them', async (text, args, status, said) => {
+  const { url } = await serving((response) => response.end(vector([])));
+  const result = await run('trial', '--prometheus', url, ...headerFile(text), ...args);
+  expect([result.status, result.stderr]).toEqual([status, expect.stringContaining(said)]);
+  expect(result.stderr).not.toContain('hunter2');
+});
+
+it.each([
+  [['--prometheus-header-file', 'absent'], 'need --prometheus'],
   [['--prometheus', 'localhost:9090'], 'give a URL'],
   [['--prometheus', 'http://me:secret@localhost'], 'password'],
   [['--prometheus', 'http://prometheus.invalid', '--prometheus-token-file', 'absent'], 'unencrypted'],

@@ -6,6 +6,7 @@ import { type Advice, type ContainerHistory, SEVERITIES } from '../../../model/s
 import { groupedBy } from '../../../text/grouped-by.ts';
 import { byNumber, byText, orderedBy, reversed } from '../../../text/ordered-by.ts';
 import { containerAdvice, mayRequestTooMuch, UNPROVEN } from './container-advice.ts';
+import { withCurrentTemplates } from './current-template.ts';
 
 /** Most programs have a busy hour each day. */
 export const MIN_WATCHED_MS = 86_400_000;
@@ -31,19 +32,24 @@ export interface AdviceReport {
   };
 }
 
-/** `kubectlFlags` choose the cluster that was asked. */
+/** `others` are entries about the node or a whole workload. `kubectlFlags` choose the cluster that was asked. */
 export function adviceReport(
   histories: readonly ContainerHistory[],
-  ofNode: readonly Advice[],
+  others: readonly Advice[],
   minWatchedMs: number,
   kubectlFlags: readonly string[] = [],
 ): AdviceReport {
-  const advised = histories.flatMap((one) => containerAdvice(one, minWatchedMs, kubectlFlags) ?? []);
+  const advised = withCurrentTemplates(histories).flatMap(
+    (one) => containerAdvice(one, minWatchedMs, kubectlFlags) ?? [],
+  );
   const changes = advised.map(requestChangeBytes);
   const sum = (all: readonly bigint[]): bigint => all.reduce((total, bytes) => total + bytes, 0n);
   const workloads = groupedBy(histories, (one) => workloadKey({ ...one, container: '' }));
+  const subjectOf = ({ namespace, workload }: Advice): string =>
+    JSON.stringify([namespace, workload?.kind, workload?.name]);
+  const named = new Set(advised.map(subjectOf));
   return {
-    advice: [...ofNode, ...advised].sort(worstFirst),
+    advice: [...others.filter((one) => !named.has(subjectOf(one))), ...advised].sort(worstFirst),
     totals: {
       addBytes: sum(changes.filter((bytes) => bytes > 0n)),
       freeBytes: -sum(changes.filter((bytes) => bytes < 0n)),

@@ -1,11 +1,16 @@
 // The history of all replicas, from the series that the agents export.
+import { impliedTemplate } from '../../../decide/sizing/template.ts';
 import { workloadKey } from '../../../decide/sizing/workload.ts';
 import type { ContainerHistory, WorkloadContainer } from '../../../model/sizing.ts';
 import type { PEAKS, Sighting, SizeName } from '../../../model/workload-series.ts';
-import { groupedBy, increase } from '../../../text/grouped-by.ts';
-import { type Row, workloadOf } from '../../shared/prometheus/queries.rules.ts';
+import { groupedBy } from '../../../text/grouped-by.ts';
+import { type NodeOf, oncePerNode } from '../../shared/prometheus/nodes.rules.ts';
+import { containerOf, type Row, targetOf } from '../../shared/prometheus/queries.rules.ts';
 import { acrossNodes } from './advice.ts';
+import { coverageFinder, type Scrape } from './coverage.ts';
+import type { CoverageAnswers } from './coverage-queries.ts';
 import type { HistoryAnswers } from './history-queries.ts';
+import { isInjected } from './paste.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -18,18 +23,25 @@ export interface ClusterHistory {
   readonly nodes: number;
 }
 
-/** `isEveryNode`: each node of the cluster has an agent that is scraped. */
 export function clusterHistory(
-  answers: HistoryAnswers,
+  answers: HistoryAnswers & CoverageAnswers,
   passes: (one: WorkloadContainer) => boolean,
-  isEveryNode: boolean | undefined,
+  scrape: Scrape,
 ): ClusterHistory {
-  const { owners, causes, now, ...ofContainers } = answers;
+  const { owners, ran, changes, evicted, ...ofContainers } = answers;
+  for (const name of ['held', 'seen', 'replicas'] as const)
+    ofContainers[name] = oncePerNode(answers[name], scrape.nodeOf);
   const groups = Object.entries(ofContainers).map(
     ([name, rows]) => [name, groupedBy(rows, (row) => workloadKey(containerOf(row)))] as const,
   );
-  const pods = podsByWorkload(owners);
-  const grown = new Set(causes.map((row) => workloadKey(containerOf(row))));
+  const coverageOf = coverageFinder({ ...ofContainers, owners, ran, changes }, scrape);
+  const grown = new Set(
+    evicted.filter(({ labels }) => labels['reason'] === 'growth').map((row) => workloadKey(containerOf(row))),
+  );
+  const regular = groupedBy(
+    answers.starts.filter(({ labels }) => labels['init'] === undefined).map(containerOf),
+    (one) => workloadKey({ ...one, container: '' }),
+  );
   const containers = [...ofContainers.starts, ...ofContainers.replicas].map(containerOf).filter(passes);
   const histories: ContainerHistory[] = [];
   const incomplete: WorkloadContainer[] = [];
@@ -38,7 +50,7 @@ export function clusterHistory(
     const own = Object.fromEntries(groups.map(([name, rows]) => [name, rows.get(key) ?? []])) as OwnAnswers;
     const replicas = own.replicas.reduce((sum, { value }) => sum + value, 0);
     if (replicas === 0 && own.replicas.length > 0 && container.kind !== 'CronJob') continue;
-    const history = historyOf(container, own, (now[0]?.value ?? 0) * 1000);
+    const history = historyOf(container, own, scrape);
     if (history === undefined) {
       incomplete.push(container);
       continue;
@@ -46,7 +58,8 @@ export function clusterHistory(
     const workload = workloadKey({ ...container, container: '' });
     histories.push({
       ...history,
-      coverage: coverageOf(container, replicas, pods.get(workload), isEveryNode),
+      ...coverageOf(history),
+      template: history.template ?? templateFrom(regular.get(workload) ?? []),
       wasTrialCause: grown.has(workload) || undefined,
     });
     for (const { labels } of own.held) nodes.add(labels['node']);
@@ -54,10 +67,13 @@ export function clusterHistory(
   return { histories, incomplete, nodes: nodes.size };
 }
 
-type OwnAnswers = Omit<HistoryAnswers, 'owners' | 'causes' | 'now'>;
+type OwnAnswers = Omit<HistoryAnswers, 'evicted'>;
 
-function containerOf(row: Row): WorkloadContainer {
-  return { ...workloadOf(row), container: row.labels['workload_container'] ?? '' };
+/** Agents of 0.3.0 export no template, so it has to follow from the regular containers that they report. */
+function templateFrom(regular: readonly WorkloadContainer[]): string | undefined {
+  return regular.some(isInjected)
+    ? undefined
+    : impliedTemplate([...new Set(regular.map(({ container }) => container))]);
 }
 
 function bytesOf(row: Row | undefined): bigint | undefined {
@@ -70,9 +86,9 @@ function bytesOf(row: Row | undefined): bigint | undefined {
 function historyOf(
   container: WorkloadContainer,
   own: OwnAnswers,
-  nowMs: number,
+  { nodeOf, nowSeconds }: Scrape,
 ): ContainerHistory | undefined {
-  const onNodes = own.starts.flatMap((start) => newestPodOn(container, start, own) ?? []);
+  const onNodes = own.starts.flatMap((start) => newestPodOn(container, start, own, nodeOf) ?? []);
   const [newest] = onNodes.length === own.starts.length ? acrossNodes(onNodes) : [];
   const rows = [...own.needed, ...own.most, ...own.kernel, ...own.occasional, ...own.unjudged];
   const peak = (of: keyof typeof PEAKS): bigint | undefined =>
@@ -82,11 +98,11 @@ function historyOf(
   if (newest === undefined || heldBytes === undefined || neededBytes === undefined) return undefined;
   if (newest.isGone === true && container.kind !== 'CronJob') return undefined;
   const count = (what: Sighting): number =>
-    own.seen.find(({ labels }) => labels['what'] === what)?.value ?? 0;
+    own.seen.reduce((sum, { labels, value }) => sum + (labels['what'] === what ? value : 0), 0);
   const saw = (what: Sighting): true | undefined => count(what) > 0 || undefined;
   return {
     ...newest,
-    ...timesOf(newest, own, nowMs),
+    ...timesOf(newest, own, Math.round(nowSeconds * 1000)),
     heldBytes,
     neededBytes,
     mostBytes: saw('uncounted-memory') === undefined ? peak('most') : undefined,
@@ -110,18 +126,19 @@ function newestPodOn(
   container: WorkloadContainer,
   start: Row,
   own: OwnAnswers,
+  nodeOf: NodeOf,
 ): ContainerHistory | undefined {
-  const { node, instance, guaranteed, critical, init, standalone, owner_group: ownerGroup } = start.labels;
+  const { guaranteed, critical, init, standalone, owner_group: ownerGroup, template, helm } = start.labels;
+  const [node, target] = [nodeOf(start), targetOf(start)];
+  // A node can have had several agents, and the traits and sizes of two must not be mixed.
   const size = (of: SizeName): Row | undefined =>
-    own.sizes.find(
-      ({ labels }) => labels['of'] === of && labels['node'] === node && labels['instance'] === instance,
-    );
+    own.sizes.find((row) => row.labels['of'] === of && targetOf(row) === target);
   const podStartMs = new Date(start.value * 1000).getTime();
   if (size('limit') === undefined || Number.isNaN(podStartMs)) return undefined;
   const limitBytes = bytesOf(size('limit'));
   const replicas = own.replicas.find(({ labels }) => labels['node'] === node)?.value ?? 0;
   // The replicas of a node are counted once.
-  const isCounted = own.starts.findLast(({ labels }) => labels['node'] === node) === start;
+  const isCounted = own.starts.findLast((row) => nodeOf(row) === node) === start;
   const listed = {
     startTime: new Date(podStartMs).toISOString(),
     limitBytes: bytesOf(size('highest-limit')) ?? limitBytes,
@@ -130,7 +147,8 @@ function newestPodOn(
   };
   return {
     ...container,
-    ...{ pod: '', podStartMs, requestBytes: bytesOf(size('request')), limitBytes, ownerGroup },
+    ...{ pod: '', podStartMs, requestBytes: bytesOf(size('request')), limitBytes, ownerGroup, template },
+    isFromHelm: helm !== undefined || undefined,
     isGuaranteed: guaranteed !== undefined,
     isCritical: critical !== undefined || undefined,
     isInit: init !== undefined || undefined,
@@ -153,29 +171,4 @@ function timesOf(
   if (firstRuns[0] === undefined) return { watchedMs, firstSeenMs: nowMs - watchedMs, lastSeenMs: nowMs };
   const firstSeenMs = Math.round(firstRuns[0].value * 1000);
   return { watchedMs, firstSeenMs, lastSeenMs: lastRunMs, hasRunAgain: firstSeenMs < lastRunMs || undefined };
-}
-
-/** By kube-state-metrics, which names only a pod's direct owner. */
-function podsByWorkload(owners: readonly Row[]): ReadonlyMap<string, number> {
-  const pods = new Map<string, number>();
-  for (const { labels, value } of owners) {
-    const { namespace = '', created_by_kind: kind = '', created_by_name: name = '' } = labels;
-    const count = (asKind: string, workload: string): number =>
-      increase(pods, workloadKey({ namespace, kind: asKind, workload, container: '' }), value);
-    count(kind, name);
-    if (kind === 'ReplicaSet') count('Deployment', name.replace(/-[^-]*$/, ''));
-  }
-  return pods;
-}
-
-/** The agents cannot know of a replica on a node that has none, so it takes another witness. */
-function coverageOf(
-  { kind }: WorkloadContainer,
-  seen: number,
-  existing: number | undefined,
-  isEveryNode: boolean | undefined,
-): ContainerHistory['coverage'] {
-  if (kind === 'CronJob') return isEveryNode === true ? 'all' : 'unknown';
-  if (existing === undefined) return 'unknown';
-  return seen >= existing ? 'all' : 'partial';
 }

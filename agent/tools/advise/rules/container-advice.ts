@@ -4,7 +4,7 @@ import { least } from '../../../../config/numbers/bytes.ts';
 import type { Advice, ContainerHistory } from '../../../model/sizing.ts';
 import { counted, humanDuration, preciseBytes as size } from '../../../text/human.ts';
 import { MARGINS, percentOf, presumedCacheBytes } from './amounts.ts';
-import { hasAllReplicas, isWatchedEnough, lowering } from './lowering.ts';
+import { isWatchedEnough, lowering } from './lowering.ts';
 import { isInjected, pasteOf } from './paste.ts';
 import { type Finding, type Remedy, raising, WORTH_RAISING_BYTES } from './raising.ts';
 
@@ -29,6 +29,7 @@ export function containerAdvice(
   minWatchedMs: number,
   kubectlFlags: readonly string[] = [],
 ): Advice | undefined {
+  if (history.isRemoved === true) return undefined;
   for (const check of CHECKS) {
     const finding = check(history);
     if (finding !== undefined) return adviceOf(history, finding, raising(history, finding), kubectlFlags);
@@ -45,11 +46,10 @@ export function containerAdvice(
     );
   }
   const what = `never needed more than ${size(lower.forBytes)}, and ${requests(history)}`;
-  const notes = hasAllReplicas(history) ? [] : ['Replicas on nodes that were not read may need more.'];
   return adviceOf(
     history,
     { code: 'request-too-high', severity: 'low', what },
-    { resize: lower.resize, notes },
+    { resize: lower.resize, notes: [] },
     kubectlFlags,
   );
 }
@@ -167,10 +167,7 @@ function adviceOf(
 ): Advice {
   const { namespace, kind, workload, container, pod, firstSeenMs, lastSeenMs, listed, ...evidence } = history;
   const basis = history.watchedMs === 0 ? 'one reading' : `watched for ${humanDuration(history.watchedMs)}`;
-  const where =
-    resize !== undefined && isInjected(history)
-      ? ['A webhook usually injects this container, so set this where its injector is configured.']
-      : [];
+  const where = resize === undefined ? [] : whereToSet(history);
   const since = history.watchedMs === 0 ? undefined : new Date(firstSeenMs).toISOString();
   return {
     code,
@@ -190,6 +187,14 @@ function adviceOf(
     },
     suggested: resize === undefined ? null : { ...resize, paste: pasteOf(history, resize, kubectlFlags) },
   };
+}
+
+function whereToSet(history: ContainerHistory): readonly string[] {
+  if (isInjected(history))
+    return ['This container is injected into the pod, so set this where its injector is configured.'];
+  return history.isFromHelm === true
+    ? ["Helm manages this workload, so set this in its chart's values."]
+    : [];
 }
 
 function whereSeen({ nodes, listed, isGone }: ContainerHistory): string {

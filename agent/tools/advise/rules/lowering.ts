@@ -48,18 +48,33 @@ function missingEvidence(history: ContainerHistory): string | undefined {
     return "some of its history is from an older agent or the kubelet's statistics, which do not count all memory";
   if (peakBytes === undefined && (hasStart === undefined || history.isGuaranteed))
     return `this kernel has no memory.peak to show ${hasStart === undefined ? 'what it took at its start' : 'its shortest peaks'}`;
-  if (history.coverage === 'partial') return 'some of its replicas run where no agent is scraped';
-  if (!history.isGuaranteed) return undefined;
-  const limit = 'the limit of a Guaranteed pod would have to fall too, and';
-  if (!hasAllReplicas(history))
-    return history.coverage === undefined
-      ? `${limit} replicas on other nodes may need more; advise --prometheus sees them`
-      : `${limit} no series of kube-state-metrics shows that the agents see all its replicas`;
-  return hasStart === undefined ? `${limit} its start was not watched` : undefined;
+  const unseen = unseenPods(history);
+  if (unseen !== undefined || !history.isGuaranteed || hasStart === true) return unseen;
+  return 'the limit of a Guaranteed pod would have to fall too, and its start was not watched';
 }
 
-export function hasAllReplicas({ isOnlyReplica, coverage }: ContainerHistory): boolean {
-  return isOnlyReplica === true || coverage === 'all';
+/** The kinds that are known to keep their name from one revision to the next. */
+const LASTING_KINDS: readonly string[] = [
+  'Deployment',
+  'StatefulSet',
+  'DaemonSet',
+  'CronJob',
+  'Rollout',
+  'Pod',
+];
+
+/** Why the history may lack a replica or a revision; undefined if it has them all. */
+function unseenPods({
+  kind,
+  ownerGroup,
+  isOnlyReplica,
+  coverage,
+  coverageGap,
+}: ContainerHistory): string | undefined {
+  if (!LASTING_KINDS.includes(kind) || ownerGroup !== undefined)
+    return `nodeqos cannot tell whether earlier revisions ran under another ${kind}, and needed more`;
+  if (coverage !== undefined || isOnlyReplica === true) return coverageGap;
+  return 'replicas on other nodes may need more; advise --prometheus sees them';
 }
 
 function largestDoubt(forBytes: bigint, history: ContainerHistory): string {

@@ -1,3 +1,4 @@
+import { templateList } from '../../../decide/sizing/template.ts';
 import type { Size, WorkloadContainer } from '../../../model/sizing.ts';
 import { isDnsSubdomain } from '../../../text/dns-subdomain.ts';
 import { shellWord } from '../../../text/shell-word.ts';
@@ -7,7 +8,7 @@ import { quantityText, type Resize } from './amounts.ts';
 /** The kinds whose template kubectl can change. */
 const SETTABLE_KINDS: readonly string[] = ['Deployment', 'StatefulSet', 'DaemonSet', 'CronJob'];
 
-/** What well-known webhooks add to a pod. Nothing in a pod says in general which containers its template lacks. */
+/** What well-known webhooks add to a pod. This decides only where the template is not known. */
 const INJECTED: readonly string[] = [
   ...[
     'consul-connect-inject-init',
@@ -28,8 +29,9 @@ const INJECTED: readonly string[] = [
   ...['otc-container', 'vault-agent', 'vault-agent-init'],
 ];
 
-export function isInjected({ container }: WorkloadContainer): boolean {
-  return INJECTED.includes(container);
+export function isInjected(target: Target): boolean {
+  const list = templateList(target);
+  return list === undefined ? INJECTED.includes(target.container) : !list.includes(target.container);
 }
 
 /** KubeVirt sizes the pod from the machine's `resources`, which can also set the memory that the guest gets. */
@@ -42,7 +44,7 @@ export function kubectlIn(namespace: string, flags: readonly string[]): string {
   return visible(['kubectl', ...flags.map(shellWord), '-n', namespace].join(' '));
 }
 
-type Target = WorkloadContainer & Pick<Size, 'ownerGroup'>;
+type Target = WorkloadContainer & Pick<Size, 'ownerGroup' | 'template' | 'isInit' | 'isFromHelm'>;
 
 /** A name that Kubernetes would refuse never gets into a command, where it could be an option or a pattern however it is quoted. */
 export function isSettable(target: Target): boolean {
@@ -61,7 +63,8 @@ export function pasteOf(
   const amounts = Object.entries({ requests: requestBytes, limits: limitBytes }).flatMap(([key, bytes]) =>
     bytes === undefined ? [] : [{ key, text: quantityText(bytes) }],
   );
-  if (!isSettable(target))
+  // Helm 4 refuses to upgrade a release once kubectl owns one of its fields.
+  if (!isSettable(target) || target.isFromHelm === true)
     return `resources: {${amounts.map(({ key, text }) => `${key}: {memory: ${text}}`).join(', ')}}`;
   const options = amounts.map(({ key, text }) => `--${key}=memory=${text}`).join(' ');
   return `${kubectlIn(namespace, kubectlFlags)} set resources ${kind.toLowerCase()}/${workload} -c ${container} ${options}`;

@@ -1,9 +1,11 @@
 // The advice as strategic merge patches, for a repository that GitOps applies.
+import { templateList } from '../../../decide/sizing/template.ts';
 import { workloadKey } from '../../../decide/sizing/workload.ts';
 import type { Advice, ContainerHistory } from '../../../model/sizing.ts';
 import { groupedBy } from '../../../text/grouped-by.ts';
 import { byText } from '../../../text/ordered-by.ts';
 import { quantityText } from './amounts.ts';
+import { withCurrentTemplates } from './current-template.ts';
 import { isSettable } from './paste.ts';
 
 /** A container with its entry. */
@@ -19,17 +21,34 @@ export interface Patches {
   readonly others: readonly Advice[];
 }
 
+const UNKNOWN_TEMPLATE = 'Its current pod template is not known, so a patch could add or reorder containers.';
+
 export function patchesOf(histories: readonly ContainerHistory[], entries: readonly Advice[]): Patches {
-  const all = advisedOf(histories, entries).toSorted(byText(({ history }) => workloadKey(history)));
-  const fits = ({ history, advice }: Advised): boolean => advice.suggested !== null && isSettable(history);
+  const all = advisedOf(withCurrentTemplates(histories), entries).toSorted(
+    byText(({ history }) => workloadKey(history)),
+  );
+  const hasValue = ({ history, advice }: Advised): boolean =>
+    advice.suggested !== null && isSettable(history);
+  const fits = (one: Advised): boolean => hasValue(one) && isTemplateKnown(one.history);
   const byWorkload = groupedBy(all.filter(fits), ({ history }) => workloadKey({ ...history, container: '' }));
   return {
     patches: [...byWorkload.values()].map((containers) => ({
       document: patchOf(containers),
       entries: containers.map(({ advice }) => advice),
     })),
-    others: all.filter((one) => !fits(one)).map(({ advice }) => advice),
+    others: all
+      .filter((one) => !fits(one))
+      .map((one) =>
+        hasValue(one)
+          ? { ...one.advice, sentence: `${one.advice.sentence} ${UNKNOWN_TEMPLATE}` }
+          : one.advice,
+      ),
   };
+}
+
+/** A workload that has left the node may have changed since. A CronJob has only its last run to go by. */
+function isTemplateKnown(history: ContainerHistory): boolean {
+  return templateList(history) !== undefined && (history.isGone === undefined || history.kind === 'CronJob');
 }
 
 function advisedOf(histories: readonly ContainerHistory[], entries: readonly Advice[]): readonly Advised[] {
@@ -47,7 +66,7 @@ function patchOf(containers: readonly Advised[]): object {
     history.isInit === true ? 'initContainers' : 'containers',
   );
   const template = {
-    spec: Object.fromEntries([...lists].map(([key, list]) => [key, list.map(resourcesOf)])),
+    spec: Object.fromEntries([...lists].map(([key, list]) => [key, inTemplateOrder(list)])),
   };
   return {
     apiVersion: kind === 'CronJob' ? 'batch/v1' : 'apps/v1',
@@ -55,6 +74,15 @@ function patchOf(containers: readonly Advised[]): object {
     metadata: { name, namespace },
     spec: kind === 'CronJob' ? { jobTemplate: { spec: { template } } } : { template },
   };
+}
+
+/** kustomize moves the containers that a patch names to the front, so it has to name those before them too. */
+function inTemplateOrder(advised: readonly Advised[]): readonly object[] {
+  const names = (advised[0] && templateList(advised[0].history)) ?? [];
+  const changes = new Map(advised.map((one) => [one.history.container, resourcesOf(one)]));
+  return names
+    .slice(0, names.findLastIndex((name) => changes.has(name)) + 1)
+    .map((name) => changes.get(name) ?? { name });
 }
 
 function resourcesOf({ history, advice: { suggested } }: Advised): object {

@@ -10,25 +10,32 @@ import { connectionFailure, type Peer } from '../../../peers/connection-failure.
 import { notPermitted, unavailable } from '../../../peers/https.ts';
 import { readBody, send, withTimeout } from '../../../peers/transport.ts';
 import { humanDuration } from '../../../text/human.ts';
+import { type SecretHeaders, withoutSecrets } from './credentials.ts';
 import type { Row } from './queries.rules.ts';
 
 export interface PrometheusAccess {
   readonly url: URL;
-  readonly token: string | undefined;
+  readonly headers: SecretHeaders;
   /** For each query. */
   readonly timeoutMs: number;
 }
 
+const LABELS = z.record(z.string(), z.string());
+const SAMPLE = z.tuple([z.number(), z.string()]);
 const ANSWER = z.discriminatedUnion('status', [
   z.object({ status: z.literal('error'), error: z.string() }),
   z.object({
     status: z.literal('success'),
-    data: z.object({
-      resultType: z.literal('vector'),
-      result: z.array(
-        z.object({ metric: z.record(z.string(), z.string()), value: z.tuple([z.number(), z.string()]) }),
-      ),
-    }),
+    data: z.discriminatedUnion('resultType', [
+      z.object({
+        resultType: z.literal('vector'),
+        result: z.array(z.object({ metric: LABELS, value: SAMPLE })),
+      }),
+      z.object({
+        resultType: z.literal('matrix'),
+        result: z.array(z.object({ metric: LABELS, values: z.array(SAMPLE) })),
+      }),
+    ]),
     // How Prometheus, Thanos and Mimir tell of a partial answer, and how VictoriaMetrics does.
     warnings: z.array(z.string()).optional(),
     isPartial: z.boolean().optional(),
@@ -83,32 +90,40 @@ export class Prometheus {
     const { status, location, text } = await this.#get(query);
     if (status === 401 || status === 403)
       throw notPermitted(
-        `${this.name} refuses with status ${status}; give a token that may query it with --prometheus-token-file`,
+        `${this.name} refuses with status ${status}; give a token that may query it with --prometheus-token-file, or basic authentication or a tenant with --prometheus-header-file`,
       );
     const answer = parseAs(ANSWER, text);
-    if (answer === undefined) throw unavailable(`${this.name} ${strangeAnswer(status, location)}`);
+    if (answer === undefined)
+      throw unavailable(`${this.name} ${strangeAnswer(status, location && this.#quoted(location))}`);
     if (answer.status === 'error')
       throw unavailable(
-        `${this.name} cannot answer: ${answer.error.slice(0, QUOTED_CHARACTERS)}; if it hit a query limit, ask for one namespace with -n`,
+        `${this.name} cannot answer: ${this.#quoted(answer.error)}; if it hit a query limit, ask for one namespace with -n`,
       );
     const [partial = answer.isPartial === true ? 'isPartial' : undefined] = answer.warnings ?? [];
     if (partial !== undefined)
       throw unavailable(
-        `${this.name} warns that its answer may be incomplete (${partial.slice(0, QUOTED_CHARACTERS)}), so nothing is concluded from it; try again when it has all its data`,
+        `${this.name} warns that its answer may be incomplete (${this.#quoted(partial)}), so nothing is concluded from it; try again when it has all its data`,
       );
-    this.#atSeconds ??= answer.data.result[0]?.value[0];
-    const rows = answer.data.result.map(({ metric, value: [, value] }) => ({
-      labels: metric,
-      value: value === '+Inf' ? Number.POSITIVE_INFINITY : Number(value),
-    }));
+    if (answer.data.resultType === 'vector') this.#atSeconds ??= answer.data.result[0]?.value[0];
+    const rows = answer.data.result.flatMap((series) =>
+      ('values' in series ? series.values : [series.value]).map(([atSeconds, value]) => ({
+        labels: series.metric,
+        value: value === '+Inf' ? Number.POSITIVE_INFINITY : Number(value),
+        atSeconds,
+      })),
+    );
     if (rows.every(({ value }) => value >= 0)) return rows;
     throw unavailable(
       `${this.name} has values that no agent exports; check what else writes the series nodeqos_*`,
     );
   }
 
+  #quoted(text: string): string {
+    return withoutSecrets(text, this.#access.headers).slice(0, QUOTED_CHARACTERS);
+  }
+
   async #get(query: string): Promise<{ status: number; location: string | undefined; text: string }> {
-    const { url, token, timeoutMs: ms } = this.#access;
+    const { url, headers, timeoutMs: ms } = this.#access;
     const parameters = new URLSearchParams(url.search);
     parameters.set('query', query);
     if (this.#atSeconds !== undefined) parameters.set('time', String(this.#atSeconds));
@@ -123,7 +138,7 @@ export class Prometheus {
           host: url.hostname.replace(/^\[|\]$/g, ''),
           port: url.port,
           path: `${url.pathname.replace(/\/+$/, '')}/api/v1/query?${parameters.toString()}`,
-          headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
+          headers: Object.fromEntries(headers),
           agent: this.#agent,
           signal: request.signal,
         });
@@ -138,7 +153,7 @@ export class Prometheus {
 
 function strangeAnswer(status: number, location: string | undefined): string {
   if (location !== undefined)
-    return `redirects to ${location.split('?')[0]?.slice(0, QUOTED_CHARACTERS) ?? ''}, which is not followed; ${CHECK_URL}`;
+    return `redirects to ${location.split('?')[0] ?? ''}, which is not followed; ${CHECK_URL}`;
   if (status >= 500 || status === 429) return `answers with status ${status}; try again when it is ready`;
   return status === 200
     ? `answers with something that is not the whole result of a query; ${CHECK_URL}`
@@ -146,14 +161,18 @@ function strangeAnswer(status: number, location: string | undefined): string {
 }
 
 /** Throws Failure 64. */
-export function prometheusUrl(text: string, hasToken: boolean): URL {
+export function prometheusUrl(text: string, hasSecrets: boolean): URL {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   const refuse = (why: string): Failure => new Failure(EXIT.usage, `--prometheus: ${why}`);
   if (url === undefined || !['http:', 'https:'].includes(url.protocol))
     throw refuse('give a URL such as http://localhost:9090');
   if (url.username !== '' || url.password !== '')
-    throw refuse('a password in the URL is not used; give a bearer token with --prometheus-token-file');
-  if (hasToken && url.protocol === 'http:' && !/^(?:localhost|127(?:\.\d+){3}|\[::1\])$/.test(url.hostname))
-    throw refuse('a token would cross the network unencrypted; use https://, or kubectl port-forward');
+    throw refuse(
+      'a password in the URL is not used; put "Authorization: Basic ..." in a file, and name it with --prometheus-header-file',
+    );
+  if (hasSecrets && url.protocol === 'http:' && !/^(?:localhost|127(?:\.\d+){3}|\[::1\])$/.test(url.hostname))
+    throw refuse(
+      'a token or header would cross the network unencrypted; use https://, or kubectl port-forward',
+    );
   return url;
 }

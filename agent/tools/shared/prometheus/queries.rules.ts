@@ -1,10 +1,12 @@
 // What the queries of `advise` and `trial` share.
+import type { WorkloadContainer } from '../../../model/sizing.ts';
 import { WORKLOAD_LABELS } from '../../../model/workload-series.ts';
 
-/** A series of an answer. */
+/** A sample of an answer. A subquery has many for one series, oldest first. */
 export interface Row {
   readonly labels: Readonly<Record<string, string | undefined>>;
   readonly value: number;
+  readonly atSeconds: number;
 }
 
 export const WEEK = '7d';
@@ -21,12 +23,37 @@ export function selector(metric: string, scope: Scope, ...others: readonly strin
   return `${metric}{${[...matchers, ...others].join(',')}}`;
 }
 
-/** Gives each series the label `node`. Where the scrape configuration adds none, the agent's address stands in. */
-export function withNode(query: string): string {
-  return `label_replace(label_join(${query}, "node", "/", "node", "instance"), "node", "$1", "node", "/?([^/]*).*")`;
+/** The labels that tell one scraped agent from another. nodes.rules.ts turns them into the name of its node. */
+export const TARGET = 'node, instance, pod';
+
+/**
+ * A query of kube-state-metrics about pods, with the labels of the pod that each series describes. A scrape that does not
+ * honour labels has renamed those. `query` is given the labels to select by.
+ */
+export function aboutPods(
+  cluster: Scope,
+  namespace: string | undefined,
+  query: (scope: Scope) => string,
+): string {
+  const scopes: readonly Scope[] =
+    namespace === undefined
+      ? [{}]
+      : [{ namespace, exported_namespace: '' }, { exported_namespace: namespace }];
+  return ['namespace', 'pod', 'node'].reduce(
+    (inner, label) => `label_replace(${inner}, "${label}", "$1", "exported_${label}", "(.+)")`,
+    scopes.map((scope) => `(${query({ ...cluster, ...scope })})`).join(' or '),
+  );
 }
 
 export function workloadOf({ labels }: Row): Record<'namespace' | 'kind' | 'workload', string> {
   const [namespace = '', kind = '', workload = ''] = WORKLOAD_LABELS.map((label) => labels[label]);
   return { namespace, kind, workload };
+}
+
+export function containerOf(row: Row): WorkloadContainer {
+  return { ...workloadOf(row), container: row.labels['workload_container'] ?? '' };
+}
+
+export function targetOf({ labels: { node, instance, pod } }: Row): string {
+  return [node, instance, pod].join('\0');
 }

@@ -117,6 +117,13 @@ describe('the advice for a container', () => {
 
   it.each<[string, Partial<ContainerHistory>, string]>([
     ['is a virtual machine', { ...ample, kind: 'VirtualMachineInstance' }, 'can take all its memory'],
+    ['may have replicas elsewhere', { ...ample, isOnlyReplica: undefined }, 'other nodes'],
+    ['has an unknown owner', { ...ample, kind: 'GameServer', coverage: 'all' }, 'earlier revisions'],
+    [
+      'has an owner of another API group',
+      { ...ample, ownerGroup: 'example.com', coverage: 'all' },
+      'earlier revisions',
+    ],
     ['still grows', { ...ample, isGrowing: true }, 'had not stopped growing'],
     ['was killed', { ...ample, oomKills: 1 }, 'has had an OOM kill'],
     ['lost a child before the agent came', { ...ample, hasOtherOomKill: true }, 'has had an OOM kill'],
@@ -311,7 +318,7 @@ describe('a workload', () => {
       'ReplicaSet',
       'api-7d9c5b6f48',
       { 'rollouts-pod-template-hash': '7d9c5b6f48' },
-      'ReplicaSet api-7d9c5b6f48',
+      'Rollout api',
     ],
     ['shop-frontend-x2vqn', 'ReplicaSet', 'shop-frontend', {}, 'ReplicaSet shop-frontend'],
     ['backup-29012300-zzk4d', 'Job', 'backup-29012300', {}, 'CronJob backup'],

@@ -1,0 +1,69 @@
+// What `advise` asks Prometheus to learn which pods ran during the week, and when the agents were watching them.
+import { JOB_OF_CRONJOB } from '../../../decide/sizing/workload.ts';
+import { CONTAINER_LABELS, WORKLOAD_SERIES } from '../../../model/workload-series.ts';
+import {
+  aboutPods,
+  type Row,
+  type Scope,
+  selector,
+  TARGET,
+  WEEK,
+  WEEK_SECONDS,
+} from '../../shared/prometheus/queries.rules.ts';
+
+const STEP_SECONDS = 1800;
+const STEPS = `[${WEEK}:${STEP_SECONDS}s]`;
+
+/** The values of `changes`: an agent has begun or ceased to report replicas of a container. */
+export const BEGAN = 1;
+const CEASED = 2;
+
+/**
+ * - `owners`: how many pods each `owner` has now. That label is `Kind/name`.
+ * - `ran`: the nodes on which each owner had pods. `until` is the last step at which one that has ended was running. It is 0 for a
+ *   pod that still runs, or that ran only between two steps.
+ * - `changes`: the steps at which the agents' reports began or ceased.
+ */
+type Query = 'owners' | 'ran' | 'changes';
+export type CoverageAnswers = Record<Query, readonly Row[]>;
+
+export function coverageQueries(
+  cluster: Scope,
+  namespace: string | undefined,
+  nowSeconds: number,
+): Record<Query, string> {
+  const pods = (over: (series: string) => string): string => {
+    const info = aboutPods(cluster, namespace, (scope) => over(selector('kube_pod_info', scope, 'node!=""')));
+    const owned = `label_join(${info}, "owner", "/", "created_by_kind", "created_by_name")`;
+    // A CronJob can have thousands of Jobs in a week.
+    const job = JSON.stringify(`Job/${JOB_OF_CRONJOB.source.slice(1)}`);
+    return `max by (namespace, pod, uid, node, owner) (label_replace(${owned}, "owner", "CronJob/$1", "owner", ${job}))`;
+  };
+  const inPhase = (phase: string, query: (series: string) => string): string =>
+    `max by (namespace, pod, uid) (${aboutPods(cluster, namespace, (scope) => query(selector('kube_pod_status_phase', scope, `phase=~"${phase}"`)))})`;
+  const until = [
+    inPhase('Running', (series) => `(${series} == 1) * 0`),
+    // The agent's report of a new pod can reach Prometheus a few minutes later than that of kube-state-metrics.
+    inPhase(
+      'Running',
+      (series) => `max_over_time(((${series} == 1 and ${series} offset 3m == 1) * time())${STEPS})`,
+    ),
+    inPhase('Running', (series) => `(max_over_time(${series}[${WEEK}]) == 1) * 0`),
+  ].join(' or ');
+  return {
+    owners: `count by (namespace, owner) (max by (namespace, owner, pod) (${pods((series) => series)}) and on (namespace, pod) ${inPhase('Pending|Running', (series) => `${series} == 1`)})`,
+    ran: `count_values without (pod, uid) ("until", ${pods((series) => `max_over_time(${series}[${WEEK}])`)} * on (namespace, pod, uid) group_left () (${until}))`,
+    changes: changesQuery({ ...cluster, workload_namespace: namespace }, nowSeconds),
+  };
+}
+
+/** Asks only for the changes, since the answer would otherwise hold every step of every container. */
+function changesQuery(scope: Scope, nowSeconds: number): string {
+  const by = `by (${CONTAINER_LABELS.join(', ')}, ${TARGET})`;
+  // The range bridges a restart of the agent.
+  const reported = (offset: string): string =>
+    `group ${by} (max_over_time(${selector(WORKLOAD_SERIES.replicas, scope)}[10m]${offset}) > 0)`;
+  // Nothing precedes the first step, so whatever is reported there begins there.
+  const before = `${reported(` offset ${STEP_SECONDS}s`)} * ${CEASED} * (time() > bool ${Math.ceil(nowSeconds) - WEEK_SECONDS + STEP_SECONDS + 600})`;
+  return `(sum ${by} (${reported('')} or label_replace(${before}, "step", "before", "step", "")) != ${BEGAN + CEASED})${STEPS}`;
+}

@@ -1,0 +1,24 @@
+import { templateList } from '../../../decide/sizing/template.ts';
+import { workloadKey } from '../../../decide/sizing/workload.ts';
+import type { ContainerHistory } from '../../../model/sizing.ts';
+import { byNumber, orderedBy } from '../../../text/ordered-by.ts';
+
+/** A listed pod that has yet to start is the newest. */
+const oldestFirst = orderedBy<ContainerHistory>(
+  byNumber(({ isGone }) => Number(isGone === undefined)),
+  byNumber(
+    ({ podStartMs, isGone, lastSeenMs }) =>
+      podStartMs ?? (isGone === true ? lastSeenMs : Number.MAX_SAFE_INTEGER),
+  ),
+);
+
+/** Gives each container the template of its workload's newest pod, and marks those that have been removed from it. */
+export function withCurrentTemplates(histories: readonly ContainerHistory[]): readonly ContainerHistory[] {
+  const keyOf = (one: ContainerHistory): string => workloadKey({ ...one, container: '' });
+  const templates = new Map(histories.toSorted(oldestFirst).map((one) => [keyOf(one), one.template]));
+  const isListed = (one: ContainerHistory): boolean | undefined => templateList(one)?.includes(one.container);
+  return histories.map((one) => {
+    const current = { ...one, template: templates.get(keyOf(one)) };
+    return isListed(one) !== false && isListed(current) === false ? { ...current, isRemoved: true } : current;
+  });
+}

@@ -1,0 +1,48 @@
+// Knative, blue-green releases and many operators make a whole new Deployment for each revision. Nothing in its pods says so, and
+// so other revisions can only be suspected. A wrong suspicion delays a lower size by a week.
+import { isJob } from '../../../decide/sizing/workload.ts';
+import type { WorkloadContainer } from '../../../model/sizing.ts';
+import { groupedBy } from '../../../text/grouped-by.ts';
+import { byText } from '../../../text/ordered-by.ts';
+
+/** What the agents saw of a container during the week. A workload that they never saw has no pods here. */
+export interface Sighted extends WorkloadContainer {
+  readonly heldBytes: number;
+  readonly sinceSeconds: number;
+  readonly hasPods: boolean;
+}
+
+/** A part of a name that is a number, a version, a hash or the colour of a release. */
+const REVISION =
+  /[-.](?:[a-z]*\d[a-z\d]*|[b-df-hj-np-tv-xz]{5,}|blue|green|canary|primary|stable|preview)(?=[-.]|$)/g;
+/** The agents of one installation do not all start at once. */
+const SAME_START_SECONDS = 3600;
+
+/** Returns a function that finds a workload which may be another revision of the given one. */
+export function otherRevisionFinder(all: readonly Sighted[]): (one: Sighted) => Sighted | undefined {
+  const nameOf = (one: Sighted): string => [one.namespace, one.kind, one.workload].join('\0');
+  const stemOf = (one: Sighted): string =>
+    [
+      one.namespace,
+      isJob(one) || one.kind === 'Pod' ? one.kind : '',
+      one.workload.replace(REVISION, ''),
+    ].join('\0');
+  const roleOf = (one: Sighted): string => [one.namespace, one.kind, one.container].join('\0');
+  // A CronJob exists between its runs too.
+  const existing = new Set(
+    all.filter((one) => one.hasPods || (one.kind === 'CronJob' && one.heldBytes > 0)).map(nameOf),
+  );
+  const isGone = (one: Sighted): boolean => !existing.has(nameOf(one));
+  const sorted = all.toSorted(byText(nameOf));
+  const [namesakes, gone] = [groupedBy(sorted, stemOf), groupedBy(sorted.filter(isGone), roleOf)];
+  return (one) => {
+    const isOlderAndLarger = (other: Sighted): boolean =>
+      other.sinceSeconds + SAME_START_SECONDS < one.sinceSeconds && other.heldBytes > one.heldBytes;
+    return (
+      namesakes
+        .get(stemOf(one))
+        ?.find((other) => nameOf(other) !== nameOf(one) && (isGone(other) || isOlderAndLarger(other))) ??
+      gone.get(roleOf(one))?.find(isOlderAndLarger)
+    );
+  };
+}
