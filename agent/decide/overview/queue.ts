@@ -113,7 +113,7 @@ export function verdictEntry({ queue, next, skipReason, rules, outlook }: Evicti
     starvedResource(rules.signal) === 'memory' &&
     next.firstBy !== 'growth' &&
     next.firstBy !== 'stand-in';
-  const why = `${whyFirst(next, others, rules)}${isPlainOrder ? '; a pod that grows beyond its request would be evicted before it' : ''}`;
+  const why = `${whyFirst(next, others, rules)}${isPlainOrder ? "; this is the kubelet's order, and a pod that starts growing beyond its request would come first" : ''}`;
   return { ...occasion, pod: podName(next.pod), reason: null, why };
 }
 

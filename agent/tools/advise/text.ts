@@ -72,7 +72,7 @@ function totalsText({ addBytes, freeBytes }: AdviceReport['totals']): string {
 
 const PATCH_HEAD = `# Memory sizes from nodeqos advise. List this file under patches: in a kustomization that has these workloads.
 # If that same kustomization sets their namespace, delete the lines with namespace: here.
-# A workload that is sized well has no patch, so add a later file to this one and do not replace it.
+# A workload that is sized well has no patch, so keep this file, and save later advice to a new one.
 # kustomize puts the containers named here first. When you add, rename or remove a container, do so here too.
 `;
 

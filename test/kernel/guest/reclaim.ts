@@ -1,11 +1,5 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { MOUNT } from './machine.ts';
-
-const GENERATIONS = '/sys/kernel/mm/lru_gen/enabled';
-
-export function hasGenerations(): boolean {
-  return existsSync(GENERATIONS) && Number(readFileSync(GENERATIONS, 'utf8')) % 2 === 1;
-}
 
 /** Reclaims about so much from a cgroup and all below it; gives whether all of it was found. */
 export function reclaimIn(cgroup: string, mib: number): boolean {
