@@ -1,5 +1,7 @@
-import { writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { MOUNT } from './machine.ts';
+
+const GENERATIONS = '/sys/kernel/mm/lru_gen/enabled';
 
 /** Reclaims about so much from a cgroup and all below it; gives whether all of it was found. */
 export function reclaimIn(cgroup: string, mib: number): boolean {
