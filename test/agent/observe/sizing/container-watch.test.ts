@@ -90,7 +90,7 @@ describe('a peak of two seconds on a node with room', () => {
 
   it('stays below the advised limit, even if the container ends right after it', async () => {
     const node = await settledNode({
-      app: podNamed('app', 'Job', 'app', { requests: ONE_GI, limits: ONE_GI }),
+      app: podNamed('app', 'StatefulSet', 'app', { requests: ONE_GI, limits: ONE_GI }),
     });
     await peak(node, 160);
     node.remove('app');
