@@ -90,5 +90,5 @@ export function likelyResetter(cgroup: string): string | undefined {
 }
 
 function isUnit(cgroup: string): boolean {
-  return /\.(?:slice|scope)$/.test(cgroup);
+  return /\.(?:slice|scope|service)$/.test(cgroup);
 }

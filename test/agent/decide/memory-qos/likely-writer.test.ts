@@ -48,6 +48,7 @@ it.each([
   ['kubepods.slice/kubepods-pod1.slice', 'systemd'],
   ['kubepods.slice/kubepods-pod1.slice/cri-containerd-1.scope', 'systemd'],
   ['system.slice', 'systemd'],
+  ['system.slice/kubelet.service', 'systemd'],
   ['kubepods/burstable', undefined],
 ])('a reset of %s is put down to %s', (cgroup, writer) => {
   expect(likelyResetter(cgroup)?.split(',')[0]).toBe(writer);
