@@ -82,7 +82,12 @@ async function rollOut(node: KubeletNode, overlay: string, components: readonly 
 /** A machine whose kernel failed leaves its objects behind. */
 async function removeLeftovers(node: KubeletNode, chart: ChartOnNode): Promise<void> {
   await chart.helm('uninstall', 'nodeqos', '--ignore-not-found', '--no-hooks');
-  await cluster.plane.kubectl('delete', 'deployments,jobs,poddisruptionbudgets', '--all');
+  await cluster.plane.kubectl(
+    'delete',
+    'deployments,jobs,poddisruptionbudgets',
+    '--all',
+    '--cascade=foreground',
+  );
   await node.api.send('DELETE', '/apis/apps/v1/namespaces/nodeqos/daemonsets');
   await node.api.send('DELETE', `${NAMESPACE}/pods?gracePeriodSeconds=0`);
   await cluster.plane.kubectl('delete', '-k', 'systemd/kustomize/overlays/evict', '--ignore-not-found');
