@@ -96,12 +96,12 @@ export default tseslint.config(
       'max-lines': ['warn', { max: 400, skipBlankLines: true, skipComments: true }],
       'max-lines-per-function': 'off',
       'no-console': 'off',
+      '@typescript-eslint/explicit-module-boundary-types': 'off',
       // The two slowest rules. They refine the type checker, which covers the source alone.
       '@typescript-eslint/no-generated-empty-object-type': 'off',
       '@typescript-eslint/no-unsafe-class-instance-assignment': 'off',
     },
   },
   { files: ['**/*.js'], ...tseslint.configs.disableTypeChecked },
-  { files: ['**/*.js'], rules: { '@typescript-eslint/explicit-module-boundary-types': 'off' } },
   ...(process.env.NODEQOS_LINT === 'quick' ? [testsWithoutTypes] : []),
 );

@@ -7,7 +7,7 @@ const POD = `${PODS}/burstable/poddb`;
 
 const lines = (amounts: object, line: (key: string, bytes: number) => string) =>
   Object.entries(amounts)
-    .map(([key, bytes]) => `${line(key, bytes)}\n`)
+    .map(([key, bytes]) => `${line(key, Number(bytes))}\n`)
     .join('');
 const stat = (amounts: object) =>
   lines({ inactive_file: 0, active_file: 0, ...amounts }, (key, bytes) => `${key} ${bytes}`);

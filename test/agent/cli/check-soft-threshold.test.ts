@@ -20,7 +20,7 @@ async function check(soft: string | undefined, hard: string, ...argv: readonly s
   const root = argv.at(-1) === '--root' ? [node.root] : [];
   const io = new RecordingIo();
   await runProgram(['check', node.path('kubelet.json'), '-o', 'json', ...argv, ...root], io);
-  return JSON.parse(io.stdout);
+  return JSON.parse(io.stdout) as { warnings: unknown[] };
 }
 
 describe("check, with a kubelet's soft threshold", () => {
@@ -35,9 +35,9 @@ describe("check, with a kubelet's soft threshold", () => {
     ['1Gi', '6.25%', [], 'slow leaks on nodes with less than 16Gi of memory'],
   ])('says that %s above %s %j comes first for %s', async (soft, hard, argv, leaks) => {
     expect((await check(soft, hard, ...PROTECT, ...argv)).warnings).toContainEqual({
-      file: expect.stringContaining('kubelet.json'),
+      file: expect.stringContaining('kubelet.json') as string,
       path: 'evictionSoft',
-      message: expect.stringContaining(`comes first for ${leaks},`),
+      message: expect.stringContaining(`comes first for ${leaks},`) as string,
     });
   });
 
