@@ -1,5 +1,5 @@
 import type { Options } from 'yargs';
-import { PROFILES } from '../../config/nodeqos/profile-names.ts';
+import { PROFILES } from '#config/nodeqos/profile-names.ts';
 
 /** The location of the node. */
 export const ROOT_OPTIONS = {

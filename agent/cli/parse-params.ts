@@ -1,10 +1,10 @@
-import type { CgroupDriver, MemoryReservationPolicy } from '../../config/kubelet/settings.ts';
-import { NEWEST_MINOR, OLDEST_MINOR, parseMinor } from '../../config/kubelet/version.ts';
-import type { Profile } from '../../config/nodeqos/profile-names.ts';
-import { parseDuration } from '../../config/numbers/duration.ts';
-import { parseQuantity, quantityToInteger } from '../../config/numbers/quantity.ts';
-import type { Parsed } from '../../config/result.ts';
-import { defined } from '../../config/text/defined.ts';
+import type { CgroupDriver, MemoryReservationPolicy } from '#config/kubelet/settings.ts';
+import { NEWEST_MINOR, OLDEST_MINOR, parseMinor } from '#config/kubelet/version.ts';
+import type { Profile } from '#config/nodeqos/profile-names.ts';
+import { parseDuration } from '#config/numbers/duration.ts';
+import { parseQuantity, quantityToInteger } from '#config/numbers/quantity.ts';
+import type { Parsed } from '#config/result.ts';
+import { defined } from '#config/text/defined.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { ConfigurationFiles, OnNodeParams } from '../inputs/params.ts';
 import { parseStatsSource } from '../inputs/stats-source.ts';

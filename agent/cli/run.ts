@@ -1,4 +1,4 @@
-import { checkPageAddress, parseListen } from '../../config/nodeqos/listen-address.ts';
+import { checkPageAddress, parseListen } from '#config/nodeqos/listen-address.ts';
 import { runAgent } from '../assembly/agent/run-agent.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { type RunParams } from '../inputs/params.ts';

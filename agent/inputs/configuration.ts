@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
-import { type Finding, formatFinding } from '../../config/finding.ts';
-import { type KubeletSettings } from '../../config/kubelet/settings.ts';
-import { profileOption } from '../../config/nodeqos/profile.ts';
-import { readNodeQosConfiguration, salvagedSettings } from '../../config/nodeqos/read.ts';
-import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
-import { defined } from '../../config/text/defined.ts';
+import { type Finding, formatFinding } from '#config/finding.ts';
+import { type KubeletSettings } from '#config/kubelet/settings.ts';
+import { profileOption } from '#config/nodeqos/profile.ts';
+import { readNodeQosConfiguration, salvagedSettings } from '#config/nodeqos/read.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { defined } from '#config/text/defined.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeObject } from '../model/node.ts';
 import { DEFAULT_STATE_DIRECTORY } from '../observe/agent/state-directory.ts';

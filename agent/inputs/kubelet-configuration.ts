@@ -1,16 +1,16 @@
 import { type Stats, statSync } from 'node:fs';
 import { posix } from 'node:path';
-import type { FileTree } from '../../cgroup/tree/file-tree.ts';
-import { CONFIGZ_REMEDY } from '../../config/kubelet/nested.ts';
-import { PLATFORMS } from '../../config/kubelet/platforms.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { CONFIGZ_REMEDY } from '#config/kubelet/nested.ts';
+import { PLATFORMS } from '#config/kubelet/platforms.ts';
 import {
   type KubeletReading,
   type KubeletReadOptions,
   readKubeletConfiguration,
-} from '../../config/kubelet/read.ts';
-import { type KubeletVersion, parseMinor, rulesMinor } from '../../config/kubelet/version.ts';
-import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
-import { defined } from '../../config/text/defined.ts';
+} from '#config/kubelet/read.ts';
+import { type KubeletVersion, parseMinor, rulesMinor } from '#config/kubelet/version.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { defined } from '#config/text/defined.ts';
 import type { NodeObject } from '../model/node.ts';
 import { isClusterSource } from '../model/pod.ts';
 import {

@@ -1,17 +1,17 @@
-import { absoluteAllocatableBytes } from '../../cgroup/memory-qos/allocatable.ts';
+import { absoluteAllocatableBytes } from '#cgroup/memory-qos/allocatable.ts';
 import {
   chooseDriver,
   type DriverChoice,
   detectDriver,
   findCgroupRoot,
   liveDrivers,
-} from '../../cgroup/tree/driver.ts';
-import { textOf } from '../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
-import { parseCounter } from '../../cgroup/tree/parse.ts';
-import { type Warning, warning } from '../../cgroup/warning.ts';
-import type { CgroupDriver, KubeletSettings } from '../../config/kubelet/settings.ts';
-import { defined } from '../../config/text/defined.ts';
+} from '#cgroup/tree/driver.ts';
+import { textOf } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import type { CgroupDriver, KubeletSettings } from '#config/kubelet/settings.ts';
+import { defined } from '#config/text/defined.ts';
 import { type Misplaced, misplacedWarnings } from '../decide/node/misplaced-pods.ts';
 import type { NodeObject } from '../model/node.ts';
 import { type CapturedTexts } from '../observe/captured/captured-inputs.ts';

@@ -1,6 +1,6 @@
-import { type CgroupLayout, cgroupLayout } from '../../cgroup/tree/layout.ts';
-import { type Warning, warning } from '../../cgroup/warning.ts';
-import { type MemoryQosPolicy, memoryQosPolicy, type WhatIf } from '../../config/policy.ts';
+import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { type MemoryQosPolicy, memoryQosPolicy, type WhatIf } from '#config/policy.ts';
 import type { NodeObject } from '../model/node.ts';
 import type { Machine } from '../observe/node/machine.ts';
 import type { Configuration } from './configuration.ts';

@@ -1,8 +1,8 @@
-import { type TextFile } from '../../config/finding.ts';
-import { type CgroupDriver } from '../../config/kubelet/settings.ts';
-import type { Profile } from '../../config/nodeqos/profile-names.ts';
-import { type NodeQosSettings } from '../../config/nodeqos/settings.ts';
-import { type WhatIf } from '../../config/policy.ts';
+import { type TextFile } from '#config/finding.ts';
+import { type CgroupDriver } from '#config/kubelet/settings.ts';
+import type { Profile } from '#config/nodeqos/profile-names.ts';
+import { type NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { type WhatIf } from '#config/policy.ts';
 import { type Io } from '../io.ts';
 import { type RootOptions } from '../observe/node/root.ts';
 import { type StatsSource } from './stats-source.ts';

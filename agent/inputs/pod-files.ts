@@ -1,4 +1,4 @@
-import { formatFinding, type TextFile } from '../../config/finding.ts';
+import { formatFinding, type TextFile } from '#config/finding.ts';
 import { withoutManifestCopies } from '../decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { PodSnapshot } from '../model/pod.ts';

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
-import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
-import type { Warning } from '../../cgroup/warning.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import type { Warning } from '#cgroup/warning.ts';
 import { podsOfNode } from '../decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeObject } from '../model/node.ts';

@@ -1,9 +1,9 @@
 // Completes and corrects what was read of the kubelet by what it publishes on its Node.
-import { parseCounter } from '../../cgroup/tree/parse.ts';
-import { type Warning, warning } from '../../cgroup/warning.ts';
-import { k3sKubeletFlags, platformOf } from '../../config/kubelet/platforms.ts';
-import type { KubeletSettings } from '../../config/kubelet/settings.ts';
-import { memoryQosPolicy } from '../../config/policy.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { k3sKubeletFlags, platformOf } from '#config/kubelet/platforms.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import { memoryQosPolicy } from '#config/policy.ts';
 import {
   type Disagreement,
   disagreement,

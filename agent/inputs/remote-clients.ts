@@ -1,5 +1,5 @@
-import type { KubeletSettings } from '../../config/kubelet/settings.ts';
-import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import type { UnavailableEvictors } from '../decide/eviction/mode.ts';
 import { nodeNameOf } from '../decide/node/node-name.ts';
 import type { NodeRoot } from '../observe/node/root.ts';

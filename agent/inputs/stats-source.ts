@@ -1,4 +1,4 @@
-import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeRoot } from '../observe/node/root.ts';
 import { hostPath } from './root.ts';

@@ -1,6 +1,6 @@
-import { formatFinding, type TextFile } from '../../config/finding.ts';
-import { readDocuments } from '../../config/text/document.ts';
-import type { PlainValue } from '../../config/text/plain-value.ts';
+import { formatFinding, type TextFile } from '#config/finding.ts';
+import { readDocuments } from '#config/text/document.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
 import { type ExpectedNode, foreignStatistics } from '../decide/node/node-name.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';

@@ -1,11 +1,11 @@
 // The thresholds in force on a node. Under the profile protect they depend on the node, which is read for them here.
 
-import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
-import type { NodeFacts } from '../../config/eviction/derived.ts';
-import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
-import { derivesThresholds, evictionThresholds } from '../../config/policy.ts';
-import type { Threshold } from '../../config/signal.ts';
-import { defined } from '../../config/text/defined.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import type { NodeFacts } from '#config/eviction/derived.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { derivesThresholds, evictionThresholds } from '#config/policy.ts';
+import type { Threshold } from '#config/signal.ts';
+import { defined } from '#config/text/defined.ts';
 import { signalReadings } from '../decide/eviction/signals/signals.ts';
 import { type EvictionPolicy, evictionPolicy } from '../decide/eviction/state/policy.ts';
 import { withCapacities } from '../decide/eviction/thresholds/thresholds.ts';

@@ -1,4 +1,4 @@
-import type { Warning } from '../../cgroup/warning.ts';
+import type { Warning } from '#cgroup/warning.ts';
 import { annotationWarnings } from '../decide/overrides/warnings.ts';
 import type { Failure } from '../exit.ts';
 import type { Pod, PodSnapshot } from '../model/pod.ts';

@@ -1,6 +1,6 @@
-import { type Warning, warning } from '../../cgroup/warning.ts';
-import type { TaintSettings } from '../../config/nodeqos/settings.ts';
-import { defined } from '../../config/text/defined.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import type { TaintSettings } from '#config/nodeqos/settings.ts';
+import { defined } from '#config/text/defined.ts';
 import { isSameTaint, taintText } from '../decide/taints/taint.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { Taint, TaintedNode } from '../model/node.ts';

@@ -1,12 +1,12 @@
-import { floorToPage, type Limit } from '../../cgroup/tree/memory-files.ts';
+import { floorToPage, type Limit } from '#cgroup/tree/memory-files.ts';
 import {
   LADDER_STEPS,
   type LadderStep,
   type MitigationMode,
   type ReclaimSettings,
-} from '../../config/nodeqos/mitigation-settings.ts';
-import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
-import type { Threshold } from '../../config/signal.ts';
+} from '#config/nodeqos/mitigation-settings.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
+import type { Threshold } from '#config/signal.ts';
 import type { Candidate } from '../decide/eviction/ranking/candidate.ts';
 import { obtainableBytes } from '../decide/eviction/signals/honest.ts';
 import { NOISE_BYTES, type Sample } from '../decide/eviction/signals/memory-trend.ts';

@@ -1,7 +1,7 @@
-import type { ReclaimResult } from '../../cgroup/disk/reclaim-file.ts';
-import { LADDER_STEPS, type ReclaimSettings } from '../../config/nodeqos/mitigation-settings.ts';
-import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
-import type { Signal } from '../../config/signal.ts';
+import type { ReclaimResult } from '#cgroup/disk/reclaim-file.ts';
+import { LADDER_STEPS, type ReclaimSettings } from '#config/nodeqos/mitigation-settings.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
+import type { Signal } from '#config/signal.ts';
 import { availableInForce } from '../decide/eviction/signals/own-pages.ts';
 import { podKey } from '../decide/eviction/state/state.ts';
 import { podName } from '../decide/pods/pod.ts';

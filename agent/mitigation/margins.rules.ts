@@ -1,7 +1,7 @@
-import { atRest } from '../../config/eviction/derived.ts';
-import { least, MIB } from '../../config/numbers/bytes.ts';
-import { amountIn } from '../../config/numbers/percent.ts';
-import { conditionOf, type Threshold } from '../../config/signal.ts';
+import { atRest } from '#config/eviction/derived.ts';
+import { least, MIB } from '#config/numbers/bytes.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import { conditionOf, type Threshold } from '#config/signal.ts';
 import { usable, usableWithReserve } from '../decide/eviction/signals/own-pages.ts';
 import type { Readings, SignalReading } from '../model/node.ts';
 

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { PlanEntry } from '../../cgroup/plan/diff.ts';
-import { formatLimit } from '../../cgroup/tree/memory-files.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { formatLimit } from '#cgroup/tree/memory-files.ts';
 import {
   hasLadder,
   type MitigationSettings,
   type StuckSettings,
-} from '../../config/nodeqos/mitigation-settings.ts';
-import type { Threshold } from '../../config/signal.ts';
+} from '#config/nodeqos/mitigation-settings.ts';
+import type { Threshold } from '#config/signal.ts';
 import { candidateOf } from '../decide/eviction/ranking/candidate.ts';
 import { residentOnly } from '../decide/eviction/signals/accounting.ts';
 import { type Sample, withSample } from '../decide/eviction/signals/memory-trend.ts';

@@ -1,11 +1,11 @@
 import { posix } from 'node:path';
-import { neededBytes } from '../../cgroup/memory-qos/stall.ts';
-import { type FileTree, textOf } from '../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../cgroup/tree/layout.ts';
-import { compareLimits, type Limit, parseLimit } from '../../cgroup/tree/memory-files.ts';
-import { flatKeyedValue, parseCounter, parsePressure, workingSetInText } from '../../cgroup/tree/parse.ts';
-import { processCgroup } from '../../cgroup/tree/placement.ts';
-import { CRUN_SUBGROUP } from '../../cgroup/tree/runtimes.ts';
+import { neededBytes } from '#cgroup/memory-qos/stall.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { compareLimits, type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
+import { flatKeyedValue, parseCounter, parsePressure, workingSetInText } from '#cgroup/tree/parse.ts';
+import { processCgroup } from '#cgroup/tree/placement.ts';
+import { CRUN_SUBGROUP } from '#cgroup/tree/runtimes.ts';
 import { isFinished } from '../decide/pods/pod.ts';
 import { qosClassInForce } from '../decide/pods/qos-class.ts';
 import type { Pod } from '../model/pod.ts';

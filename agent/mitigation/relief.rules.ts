@@ -1,10 +1,10 @@
 // memory.high may cost a container its idle page cache, and holds its growth for a while if the node has no room. It never
 // stalls a container on a node with room.
-import { wouldStall } from '../../cgroup/memory-qos/stall.ts';
-import { compareLimits, floorToPage, type Limit } from '../../cgroup/tree/memory-files.ts';
-import type { CgroupOwner } from '../../cgroup/write/journal.ts';
-import type { StuckSettings } from '../../config/nodeqos/mitigation-settings.ts';
-import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
+import { wouldStall } from '#cgroup/memory-qos/stall.ts';
+import { compareLimits, floorToPage, type Limit } from '#cgroup/tree/memory-files.ts';
+import type { CgroupOwner } from '#cgroup/write/journal.ts';
+import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { StallCause, StuckAction } from '../model/mitigation-events.ts';
 
 /** A container is held at its memory.high for this long at most. Then the thresholds decide. */

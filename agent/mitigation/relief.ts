@@ -1,8 +1,8 @@
-import { wouldStall } from '../../cgroup/memory-qos/stall.ts';
-import type { PlanEntry } from '../../cgroup/plan/diff.ts';
-import { parseLimit } from '../../cgroup/tree/memory-files.ts';
-import { ownerField } from '../../cgroup/write/journal.ts';
-import type { StuckSettings } from '../../config/nodeqos/mitigation-settings.ts';
+import { wouldStall } from '#cgroup/memory-qos/stall.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { parseLimit } from '#cgroup/tree/memory-files.ts';
+import { ownerField } from '#cgroup/write/journal.ts';
+import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
 import { ownerName, podName } from '../decide/pods/pod.ts';
 import type { Pod, UsageByUid } from '../model/pod.ts';
 import { humanLimit } from '../text/human.ts';

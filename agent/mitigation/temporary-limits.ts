@@ -1,11 +1,11 @@
 // Changes memory.high for a while. The journal is the only state: whoever finds a record with `restoreTo` can undo it.
-import type { JournalFile } from '../../cgroup/disk/journal-file.ts';
-import type { StateFailure } from '../../cgroup/disk/state-files.ts';
-import { type LimitFiles, targetKey } from '../../cgroup/tree/limit-port.ts';
-import { formatLimit, type Limit, limitText } from '../../cgroup/tree/memory-files.ts';
-import { prepareWrites, type WriteResult, writeInOrder, writePrepared } from '../../cgroup/write/apply.ts';
-import type { CgroupOwner, Journal, JournalRecord } from '../../cgroup/write/journal.ts';
-import { raisedFromBytes, temporaryRecords, throttleRecords } from '../../cgroup/write/temporary.ts';
+import type { JournalFile } from '#cgroup/disk/journal-file.ts';
+import type { StateFailure } from '#cgroup/disk/state-files.ts';
+import { type LimitFiles, targetKey } from '#cgroup/tree/limit-port.ts';
+import { formatLimit, type Limit, limitText } from '#cgroup/tree/memory-files.ts';
+import { prepareWrites, type WriteResult, writeInOrder, writePrepared } from '#cgroup/write/apply.ts';
+import type { CgroupOwner, Journal, JournalRecord } from '#cgroup/write/journal.ts';
+import { raisedFromBytes, temporaryRecords, throttleRecords } from '#cgroup/write/temporary.ts';
 import type { RequestedWrite } from '../act/memory-qos/limit-writes.ts';
 import { finishesWithin } from '../deadline.ts';
 import { ownerName } from '../decide/pods/pod.ts';

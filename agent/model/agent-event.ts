@@ -1,6 +1,6 @@
-import type { LimitWriter } from '../../cgroup/tree/limit-port.ts';
-import type { MemoryFile } from '../../cgroup/tree/memory-files.ts';
-import type { NodeCondition } from '../../config/signal.ts';
+import type { LimitWriter } from '#cgroup/tree/limit-port.ts';
+import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
+import type { NodeCondition } from '#config/signal.ts';
 import type { Enforced, EvictionOrder, EvictionOutcome, Withheld, WithheldForTaint } from './eviction.ts';
 import type { ForecastNotice } from './forecast.ts';
 import type { MitigationEvent } from './mitigation-events.ts';

@@ -1,7 +1,7 @@
 // The part of /state that the tools read back. agent/report/http/state-document.ts writes it.
 import * as z from 'zod';
-import { NODE_CONDITIONS, SIGNALS } from '../../config/signal.ts';
-import { integer, listOf } from '../../config/text/json-schemas.ts';
+import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
+import { integer, listOf } from '#config/text/json-schemas.ts';
 
 const text = z.string();
 const threshold = z.object({

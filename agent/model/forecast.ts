@@ -1,4 +1,4 @@
-import type { Signal, Threshold } from '../../config/signal.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 
 /** A pod whose usage of a signal's resource rises steadily. */
 export interface GrowingPod {

@@ -1,6 +1,6 @@
 // The events of the reclaim ladder and of the stuck detector. Their changes of memory.high are `write` events.
-import type { LadderStep } from '../../config/nodeqos/mitigation-settings.ts';
-import type { Signal } from '../../config/signal.ts';
+import type { LadderStep } from '#config/nodeqos/mitigation-settings.ts';
+import type { Signal } from '#config/signal.ts';
 
 /** Why the ladder ended. Only `cleared` has avoided an eviction. */
 export const LADDER_OUTCOMES = [

@@ -1,6 +1,6 @@
-import type { PressureAverages } from '../../cgroup/tree/parse.ts';
-import type { Signal } from '../../config/signal.ts';
-import type { Taint } from '../../config/taints/taint.ts';
+import type { PressureAverages } from '#cgroup/tree/parse.ts';
+import type { Signal } from '#config/signal.ts';
+import type { Taint } from '#config/taints/taint.ts';
 import type { Resources } from './pod.ts';
 
 export type { Taint };

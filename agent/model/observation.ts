@@ -1,4 +1,4 @@
-import type { NodeFacts } from '../../config/eviction/derived.ts';
+import type { NodeFacts } from '#config/eviction/derived.ts';
 import type { FilesystemLayout, Readings } from './node.ts';
 import type { Pod, UsageByUid } from './pod.ts';
 

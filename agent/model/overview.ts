@@ -2,8 +2,8 @@
 // milliseconds since the epoch, and null means unknown. Texts are raw, so whoever shows them has to escape them.
 // A field that is optional here is absent from an older agent.
 import * as z from 'zod';
-import { NODE_CONDITIONS, SIGNALS } from '../../config/signal.ts';
-import { listOf } from '../../config/text/json-schemas.ts';
+import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
+import { listOf } from '#config/text/json-schemas.ts';
 import { ASSUMPTIONS, type VerdictEntry } from './verdict.ts';
 
 const number = z.number();

@@ -1,7 +1,7 @@
-import type { QosClass } from '../../cgroup/tree/layout.ts';
-import type { ContainerRuntime } from '../../cgroup/tree/runtimes.ts';
-import type { Warning } from '../../cgroup/warning.ts';
-import type { Quantity } from '../../config/numbers/quantity.ts';
+import type { QosClass } from '#cgroup/tree/layout.ts';
+import type { ContainerRuntime } from '#cgroup/tree/runtimes.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import type { Quantity } from '#config/numbers/quantity.ts';
 import type { ContainerPast, Disruption } from './pod-status.ts';
 
 export type { QosClass };

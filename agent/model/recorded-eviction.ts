@@ -1,7 +1,7 @@
 // The audit records that are read back. Fields are named as in the log.
 import * as z from 'zod';
-import { SIGNALS } from '../../config/signal.ts';
-import { integer, listOf } from '../../config/text/json-schemas.ts';
+import { SIGNALS } from '#config/signal.ts';
+import { integer, listOf } from '#config/text/json-schemas.ts';
 import { PROMOTERS, STORAGE_LIMITS } from './eviction.ts';
 import { OOM_LIMITS } from './oom.ts';
 

@@ -1,4 +1,4 @@
-import type { Signal } from '../../config/signal.ts';
+import type { Signal } from '#config/signal.ts';
 
 /** Who is evicted for a signal, or why nobody is, as documents carry it. */
 export interface VerdictEntry {

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { closeSync, constants, readSync } from 'node:fs';
-import { errorCode } from '../../cgroup/disk/system-error.ts';
+import { errorCode } from '#cgroup/disk/system-error.ts';
 import type { DirectoryListener, Inotify, NativeResult } from './native.ts';
 import type { System } from './system.ts';
 

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { closeSync } from 'node:fs';
 import { endianness } from 'node:os';
-import { codeOf } from '../../cgroup/disk/system-error.ts';
+import { codeOf } from '#cgroup/disk/system-error.ts';
 import { openInotify } from './inotify.ts';
 import type { Native, NativeResult, NativeUnavailable } from './native.ts';
 import { armPressureTrigger } from './pressure-trigger.ts';

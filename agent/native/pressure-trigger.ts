@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { closeSync, constants, openSync, statfsSync, writeSync } from 'node:fs';
 import { endianness } from 'node:os';
-import { errorCode } from '../../cgroup/disk/system-error.ts';
+import { errorCode } from '#cgroup/disk/system-error.ts';
 import type { ArmedTrigger, NativeResult } from './native.ts';
 import type { System } from './system.ts';
 

@@ -1,4 +1,4 @@
-import { warning } from '../../cgroup/warning.ts';
+import { warning } from '#cgroup/warning.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { PodSnapshot } from '../model/pod.ts';
 import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '../ports.ts';

@@ -1,4 +1,4 @@
-import { codeOf } from '../../cgroup/disk/system-error.ts';
+import { codeOf } from '#cgroup/disk/system-error.ts';
 import type { Failure } from '../exit.ts';
 import { notPermitted, unavailable } from './https.ts';
 import { TooLong } from './transport.ts';

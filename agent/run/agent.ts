@@ -1,4 +1,4 @@
-import type { ForecastSettings } from '../../config/nodeqos/settings.ts';
+import type { ForecastSettings } from '#config/nodeqos/settings.ts';
 import { nextSampleInMs } from '../decide/eviction/lookahead.ts';
 import { obtainableBytes } from '../decide/eviction/signals/honest.ts';
 import {

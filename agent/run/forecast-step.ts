@@ -1,4 +1,4 @@
-import type { ForecastSettings } from '../../config/nodeqos/settings.ts';
+import type { ForecastSettings } from '#config/nodeqos/settings.ts';
 import { freshReadings } from '../decide/eviction/signals/plausibility.ts';
 import { Announcer } from '../decide/forecast/announcer.ts';
 import { Forecaster } from '../decide/forecast/forecaster.ts';

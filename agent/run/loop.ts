@@ -1,4 +1,4 @@
-import { greatest, least } from '../../config/numbers/bytes.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
 import { childController } from '../deadline.ts';
 import { type MemoryPoll, memoryPoll } from '../decide/eviction/thresholds/memory-poll.ts';
 import type { TickRecord } from '../model/tick.ts';

@@ -1,4 +1,4 @@
-import type { Signal } from '../../config/signal.ts';
+import type { Signal } from '#config/signal.ts';
 import { freshReadings } from '../decide/eviction/signals/plausibility.ts';
 import type { Readings } from '../model/node.ts';
 import type { AgentStatus } from '../model/tick.ts';

@@ -1,6 +1,6 @@
 // What `top` and the page point out. The page's bundle has this file too.
 
-import { conditionOf } from '../../config/signal.ts';
+import { conditionOf } from '#config/signal.ts';
 import type { NodeOverview, OverviewContainer, OverviewPod, Severity } from '../model/overview.ts';
 import { byNumber, orderedBy } from './ordered-by.ts';
 

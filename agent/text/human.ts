@@ -1,4 +1,4 @@
-export { humanBytes, humanLimit, preciseBytes } from '../../config/numbers/bytes.ts';
+export { humanBytes, humanLimit, preciseBytes } from '#config/numbers/bytes.ts';
 
 /** Formats a duration: 250 ms, 1.5 s, 45 s, 12 min, 5 h. Truncated, so it never overstates. */
 export function humanDuration(ms: number): string {

@@ -1,7 +1,7 @@
-import { editDistance } from '../../config/text/likely-word.ts';
+import { editDistance } from '#config/text/likely-word.ts';
 import { byNumber, byText, orderedBy } from './ordered-by.ts';
 
-export { likelyWord } from '../../config/text/likely-word.ts';
+export { likelyWord } from '#config/text/likely-word.ts';
 
 /**
  * Up to `count` "did you mean" suggestions, nearest first: names that contain `wanted` or are within a small edit

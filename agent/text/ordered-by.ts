@@ -1,4 +1,4 @@
-import { compareBytewise } from '../../cgroup/byte-order.ts';
+import { compareBytewise } from '#cgroup/byte-order.ts';
 
 /** Negative: `a` sorts first; positive: `b` does; 0: the next comparator decides. */
 export type Comparator<T> = (a: T, b: T) => number;

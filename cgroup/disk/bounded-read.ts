@@ -1,5 +1,5 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
-import { MAX_JSON_BYTES, MAX_YAML_BYTES, startsLikeJson } from '../../config/text/limits.ts';
+import { MAX_JSON_BYTES, MAX_YAML_BYTES, startsLikeJson } from '#config/text/limits.ts';
 import { errorCode } from './system-error.ts';
 
 const CHUNK_BYTES = 64 * 1024;

@@ -1,6 +1,6 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import * as z from 'zod';
-import { lenient, parseAs } from '../../config/text/json-schemas.ts';
+import { lenient, parseAs } from '#config/text/json-schemas.ts';
 import { readTextFile } from './bounded-read.ts';
 import { errorCode } from './system-error.ts';
 

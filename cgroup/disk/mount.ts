@@ -1,5 +1,5 @@
 import { constants, existsSync, statfsSync } from 'node:fs';
-import { type Parsed, parsed, refused } from '../../config/result.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 import type { LimitFailure, LimitVanished } from '../tree/limit-port.ts';
 import { SYSTEM_CALLS, type SystemCalls } from './system-calls.ts';
 import { errorCode, systemErrorMessage } from './system-error.ts';

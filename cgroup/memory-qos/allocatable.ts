@@ -1,11 +1,6 @@
-import { amountIn } from '../../config/numbers/percent.ts';
-import {
-  addQuantities,
-  type Quantity,
-  quantityOf,
-  quantityToInteger,
-} from '../../config/numbers/quantity.ts';
-import type { Threshold } from '../../config/signal.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import { addQuantities, type Quantity, quantityOf, quantityToInteger } from '#config/numbers/quantity.ts';
+import type { Threshold } from '#config/signal.ts';
 import type { CgroupLayout } from '../tree/layout.ts';
 import type { ReservedCgroup } from './model.ts';
 

@@ -1,4 +1,4 @@
-import { humanLimit } from '../../config/numbers/bytes.ts';
+import { humanLimit } from '#config/numbers/bytes.ts';
 import { isProtectionFile, type MemoryFile, toKernelLimit } from '../tree/memory-files.ts';
 import type { DesiredValue, QosContainer, QosInputs, QosPod } from './model.ts';
 import { oomGroup, podSwapMax, swapMax } from './optional-files.ts';

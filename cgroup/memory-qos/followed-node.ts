@@ -1,5 +1,5 @@
 // One step of `protection: safe` under TieredReservation or Hard: from the last state and a reading of the node to the next state.
-import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { claimOf, type Followed, followPod, followSum, type Moment, SPARE_BYTES, STEPS } from './followed.ts';
 import { grantedMins, lentBytes } from './loans.ts';
 import {

@@ -1,5 +1,5 @@
 // What `protection: safe` follows of a pod in `run`, and the values that come of it, with their reasons.
-import { humanLimit } from '../../config/numbers/bytes.ts';
+import { humanLimit } from '#config/numbers/bytes.ts';
 import { floorToPage, type MemoryFile } from '../tree/memory-files.ts';
 import type { ClassSums, FollowedNode, FollowedPod, ProtectedPod } from './followed-node.ts';
 import type { DesiredValue, QosInputs, QosPod } from './model.ts';

@@ -1,7 +1,7 @@
 // The values that follow usage in `run` under `protection: safe`. The kernel lets a cgroup claim min(usage, protection). A
 // parent with less than its children claim cuts every claim in proportion, the needed with the idle; a parent with more hands
 // the rest to whoever is there (memory_recursiveprot). So idle cache is left out at the pod, and kubepods has just the claims.
-import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { inUseBytes, type Need } from './need.ts';
 
 /** A value is written one step above what is wanted, and stays while it is at most two above: 5%. */

@@ -2,7 +2,7 @@
 // What a value covers beyond a pod's unreclaimable memory is lent: no other process can
 // get it, and the kernel kills rather than take it. So all loans together stay below half of what the node can spare. The
 // bound is on each pod, since reclaim at the limit of kubepods ignores the value of kubepods itself.
-import { greatest, least } from '../../config/numbers/bytes.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
 
 /** A pod that asks for a memory.min. */
 export interface Borrower {

@@ -1,5 +1,5 @@
-import type { PodOverrides } from '../../config/nodeqos/overrides.ts';
-import type { MemoryQosPolicy } from '../../config/policy.ts';
+import type { PodOverrides } from '#config/nodeqos/overrides.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
 import type { CgroupLayout, QosClass } from '../tree/layout.ts';
 import type { Limit, MemoryFile } from '../tree/memory-files.ts';
 

@@ -1,6 +1,6 @@
 // How much of its memory a pod needs. The working set alone cannot say: pressure makes page cache inactive, and under the
 // multi-generational LRU even cache that is read all the time is. What a pod has to read again, it needs.
-import { greatest, least } from '../../config/numbers/bytes.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
 import { flatKeyedValue, parseCounter } from '../tree/parse.ts';
 
 /** One reading of a cgroup. */

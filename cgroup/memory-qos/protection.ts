@@ -1,6 +1,6 @@
-import { DEFAULT_MINOR } from '../../config/kubelet/version.ts';
-import { humanLimit } from '../../config/numbers/bytes.ts';
-import { protectsRequests } from '../../config/policy.ts';
+import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
+import { humanLimit } from '#config/numbers/bytes.ts';
+import { protectsRequests } from '#config/policy.ts';
 import { greatestLimitBytes, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
 import { releaseRules } from './releases.ts';

@@ -1,5 +1,5 @@
-import { DEFAULT_MINOR } from '../../config/kubelet/version.ts';
-import { FIRST_TIERED_MINOR, type MemoryQosPolicy } from '../../config/policy.ts';
+import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
+import { FIRST_TIERED_MINOR, type MemoryQosPolicy } from '#config/policy.ts';
 
 /** What differs between the Memory QoS of kubelet releases. */
 export interface ReleaseRules {

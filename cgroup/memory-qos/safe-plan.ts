@@ -1,7 +1,7 @@
 // `protection: safe` from one reading. Without a history a plan cannot tell needed page cache from idle, so it leaves a value
 // alone that a running agent may have arrived at (followed.ts).
 
-import { humanLimit, least } from '../../config/numbers/bytes.ts';
+import { humanLimit, least } from '#config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import { SPARE_BYTES, STEPS, TOLERATED_STEPS } from './followed.ts';
 import type { QosInputs, QosPod } from './model.ts';

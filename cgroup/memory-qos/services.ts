@@ -1,7 +1,7 @@
 // The memory.low of the system's services. Once the pods are protected, reclaim turns to whatever is not, and would take the code
 // of the kubelet and the runtime. Unmapped page cache is left out, or an image pull would be protected against the databases.
 
-import { greatest, humanLimit, least, MIB } from '../../config/numbers/bytes.ts';
+import { greatest, humanLimit, least, MIB } from '#config/numbers/bytes.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { floorToPage } from '../tree/memory-files.ts';
 import { flatKeyedValue, parseCounter } from '../tree/parse.ts';

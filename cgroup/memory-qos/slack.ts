@@ -1,4 +1,4 @@
-import { greatest, least, MIB } from '../../config/numbers/bytes.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 
 /** On a large node, both margins are at least this share of what is needed: 2.5%. */
 const MARGIN_DIVISOR = 40n;

@@ -1,4 +1,4 @@
-import { greatest } from '../../config/numbers/bytes.ts';
+import { greatest } from '#config/numbers/bytes.ts';
 import { flatKeyedValue } from '../tree/parse.ts';
 
 /** With less than a twentieth of memory.high to turn over, reclaim takes the pages that a program runs on. */

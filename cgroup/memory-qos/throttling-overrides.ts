@@ -1,5 +1,5 @@
-import type { Override } from '../../config/nodeqos/overrides.ts';
-import { humanLimit } from '../../config/numbers/bytes.ts';
+import type { Override } from '#config/nodeqos/overrides.ts';
+import { humanLimit } from '#config/numbers/bytes.ts';
 import { compareLimits, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
 import { containerThrottling, type ExplainedLimit, podThrottling } from './throttling.ts';

@@ -1,4 +1,4 @@
-import { humanLimit } from '../../config/numbers/bytes.ts';
+import { humanLimit } from '#config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
 import { releaseRules } from './releases.ts';

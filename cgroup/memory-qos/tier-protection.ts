@@ -1,5 +1,5 @@
-import { humanLimit } from '../../config/numbers/bytes.ts';
-import { protectsRequests } from '../../config/policy.ts';
+import { humanLimit } from '#config/numbers/bytes.ts';
+import { protectsRequests } from '#config/policy.ts';
 import { toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
 import { floored, NO_POLICY, noLow, ONLY_LOW } from './protection.ts';

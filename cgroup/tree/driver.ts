@@ -1,6 +1,6 @@
 // Which driver has laid out the tree, and where.
 
-import type { CgroupDriver } from '../../config/kubelet/settings.ts';
+import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import { type Warning, warning } from '../warning.ts';
 import { directoriesIn, type FileTree } from './file-tree.ts';
 import { cgroupLayout } from './layout.ts';

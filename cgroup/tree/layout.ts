@@ -1,4 +1,4 @@
-import type { CgroupDriver } from '../../config/kubelet/settings.ts';
+import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import { type ContainerRuntime, RUNTIMES } from './runtimes.ts';
 
 export type QosClass = 'Guaranteed' | 'Burstable' | 'BestEffort';

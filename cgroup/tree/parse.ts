@@ -1,4 +1,4 @@
-import { defined } from '../../config/text/defined.ts';
+import { defined } from '#config/text/defined.ts';
 
 /**
  * Parsers for cgroup interface files other than limits. Keys vary between kernel versions, so any order is accepted and

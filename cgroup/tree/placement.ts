@@ -1,5 +1,5 @@
 // Where a runtime has put the processes of a container, as far as the tree shows it.
-import { MIB } from '../../config/numbers/bytes.ts';
+import { MIB } from '#config/numbers/bytes.ts';
 import { directoriesIn, type FileTree, textOf } from './file-tree.ts';
 import { parseCgroupEvents, parseCounter } from './parse.ts';
 import { CRUN_SUBGROUP, isMonitor } from './runtimes.ts';

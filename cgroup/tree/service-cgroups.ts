@@ -1,4 +1,4 @@
-import type { KubeletSettings } from '../../config/kubelet/settings.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { directoriesIn, type FileTree } from './file-tree.ts';
 import type { CgroupLayout } from './layout.ts';
 

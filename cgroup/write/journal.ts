@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import type { TextFile } from '../../config/finding.ts';
-import { type Parsed, parsed, refused } from '../../config/result.ts';
-import { digits, lenient, parseAs } from '../../config/text/json-schemas.ts';
+import type { TextFile } from '#config/finding.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
+import { digits, lenient, parseAs } from '#config/text/json-schemas.ts';
 import { isCgroupPath, type PinnedLimitTarget, targetKey } from '../tree/limit-port.ts';
 import { WRITABLE_FILES } from '../tree/memory-files.ts';
 

@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { makeDirectories } from '../../cgroup/disk/directories.ts';
+import { makeDirectories } from '#cgroup/disk/directories.ts';
 import type { Architecture } from './architecture.ts';
 import type { PackagedFile } from './packaged-file.ts';
 import type { ChangelogEntry } from './version.ts';

@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
-import { bashCompletion } from '../../agent/tools/completion/bash.ts';
-import { fishCompletion } from '../../agent/tools/completion/fish.ts';
-import { zshCompletion } from '../../agent/tools/completion/zsh.ts';
+import { bashCompletion } from '#agent/tools/completion/bash.ts';
+import { fishCompletion } from '#agent/tools/completion/fish.ts';
+import { zshCompletion } from '#agent/tools/completion/zsh.ts';
 import { COMMAND_TREE } from '../command-tree.ts';
 import { manPages } from '../man/pages.ts';
 import type { Edition } from '../man/roff.ts';

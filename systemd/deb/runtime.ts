@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { makeDirectories } from '../../cgroup/disk/directories.ts';
+import { makeDirectories } from '#cgroup/disk/directories.ts';
 import { type Architecture, NODE_ARCHITECTURE } from './architecture.ts';
 import { dataFile, type PackagedFile, programFile } from './packaged-file.ts';
 import pinned from './runtime.json' with { type: 'json' };

@@ -1,4 +1,4 @@
-import { EXIT } from '../../agent/exit.ts';
+import { EXIT } from '#agent/exit.ts';
 import { roffText, taggedParagraph } from './roff.ts';
 
 /** What each exit status means; the compiler names one that is missing. */

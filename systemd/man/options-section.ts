@@ -2,7 +2,7 @@ import type {
   ArgumentDescription,
   CommandDescription,
   OptionDescription,
-} from '../../agent/tools/completion/command-tree.ts';
+} from '#agent/tools/completion/command-tree.ts';
 import { roffText, taggedParagraph } from './roff.ts';
 
 /** Placeholders for option values. */

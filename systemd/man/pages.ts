@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { COMMON_OPTIONS, type CommandDescription } from '../../agent/tools/completion/command-tree.ts';
+import { COMMON_OPTIONS, type CommandDescription } from '#agent/tools/completion/command-tree.ts';
 import { COMMAND_TREE } from '../command-tree.ts';
 import { exitStatusParagraphs } from './exit-statuses.ts';
 import { argumentParagraphs, optionParagraphs, synopsis } from './options-section.ts';

@@ -1,4 +1,4 @@
-import { nodeQosJsonSchema } from '../../config/nodeqos/schema.ts';
+import { nodeQosJsonSchema } from '#config/nodeqos/schema.ts';
 import { roffText, taggedParagraph } from './roff.ts';
 
 /** What is used of the JSON schema of nodeqos.yaml. */

@@ -2,13 +2,13 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Failure } from '../../agent/exit.ts';
+import { Failure } from '#agent/exit.ts';
 import {
   type ConfigurationTexts,
   readKubeletFiles,
   readNodeQosFiles,
-} from '../../agent/observe/files/configuration-files.ts';
-import { diskTree } from '../../cgroup/disk/disk-tree.ts';
+} from '#agent/observe/files/configuration-files.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
 
 let root: string;
 beforeEach(() => {

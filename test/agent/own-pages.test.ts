@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { memoryHeadroom } from '../../agent/decide/eviction/thresholds/memory-headroom.ts';
-import { countingOwnPages, readHiddenMemory } from '../../agent/observe/node/own-memory.ts';
-import type { NodeRoot } from '../../agent/observe/node/root.ts';
-import type { NodeReader } from '../../agent/ports.ts';
-import { headroomCheck } from '../../agent/tools/doctor/rules/pressure-checks.ts';
+import { memoryHeadroom } from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+import { countingOwnPages, readHiddenMemory } from '#agent/observe/node/own-memory.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import type { NodeReader } from '#agent/ports.ts';
+import { headroomCheck } from '#agent/tools/doctor/rules/pressure-checks.ts';
 import { hard, readingsOf, soft } from '../fakes/eviction/eviction.ts';
 import { MI } from '../fakes/eviction/ranking.ts';
 import { LiteralTree } from '../fakes/files/literal-tree.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { memoryQosPlan } from '../../agent/decide/memory-qos/node-plan.ts';
-import { qosPods } from '../../agent/decide/memory-qos/qos-pods.ts';
-import type { Pod } from '../../agent/model/pod.ts';
-import type { PlanEntry } from '../../cgroup/plan/diff.ts';
-import type { MemoryFile } from '../../cgroup/tree/memory-files.ts';
-import { quantityToInteger } from '../../config/numbers/quantity.ts';
+import { memoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import { qosPods } from '#agent/decide/memory-qos/qos-pods.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
+import { quantityToInteger } from '#config/numbers/quantity.ts';
 import {
   kubeletSettings,
   MACHINE,

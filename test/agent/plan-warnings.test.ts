@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { PlanInputs } from '../../agent/decide/memory-qos/plan-inputs.ts';
-import { planWarnings } from '../../agent/decide/memory-qos/plan-warnings.ts';
-import { cgroupLayout } from '../../cgroup/tree/layout.ts';
-import { readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
+import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
+import { planWarnings } from '#agent/decide/memory-qos/plan-warnings.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { cgroupTree, type FakeTree } from '../fakes/files/tree.ts';
 import { kubeletSettings, MACHINE, POLICY, planInputs, planOn, podOf } from '../fakes/memory-qos/planning.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { memoryQosPlan } from '../../agent/decide/memory-qos/node-plan.ts';
-import { cgroupLayout } from '../../cgroup/tree/layout.ts';
+import { memoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { cgroupTree } from '../fakes/files/tree.ts';
 import {
   kubeletSettings,

@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { podsOfNode } from '../../agent/decide/pods/pods-of-node.ts';
-import { computeQosClass } from '../../agent/decide/pods/qos-class.ts';
-import type { Pod } from '../../agent/model/pod.ts';
-import { readPodDocuments } from '../../agent/observe/pods/pod-documents.ts';
-import { type PodEntry, podEntry } from '../../agent/tools/limits/pod-entry.rules.ts';
+import { podsOfNode } from '#agent/decide/pods/pods-of-node.ts';
+import { computeQosClass } from '#agent/decide/pods/qos-class.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readPodDocuments } from '#agent/observe/pods/pod-documents.ts';
+import { type PodEntry, podEntry } from '#agent/tools/limits/pod-entry.rules.ts';
 
 const fixtures = process.env['NODEQOS_FIXTURES'];
 if (fixtures === undefined) {

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { API_VERSION } from '../../config/api-version.ts';
+import { API_VERSION } from '#config/api-version.ts';
 import type { State } from '../e2e/support/agent-on-node.ts';
 import { answerOf } from '../e2e/support/http-answer.ts';
 import type { BenchNode } from './fake-node.ts';

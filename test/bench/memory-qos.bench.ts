@@ -1,12 +1,12 @@
 import { closeSync, openSync, readdirSync, readSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { Io } from '../../agent/io.ts';
-import { planOfNode } from '../../agent/tools/limits/load-plan.ts';
-import { type LoadedNode, loadNode } from '../../agent/tools/shared/load-node.ts';
-import { nodeParams } from '../../agent/tools/shared/options.ts';
-import { diskTree } from '../../cgroup/disk/disk-tree.ts';
-import type { FileTree } from '../../cgroup/tree/file-tree.ts';
-import { type CgroupSnapshot, readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
+import type { Io } from '#agent/io.ts';
+import { planOfNode } from '#agent/tools/limits/load-plan.ts';
+import { type LoadedNode, loadNode } from '#agent/tools/shared/load-node.ts';
+import { nodeParams } from '#agent/tools/shared/options.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { type BenchNode, benchNode } from './fake-node.ts';
 import { commandUsage, medians, ratioLine } from './measure.ts';
 

@@ -1,14 +1,11 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { readSnapshot, readSnapshotTexts } from '../../agent/tools/whatif/read/read-snapshot.ts';
-import { planGroupPreemption } from '../../agent/tools/whatif/rules/group/plan-group.ts';
-import { planPodPreemption } from '../../agent/tools/whatif/rules/preempt/plan-pod.ts';
-import type {
-  PreemptionPlan,
-  SchedulerRelease,
-} from '../../agent/tools/whatif/rules/preempt/preemption-plan.ts';
-import type { Parsed } from '../../config/result.ts';
+import { readSnapshot, readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import { planGroupPreemption } from '#agent/tools/whatif/rules/group/plan-group.ts';
+import { planPodPreemption } from '#agent/tools/whatif/rules/preempt/plan-pod.ts';
+import type { PreemptionPlan, SchedulerRelease } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
+import type { Parsed } from '#config/result.ts';
 import { benchCluster, benchGroup } from './cluster.ts';
 import { medians, ratioLine } from './measure.ts';
 

@@ -1,6 +1,6 @@
 // `advise --prometheus` for 5,000 containers of different workloads on 200 nodes, scraped every 30 s for a week.
 import { join } from 'node:path';
-import { createMetrics } from '../../agent/report/metrics/metrics.ts';
+import { createMetrics } from '#agent/report/metrics/metrics.ts';
 import { exported } from '../fakes/cluster/sizes.ts';
 import { RealPrometheus } from '../fakes/peers/real-prometheus.ts';
 import { commandUsage } from './measure.ts';

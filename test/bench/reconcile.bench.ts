@@ -1,13 +1,13 @@
 import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { desiredValues } from '../../agent/decide/memory-qos/node-plan.ts';
-import type { Io } from '../../agent/io.ts';
-import { planOfNode } from '../../agent/tools/limits/load-plan.ts';
-import { loadNode } from '../../agent/tools/shared/load-node.ts';
-import { nodeParams } from '../../agent/tools/shared/options.ts';
-import { readDifferences } from '../../cgroup/plan/diff.ts';
-import { readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
-import { statedThresholds } from '../../config/policy.ts';
+import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
+import type { Io } from '#agent/io.ts';
+import { planOfNode } from '#agent/tools/limits/load-plan.ts';
+import { loadNode } from '#agent/tools/shared/load-node.ts';
+import { nodeParams } from '#agent/tools/shared/options.ts';
+import { readDifferences } from '#cgroup/plan/diff.ts';
+import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import { statedThresholds } from '#config/policy.ts';
 import { benchNode } from './fake-node.ts';
 import { medians } from './measure.ts';
 

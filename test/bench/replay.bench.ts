@@ -1,5 +1,5 @@
 import { rmSync, statSync } from 'node:fs';
-import { traceLines } from '../../agent/tools/capture/replay/trace-file.ts';
+import { traceLines } from '#agent/tools/capture/replay/trace-file.ts';
 import { commandUsage, medianOf, ratioLine } from './measure.ts';
 import { benchTrace } from './trace.ts';
 

@@ -1,8 +1,8 @@
 // The agent as the overlay `protect` ships it: on the packaged Node.js, with pods from an API server.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
-import type { QosClass } from '../../cgroup/tree/layout.ts';
-import { nodeRuntime } from '../../systemd/deb/runtime.ts';
+import type { QosClass } from '#cgroup/tree/layout.ts';
+import { nodeRuntime } from '#systemd/deb/runtime.ts';
 import { ApiServer } from '../fakes/api-server/api-server.ts';
 import { AGENT, kubeconfigOf, SECRET_TOKEN } from '../fakes/api-server/client-of.ts';
 import { EventWrites } from '../fakes/api-server/events.ts';

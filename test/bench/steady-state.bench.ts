@@ -1,7 +1,7 @@
 // Whether the agent's memory grows in three simulated days of pods that come and go.
 import { cpSync, renameSync, rmSync } from 'node:fs';
-import { cgroupLayout } from '../../cgroup/tree/layout.ts';
-import { HOUR_MS } from '../../config/numbers/duration.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { HOUR_MS } from '#config/numbers/duration.ts';
 import type { ApiServer } from '../fakes/api-server/api-server.ts';
 import type { Usage } from './bench-agent.ts';
 import { type BenchNode, benchNode } from './fake-node.ts';

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { DEMO_MEMORY, demoFiles } from '../../agent/tools/demo/demo-node.ts';
+import { DEMO_MEMORY, demoFiles } from '#agent/tools/demo/demo-node.ts';
 import { MI } from '../fakes/node/built-node.ts';
 import { run, type Workplace } from '../fakes/program/fake-nodes.ts';
 

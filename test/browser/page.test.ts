@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { visible } from '../../agent/text/visible.ts';
+import { visible } from '#agent/text/visible.ts';
 import { type AgentOnNode, FLOUR, onCalmNode } from '../e2e/support/agent-on-node.ts';
 import { container, podDocument } from '../fakes/cluster/pods.ts';
 import { BuiltNode } from '../fakes/node/built-node.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { compareBytewise, sortBytewise } from '../../cgroup/byte-order.ts';
+import { compareBytewise, sortBytewise } from '#cgroup/byte-order.ts';
 
 describe('compareBytewise', () => {
   it.each([

@@ -2,8 +2,8 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { type ApiClient, apiClient } from '../../agent/peers/api/api-client.ts';
-import { apiPods } from '../../agent/peers/api/pod-informer.ts';
+import { type ApiClient, apiClient } from '#agent/peers/api/api-client.ts';
+import { apiPods } from '#agent/peers/api/pod-informer.ts';
 import { FakeClock } from '../fakes/clocks/fake-clock.ts';
 import { CertificateAuthority } from '../fakes/peers/certificates.ts';
 import { Cluster, SERVICE_ACCOUNT } from './cluster.ts';

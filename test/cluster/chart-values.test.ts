@@ -3,7 +3,7 @@ import { cpSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { PLATFORMS } from '../../config/kubelet/platforms.ts';
+import { PLATFORMS } from '#config/kubelet/platforms.ts';
 import { Workplace } from '../fakes/program/fake-nodes.ts';
 import type { DaemonSetObject } from '../package/support/daemonset.ts';
 import type { RenderedObject } from '../package/support/kubectl.ts';

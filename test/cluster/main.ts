@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { EXIT } from '../../agent/exit.ts';
+import { EXIT } from '#agent/exit.ts';
 import { missingBinaries } from './binaries.ts';
 
 const VARIABLES: ReadonlyMap<string, string> = new Map([

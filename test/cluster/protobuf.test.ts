@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { systemClock } from '../../agent/observe/node/system-clock.ts';
-import { PodsApi } from '../../agent/peers/pods-api/pods-api.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { PodsApi } from '#agent/peers/pods-api/pods-api.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { podOf } from '../fakes/memory-qos/planning.ts';
 import { FakePodsApi } from '../fakes/peers/pods-api-server.ts';
 import { ControlPlane } from './control-plane.ts';

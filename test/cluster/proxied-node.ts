@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { demoFiles } from '../../agent/tools/demo/demo-node.ts';
+import { demoFiles } from '#agent/tools/demo/demo-node.ts';
 import { CertificateAuthority } from '../fakes/peers/certificates.ts';
 import { KubeletServer, sendJson } from '../fakes/peers/kubelet-server.ts';
 import type { Api } from './api.ts';

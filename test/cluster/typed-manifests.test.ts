@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { runProgram } from '../../agent/program.ts';
+import { runProgram } from '#agent/program.ts';
 import { RecordingIo } from '../fakes/program/recording-io.ts';
 import { ControlPlane } from './control-plane.ts';
 import { CLASSES, type Manifest, OVERHEAD, VALID, variants } from './typed-manifests.ts';

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { readKubeletConfiguration } from '../../config/kubelet/read.ts';
-import type { KubeletSettings } from '../../config/kubelet/settings.ts';
-import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
-import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
+import { readKubeletConfiguration } from '#config/kubelet/read.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import {
   maxPodGracePeriodSeconds,
   memoryQosPolicy,
   pressureTransitionPeriodMs,
   statedThresholds,
-} from '../../config/policy.ts';
+} from '#config/policy.ts';
 
 function kubelet(text: string): KubeletSettings {
   const head = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { formatFinding } from '../../config/finding.ts';
-import { conditionOf, isSignal, SIGNALS } from '../../config/signal.ts';
+import { formatFinding } from '#config/finding.ts';
+import { conditionOf, isSignal, SIGNALS } from '#config/signal.ts';
 
 describe('signals', () => {
   it('stand for a condition each', () => {

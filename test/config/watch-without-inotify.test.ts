@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { FSWatcher } from 'chokidar';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { watchFiles } from '../../config/watch.ts';
+import { watchFiles } from '#config/watch.ts';
 
 it.each([
   ['EMFILE', 'fs.inotify.max_user_instances'],

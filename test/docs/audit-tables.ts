@@ -2,9 +2,9 @@
  * The tables of audit records. Their fields are what the program writes for events that have every optional field set. A new
  * kind, event field or outcome fails audit-tables.test.ts until it is here.
  */
-import type { AgentEvent, WriteOutcome } from '../../agent/model/agent-event.ts';
-import type { EvictionOrder, EvictionOutcome } from '../../agent/model/eviction.ts';
-import { auditRecord, lostRecord } from '../../agent/report/audit/audit-record.ts';
+import type { AgentEvent, WriteOutcome } from '#agent/model/agent-event.ts';
+import type { EvictionOrder, EvictionOutcome } from '#agent/model/eviction.ts';
+import { auditRecord, lostRecord } from '#agent/report/audit/audit-record.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
 import { evictionOrder, MEMORY_HARD } from '../fakes/program/tick-records.ts';
 import { codeList, table } from './markdown.ts';

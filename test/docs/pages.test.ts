@@ -3,9 +3,9 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { COMMON_OPTIONS } from '../../agent/tools/completion/command-tree.ts';
-import { COMMAND_TREE } from '../../systemd/command-tree.ts';
-import { settingKeys } from '../../systemd/man/setting-keys.ts';
+import { COMMON_OPTIONS } from '#agent/tools/completion/command-tree.ts';
+import { COMMAND_TREE } from '#systemd/command-tree.ts';
+import { settingKeys } from '#systemd/man/setting-keys.ts';
 import { anchors, captures, codeSnippets, localLinks, type Page, readPages } from './markdown.ts';
 import { registeredMetrics } from './reference-tables.ts';
 

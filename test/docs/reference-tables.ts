@@ -3,14 +3,11 @@
 import { Registry } from 'prom-client';
 import { vi } from 'vitest';
 import { z } from 'zod';
-import { createMetrics } from '../../agent/report/metrics/metrics.ts';
-import {
-  type CommandDescription,
-  type OptionDescription,
-} from '../../agent/tools/completion/command-tree.ts';
-import { COMMAND_TREE } from '../../systemd/command-tree.ts';
-import { exitStatuses } from '../../systemd/man/exit-statuses.ts';
-import { settingKeys } from '../../systemd/man/setting-keys.ts';
+import { createMetrics } from '#agent/report/metrics/metrics.ts';
+import { type CommandDescription, type OptionDescription } from '#agent/tools/completion/command-tree.ts';
+import { COMMAND_TREE } from '#systemd/command-tree.ts';
+import { exitStatuses } from '#systemd/man/exit-statuses.ts';
+import { settingKeys } from '#systemd/man/setting-keys.ts';
 import { codeList, escaped, table } from './markdown.ts';
 
 /** An option that this many commands declare alike is described once. */

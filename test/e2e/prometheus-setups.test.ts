@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Advice } from '../../agent/model/sizing.ts';
+import type { Advice } from '#agent/model/sizing.ts';
 import {
   HOURS,
   type Life,

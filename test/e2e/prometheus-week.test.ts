@@ -2,9 +2,9 @@
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import type { EvictionOrder } from '../../agent/model/eviction.ts';
-import type { ContainerHistory } from '../../agent/model/sizing.ts';
-import { createMetrics, type Metrics } from '../../agent/report/metrics/metrics.ts';
+import type { EvictionOrder } from '#agent/model/eviction.ts';
+import type { ContainerHistory } from '#agent/model/sizing.ts';
+import { createMetrics, type Metrics } from '#agent/report/metrics/metrics.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
 import { exported, mi } from '../fakes/cluster/sizes.ts';
 import { RealPrometheus } from '../fakes/peers/real-prometheus.ts';

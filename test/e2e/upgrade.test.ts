@@ -1,8 +1,8 @@
 // The files that each released build left when it was killed during an eviction, as test/fixtures/releases/record.sh stores them.
 import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { dayOf } from '../../agent/decide/sizing/history.ts';
-import { systemClock } from '../../agent/observe/node/system-clock.ts';
+import { dayOf } from '#agent/decide/sizing/history.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { run, Workplace } from '../fakes/program/fake-nodes.ts';
 import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
 

@@ -10,8 +10,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { acquireLock } from '../../cgroup/disk/lock-file.ts';
-import { ownIdentity } from '../../cgroup/disk/lock-owner.ts';
+import { acquireLock } from '#cgroup/disk/lock-file.ts';
+import { ownIdentity } from '#cgroup/disk/lock-owner.ts';
 import type { NodeFolder } from '../fakes/node/node-folder.ts';
 import {
   argumentsFor,

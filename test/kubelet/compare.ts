@@ -1,5 +1,5 @@
-import type { PlanEntry } from '../../cgroup/plan/diff.ts';
-import { humanLimit } from '../../config/numbers/bytes.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { humanLimit } from '#config/numbers/bytes.ts';
 import type { Cgroup, NodeFacts, RecordedPod, RecordedValues } from './recording.ts';
 
 const PAGE_BYTES = 4096;

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { EXIT } from '../../agent/exit.ts';
+import { EXIT } from '#agent/exit.ts';
 import { missingBinaries } from '../cluster/binaries.ts';
 import { Machine } from '../kernel/machine/machine.ts';
 import { IS_FULL } from '../tools/sizes.ts';

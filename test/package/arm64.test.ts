@@ -3,7 +3,7 @@ import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DEPENDS } from '../../systemd/deb/archive.ts';
+import { DEPENDS } from '#systemd/deb/archive.ts';
 import { IS_FULL } from '../tools/sizes.ts';
 import { builtPackage, unpackedPackage, VERSION } from './support/built.ts';
 import { lackingPackage } from './support/tools.ts';

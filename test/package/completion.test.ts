@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SIGNALS } from '../../config/signal.ts';
-import { COMMAND_TREE } from '../../systemd/command-tree.ts';
+import { SIGNALS } from '#config/signal.ts';
+import { COMMAND_TREE } from '#systemd/command-tree.ts';
 import { nodeqos } from '../e2e/support/binary.ts';
 import { lacking } from './support/tools.ts';
 

@@ -3,8 +3,8 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs
 import { performance } from 'node:perf_hooks';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DEPENDS } from '../../systemd/deb/archive.ts';
-import pinned from '../../systemd/deb/runtime.json' with { type: 'json' };
+import { DEPENDS } from '#systemd/deb/archive.ts';
+import pinned from '#systemd/deb/runtime.json' with { type: 'json' };
 import { builtPackage, unpackedPackage, VERSION } from './support/built.ts';
 import { expectDemoAndPlan } from './support/first-commands.ts';
 import { lackingPackage } from './support/tools.ts';

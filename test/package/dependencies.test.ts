@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DEPENDS } from '../../systemd/deb/archive.ts';
+import { DEPENDS } from '#systemd/deb/archive.ts';
 import { builtPackage, unpackedPackage } from './support/built.ts';
 import { lackingPackage } from './support/tools.ts';
 

@@ -3,9 +3,9 @@ import { Readable } from 'node:stream';
 import { gunzipSync } from 'node:zlib';
 import { extract } from 'tar-stream';
 import { describe, expect, it } from 'vitest';
-import { directoryEntry, fileEntry, type LayerEntry, linkEntry, tarOf } from '../../systemd/image/layer.ts';
-import { archiveOfOne, type Image, type LayerCompression, packedImage } from '../../systemd/image/oci.ts';
-import { pushTarget } from '../../systemd/image/push.ts';
+import { directoryEntry, fileEntry, type LayerEntry, linkEntry, tarOf } from '#systemd/image/layer.ts';
+import { archiveOfOne, type Image, type LayerCompression, packedImage } from '#systemd/image/oci.ts';
+import { pushTarget } from '#systemd/image/push.ts';
 
 const ociArchive = async (image: Image, compression: LayerCompression) =>
   archiveOfOne(await packedImage(image, compression));

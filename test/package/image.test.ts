@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import pinned from '../../systemd/deb/runtime.json' with { type: 'json' };
+import pinned from '#systemd/deb/runtime.json' with { type: 'json' };
 import { IS_FULL } from '../tools/sizes.ts';
 import { builtImage, VERSION } from './support/built.ts';
 import { expectDemoAndPlan } from './support/first-commands.ts';

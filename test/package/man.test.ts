@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { EXIT } from '../../agent/exit.ts';
-import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
-import { COMMAND_TREE } from '../../systemd/command-tree.ts';
-import { manPages } from '../../systemd/man/pages.ts';
-import { settingKeys } from '../../systemd/man/setting-keys.ts';
+import { EXIT } from '#agent/exit.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import { COMMAND_TREE } from '#systemd/command-tree.ts';
+import { manPages } from '#systemd/man/pages.ts';
+import { settingKeys } from '#systemd/man/setting-keys.ts';
 import { lacking } from './support/tools.ts';
 
 const tree = COMMAND_TREE;

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
-import { versionError } from '../../systemd/deb/version.ts';
+import { versionError } from '#systemd/deb/version.ts';
 
 describe('a version for a package', () => {
   it.each(['0', '0.1.0', '1.3.0~rc1', '1.2+git20260102', '1.2a'])('is taken: %s', (version) => {

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { unpackedArchive } from '../../systemd/deb/runtime.ts';
-import { newestEntry } from '../../systemd/deb/version.ts';
+import { unpackedArchive } from '#systemd/deb/runtime.ts';
+import { newestEntry } from '#systemd/deb/version.ts';
 import { VERSION } from './support/built.ts';
 
 const CACHE = 'node_modules/.cache/nodeqos-package';

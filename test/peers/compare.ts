@@ -1,10 +1,10 @@
-import { podName } from '../../agent/decide/pods/pod.ts';
-import { noExecuteOutcome } from '../../agent/decide/taints/tolerations.ts';
-import type { ClusterSnapshot } from '../../agent/model/cluster.ts';
-import { readSnapshotTexts } from '../../agent/tools/whatif/read/read-snapshot.ts';
-import { planGroupPreemption } from '../../agent/tools/whatif/rules/group/plan-group.ts';
-import { planPodPreemption } from '../../agent/tools/whatif/rules/preempt/plan-pod.ts';
-import type { PreemptionPlan } from '../../agent/tools/whatif/rules/preempt/preemption-plan.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { noExecuteOutcome } from '#agent/decide/taints/tolerations.ts';
+import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import { planGroupPreemption } from '#agent/tools/whatif/rules/group/plan-group.ts';
+import { planPodPreemption } from '#agent/tools/whatif/rules/preempt/plan-pod.ts';
+import type { PreemptionPlan } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
 import {
   bestNodes,
   type Case,

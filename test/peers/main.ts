@@ -1,6 +1,6 @@
 import { appendFileSync, existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { EXIT } from '../../agent/exit.ts';
+import { EXIT } from '#agent/exit.ts';
 import { missingBinaries } from '../cluster/binaries.ts';
 import { ControlPlane } from '../cluster/control-plane.ts';
 import { readCases, snapshotText } from './case.ts';

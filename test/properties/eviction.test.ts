@@ -1,22 +1,18 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { decideEviction, type EvictionDecisionResult } from '../../agent/decide/eviction/decide.ts';
-import { evictionEnded, evictionStarted } from '../../agent/decide/eviction/pending/lifecycle.ts';
-import { measuredUsage } from '../../agent/decide/eviction/signals/usage.ts';
-import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
-import {
-  type EvictionState,
-  INITIAL_EVICTION_STATE,
-  podKey,
-} from '../../agent/decide/eviction/state/state.ts';
-import { isCritical } from '../../agent/decide/pods/pod.ts';
-import type { EvictionOutcome } from '../../agent/model/eviction.ts';
-import type { SignalReading } from '../../agent/model/node.ts';
-import type { Observation } from '../../agent/model/observation.ts';
-import type { Pod, PodUsage } from '../../agent/model/pod.ts';
-import { amountIn } from '../../config/numbers/percent.ts';
-import { quantityOf } from '../../config/numbers/quantity.ts';
-import type { Signal, Threshold } from '../../config/signal.ts';
+import { decideEviction, type EvictionDecisionResult } from '#agent/decide/eviction/decide.ts';
+import { evictionEnded, evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { measuredUsage } from '#agent/decide/eviction/signals/usage.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
+import { isCritical } from '#agent/decide/pods/pod.ts';
+import type { EvictionOutcome } from '#agent/model/eviction.ts';
+import type { SignalReading } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Pod, PodUsage } from '#agent/model/pod.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import { quantityOf } from '#config/numbers/quantity.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';
 

@@ -1,18 +1,18 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ClusterSnapshot } from '../../agent/model/cluster.ts';
-import { clusterOf } from '../../agent/tools/whatif/rules/fit/cluster.ts';
-import { Caveats } from '../../agent/tools/whatif/rules/fit/filter.ts';
+import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import { clusterOf } from '#agent/tools/whatif/rules/fit/cluster.ts';
+import { Caveats } from '#agent/tools/whatif/rules/fit/filter.ts';
 import {
   type MemberAssignment,
   movingAssignment,
   recomputedAssignment,
-} from '../../agent/tools/whatif/rules/group/assignment.ts';
-import { tryGroup } from '../../agent/tools/whatif/rules/group/attempt.ts';
-import { groupContext } from '../../agent/tools/whatif/rules/group/context.ts';
-import { hierarchyOf } from '../../agent/tools/whatif/rules/group/hierarchy.ts';
-import { ClusterPlacer, type PlacedMember } from '../../agent/tools/whatif/rules/group/placement.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+} from '#agent/tools/whatif/rules/group/assignment.ts';
+import { tryGroup } from '#agent/tools/whatif/rules/group/attempt.ts';
+import { groupContext } from '#agent/tools/whatif/rules/group/context.ts';
+import { hierarchyOf } from '#agent/tools/whatif/rules/group/hierarchy.ts';
+import { ClusterPlacer, type PlacedMember } from '#agent/tools/whatif/rules/group/placement.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { compositeNamed, nodeNamed, podGroupNamed, podNamed, snapshotOf } from '../fakes/cluster/cluster.ts';
 import { gang, gangOfGroups } from '../fakes/cluster/group-cluster.ts';
 import { sized } from '../tools/sizes.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { podName } from '../../agent/decide/pods/pod.ts';
-import type { ClusterSnapshot } from '../../agent/model/cluster.ts';
-import { readSnapshotTexts } from '../../agent/tools/whatif/read/read-snapshot.ts';
-import { clusterOf, withPodBound } from '../../agent/tools/whatif/rules/fit/cluster.ts';
-import { PodFilters } from '../../agent/tools/whatif/rules/fit/pod-filters.ts';
-import type { CheaperPlacement } from '../../agent/tools/whatif/rules/group/group-plan.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import { clusterOf, withPodBound } from '#agent/tools/whatif/rules/fit/cluster.ts';
+import { PodFilters } from '#agent/tools/whatif/rules/fit/pod-filters.ts';
+import type { CheaperPlacement } from '#agent/tools/whatif/rules/group/group-plan.ts';
 import { groupPlanFor } from '../fakes/cluster/group-cluster.ts';
 import { snapshotText } from '../peers/case.ts';
 import { WANTED } from '../peers/generate/draft.ts';

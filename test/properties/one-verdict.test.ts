@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { EXIT } from '../../agent/exit.ts';
-import type { VerdictEntry } from '../../agent/model/verdict.ts';
+import { EXIT } from '#agent/exit.ts';
+import type { VerdictEntry } from '#agent/model/verdict.ts';
 import { buildNode, type RandomNode, randomNode } from '../fakes/node/random-node.ts';
 import { run, Workplace } from '../fakes/program/fake-nodes.ts';
 import { sized } from '../tools/sizes.ts';

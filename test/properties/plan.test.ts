@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { effectiveOfChildren } from '../../cgroup/memory-qos/effective.ts';
-import type { PlanEntry } from '../../cgroup/plan/diff.ts';
-import { parseLimit } from '../../cgroup/tree/memory-files.ts';
+import { effectiveOfChildren } from '#cgroup/memory-qos/effective.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import type { FakeTree } from '../fakes/files/tree.ts';
 import { podList, policies, treeOf, uncovered } from '../fakes/memory-qos/planned-nodes.ts';
 import { planOn } from '../fakes/memory-qos/planning.ts';

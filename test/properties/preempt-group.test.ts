@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { effectivePriority, GroupTree } from '../../agent/decide/pods/group-tree.ts';
-import type { ClusterSnapshot } from '../../agent/model/cluster.ts';
-import type { GroupPreemptionPlan } from '../../agent/tools/whatif/rules/group/group-plan.ts';
-import type { GroupParams } from '../../agent/tools/whatif/rules/group/plan-group.ts';
-import type { SchedulerRelease } from '../../agent/tools/whatif/rules/preempt/preemption-plan.ts';
-import { type PreemptionUnit, preemptionUnits } from '../../agent/tools/whatif/rules/preempt/units.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import { effectivePriority, GroupTree } from '#agent/decide/pods/group-tree.ts';
+import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import type { GroupPreemptionPlan } from '#agent/tools/whatif/rules/group/group-plan.ts';
+import type { GroupParams } from '#agent/tools/whatif/rules/group/plan-group.ts';
+import type { SchedulerRelease } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
+import { type PreemptionUnit, preemptionUnits } from '#agent/tools/whatif/rules/preempt/units.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { budgetFor, compositeNamed, podGroupNamed, snapshotOf } from '../fakes/cluster/cluster.ts';
 import {
   ALL,

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { effectivePriority, GroupTree } from '../../agent/decide/pods/group-tree.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../agent/model/cluster.ts';
-import type { SchedulerRelease } from '../../agent/tools/whatif/rules/preempt/preemption-plan.ts';
-import { preemptionUnits } from '../../agent/tools/whatif/rules/preempt/units.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import { effectivePriority, GroupTree } from '#agent/decide/pods/group-tree.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import type { SchedulerRelease } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
+import { preemptionUnits } from '#agent/tools/whatif/rules/preempt/units.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   budgetFor,
   compositeNamed,

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Candidate, candidateOf } from '../../agent/decide/eviction/ranking/candidate.ts';
-import { evictionOrder } from '../../agent/decide/eviction/ranking/rank.ts';
-import type { Pod, PodUsage } from '../../agent/model/pod.ts';
-import { quantityOf } from '../../config/numbers/quantity.ts';
-import { SIGNALS } from '../../config/signal.ts';
+import { type Candidate, candidateOf } from '#agent/decide/eviction/ranking/candidate.ts';
+import { evictionOrder } from '#agent/decide/eviction/ranking/rank.ts';
+import type { Pod, PodUsage } from '#agent/model/pod.ts';
+import { quantityOf } from '#config/numbers/quantity.ts';
+import { SIGNALS } from '#config/signal.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
 import { type RankingRules, rankPods, rules } from '../fakes/eviction/ranking.ts';
 

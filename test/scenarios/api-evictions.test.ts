@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { createApiEvictor } from '../../agent/act/eviction/evict-api.ts';
-import type { PendingEviction } from '../../agent/model/eviction.ts';
-import type { Pod } from '../../agent/model/pod.ts';
-import type { Evictor } from '../../agent/ports.ts';
+import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
+import type { PendingEviction } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { Evictor } from '#agent/ports.ts';
 import { BUDGET, NEEDED, REMEDY } from '../fakes/api-server/played-eviction.ts';
 import { answered, podNotFound, type ScriptedAnswer, ScriptedApi } from '../fakes/api-server/scripted-api.ts';
 import type { FakeClock } from '../fakes/clocks/fake-clock.ts';

@@ -1,6 +1,6 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../../agent/program.ts';
+import { runProgram } from '#agent/program.ts';
 import { BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
 import { nestedNode, putFiles, setMemory } from '../fakes/node/nested-node.ts';
 import { RecordingIo } from '../fakes/program/recording-io.ts';

@@ -1,8 +1,8 @@
 // The tenth guarantee, story by story: an eviction must help, and one that would help is not withheld.
 import { describe, expect, it } from 'vitest';
-import { evictionEnded } from '../../agent/decide/eviction/pending/lifecycle.ts';
-import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
-import { withheldFor } from '../../agent/decide/eviction/verdict/reasons.ts';
+import { evictionEnded } from '#agent/decide/eviction/pending/lifecycle.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { container } from '../fakes/cluster/pods.ts';
 import { hard, Story, soft } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { Announcer } from '../../agent/decide/forecast/announcer.ts';
-import { noticeText } from '../../agent/decide/forecast/describe.ts';
-import { Forecaster } from '../../agent/decide/forecast/forecaster.ts';
-import type { ForecastNotice } from '../../agent/model/forecast.ts';
-import { forecastEvents } from '../../agent/report/cluster/event-content.ts';
+import { Announcer } from '#agent/decide/forecast/announcer.ts';
+import { noticeText } from '#agent/decide/forecast/describe.ts';
+import { Forecaster } from '#agent/decide/forecast/forecaster.ts';
+import type { ForecastNotice } from '#agent/model/forecast.ts';
+import { forecastEvents } from '#agent/report/cluster/event-content.ts';
 import { container } from '../fakes/cluster/pods.ts';
 import { hard } from '../fakes/eviction/eviction.ts';
 import { GI, used } from '../fakes/eviction/ranking.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { hugepageReservation, observeMachine, readMeminfo } from '../../agent/observe/node/machine.ts';
-import { openRoot } from '../../agent/observe/node/root.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import { hugepageReservation, observeMachine, readMeminfo } from '#agent/observe/node/machine.ts';
+import { openRoot } from '#agent/observe/node/root.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { type Answer, answerOf, BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
 
 const EIGHT_GI = 'Hugetlb: 8388608 kB';

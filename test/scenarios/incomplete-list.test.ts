@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../../agent/program.ts';
+import { runProgram } from '#agent/program.ts';
 import { answerOf, BuiltNode, codesOf, GI, runningPod } from '../fakes/node/built-node.ts';
 import { RecordingIo } from '../fakes/program/recording-io.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { createApiEvictor } from '../../agent/act/eviction/evict-api.ts';
-import { fallbackEvictors } from '../../agent/decide/eviction/mode.ts';
-import type { EvictionOutcome } from '../../agent/model/eviction.ts';
-import type { Pod } from '../../agent/model/pod.ts';
-import { eventLine } from '../../agent/report/log/event-line.ts';
+import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
+import { fallbackEvictors } from '#agent/decide/eviction/mode.ts';
+import type { EvictionOutcome } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { eventLine } from '#agent/report/log/event-line.ts';
 import { container, podOf } from '../fakes/cluster/pods.ts';
 import { hard, soft } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container } from '../fakes/cluster/pods.ts';
 import { answerOf, BuiltNode, codesOf, GI, MI, runningPod } from '../fakes/node/built-node.ts';
 

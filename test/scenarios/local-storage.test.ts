@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { PodUsage } from '../../agent/model/pod.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import type { PodUsage } from '#agent/model/pod.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, sidecar } from '../fakes/cluster/pods.ts';
 import { hard, Story } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';

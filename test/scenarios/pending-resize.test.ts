@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { asAllocated } from '../../agent/decide/pods/allocated.ts';
-import { podEntry } from '../../agent/tools/limits/pod-entry.rules.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import { asAllocated } from '#agent/decide/pods/allocated.ts';
+import { podEntry } from '#agent/tools/limits/pod-entry.rules.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, type PodParts, podOf, sidecar } from '../fakes/cluster/pods.ts';
 import { BuiltNode, GI, MI, runningPod } from '../fakes/node/built-node.ts';
 

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { EvictionOutcome, PendingEviction } from '../../agent/model/eviction.ts';
-import type { Pod } from '../../agent/model/pod.ts';
-import type { Evictor } from '../../agent/ports.ts';
+import type { EvictionOutcome, PendingEviction } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { Evictor } from '#agent/ports.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
 import { hard, Story } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { type Answer, BuiltNode, codesOf, GI, MI, runningPod } from '../fakes/node/built-node.ts';
 
 const LOADER = 'sys/fs/cgroup/kubepods/burstable/podloader';

@@ -1,6 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { withoutManifestCopies } from '../../agent/decide/pods/pods-of-node.ts';
+import { withoutManifestCopies } from '#agent/decide/pods/pods-of-node.ts';
 import { container, podDocument, podOf } from '../fakes/cluster/pods.ts';
 import { answerOf, BuiltNode, MI, runningPod } from '../fakes/node/built-node.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { resolvePriority } from '../../agent/decide/pods/priority.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import { resolvePriority } from '#agent/decide/pods/priority.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, podDocument } from '../fakes/cluster/pods.ts';
 import { type Answer, BuiltNode, codesOf, runningPod } from '../fakes/node/built-node.ts';
 import { type ProgramRun, run } from '../fakes/program/fake-nodes.ts';

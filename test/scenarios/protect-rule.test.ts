@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
-import { derivedThresholds } from '../../config/eviction/derived.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { derivedThresholds } from '#config/eviction/derived.ts';
 import { hard } from '../fakes/eviction/eviction.ts';
 import { type Life, live, restarting, rising, SIGNAL, sawtooth } from '../fakes/eviction/growing-pods.ts';
 

@@ -1,8 +1,8 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { type CgroupLayout, cgroupLayout } from '../../cgroup/tree/layout.ts';
-import type { CgroupDriver } from '../../config/kubelet/settings.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
+import type { CgroupDriver } from '#config/kubelet/settings.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container } from '../fakes/cluster/pods.ts';
 import { type Answer, BuiltNode, codesOf, MI, runningPod } from '../fakes/node/built-node.ts';
 

@@ -1,7 +1,7 @@
 import { renameSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../../agent/program.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import { runProgram } from '#agent/program.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, sidecar } from '../fakes/cluster/pods.ts';
 import { BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
 import { RecordingIo } from '../fakes/program/recording-io.ts';

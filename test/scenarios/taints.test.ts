@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Taint } from '../../agent/model/node.ts';
+import type { Taint } from '#agent/model/node.ts';
 import { hard, readingsOf } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';
 import { GONE, pod, TaintedNode, tolerates } from '../fakes/eviction/tainted-node.ts';

@@ -1,9 +1,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { memoryPoll } from '../../agent/decide/eviction/thresholds/memory-poll.ts';
-import { nodeReader } from '../../agent/observe/node/node-reader.ts';
-import { openRoot } from '../../agent/observe/node/root.ts';
-import { cgroupLayout } from '../../cgroup/tree/layout.ts';
+import { memoryPoll } from '#agent/decide/eviction/thresholds/memory-poll.ts';
+import { nodeReader } from '#agent/observe/node/node-reader.ts';
+import { openRoot } from '#agent/observe/node/root.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { hard } from '../fakes/eviction/eviction.ts';
 import { type Answer, BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
 import { tickRecord } from '../fakes/program/tick-records.ts';

@@ -1,11 +1,11 @@
 /** report/trace/pod-document.ts, observe/pods/podspec.ts: a pod that the agent spares is spared in its traces and captures. */
 import { describe, expect, it } from 'vitest';
-import type { Pod } from '../../agent/model/pod.ts';
-import { readPodDocuments } from '../../agent/observe/pods/pod-documents.ts';
-import { podListText } from '../../agent/report/trace/pod-document.ts';
-import { traceLine } from '../../agent/report/trace/trace-line.ts';
-import { Replay } from '../../agent/tools/capture/replay/replay.rules.ts';
-import { TraceReader } from '../../agent/tools/capture/replay/trace-reader.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readPodDocuments } from '#agent/observe/pods/pod-documents.ts';
+import { podListText } from '#agent/report/trace/pod-document.ts';
+import { traceLine } from '#agent/report/trace/trace-line.ts';
+import { Replay } from '#agent/tools/capture/replay/replay.rules.ts';
+import { TraceReader } from '#agent/tools/capture/replay/trace-reader.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
 import { amount, hard, readingsOf } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { ancestorWarnings } from '../../agent/decide/memory-qos/ancestor-warnings.ts';
-import { shortfalls } from '../../cgroup/memory-qos/ancestors.ts';
+import { ancestorWarnings } from '#agent/decide/memory-qos/ancestor-warnings.ts';
+import { shortfalls } from '#cgroup/memory-qos/ancestors.ts';
 import { container } from '../fakes/cluster/pods.ts';
 import { type Answer, BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
 

@@ -1,5 +1,5 @@
 // The reference's view of the evictions that the kubelet has not carried out.
-import type { PendingEviction } from '../../agent/model/eviction.ts';
+import type { PendingEviction } from '#agent/model/eviction.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { nameOf } from './pod-rules.ts';
 import { graceLeftMs } from './reference-rules.ts';

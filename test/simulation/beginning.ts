@@ -1,6 +1,6 @@
-import type { EvictionOrder, PendingEviction } from '../../agent/model/eviction.ts';
-import type { EvictionTarget } from '../../agent/ports.ts';
-import type { EvictionRules } from '../../agent/run/eviction/rules.ts';
+import type { EvictionOrder, PendingEviction } from '#agent/model/eviction.ts';
+import type { EvictionTarget } from '#agent/ports.ts';
+import type { EvictionRules } from '#agent/run/eviction/rules.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { cutsGrace, isFinished, nameOf, whyNot } from './pod-rules.ts';
 import { graceLeftMs, isOver } from './reference-rules.ts';

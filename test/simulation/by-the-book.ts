@@ -1,8 +1,8 @@
-import type { EvictionOrder, EvictionOutcome, PendingEviction } from '../../agent/model/eviction.ts';
-import type { Pod } from '../../agent/model/pod.ts';
-import type { TickRecord } from '../../agent/model/tick.ts';
-import type { Evictor } from '../../agent/ports.ts';
-import type { Signal } from '../../config/signal.ts';
+import type { EvictionOrder, EvictionOutcome, PendingEviction } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import type { Evictor } from '#agent/ports.ts';
+import type { Signal } from '#config/signal.ts';
 import type { Call } from './beginning.ts';
 import { nameOf } from './pod-rules.ts';
 import { type Expected, Reference } from './reference.ts';

@@ -1,4 +1,4 @@
-import type { CgroupIdentity } from '../../agent/ports.ts';
+import type { CgroupIdentity } from '#agent/ports.ts';
 import type { SimKubelet } from '../fakes/simulation/sim-kubelet.ts';
 import type { SimCgroup, SimNode } from '../fakes/simulation/sim-node.ts';
 import type { SimTime } from '../fakes/simulation/sim-time.ts';

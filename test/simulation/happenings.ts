@@ -1,6 +1,6 @@
-import type { Pod } from '../../agent/model/pod.ts';
-import { amountIn } from '../../config/numbers/percent.ts';
-import type { Threshold } from '../../config/signal.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Threshold } from '#config/signal.ts';
 import { MI } from '../fakes/eviction/ranking.ts';
 import { API_TROUBLES, type SimApi } from '../fakes/simulation/sim-api.ts';
 import type { SimKubelet } from '../fakes/simulation/sim-kubelet.ts';

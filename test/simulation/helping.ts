@@ -1,8 +1,8 @@
-import type { EvictionOrder } from '../../agent/model/eviction.ts';
-import type { Pod } from '../../agent/model/pod.ts';
-import type { TickRecord } from '../../agent/model/tick.ts';
-import { amountIn } from '../../config/numbers/percent.ts';
-import type { Threshold } from '../../config/signal.ts';
+import type { EvictionOrder } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Threshold } from '#config/signal.ts';
 import type { SimApi } from '../fakes/simulation/sim-api.ts';
 import type { SimKernel, Truth } from '../fakes/simulation/sim-kernel.ts';
 import type { SimKubelet } from '../fakes/simulation/sim-kubelet.ts';

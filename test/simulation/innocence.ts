@@ -1,5 +1,5 @@
-import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
-import type { EvictionOrder } from '../../agent/model/eviction.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { countedUsage, isFinished, mayGo, nameOf } from './pod-rules.ts';
 import { overRequest } from './reference-order.ts';

@@ -1,4 +1,4 @@
-import { MEMORY_FILES, type MemoryFile } from '../../cgroup/tree/memory-files.ts';
+import { MEMORY_FILES, type MemoryFile } from '#cgroup/tree/memory-files.ts';
 import type { SimLimitState } from '../fakes/simulation/sim-limits.ts';
 import type { SimNode } from '../fakes/simulation/sim-node.ts';
 import type { SimRandom } from '../fakes/simulation/sim-random.ts';

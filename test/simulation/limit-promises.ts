@@ -1,15 +1,15 @@
-import type { AgentEvent } from '../../agent/model/agent-event.ts';
-import type { MemoryQosStats } from '../../agent/model/tick.ts';
-import type { DesiredValue } from '../../cgroup/memory-qos/model.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
+import type { MemoryQosStats } from '#agent/model/tick.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import {
   type LimitRead,
   type LimitTarget,
   type PinnedLimitTarget,
   targetKey,
-} from '../../cgroup/tree/limit-port.ts';
-import { formatLimit, MEMORY_FILES, type MemoryFile, parseLimit } from '../../cgroup/tree/memory-files.ts';
-import { type Journal, type JournalRecord } from '../../cgroup/write/journal.ts';
-import { restorations } from '../../cgroup/write/reset.ts';
+} from '#cgroup/tree/limit-port.ts';
+import { formatLimit, MEMORY_FILES, type MemoryFile, parseLimit } from '#cgroup/tree/memory-files.ts';
+import { type Journal, type JournalRecord } from '#cgroup/write/journal.ts';
+import { restorations } from '#cgroup/write/reset.ts';
 import type { LimitWitness } from '../fakes/simulation/sim-limits.ts';
 import { parentOf, type SimNode } from '../fakes/simulation/sim-node.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { EVICTION_LIMITS } from '../../agent/model/eviction.ts';
+import { EVICTION_LIMITS } from '#agent/model/eviction.ts';
 import { API_TROUBLES } from '../fakes/simulation/sim-api.ts';
 import { IS_FULL } from '../tools/sizes.ts';
 import { keepsItsPromises } from './keeps-promises.ts';

@@ -1,5 +1,5 @@
-import { greatest, least } from '../../config/numbers/bytes.ts';
-import { amountIn } from '../../config/numbers/percent.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
+import { amountIn } from '#config/numbers/percent.ts';
 import { GI, MI } from '../fakes/eviction/ranking.ts';
 import type { SimKernel } from '../fakes/simulation/sim-kernel.ts';
 import type { SimCgroup } from '../fakes/simulation/sim-node.ts';

@@ -1,7 +1,7 @@
-import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
-import type { Pod, UsageByUid } from '../../agent/model/pod.ts';
-import { quantityToInteger } from '../../config/numbers/quantity.ts';
-import type { Threshold } from '../../config/signal.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import type { Pod, UsageByUid } from '#agent/model/pod.ts';
+import { quantityToInteger } from '#config/numbers/quantity.ts';
+import type { Threshold } from '#config/signal.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 
 /** What tells one pod from another, also from one of the same name that comes after it. */

@@ -1,14 +1,9 @@
-import type { AgentEvent } from '../../agent/model/agent-event.ts';
-import type {
-  EvictionOrder,
-  EvictionOutcome,
-  PendingEviction,
-  Withheld,
-} from '../../agent/model/eviction.ts';
-import type { TickRecord } from '../../agent/model/tick.ts';
-import type { EvictionTarget, Evictor } from '../../agent/ports.ts';
-import type { EvictionRules } from '../../agent/run/eviction/rules.ts';
-import type { Signal } from '../../config/signal.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
+import type { EvictionOrder, EvictionOutcome, PendingEviction, Withheld } from '#agent/model/eviction.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import type { EvictionTarget, Evictor } from '#agent/ports.ts';
+import type { EvictionRules } from '#agent/run/eviction/rules.ts';
+import type { Signal } from '#config/signal.ts';
 import type { SimCgroup } from '../fakes/simulation/sim-node.ts';
 import { nothingSeen, type Seen } from '../fakes/simulation/sim-reader.ts';
 import { type Call, faultsOfBeginning, faultsOfSeeingThrough } from './beginning.ts';

@@ -1,6 +1,6 @@
-import type { Pod, PodUsage, UsageByUid } from '../../agent/model/pod.ts';
-import { amountIn } from '../../config/numbers/percent.ts';
-import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
+import type { Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { NodeCondition, Signal, Threshold } from '#config/signal.ts';
 import { CAPACITY, type SimSignal } from '../fakes/simulation/sim-node.ts';
 import { requestBytes } from './pod-rules.ts';
 

@@ -1,10 +1,10 @@
-import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
-import type { PendingEviction } from '../../agent/model/eviction.ts';
-import type { Readings, SignalReading } from '../../agent/model/node.ts';
-import type { Pod, PodUsage, UsageByUid } from '../../agent/model/pod.ts';
-import type { CachedPods } from '../../agent/ports.ts';
-import { amountIn } from '../../config/numbers/percent.ts';
-import type { Signal, Threshold } from '../../config/signal.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import type { PendingEviction } from '#agent/model/eviction.ts';
+import type { Readings, SignalReading } from '#agent/model/node.ts';
+import type { Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
+import type { CachedPods } from '#agent/ports.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 import { limitBytes } from '../fakes/simulation/sim-pods.ts';
 import { isFinished, nameOf } from './pod-rules.ts';
 import { amountOf, usageOf } from './reference-order.ts';

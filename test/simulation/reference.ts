@@ -1,15 +1,15 @@
-import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import type {
   EvictionOrder,
   EvictionOutcome,
   PendingEviction,
   RecentEviction,
-} from '../../agent/model/eviction.ts';
-import type { Readings, SignalReading } from '../../agent/model/node.ts';
-import type { Pod, PodUsage, UsageByUid } from '../../agent/model/pod.ts';
-import type { CachedPods } from '../../agent/ports.ts';
-import { amountIn } from '../../config/numbers/percent.ts';
-import type { NodeCondition, Signal, Threshold } from '../../config/signal.ts';
+} from '#agent/model/eviction.ts';
+import type { Readings, SignalReading } from '#agent/model/node.ts';
+import type { Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
+import type { CachedPods } from '#agent/ports.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { NodeCondition, Signal, Threshold } from '#config/signal.ts';
 import type { SimSignal } from '../fakes/simulation/sim-node.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { Backlog } from './backlog.ts';

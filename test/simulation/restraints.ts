@@ -1,6 +1,6 @@
-import type { EvictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
-import type { EvictionOrder, EvictionOutcome, RecentEviction } from '../../agent/model/eviction.ts';
-import type { Pod } from '../../agent/model/pod.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import type { EvictionOrder, EvictionOutcome, RecentEviction } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import { nameOf } from './pod-rules.ts';
 
 /** One call of an evictor. */

@@ -1,10 +1,10 @@
-import { type EvictionPolicy, evictionPolicy } from '../../agent/decide/eviction/state/policy.ts';
-import type { TickIntervals } from '../../agent/decide/eviction/thresholds/tick-interval.ts';
-import type { AgentMode } from '../../agent/model/agent-event.ts';
-import type { EvictionRules } from '../../agent/run/eviction/rules.ts';
-import { readNodeQosConfiguration } from '../../config/nodeqos/read.ts';
-import type { NodeQosSettings } from '../../config/nodeqos/settings.ts';
-import type { MemoryQosPolicy } from '../../config/policy.ts';
+import { type EvictionPolicy, evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import type { TickIntervals } from '#agent/decide/eviction/thresholds/tick-interval.ts';
+import type { AgentMode } from '#agent/model/agent-event.ts';
+import type { EvictionRules } from '#agent/run/eviction/rules.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
 import { hard, soft } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';
 import { kubeletSettings, POLICY } from '../fakes/memory-qos/planning.ts';

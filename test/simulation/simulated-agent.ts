@@ -1,33 +1,26 @@
 import { setMaxListeners } from 'node:events';
-import { createApiEvictor } from '../../agent/act/eviction/evict-api.ts';
-import { createCgroupEvictor } from '../../agent/act/eviction/evict-cgroup.ts';
-import { CgroupFreezer } from '../../agent/act/eviction/freezer.ts';
-import { parseRecent, printRecent } from '../../agent/act/eviction/pending-record.ts';
-import { thawLeftBehind } from '../../agent/act/eviction/terminate.ts';
-import { desiredValues } from '../../agent/decide/memory-qos/node-plan.ts';
-import type { TimedEvent } from '../../agent/model/agent-event.ts';
-import type { PendingEviction, RecentEviction } from '../../agent/model/eviction.ts';
-import type { TickRecord } from '../../agent/model/tick.ts';
-import { withHonestMemory } from '../../agent/observe/node/honest-memory.ts';
-import { observeMachine } from '../../agent/observe/node/machine.ts';
-import { nodeReader } from '../../agent/observe/node/node-reader.ts';
-import { withReclaimCounts } from '../../agent/observe/node/reclaim-counts.ts';
-import type {
-  EventSink,
-  Evictor,
-  Freezer,
-  NodeReader,
-  ServiceManager,
-  TaintReading,
-} from '../../agent/ports.ts';
-import { type ActiveConfiguration, Agent } from '../../agent/run/agent.ts';
-import { EventReporter } from '../../agent/run/event-reporter.ts';
-import { EvictionStep } from '../../agent/run/eviction/step.ts';
-import { runLoop } from '../../agent/run/loop.ts';
-import { MemoryQosReconciler, type MemoryQosRules } from '../../agent/run/memory-qos/reconciler.ts';
-import { type LoadResult, Reload } from '../../agent/run/reload.ts';
-import { Wakeup } from '../../agent/run/wakeup.ts';
-import { readCgroupSnapshot } from '../../cgroup/tree/snapshot.ts';
+import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
+import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
+import { CgroupFreezer } from '#agent/act/eviction/freezer.ts';
+import { parseRecent, printRecent } from '#agent/act/eviction/pending-record.ts';
+import { thawLeftBehind } from '#agent/act/eviction/terminate.ts';
+import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
+import type { TimedEvent } from '#agent/model/agent-event.ts';
+import type { PendingEviction, RecentEviction } from '#agent/model/eviction.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
+import { observeMachine } from '#agent/observe/node/machine.ts';
+import { nodeReader } from '#agent/observe/node/node-reader.ts';
+import { withReclaimCounts } from '#agent/observe/node/reclaim-counts.ts';
+import type { EventSink, Evictor, Freezer, NodeReader, ServiceManager, TaintReading } from '#agent/ports.ts';
+import { type ActiveConfiguration, Agent } from '#agent/run/agent.ts';
+import { EventReporter } from '#agent/run/event-reporter.ts';
+import { EvictionStep } from '#agent/run/eviction/step.ts';
+import { runLoop } from '#agent/run/loop.ts';
+import { MemoryQosReconciler, type MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
+import { type LoadResult, Reload } from '#agent/run/reload.ts';
+import { Wakeup } from '#agent/run/wakeup.ts';
+import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { planInputs } from '../fakes/memory-qos/planning.ts';
 import type { SimApi } from '../fakes/simulation/sim-api.ts';
 import { SimControl } from '../fakes/simulation/sim-control.ts';

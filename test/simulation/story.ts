@@ -1,6 +1,6 @@
-import type { TimedEvent } from '../../agent/model/agent-event.ts';
-import type { EvictionDecision, PendingEviction } from '../../agent/model/eviction.ts';
-import type { TickRecord } from '../../agent/model/tick.ts';
+import type { TimedEvent } from '#agent/model/agent-event.ts';
+import type { EvictionDecision, PendingEviction } from '#agent/model/eviction.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
 
 /** Where a simulated agent leaves its lines: what survives it when it is killed. */
 export class Story {

@@ -1,5 +1,5 @@
-import type { EvictionOrder, PendingEviction, RecentEviction } from '../../agent/model/eviction.ts';
-import { amountIn } from '../../config/numbers/percent.ts';
+import type { EvictionOrder, PendingEviction, RecentEviction } from '#agent/model/eviction.ts';
+import { amountIn } from '#config/numbers/percent.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { isFinished, nameOf } from './pod-rules.ts';
 import { amountOf } from './reference-order.ts';

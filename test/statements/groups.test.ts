@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { PreemptionUnit } from '../../agent/tools/whatif/rules/preempt/units.ts';
-import { BY_IMPORTANCE } from '../../agent/tools/whatif/rules/preempt/units.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import type { PreemptionUnit } from '#agent/tools/whatif/rules/preempt/units.ts';
+import { BY_IMPORTANCE } from '#agent/tools/whatif/rules/preempt/units.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   budgetFor,
   compositeNamed,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { planPodPreemption } from '../../agent/tools/whatif/rules/preempt/plan-pod.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+import { planPodPreemption } from '#agent/tools/whatif/rules/preempt/plan-pod.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   budgetFor,
   compositeNamed,

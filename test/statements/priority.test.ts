@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { deletionGraceSeconds } from '../../agent/decide/eviction/grace.ts';
-import { admitPriority, resolvePriority } from '../../agent/decide/pods/priority.ts';
+import { deletionGraceSeconds } from '#agent/decide/eviction/grace.ts';
+import { admitPriority, resolvePriority } from '#agent/decide/pods/priority.ts';
 import {
   globalDefaultRefusal,
   policyOf,
   priorityClassRefusal,
   SYSTEM_CLASSES,
-} from '../../agent/decide/pods/priority-class.ts';
-import type { PriorityClass } from '../../agent/model/cluster.ts';
-import { readSnapshotTexts } from '../../agent/tools/whatif/read/read-snapshot.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+} from '#agent/decide/pods/priority-class.ts';
+import type { PriorityClass } from '#agent/model/cluster.ts';
+import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { nodeNamed, planFor, podNamed, snapshotOf } from '../fakes/cluster/cluster.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
 import { memoryPod, namesOf, rankOf } from '../fakes/eviction/ranking.ts';

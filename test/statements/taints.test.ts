@@ -1,20 +1,20 @@
 import { describe, expect, it } from 'vitest';
-import { taintText } from '../../agent/decide/taints/taint.ts';
-import { tolerates } from '../../agent/decide/taints/tolerations.ts';
-import type { Taint } from '../../agent/model/node.ts';
-import type { Pod, Toleration } from '../../agent/model/pod.ts';
-import { readNodeObject } from '../../agent/observe/manifests/node-object.ts';
-import { kubeletAdmission } from '../../agent/tools/whatif/rules/kubelet/admission.ts';
+import { taintText } from '#agent/decide/taints/taint.ts';
+import { tolerates } from '#agent/decide/taints/tolerations.ts';
+import type { Taint } from '#agent/model/node.ts';
+import type { Pod, Toleration } from '#agent/model/pod.ts';
+import { readNodeObject } from '#agent/observe/manifests/node-object.ts';
+import { kubeletAdmission } from '#agent/tools/whatif/rules/kubelet/admission.ts';
 import {
   withAutomaticTolerations,
   withDefaultSeconds,
-} from '../../agent/tools/whatif/rules/taints/automatic-tolerations.ts';
-import { deviceReport } from '../../agent/tools/whatif/rules/taints/device-report.ts';
-import { expectedTaints } from '../../agent/tools/whatif/rules/taints/expected-taints.ts';
-import { editTaints } from '../../agent/tools/whatif/rules/taints/taint-edits.ts';
-import { podTaintEntry } from '../../agent/tools/whatif/rules/taints/taint-match.ts';
-import { parseTaintAddition, parseTaintRemoval } from '../../config/taints/taint.ts';
-import type { PlainRecord } from '../../config/text/plain-value.ts';
+} from '#agent/tools/whatif/rules/taints/automatic-tolerations.ts';
+import { deviceReport } from '#agent/tools/whatif/rules/taints/device-report.ts';
+import { expectedTaints } from '#agent/tools/whatif/rules/taints/expected-taints.ts';
+import { editTaints } from '#agent/tools/whatif/rules/taints/taint-edits.ts';
+import { podTaintEntry } from '#agent/tools/whatif/rules/taints/taint-match.ts';
+import { parseTaintAddition, parseTaintRemoval } from '#config/taints/taint.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { nodeNamed, planFor, podNamed, snapshotOf } from '../fakes/cluster/cluster.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { shellWord } from '../../agent/text/shell-word.ts';
+import { shellWord } from '#agent/text/shell-word.ts';
 import { BINARY } from '../e2e/support/binary.ts';
 
 /** Only a failing test waits this long. */

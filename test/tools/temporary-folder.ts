@@ -1,7 +1,7 @@
 import { chmodSync, mkdtempSync, readFileSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseMounts } from '../../agent/observe/node/cgroup2.ts';
+import { parseMounts } from '#agent/observe/node/cgroup2.ts';
 
 const IN_MEMORY = '/dev/shm';
 const NEEDED_BYTES = 2 * 2 ** 30;

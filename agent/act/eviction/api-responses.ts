@@ -1,5 +1,4 @@
-import { asList, asRecord, asString, type PlainValue } from '../../../config/text/plain-value.ts';
-import type { ApiAnswer } from '../../peers/api/api-client.ts';
+import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
 import {
   forbiddenText,
   isAuthFailure,
@@ -11,7 +10,8 @@ import {
   statusCauses,
   statusKind,
   statusText,
-} from '../../peers/api/failures.ts';
+} from '#agent/peers/api/failures.ts';
+import { asList, asRecord, asString, type PlainValue } from '#config/text/plain-value.ts';
 
 /** The API server's response to an eviction or deletion, classified. */
 export type Verdict =

@@ -1,12 +1,12 @@
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
-import { withDeadline } from '../../deadline.ts';
-import { FALLBACK_AFTER_MS } from '../../decide/eviction/pending/retry.ts';
-import { isStaticOrMirror } from '../../decide/pods/pod.ts';
-import type { EvictionOutcome } from '../../model/eviction.ts';
-import type { ApiAnswer, ApiClient } from '../../peers/api/api-client.ts';
-import { asked } from '../../peers/api/failures.ts';
-import type { Clock, EvictionTarget, Evictor } from '../../ports.ts';
-import { withoutFullStop } from '../../text/sentences.ts';
+import { withDeadline } from '#agent/deadline.ts';
+import { FALLBACK_AFTER_MS } from '#agent/decide/eviction/pending/retry.ts';
+import { isStaticOrMirror } from '#agent/decide/pods/pod.ts';
+import type { EvictionOutcome } from '#agent/model/eviction.ts';
+import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
+import { asked } from '#agent/peers/api/failures.ts';
+import type { Clock, EvictionTarget, Evictor } from '#agent/ports.ts';
+import { withoutFullStop } from '#agent/text/sentences.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   type EvictedPodStatus,
   readEvictedPod,

@@ -1,6 +1,6 @@
-import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
-import type { EvictionOutcome } from '../../model/eviction.ts';
-import type { Clock, EvictionTarget, Evictor } from '../../ports.ts';
+import type { EvictionOutcome } from '#agent/model/eviction.ts';
+import type { Clock, EvictionTarget, Evictor } from '#agent/ports.ts';
+import type { CgroupHandle, ControlFiles } from '#cgroup/tree/control-port.ts';
 import { refused, stillThere, TERMINATION_TIMEOUT_MS } from './outcome.ts';
 import { isCgroupOf, isEmpty, openPodCgroup, type PodCgroup, processesIn } from './pod-cgroup.ts';
 import type { Processes } from './processes.ts';

@@ -1,5 +1,5 @@
-import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
-import type { Clock, Freezer, PlacedPod } from '../../ports.ts';
+import type { Clock, Freezer, PlacedPod } from '#agent/ports.ts';
+import type { CgroupHandle, ControlFiles } from '#cgroup/tree/control-port.ts';
 import type { FrozenRecords } from './frozen-records.ts';
 import { containersToKill, holdsProcesses, isCgroupOf, processesIn } from './pod-cgroup.ts';
 import type { Processes } from './processes.ts';

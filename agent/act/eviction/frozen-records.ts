@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
-import { readTextFile } from '../../../cgroup/disk/bounded-read.ts';
-import { failureOf } from '../../../cgroup/disk/state-files.ts';
-import { errorCode, systemErrorMessage } from '../../../cgroup/disk/system-error.ts';
-import type { CgroupIdentity } from '../../ports.ts';
+import type { CgroupIdentity } from '#agent/ports.ts';
+import { readTextFile } from '#cgroup/disk/bounded-read.ts';
+import { failureOf } from '#cgroup/disk/state-files.ts';
+import { errorCode, systemErrorMessage } from '#cgroup/disk/system-error.ts';
 
 const SCHEMA_VERSION = 1;
 const NAME = /^frozen-\d+\.json$/;

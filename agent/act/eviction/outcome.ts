@@ -1,4 +1,4 @@
-import type { EvictionOutcome } from '../../model/eviction.ts';
+import type { EvictionOutcome } from '#agent/model/eviction.ts';
 
 /**
  * How long a pod may take to disappear after its grace period before the eviction fails. A process in uninterruptible I/O

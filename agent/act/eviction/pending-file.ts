@@ -1,9 +1,9 @@
 import * as z from 'zod';
-import { readTextFile } from '../../../cgroup/disk/bounded-read.ts';
-import { failureOf, makeStateDirectory, replaceDurably } from '../../../cgroup/disk/state-files.ts';
-import { errorCode, systemErrorMessage } from '../../../cgroup/disk/system-error.ts';
-import { lenient, parseAs } from '../../../config/text/json-schemas.ts';
-import type { PendingEviction, RecentEviction } from '../../model/eviction.ts';
+import type { PendingEviction, RecentEviction } from '#agent/model/eviction.ts';
+import { readTextFile } from '#cgroup/disk/bounded-read.ts';
+import { failureOf, makeStateDirectory, replaceDurably } from '#cgroup/disk/state-files.ts';
+import { errorCode, systemErrorMessage } from '#cgroup/disk/system-error.ts';
+import { lenient, parseAs } from '#config/text/json-schemas.ts';
 import { parsePending, parseRecent, printPending, printRecent } from './pending-record.ts';
 
 /** What a previous run left. `error`: the file was unusable, so its evictions may be unknown. */

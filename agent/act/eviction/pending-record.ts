@@ -1,10 +1,10 @@
 // The entries of pending.json. One schema writes and reads each, so a field that is not listed here is not stored.
 import * as z from 'zod';
-import { SIGNALS } from '../../../config/signal.ts';
-import { digits, lenient } from '../../../config/text/json-schemas.ts';
-import { type PendingEviction, type RecentEviction, STORAGE_LIMITS } from '../../model/eviction.ts';
-import { MEMORY_DETAILS } from '../../model/node.ts';
-import { USAGE_NUMBERS } from '../../model/pod.ts';
+import { type PendingEviction, type RecentEviction, STORAGE_LIMITS } from '#agent/model/eviction.ts';
+import { MEMORY_DETAILS } from '#agent/model/node.ts';
+import { USAGE_NUMBERS } from '#agent/model/pod.ts';
+import { SIGNALS } from '#config/signal.ts';
+import { digits, lenient } from '#config/text/json-schemas.ts';
 
 const integer = digits();
 const signal = z.enum(SIGNALS);

@@ -1,9 +1,9 @@
-import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
-import { parsePodCgroup } from '../../../cgroup/tree/layout.ts';
-import { parseCgroupEvents, parseProcs } from '../../../cgroup/tree/parse.ts';
-import { isMonitor } from '../../../cgroup/tree/runtimes.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { CgroupIdentity } from '../../ports.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { CgroupIdentity } from '#agent/ports.ts';
+import type { CgroupHandle, ControlFiles } from '#cgroup/tree/control-port.ts';
+import { parsePodCgroup } from '#cgroup/tree/layout.ts';
+import { parseCgroupEvents, parseProcs } from '#cgroup/tree/parse.ts';
+import { isMonitor } from '#cgroup/tree/runtimes.ts';
 
 /** A container may have nested cgroups (an init system does), but no real one nests deeper. */
 const MAX_CONTAINER_DEPTH = 8;

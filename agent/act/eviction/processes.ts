@@ -1,7 +1,7 @@
 import { closeSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
-import { errorCode } from '../../../cgroup/disk/system-error.ts';
-import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
+import { isNative, type Native, type NativeUnavailable } from '#agent/native/native.ts';
+import { errorCode } from '#cgroup/disk/system-error.ts';
 
 /** The result of sending a signal; `code` is the errno name. */
 type SignalResult =

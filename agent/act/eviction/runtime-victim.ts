@@ -1,9 +1,9 @@
-import { withDeadline } from '../../deadline.ts';
-import { podName } from '../../decide/pods/pod.ts';
-import { Failure } from '../../exit.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { CriClient } from '../../peers/cri/cri-client.ts';
-import type { Clock, EvictionTarget } from '../../ports.ts';
+import { withDeadline } from '#agent/deadline.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { Failure } from '#agent/exit.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { CriClient } from '#agent/peers/cri/cri-client.ts';
+import type { Clock, EvictionTarget } from '#agent/ports.ts';
 
 const MS_PER_SECOND = 1000;
 

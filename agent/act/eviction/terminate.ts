@@ -1,6 +1,6 @@
-import type { CgroupHandle, ControlFiles, ControlWriteResult } from '../../../cgroup/tree/control-port.ts';
-import { parseCgroupEvents } from '../../../cgroup/tree/parse.ts';
-import type { CgroupIdentity, Clock } from '../../ports.ts';
+import type { CgroupIdentity, Clock } from '#agent/ports.ts';
+import type { CgroupHandle, ControlFiles, ControlWriteResult } from '#cgroup/tree/control-port.ts';
+import { parseCgroupEvents } from '#cgroup/tree/parse.ts';
 import { isEmpty, type PodCgroup, processesIn } from './pod-cgroup.ts';
 import type { Processes } from './processes.ts';
 import { waitUntil } from './wait.ts';

@@ -1,5 +1,5 @@
-import { childController } from '../../deadline.ts';
-import type { Clock } from '../../ports.ts';
+import { childController } from '#agent/deadline.ts';
+import type { Clock } from '#agent/ports.ts';
 
 const MIN_DELAY_MS = 5;
 const MAX_DELAY_MS = 100;

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type LimitFiles, targetKey } from '../../../cgroup/tree/limit-port.ts';
+import type { LimitOwner } from '#agent/model/agent-event.ts';
+import { type LimitFiles, targetKey } from '#cgroup/tree/limit-port.ts';
 import {
   type JournalFailure,
   type JournalPort,
@@ -8,10 +9,9 @@ import {
   prepareWrites,
   type WriteResult,
   writePrepared,
-} from '../../../cgroup/write/apply.ts';
-import { isRefusal } from '../../../cgroup/write/backoff.ts';
-import type { Journal } from '../../../cgroup/write/journal.ts';
-import type { LimitOwner } from '../../model/agent-event.ts';
+} from '#cgroup/write/apply.ts';
+import { isRefusal } from '#cgroup/write/backoff.ts';
+import type { Journal } from '#cgroup/write/journal.ts';
 
 /** Lowering memory.high reclaims inside the write, which can take long and blocks a thread of the pool. */
 const HIGH_WRITES_AT_ONCE = 2;

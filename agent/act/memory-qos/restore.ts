@@ -1,15 +1,10 @@
-import type { JournalFile } from '../../../cgroup/disk/journal-file.ts';
-import type { StateFailure } from '../../../cgroup/disk/state-files.ts';
-import {
-  type LimitFiles,
-  type LimitRead,
-  type LimitTarget,
-  targetKey,
-} from '../../../cgroup/tree/limit-port.ts';
-import { isOptionalFile } from '../../../cgroup/tree/memory-files.ts';
-import { type ApplyPorts, type WriteResult, writeInOrder } from '../../../cgroup/write/apply.ts';
-import { type Journal, type JournalRecord } from '../../../cgroup/write/journal.ts';
-import { type ResetWrite, restorations } from '../../../cgroup/write/reset.ts';
+import type { JournalFile } from '#cgroup/disk/journal-file.ts';
+import type { StateFailure } from '#cgroup/disk/state-files.ts';
+import { type LimitFiles, type LimitRead, type LimitTarget, targetKey } from '#cgroup/tree/limit-port.ts';
+import { isOptionalFile } from '#cgroup/tree/memory-files.ts';
+import { type ApplyPorts, type WriteResult, writeInOrder } from '#cgroup/write/apply.ts';
+import { type Journal, type JournalRecord } from '#cgroup/write/journal.ts';
+import { type ResetWrite, restorations } from '#cgroup/write/reset.ts';
 
 /** The result of restoring the journalled values. */
 export interface Restored {

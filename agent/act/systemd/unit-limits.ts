@@ -1,4 +1,5 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { Clock } from '#agent/ports.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import type {
   LimitFailure,
   LimitFiles,
@@ -9,8 +10,8 @@ import type {
   LimitWriter,
   PinnedLimitTarget,
   WriteRoute,
-} from '../../../cgroup/tree/limit-port.ts';
-import { type Limit, MEMORY_FILES, parseLimit } from '../../../cgroup/tree/memory-files.ts';
+} from '#cgroup/tree/limit-port.ts';
+import { type Limit, MEMORY_FILES, parseLimit } from '#cgroup/tree/memory-files.ts';
 import {
   type DesiredUnitLimit,
   FOREIGN_FILES,
@@ -21,8 +22,7 @@ import {
   type UnitState,
   unitChange,
   unitNameOf,
-} from '../../../cgroup/write/systemd-unit.ts';
-import type { Clock } from '../../ports.ts';
+} from '#cgroup/write/systemd-unit.ts';
 
 /** systemd writes the files after it has answered. */
 const READ_BACK_TIMEOUT_MS = 5000;

@@ -1,5 +1,5 @@
-import type { UnitFailure, UnitManager, UnitState } from '../../../cgroup/write/systemd-unit.ts';
-import { PROPERTIES_OF_INTEREST, type UnitProperty } from '../../../cgroup/write/systemd-unit.ts';
+import type { UnitFailure, UnitManager, UnitState } from '#cgroup/write/systemd-unit.ts';
+import { PROPERTIES_OF_INTEREST, type UnitProperty } from '#cgroup/write/systemd-unit.ts';
 import type { BusCall, BusReply, SystemBus } from './system-bus.ts';
 
 const SYSTEMD = 'org.freedesktop.systemd1';

@@ -1,22 +1,22 @@
 // What the agent catches up on before each tick: its machine, its configuration, and whether a kubelet runs.
 
 import { isDeepStrictEqual } from 'node:util';
-import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { pruneJournal } from '../../../cgroup/write/journal.ts';
-import { throttleRecords } from '../../../cgroup/write/temporary.ts';
-import { hasLadder } from '../../../config/nodeqos/mitigation-settings.ts';
-import { derivesThresholds } from '../../../config/policy.ts';
-import { MEMORY_SIGNALS } from '../../decide/eviction/signals/memory-trend.ts';
-import { evictionPolicy } from '../../decide/eviction/state/policy.ts';
-import { driverOf, machineOf, withKubeletsCapacity } from '../../inputs/machine.ts';
-import { isInferenceOutdated } from '../../inputs/published-kubelet.ts';
-import { interruptibly } from '../../io.ts';
-import type { MachineChange } from '../../model/agent-event.ts';
-import { type Machine, memoryCapacityOf, readMeminfo } from '../../observe/node/machine.ts';
-import { hasNewKubeletFlags } from '../../observe/node/running-kubelet.ts';
-import type { Evictor } from '../../ports.ts';
-import { counted } from '../../text/human.ts';
+import { MEMORY_SIGNALS } from '#agent/decide/eviction/signals/memory-trend.ts';
+import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { driverOf, machineOf, withKubeletsCapacity } from '#agent/inputs/machine.ts';
+import { isInferenceOutdated } from '#agent/inputs/published-kubelet.ts';
+import { interruptibly } from '#agent/io.ts';
+import type { MachineChange } from '#agent/model/agent-event.ts';
+import { type Machine, memoryCapacityOf, readMeminfo } from '#agent/observe/node/machine.ts';
+import { hasNewKubeletFlags } from '#agent/observe/node/running-kubelet.ts';
+import type { Evictor } from '#agent/ports.ts';
+import { counted } from '#agent/text/human.ts';
+import { readJournalFile } from '#cgroup/disk/journal-file.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { pruneJournal } from '#cgroup/write/journal.ts';
+import { throttleRecords } from '#cgroup/write/temporary.ts';
+import { hasLadder } from '#config/nodeqos/mitigation-settings.ts';
+import { derivesThresholds } from '#config/policy.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import type { Daemon } from './daemon.ts';
 import { type AgentEnvironment, type AgentInputs, currentEvictionMode } from './inputs.ts';

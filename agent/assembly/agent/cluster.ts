@@ -1,6 +1,6 @@
-import { pressureTransitionPeriodMs } from '../../../config/policy.ts';
-import type { ApiClient } from '../../peers/api/api-client.ts';
-import type { ClosableSink } from '../../report/cluster/cluster-events.ts';
+import type { ApiClient } from '#agent/peers/api/api-client.ts';
+import type { ClosableSink } from '#agent/report/cluster/cluster-events.ts';
+import { pressureTransitionPeriodMs } from '#config/policy.ts';
 import type { Daemon } from './daemon.ts';
 
 /** Reports Events and node conditions to the API server, as configured at startup. The returned function waits briefly for queued requests. */
@@ -22,7 +22,7 @@ export async function attachCluster(daemon: Daemon): Promise<() => Promise<void>
     const mayUseApiServer =
       peers.unavailableReasons.api === undefined || isNamed || settings.api.conditions || settings.api.taints;
     if (!events || hasEventSink || !mayUseApiServer) return;
-    const { clusterEvents } = await import('../../report/cluster/cluster-events.ts');
+    const { clusterEvents } = await import('#agent/report/cluster/cluster-events.ts');
     hasEventSink = true;
     const sink = clusterEvents({
       ...common,
@@ -39,7 +39,7 @@ export async function attachCluster(daemon: Daemon): Promise<() => Promise<void>
   });
   // A single tick would mark the Node and unmark it at once.
   if ((conditions || taints) && !env.params.once) {
-    const { nodeStatus } = await import('../../report/cluster/node-status.ts');
+    const { nodeStatus } = await import('#agent/report/cluster/node-status.ts');
     const sink = nodeStatus({
       ...common,
       conditions,

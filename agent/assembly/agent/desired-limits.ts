@@ -1,24 +1,24 @@
-import { protectionClaims, type Shortfall, shortfalls } from '../../../cgroup/memory-qos/ancestors.ts';
-import { nodeValues, podValues } from '../../../cgroup/memory-qos/desired.ts';
-import type { DesiredValue, QosPod } from '../../../cgroup/memory-qos/model.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { type CgroupSnapshot, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import type { Warning } from '../../../cgroup/warning.ts';
-import { followsUsage } from '../../../config/policy.ts';
-import { ancestorWarnings } from '../../decide/memory-qos/ancestor-warnings.ts';
+import { ancestorWarnings } from '#agent/decide/memory-qos/ancestor-warnings.ts';
 import {
   ineffectiveValueSummaries,
   ineffectiveValueWarnings,
-} from '../../decide/memory-qos/ineffective-values.ts';
-import { withCgroupLimits } from '../../decide/memory-qos/limits-in-force.ts';
-import { qosInputs } from '../../decide/memory-qos/node-plan.ts';
-import type { PlanInputs } from '../../decide/memory-qos/plan-inputs.ts';
-import { unlistedPods, unlistedSums } from '../../decide/memory-qos/plan-warnings.ts';
-import { qosPods } from '../../decide/memory-qos/qos-pods.ts';
-import { oncePerPod } from '../../decide/pods/per-pod.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { MemoryQosRules } from '../../run/memory-qos/reconciler.ts';
+} from '#agent/decide/memory-qos/ineffective-values.ts';
+import { withCgroupLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
+import { qosInputs } from '#agent/decide/memory-qos/node-plan.ts';
+import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
+import { unlistedPods, unlistedSums } from '#agent/decide/memory-qos/plan-warnings.ts';
+import { qosPods } from '#agent/decide/memory-qos/qos-pods.ts';
+import { oncePerPod } from '#agent/decide/pods/per-pod.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
+import { protectionClaims, type Shortfall, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
+import { nodeValues, podValues } from '#cgroup/memory-qos/desired.ts';
+import type { DesiredValue, QosPod } from '#cgroup/memory-qos/model.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import { followsUsage } from '#config/policy.ts';
 import { UsageFollower } from '../memory-qos/followed-usage.ts';
 import { SoftFollower } from '../memory-qos/soft-follower.ts';
 

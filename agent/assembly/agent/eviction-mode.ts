@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { defined } from '../../../config/text/defined.ts';
-import type { ReportedEvictionMode } from '../../model/agent-event.ts';
-import type { ActiveConfiguration } from '../../run/agent.ts';
-import type { EventReporter } from '../../run/event-reporter.ts';
+import type { ReportedEvictionMode } from '#agent/model/agent-event.ts';
+import type { ActiveConfiguration } from '#agent/run/agent.ts';
+import type { EventReporter } from '#agent/run/event-reporter.ts';
+import { defined } from '#config/text/defined.ts';
 
 /** The eviction mode of a configuration, as events carry it. */
 export function reportedEvictionMode({

@@ -1,11 +1,11 @@
-import { createCgroupEvictor } from '../../act/eviction/evict-cgroup.ts';
-import { stopThroughRuntime } from '../../act/eviction/runtime-victim.ts';
-import type { ChosenEvictor } from '../../decide/eviction/mode.ts';
-import { Failure, orFailure } from '../../exit.ts';
-import { liveKubelet } from '../../observe/node/kubelet-process.ts';
-import { isSocket } from '../../observe/node/runtime-socket.ts';
-import type { CriClient } from '../../peers/cri/cri-client.ts';
-import type { EvictionTarget, Evictor } from '../../ports.ts';
+import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
+import { stopThroughRuntime } from '#agent/act/eviction/runtime-victim.ts';
+import type { ChosenEvictor } from '#agent/decide/eviction/mode.ts';
+import { Failure, orFailure } from '#agent/exit.ts';
+import { liveKubelet } from '#agent/observe/node/kubelet-process.ts';
+import { isSocket } from '#agent/observe/node/runtime-socket.ts';
+import type { CriClient } from '#agent/peers/cri/cri-client.ts';
+import type { EvictionTarget, Evictor } from '#agent/ports.ts';
 import type { AgentEnvironment, AgentInputs } from './inputs.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
@@ -88,7 +88,7 @@ async function criEvictor({ env, inputs, access }: Parts): Promise<Evictor | str
   if (control === undefined) return MOUNT_NOT_OPEN;
   // A kubelet cleans up after its pods; without one, nodeqos has to.
   const removes = liveKubelet(env.root) === undefined;
-  const { createCriEvictor } = await import('../../act/eviction/evict-cri.ts');
+  const { createCriEvictor } = await import('#agent/act/eviction/evict-cri.ts');
   const client = await peers.runtime(socket);
   return createCriEvictor({ client, control, ownPid: process.pid, clock: env.clock, removes });
 }
@@ -101,7 +101,7 @@ async function connectToRuntime({ inputs: { peers } }: Parts, signal: AbortSigna
 async function apiEvictor({ env, inputs }: Parts): Promise<Evictor | string> {
   const client = await orFailure(() => inputs.peers.api());
   if (client instanceof Failure) return client.message;
-  const { createApiEvictor } = await import('../../act/eviction/evict-api.ts');
+  const { createApiEvictor } = await import('#agent/act/eviction/evict-api.ts');
   return createApiEvictor({
     client,
     clock: env.clock,

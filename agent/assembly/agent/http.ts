@@ -1,13 +1,18 @@
-import { API_VERSION } from '../../../config/api-version.ts';
-import { allocatableBytesOf } from '../../decide/sizing/allocatable.ts';
-import { type HealthInput, health, readiness } from '../../report/http/health.ts';
-import { type HttpEndpoint, type RouteHandlers, type Server, startServer } from '../../report/http/server.ts';
-import type { Heartbeat, ServerThread } from '../../report/http/server-thread.ts';
-import { stateDocument } from '../../report/http/state-document.ts';
-import { createMetrics } from '../../report/metrics/metrics.ts';
-import { jsonText } from '../../text/json-text.ts';
-import { visibleJson } from '../../text/visible.ts';
-import { VERSION } from '../../version.ts';
+import { allocatableBytesOf } from '#agent/decide/sizing/allocatable.ts';
+import { type HealthInput, health, readiness } from '#agent/report/http/health.ts';
+import {
+  type HttpEndpoint,
+  type RouteHandlers,
+  type Server,
+  startServer,
+} from '#agent/report/http/server.ts';
+import type { Heartbeat, ServerThread } from '#agent/report/http/server-thread.ts';
+import { stateDocument } from '#agent/report/http/state-document.ts';
+import { createMetrics } from '#agent/report/metrics/metrics.ts';
+import { jsonText } from '#agent/text/json-text.ts';
+import { visibleJson } from '#agent/text/visible.ts';
+import { VERSION } from '#agent/version.ts';
+import { API_VERSION } from '#config/api-version.ts';
 import type { OverviewReader } from '../overview/agent-view.ts';
 import type { Daemon } from './daemon.ts';
 
@@ -88,7 +93,7 @@ async function attachHttp(
         await use(await startServer(listen, handlers));
         return;
       }
-      const { startServerThread } = await import('../../report/http/server-thread.ts');
+      const { startServerThread } = await import('#agent/report/http/server-thread.ts');
       const data = { listen, heartbeat: heartbeat(daemon) };
       thread = await startServerThread(data, handlers, (error) => void fallBack(error)).catch(fallBack);
       if (thread !== undefined) await use(thread.server);

@@ -1,6 +1,4 @@
-import type { NodeFacts } from '../../../config/eviction/derived.ts';
-import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import type { Processes } from '../../act/eviction/processes.ts';
+import type { Processes } from '#agent/act/eviction/processes.ts';
 import {
   type ChosenEvictor,
   chooseEvictor,
@@ -9,24 +7,26 @@ import {
   evictorOf,
   evictorSetting,
   fallbackEvictors,
-} from '../../decide/eviction/mode.ts';
-import { type TaintEvictionMode, taintEvictionMode } from '../../decide/taints/mode.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { loadSetup, type NodeSetup } from '../../inputs/node-setup.ts';
-import type { RunParams } from '../../inputs/params.ts';
-import { createClients } from '../../inputs/pods.ts';
-import { withPublishedKubelet } from '../../inputs/published-kubelet.ts';
-import type { RemoteClients } from '../../inputs/remote-clients.ts';
-import type { InputRoot } from '../../inputs/root.ts';
-import { readNodeFacts } from '../../inputs/thresholds.ts';
-import { type WatchedPods, watchedPods } from '../../inputs/watched-pods.ts';
-import { WatchedTaints } from '../../inputs/watched-taints.ts';
-import type { Io } from '../../io.ts';
-import type { PublishedKubelet } from '../../model/node.ts';
-import type { Native, NativeUnavailable } from '../../native/native.ts';
-import type { KubeletDetector } from '../../observe/node/kubelet-process.ts';
-import type { Clock } from '../../ports.ts';
-import type { Wakeup } from '../../run/wakeup.ts';
+} from '#agent/decide/eviction/mode.ts';
+import { type TaintEvictionMode, taintEvictionMode } from '#agent/decide/taints/mode.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { loadSetup, type NodeSetup } from '#agent/inputs/node-setup.ts';
+import type { RunParams } from '#agent/inputs/params.ts';
+import { createClients } from '#agent/inputs/pods.ts';
+import { withPublishedKubelet } from '#agent/inputs/published-kubelet.ts';
+import type { RemoteClients } from '#agent/inputs/remote-clients.ts';
+import type { InputRoot } from '#agent/inputs/root.ts';
+import { readNodeFacts } from '#agent/inputs/thresholds.ts';
+import { type WatchedPods, watchedPods } from '#agent/inputs/watched-pods.ts';
+import { WatchedTaints } from '#agent/inputs/watched-taints.ts';
+import type { Io } from '#agent/io.ts';
+import type { PublishedKubelet } from '#agent/model/node.ts';
+import type { Native, NativeUnavailable } from '#agent/native/native.ts';
+import type { KubeletDetector } from '#agent/observe/node/kubelet-process.ts';
+import type { Clock } from '#agent/ports.ts';
+import type { Wakeup } from '#agent/run/wakeup.ts';
+import type { NodeFacts } from '#config/eviction/derived.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import type { SampleTimes } from './sample-times.ts';
 import { loadRunConfiguration, rejectPathsInCgroupfs, settingsInForce } from './settings.ts';

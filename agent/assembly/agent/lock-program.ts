@@ -1,5 +1,5 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { Native } from '../../native/native.ts';
+import type { Native } from '#agent/native/native.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
 
 /** A mapping of a file that is readable and not writable: code and constants (proc_pid_maps(5)). */
 const PROGRAM_MAPPING = /^([0-9a-f]+)-([0-9a-f]+) r-.p \S+ \S+ [1-9]\d* +\//gm;

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import { EXIT, Failure } from '../../exit.ts';
-import { askPublishedKubelet, hasPublishedKubelet } from '../../inputs/published-kubelet.ts';
-import type { PublishedKubelet } from '../../model/node.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { askPublishedKubelet, hasPublishedKubelet } from '#agent/inputs/published-kubelet.ts';
+import type { PublishedKubelet } from '#agent/model/node.ts';
 import type { AgentEnvironment, AgentInputs } from './inputs.ts';
 
 /** A kubelet changes these amounts only when it restarts. A watch would send the whole Node for each of its conditions. */

@@ -11,13 +11,13 @@ export async function loadOptionalParts(daemon: Daemon): Promise<void> {
   await daemon.onEachLoad(async ({ settings, peers, pods }) => {
     const { api, cri } = peers.unavailableReasons;
     if (api === undefined || peers.options.source.kind === 'api') {
-      await import('../../peers/api/api-client.ts');
-      await import('../../act/eviction/evict-api.ts');
+      await import('#agent/peers/api/api-client.ts');
+      await import('#agent/act/eviction/evict-api.ts');
     }
     // `auto` may find a runtime later.
     if (cri === undefined || (pods.isRemote && peers.options.source.kind === 'auto')) {
-      await import('../../peers/cri/cri-client.ts');
-      await import('../../act/eviction/evict-cri.ts');
+      await import('#agent/peers/cri/cri-client.ts');
+      await import('#agent/act/eviction/evict-cri.ts');
     }
     if (settings.mode === 'enforce' && hasSystemd(daemon.env.root))
       await import('../limits/systemd-writer.ts');

@@ -1,9 +1,9 @@
-import { EXIT, type ExitStatus } from '../../exit.ts';
-import type { RunParams } from '../../inputs/params.ts';
-import type { Io } from '../../io.ts';
-import { isNative } from '../../native/native.ts';
-import { health } from '../../report/http/health.ts';
-import { runLoop } from '../../run/loop.ts';
+import { EXIT, type ExitStatus } from '#agent/exit.ts';
+import type { RunParams } from '#agent/inputs/params.ts';
+import type { Io } from '#agent/io.ts';
+import { isNative } from '#agent/native/native.ts';
+import { health } from '#agent/report/http/health.ts';
+import { runLoop } from '#agent/run/loop.ts';
 import { statusOfFailures } from '../limits/write-session.ts';
 import { betweenTicks, mitigationUpdate, readChangedFiles } from './between-ticks.ts';
 import { attachCluster } from './cluster.ts';

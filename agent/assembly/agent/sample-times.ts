@@ -1,5 +1,5 @@
-import type { Signal } from '../../../config/signal.ts';
-import type { Readings } from '../../model/node.ts';
+import type { Readings } from '#agent/model/node.ts';
+import type { Signal } from '#config/signal.ts';
 
 /**
  * Converts the wall-clock times of a summary's samples to monotonic time, so that samples that are not refreshed become

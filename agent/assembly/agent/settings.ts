@@ -1,13 +1,13 @@
-import { isInCgroupFilesystem } from '../../../cgroup/disk/directories.ts';
-import { parseListen } from '../../../config/nodeqos/listen-address.ts';
-import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import { defined } from '../../../config/text/defined.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { type Configuration, loadConfiguration } from '../../inputs/configuration.ts';
-import type { RunParams } from '../../inputs/params.ts';
-import type { InputRoot } from '../../inputs/root.ts';
-import type { Io } from '../../io.ts';
-import type { NodeObject } from '../../model/node.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { type Configuration, loadConfiguration } from '#agent/inputs/configuration.ts';
+import type { RunParams } from '#agent/inputs/params.ts';
+import type { InputRoot } from '#agent/inputs/root.ts';
+import type { Io } from '#agent/io.ts';
+import type { NodeObject } from '#agent/model/node.ts';
+import { isInCgroupFilesystem } from '#cgroup/disk/directories.ts';
+import { parseListen } from '#config/nodeqos/listen-address.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { defined } from '#config/text/defined.ts';
 import type { WritablePaths } from '../limits/write-session.ts';
 
 /** nodeqos.yaml with the command line's overrides applied. */

@@ -1,10 +1,10 @@
 import { Writable } from 'node:stream';
-import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import type { Io } from '../../io.ts';
-import type { EventSink } from '../../ports.ts';
-import { type AuditFailure, openAuditFile } from '../../report/audit/audit-file.ts';
-import { isJournalStream } from '../../report/log/journal-stream.ts';
-import { createLogSink, type LogTarget, syslogLevel } from '../../report/log/log.ts';
+import type { Io } from '#agent/io.ts';
+import type { EventSink } from '#agent/ports.ts';
+import { type AuditFailure, openAuditFile } from '#agent/report/audit/audit-file.ts';
+import { isJournalStream } from '#agent/report/log/journal-stream.ts';
+import { createLogSink, type LogTarget, syslogLevel } from '#agent/report/log/log.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 
 /** The audit log and the log. */
 export interface RunSinks {

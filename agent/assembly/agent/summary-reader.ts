@@ -1,25 +1,25 @@
-import type { TextFile } from '../../../config/finding.ts';
-import { pathSignature } from '../../../config/watch.ts';
 import {
   memoryCapacityIn,
   plausiblePodUsage,
   plausibleReadings,
-} from '../../decide/eviction/signals/plausibility.ts';
-import { withoutHugepages } from '../../decide/eviction/signals/signals.ts';
-import type { ExpectedNode } from '../../decide/node/node-name.ts';
-import { Failure } from '../../exit.ts';
-import type { NodeSetup } from '../../inputs/node-setup.ts';
-import type { RemoteClients } from '../../inputs/remote-clients.ts';
-import { readSummaryText, type WatchedSummary, watchedSummary } from '../../inputs/summary.ts';
-import type { Pod } from '../../model/pod.ts';
-import { readInputFile } from '../../observe/files/input-file.ts';
-import type { SummaryStatistics } from '../../observe/summary/summary.ts';
+} from '#agent/decide/eviction/signals/plausibility.ts';
+import { withoutHugepages } from '#agent/decide/eviction/signals/signals.ts';
+import type { ExpectedNode } from '#agent/decide/node/node-name.ts';
+import { Failure } from '#agent/exit.ts';
+import type { NodeSetup } from '#agent/inputs/node-setup.ts';
+import type { RemoteClients } from '#agent/inputs/remote-clients.ts';
+import { readSummaryText, type WatchedSummary, watchedSummary } from '#agent/inputs/summary.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readInputFile } from '#agent/observe/files/input-file.ts';
+import type { SummaryStatistics } from '#agent/observe/summary/summary.ts';
 import {
   type CachedSummary,
   KUBELET_SAMPLE_AGE_MS,
   type SummaryCache,
-} from '../../peers/kubelet/kubelet-summary.ts';
-import type { Clock, NodeReader, SignalObservation } from '../../ports.ts';
+} from '#agent/peers/kubelet/kubelet-summary.ts';
+import type { Clock, NodeReader, SignalObservation } from '#agent/ports.ts';
+import type { TextFile } from '#config/finding.ts';
+import { pathSignature } from '#config/watch.ts';
 import { SampleTimes } from './sample-times.ts';
 
 /** A source of summaries. Reading never waits. */

@@ -1,6 +1,6 @@
-import { runningPodsOnly } from '../../decide/pods/list-coverage.ts';
-import type { Observation } from '../../model/observation.ts';
-import { TraceRing } from '../../report/trace/trace-ring.ts';
+import { runningPodsOnly } from '#agent/decide/pods/list-coverage.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import { TraceRing } from '#agent/report/trace/trace-ring.ts';
 import type { Daemon } from './daemon.ts';
 
 /** Appends observations to the trace. The returned function gives an error message when a write fails. */

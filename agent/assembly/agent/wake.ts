@@ -1,10 +1,10 @@
-import { configurationPaths } from '../../inputs/configuration.ts';
-import { podPaths } from '../../inputs/pods.ts';
-import { isNative } from '../../native/native.ts';
-import { readConfinement } from '../../observe/agent/confinement.ts';
-import { cgroupWake } from '../../observe/wake/cgroup-events.ts';
-import { pressureWake } from '../../observe/wake/psi.ts';
-import { filesWake, hangupWake, watchReplacedMounts } from '../../observe/wake/reload.ts';
+import { configurationPaths } from '#agent/inputs/configuration.ts';
+import { podPaths } from '#agent/inputs/pods.ts';
+import { isNative } from '#agent/native/native.ts';
+import { readConfinement } from '#agent/observe/agent/confinement.ts';
+import { cgroupWake } from '#agent/observe/wake/cgroup-events.ts';
+import { pressureWake } from '#agent/observe/wake/psi.ts';
+import { filesWake, hangupWake, watchReplacedMounts } from '#agent/observe/wake/reload.ts';
 import type { Daemon } from './daemon.ts';
 
 /** Starts everything that can trigger an early tick: memory pressure, created and removed cgroups, changed files, SIGHUP, a changed Node. */

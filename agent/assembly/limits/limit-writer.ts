@@ -1,10 +1,10 @@
-import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
-import type { Mount } from '../../../cgroup/disk/mount.ts';
-import type { LimitFiles, LimitWriter } from '../../../cgroup/tree/limit-port.ts';
-import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
-import { observeMachine } from '../../observe/node/machine.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
-import { systemClock } from '../../observe/node/system-clock.ts';
+import { observeMachine } from '#agent/observe/node/machine.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { limitFiles } from '#cgroup/disk/limit-files.ts';
+import type { Mount } from '#cgroup/disk/mount.ts';
+import type { LimitFiles, LimitWriter } from '#cgroup/tree/limit-port.ts';
+import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 
 /** `memoryQos.writer`. */
 export type WriterSetting = LimitWriter | 'auto';

@@ -1,10 +1,10 @@
 // All that speaks D-Bus. It is imported only where limits may be set through systemd.
 
-import type { UnitManager } from '../../../cgroup/write/systemd-unit.ts';
-import { SystemBus } from '../../act/systemd/system-bus.ts';
-import { unitManager } from '../../act/systemd/unit-manager.ts';
+import { SystemBus } from '#agent/act/systemd/system-bus.ts';
+import { unitManager } from '#agent/act/systemd/unit-manager.ts';
+import type { UnitManager } from '#cgroup/write/systemd-unit.ts';
 
-export { UnitLimits } from '../../act/systemd/unit-limits.ts';
+export { UnitLimits } from '#agent/act/systemd/unit-limits.ts';
 
 /** The well-known address of the system bus. */
 export const SYSTEM_BUS = '/run/dbus/system_bus_socket';

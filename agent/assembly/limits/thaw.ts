@@ -1,13 +1,13 @@
-import { controlFiles } from '../../../cgroup/disk/control-files.ts';
-import { closeMount, openMount } from '../../../cgroup/disk/mount.ts';
-import { textOf } from '../../../cgroup/tree/file-tree.ts';
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { FrozenRecords } from '../../act/eviction/frozen-records.ts';
-import { PendingFile } from '../../act/eviction/pending-file.ts';
-import { thawLeftBehind } from '../../act/eviction/terminate.ts';
-import { readBootId } from '../../observe/node/machine.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
-import type { CgroupIdentity } from '../../ports.ts';
+import { FrozenRecords } from '#agent/act/eviction/frozen-records.ts';
+import { PendingFile } from '#agent/act/eviction/pending-file.ts';
+import { thawLeftBehind } from '#agent/act/eviction/terminate.ts';
+import { readBootId } from '#agent/observe/node/machine.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import type { CgroupIdentity } from '#agent/ports.ts';
+import { controlFiles } from '#cgroup/disk/control-files.ts';
+import { closeMount, openMount } from '#cgroup/disk/mount.ts';
+import { textOf } from '#cgroup/tree/file-tree.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import type { WritablePaths } from './write-session.ts';
 
 /** A warning for each pod that was found frozen. */

@@ -1,14 +1,14 @@
-import { isInCgroupFilesystem } from '../../../cgroup/disk/directories.ts';
-import { type JournalFile, openJournalFile } from '../../../cgroup/disk/journal-file.ts';
-import { acquireLock, type Lock } from '../../../cgroup/disk/lock-file.ts';
-import { closeMount, type Mount, openMount } from '../../../cgroup/disk/mount.ts';
-import { isFullOrReadOnly, isPermission } from '../../../cgroup/disk/system-error.ts';
-import type { LimitFiles } from '../../../cgroup/tree/limit-port.ts';
-import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import type { Io } from '../../io.ts';
-import { stateDirectoryIn } from '../../observe/agent/state-directory.ts';
-import { readBootId } from '../../observe/node/machine.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
+import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
+import type { Io } from '#agent/io.ts';
+import { stateDirectoryIn } from '#agent/observe/agent/state-directory.ts';
+import { readBootId } from '#agent/observe/node/machine.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import { isInCgroupFilesystem } from '#cgroup/disk/directories.ts';
+import { type JournalFile, openJournalFile } from '#cgroup/disk/journal-file.ts';
+import { acquireLock, type Lock } from '#cgroup/disk/lock-file.ts';
+import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
+import { isFullOrReadOnly, isPermission } from '#cgroup/disk/system-error.ts';
+import type { LimitFiles } from '#cgroup/tree/limit-port.ts';
 import { nodeLimits, type WriterSetting } from './limit-writer.ts';
 
 /** The cgroup mount and the state directory of a writable root. */

@@ -1,24 +1,20 @@
 // Reads the usage that `protection: safe` follows under TieredReservation or Hard, as seldom as the node allows.
 
-import { STEPS } from '../../../cgroup/memory-qos/followed.ts';
+import { STEPS } from '#cgroup/memory-qos/followed.ts';
 import {
   type FollowedNode,
   followNode,
   nextChangeMs,
   type PodReading,
   type ProtectedPod,
-} from '../../../cgroup/memory-qos/followed-node.ts';
-import {
-  type FollowedValues,
-  followedValues,
-  protectedPod,
-} from '../../../cgroup/memory-qos/followed-values.ts';
-import { mostLentBytes } from '../../../cgroup/memory-qos/loans.ts';
-import type { DesiredValue, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
-import { type CacheUse, idleBytes, parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { parseCounter } from '../../../cgroup/tree/parse.ts';
-import { greatest, least } from '../../../config/numbers/bytes.ts';
+} from '#cgroup/memory-qos/followed-node.ts';
+import { type FollowedValues, followedValues, protectedPod } from '#cgroup/memory-qos/followed-values.ts';
+import { mostLentBytes } from '#cgroup/memory-qos/loans.ts';
+import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import { type CacheUse, idleBytes, parseCacheUse } from '#cgroup/memory-qos/need.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
 import { isAtRest, MIN_NOISE_BYTES, readCacheUse } from './rest.ts';
 
 /** On a node whose memory rests, the pods are read this often. So is the memory.stat of a pod that rests. */

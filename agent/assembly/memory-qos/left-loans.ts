@@ -1,12 +1,12 @@
 // Under `protect`, nodeqos 0.3.0 lent memory.min to pods, and left it in place when it was killed.
 
-import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
-import { readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
-import { openLoans } from '../../../cgroup/write/loans.ts';
-import { takeBack } from '../../act/memory-qos/take-back.ts';
-import { Failure } from '../../exit.ts';
-import { salvagedForUndo } from '../../inputs/configuration.ts';
-import { readBootId } from '../../observe/node/machine.ts';
+import { takeBack } from '#agent/act/memory-qos/take-back.ts';
+import { Failure } from '#agent/exit.ts';
+import { salvagedForUndo } from '#agent/inputs/configuration.ts';
+import { readBootId } from '#agent/observe/node/machine.ts';
+import { readJournalFile } from '#cgroup/disk/journal-file.ts';
+import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
+import { openLoans } from '#cgroup/write/loans.ts';
 import type { AgentEnvironment } from '../agent/inputs.ts';
 import { withWriteSession, writablePaths } from '../limits/write-session.ts';
 

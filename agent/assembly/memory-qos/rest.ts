@@ -1,7 +1,7 @@
 // One reading of a parent tells whether its pods or services need to be read at all.
-import { type CacheUse, parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { greatest, MIB } from '../../../config/numbers/bytes.ts';
+import { type CacheUse, parseCacheUse } from '#cgroup/memory-qos/need.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { greatest, MIB } from '#config/numbers/bytes.ts';
 
 /** Ignore changes below 1/256 of a cgroup's usage or 4Mi, whichever is larger. */
 const NOISE_DIVISOR = 256n;

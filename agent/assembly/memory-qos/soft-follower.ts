@@ -1,12 +1,12 @@
-import type { DesiredValue, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
-import type { CacheUse } from '../../../cgroup/memory-qos/need.ts';
-import { planServices, type ServicePlan } from '../../../cgroup/memory-qos/services.ts';
-import { softParents } from '../../../cgroup/memory-qos/soft-parents.ts';
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { parseCounter } from '../../../cgroup/tree/parse.ts';
-import { isSafeSoft } from '../../../config/policy.ts';
-import { protectedServices, type ServiceNode } from '../../decide/memory-qos/service-plan.ts';
-import { hasRoom } from '../../decide/memory-qos/spare.ts';
+import { protectedServices, type ServiceNode } from '#agent/decide/memory-qos/service-plan.ts';
+import { hasRoom } from '#agent/decide/memory-qos/spare.ts';
+import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import type { CacheUse } from '#cgroup/memory-qos/need.ts';
+import { planServices, type ServicePlan } from '#cgroup/memory-qos/services.ts';
+import { softParents } from '#cgroup/memory-qos/soft-parents.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
+import { isSafeSoft } from '#config/policy.ts';
 import { isAtRest, readCacheUse } from './rest.ts';
 
 type Values = readonly DesiredValue[];

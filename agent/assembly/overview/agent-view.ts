@@ -1,7 +1,7 @@
-import type { OverviewInputs } from '../../decide/overview/overview.ts';
-import type { NodeOverview } from '../../model/overview.ts';
-import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
-import type { Clock, NodeReader } from '../../ports.ts';
+import type { OverviewInputs } from '#agent/decide/overview/overview.ts';
+import type { NodeOverview } from '#agent/model/overview.ts';
+import type { Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
+import type { Clock, NodeReader } from '#agent/ports.ts';
 import type { Daemon } from '../agent/daemon.ts';
 import { OverviewSeries } from './series.ts';
 

@@ -1,13 +1,13 @@
-import { Forecaster } from '../../decide/forecast/forecaster.ts';
-import { nodeOverview, type OverviewInputs, overviewSample } from '../../decide/overview/overview.ts';
-import { countedObservation } from '../../decide/overview/queue.ts';
-import { type Sample, withOverviewSample } from '../../decide/overview/rates.ts';
-import type { NodeSetup } from '../../inputs/node-setup.ts';
-import type { Forecast } from '../../model/forecast.ts';
-import type { NodeOverview } from '../../model/overview.ts';
-import { AuditTail } from '../../observe/overview/audit-tail.ts';
-import { readMemoryTree } from '../../observe/overview/memory-tree.ts';
-import { ContainerWatch } from '../../observe/sizing/container-watch.ts';
+import { Forecaster } from '#agent/decide/forecast/forecaster.ts';
+import { nodeOverview, type OverviewInputs, overviewSample } from '#agent/decide/overview/overview.ts';
+import { countedObservation } from '#agent/decide/overview/queue.ts';
+import { type Sample, withOverviewSample } from '#agent/decide/overview/rates.ts';
+import type { NodeSetup } from '#agent/inputs/node-setup.ts';
+import type { Forecast } from '#agent/model/forecast.ts';
+import type { NodeOverview } from '#agent/model/overview.ts';
+import { AuditTail } from '#agent/observe/overview/audit-tail.ts';
+import { readMemoryTree } from '#agent/observe/overview/memory-tree.ts';
+import { ContainerWatch } from '#agent/observe/sizing/container-watch.ts';
 
 /** Shorter than the agent's window: somebody is waiting, and a wrong forecast here raises no alarm. */
 const FORECAST_WINDOW_MS = 18_000;

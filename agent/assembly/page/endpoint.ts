@@ -1,8 +1,8 @@
 import type { RequestListener } from 'node:http';
-import { countedReadings } from '../../decide/eviction/signals/accounting.ts';
-import { type HttpEndpoint, type Server, startListener } from '../../report/http/server.ts';
-import { CHART_SAMPLES, MemoryHistory, memorySample } from '../../report/page/history.ts';
-import { DecisionRecorder } from '../../report/page/recorder.ts';
+import { countedReadings } from '#agent/decide/eviction/signals/accounting.ts';
+import { type HttpEndpoint, type Server, startListener } from '#agent/report/http/server.ts';
+import { CHART_SAMPLES, MemoryHistory, memorySample } from '#agent/report/page/history.ts';
+import { DecisionRecorder } from '#agent/report/page/recorder.ts';
 import type { Daemon } from '../agent/daemon.ts';
 import type { OverviewReader } from '../overview/agent-view.ts';
 

@@ -1,6 +1,6 @@
-import type { DecisionInputs } from '../../decide/overview/queue.ts';
-import { simulateShortage } from '../../decide/overview/shortage.ts';
-import type { PredictedEviction, ShortageOutcome } from '../../model/page.ts';
+import type { DecisionInputs } from '#agent/decide/overview/queue.ts';
+import { simulateShortage } from '#agent/decide/overview/shortage.ts';
+import type { PredictedEviction, ShortageOutcome } from '#agent/model/page.ts';
 
 /** Runs the simulation to its end. `pause` is awaited after each eviction. */
 export async function shortageOutcome(

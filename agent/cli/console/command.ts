@@ -1,6 +1,6 @@
 import type { InferredOptionTypes, Options } from 'yargs';
-import type { ExitStatus } from '../../exit.ts';
-import type { Io } from '../../io.ts';
+import type { ExitStatus } from '#agent/exit.ts';
+import type { Io } from '#agent/io.ts';
 
 type OptionTable = Readonly<Record<string, Options>>;
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { emitKeypressEvents, type Key } from 'node:readline';
-import type { Keyboard, TerminalListener } from '../../io.ts';
+import type { Keyboard, TerminalListener } from '#agent/io.ts';
 
 /** Reports the keys and resizes of the process's terminal. */
 export function openKeyboard(owner: NodeJS.Process, listener: TerminalListener): Keyboard {

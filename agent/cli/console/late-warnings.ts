@@ -1,5 +1,5 @@
-import type { Io } from '../../io.ts';
-import { visible } from '../../text/visible.ts';
+import type { Io } from '#agent/io.ts';
+import { visible } from '#agent/text/visible.ts';
 import { fold } from './wrap.ts';
 
 /** Holds warnings back until the answer is printed, so that they neither bury it nor scroll away above a long one. */

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { isManifestName, parseSourceName } from '../../observe/pods/source-name.ts';
+import { isManifestName, parseSourceName } from '#agent/observe/pods/source-name.ts';
 
 interface PodArguments {
   /** The command line with one value for each `--pods`. */

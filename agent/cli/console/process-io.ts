@@ -1,7 +1,7 @@
 import { fstatSync, writeFileSync } from 'node:fs';
-import type { Io } from '../../io.ts';
-import { isJournalStream } from '../../report/log/journal-stream.ts';
-import { visible } from '../../text/visible.ts';
+import type { Io } from '#agent/io.ts';
+import { isJournalStream } from '#agent/report/log/journal-stream.ts';
+import { visible } from '#agent/text/visible.ts';
 import { StopSignals } from './stop-signals.ts';
 
 /** Warnings name pods, and an agent sees new pods for months. */

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import { type SignalControl } from '../../io.ts';
-import { SlowInput, withQuickInputsOnly } from '../../observe/files/slow-input.ts';
+import { type SignalControl } from '#agent/io.ts';
+import { SlowInput, withQuickInputsOnly } from '#agent/observe/files/slow-input.ts';
 
 const NAMES = ['SIGINT', 'SIGTERM'] as const;
 /** From a caught signal to the end of the process, whatever it still waits for. */

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
-import { EXIT, Failure } from '../../exit.ts';
-import { isManifestName } from '../../observe/pods/source-name.ts';
-import { likelyWord } from '../../text/near-names.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { isManifestName } from '#agent/observe/pods/source-name.ts';
+import { likelyWord } from '#agent/text/near-names.ts';
 import { type AnyCommand, type Command, commandName } from './command.ts';
 
 type OptionsOf = Pick<Command, 'options'>;

@@ -1,6 +1,6 @@
-import type { Signal, Threshold } from '../../../config/signal.ts';
-import type { EvictionCause, Kill } from '../../model/eviction.ts';
-import type { Pod } from '../../model/pod.ts';
+import type { EvictionCause, Kill } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 import {
   bytesLeft,
   MEMORY_SIGNALS,

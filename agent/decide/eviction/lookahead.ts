@@ -1,11 +1,12 @@
 // eviction.lookahead: evicts a leaking pod shortly before it takes the node below a hard threshold. The threshold is not met,
 // so there is no node condition and no minimum reclaim, and no other pod pays for the prediction.
-import { least } from '../../../config/numbers/bytes.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import type { PressureOrder } from '../../model/eviction.ts';
-import type { Readings, SignalReading } from '../../model/node.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { Pod } from '../../model/pod.ts';
+
+import type { PressureOrder } from '#agent/model/eviction.ts';
+import type { Readings, SignalReading } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { least } from '#config/numbers/bytes.ts';
+import type { Threshold } from '#config/signal.ts';
 import { chooseEvictions } from './choose.ts';
 import { risesBehind } from './growth/rise.ts';
 import { roomToLimitBytes } from './growth/samples.ts';

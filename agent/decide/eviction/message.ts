@@ -1,15 +1,15 @@
-import { amountIn } from '../../../config/numbers/percent.ts';
+import type { PressureOrder } from '#agent/model/eviction.ts';
+import type { SignalAmounts } from '#agent/model/node.ts';
+import type { Container, Pod, PodUsage } from '#agent/model/pod.ts';
+import { amountIn } from '#config/numbers/percent.ts';
 import {
   compareQuantities,
   formatQuantity,
   type Quantity,
   quantityOf,
   ZERO,
-} from '../../../config/numbers/quantity.ts';
-import type { Signal, Threshold } from '../../../config/signal.ts';
-import type { PressureOrder } from '../../model/eviction.ts';
-import type { SignalAmounts } from '../../model/node.ts';
-import type { Container, Pod, PodUsage } from '../../model/pod.ts';
+} from '#config/numbers/quantity.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 import { type Compatibility, rankingRequest } from '../pods/resources.ts';
 import { availableInForce } from './signals/own-pages.ts';
 import { type StarvedResource, starvedResource } from './signals/usage.ts';

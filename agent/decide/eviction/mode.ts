@@ -1,6 +1,6 @@
-import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import type { AgentMode } from '../../model/agent-event.ts';
-import { isClusterSource } from '../../model/pod.ts';
+import type { AgentMode } from '#agent/model/agent-event.ts';
+import { isClusterSource } from '#agent/model/pod.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 
 /** Whether evictions are enforced, and if not, why. */
 export interface EvictionMode {

@@ -1,4 +1,4 @@
-import type { PressureOrder } from '../../model/eviction.ts';
+import type { PressureOrder } from '#agent/model/eviction.ts';
 import { isOverdue } from './pending/pending.ts';
 import { isMet } from './thresholds/thresholds.ts';
 import type { Context } from './verdict/context.ts';

@@ -1,3 +1,8 @@
+import type { PressureOrder, StorageLimit } from '#agent/model/eviction.ts';
+import type { FilesystemLayout } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { ContainerStorage, ContainerType, Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
+import { byText, orderedBy } from '#agent/text/ordered-by.ts';
 import {
   addQuantities,
   compareQuantities,
@@ -7,12 +12,7 @@ import {
   quantityOf,
   quantityToInteger,
   ZERO,
-} from '../../../config/numbers/quantity.ts';
-import type { PressureOrder, StorageLimit } from '../../model/eviction.ts';
-import type { FilesystemLayout } from '../../model/node.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { ContainerStorage, ContainerType, Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
-import { byText, orderedBy } from '../../text/ordered-by.ts';
+} from '#config/numbers/quantity.ts';
 import { oncePerPod } from '../pods/per-pod.ts';
 import { isFinished } from '../pods/pod.ts';
 import { aggregateResource, type Compatibility, withClaimed } from '../pods/resources.ts';

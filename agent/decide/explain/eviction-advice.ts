@@ -1,9 +1,9 @@
-import { MIB } from '../../../config/numbers/bytes.ts';
-import type { Signal } from '../../../config/signal.ts';
-import type { EvictionCandidate, Promoter, StorageLimit } from '../../model/eviction.ts';
-import type { Taint } from '../../model/node.ts';
-import type { RecordedEviction, RecordedShortage } from '../../model/recorded-eviction.ts';
-import { humanBytes } from '../../text/human.ts';
+import type { EvictionCandidate, Promoter, StorageLimit } from '#agent/model/eviction.ts';
+import type { Taint } from '#agent/model/node.ts';
+import type { RecordedEviction, RecordedShortage } from '#agent/model/recorded-eviction.ts';
+import { humanBytes } from '#agent/text/human.ts';
+import { MIB } from '#config/numbers/bytes.ts';
+import type { Signal } from '#config/signal.ts';
 import { evictionOrder, type RankKeys } from '../eviction/ranking/rank.ts';
 import { isInBytes, type StarvedResource, starvedResource } from '../eviction/signals/usage.ts';
 import { podName } from '../pods/pod.ts';

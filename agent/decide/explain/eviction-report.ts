@@ -1,8 +1,8 @@
-import { amountIn } from '../../../config/numbers/percent.ts';
-import type { Signal } from '../../../config/signal.ts';
-import type { RecordedEviction, RecordedShortage } from '../../model/recorded-eviction.ts';
-import { humanBytes, humanDuration } from '../../text/human.ts';
-import { withoutFullStop } from '../../text/sentences.ts';
+import type { RecordedEviction, RecordedShortage } from '#agent/model/recorded-eviction.ts';
+import { humanBytes, humanDuration } from '#agent/text/human.ts';
+import { withoutFullStop } from '#agent/text/sentences.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Signal } from '#config/signal.ts';
 import { amountText, type StarvedResource, starvedResource, valueText } from '../eviction/signals/usage.ts';
 import { podName } from '../pods/pod.ts';
 import { type EvictionAdvice, evictionAdvice, victimOf } from './eviction-advice.ts';

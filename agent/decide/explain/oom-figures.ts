@@ -1,7 +1,7 @@
-import type { OomKill } from '../../model/agent-event.ts';
-import type { GrownPod, OomFigures } from '../../model/oom.ts';
-import { counted, humanBytes, humanDuration } from '../../text/human.ts';
-import { listed, withoutFullStop } from '../../text/sentences.ts';
+import type { OomKill } from '#agent/model/agent-event.ts';
+import type { GrownPod, OomFigures } from '#agent/model/oom.ts';
+import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
+import { listed, withoutFullStop } from '#agent/text/sentences.ts';
 import { podName } from '../pods/pod.ts';
 
 /** The figures of an OOM kill as sentences, for the log, the Event and `explain`. */

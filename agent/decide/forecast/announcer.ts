@@ -1,5 +1,5 @@
-import type { ThresholdStatus } from '../../model/eviction.ts';
-import type { Forecast, ForecastNotice } from '../../model/forecast.ts';
+import type { ThresholdStatus } from '#agent/model/eviction.ts';
+import type { Forecast, ForecastNotice } from '#agent/model/forecast.ts';
 import type { ForecastRules } from './forecaster.ts';
 
 /** A warning stands until the threshold is this many horizons away, so that it does not flap. */

@@ -1,6 +1,6 @@
-import type { Signal } from '../../../config/signal.ts';
-import type { Forecast, ForecastEntry, ForecastNotice } from '../../model/forecast.ts';
-import { humanDuration } from '../../text/human.ts';
+import type { Forecast, ForecastEntry, ForecastNotice } from '#agent/model/forecast.ts';
+import { humanDuration } from '#agent/text/human.ts';
+import type { Signal } from '#config/signal.ts';
 import { amountText, valueText } from '../eviction/signals/usage.ts';
 
 export function forecastEntry({ threshold: { signal, type, value }, ...rest }: Forecast): ForecastEntry {

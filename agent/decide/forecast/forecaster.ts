@@ -1,8 +1,8 @@
-import { amountIn } from '../../../config/numbers/percent.ts';
-import type { Signal, Threshold } from '../../../config/signal.ts';
-import type { Forecast } from '../../model/forecast.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { UsageByUid } from '../../model/pod.ts';
+import type { Forecast } from '#agent/model/forecast.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { UsageByUid } from '#agent/model/pod.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 import type { MemoryAccounting } from '../eviction/signals/accounting.ts';
 import { NOISE_BYTES } from '../eviction/signals/memory-trend.ts';
 import { usable } from '../eviction/signals/own-pages.ts';

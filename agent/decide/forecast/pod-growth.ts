@@ -1,6 +1,6 @@
-import type { GrowingPod } from '../../model/forecast.ts';
-import type { Pod, UsageByUid } from '../../model/pod.ts';
-import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
+import type { GrowingPod } from '#agent/model/forecast.ts';
+import type { Pod, UsageByUid } from '#agent/model/pod.ts';
+import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import { residentOnly } from '../eviction/signals/accounting.ts';
 import { type MeasureRules, measuredUsage, starvedResource } from '../eviction/signals/usage.ts';
 import { podKey, usageOf } from '../eviction/state/state.ts';

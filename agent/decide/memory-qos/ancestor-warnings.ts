@@ -1,8 +1,8 @@
-import type { Shortfall } from '../../../cgroup/memory-qos/ancestors.ts';
-import type { Warning } from '../../../cgroup/warning.ts';
-import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
-import { humanLimit } from '../../text/human.ts';
-import { shellWord } from '../../text/shell-word.ts';
+import { humanLimit } from '#agent/text/human.ts';
+import { shellWord } from '#agent/text/shell-word.ts';
+import type { Shortfall } from '#cgroup/memory-qos/ancestors.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 
 const PROPERTIES = { 'memory.min': 'MemoryMin', 'memory.low': 'MemoryLow' } as const;
 

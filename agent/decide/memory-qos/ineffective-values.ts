@@ -1,16 +1,11 @@
 // Values that a container is meant to have and that cannot reach its processes.
 
-import { containerValues, podValues } from '../../../cgroup/memory-qos/desired.ts';
-import type { DesiredValue, QosContainer, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
-import { textOf } from '../../../cgroup/tree/file-tree.ts';
-import {
-  compareLimits,
-  isProtectionFile,
-  type MemoryFile,
-  parseLimit,
-} from '../../../cgroup/tree/memory-files.ts';
-import { childCgroups, hasProcesses, type PlacementTree } from '../../../cgroup/tree/placement.ts';
-import type { Warning } from '../../../cgroup/warning.ts';
+import { containerValues, podValues } from '#cgroup/memory-qos/desired.ts';
+import type { DesiredValue, QosContainer, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import { textOf } from '#cgroup/tree/file-tree.ts';
+import { compareLimits, isProtectionFile, type MemoryFile, parseLimit } from '#cgroup/tree/memory-files.ts';
+import { childCgroups, hasProcesses, type PlacementTree } from '#cgroup/tree/placement.ts';
+import type { Warning } from '#cgroup/warning.ts';
 import { podName } from '../pods/pod.ts';
 
 interface Context {

@@ -1,6 +1,6 @@
-import { isGateOn } from '../../../config/kubelet/gates.ts';
-import type { CgroupDriver, KubeletSettings } from '../../../config/kubelet/settings.ts';
-import { DEFAULT_MINOR, rulesMinor } from '../../../config/kubelet/version.ts';
+import { isGateOn } from '#config/kubelet/gates.ts';
+import type { CgroupDriver, KubeletSettings } from '#config/kubelet/settings.ts';
+import { DEFAULT_MINOR, rulesMinor } from '#config/kubelet/version.ts';
 
 type GateSettings = Pick<KubeletSettings, 'version' | 'memoryQosGateStatedTrue' | 'memoryQosGateStatedFalse'>;
 

@@ -1,14 +1,15 @@
 // memory.high lies below the limit that the kernel enforces. One that is derived from a lower limit holds a container far
 // below what it may use, and already does use.
-import type { QosContainer, QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
-import { containerHigh, podHigh } from '../../../cgroup/memory-qos/throttling-overrides.ts';
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import { podWarning, type Warning } from '../../../cgroup/warning.ts';
-import { isPositive, type Quantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
-import { defined } from '../../../config/text/defined.ts';
-import type { Pod, ResourceRequirements, StatusRequests } from '../../model/pod.ts';
-import { humanBytes } from '../../text/human.ts';
+
+import type { Pod, ResourceRequirements, StatusRequests } from '#agent/model/pod.ts';
+import { humanBytes } from '#agent/text/human.ts';
+import type { QosContainer, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import { containerHigh, podHigh } from '#cgroup/memory-qos/throttling-overrides.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { parseLimit } from '#cgroup/tree/memory-files.ts';
+import { podWarning, type Warning } from '#cgroup/warning.ts';
+import { isPositive, type Quantity, quantityToInteger } from '#config/numbers/quantity.ts';
+import { defined } from '#config/text/defined.ts';
 import { podLevelWithStatus, unclaimedLimits } from '../pods/allocated.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';

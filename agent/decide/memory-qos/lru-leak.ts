@@ -1,7 +1,7 @@
 // When the whole node is short, the multi-generational LRU takes cgroups in turn. It postpones one that is within its memory.low
 // once, and then reclaims it, however much unprotected cache is left (kernel: shrink_one in mm/vmscan.c).
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import type { MemoryQosPolicy } from '../../../config/policy.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
 import type { PlannedMachine } from './plan-inputs.ts';
 
 type Kernel = Pick<PlannedMachine, 'lru' | 'kernelRelease'>;

@@ -1,25 +1,25 @@
+import type { Lru } from '#agent/model/node.ts';
+import { counted } from '#agent/text/human.ts';
 import {
   absoluteAllocatableBytes,
   reservedCgroups,
   statusAllocatableBytes,
-} from '../../../cgroup/memory-qos/allocatable.ts';
-import { protectionClaims, shortfalls } from '../../../cgroup/memory-qos/ancestors.ts';
-import { desiredMemoryQos } from '../../../cgroup/memory-qos/desired.ts';
-import { type EffectiveProtection, effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
-import type { DesiredValue, QosInputs } from '../../../cgroup/memory-qos/model.ts';
-import { type Plan, planEntries, planOptionalEntries, summarize } from '../../../cgroup/plan/diff.ts';
-import { isPostponed, raisesOnly } from '../../../cgroup/plan/postponed-lowerings.ts';
-import { isOptionalFile, isProtectionFile, type Limit } from '../../../cgroup/tree/memory-files.ts';
-import type { CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { withRestoredValues } from '../../../cgroup/write/restored-values.ts';
-import { withServiceFloor } from '../../../cgroup/write/service-floors.ts';
-import { API_VERSION } from '../../../config/api-version.ts';
-import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
-import type { MemoryQosPolicy } from '../../../config/policy.ts';
-import { defined } from '../../../config/text/defined.ts';
-import type { Lru } from '../../model/node.ts';
-import { counted } from '../../text/human.ts';
+} from '#cgroup/memory-qos/allocatable.ts';
+import { protectionClaims, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
+import { desiredMemoryQos } from '#cgroup/memory-qos/desired.ts';
+import { type EffectiveProtection, effectiveProtection } from '#cgroup/memory-qos/effective.ts';
+import type { DesiredValue, QosInputs } from '#cgroup/memory-qos/model.ts';
+import { type Plan, planEntries, planOptionalEntries, summarize } from '#cgroup/plan/diff.ts';
+import { isPostponed, raisesOnly } from '#cgroup/plan/postponed-lowerings.ts';
+import { isOptionalFile, isProtectionFile, type Limit } from '#cgroup/tree/memory-files.ts';
+import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { withRestoredValues } from '#cgroup/write/restored-values.ts';
+import { withServiceFloor } from '#cgroup/write/service-floors.ts';
+import { API_VERSION } from '#config/api-version.ts';
+import type { CgroupDriver } from '#config/kubelet/settings.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
+import { defined } from '#config/text/defined.ts';
 import { ancestorWarnings } from './ancestor-warnings.ts';
 import { ineffectiveValueWarnings } from './ineffective-values.ts';
 import { withCgroupLimits } from './limits-in-force.ts';

@@ -1,10 +1,10 @@
-import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import { toKernelLimit } from '../../../cgroup/tree/memory-files.ts';
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import type { MemoryQosPolicy } from '../../../config/policy.ts';
-import type { Pod } from '../../model/pod.ts';
-import { humanBytes } from '../../text/human.ts';
-import { truncatedList } from '../../text/sentences.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { humanBytes } from '#agent/text/human.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
+import { toKernelLimit } from '#cgroup/tree/memory-files.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
 import { overrideOf } from '../overrides/resolve.ts';
 import { podName } from '../pods/pod.ts';
 import { podMemoryLimitBytes } from '../pods/resources.ts';

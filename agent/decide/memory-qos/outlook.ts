@@ -1,9 +1,9 @@
-import { neededBytes, wouldStall } from '../../../cgroup/memory-qos/stall.ts';
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { parseCounter } from '../../../cgroup/tree/parse.ts';
-import type { MemoryUse } from '../../model/memory-use.ts';
-import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
+import type { MemoryUse } from '#agent/model/memory-use.ts';
+import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
+import { neededBytes, wouldStall } from '#cgroup/memory-qos/stall.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
 import { ownerName } from '../pods/pod.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 

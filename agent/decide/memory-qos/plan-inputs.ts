@@ -1,14 +1,14 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import type { CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import type { Warning } from '../../../cgroup/warning.ts';
-import type { Journal } from '../../../cgroup/write/journal.ts';
-import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
-import type { MemoryQosPolicy } from '../../../config/policy.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import type { ReportedMemory } from '../../model/memory-use.ts';
-import type { Lru, Nesting, NodeObject } from '../../model/node.ts';
-import type { Pod } from '../../model/pod.ts';
+import type { ReportedMemory } from '#agent/model/memory-use.ts';
+import type { Lru, Nesting, NodeObject } from '#agent/model/node.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import type { Journal } from '#cgroup/write/journal.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
+import type { Threshold } from '#config/signal.ts';
 
 /** What the plan needs of the machine; a field that is absent is not known. */
 export interface PlannedMachine {

@@ -1,16 +1,16 @@
-import type { QosContainer, QosPod } from '../../../cgroup/memory-qos/model.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import type { Container, Pod, QosClass } from '#agent/model/pod.ts';
+import type { QosContainer, QosPod } from '#cgroup/memory-qos/model.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import {
   hasProcesses,
   type PlacementTree,
   processCgroup,
   soleOccupiedCgroup,
-} from '../../../cgroup/tree/placement.ts';
-import { RUNTIMES } from '../../../cgroup/tree/runtimes.ts';
-import type { CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import { podWarning, type Warning } from '../../../cgroup/warning.ts';
-import type { OverrideSettings } from '../../../config/nodeqos/overrides.ts';
-import type { Container, Pod, QosClass } from '../../model/pod.ts';
+} from '#cgroup/tree/placement.ts';
+import { RUNTIMES } from '#cgroup/tree/runtimes.ts';
+import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import { podWarning, type Warning } from '#cgroup/warning.ts';
+import type { OverrideSettings } from '#config/nodeqos/overrides.ts';
 import { limitOverrides } from '../overrides/resolve.ts';
 import { comparePods, isCritical, podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';

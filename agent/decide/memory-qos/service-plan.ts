@@ -1,8 +1,8 @@
-import type { QosInputs } from '../../../cgroup/memory-qos/model.ts';
-import { planServices, type ServicePlan } from '../../../cgroup/memory-qos/services.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { serviceCgroups } from '../../../cgroup/tree/service-cgroups.ts';
-import { type Warning, warning } from '../../../cgroup/warning.ts';
+import type { QosInputs } from '#cgroup/memory-qos/model.ts';
+import { planServices, type ServicePlan } from '#cgroup/memory-qos/services.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
 export type ServiceNode = Pick<PlanInputs, 'policy' | 'layout' | 'kubelet'>;

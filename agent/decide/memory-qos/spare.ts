@@ -1,7 +1,7 @@
-import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
-import { amountIn } from '../../../config/numbers/percent.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import type { Readings } from '../../model/node.ts';
+import type { Readings } from '#agent/model/node.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Threshold } from '#config/signal.ts';
 import { MEMORY_SIGNALS } from '../eviction/signals/memory-trend.ts';
 
 /** Where no threshold is higher: the kubelet's default. */

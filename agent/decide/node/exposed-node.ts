@@ -1,5 +1,5 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import type { Nesting } from '../../model/node.ts';
+import type { Nesting } from '#agent/model/node.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 
 /** In the parts that `doctor` shows apart. */
 export const EXPOSED = {

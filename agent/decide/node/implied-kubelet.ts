@@ -1,11 +1,12 @@
 // A kubelet's configuration, held against its Node: allocatable is capacity less huge pages, reservations and the hard threshold.
-import { absoluteAllocatableBytes, statusAllocatableBytes } from '../../../cgroup/memory-qos/allocatable.ts';
-import { allocatableCopies, readThresholds, sortThresholds } from '../../../config/eviction/thresholds.ts';
-import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
-import { greatest, MIB, roundedUpTo } from '../../../config/numbers/bytes.ts';
-import { quantityOf } from '../../../config/numbers/quantity.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import type { PublishedMemory } from '../../model/node.ts';
+
+import type { PublishedMemory } from '#agent/model/node.ts';
+import { absoluteAllocatableBytes, statusAllocatableBytes } from '#cgroup/memory-qos/allocatable.ts';
+import { allocatableCopies, readThresholds, sortThresholds } from '#config/eviction/thresholds.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import { greatest, MIB, roundedUpTo } from '#config/numbers/bytes.ts';
+import { quantityOf } from '#config/numbers/quantity.ts';
+import type { Threshold } from '#config/signal.ts';
 
 /** The memory that a kubelet keeps from pods. */
 export interface Withheld {

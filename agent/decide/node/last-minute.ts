@@ -1,11 +1,11 @@
 // What the containers' samples say of the minute before an OOM kill or an eviction.
 
-import { greatest, MIB } from '../../../config/numbers/bytes.ts';
-import { MINUTE_MS } from '../../../config/numbers/duration.ts';
-import type { OomKill } from '../../model/agent-event.ts';
-import type { GrownPod, OomFigures } from '../../model/oom.ts';
-import type { WatchedContainer } from '../../model/sizing.ts';
-import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
+import type { OomKill } from '#agent/model/agent-event.ts';
+import type { GrownPod, OomFigures } from '#agent/model/oom.ts';
+import type { WatchedContainer } from '#agent/model/sizing.ts';
+import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
+import { greatest, MIB } from '#config/numbers/bytes.ts';
+import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { podKey } from '../eviction/state/state.ts';
 import { podName } from '../pods/pod.ts';
 import { memoryLimitBytes } from '../pods/resources.ts';

@@ -1,5 +1,5 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import type { CgroupDriver } from '../../../config/kubelet/settings.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import type { CgroupDriver } from '#config/kubelet/settings.ts';
 
 /** Why the kubelet's pods are not, or not all, in the kubepods that nodeqos uses. */
 export type Misplaced =

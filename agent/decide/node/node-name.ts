@@ -1,4 +1,4 @@
-import type { Pod } from '../../model/pod.ts';
+import type { Pod } from '#agent/model/pod.ts';
 
 /** The sources of a node's name. */
 export interface NodeNaming {

@@ -1,6 +1,6 @@
-import type { Amount, NodeCondition, Signal, ThresholdBasis } from '../../../config/signal.ts';
-import type { Readings, SignalAmounts, Taint } from '../../model/node.ts';
-import { byText } from '../../text/ordered-by.ts';
+import type { Readings, SignalAmounts, Taint } from '#agent/model/node.ts';
+import { byText } from '#agent/text/ordered-by.ts';
+import type { Amount, NodeCondition, Signal, ThresholdBasis } from '#config/signal.ts';
 import { amountsOf } from '../eviction/signals/accounting.ts';
 
 /** One observed signal. Bytes, or a count. */

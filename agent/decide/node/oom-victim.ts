@@ -1,7 +1,7 @@
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { CRUN_SUBGROUP } from '../../../cgroup/tree/runtimes.ts';
-import type { OomKill } from '../../model/agent-event.ts';
-import type { Container, Pod, QosClass } from '../../model/pod.ts';
+import type { OomKill } from '#agent/model/agent-event.ts';
+import type { Container, Pod, QosClass } from '#agent/model/pod.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { CRUN_SUBGROUP } from '#cgroup/tree/runtimes.ts';
 import { isFinished } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 

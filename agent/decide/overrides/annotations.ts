@@ -1,13 +1,13 @@
+import { ANNOTATION_PREFIX, type Pod } from '#agent/model/pod.ts';
 import {
   EVICT_VALUES,
   type OverrideName,
   type OverrideSettings,
   type OverrideValues,
   PROTECTIONS,
-} from '../../../config/nodeqos/overrides.ts';
-import { parseSizeOrMax } from '../../../config/nodeqos/value-schemas.ts';
-import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import { ANNOTATION_PREFIX, type Pod } from '../../model/pod.ts';
+} from '#config/nodeqos/overrides.ts';
+import { parseSizeOrMax } from '#config/nodeqos/value-schemas.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 
 interface Syntax<T> {
   /** Completes "write ...". */

@@ -1,3 +1,4 @@
+import { ANNOTATION_PREFIX, type Pod } from '#agent/model/pod.ts';
 import type {
   Override,
   OverrideName,
@@ -5,8 +6,7 @@ import type {
   OverrideSettings,
   OverrideValues,
   PodOverrides,
-} from '../../../config/nodeqos/overrides.ts';
-import { ANNOTATION_PREFIX, type Pod } from '../../model/pod.ts';
+} from '#config/nodeqos/overrides.ts';
 import { readAnnotation } from './annotations.ts';
 
 /** The override in force: from the last matching rule that sets it, else from a valid and allowed annotation. */

@@ -1,10 +1,10 @@
-import { whyUnusableHigh } from '../../../cgroup/memory-qos/throttling-overrides.ts';
-import { podWarning, type Warning } from '../../../cgroup/warning.ts';
-import { EVICT_VALUES, type OverrideName } from '../../../config/nodeqos/overrides.ts';
-import { type MemoryQosPolicy, protectsRequests } from '../../../config/policy.ts';
-import { ANNOTATION_PREFIX, type Pod } from '../../model/pod.ts';
-import { truncatedList } from '../../text/sentences.ts';
-import { visible } from '../../text/visible.ts';
+import { ANNOTATION_PREFIX, type Pod } from '#agent/model/pod.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { visible } from '#agent/text/visible.ts';
+import { whyUnusableHigh } from '#cgroup/memory-qos/throttling-overrides.ts';
+import { podWarning, type Warning } from '#cgroup/warning.ts';
+import { EVICT_VALUES, type OverrideName } from '#config/nodeqos/overrides.ts';
+import { type MemoryQosPolicy, protectsRequests } from '#config/policy.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { memoryLimitBytes, memoryRequestBytes } from '../pods/resources.ts';

@@ -1,8 +1,8 @@
-import { effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import type { Limit } from '../../../cgroup/tree/memory-files.ts';
-import type { CgroupReading, CgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import type { OverviewCgroup, OverviewLimit, OverviewPod, OverviewTier } from '../../model/overview.ts';
+import type { OverviewCgroup, OverviewLimit, OverviewPod, OverviewTier } from '#agent/model/overview.ts';
+import { effectiveProtection } from '#cgroup/memory-qos/effective.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import type { Limit } from '#cgroup/tree/memory-files.ts';
+import type { CgroupReading, CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 
 export interface MemoryReading extends CgroupReading {
   readonly max: Limit | undefined;

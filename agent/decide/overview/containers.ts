@@ -1,6 +1,6 @@
-import { MINUTE_MS } from '../../../config/numbers/duration.ts';
-import type { OverviewContainer } from '../../model/overview.ts';
-import type { WatchedContainer } from '../../model/sizing.ts';
+import type { OverviewContainer } from '#agent/model/overview.ts';
+import type { WatchedContainer } from '#agent/model/sizing.ts';
+import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { podKey } from '../eviction/state/state.ts';
 import { memoryLimitBytes } from '../pods/resources.ts';
 import { heldBytes, lastMinute } from '../sizing/samples.ts';

@@ -1,8 +1,8 @@
-import type { Signal } from '../../../config/signal.ts';
-import type { Readings } from '../../model/node.ts';
-import type { Observation } from '../../model/observation.ts';
-import { humanDuration } from '../../text/human.ts';
-import { whereFirst } from '../../text/ordered-by.ts';
+import type { Readings } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import { humanDuration } from '#agent/text/human.ts';
+import { whereFirst } from '#agent/text/ordered-by.ts';
+import type { Signal } from '#config/signal.ts';
 import { type Headroom, kubeletThresholdBytes } from '../eviction/growth/headroom.ts';
 import { amountText } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';

@@ -1,17 +1,17 @@
-import type { Withheld } from '../../model/eviction.ts';
-import type { Pressure } from '../../model/node.ts';
-import type { Observation } from '../../model/observation.ts';
+import type { Withheld } from '#agent/model/eviction.ts';
+import type { Pressure } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
 import type {
   NodeOverview,
   OverviewAgent,
   OverviewCgroup,
   OverviewPod,
   RecentActions,
-} from '../../model/overview.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { WatchedContainer } from '../../model/sizing.ts';
-import type { Assumption } from '../../model/verdict.ts';
-import { orderedBy, whereFirst } from '../../text/ordered-by.ts';
+} from '#agent/model/overview.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { WatchedContainer } from '#agent/model/sizing.ts';
+import type { Assumption } from '#agent/model/verdict.ts';
+import { orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import { candidateOf } from '../eviction/ranking/candidate.ts';
 import { groundsOf } from '../eviction/ranking/entries.ts';
 import { countedMemoryBytes, type MemoryAccounting } from '../eviction/signals/accounting.ts';

@@ -1,8 +1,8 @@
 // Which verdict a command shows: that of the threshold which the agent serves first.
 
-import type { NodeCondition, Signal } from '../../../config/signal.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { VerdictEntry } from '../../model/verdict.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { VerdictEntry } from '#agent/model/verdict.ts';
+import type { NodeCondition, Signal } from '#config/signal.ts';
 import type { Candidate, RankingRules } from '../eviction/ranking/candidate.ts';
 import { cacheText, groundsOf, type RankedPod, rankingEntries } from '../eviction/ranking/entries.ts';
 import { evictionOrder } from '../eviction/ranking/rank.ts';

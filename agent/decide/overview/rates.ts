@@ -1,4 +1,4 @@
-import { MINUTE_MS } from '../../../config/numbers/duration.ts';
+import { MINUTE_MS } from '#config/numbers/duration.ts';
 
 /** Over a shorter time, noise would be blown up to a minute. */
 export const MIN_SPAN_MS = 2000;

@@ -1,8 +1,8 @@
-import type { EvictionDecision, PressureOrder } from '../../model/eviction.ts';
-import type { SignalReading } from '../../model/node.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { PredictedEviction, ShortageOutcome } from '../../model/page.ts';
-import { humanBytes } from '../../text/human.ts';
+import type { EvictionDecision, PressureOrder } from '#agent/model/eviction.ts';
+import type { SignalReading } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { PredictedEviction, ShortageOutcome } from '#agent/model/page.ts';
+import { humanBytes } from '#agent/text/human.ts';
 import { decideEviction } from '../eviction/decide.ts';
 import { evictionCounted } from '../eviction/pending/limits.ts';
 import { countedMemoryBytes, countedReadings, residentOnly } from '../eviction/signals/accounting.ts';

@@ -1,3 +1,4 @@
+import type { Claiming, Pod, ResourceRequirements, Resources, StatusRequests } from '#agent/model/pod.ts';
 import {
   compareQuantities,
   isPositive,
@@ -5,9 +6,8 @@ import {
   type Quantity,
   subtractQuantities,
   ZERO,
-} from '../../../config/numbers/quantity.ts';
-import { defined } from '../../../config/text/defined.ts';
-import type { Claiming, Pod, ResourceRequirements, Resources, StatusRequests } from '../../model/pod.ts';
+} from '#config/numbers/quantity.ts';
+import { defined } from '#config/text/defined.ts';
 
 /** The resources that can be resized in place (KEP-1287). */
 const RESIZABLE = ['cpu', 'memory'] as const;

@@ -1,8 +1,8 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import type { PriorityClass } from '../../model/cluster.ts';
-import type { GroupPriority, Pod } from '../../model/pod.ts';
-import { byText } from '../../text/ordered-by.ts';
-import { truncatedList } from '../../text/sentences.ts';
+import type { PriorityClass } from '#agent/model/cluster.ts';
+import type { GroupPriority, Pod } from '#agent/model/pod.ts';
+import { byText } from '#agent/text/ordered-by.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import {
   type AnyGroup,
   type BrokenHierarchy,

@@ -1,5 +1,5 @@
-import type { ClusterSnapshot, CompositePodGroup, PodGroup } from '../../model/cluster.ts';
-import type { Pod } from '../../model/pod.ts';
+import type { ClusterSnapshot, CompositePodGroup, PodGroup } from '#agent/model/cluster.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import { priorityOf } from './priority.ts';
 
 /** A group of either kind. */

@@ -1,7 +1,7 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { Pod } from '../../model/pod.ts';
-import { counted } from '../../text/human.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { counted } from '#agent/text/human.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import { areSamePods, isFinished } from './pod.ts';
 
 /** The pods that a node shows, by cgroup UID. */

@@ -1,4 +1,4 @@
-import type { Pod } from '../../model/pod.ts';
+import type { Pod } from '#agent/model/pod.ts';
 
 /**
  * Memoizes a pure function for as long as each pod lives. A watched list keeps the objects of its unchanged pods, so an update

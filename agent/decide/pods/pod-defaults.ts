@@ -1,5 +1,5 @@
-import { isPositive, type Quantity, ZERO } from '../../../config/numbers/quantity.ts';
-import type { Container, Pod, ResourceRequirements, Resources } from '../../model/pod.ts';
+import type { Container, Pod, ResourceRequirements, Resources } from '#agent/model/pod.ts';
+import { isPositive, type Quantity, ZERO } from '#config/numbers/quantity.ts';
 import { systemClass } from './priority-class.ts';
 import { aggregateLimit, aggregateResource, isPodLevelResource } from './resources.ts';
 

@@ -1,6 +1,6 @@
-import { compareBytewise } from '../../../cgroup/byte-order.ts';
-import type { Container, Pod } from '../../model/pod.ts';
-import { type ContainerExit, INIT_OOM_KILLED } from '../../model/pod-status.ts';
+import type { Container, Pod } from '#agent/model/pod.ts';
+import { type ContainerExit, INIT_OOM_KILLED } from '#agent/model/pod-status.ts';
+import { compareBytewise } from '#cgroup/byte-order.ts';
 
 /** `namespace/name`, as used in messages. */
 export function podName(pod: Pick<Pod, 'namespace' | 'name'>): string {

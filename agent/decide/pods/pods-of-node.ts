@@ -1,8 +1,8 @@
-import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
-import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import type { Pod, PodSnapshot } from '../../model/pod.ts';
-import { groupedBy } from '../../text/grouped-by.ts';
-import { truncatedList } from '../../text/sentences.ts';
+import type { Pod, PodSnapshot } from '#agent/model/pod.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 import { asAllocated } from './allocated.ts';
 import { oncePerPod } from './per-pod.ts';
 import { isFinished, isStaticOrMirror, podName } from './pod.ts';

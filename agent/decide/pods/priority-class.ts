@@ -1,5 +1,5 @@
-import type { PreemptionPolicy, PriorityClass } from '../../model/cluster.ts';
-import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
+import type { PreemptionPolicy, PriorityClass } from '#agent/model/cluster.ts';
+import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
 
 /** The highest value that is not reserved for the two system classes. */
 export const HIGHEST_USER_PRIORITY = 1_000_000_000;

@@ -1,9 +1,9 @@
-import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
-import type { ShutdownGrace } from '../../../config/kubelet/settings.ts';
-import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import type { PreemptionPolicy, PriorityClass, SchedulingPod } from '../../model/cluster.ts';
-import type { Pod } from '../../model/pod.ts';
-import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
+import type { PreemptionPolicy, PriorityClass, SchedulingPod } from '#agent/model/cluster.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
+import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
+import type { ShutdownGrace } from '#config/kubelet/settings.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 import { podName } from './pod.ts';
 import { policyOf, SYSTEM_CLASSES, systemClass } from './priority-class.ts';
 

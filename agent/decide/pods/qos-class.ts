@@ -1,11 +1,11 @@
+import type { Pod, QosClass, ResourceRequirements, Resources } from '#agent/model/pod.ts';
 import {
   addQuantities,
   compareQuantities,
   isPositive,
   type Quantity,
   ZERO,
-} from '../../../config/numbers/quantity.ts';
-import type { Pod, QosClass, ResourceRequirements, Resources } from '../../model/pod.ts';
+} from '#config/numbers/quantity.ts';
 
 /** The only resources that affect the QoS class. */
 const CLASSIFYING = ['cpu', 'memory'] as const;

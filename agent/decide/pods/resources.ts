@@ -1,3 +1,4 @@
+import type { Claiming, Container, Pod } from '#agent/model/pod.ts';
 import {
   addQuantities,
   isPositive,
@@ -5,8 +6,7 @@ import {
   type Quantity,
   quantityToInteger,
   ZERO,
-} from '../../../config/numbers/quantity.ts';
-import type { Claiming, Container, Pod } from '../../model/pod.ts';
+} from '#config/numbers/quantity.ts';
 
 /** Selects nodeqos' own behaviour, or the kubelet's with its known bugs. */
 export type Compatibility = 'nodeqos' | 'kubelet';

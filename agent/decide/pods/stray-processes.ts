@@ -1,4 +1,4 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 
 /** Processes of pods that are not in their pods' cgroups. */
 export interface StrayProcesses {

@@ -1,5 +1,5 @@
-import { type Reservations, statusAllocatableBytes } from '../../../cgroup/memory-qos/allocatable.ts';
-import type { Threshold } from '../../../config/signal.ts';
+import { type Reservations, statusAllocatableBytes } from '#cgroup/memory-qos/allocatable.ts';
+import type { Threshold } from '#config/signal.ts';
 
 interface SizedNode {
   readonly nodeObject: { readonly memoryAllocatableBytes?: bigint } | undefined;

@@ -1,7 +1,7 @@
-import { greatest } from '../../../config/numbers/bytes.ts';
-import type { Container, Pod } from '../../model/pod.ts';
-import type { ContainerHistory, Size, WorkloadContainer } from '../../model/sizing.ts';
-import { byNumber, byText, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
+import type { Container, Pod } from '#agent/model/pod.ts';
+import type { ContainerHistory, Size, WorkloadContainer } from '#agent/model/sizing.ts';
+import { byNumber, byText, orderedBy, reversed, whereFirst } from '#agent/text/ordered-by.ts';
+import { greatest } from '#config/numbers/bytes.ts';
 import { oncePerPod } from '../pods/per-pod.ts';
 import type { ContainerNeed } from './need.ts';
 import { sizeOf, workloadContainer, workloadKey } from './workload.ts';

@@ -1,8 +1,9 @@
 // What the pods that exist now add to the history: their OOM kills, the size that counts, and the room for another.
-import { greatest } from '../../../config/numbers/bytes.ts';
-import type { Container, Pod } from '../../model/pod.ts';
-import type { ContainerHistory, ListedReplicas } from '../../model/sizing.ts';
-import { byNumber } from '../../text/ordered-by.ts';
+
+import type { Container, Pod } from '#agent/model/pod.ts';
+import type { ContainerHistory, ListedReplicas } from '#agent/model/sizing.ts';
+import { byNumber } from '#agent/text/ordered-by.ts';
+import { greatest } from '#config/numbers/bytes.ts';
 import { oncePerPod } from '../pods/per-pod.ts';
 import { isStaticOrMirror, oomExit } from '../pods/pod.ts';
 import { memoryRequestBytes, podMemoryRequestBytes } from '../pods/resources.ts';

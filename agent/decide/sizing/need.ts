@@ -1,7 +1,8 @@
 // What one running container needs. Page cache that is read once stays inactive and is never read back, so it raises no size.
-import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
-import type { Lru } from '../../model/node.ts';
-import type { ContainerHistory, ContainerSample, WatchedContainer } from '../../model/sizing.ts';
+
+import type { Lru } from '#agent/model/node.ts';
+import type { ContainerHistory, ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { heldBytes, lastMinute } from './samples.ts';
 
 /** It thrashes if it reads back a quarter of its page cache in a minute, and at least this much. */

@@ -1,8 +1,9 @@
 // The part of a node's history that Prometheus gets. It keeps the week, so a value only has to stand until it was scraped.
-import { MINUTE_MS } from '../../../config/numbers/duration.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { ContainerHistory } from '../../model/sizing.ts';
-import { byNumber, byText, orderedBy, reversed, whereFirst } from '../../text/ordered-by.ts';
+
+import type { Pod } from '#agent/model/pod.ts';
+import type { ContainerHistory } from '#agent/model/sizing.ts';
+import { byNumber, byText, orderedBy, reversed, whereFirst } from '#agent/text/ordered-by.ts';
+import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { isFinished } from '../pods/pod.ts';
 import { byContainer } from './history.ts';
 import { statusKills, withListedPods } from './listed-pods.ts';

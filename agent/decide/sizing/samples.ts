@@ -1,6 +1,6 @@
-import { greatest } from '../../../config/numbers/bytes.ts';
-import { MINUTE_MS } from '../../../config/numbers/duration.ts';
-import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
+import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
+import { greatest } from '#config/numbers/bytes.ts';
+import { MINUTE_MS } from '#config/numbers/duration.ts';
 
 /** A minute of every second's sample would take megabytes on a busy node. */
 const KEPT_EVERY_MS = 5000;

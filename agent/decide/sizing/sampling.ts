@@ -1,8 +1,9 @@
 // When a container is worth reading. A check reads one or two numbers. A sample also reads memory.stat and updates the history,
 // which costs many times more.
-import { greatest, least, MIB } from '../../../config/numbers/bytes.ts';
-import { HOUR_MS, MINUTE_MS } from '../../../config/numbers/duration.ts';
-import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
+
+import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
+import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { heldBytes, riseBetween } from './samples.ts';
 

@@ -1,8 +1,9 @@
 // The multi-generational LRU does not show which page cache is in use. But a data set is loaded and then stays, whereas the
 // cache of a stream or a log keeps growing, or is reclaimed as fast as it grows.
-import { MIB } from '../../../config/numbers/bytes.ts';
-import { MINUTE_MS } from '../../../config/numbers/duration.ts';
-import type { WatchedContainer } from '../../model/sizing.ts';
+
+import type { WatchedContainer } from '#agent/model/sizing.ts';
+import { MIB } from '#config/numbers/bytes.ts';
+import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { heldBytes } from './samples.ts';
 
 /** All the page cache that a container has taken in, as of its last step up. */

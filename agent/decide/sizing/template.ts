@@ -1,7 +1,7 @@
 // The containers of a pod template as one string, which fits both a metric's label and a line of the history.
 // "certs,tunnel/api,logs" lists the init containers and then the others, in order. In "?/api" the init containers are not known.
-import type { Pod } from '../../model/pod.ts';
-import type { Size } from '../../model/sizing.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { Size } from '#agent/model/sizing.ts';
 
 const UNKNOWN = '?';
 const VALID = /^(?=.{0,253}$)(?:\?|[a-z\d,-]*)\/[a-z\d,-]+$/;

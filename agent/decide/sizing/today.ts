@@ -1,9 +1,9 @@
-import { greatest } from '../../../config/numbers/bytes.ts';
-import { MINUTE_MS } from '../../../config/numbers/duration.ts';
-import type { Lru } from '../../model/node.ts';
-import type { OomFigures } from '../../model/oom.ts';
-import type { Container, Pod } from '../../model/pod.ts';
-import type { ContainerHistory, ContainerSample, WatchedContainer } from '../../model/sizing.ts';
+import type { Lru } from '#agent/model/node.ts';
+import type { OomFigures } from '#agent/model/oom.ts';
+import type { Container, Pod } from '#agent/model/pod.ts';
+import type { ContainerHistory, ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
+import { greatest } from '#config/numbers/bytes.ts';
+import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { byContainer, joined, MAX_CONTAINERS, mostWorthKeeping, seenOnce } from './history.ts';
 import { type Growth, grewToItsEnd, isGrowing, NO_NEED, needOf, nextGrowth } from './need.ts';
 import { riseBetween } from './samples.ts';

@@ -1,5 +1,5 @@
-import type { Container, Pod } from '../../model/pod.ts';
-import type { Size, WorkloadContainer } from '../../model/sizing.ts';
+import type { Container, Pod } from '#agent/model/pod.ts';
+import type { Size, WorkloadContainer } from '#agent/model/sizing.ts';
 import { isCritical, isStaticOrMirror } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { memoryLimitBytes, memoryRequestBytes } from '../pods/resources.ts';

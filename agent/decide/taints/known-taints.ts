@@ -1,7 +1,7 @@
-import { formatDuration } from '../../../config/numbers/duration.ts';
-import type { Taint, TaintedNode } from '../../model/node.ts';
-import type { Pod } from '../../model/pod.ts';
-import { withClauses } from '../../text/sentences.ts';
+import type { Taint, TaintedNode } from '#agent/model/node.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { withClauses } from '#agent/text/sentences.ts';
+import { formatDuration } from '#config/numbers/duration.ts';
 
 /** Taints as they were read. */
 interface ReadTaints {

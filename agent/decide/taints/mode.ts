@@ -1,4 +1,4 @@
-import { isClusterSource } from '../../model/pod.ts';
+import { isClusterSource } from '#agent/model/pod.ts';
 import type { EvictionMode } from '../eviction/mode.ts';
 
 /** Whether taint evictions are enforced, and if not, why. */

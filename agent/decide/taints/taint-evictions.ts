@@ -1,9 +1,9 @@
-import { defined } from '../../../config/text/defined.ts';
-import type { EvictionOrder, TaintCause, WithheldForTaint } from '../../model/eviction.ts';
-import type { Taint } from '../../model/node.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { WaitingForTaint } from '../../model/tick.ts';
-import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
+import type { EvictionOrder, TaintCause, WithheldForTaint } from '#agent/model/eviction.ts';
+import type { Taint } from '#agent/model/node.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { WaitingForTaint } from '#agent/model/tick.ts';
+import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
+import { defined } from '#config/text/defined.ts';
 import { deletionGraceSeconds } from '../eviction/grace.ts';
 import { podKey } from '../eviction/state/state.ts';
 import type { Context } from '../eviction/verdict/context.ts';

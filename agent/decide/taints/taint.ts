@@ -1,4 +1,4 @@
-import type { Taint } from '../../model/node.ts';
+import type { Taint } from '#agent/model/node.ts';
 
 /** A taint as kubectl writes it: key=value:Effect, or key:Effect without a value. */
 export function taintText({ key, value, effect }: Taint): string {

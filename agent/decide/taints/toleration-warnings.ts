@@ -1,6 +1,6 @@
-import { podWarning, type Warning } from '../../../cgroup/warning.ts';
-import { labelValueFault, qualifiedNameFault, TAINT_EFFECTS } from '../../../config/taints/taint.ts';
-import type { Pod, Toleration } from '../../model/pod.ts';
+import type { Pod, Toleration } from '#agent/model/pod.ts';
+import { podWarning, type Warning } from '#cgroup/warning.ts';
+import { labelValueFault, qualifiedNameFault, TAINT_EFFECTS } from '#config/taints/taint.ts';
 import { podName } from '../pods/pod.ts';
 import { strictInteger, TOLERATION_OPERATORS } from './tolerations.ts';
 

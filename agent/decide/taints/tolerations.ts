@@ -1,5 +1,5 @@
-import type { Taint } from '../../model/node.ts';
-import type { Pod, Toleration } from '../../model/pod.ts';
+import type { Taint } from '#agent/model/node.ts';
+import type { Pod, Toleration } from '#agent/model/pod.ts';
 
 /** A toleration for output; empty fields are omitted. */
 export interface TolerationEntry {

@@ -1,5 +1,5 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { type Confinement, parseConfinement } from '../../decide/node/confinement.ts';
+import { type Confinement, parseConfinement } from '#agent/decide/node/confinement.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
 
 /** AppArmor has a file of its own since Linux 5.8, for kernels that stack security modules. */
 const LABEL_FILES = ['proc/self/attr/apparmor/current', 'proc/self/attr/current'];

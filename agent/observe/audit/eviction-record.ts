@@ -1,5 +1,5 @@
-import type { EvictionCandidate, Promoter } from '../../model/eviction.ts';
-import { CAUSE, EVICTION, type RecordedEviction } from '../../model/recorded-eviction.ts';
+import type { EvictionCandidate, Promoter } from '#agent/model/eviction.ts';
+import { CAUSE, EVICTION, type RecordedEviction } from '#agent/model/recorded-eviction.ts';
 
 /** Audit logs of 0.1.0 have some facts of a ranking in words only. The wording here is that release's, and never changes. */
 const PAGE_CACHE = /\(([0-9.]+)([KMGTPE]i) of it active page cache/;

@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { type ExtractEvents, extract } from 'tar-stream';
-import type { DirectoryRead, FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { type Parsed, parsed, refused } from '../../../config/result.ts';
+import type { DirectoryRead, FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 
 /** What an archive may unpack to, so that a few kilobytes cannot fill the memory. */
 export interface ArchiveLimits {

@@ -1,8 +1,8 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { Warning } from '../../../cgroup/warning.ts';
-import type { TextFile } from '../../../config/finding.ts';
-import { defined } from '../../../config/text/defined.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import type { TextFile } from '#config/finding.ts';
+import { defined } from '#config/text/defined.ts';
 import { aboutToParse } from '../files/slow-input.ts';
 import type { CapturedInput, CaptureManifest, KubeletStartup } from './manifest.ts';
 

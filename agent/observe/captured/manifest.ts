@@ -1,11 +1,11 @@
 import { stringify } from 'lossless-json';
 import * as z from 'zod';
-import { API_VERSION } from '../../../config/api-version.ts';
-import type { KubeletReadOptions } from '../../../config/kubelet/read.ts';
-import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import { integer, lenient, listOf } from '../../../config/text/json-schemas.ts';
-import { isRecord, type PlainRecord, type PlainValue } from '../../../config/text/plain-value.ts';
-import type { NodeFilesystems } from '../../model/node.ts';
+import type { NodeFilesystems } from '#agent/model/node.ts';
+import { API_VERSION } from '#config/api-version.ts';
+import type { KubeletReadOptions } from '#config/kubelet/read.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
+import { integer, lenient, listOf } from '#config/text/json-schemas.ts';
+import { isRecord, type PlainRecord, type PlainValue } from '#config/text/plain-value.ts';
 /** Where the agent's history is in a captured root. */
 export const CAPTURED_HISTORY = 'nodeqos-capture/history';
 

@@ -1,7 +1,7 @@
 import { lstatSync } from 'node:fs';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { Finding, TextFile } from '../../../config/finding.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import type { Finding, TextFile } from '#config/finding.ts';
 import { failedRead, HOST_PATHS, type InputTree, readInputFile } from './input-file.ts';
 
 /** The configuration files given on the command line, as host paths. */

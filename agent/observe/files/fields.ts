@@ -1,5 +1,5 @@
-import { parseQuantity, type Quantity, ZERO } from '../../../config/numbers/quantity.ts';
-import type { KeyPath } from '../../../config/text/document.ts';
+import { parseQuantity, type Quantity, ZERO } from '#config/numbers/quantity.ts';
+import type { KeyPath } from '#config/text/document.ts';
 import {
   asInteger,
   asRecord,
@@ -8,7 +8,7 @@ import {
   type PlainValue,
   typeName,
   valueAt,
-} from '../../../config/text/plain-value.ts';
+} from '#config/text/plain-value.ts';
 
 /** An invalid field. Readers throw it internally and return it to their callers as a value. */
 export class FieldFault extends Error {

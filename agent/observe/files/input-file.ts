@@ -1,10 +1,10 @@
 import { constants, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { readStandardInput, readTextFile } from '../../../cgroup/disk/bounded-read.ts';
-import { codeOf } from '../../../cgroup/disk/system-error.ts';
-import type { DirectoryRead, FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { Finding, TextFile } from '../../../config/finding.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { readStandardInput, readTextFile } from '#cgroup/disk/bounded-read.ts';
+import { codeOf } from '#cgroup/disk/system-error.ts';
+import type { DirectoryRead, FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
+import type { Finding, TextFile } from '#config/finding.ts';
 import { aboutToParse, aboutToRead } from './slow-input.ts';
 
 const TOO_LARGE = 'is too large or does not end: the limit is 64 MB for YAML and 512 MB for JSON';

@@ -1,6 +1,6 @@
-import { defined } from '../../../config/text/defined.ts';
-import { pathSignature } from '../../../config/watch.ts';
-import { Failure } from '../../exit.ts';
+import { Failure } from '#agent/exit.ts';
+import { defined } from '#config/text/defined.ts';
+import { pathSignature } from '#config/watch.ts';
 
 /** A value that is read from files that may change. */
 export interface WatchedSource<T> {

@@ -1,12 +1,12 @@
 import { closeSync, fstatSync, openSync, readSync, type Stats, statSync } from 'node:fs';
-import { errorCode } from '../../../cgroup/disk/system-error.ts';
-import type { TextFile } from '../../../config/finding.ts';
-import { parseJson } from '../../../config/text/document.ts';
-import { JsonListScanner, MAX_FRAME_BYTES, startOfItems } from '../../../config/text/json-list.ts';
-import { MAX_JSON_LIST_BYTES, MAX_YAML_BYTES } from '../../../config/text/limits.ts';
-import { asList, type PlainValue } from '../../../config/text/plain-value.ts';
-import { TOO_DEEP } from '../../../config/text/position.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { errorCode } from '#cgroup/disk/system-error.ts';
+import type { TextFile } from '#config/finding.ts';
+import { parseJson } from '#config/text/document.ts';
+import { JsonListScanner, MAX_FRAME_BYTES, startOfItems } from '#config/text/json-list.ts';
+import { MAX_JSON_LIST_BYTES, MAX_YAML_BYTES } from '#config/text/limits.ts';
+import { asList, type PlainValue } from '#config/text/plain-value.ts';
+import { TOO_DEEP } from '#config/text/position.ts';
 import { failedRead, HOST_PATHS, OversizedInput, readInputFile, STANDARD_INPUT } from './input-file.ts';
 import { aboutToRead } from './slow-input.ts';
 

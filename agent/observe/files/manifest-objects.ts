@@ -1,6 +1,6 @@
-import type { Fault, Finding } from '../../../config/finding.ts';
-import type { KeyPath, StructuredDocument } from '../../../config/text/document.ts';
-import type { PlainValue } from '../../../config/text/plain-value.ts';
+import type { Fault, Finding } from '#config/finding.ts';
+import type { KeyPath, StructuredDocument } from '#config/text/document.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
 import { FieldFault, Fields } from './fields.ts';
 
 /** One Kubernetes object of a file: its kind, and where it is. */

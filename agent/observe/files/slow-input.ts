@@ -1,4 +1,4 @@
-import { startsLikeJson } from '../../../config/text/limits.ts';
+import { startsLikeJson } from '#config/text/limits.ts';
 
 /** What is parsed in about a quarter of a second. */
 const QUICK_JSON_BYTES = 8 * 1024 * 1024;

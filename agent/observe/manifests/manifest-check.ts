@@ -1,9 +1,9 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { formatFinding } from '../../../config/finding.ts';
-import type { StructuredDocument } from '../../../config/text/document.ts';
-import { asRecord, asString, type PlainRecord, valueAt } from '../../../config/text/plain-value.ts';
-import { withoutPositions } from '../../../config/text/position.ts';
-import { INVALID_TOLERATION } from '../../decide/taints/toleration-warnings.ts';
+import { INVALID_TOLERATION } from '#agent/decide/taints/toleration-warnings.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { formatFinding } from '#config/finding.ts';
+import type { StructuredDocument } from '#config/text/document.ts';
+import { asRecord, asString, type PlainRecord, valueAt } from '#config/text/plain-value.ts';
+import { withoutPositions } from '#config/text/position.ts';
 import { Fields } from '../files/fields.ts';
 import { findingOf, type ManifestObject } from '../files/manifest-objects.ts';
 import { templatePod } from '../pods/workloads.ts';

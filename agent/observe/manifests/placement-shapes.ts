@@ -1,6 +1,6 @@
-import { labelValueFault, qualifiedNameFault, TAINT_EFFECTS } from '../../../config/taints/taint.ts';
-import { strictInteger, TOLERATION_OPERATORS } from '../../decide/taints/tolerations.ts';
-import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
+import { strictInteger, TOLERATION_OPERATORS } from '#agent/decide/taints/tolerations.ts';
+import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
+import { labelValueFault, qualifiedNameFault, TAINT_EFFECTS } from '#config/taints/taint.ts';
 import type { Fields } from '../files/fields.ts';
 import {
   type Check,

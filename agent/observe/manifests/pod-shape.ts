@@ -1,4 +1,4 @@
-import { qualifiedNameFault } from '../../../config/taints/taint.ts';
+import { qualifiedNameFault } from '#config/taints/taint.ts';
 import type { Fields } from '../files/fields.ts';
 import {
   AFFINITY,

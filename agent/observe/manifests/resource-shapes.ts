@@ -1,3 +1,4 @@
+import { aggregateResource, isExtendedResource, isPodLevelResource } from '#agent/decide/pods/resources.ts';
 import {
   compareQuantities,
   formatQuantity,
@@ -6,9 +7,8 @@ import {
   quantityToInteger,
   quantityToMilli,
   ZERO,
-} from '../../../config/numbers/quantity.ts';
-import { qualifiedNameFault } from '../../../config/taints/taint.ts';
-import { aggregateResource, isExtendedResource, isPodLevelResource } from '../../decide/pods/resources.ts';
+} from '#config/numbers/quantity.ts';
+import { qualifiedNameFault } from '#config/taints/taint.ts';
 import { Fields } from '../files/fields.ts';
 import { readContainers } from '../pods/container-spec.ts';
 import { type Check, doubt, likely, type Mistake, mistake, repeated, type Shape } from './shape.ts';

@@ -1,5 +1,5 @@
-import type { KeyPath } from '../../../config/text/document.ts';
-import { likelyWord } from '../../text/near-names.ts';
+import { likelyWord } from '#agent/text/near-names.ts';
+import type { KeyPath } from '#config/text/document.ts';
 import { FieldFault, type Fields } from '../files/fields.ts';
 
 /** Something wrong in a manifest. */

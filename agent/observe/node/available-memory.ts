@@ -1,7 +1,7 @@
 // Two corrections to the kernel's estimate of available memory (si_mem_available).
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { parseCounter } from '../../../cgroup/tree/parse.ts';
-import { greatest, least } from '../../../config/numbers/bytes.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
 import type { Machine, Meminfo } from './machine.ts';
 
 /** The default of vm.watermark_scale_factor, in ten-thousandths of the memory. */

@@ -1,6 +1,6 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
-import type { Warning } from '../../../cgroup/warning.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import type { Warning } from '#cgroup/warning.ts';
 
 /** The required and the optional keys of memory.stat. */
 interface StatKeys<K extends string> {

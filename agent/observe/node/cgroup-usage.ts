@@ -1,19 +1,19 @@
-import { type DirectoryRead, type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { isFinished } from '#agent/decide/pods/pod.ts';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import type { Compatibility } from '#agent/decide/pods/resources.ts';
+import type { Pod, PodUsage, UsageByUid, UsageDetail } from '#agent/model/pod.ts';
+import { type DirectoryRead, type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import {
   flatKeyedValue,
   parseCounter,
   parseProcs,
   workingSetBytes,
   workingSetInText,
-} from '../../../cgroup/tree/parse.ts';
-import { isPopulated } from '../../../cgroup/tree/placement.ts';
-import { podWarning, type Warning } from '../../../cgroup/warning.ts';
-import { defined } from '../../../config/text/defined.ts';
-import { isFinished } from '../../decide/pods/pod.ts';
-import { qosClassInForce } from '../../decide/pods/qos-class.ts';
-import type { Compatibility } from '../../decide/pods/resources.ts';
-import type { Pod, PodUsage, UsageByUid, UsageDetail } from '../../model/pod.ts';
+} from '#cgroup/tree/parse.ts';
+import { isPopulated } from '#cgroup/tree/placement.ts';
+import { podWarning, type Warning } from '#cgroup/warning.ts';
+import { defined } from '#config/text/defined.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import type { SwapUse } from './node-counters.ts';
 import { CHARGE_KEYS, readMaxLagBytes, unflushedBytes } from './stat-lag.ts';

@@ -1,7 +1,7 @@
 import { statfsSync } from 'node:fs';
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { controllerRemedy } from '../../decide/node/controller-remedy.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { controllerRemedy } from '#agent/decide/node/controller-remedy.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 
 /** CGROUP2_SUPER_MAGIC of linux/magic.h: "cgrp". */
 const CGROUP2_MAGIC = 0x63677270;

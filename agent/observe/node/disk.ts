@@ -1,5 +1,5 @@
 import { statfsSync, statSync } from 'node:fs';
-import type { FilesystemStats, NodeFilesystems } from '../../model/node.ts';
+import type { FilesystemStats, NodeFilesystems } from '#agent/model/node.ts';
 import type { NodeRoot } from './root.ts';
 
 const KUBELET_DIRECTORY = '/var/lib/kubelet';

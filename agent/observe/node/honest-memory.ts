@@ -1,9 +1,4 @@
-import { textOf } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { ReclaimableScan } from '../../../cgroup/tree/reclaimable.ts';
-import { isSafeSoft, type MemoryQosPolicy } from '../../../config/policy.ts';
-import type { Signal, Threshold } from '../../../config/signal.ts';
-import { countedReadings, type MemoryAccounting } from '../../decide/eviction/signals/accounting.ts';
+import { countedReadings, type MemoryAccounting } from '#agent/decide/eviction/signals/accounting.ts';
 import {
   displacedBytesIn,
   isScanOutdated,
@@ -13,11 +8,16 @@ import {
   type ScannedSignal,
   withMemoryDetails,
   withNewlyProtected,
-} from '../../decide/eviction/signals/honest.ts';
-import { type HostSample, withHostSample } from '../../decide/eviction/signals/host-share.ts';
-import { type MemoryTrend, withSamples } from '../../decide/eviction/signals/memory-trend.ts';
-import type { MemoryTotals, Readings } from '../../model/node.ts';
-import type { NodeReader } from '../../ports.ts';
+} from '#agent/decide/eviction/signals/honest.ts';
+import { type HostSample, withHostSample } from '#agent/decide/eviction/signals/host-share.ts';
+import { type MemoryTrend, withSamples } from '#agent/decide/eviction/signals/memory-trend.ts';
+import type { MemoryTotals, Readings } from '#agent/model/node.ts';
+import type { NodeReader } from '#agent/ports.ts';
+import { textOf } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
+import { isSafeSoft, type MemoryQosPolicy } from '#config/policy.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 import type { Machine } from './machine.ts';
 import type { NodeRoot } from './root.ts';
 

@@ -1,7 +1,7 @@
 import { arch, cpus, release } from 'node:os';
-import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { HostFacts } from '../../model/node.ts';
+import type { HostFacts } from '#agent/model/node.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
 
 type HostFiles = Pick<FileTree, 'readFile'>;
 

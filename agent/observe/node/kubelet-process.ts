@@ -1,6 +1,6 @@
-import { directoriesIn } from '../../../cgroup/tree/file-tree.ts';
-import { parseProcs } from '../../../cgroup/tree/parse.ts';
-import type { Clock } from '../../ports.ts';
+import type { Clock } from '#agent/ports.ts';
+import { directoriesIn } from '#cgroup/tree/file-tree.ts';
+import { parseProcs } from '#cgroup/tree/parse.ts';
 import type { NodeRoot } from './root.ts';
 
 /** Outlasts a kubelet that crashes in a loop, and its upgrade. */

@@ -1,5 +1,5 @@
-import type { Native } from '../../native/native.ts';
-import type { LimitWatch } from '../../ports.ts';
+import type { Native } from '#agent/native/native.ts';
+import type { LimitWatch } from '#agent/ports.ts';
 import { CgroupWatches } from '../wake/cgroup-watches.ts';
 
 /** The kernel's own counters in memory.events and its relatives change all the time. */

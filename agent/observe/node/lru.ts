@@ -1,5 +1,5 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { Lru } from '../../model/node.ts';
+import type { Lru } from '#agent/model/node.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
 
 /** A container sees it too, in its own sysfs. */
 export const MM_DIRECTORY = 'sys/kernel/mm';

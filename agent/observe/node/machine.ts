@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { endianness } from 'node:os';
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { defined } from '../../../config/text/defined.ts';
-import type { HugepageReservation, Lru, Nesting } from '../../model/node.ts';
+import type { HugepageReservation, Lru, Nesting } from '#agent/model/node.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { defined } from '#config/text/defined.ts';
 import { cgroup2MountAt, type Mount, parseMounts } from './cgroup2.ts';
 import { readLru } from './lru.ts';
 import { observeNesting } from './nested-root.ts';

@@ -1,9 +1,10 @@
 // A node that is itself a container (kind, minikube, k3d, LXC). The root of its cgroups is an ordinary cgroup of the host, and
 // most of /proc describes that host.
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { parseCounter } from '../../../cgroup/tree/parse.ts';
-import { greatest, least } from '../../../config/numbers/bytes.ts';
-import type { Nesting } from '../../model/node.ts';
+
+import type { Nesting } from '#agent/model/node.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
 import type { Mount } from './cgroup2.ts';
 
 /** Undefined on a node that is no container: the kernel's own root cgroup has no memory.current. */

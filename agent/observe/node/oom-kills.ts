@@ -1,12 +1,12 @@
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
-import { ReclaimableScan } from '../../../cgroup/tree/reclaimable.ts';
-import { withOomFigures } from '../../decide/node/last-minute.ts';
-import { type Breach, type OomCount, oomLimit, oomVictim } from '../../decide/node/oom-victim.ts';
-import type { OomKill } from '../../model/agent-event.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { WatchedContainer } from '../../model/sizing.ts';
+import { withOomFigures } from '#agent/decide/node/last-minute.ts';
+import { type Breach, type OomCount, oomLimit, oomVictim } from '#agent/decide/node/oom-victim.ts';
+import type { OomKill } from '#agent/model/agent-event.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { WatchedContainer } from '#agent/model/sizing.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import { ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
 
 /** From memory.events, which counts for a cgroup and all below it, removed ones included. */
 interface Counts {

@@ -1,5 +1,5 @@
 import { readlinkSync, statSync } from 'node:fs';
-import { directoriesIn, type FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { directoriesIn, type FileTree } from '#cgroup/tree/file-tree.ts';
 
 /** The cgroup namespace that the kernel starts with: PROC_CGROUP_INIT_INO of linux/proc_ns.h. */
 const INITIAL_NAMESPACE = 'cgroup:[4026531835]';

@@ -1,16 +1,16 @@
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { compareLimits, type Limit, parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
-import { defined } from '../../../config/text/defined.ts';
-import { obtainableBytes } from '../../decide/eviction/signals/honest.ts';
+import { obtainableBytes } from '#agent/decide/eviction/signals/honest.ts';
 import {
   type OwnMemory,
   ownProtectedBytes,
   protectedCacheBytes,
   withOwnProtected,
-} from '../../decide/eviction/signals/own-pages.ts';
-import type { HiddenMemory } from '../../decide/eviction/thresholds/memory-headroom.ts';
-import type { NodeReader } from '../../ports.ts';
+} from '#agent/decide/eviction/signals/own-pages.ts';
+import type { HiddenMemory } from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+import type { NodeReader } from '#agent/ports.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { compareLimits, type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
+import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import { defined } from '#config/text/defined.ts';
 import { readMeminfo } from './machine.ts';
 import { observeNesting } from './nested-root.ts';
 import { ownNamespaceRoot } from './own-cgroup.ts';

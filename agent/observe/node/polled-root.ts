@@ -1,5 +1,5 @@
-import { OpenFiles } from '../../../cgroup/disk/open-files.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { OpenFiles } from '#cgroup/disk/open-files.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import type { NodeRoot } from './root.ts';
 
 const POLLED_IN_PROC =

@@ -1,10 +1,11 @@
 // /proc/pressure/memory also books the sleep at one cgroup's memory.high, and the thrashing at its memory.max. These counters move
 // only when the node, or all pods together, run short.
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { flatKeyedValue } from '../../../cgroup/tree/parse.ts';
-import type { Signal } from '../../../config/signal.ts';
-import type { NodeReader } from '../../ports.ts';
+
+import type { NodeReader } from '#agent/ports.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { flatKeyedValue } from '#cgroup/tree/parse.ts';
+import type { Signal } from '#config/signal.ts';
 import type { NodeRoot } from './root.ts';
 
 /** Pages that kswapd scanned, and entries into direct reclaim by zone. Reclaim for a cgroup's limit is in neither (mm/vmscan.c). */

@@ -1,11 +1,11 @@
 import { readFile, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
-import { codeOf } from '../../../cgroup/disk/system-error.ts';
-import { type FileTree, subtree } from '../../../cgroup/tree/file-tree.ts';
-import { formatFinding } from '../../../config/finding.ts';
-import { readDocuments } from '../../../config/text/document.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { codeOf } from '#cgroup/disk/system-error.ts';
+import { type FileTree, subtree } from '#cgroup/tree/file-tree.ts';
+import { formatFinding } from '#config/finding.ts';
+import { readDocuments } from '#config/text/document.ts';
 import { capturedTree } from '../captured/captured-inputs.ts';
 import type { CaptureManifest } from '../captured/manifest.ts';
 import { failedRead } from '../files/input-file.ts';

@@ -1,7 +1,7 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { type KubeletFlags, parseKubeletFlags } from '../../../config/kubelet/flags.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { type KubeletFlags, parseKubeletFlags } from '#config/kubelet/flags.ts';
 import { kubeletPids } from './kubelet-process.ts';
 
 export interface RunningKubelet {

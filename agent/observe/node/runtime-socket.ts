@@ -1,7 +1,7 @@
 import { lstatSync, statSync } from 'node:fs';
-import { DEFAULT_SOCKETS } from '../../../cgroup/tree/runtimes.ts';
-import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
-import type { RuntimeAccess } from '../../../config/nodeqos/settings.ts';
+import { DEFAULT_SOCKETS } from '#cgroup/tree/runtimes.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import type { RuntimeAccess } from '#config/nodeqos/settings.ts';
 import type { NodeRoot } from './root.ts';
 
 /**

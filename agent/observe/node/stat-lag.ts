@@ -1,6 +1,6 @@
 // memory.current changes at once, while each CPU collects its changes to memory.stat. New page cache thus looks like growth at first.
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { least, MIB } from '../../../config/numbers/bytes.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { least, MIB } from '#config/numbers/bytes.ts';
 
 /** A batch of 64 pages (MEMCG_CHARGE_BATCH) that is charged in advance, one that is not reported, and one that is not flushed. */
 const LAG_BYTES_PER_CPU = 3n * 64n * 4096n;

@@ -1,4 +1,4 @@
-import type { Clock } from '../../ports.ts';
+import type { Clock } from '#agent/ports.ts';
 
 /** The clocks of this machine. Node's high-resolution time is CLOCK_MONOTONIC, which all processes of one boot share. */
 export const systemClock: Clock = {

@@ -1,4 +1,4 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
 
 const ZFS_STATS = 'proc/spl/kstat/zfs';
 export const ARC_STATS: string = `${ZFS_STATS}/arcstats`;

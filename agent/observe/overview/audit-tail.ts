@@ -1,10 +1,10 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import * as z from 'zod';
-import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import { lenient, parseAs } from '../../../config/text/json-schemas.ts';
-import { overviewLimit } from '../../decide/overview/cgroups.ts';
-import type { OverviewEviction, OverviewWrite, RecentActions } from '../../model/overview.ts';
+import { overviewLimit } from '#agent/decide/overview/cgroups.ts';
+import type { OverviewEviction, OverviewWrite, RecentActions } from '#agent/model/overview.ts';
+import { parseLimit } from '#cgroup/tree/memory-files.ts';
+import { lenient, parseAs } from '#config/text/json-schemas.ts';
 
 /** How many evictions and how many writes are kept. */
 const KEPT = 20;

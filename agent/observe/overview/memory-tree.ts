@@ -1,9 +1,9 @@
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
-import { readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import type { MemoryReading, MemoryTree } from '../../decide/overview/cgroups.ts';
+import type { MemoryReading, MemoryTree } from '#agent/decide/overview/cgroups.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { parseLimit } from '#cgroup/tree/memory-files.ts';
+import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import type { Machine } from '../node/machine.ts';
 
 /** Reads kubepods, its tiers and its pods, but no container. `pause` is awaited before each cgroup. Throws nothing. */

@@ -1,5 +1,5 @@
-import { addQuantities, type Quantity } from '../../../config/numbers/quantity.ts';
-import type { Pod, ResourceRequirements, Resources } from '../../model/pod.ts';
+import type { Pod, ResourceRequirements, Resources } from '#agent/model/pod.ts';
+import { addQuantities, type Quantity } from '#config/numbers/quantity.ts';
 import type { Fields } from '../files/fields.ts';
 
 /** By container name; the totals of the pod have the empty name. */

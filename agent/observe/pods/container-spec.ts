@@ -1,4 +1,3 @@
-import { runtimeOfScheme } from '../../../cgroup/tree/runtimes.ts';
 import type {
   Container,
   ContainerId,
@@ -6,7 +5,8 @@ import type {
   HostPort,
   ResourceRequirements,
   StatusRequests,
-} from '../../model/pod.ts';
+} from '#agent/model/pod.ts';
+import { runtimeOfScheme } from '#cgroup/tree/runtimes.ts';
 import { FieldFault, type Fields } from '../files/fields.ts';
 import { readContainerPast } from './past-status.ts';
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { qosClassInForce } from '../../decide/pods/qos-class.ts';
-import type { Container, ContainerId, Pod } from '../../model/pod.ts';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import type { Container, ContainerId, Pod } from '#agent/model/pod.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 
 /**
  * Fills in missing UIDs and container IDs, derived from the names so that they are stable. A regular init container

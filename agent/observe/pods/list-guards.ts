@@ -1,7 +1,7 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { CachedPods, LastGoodPods, NodeReader, PodCache } from '../../ports.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { CachedPods, LastGoodPods, NodeReader, PodCache } from '#agent/ports.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { anyHasCgroup, foreignListHere, type PodTree, podCgroups } from './pods-in-tree.ts';
 
 /** A list with at least one pod that was seen on this node. */

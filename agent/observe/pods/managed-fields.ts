@@ -1,5 +1,5 @@
-import { asList, type PlainValue, valueIn } from '../../../config/text/plain-value.ts';
-import type { Container } from '../../model/pod.ts';
+import type { Container } from '#agent/model/pod.ts';
+import { asList, type PlainValue, valueIn } from '#config/text/plain-value.ts';
 
 /**
  * The names of the containers that a pod was created with; undefined if its managedFields do not say. The API server records

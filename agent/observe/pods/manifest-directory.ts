@@ -1,10 +1,10 @@
-import { podWarning, type Warning, warning } from '../../../cgroup/warning.ts';
-import { formatFinding, type TextFile } from '../../../config/finding.ts';
-import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import { readFirstDocument, type StructuredDocument } from '../../../config/text/document.ts';
-import { podName } from '../../decide/pods/pod.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import type { Pod, PodSnapshot, Toleration } from '../../model/pod.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Pod, PodSnapshot, Toleration } from '#agent/model/pod.ts';
+import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
+import { formatFinding, type TextFile } from '#config/finding.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
+import { readFirstDocument, type StructuredDocument } from '#config/text/document.ts';
 import { FieldFault } from '../files/fields.ts';
 import { failedRead, type InputTree } from '../files/input-file.ts';
 import { findingOf } from '../files/manifest-objects.ts';

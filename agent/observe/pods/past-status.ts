@@ -1,18 +1,13 @@
 // Only explanations depend on these fields, so one of a wrong type is left out and never makes a pod unreadable.
-import {
-  asInteger,
-  asRecord,
-  asString,
-  type PlainRecord,
-  valueAt,
-} from '../../../config/text/plain-value.ts';
+
 import {
   type ContainerExit,
   type ContainerPast,
   type Disruption,
   INIT_OOM_KILLED,
-} from '../../model/pod-status.ts';
-import { instantOf } from '../../text/instant.ts';
+} from '#agent/model/pod-status.ts';
+import { instantOf } from '#agent/text/instant.ts';
+import { asInteger, asRecord, asString, type PlainRecord, valueAt } from '#config/text/plain-value.ts';
 import type { Fields } from '../files/fields.ts';
 
 const MAX_TEXT_LENGTH = 1024;

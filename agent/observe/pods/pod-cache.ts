@@ -1,7 +1,6 @@
-import { defined } from '../../../config/text/defined.ts';
-import { finishesWithin } from '../../deadline.ts';
-import { Failure } from '../../exit.ts';
-import type { Pod, PodSnapshot } from '../../model/pod.ts';
+import { finishesWithin } from '#agent/deadline.ts';
+import { Failure } from '#agent/exit.ts';
+import type { Pod, PodSnapshot } from '#agent/model/pod.ts';
 import type {
   CachedPods,
   Clock,
@@ -10,7 +9,8 @@ import type {
   PodSource,
   PodUpdate,
   SourcedSnapshot,
-} from '../../ports.ts';
+} from '#agent/ports.ts';
+import { defined } from '#config/text/defined.ts';
 import { LastGood, type WatchedSource } from '../files/last-good.ts';
 
 export interface WatchedPodCacheOptions {

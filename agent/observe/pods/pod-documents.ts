@@ -1,18 +1,18 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { type Finding, formatFinding } from '../../../config/finding.ts';
-import { readObjectDocuments, type StructuredDocument } from '../../../config/text/document.ts';
-import { asRecord, asString, type PlainValue, valueAt } from '../../../config/text/plain-value.ts';
-import { withoutPositions } from '../../../config/text/position.ts';
-import { withGroupPriority } from '../../decide/pods/group-priority.ts';
+import { withGroupPriority } from '#agent/decide/pods/group-priority.ts';
 import {
   defaultClassWarnings,
   hasUnresolvedClass,
   knownClasses,
   resolvedPod,
-} from '../../decide/pods/priority.ts';
-import type { PriorityClass } from '../../model/cluster.ts';
-import type { Pod, PodSnapshot } from '../../model/pod.ts';
-import { truncatedList } from '../../text/sentences.ts';
+} from '#agent/decide/pods/priority.ts';
+import type { PriorityClass } from '#agent/model/cluster.ts';
+import type { Pod, PodSnapshot } from '#agent/model/pod.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { type Finding, formatFinding } from '#config/finding.ts';
+import { readObjectDocuments, type StructuredDocument } from '#config/text/document.ts';
+import { asRecord, asString, type PlainValue, valueAt } from '#config/text/plain-value.ts';
+import { withoutPositions } from '#config/text/position.ts';
 import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
 import type { ListFile } from '../files/list-file.ts';
 import {

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import type { PodSnapshot } from '../../model/pod.ts';
-import { truncatedList } from '../../text/sentences.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { PodSnapshot } from '#agent/model/pod.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import { HOST_PATHS, type InputTree, readInputFile, STANDARD_INPUT } from '../files/input-file.ts';
 import { readListFile } from '../files/list-file.ts';
 import { readManifestDirectory } from './manifest-directory.ts';

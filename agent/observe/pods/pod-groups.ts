@@ -1,7 +1,6 @@
-import { defined } from '../../../config/text/defined.ts';
-import { resolvedGroup } from '../../decide/pods/group-priority.ts';
-import { GroupTree } from '../../decide/pods/group-tree.ts';
-import type { Resolved } from '../../decide/pods/priority.ts';
+import { resolvedGroup } from '#agent/decide/pods/group-priority.ts';
+import { GroupTree } from '#agent/decide/pods/group-tree.ts';
+import type { Resolved } from '#agent/decide/pods/priority.ts';
 import type {
   CompositePodGroup,
   DisruptionMode,
@@ -9,7 +8,8 @@ import type {
   PodGroup,
   PreemptionPolicy,
   PriorityClass,
-} from '../../model/cluster.ts';
+} from '#agent/model/cluster.ts';
+import { defined } from '#config/text/defined.ts';
 import { FieldFault, Fields } from '../files/fields.ts';
 import { type ManifestObject, namespacedName } from '../files/manifest-objects.ts';
 

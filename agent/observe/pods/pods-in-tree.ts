@@ -1,9 +1,9 @@
-import { directoriesIn, type FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { type CgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.ts';
-import { isPopulated } from '../../../cgroup/tree/placement.ts';
-import { foreignList, type ObservedPods } from '../../decide/pods/list-coverage.ts';
-import { qosClassInForce } from '../../decide/pods/qos-class.ts';
-import type { Pod } from '../../model/pod.ts';
+import { foreignList, type ObservedPods } from '#agent/decide/pods/list-coverage.ts';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { directoriesIn, type FileTree } from '#cgroup/tree/file-tree.ts';
+import { type CgroupLayout, parsePodCgroup } from '#cgroup/tree/layout.ts';
+import { isPopulated } from '#cgroup/tree/placement.ts';
 
 /** The cgroup tree in which pods are looked up. */
 export interface PodTree {

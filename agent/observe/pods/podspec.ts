@@ -1,10 +1,10 @@
-import { defined } from '../../../config/text/defined.ts';
-import type { KeyPath } from '../../../config/text/document.ts';
-import { asInteger, type PlainValue } from '../../../config/text/plain-value.ts';
-import { withDefaults } from '../../decide/pods/pod-defaults.ts';
-import { isPodLevelResource } from '../../decide/pods/resources.ts';
-import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from '../../model/pod.ts';
-import { ANNOTATION_PREFIX } from '../../model/pod.ts';
+import { withDefaults } from '#agent/decide/pods/pod-defaults.ts';
+import { isPodLevelResource } from '#agent/decide/pods/resources.ts';
+import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from '#agent/model/pod.ts';
+import { ANNOTATION_PREFIX } from '#agent/model/pod.ts';
+import { defined } from '#config/text/defined.ts';
+import type { KeyPath } from '#config/text/document.ts';
+import { asInteger, type PlainValue } from '#config/text/plain-value.ts';
 import { FieldFault, Fields, type SharedAmounts } from '../files/fields.ts';
 import { requiredName } from '../files/manifest-objects.ts';
 import { withClaimedResources } from './claimed-resources.ts';

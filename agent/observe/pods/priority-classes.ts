@@ -1,5 +1,5 @@
-import { priorityClassRefusal } from '../../decide/pods/priority-class.ts';
-import type { PriorityClass } from '../../model/cluster.ts';
+import { priorityClassRefusal } from '#agent/decide/pods/priority-class.ts';
+import type { PriorityClass } from '#agent/model/cluster.ts';
 import { FieldFault, type Fields } from '../files/fields.ts';
 import { requiredName } from '../files/manifest-objects.ts';
 

@@ -1,8 +1,8 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { childCgroups, isPopulated } from '../../../cgroup/tree/placement.ts';
-import { KATA_OVERHEAD } from '../../../cgroup/tree/runtimes.ts';
-import { type StrayProcesses, strayWarnings } from '../../decide/pods/stray-processes.ts';
-import type { NodeReader } from '../../ports.ts';
+import { type StrayProcesses, strayWarnings } from '#agent/decide/pods/stray-processes.ts';
+import type { NodeReader } from '#agent/ports.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { childCgroups, isPopulated } from '#cgroup/tree/placement.ts';
+import { KATA_OVERHEAD } from '#cgroup/tree/runtimes.ts';
 
 /** A runtime with the cgroupfs driver takes a pod's slice for a path: Docker below the root, containerd as `SLICE:PREFIX:ID` beside itself. */
 const POD_SLICE = /kubepods-(?:burstable-|besteffort-)?pod[^./]+\.slice/;

@@ -1,6 +1,6 @@
-import { asRecord } from '../../../config/text/plain-value.ts';
-import { isReplicaOf } from '../../decide/pods/pod.ts';
-import type { Pod } from '../../model/pod.ts';
+import { isReplicaOf } from '#agent/decide/pods/pod.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { asRecord } from '#config/text/plain-value.ts';
 import { Fields } from '../files/fields.ts';
 import { type ManifestObject, namespacedName } from '../files/manifest-objects.ts';
 

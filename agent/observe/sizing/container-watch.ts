@@ -1,6 +1,4 @@
-import { greatest, least } from '../../../config/numbers/bytes.ts';
-import { MINUTE_MS } from '../../../config/numbers/duration.ts';
-import { heldBytes, nextMinute } from '../../decide/sizing/samples.ts';
+import { heldBytes, nextMinute } from '#agent/decide/sizing/samples.ts';
 import {
   hasMoved,
   jumpBytes,
@@ -9,9 +7,11 @@ import {
   nextSampling,
   outdatedBeforeMs,
   type Sampling,
-} from '../../decide/sizing/sampling.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
+} from '#agent/decide/sizing/sampling.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
+import { MINUTE_MS } from '#config/numbers/duration.ts';
 import {
   firstReading,
   type PlacedContainer,

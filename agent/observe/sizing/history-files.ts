@@ -1,11 +1,11 @@
 // The stored history: in `history/` of the state directory one file a day, with one JSON line for each container.
 import * as z from 'zod';
-import { type FileTree, unreadableFile } from '../../../cgroup/tree/file-tree.ts';
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { parseAs } from '../../../config/text/json-schemas.ts';
-import { MAX_CONTAINERS } from '../../decide/sizing/history.ts';
-import { NAME_LENGTH } from '../../decide/sizing/workload.ts';
-import type { ContainerHistory } from '../../model/sizing.ts';
+import { MAX_CONTAINERS } from '#agent/decide/sizing/history.ts';
+import { NAME_LENGTH } from '#agent/decide/sizing/workload.ts';
+import type { ContainerHistory } from '#agent/model/sizing.ts';
+import { type FileTree, unreadableFile } from '#cgroup/tree/file-tree.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { parseAs } from '#config/text/json-schemas.ts';
 
 export const HISTORY_DIRECTORY = 'history';
 /** The version is in the name, so that no release overwrites what another has stored. */

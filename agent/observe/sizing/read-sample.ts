@@ -1,13 +1,13 @@
-import { parseCacheUse } from '../../../cgroup/memory-qos/need.ts';
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { flatKeyedValue, parseCounter, parsePressure } from '../../../cgroup/tree/parse.ts';
-import { childCgroups } from '../../../cgroup/tree/placement.ts';
-import { greatest, least } from '../../../config/numbers/bytes.ts';
-import { isFinished } from '../../decide/pods/pod.ts';
-import { qosClassInForce } from '../../decide/pods/qos-class.ts';
-import type { Container, Pod } from '../../model/pod.ts';
-import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
+import { isFinished } from '#agent/decide/pods/pod.ts';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import type { Container, Pod } from '#agent/model/pod.ts';
+import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
+import { parseCacheUse } from '#cgroup/memory-qos/need.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { flatKeyedValue, parseCounter, parsePressure } from '#cgroup/tree/parse.ts';
+import { childCgroups } from '#cgroup/tree/placement.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
 
 /** Where containers are read. */
 export interface SampledNode {

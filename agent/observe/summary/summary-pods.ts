@@ -1,5 +1,6 @@
-import { sumOfKnown } from '../../../config/numbers/bytes.ts';
-import { defined } from '../../../config/text/defined.ts';
+import type { ContainerStorage, Pod, PodUsage, PodVolume, UsageByUid } from '#agent/model/pod.ts';
+import { sumOfKnown } from '#config/numbers/bytes.ts';
+import { defined } from '#config/text/defined.ts';
 import {
   asList,
   asRecord,
@@ -7,8 +8,7 @@ import {
   type PlainRecord,
   type PlainValue,
   valueAt,
-} from '../../../config/text/plain-value.ts';
-import type { ContainerStorage, Pod, PodUsage, PodVolume, UsageByUid } from '../../model/pod.ts';
+} from '#config/text/plain-value.ts';
 import { unsignedCount } from './summary-shape.ts';
 
 /** The numbers of one kind that the summary has of a pod: bytes, or inodes. */

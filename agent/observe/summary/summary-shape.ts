@@ -1,11 +1,4 @@
-import {
-  asInteger,
-  isList,
-  isRecord,
-  type PlainValue,
-  typeName,
-  valueAt,
-} from '../../../config/text/plain-value.ts';
+import { asInteger, isList, isRecord, type PlainValue, typeName, valueAt } from '#config/text/plain-value.ts';
 
 /** The expected type of a part of the summary. */
 type Shape =

@@ -1,6 +1,11 @@
-import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import type { Signal } from '../../../config/signal.ts';
-import { defined } from '../../../config/text/defined.ts';
+import { filesystemLayout, type PartialFilesystemStats } from '#agent/decide/eviction/signals/signals.ts';
+import { podsWithCgroups } from '#agent/decide/pods/list-coverage.ts';
+import type { FilesystemLayout, Readings, SignalReading } from '#agent/model/node.ts';
+import type { Pod, UsageByUid } from '#agent/model/pod.ts';
+import { counted } from '#agent/text/human.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
+import type { Signal } from '#config/signal.ts';
+import { defined } from '#config/text/defined.ts';
 import {
   asInteger,
   asList,
@@ -9,12 +14,7 @@ import {
   type PlainRecord,
   type PlainValue,
   valueAt,
-} from '../../../config/text/plain-value.ts';
-import { filesystemLayout, type PartialFilesystemStats } from '../../decide/eviction/signals/signals.ts';
-import { podsWithCgroups } from '../../decide/pods/list-coverage.ts';
-import type { FilesystemLayout, Readings, SignalReading } from '../../model/node.ts';
-import type { Pod, UsageByUid } from '../../model/pod.ts';
-import { counted } from '../../text/human.ts';
+} from '#config/text/plain-value.ts';
 import { summaryUsage } from './summary-pods.ts';
 import { signedInteger, unsignedCount, wrongTypeMessage } from './summary-shape.ts';
 

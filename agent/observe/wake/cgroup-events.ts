@@ -1,9 +1,9 @@
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { posix } from 'node:path';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { inotifyFailure } from '../../../config/watch.ts';
-import type { Native } from '../../native/native.ts';
-import type { WakeSource } from '../../ports.ts';
+import type { Native } from '#agent/native/native.ts';
+import type { WakeSource } from '#agent/ports.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { inotifyFailure } from '#config/watch.ts';
 import { CgroupWatches } from './cgroup-watches.ts';
 
 /** The only file whose changes matter: it counts limit hits and OOM kills anywhere below. */

@@ -1,6 +1,6 @@
 import { watch } from 'node:fs';
-import { errorCode } from '../../../cgroup/disk/system-error.ts';
-import type { DirectoryListener, Inotify, Native, NativeResult } from '../../native/native.ts';
+import type { DirectoryListener, Inotify, Native, NativeResult } from '#agent/native/native.ts';
+import { errorCode } from '#cgroup/disk/system-error.ts';
 
 /** A write to it creates or removes files in the child cgroups, of which inotify reports nothing. */
 const CONTROLLERS_FILE = 'cgroup.subtree_control';

@@ -1,6 +1,6 @@
-import { type Confinement, triggerDenial } from '../../decide/node/confinement.ts';
-import { isNative, type Native, type NativeUnavailable } from '../../native/native.ts';
-import type { WakeSource } from '../../ports.ts';
+import { type Confinement, triggerDenial } from '#agent/decide/node/confinement.ts';
+import { isNative, type Native, type NativeUnavailable } from '#agent/native/native.ts';
+import type { WakeSource } from '#agent/ports.ts';
 
 /**
  * 150 ms of stall within a second, as the kernel's own documentation has it in its example: sooner than any average shows.

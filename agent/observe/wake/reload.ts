@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
-import { watchFiles } from '../../../config/watch.ts';
-import type { WakeSource } from '../../ports.ts';
+import type { WakeSource } from '#agent/ports.ts';
+import { watchFiles } from '#config/watch.ts';
 
 const CHECK_INTERVAL_MS = 5000;
 

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 
 /** A credential given as a file path or inline. */

@@ -1,4 +1,4 @@
-import type { PlainValue } from '../../../config/text/plain-value.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
 
 /** The parts of a request other than method and path. */
 export interface ApiRequest {

@@ -1,10 +1,10 @@
 import { X509Certificate } from 'node:crypto';
 import type { RequestOptions } from 'node:https';
 import { createSecureContext } from 'node:tls';
-import type { ApiAccess } from '../../../config/nodeqos/settings.ts';
-import { defined } from '../../../config/text/defined.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { readInputFile } from '../../observe/files/input-file.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { readInputFile } from '#agent/observe/files/input-file.ts';
+import type { ApiAccess } from '#config/nodeqos/settings.ts';
+import { defined } from '#config/text/defined.ts';
 import { PEM_CERTIFICATE, SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 import { type ApiAccount, type FileOrText, inClusterAccount } from './account.ts';
 import { readKubeconfig } from './kubeconfig.ts';

@@ -1,3 +1,4 @@
+import type { Failure } from '#agent/exit.ts';
 import {
   asInteger,
   asList,
@@ -5,8 +6,7 @@ import {
   asString,
   type PlainRecord,
   valueAt,
-} from '../../../config/text/plain-value.ts';
-import type { Failure } from '../../exit.ts';
+} from '#config/text/plain-value.ts';
 import { connectionFailure } from '../connection-failure.ts';
 import { notPermitted, unavailable } from '../https.ts';
 import { blockedByUnit } from '../unit-network.ts';

@@ -1,9 +1,9 @@
 import { dirname, resolve } from 'node:path';
-import { formatFinding, type TextFile } from '../../../config/finding.ts';
-import { readFirstDocument, type StructuredDocument } from '../../../config/text/document.ts';
-import { formatPath } from '../../../config/text/position.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { FieldFault, Fields } from '../../observe/files/fields.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { FieldFault, Fields } from '#agent/observe/files/fields.ts';
+import { formatFinding, type TextFile } from '#config/finding.ts';
+import { readFirstDocument, type StructuredDocument } from '#config/text/document.ts';
+import { formatPath } from '#config/text/position.ts';
 import { type ApiAccount, type FileOrText, serverUrl } from './account.ts';
 
 /**

@@ -1,5 +1,5 @@
-import { type ExitStatus, Failure } from '../../exit.ts';
-import type { Pod } from '../../model/pod.ts';
+import { type ExitStatus, Failure } from '#agent/exit.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import { unavailable } from '../https.ts';
 import type { ApiAnswer, ApiClient } from './api-port.ts';
 import { answerFailure, statusCauses } from './failures.ts';

@@ -1,9 +1,9 @@
-import { K3S_ARGUMENTS } from '../../../config/kubelet/platforms.ts';
-import { parseMinor } from '../../../config/kubelet/version.ts';
-import { asRecord, asString, type PlainValue } from '../../../config/text/plain-value.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import type { PublishedKubelet } from '../../model/node.ts';
-import { readNodeObject } from '../../observe/manifests/node-object.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { PublishedKubelet } from '#agent/model/node.ts';
+import { readNodeObject } from '#agent/observe/manifests/node-object.ts';
+import { K3S_ARGUMENTS } from '#config/kubelet/platforms.ts';
+import { parseMinor } from '#config/kubelet/version.ts';
+import { asRecord, asString, type PlainValue } from '#config/text/plain-value.ts';
 import type { ApiClient } from './api-port.ts';
 import { answerFailure, isDone } from './failures.ts';
 

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { childController } from '../../deadline.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '../../ports.ts';
-import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
+import { childController } from '#agent/deadline.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '#agent/ports.ts';
+import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import type { ApiClient, WatchEvent } from './api-port.ts';
 import { isVersionUnavailable, listPods, PODS_PATH, podsOn, refusalOf } from './list-pods.ts';
 import { type ReadEvent, readPodEvent } from './pod-responses.ts';

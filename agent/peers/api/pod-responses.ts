@@ -1,3 +1,7 @@
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { SharedAmounts } from '#agent/observe/files/fields.ts';
+import { readPod } from '#agent/observe/pods/podspec.ts';
 import {
   asInteger,
   asList,
@@ -6,12 +10,8 @@ import {
   type PlainValue,
   valueAt,
   valueIn,
-} from '../../../config/text/plain-value.ts';
-import { formatPath, type KeyPath } from '../../../config/text/position.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import type { Pod } from '../../model/pod.ts';
-import { SharedAmounts } from '../../observe/files/fields.ts';
-import { readPod } from '../../observe/pods/podspec.ts';
+} from '#config/text/plain-value.ts';
+import { formatPath, type KeyPath } from '#config/text/position.ts';
 import type { WatchEvent } from './api-port.ts';
 import type { PodChange } from './pod-store.ts';
 

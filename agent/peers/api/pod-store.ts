@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { comparePods } from '../../decide/pods/pod.ts';
-import type { Pod } from '../../model/pod.ts';
+import { comparePods } from '#agent/decide/pods/pod.ts';
+import type { Pod } from '#agent/model/pod.ts';
 
 /** A pod in the state of one resourceVersion. */
 interface VersionedPod {

@@ -1,4 +1,4 @@
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
 import { ApiRefusal } from './list-pods.ts';
 
 const INITIAL_BACKOFF_MS = 1_000;

@@ -1,6 +1,6 @@
-import type { RuntimeAccess } from '../../../config/nodeqos/settings.ts';
-import { socketPath } from '../../observe/node/runtime-socket.ts';
-import type { Clock } from '../../ports.ts';
+import { socketPath } from '#agent/observe/node/runtime-socket.ts';
+import type { Clock } from '#agent/ports.ts';
+import type { RuntimeAccess } from '#config/nodeqos/settings.ts';
 import { type Called, GrpcConnection } from '../grpc/connection.ts';
 import { failedCall, ownError, RuntimeUnreachable, timedOut } from './failures.ts';
 import {

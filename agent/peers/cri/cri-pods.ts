@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { comparePods } from '../../decide/pods/pod.ts';
-import { Failure } from '../../exit.ts';
-import type { Pod, PodSnapshot } from '../../model/pod.ts';
-import { readPod } from '../../observe/pods/podspec.ts';
-import type { Clock, PodSource, SourcedSnapshot } from '../../ports.ts';
+import { comparePods } from '#agent/decide/pods/pod.ts';
+import { Failure } from '#agent/exit.ts';
+import type { Pod, PodSnapshot } from '#agent/model/pod.ts';
+import { readPod } from '#agent/observe/pods/podspec.ts';
+import type { Clock, PodSource, SourcedSnapshot } from '#agent/ports.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import { polledSource } from '../polling.ts';
 import type { CriClient } from './cri-client.ts';
 import { DetailCache } from './detail-cache.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../ports.ts';
+import type { Clock } from '#agent/ports.ts';
 
 /** The number of concurrent requests. */
 const AT_ONCE = 8;

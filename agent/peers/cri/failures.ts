@@ -1,4 +1,4 @@
-import { Failure } from '../../exit.ts';
+import { Failure } from '#agent/exit.ts';
 import type { FailedCall } from '../grpc/connection.ts';
 import { MAX_RESPONSE_MIB, STATUS, socketFault, statusOf } from '../grpc/status.ts';
 import { notPermitted, unavailable } from '../https.ts';

@@ -1,7 +1,7 @@
-import type { QosClass } from '../../../cgroup/tree/layout.ts';
-import { defined } from '../../../config/text/defined.ts';
-import { podName } from '../../decide/pods/pod.ts';
-import type { Container, ContainerId, Pod } from '../../model/pod.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { Container, ContainerId, Pod } from '#agent/model/pod.ts';
+import type { QosClass } from '#cgroup/tree/layout.ts';
+import { defined } from '#config/text/defined.ts';
 
 /** A pod as read from the runtime's answers. */
 export interface RunningCriPod {

@@ -1,11 +1,5 @@
-import { parseJson } from '../../../config/text/document.ts';
-import {
-  asInteger,
-  asRecord,
-  asString,
-  type PlainRecord,
-  valueIn,
-} from '../../../config/text/plain-value.ts';
+import { parseJson } from '#config/text/document.ts';
+import { asInteger, asRecord, asString, type PlainRecord, valueIn } from '#config/text/plain-value.ts';
 import type { CriMessage, CriResponse } from './wire.ts';
 
 /** An entry of ListPodSandbox. */

@@ -1,9 +1,9 @@
-import { compareBytewise } from '../../../cgroup/byte-order.ts';
-import { parsePodCgroup, type QosClass } from '../../../cgroup/tree/layout.ts';
-import { defined } from '../../../config/text/defined.ts';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
-import { ANNOTATION_PREFIX } from '../../model/pod.ts';
-import { groupedBy } from '../../text/grouped-by.ts';
+import { ANNOTATION_PREFIX } from '#agent/model/pod.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { compareBytewise } from '#cgroup/byte-order.ts';
+import { parsePodCgroup, type QosClass } from '#cgroup/tree/layout.ts';
+import { defined } from '#config/text/defined.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import type { ContainerDetail, RuntimeContainer, Sandbox, SandboxDetail } from './messages.ts';
 
 /** A pod as a runtime has it: its sandbox, and the containers in it that run. */

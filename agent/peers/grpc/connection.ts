@@ -1,8 +1,8 @@
 import type { Client } from '@grpc/grpc-js';
 import type { MethodDefinition, Options } from '@grpc/proto-loader';
-import { childController } from '../../deadline.ts';
-import { Failure } from '../../exit.ts';
-import type { Clock } from '../../ports.ts';
+import { childController } from '#agent/deadline.ts';
+import { Failure } from '#agent/exit.ts';
+import type { Clock } from '#agent/ports.ts';
 import type { Descriptor } from './descriptor.ts';
 import { MAX_RESPONSE_MIB } from './status.ts';
 

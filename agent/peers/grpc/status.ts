@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs';
-import { errorCode, isPermission } from '../../../cgroup/disk/system-error.ts';
+import { errorCode, isPermission } from '#cgroup/disk/system-error.ts';
 
 /** The maximum response size, the same as the kubelet's. */
 export const MAX_RESPONSE_MIB = 16;

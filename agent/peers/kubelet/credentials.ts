@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
-import type { KubeletAccess } from '../../../config/nodeqos/settings.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { HOST_PATHS, type InputTree, readInputFile } from '../../observe/files/input-file.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { HOST_PATHS, type InputTree, readInputFile } from '#agent/observe/files/input-file.ts';
+import type { KubeletAccess } from '#config/nodeqos/settings.ts';
 import { PEM_CERTIFICATE, SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 import type { KubeletAddress } from './address.ts';
 

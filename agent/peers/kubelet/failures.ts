@@ -1,4 +1,4 @@
-import type { Failure } from '../../exit.ts';
+import type { Failure } from '#agent/exit.ts';
 import { connectionFailure } from '../connection-failure.ts';
 import { notPermitted, unavailable } from '../https.ts';
 import type { KubeletAddress } from './address.ts';

@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
-import type { KubeletAccess } from '../../../config/nodeqos/settings.ts';
-import { childController } from '../../deadline.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import type { Clock } from '../../ports.ts';
+import { childController } from '#agent/deadline.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Clock } from '#agent/ports.ts';
+import type { KubeletAccess } from '#config/nodeqos/settings.ts';
 import { withTimeout } from '../transport.ts';
 import { blockedByUnit } from '../unit-network.ts';
 import { type KubeletAddress, kubeletAddress } from './address.ts';

@@ -1,8 +1,8 @@
-import type { TextFile } from '../../../config/finding.ts';
-import { parseJson } from '../../../config/text/document.ts';
-import { finishesWithin } from '../../deadline.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import type { Clock } from '../../ports.ts';
+import { finishesWithin } from '#agent/deadline.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Clock } from '#agent/ports.ts';
+import type { TextFile } from '#config/finding.ts';
+import { parseJson } from '#config/text/document.ts';
 import { poll } from '../polling.ts';
 import { CHECK_ENDPOINT } from './failures.ts';
 import type { KubeletClient } from './kubelet-client.ts';

@@ -2,7 +2,7 @@ import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { isIP } from 'node:net';
 import { checkServerIdentity, createSecureContext, type PeerCertificate, type SecureContext } from 'node:tls';
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
 import { readBody, StaleConnection, send } from '../transport.ts';
 import type { KubeletAddress } from './address.ts';
 import type { Credentials } from './credentials.ts';

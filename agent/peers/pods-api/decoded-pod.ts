@@ -1,15 +1,9 @@
-import { podWarning, type Warning } from '../../../cgroup/warning.ts';
-import {
-  asList,
-  asRecord,
-  type PlainRecord,
-  type PlainValue,
-  valueAt,
-} from '../../../config/text/plain-value.ts';
-import { podName } from '../../decide/pods/pod.ts';
-import type { Failure } from '../../exit.ts';
-import type { Pod } from '../../model/pod.ts';
-import { readPod } from '../../observe/pods/podspec.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { Failure } from '#agent/exit.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readPod } from '#agent/observe/pods/podspec.ts';
+import { podWarning, type Warning } from '#cgroup/warning.ts';
+import { asList, asRecord, type PlainRecord, type PlainValue, valueAt } from '#config/text/plain-value.ts';
 import type { WireField } from '../grpc/descriptor.ts';
 import { unreadablePod } from '../kubelet/kubelet-pods.ts';
 import { POD_MESSAGES } from './wire.ts';

@@ -1,4 +1,4 @@
-import type { Failure } from '../../exit.ts';
+import type { Failure } from '#agent/exit.ts';
 import type { FailedCall } from '../grpc/connection.ts';
 import { MAX_RESPONSE_MIB, STATUS, socketFault, statusOf } from '../grpc/status.ts';
 import { notPermitted, unavailable } from '../https.ts';

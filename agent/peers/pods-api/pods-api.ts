@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { childController } from '../../deadline.ts';
-import { comparePods } from '../../decide/pods/pod.ts';
-import { Failure } from '../../exit.ts';
-import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '../../ports.ts';
+import { childController } from '#agent/deadline.ts';
+import { comparePods } from '#agent/decide/pods/pod.ts';
+import { Failure } from '#agent/exit.ts';
+import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '#agent/ports.ts';
 import { GrpcConnection } from '../grpc/connection.ts';
 import { type DecodedPod, decodedPod } from './decoded-pod.ts';
 import { brokenAnswer, failedCall, serverName, timedOut } from './failures.ts';

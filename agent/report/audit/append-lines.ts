@@ -1,8 +1,8 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { linkFlag, makeDirectories } from '../../../cgroup/disk/directories.ts';
-import { errorCode } from '../../../cgroup/disk/system-error.ts';
+import { linkFlag, makeDirectories } from '#cgroup/disk/directories.ts';
+import { errorCode } from '#cgroup/disk/system-error.ts';
 
 /** An append-only file with size-based rotation. */
 export interface RotatedFile {

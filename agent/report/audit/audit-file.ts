@@ -1,9 +1,9 @@
 import { constants } from 'node:fs';
 import { lstat, open, unlink } from 'node:fs/promises';
-import { isRoutine, type TimedEvent } from '../../model/agent-event.ts';
-import type { EventSink } from '../../ports.ts';
-import { counted } from '../../text/human.ts';
-import { jsonText } from '../../text/json-text.ts';
+import { isRoutine, type TimedEvent } from '#agent/model/agent-event.ts';
+import type { EventSink } from '#agent/ports.ts';
+import { counted } from '#agent/text/human.ts';
+import { jsonText } from '#agent/text/json-text.ts';
 import { type Appended, appendLines, type RotatedFile } from './append-lines.ts';
 import { auditRecord, lostRecord } from './audit-record.ts';
 

@@ -1,9 +1,9 @@
-import { amountsOf } from '../../decide/eviction/signals/accounting.ts';
-import { forecastEntry } from '../../decide/forecast/describe.ts';
-import { podMemoryLimitBytes } from '../../decide/pods/resources.ts';
-import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '../../model/agent-event.ts';
-import type { Enforced, EvictionEvidence, EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
-import type { Pod } from '../../model/pod.ts';
+import { amountsOf } from '#agent/decide/eviction/signals/accounting.ts';
+import { forecastEntry } from '#agent/decide/forecast/describe.ts';
+import { podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
+import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '#agent/model/agent-event.ts';
+import type { Enforced, EvictionEvidence, EvictionOrder, EvictionOutcome } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
 
 /**
  * The audit record of an event. Its field names are a stable interface. An eviction's `rank` holds its candidates, the

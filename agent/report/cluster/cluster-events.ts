@@ -1,8 +1,7 @@
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
-import { finishesWithin } from '../../deadline.ts';
-import type { TimedEvent } from '../../model/agent-event.ts';
-import type { TickRecord } from '../../model/tick.ts';
-import type { ApiAnswer, ApiClient } from '../../peers/api/api-client.ts';
+import { finishesWithin } from '#agent/deadline.ts';
+import type { TimedEvent } from '#agent/model/agent-event.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
 import {
   answerFailure,
   asked,
@@ -11,8 +10,9 @@ import {
   missingKind,
   retryAfter,
   statusCauses,
-} from '../../peers/api/failures.ts';
-import type { Clock, EventSink } from '../../ports.ts';
+} from '#agent/peers/api/failures.ts';
+import type { Clock, EventSink } from '#agent/ports.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   CONTAINER_ANNOTATION,
   causeEvents,

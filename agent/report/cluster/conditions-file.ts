@@ -1,7 +1,7 @@
-import { readTextFile } from '../../../cgroup/disk/bounded-read.ts';
-import { failureOf, replaceDurably } from '../../../cgroup/disk/state-files.ts';
-import { NODE_CONDITIONS } from '../../../config/signal.ts';
-import { asRecord, asString, type PlainValue } from '../../../config/text/plain-value.ts';
+import { readTextFile } from '#cgroup/disk/bounded-read.ts';
+import { failureOf, replaceDurably } from '#cgroup/disk/state-files.ts';
+import { NODE_CONDITIONS } from '#config/signal.ts';
+import { asRecord, asString, type PlainValue } from '#config/text/plain-value.ts';
 import type { LastMet } from './node-conditions.ts';
 
 const SCHEMA_VERSION = 1;

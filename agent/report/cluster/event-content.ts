@@ -1,14 +1,14 @@
-import { defined } from '../../../config/text/defined.ts';
-import { resourceName } from '../../decide/eviction/message.ts';
-import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
-import { oomText } from '../../decide/explain/oom-figures.ts';
-import { noticeText } from '../../decide/forecast/describe.ts';
-import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
-import type { EvictionOrder, Kill } from '../../model/eviction.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { TickRecord } from '../../model/tick.ts';
-import { withoutFullStop } from '../../text/sentences.ts';
-import { visible } from '../../text/visible.ts';
+import { resourceName } from '#agent/decide/eviction/message.ts';
+import { amountText, valueText } from '#agent/decide/eviction/signals/usage.ts';
+import { oomText } from '#agent/decide/explain/oom-figures.ts';
+import { noticeText } from '#agent/decide/forecast/describe.ts';
+import type { AgentEvent, TimedEvent } from '#agent/model/agent-event.ts';
+import type { EvictionOrder, Kill } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import { withoutFullStop } from '#agent/text/sentences.ts';
+import { visible } from '#agent/text/visible.ts';
+import { defined } from '#config/text/defined.ts';
 
 /** What a Kubernetes Event is about. */
 export interface Involved {

@@ -1,4 +1,4 @@
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import type { Involved, KubernetesEvent } from './event-content.ts';
 
 /** The reporting component, which `kubectl get events` shows and field selectors match. */

@@ -1,5 +1,5 @@
-import { conditionOf, NODE_CONDITIONS, type NodeCondition } from '../../../config/signal.ts';
-import type { TickRecord } from '../../model/tick.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import { conditionOf, NODE_CONDITIONS, type NodeCondition } from '#config/signal.ts';
 
 /** A condition's status in the API. `Easing` is True, too: memory is no longer short, but the transition period lasts. */
 export type ConditionState = 'True' | 'Easing' | 'False' | 'Unknown';

@@ -1,11 +1,5 @@
-import type { NodeCondition } from '../../../config/signal.ts';
-import {
-  asList,
-  asRecord,
-  asString,
-  type PlainRecord,
-  type PlainValue,
-} from '../../../config/text/plain-value.ts';
+import type { NodeCondition } from '#config/signal.ts';
+import { asList, asRecord, asString, type PlainRecord, type PlainValue } from '#config/text/plain-value.ts';
 import { timestamp } from './event-document.ts';
 import type { ConditionState, DesiredConditions } from './node-conditions.ts';
 

@@ -1,5 +1,5 @@
-import { finishesWithin } from '../../deadline.ts';
-import type { TickRecord } from '../../model/tick.ts';
+import { finishesWithin } from '#agent/deadline.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
 import type { ClosableSink } from './cluster-events.ts';
 import { ConditionsFile } from './conditions-file.ts';
 import {

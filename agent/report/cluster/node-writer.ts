@@ -1,7 +1,7 @@
-import { asRecord, type PlainRecord } from '../../../config/text/plain-value.ts';
-import type { ApiAnswer, ApiClient } from '../../peers/api/api-client.ts';
-import { answerFailure, asked, forbiddenText, isDone, missingKind } from '../../peers/api/failures.ts';
-import type { Clock } from '../../ports.ts';
+import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
+import { answerFailure, asked, forbiddenText, isDone, missingKind } from '#agent/peers/api/failures.ts';
+import type { Clock } from '#agent/ports.ts';
+import { asRecord, type PlainRecord } from '#config/text/plain-value.ts';
 import type { DesiredConditions } from './node-conditions.ts';
 import { conditionPatch, taintPatch } from './node-patches.ts';
 

@@ -1,6 +1,6 @@
-import { asBoolean, asList, asRecord, asString, valueAt } from '../../../config/text/plain-value.ts';
-import type { ApiClient } from '../../peers/api/api-client.ts';
-import { asked, isDone } from '../../peers/api/failures.ts';
+import type { ApiClient } from '#agent/peers/api/api-client.ts';
+import { asked, isDone } from '#agent/peers/api/failures.ts';
+import { asBoolean, asList, asRecord, asString, valueAt } from '#config/text/plain-value.ts';
 import type { Involved } from './event-content.ts';
 
 /**

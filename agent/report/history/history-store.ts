@@ -1,16 +1,16 @@
 import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
-import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
-import { failureOf } from '../../../cgroup/disk/state-files.ts';
-import { KEPT_DAYS } from '../../decide/sizing/history.ts';
-import type { ContainerHistory } from '../../model/sizing.ts';
+import { KEPT_DAYS } from '#agent/decide/sizing/history.ts';
+import type { ContainerHistory } from '#agent/model/sizing.ts';
 import {
   HISTORY_DIRECTORY,
   HISTORY_FILE,
   historyFileOf,
   readHistoryFile,
-} from '../../observe/sizing/history-files.ts';
-import type { HistoryStore } from '../../ports.ts';
-import { jsonText } from '../../text/json-text.ts';
+} from '#agent/observe/sizing/history-files.ts';
+import type { HistoryStore } from '#agent/ports.ts';
+import { jsonText } from '#agent/text/json-text.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { failureOf } from '#cgroup/disk/state-files.ts';
 
 /** A day is replaced by a rename and never synced: an eviction's records must not wait behind it, and a power cut costs one day. */
 export function historyStore(stateDirectory: string): HistoryStore {

@@ -1,5 +1,5 @@
-import type { AgentStatus, TickRecord } from '../../model/tick.ts';
-import { humanDuration } from '../../text/human.ts';
+import type { AgentStatus, TickRecord } from '#agent/model/tick.ts';
+import { humanDuration } from '#agent/text/human.ts';
 
 /** Whether the agent is working, or why it is not. */
 export type Health = { readonly ok: true } | { readonly ok: false; readonly why: string };

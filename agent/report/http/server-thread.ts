@@ -1,7 +1,7 @@
 // Both ends of the thread that serves HTTP. The thread runs this very module, so it must only ever be imported with import():
 // that makes it a small chunk of its own in the bundle, and the thread loads nothing else of the program.
 import { type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads';
-import { systemClock } from '../../observe/node/system-clock.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { type HealthInput, health, readiness } from './health.ts';
 import { type RouteHandlers, type Server, startServer } from './server.ts';
 

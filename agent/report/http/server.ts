@@ -8,10 +8,10 @@ import {
 } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import { hostname } from 'node:os';
-import { errorCode } from '../../../cgroup/disk/system-error.ts';
-import { type ListenAddress, parseListen } from '../../../config/nodeqos/listen-address.ts';
-import { defined } from '../../../config/text/defined.ts';
-import { visible } from '../../text/visible.ts';
+import { visible } from '#agent/text/visible.ts';
+import { errorCode } from '#cgroup/disk/system-error.ts';
+import { type ListenAddress, parseListen } from '#config/nodeqos/listen-address.ts';
+import { defined } from '#config/text/defined.ts';
 import { limitConnections, limitPipelining, limitRequestsPerRead } from './connection-limit.ts';
 import type { Health } from './health.ts';
 import { clearStaleSocket } from './stale-socket.ts';

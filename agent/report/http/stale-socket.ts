@@ -1,7 +1,7 @@
 import { lstat, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { dirname } from 'node:path';
-import { errorCode } from '../../../cgroup/disk/system-error.ts';
+import { errorCode } from '#cgroup/disk/system-error.ts';
 
 /**
  * Removes a unix socket that a killed process left behind. If the socket is in use or the path is not a socket, it is left

@@ -1,9 +1,9 @@
-import { API_VERSION } from '../../../config/api-version.ts';
-import { forecastEntry } from '../../decide/forecast/describe.ts';
-import { pressureTaints, signalEntries, type ThresholdEntry } from '../../decide/node/node-status.ts';
-import type { AgentState, ReportedThreshold } from '../../model/agent-state.ts';
-import type { PendingEviction, ThresholdStatus } from '../../model/eviction.ts';
-import { type TaintEvictionStatus, type TickRecord, wallClockMs } from '../../model/tick.ts';
+import { forecastEntry } from '#agent/decide/forecast/describe.ts';
+import { pressureTaints, signalEntries, type ThresholdEntry } from '#agent/decide/node/node-status.ts';
+import type { AgentState, ReportedThreshold } from '#agent/model/agent-state.ts';
+import type { PendingEviction, ThresholdStatus } from '#agent/model/eviction.ts';
+import { type TaintEvictionStatus, type TickRecord, wallClockMs } from '#agent/model/tick.ts';
+import { API_VERSION } from '#config/api-version.ts';
 
 /**
  * `kind: AgentState`: the node as `status` shows it, with the agent's history (since when thresholds are met, the

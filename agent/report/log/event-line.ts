@@ -1,11 +1,10 @@
-import { amountIn } from '../../../config/numbers/percent.ts';
-import { availableInForce, usable } from '../../decide/eviction/signals/own-pages.ts';
-import { amountText, valueText } from '../../decide/eviction/signals/usage.ts';
-import { oomText } from '../../decide/explain/oom-figures.ts';
-import { noticeText } from '../../decide/forecast/describe.ts';
-import { podName } from '../../decide/pods/pod.ts';
-import { taintText } from '../../decide/taints/taint.ts';
-import { ladderLine, reclaimLine, stuckLine } from '../../mitigation/log-lines.ts';
+import { availableInForce, usable } from '#agent/decide/eviction/signals/own-pages.ts';
+import { amountText, valueText } from '#agent/decide/eviction/signals/usage.ts';
+import { oomText } from '#agent/decide/explain/oom-figures.ts';
+import { noticeText } from '#agent/decide/forecast/describe.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { taintText } from '#agent/decide/taints/taint.ts';
+import { ladderLine, reclaimLine, stuckLine } from '#agent/mitigation/log-lines.ts';
 import {
   type AgentComponent,
   type AgentEvent,
@@ -14,12 +13,13 @@ import {
   type LimitOwner,
   type ReportedEvictionMode,
   type TimedEvent,
-} from '../../model/agent-event.ts';
-import type { Confirmation, Enforced, EvictionCause, EvictionOrder, Kill } from '../../model/eviction.ts';
-import { humanBytes, humanDuration } from '../../text/human.ts';
-import { limitChangeText, limitValueText, otherValueText } from '../../text/limit-change.ts';
-import { withoutFullStop } from '../../text/sentences.ts';
-import { visible } from '../../text/visible.ts';
+} from '#agent/model/agent-event.ts';
+import type { Confirmation, Enforced, EvictionCause, EvictionOrder, Kill } from '#agent/model/eviction.ts';
+import { humanBytes, humanDuration } from '#agent/text/human.ts';
+import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';
+import { withoutFullStop } from '#agent/text/sentences.ts';
+import { visible } from '#agent/text/visible.ts';
+import { amountIn } from '#config/numbers/percent.ts';
 
 /** Syslog's levels, as far as an agent's lines need them. */
 type LineLevel = 'crit' | 'error' | 'warning' | 'notice' | 'info' | 'debug';

@@ -2,8 +2,8 @@
 import type { Logform, Logger } from 'winston';
 import createLogger from 'winston/lib/winston/create-logger.js';
 import StreamTransport from 'winston/lib/winston/transports/stream.js';
-import type { TimedEvent } from '../../model/agent-event.ts';
-import type { EventSink } from '../../ports.ts';
+import type { TimedEvent } from '#agent/model/agent-event.ts';
+import type { EventSink } from '#agent/ports.ts';
 import { eventLine } from './event-line.ts';
 
 export interface LogTarget {

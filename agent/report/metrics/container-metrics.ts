@@ -1,7 +1,7 @@
-import { lastMinute } from '../../decide/sizing/samples.ts';
-import type { ContainerSample, WatchedContainer } from '../../model/sizing.ts';
-import { byNumber, byText, orderedBy } from '../../text/ordered-by.ts';
-import { visible } from '../../text/visible.ts';
+import { lastMinute } from '#agent/decide/sizing/samples.ts';
+import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
+import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
+import { visible } from '#agent/text/visible.ts';
 import { labelText } from './label-text.ts';
 import type { MetricSet, Value } from './metric-set.ts';
 

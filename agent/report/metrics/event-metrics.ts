@@ -1,7 +1,8 @@
 // The metrics that count events. Each function declares some, and says which event feeds them.
-import { LADDER_STEPS } from '../../../config/nodeqos/mitigation-settings.ts';
-import { EVICTION_LIMITS, type EvictionCause } from '../../model/eviction.ts';
-import { LADDER_OUTCOMES, STUCK_ACTIONS } from '../../model/mitigation-events.ts';
+
+import { EVICTION_LIMITS, type EvictionCause } from '#agent/model/eviction.ts';
+import { LADDER_OUTCOMES, STUCK_ACTIONS } from '#agent/model/mitigation-events.ts';
+import { LADDER_STEPS } from '#config/nodeqos/mitigation-settings.ts';
 import { containerLabels } from './container-metrics.ts';
 import type { MetricSet } from './metric-set.ts';
 

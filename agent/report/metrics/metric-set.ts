@@ -3,8 +3,8 @@ import Counter from 'prom-client/lib/counter.js';
 import Gauge from 'prom-client/lib/gauge.js';
 import Histogram from 'prom-client/lib/histogram.js';
 import Registry from 'prom-client/lib/registry.js';
-import type { AgentEvent, TimedEvent } from '../../model/agent-event.ts';
-import type { TickRecord } from '../../model/tick.ts';
+import type { AgentEvent, TimedEvent } from '#agent/model/agent-event.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
 import { labelText } from './label-text.ts';
 
 /** An unknown value has no series. It is never reported as 0. */

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs';
-import type { ContainerHistory, WatchedContainer } from '../../model/sizing.ts';
-import type { EventSink } from '../../ports.ts';
+import type { ContainerHistory, WatchedContainer } from '#agent/model/sizing.ts';
+import type { EventSink } from '#agent/ports.ts';
 import { containerMetrics } from './container-metrics.ts';
 import { EVENT_METRICS } from './event-metrics.ts';
 import type { MetricSet } from './metric-set.ts';

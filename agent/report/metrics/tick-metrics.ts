@@ -1,11 +1,11 @@
 // The state of the node and of the agent after the last tick.
 
-import { amountIn } from '../../../config/numbers/percent.ts';
-import { NODE_CONDITIONS } from '../../../config/signal.ts';
-import { isInBytes, valueText } from '../../decide/eviction/signals/usage.ts';
-import type { ThresholdStatus } from '../../model/eviction.ts';
-import { type TickRecord, type TierStats, wallClockMs } from '../../model/tick.ts';
-import { visible } from '../../text/visible.ts';
+import { isInBytes, valueText } from '#agent/decide/eviction/signals/usage.ts';
+import type { ThresholdStatus } from '#agent/model/eviction.ts';
+import { type TickRecord, type TierStats, wallClockMs } from '#agent/model/tick.ts';
+import { visible } from '#agent/text/visible.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import { NODE_CONDITIONS } from '#config/signal.ts';
 import type { MetricSet, Series, Value } from './metric-set.ts';
 
 /** How a metric is read from a tick. */

@@ -1,9 +1,9 @@
 // What `advise --prometheus` and `trial` rest on. No label names a pod or a revision, so a rollout replaces no series.
-import { MINUTE_MS } from '../../../config/numbers/duration.ts';
-import { podKey } from '../../decide/eviction/state/state.ts';
-import { isJob, workloadContainer } from '../../decide/sizing/workload.ts';
-import type { EvictionOrder } from '../../model/eviction.ts';
-import type { ContainerHistory, WorkloadContainer } from '../../model/sizing.ts';
+
+import { podKey } from '#agent/decide/eviction/state/state.ts';
+import { isJob, workloadContainer } from '#agent/decide/sizing/workload.ts';
+import type { EvictionOrder } from '#agent/model/eviction.ts';
+import type { ContainerHistory, WorkloadContainer } from '#agent/model/sizing.ts';
 import {
   CONTAINER_LABELS,
   PEAKS,
@@ -13,7 +13,8 @@ import {
   type TrialReason,
   WORKLOAD_LABELS,
   WORKLOAD_SERIES,
-} from '../../model/workload-series.ts';
+} from '#agent/model/workload-series.ts';
+import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { signalOf } from './event-metrics.ts';
 import { labelText } from './label-text.ts';
 import type { MetricSet, Series, Value } from './metric-set.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import type { EvictionReport } from '../../decide/explain/eviction-report.ts';
-import { visible } from '../../text/visible.ts';
+import type { EvictionReport } from '#agent/decide/explain/eviction-report.ts';
+import { visible } from '#agent/text/visible.ts';
 
 const STYLE = `
 :root { color-scheme: light dark; --text: #1b1f24; --page: #fff; --line: #d0d7de; --card: #f3f6fa; --accent: #0b5cad }

@@ -1,5 +1,5 @@
-import type { EvictionReport } from '../../decide/explain/eviction-report.ts';
-import { visible } from '../../text/visible.ts';
+import type { EvictionReport } from '#agent/decide/explain/eviction-report.ts';
+import { visible } from '#agent/text/visible.ts';
 
 /** A report as plain text. A paragraph is one line, so that a mail or a ticket can wrap it. */
 export function reportText(report: EvictionReport): string {

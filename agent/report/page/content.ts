@@ -1,8 +1,8 @@
-import type { PlanEntry, PlanSummary } from '../../../cgroup/plan/diff.ts';
-import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import { overviewLimit } from '../../decide/overview/cgroups.ts';
-import type { OverviewEviction } from '../../model/overview.ts';
-import type { PageDecision, PagePlan } from '../../model/page.ts';
+import { overviewLimit } from '#agent/decide/overview/cgroups.ts';
+import type { OverviewEviction } from '#agent/model/overview.ts';
+import type { PageDecision, PagePlan } from '#agent/model/page.ts';
+import type { PlanEntry, PlanSummary } from '#cgroup/plan/diff.ts';
+import { parseLimit } from '#cgroup/tree/memory-files.ts';
 
 const MAX_WRITES = 200;
 

@@ -1,6 +1,6 @@
-import { usable } from '../../decide/eviction/signals/own-pages.ts';
-import type { Readings } from '../../model/node.ts';
-import type { MemorySample } from '../../model/page.ts';
+import { usable } from '#agent/decide/eviction/signals/own-pages.ts';
+import type { Readings } from '#agent/model/node.ts';
+import type { MemorySample } from '#agent/model/page.ts';
 
 /** About one for each pixel of the chart. */
 export const CHART_SAMPLES = 1440;

@@ -1,10 +1,10 @@
-import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
-import { podKey } from '../../decide/eviction/state/state.ts';
-import { podName } from '../../decide/pods/pod.ts';
-import { type AgentEvent, isRoutine, type TimedEvent } from '../../model/agent-event.ts';
-import { type EvictionCause, isEarly } from '../../model/eviction.ts';
-import type { OverviewEviction } from '../../model/overview.ts';
-import type { PageDecision } from '../../model/page.ts';
+import { podKey } from '#agent/decide/eviction/state/state.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { type AgentEvent, isRoutine, type TimedEvent } from '#agent/model/agent-event.ts';
+import { type EvictionCause, isEarly } from '#agent/model/eviction.ts';
+import type { OverviewEviction } from '#agent/model/overview.ts';
+import type { PageDecision } from '#agent/model/page.ts';
+import { conditionOf, type NodeCondition } from '#config/signal.ts';
 import { auditRecord } from '../audit/audit-record.ts';
 import { eventLine } from '../log/event-line.ts';
 

@@ -1,9 +1,9 @@
 import type { IncomingMessage, OutgoingHttpHeaders, RequestListener, ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isLoopbackHost } from '../../../config/nodeqos/listen-address.ts';
-import type { EvictionReport } from '../../decide/explain/eviction-report.ts';
-import type { PageSnapshot, ShortageOutcome } from '../../model/page.ts';
+import type { EvictionReport } from '#agent/decide/explain/eviction-report.ts';
+import type { PageSnapshot, ShortageOutcome } from '#agent/model/page.ts';
+import { isLoopbackHost } from '#config/nodeqos/listen-address.ts';
 import { reportHtml } from '../owner/report-html.ts';
 import { reportText } from '../owner/report-text.ts';
 

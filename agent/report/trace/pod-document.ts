@@ -1,7 +1,4 @@
 import { stringify } from 'lossless-json';
-import { formatQuantity } from '../../../config/numbers/quantity.ts';
-import { defined } from '../../../config/text/defined.ts';
-import type { PlainRecord, PlainValue } from '../../../config/text/plain-value.ts';
 import type {
   Container,
   ContainerId,
@@ -11,7 +8,10 @@ import type {
   ResourceRequirements,
   Resources,
   StatusRequests,
-} from '../../model/pod.ts';
+} from '#agent/model/pod.ts';
+import { formatQuantity } from '#config/numbers/quantity.ts';
+import { defined } from '#config/text/defined.ts';
+import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
 
 /** Pods as a v1 PodList in JSON, in their order; with groups that they are in, as a List of pods and PodGroups. */
 export function podListText(pods: readonly Pod[]): string {

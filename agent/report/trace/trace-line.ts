@@ -1,12 +1,12 @@
-import { defined } from '../../../config/text/defined.ts';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
-import { memoryDetails } from '../../decide/eviction/signals/accounting.ts';
-import { oncePerPod } from '../../decide/pods/per-pod.ts';
-import type { Readings, SignalReading } from '../../model/node.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { Pod, PodUsage, UsageByUid } from '../../model/pod.ts';
-import { USAGE_NUMBERS } from '../../model/pod.ts';
-import { jsonText } from '../../text/json-text.ts';
+import { memoryDetails } from '#agent/decide/eviction/signals/accounting.ts';
+import { oncePerPod } from '#agent/decide/pods/per-pod.ts';
+import type { Readings, SignalReading } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
+import { USAGE_NUMBERS } from '#agent/model/pod.ts';
+import { jsonText } from '#agent/text/json-text.ts';
+import { defined } from '#config/text/defined.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { groupDocuments, podDocument } from './pod-document.ts';
 
 /** A line of a trace, and what the next one has to be compared with. */

@@ -10,9 +10,9 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { linkFlag, makeDirectories } from '../../../cgroup/disk/directories.ts';
-import { codeOf } from '../../../cgroup/disk/system-error.ts';
-import type { Observation } from '../../model/observation.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import { linkFlag, makeDirectories } from '#cgroup/disk/directories.ts';
+import { codeOf } from '#cgroup/disk/system-error.ts';
 import { type TraceLine, traceLine } from './trace-line.ts';
 
 const TAIL_STEP_BYTES = 1 << 20;

@@ -1,4 +1,4 @@
-import type { Observation } from '../../model/observation.ts';
+import type { Observation } from '#agent/model/observation.ts';
 
 /** Ten seconds of ticks at the default minimum interval; the agent's own memory is limited too. */
 const MAX_DEFERRED = 100;

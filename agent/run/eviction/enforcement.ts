@@ -1,10 +1,10 @@
-import type { Signal } from '../../../config/signal.ts';
-import { childController, finishesWithin, timedController } from '../../deadline.ts';
-import { killDueAfterMs, killReason, leaksAlongside, wouldNotLast } from '../../decide/eviction/grace.ts';
-import { bytesLeft, type MemoryTrend } from '../../decide/eviction/signals/memory-trend.ts';
-import type { Enforced, Kill } from '../../model/eviction.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { Clock, Freezer, PlacedPod } from '../../ports.ts';
+import { childController, finishesWithin, timedController } from '#agent/deadline.ts';
+import { killDueAfterMs, killReason, leaksAlongside, wouldNotLast } from '#agent/decide/eviction/grace.ts';
+import { bytesLeft, type MemoryTrend } from '#agent/decide/eviction/signals/memory-trend.ts';
+import type { Enforced, Kill } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { Clock, Freezer, PlacedPod } from '#agent/ports.ts';
+import type { Signal } from '#config/signal.ts';
 
 /** The longest freeze of the victim and of other leakers. Both are well below leases and the default liveness probe. */
 const MAX_FREEZE_MS = { victim: 5000, others: 3000 } as const;

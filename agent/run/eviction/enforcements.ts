@@ -1,10 +1,10 @@
-import { hardMemorySignal, isHardMemory } from '../../decide/eviction/grace.ts';
-import { countedMemoryBytes } from '../../decide/eviction/signals/accounting.ts';
-import type { MemoryTrend } from '../../decide/eviction/signals/memory-trend.ts';
-import { podKey, usageOf } from '../../decide/eviction/state/state.ts';
-import type { EvictionOrder, ThresholdStatus } from '../../model/eviction.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { CgroupIdentity, Evictor, Freezer, NodeReader } from '../../ports.ts';
+import { hardMemorySignal, isHardMemory } from '#agent/decide/eviction/grace.ts';
+import { countedMemoryBytes } from '#agent/decide/eviction/signals/accounting.ts';
+import type { MemoryTrend } from '#agent/decide/eviction/signals/memory-trend.ts';
+import { podKey, usageOf } from '#agent/decide/eviction/state/state.ts';
+import type { EvictionOrder, ThresholdStatus } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { CgroupIdentity, Evictor, Freezer, NodeReader } from '#agent/ports.ts';
 import { Enforcement, type EnforcementDependencies, type NextInLine } from './enforcement.ts';
 import type { EvictionRules } from './rules.ts';
 

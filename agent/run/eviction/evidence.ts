@@ -1,6 +1,6 @@
-import { starvedResource } from '../../decide/eviction/signals/usage.ts';
-import type { EvictionDecision, EvictionEvidence, EvictionOrder } from '../../model/eviction.ts';
-import type { Clock, SignalObservation } from '../../ports.ts';
+import { starvedResource } from '#agent/decide/eviction/signals/usage.ts';
+import type { EvictionDecision, EvictionEvidence, EvictionOrder } from '#agent/model/eviction.ts';
+import type { Clock, SignalObservation } from '#agent/ports.ts';
 
 /** The readings of the tick that made the decision. */
 interface TickReadings {

@@ -1,16 +1,16 @@
-import { conditionOf, type NodeCondition } from '../../../config/signal.ts';
-import { signalOf } from '../../decide/eviction/choose.ts';
-import { type EvictionState, podKey } from '../../decide/eviction/state/state.ts';
-import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
-import { podName } from '../../decide/pods/pod.ts';
+import { signalOf } from '#agent/decide/eviction/choose.ts';
+import { type EvictionState, podKey } from '#agent/decide/eviction/state/state.ts';
+import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
 import type {
   EvictionDecision,
   EvictionOutcome,
   PendingEviction,
   PressureOrder,
   Withheld,
-} from '../../model/eviction.ts';
-import { withoutFullStop } from '../../text/sentences.ts';
+} from '#agent/model/eviction.ts';
+import { withoutFullStop } from '#agent/text/sentences.ts';
+import { conditionOf, type NodeCondition } from '#config/signal.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import type { EvictionRules } from './rules.ts';
 

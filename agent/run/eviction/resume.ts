@@ -1,16 +1,16 @@
 // Evictions that an earlier run of the agent started and did not finish. Their pods were asked to terminate, and unless the API
 // server knows of it, nothing else will kill them. Only the original pod is touched, never a successor with the same name.
-import { graceLeftMs } from '../../decide/eviction/pending/in-time.ts';
-import { adoptPending } from '../../decide/eviction/pending/lifecycle.ts';
-import { isOverdue } from '../../decide/eviction/pending/pending.ts';
-import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
-import { type EvictionState, podKey } from '../../decide/eviction/state/state.ts';
-import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
-import { skipReasonOf } from '../../decide/eviction/verdict/verdict.ts';
-import type { EvictionOutcome, PendingEviction } from '../../model/eviction.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { NodeReader } from '../../ports.ts';
+import { graceLeftMs } from '#agent/decide/eviction/pending/in-time.ts';
+import { adoptPending } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { isOverdue } from '#agent/decide/eviction/pending/pending.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { type EvictionState, podKey } from '#agent/decide/eviction/state/state.ts';
+import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
+import { skipReasonOf } from '#agent/decide/eviction/verdict/verdict.ts';
+import type { EvictionOutcome, PendingEviction } from '#agent/model/eviction.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { NodeReader } from '#agent/ports.ts';
 import type { EvictionRules, PodListAt } from './rules.ts';
 import type { StartedEviction } from './running.ts';
 

@@ -1,10 +1,10 @@
-import type { NodeFacts } from '../../../config/eviction/derived.ts';
-import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
-import type { TaintEvictionMode } from '../../decide/taints/mode.ts';
-import type { OomKill } from '../../model/agent-event.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { GrownPod } from '../../model/oom.ts';
-import type { CachedPods, Evictor, SignalObservation, TaintReading } from '../../ports.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import type { TaintEvictionMode } from '#agent/decide/taints/mode.ts';
+import type { OomKill } from '#agent/model/agent-event.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { GrownPod } from '#agent/model/oom.ts';
+import type { CachedPods, Evictor, SignalObservation, TaintReading } from '#agent/ports.ts';
+import type { NodeFacts } from '#config/eviction/derived.ts';
 
 /** How evictions for NoExecute taints are decided and carried out, until the next reload. */
 export interface TaintRules extends TaintEvictionMode {

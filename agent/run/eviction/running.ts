@@ -1,10 +1,10 @@
-import { childController } from '../../deadline.ts';
-import { apiGraceMs, mustCutGrace } from '../../decide/eviction/grace.ts';
-import type { MemoryTrend } from '../../decide/eviction/signals/memory-trend.ts';
-import { podKey } from '../../decide/eviction/state/state.ts';
-import type { OomKill } from '../../model/agent-event.ts';
-import type { Enforced, EvictionCause, EvictionOrder, EvictionOutcome } from '../../model/eviction.ts';
-import type { CgroupIdentity, Clock, EvictionTarget, Evictor } from '../../ports.ts';
+import { childController } from '#agent/deadline.ts';
+import { apiGraceMs, mustCutGrace } from '#agent/decide/eviction/grace.ts';
+import type { MemoryTrend } from '#agent/decide/eviction/signals/memory-trend.ts';
+import { podKey } from '#agent/decide/eviction/state/state.ts';
+import type { OomKill } from '#agent/model/agent-event.ts';
+import type { Enforced, EvictionCause, EvictionOrder, EvictionOutcome } from '#agent/model/eviction.ts';
+import type { CgroupIdentity, Clock, EvictionTarget, Evictor } from '#agent/ports.ts';
 import type { Enforcement } from './enforcement.ts';
 
 /** An eviction that is handed to an evictor. */

@@ -1,40 +1,40 @@
-import { finishesWithin } from '../../deadline.ts';
-import { signalOf } from '../../decide/eviction/choose.ts';
-import { decideEviction, neededUsage } from '../../decide/eviction/decide.ts';
-import { isHardMemory, wouldNotLast } from '../../decide/eviction/grace.ts';
-import { isLookingAhead } from '../../decide/eviction/lookahead.ts';
-import { withContainerUsage } from '../../decide/eviction/message.ts';
+import { finishesWithin } from '#agent/deadline.ts';
+import { signalOf } from '#agent/decide/eviction/choose.ts';
+import { decideEviction, neededUsage } from '#agent/decide/eviction/decide.ts';
+import { isHardMemory, wouldNotLast } from '#agent/decide/eviction/grace.ts';
+import { isLookingAhead } from '#agent/decide/eviction/lookahead.ts';
+import { withContainerUsage } from '#agent/decide/eviction/message.ts';
 import {
   evictionEnded,
   evictionStarted,
   evictionWithdrawn,
   syncRunningEvictions,
   withResumeInfo,
-} from '../../decide/eviction/pending/lifecycle.ts';
-import { evictionCounted } from '../../decide/eviction/pending/limits.ts';
-import { usageWithPending } from '../../decide/eviction/pending/pending.ts';
-import { planAttempt } from '../../decide/eviction/pending/retry.ts';
-import { recheckEviction } from '../../decide/eviction/recheck.ts';
+} from '#agent/decide/eviction/pending/lifecycle.ts';
+import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
+import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
+import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
+import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import {
   diskBudgetMs,
   type MemoryTrend,
   MIN_DISK_BUDGET_MS,
   withSamples,
-} from '../../decide/eviction/signals/memory-trend.ts';
-import { freshReadings } from '../../decide/eviction/signals/plausibility.ts';
-import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
+} from '#agent/decide/eviction/signals/memory-trend.ts';
+import { freshReadings } from '#agent/decide/eviction/signals/plausibility.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import {
   type EvictionState,
   INITIAL_EVICTION_STATE,
   podKey,
   usageOf,
-} from '../../decide/eviction/state/state.ts';
-import { hasStorageLimits } from '../../decide/eviction/storage-limits.ts';
-import { reactionMs } from '../../decide/eviction/thresholds/evaluate.ts';
-import { unanswered } from '../../decide/eviction/verdict/node-checks.ts';
-import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
-import { podName } from '../../decide/pods/pod.ts';
-import type { Mitigations } from '../../mitigation/mitigations.ts';
+} from '#agent/decide/eviction/state/state.ts';
+import { hasStorageLimits } from '#agent/decide/eviction/storage-limits.ts';
+import { reactionMs } from '#agent/decide/eviction/thresholds/evaluate.ts';
+import { unanswered } from '#agent/decide/eviction/verdict/node-checks.ts';
+import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { Mitigations } from '#agent/mitigation/mitigations.ts';
 import type {
   EvictionDecision,
   EvictionOrder,
@@ -42,10 +42,10 @@ import type {
   PressureOrder,
   RecentEviction,
   ThresholdStatus,
-} from '../../model/eviction.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { UsageByUid } from '../../model/pod.ts';
-import type { NodeReader } from '../../ports.ts';
+} from '#agent/model/eviction.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { UsageByUid } from '#agent/model/pod.ts';
+import type { NodeReader } from '#agent/ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { DeferredTrace } from './deferred-trace.ts';
 import { Enforcements, type EnforcementsDependencies } from './enforcements.ts';

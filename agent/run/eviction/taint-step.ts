@@ -1,9 +1,9 @@
-import { podKey } from '../../decide/eviction/state/state.ts';
-import type { Context } from '../../decide/eviction/verdict/context.ts';
-import { withheldFor } from '../../decide/eviction/verdict/reasons.ts';
-import { type KnownTaints, knownTaints } from '../../decide/taints/known-taints.ts';
-import type { TaintEvictionMode } from '../../decide/taints/mode.ts';
-import { taintText } from '../../decide/taints/taint.ts';
+import { podKey } from '#agent/decide/eviction/state/state.ts';
+import type { Context } from '#agent/decide/eviction/verdict/context.ts';
+import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
+import { type KnownTaints, knownTaints } from '#agent/decide/taints/known-taints.ts';
+import type { TaintEvictionMode } from '#agent/decide/taints/mode.ts';
+import { taintText } from '#agent/decide/taints/taint.ts';
 import {
   chooseForTaints,
   NO_TAINT_EVICTIONS,
@@ -12,12 +12,12 @@ import {
   type TaintEvictionState,
   updateTaintDeadlines,
   waitingForTaints,
-} from '../../decide/taints/taint-evictions.ts';
-import type { EvictionOrder, TaintCause, WithheldForTaint } from '../../model/eviction.ts';
-import type { Taint } from '../../model/node.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { TaintEvictionStatus } from '../../model/tick.ts';
-import type { Clock, NodeReader, TaintReading } from '../../ports.ts';
+} from '#agent/decide/taints/taint-evictions.ts';
+import type { EvictionOrder, TaintCause, WithheldForTaint } from '#agent/model/eviction.ts';
+import type { Taint } from '#agent/model/node.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { TaintEvictionStatus } from '#agent/model/tick.ts';
+import type { Clock, NodeReader, TaintReading } from '#agent/ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { dryOutcome } from './notices.ts';
 import type { EvictionRules, TaintRules, TickInput } from './rules.ts';

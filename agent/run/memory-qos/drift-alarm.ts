@@ -1,9 +1,9 @@
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import { type FileTree, textOf } from '../../../cgroup/tree/file-tree.ts';
-import { targetKey } from '../../../cgroup/tree/limit-port.ts';
-import { isProtectionFile, parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import { isUnprotected } from '../../../cgroup/write/resets.ts';
-import type { LimitWatch } from '../../ports.ts';
+import type { LimitWatch } from '#agent/ports.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { targetKey } from '#cgroup/tree/limit-port.ts';
+import { isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
+import { isUnprotected } from '#cgroup/write/resets.ts';
 
 /** After a slow pass the loop starts no other for up to a second, so a wake-up can be in vain. */
 const REMINDERS = 2;

@@ -1,9 +1,9 @@
-import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import { type Differences, readDifferences } from '../../../cgroup/plan/diff.ts';
-import type { FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { targetKey } from '../../../cgroup/tree/limit-port.ts';
-import { type Limit, parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import type { LimitWatch } from '../../ports.ts';
+import type { LimitWatch } from '#agent/ports.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
+import { type Differences, readDifferences } from '#cgroup/plan/diff.ts';
+import type { FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
+import { targetKey } from '#cgroup/tree/limit-port.ts';
+import { type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
 
 /** Every file is reread within this time if the watch can miss a write. With a tick to repair it, that makes ten seconds. */
 const RESYNC_MS = 8000;

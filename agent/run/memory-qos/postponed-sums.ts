@@ -1,8 +1,8 @@
-import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { targetKey } from '../../../cgroup/tree/limit-port.ts';
-import { compareLimits, parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import type { Journal } from '../../../cgroup/write/journal.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { targetKey } from '#cgroup/tree/limit-port.ts';
+import { compareLimits, parseLimit } from '#cgroup/tree/memory-files.ts';
+import type { Journal } from '#cgroup/write/journal.ts';
 
 type Values = readonly DesiredValue[];
 

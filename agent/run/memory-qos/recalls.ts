@@ -1,9 +1,9 @@
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { targetKey } from '../../../cgroup/tree/limit-port.ts';
-import type { JournalRecord } from '../../../cgroup/write/journal.ts';
-import { recallsIn } from '../../../cgroup/write/loans.ts';
-import { type FinishedWrites, LimitWrites, type WritableLimits } from '../../act/memory-qos/limit-writes.ts';
+import { type FinishedWrites, LimitWrites, type WritableLimits } from '#agent/act/memory-qos/limit-writes.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { targetKey } from '#cgroup/tree/limit-port.ts';
+import type { JournalRecord } from '#cgroup/write/journal.ts';
+import { recallsIn } from '#cgroup/write/loans.ts';
 import { requestedWrite } from './write-events.ts';
 
 /**

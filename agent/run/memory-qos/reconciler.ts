@@ -1,32 +1,32 @@
-import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import type { Differences, PlanEntry } from '../../../cgroup/plan/diff.ts';
-import { postponeLowerings } from '../../../cgroup/plan/postponed-lowerings.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { targetKey } from '../../../cgroup/tree/limit-port.ts';
-import { formatLimit } from '../../../cgroup/tree/memory-files.ts';
+import { LimitWrites, type WritableLimits } from '#agent/act/memory-qos/limit-writes.ts';
+import { likelyResetter } from '#agent/decide/memory-qos/likely-writer.ts';
+import type { AgentMode } from '#agent/model/agent-event.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { MemoryQosStats } from '#agent/model/tick.ts';
+import type { LimitWatch } from '#agent/ports.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
+import type { Differences, PlanEntry } from '#cgroup/plan/diff.ts';
+import { postponeLowerings } from '#cgroup/plan/postponed-lowerings.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { targetKey } from '#cgroup/tree/limit-port.ts';
+import { formatLimit } from '#cgroup/tree/memory-files.ts';
 import {
   allowance,
   NO_WRITE_BACKOFF,
   targetsInBackoff,
   updateBackoff,
   type WriteBackoff,
-} from '../../../cgroup/write/backoff.ts';
+} from '#cgroup/write/backoff.ts';
 import {
   type DriftResult,
   type DriftState,
   driftAtStart,
   observeDrift,
   updateDrift,
-} from '../../../cgroup/write/drift.ts';
-import { writesOfTick } from '../../../cgroup/write/reconcile.ts';
-import { withServiceFloors } from '../../../cgroup/write/service-floors.ts';
-import { endFormerThrottles, keepTemporaryValues } from '../../../cgroup/write/temporary.ts';
-import { LimitWrites, type WritableLimits } from '../../act/memory-qos/limit-writes.ts';
-import { likelyResetter } from '../../decide/memory-qos/likely-writer.ts';
-import type { AgentMode } from '../../model/agent-event.ts';
-import type { Pod } from '../../model/pod.ts';
-import type { MemoryQosStats } from '../../model/tick.ts';
-import type { LimitWatch } from '../../ports.ts';
+} from '#cgroup/write/drift.ts';
+import { writesOfTick } from '#cgroup/write/reconcile.ts';
+import { withServiceFloors } from '#cgroup/write/service-floors.ts';
+import { endFormerThrottles, keepTemporaryValues } from '#cgroup/write/temporary.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { UNLISTED_GRACE_MS } from '../unlisted-check.ts';
 import { DriftAlarm } from './drift-alarm.ts';

@@ -1,7 +1,7 @@
-import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { Journal } from '../../../cgroup/write/journal.ts';
-import { withRestoredValues } from '../../../cgroup/write/restored-values.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import type { Journal } from '#cgroup/write/journal.ts';
+import { withRestoredValues } from '#cgroup/write/restored-values.ts';
 
 type Values = readonly DesiredValue[];
 

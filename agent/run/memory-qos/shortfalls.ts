@@ -1,9 +1,9 @@
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { targetKey } from '../../../cgroup/tree/limit-port.ts';
-import { compareLimits, isProtectionFile, parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import type { WriteBackoff } from '../../../cgroup/write/backoff.ts';
-import type { DriftState } from '../../../cgroup/write/drift.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { targetKey } from '#cgroup/tree/limit-port.ts';
+import { compareLimits, isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
+import type { WriteBackoff } from '#cgroup/write/backoff.ts';
+import type { DriftState } from '#cgroup/write/drift.ts';
 
 const GRACE_MS = 60_000;
 

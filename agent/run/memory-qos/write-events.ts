@@ -1,12 +1,12 @@
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { targetKey } from '../../../cgroup/tree/limit-port.ts';
-import type { WriteResult } from '../../../cgroup/write/apply.ts';
-import type { Drift } from '../../../cgroup/write/drift.ts';
-import { ownerField } from '../../../cgroup/write/journal.ts';
-import type { LocatedEntry } from '../../../cgroup/write/reconcile.ts';
-import type { FinishedWrites, RequestedWrite } from '../../act/memory-qos/limit-writes.ts';
-import { type AgentEvent, isRoutine, type LimitOwner } from '../../model/agent-event.ts';
+import type { FinishedWrites, RequestedWrite } from '#agent/act/memory-qos/limit-writes.ts';
+import { type AgentEvent, isRoutine, type LimitOwner } from '#agent/model/agent-event.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { targetKey } from '#cgroup/tree/limit-port.ts';
+import type { WriteResult } from '#cgroup/write/apply.ts';
+import type { Drift } from '#cgroup/write/drift.ts';
+import { ownerField } from '#cgroup/write/journal.ts';
+import type { LocatedEntry } from '#cgroup/write/reconcile.ts';
 import type { EventReporter } from '../event-reporter.ts';
 
 /** The pod and container that a plan entry belongs to. */

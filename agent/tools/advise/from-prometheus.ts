@@ -1,7 +1,7 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import type { Io } from '../../io.ts';
-import type { Advice } from '../../model/sizing.ts';
-import { truncatedList } from '../../text/sentences.ts';
+import type { Io } from '#agent/io.ts';
+import type { Advice } from '#agent/model/sizing.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import { type PrometheusArguments, scrapedAgents } from '../shared/prometheus/agents.ts';
 import type { WorkloadFilter } from '../shared/workload-filter.ts';
 import { type ClusterHistory, clusterHistory } from './rules/cluster-history.ts';

@@ -1,7 +1,7 @@
-import type { Screen } from '../../io.ts';
-import type { Advice } from '../../model/sizing.ts';
-import { counted, humanBytes, humanDuration } from '../../text/human.ts';
-import { visible } from '../../text/visible.ts';
+import type { Screen } from '#agent/io.ts';
+import type { Advice } from '#agent/model/sizing.ts';
+import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
+import { visible } from '#agent/text/visible.ts';
 import { wrapText } from '../shared/wrap-text.ts';
 import { yamlText } from '../shared/yaml-text.ts';
 import type { AdviceReport } from './rules/advice.ts';

@@ -2,9 +2,9 @@ import { closeSync, existsSync, fsyncSync, linkSync, openSync, renameSync, rmSyn
 import { basename, dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { pack } from 'tar-stream';
-import { compareBytewise } from '../../../cgroup/byte-order.ts';
-import { codeOf } from '../../../cgroup/disk/system-error.ts';
-import { withParents } from '../../text/paths.ts';
+import { withParents } from '#agent/text/paths.ts';
+import { compareBytewise } from '#cgroup/byte-order.ts';
+import { codeOf } from '#cgroup/disk/system-error.ts';
 import type { CapturedFiles } from './captured-files.ts';
 
 /** A compressed archive and its uncompressed sizes. */

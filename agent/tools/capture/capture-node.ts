@@ -1,38 +1,38 @@
 import { stringify } from 'lossless-json';
-import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { servicesIn } from '../../../cgroup/tree/service-cgroups.ts';
-import type { TextFile } from '../../../config/finding.ts';
-import type { KubeletFlags } from '../../../config/kubelet/flags.ts';
-import { unwrappedConfiguration } from '../../../config/kubelet/wrappers.ts';
-import { formatQuantity } from '../../../config/numbers/quantity.ts';
-import { type Parsed, parsed, refused } from '../../../config/result.ts';
-import { parseJson } from '../../../config/text/document.ts';
-import { asRecord } from '../../../config/text/plain-value.ts';
-import { protectedServices } from '../../decide/memory-qos/service-plan.ts';
-import { isCordonTaint } from '../../decide/taints/taint.ts';
-import type { WithRoot } from '../../inputs/node-setup.ts';
-import type { OnNodeParams } from '../../inputs/params.ts';
-import type { NodeObject, Taint } from '../../model/node.ts';
-import type { Resources } from '../../model/pod.ts';
-import type { CapturedTexts } from '../../observe/captured/captured-inputs.ts';
+import { protectedServices } from '#agent/decide/memory-qos/service-plan.ts';
+import { isCordonTaint } from '#agent/decide/taints/taint.ts';
+import type { WithRoot } from '#agent/inputs/node-setup.ts';
+import type { OnNodeParams } from '#agent/inputs/params.ts';
+import type { NodeObject, Taint } from '#agent/model/node.ts';
+import type { Resources } from '#agent/model/pod.ts';
+import type { CapturedTexts } from '#agent/observe/captured/captured-inputs.ts';
 import {
   CAPTURED_HISTORY,
   type CapturedInput,
   type CapturedInputs,
   formatManifest,
   type KubeletStartup,
-} from '../../observe/captured/manifest.ts';
-import type { ConfigurationTexts } from '../../observe/files/configuration-files.ts';
-import { filesystemsOf } from '../../observe/node/disk.ts';
-import { hostFactsOf } from '../../observe/node/host.ts';
-import { LRU_FILE, MM_DIRECTORY } from '../../observe/node/lru.ts';
-import { cgroupMountPoint } from '../../observe/node/machine.ts';
-import { FAKE_MARKER, MANIFEST_FILE } from '../../observe/node/root.ts';
-import { historyFiles, isOversized } from '../../observe/sizing/history-files.ts';
-import { podListText } from '../../report/trace/pod-document.ts';
-import { baseName } from '../../text/paths.ts';
+} from '#agent/observe/captured/manifest.ts';
+import type { ConfigurationTexts } from '#agent/observe/files/configuration-files.ts';
+import { filesystemsOf } from '#agent/observe/node/disk.ts';
+import { hostFactsOf } from '#agent/observe/node/host.ts';
+import { LRU_FILE, MM_DIRECTORY } from '#agent/observe/node/lru.ts';
+import { cgroupMountPoint } from '#agent/observe/node/machine.ts';
+import { FAKE_MARKER, MANIFEST_FILE } from '#agent/observe/node/root.ts';
+import { historyFiles, isOversized } from '#agent/observe/sizing/history-files.ts';
+import { podListText } from '#agent/report/trace/pod-document.ts';
+import { baseName } from '#agent/text/paths.ts';
+import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { servicesIn } from '#cgroup/tree/service-cgroups.ts';
+import type { TextFile } from '#config/finding.ts';
+import type { KubeletFlags } from '#config/kubelet/flags.ts';
+import { unwrappedConfiguration } from '#config/kubelet/wrappers.ts';
+import { formatQuantity } from '#config/numbers/quantity.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
+import { parseJson } from '#config/text/document.ts';
+import { asRecord } from '#config/text/plain-value.ts';
 import { stopFileOf } from '../shared/first-tick.ts';
 import { historyDirectoryOf } from '../shared/history.ts';
 import type { LoadedNode } from '../shared/load-node.ts';

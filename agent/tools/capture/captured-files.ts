@@ -1,9 +1,9 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../cgroup/tree/layout.ts';
-import type { CapturedFailure } from '../../observe/captured/manifest.ts';
-import { CAPTURED_CGROUPS } from '../../observe/node/root.ts';
-import { ARC_STATS } from '../../observe/node/zfs-arc.ts';
-import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
+import type { CapturedFailure } from '#agent/observe/captured/manifest.ts';
+import { CAPTURED_CGROUPS } from '#agent/observe/node/root.ts';
+import { ARC_STATS } from '#agent/observe/node/zfs-arc.ts';
+import { findStrayProcesses } from '#agent/observe/pods/stray-processes.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 
 /** The contents of an archive: files by path, directories, and read failures. */
 export class CapturedFiles {

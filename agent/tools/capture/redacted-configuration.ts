@@ -10,8 +10,8 @@ import {
   type Scalar,
   visit,
 } from 'yaml';
-import { readFirstDocument } from '../../../config/text/document.ts';
-import type { KeyPath } from '../../../config/text/position.ts';
+import { readFirstDocument } from '#config/text/document.ts';
+import type { KeyPath } from '#config/text/position.ts';
 import { type FieldRules, withoutUrlSecrets } from './secret-fields.ts';
 
 /** A range of a text and its replacement. */

@@ -1,8 +1,8 @@
-import { type FieldType, KUBELET_FIELDS, struct } from '../../../config/kubelet/fields.ts';
-import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import { defined } from '../../../config/text/defined.ts';
-import type { KeyPath } from '../../../config/text/position.ts';
-import type { Pod } from '../../model/pod.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { type FieldType, KUBELET_FIELDS, struct } from '#config/kubelet/fields.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { defined } from '#config/text/defined.ts';
+import type { KeyPath } from '#config/text/position.ts';
 
 /** Which parts of a configuration a capture keeps. */
 export interface FieldRules {

@@ -1,4 +1,4 @@
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
 
 /** The Failure for a system error while writing the output file `path`; `example` is a suitable file name. */
 export function outputFailure(path: string, code: string, example: string): Failure {

@@ -1,41 +1,41 @@
-import { detectDriver } from '../../../cgroup/tree/driver.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { API_VERSION } from '../../../config/api-version.ts';
-import type { NodeFacts } from '../../../config/eviction/derived.ts';
-import type { Finding } from '../../../config/finding.ts';
-import { isGateOn } from '../../../config/kubelet/gates.ts';
-import type { KubeletReading } from '../../../config/kubelet/read.ts';
-import type { CgroupDriver, KubeletSettings } from '../../../config/kubelet/settings.ts';
-import { type KubeletVersion, rulesMinor } from '../../../config/kubelet/version.ts';
-import { type NodeQosReading, readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
-import type { NodeQosSettings, TaintSettings } from '../../../config/nodeqos/settings.ts';
-import { formatQuantity, type Quantity } from '../../../config/numbers/quantity.ts';
+import { thresholdsBehindKubelet } from '#agent/decide/eviction/thresholds/behind-kubelet.ts';
+import {
+  type HiddenMemory,
+  type MemoryHeadroom,
+  memoryHeadroom,
+} from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+import { Failure } from '#agent/exit.ts';
+import { configurationPaths, warnWithoutKubelet, withPodsFromApi } from '#agent/inputs/configuration.ts';
+import { type KubeletInputs, kubeletInputs, readKubeletInputs } from '#agent/inputs/kubelet-configuration.ts';
+import { machineOf, nodeObjectOf } from '#agent/inputs/machine.ts';
+import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
+import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
+import { readNodeFacts } from '#agent/inputs/thresholds.ts';
+import { WatchedTaints } from '#agent/inputs/watched-taints.ts';
+import type { ConfigurationTexts } from '#agent/observe/files/configuration-files.ts';
+import { OversizedInput } from '#agent/observe/files/input-file.ts';
+import { readHiddenMemory } from '#agent/observe/node/own-memory.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import { detectDriver } from '#cgroup/tree/driver.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { API_VERSION } from '#config/api-version.ts';
+import type { NodeFacts } from '#config/eviction/derived.ts';
+import type { Finding } from '#config/finding.ts';
+import { isGateOn } from '#config/kubelet/gates.ts';
+import type { KubeletReading } from '#config/kubelet/read.ts';
+import type { CgroupDriver, KubeletSettings } from '#config/kubelet/settings.ts';
+import { type KubeletVersion, rulesMinor } from '#config/kubelet/version.ts';
+import { type NodeQosReading, readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import type { NodeQosSettings, TaintSettings } from '#config/nodeqos/settings.ts';
+import { formatQuantity, type Quantity } from '#config/numbers/quantity.ts';
 import {
   evictionThresholds,
   maxPodGracePeriodSeconds,
   memoryQosPolicy,
   pressureTransitionPeriodMs,
-} from '../../../config/policy.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import { defined } from '../../../config/text/defined.ts';
-import { thresholdsBehindKubelet } from '../../decide/eviction/thresholds/behind-kubelet.ts';
-import {
-  type HiddenMemory,
-  type MemoryHeadroom,
-  memoryHeadroom,
-} from '../../decide/eviction/thresholds/memory-headroom.ts';
-import { Failure } from '../../exit.ts';
-import { configurationPaths, warnWithoutKubelet, withPodsFromApi } from '../../inputs/configuration.ts';
-import { type KubeletInputs, kubeletInputs, readKubeletInputs } from '../../inputs/kubelet-configuration.ts';
-import { machineOf, nodeObjectOf } from '../../inputs/machine.ts';
-import type { LoadContext, NodeParams } from '../../inputs/params.ts';
-import { type InputRoot, loadRoot } from '../../inputs/root.ts';
-import { readNodeFacts } from '../../inputs/thresholds.ts';
-import { WatchedTaints } from '../../inputs/watched-taints.ts';
-import type { ConfigurationTexts } from '../../observe/files/configuration-files.ts';
-import { OversizedInput } from '../../observe/files/input-file.ts';
-import { readHiddenMemory } from '../../observe/node/own-memory.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
+} from '#config/policy.ts';
+import type { Threshold } from '#config/signal.ts';
+import { defined } from '#config/text/defined.ts';
 import { checkInputs } from './inputs.ts';
 import { type ProfileReport, profileReport } from './profile-report.rules.ts';
 import { softThresholdWarning } from './soft-threshold.rules.ts';

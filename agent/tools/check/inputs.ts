@@ -1,14 +1,14 @@
-import type { TextFile } from '../../../config/finding.ts';
-import { textAt } from '../../../config/kubelet/values.ts';
-import { NODEQOS_SCHEMA } from '../../../config/nodeqos/schema.ts';
-import { readFirstDocument } from '../../../config/text/document.ts';
-import { asRecord } from '../../../config/text/plain-value.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { nodeqosConfigurationTexts, withProfileOption } from '../../inputs/configuration.ts';
-import type { ConfigurationFiles } from '../../inputs/params.ts';
-import type { InputRoot } from '../../inputs/root.ts';
-import { type ConfigurationTexts, withNodeQosDropIns } from '../../observe/files/configuration-files.ts';
-import { HOST_PATHS, readInputFile } from '../../observe/files/input-file.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { nodeqosConfigurationTexts, withProfileOption } from '#agent/inputs/configuration.ts';
+import type { ConfigurationFiles } from '#agent/inputs/params.ts';
+import type { InputRoot } from '#agent/inputs/root.ts';
+import { type ConfigurationTexts, withNodeQosDropIns } from '#agent/observe/files/configuration-files.ts';
+import { HOST_PATHS, readInputFile } from '#agent/observe/files/input-file.ts';
+import type { TextFile } from '#config/finding.ts';
+import { textAt } from '#config/kubelet/values.ts';
+import { NODEQOS_SCHEMA } from '#config/nodeqos/schema.ts';
+import { readFirstDocument } from '#config/text/document.ts';
+import { asRecord } from '#config/text/plain-value.ts';
 
 interface CheckInputs {
   /** The options, with the argument in the place of the one that it stands for. */

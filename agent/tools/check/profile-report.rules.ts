@@ -1,10 +1,10 @@
 // What a profile comes to in one configuration.
-import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
-import { PROTECT } from '../../../config/nodeqos/profile.ts';
-import type { Profile } from '../../../config/nodeqos/profile-names.ts';
-import type { StatedAt } from '../../../config/nodeqos/read.ts';
-import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import { memoryQosPolicy } from '../../../config/policy.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import { PROTECT } from '#config/nodeqos/profile.ts';
+import type { Profile } from '#config/nodeqos/profile-names.ts';
+import type { StatedAt } from '#config/nodeqos/read.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { memoryQosPolicy } from '#config/policy.ts';
 
 type Value = string | number | boolean;
 

@@ -1,11 +1,11 @@
-import type { NodeFacts } from '../../../config/eviction/derived.ts';
-import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
-import type { NodeQosSettings } from '../../../config/nodeqos/settings.ts';
-import { amountIn } from '../../../config/numbers/percent.ts';
-import { derivesThresholds } from '../../../config/policy.ts';
-import type { Amount } from '../../../config/signal.ts';
-import { statedText } from '../../decide/eviction/thresholds/behind-kubelet.ts';
-import { humanBytes, humanDuration } from '../../text/human.ts';
+import { statedText } from '#agent/decide/eviction/thresholds/behind-kubelet.ts';
+import { humanBytes, humanDuration } from '#agent/text/human.ts';
+import type { NodeFacts } from '#config/eviction/derived.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import { derivesThresholds } from '#config/policy.ts';
+import type { Amount } from '#config/signal.ts';
 
 const NO_THRESHOLD: Amount = { quantity: 0n };
 

@@ -1,6 +1,6 @@
 import type { Options } from 'yargs';
-import { defined } from '../../../config/text/defined.ts';
-import type { AnyCommand } from '../../cli/console/command.ts';
+import type { AnyCommand } from '#agent/cli/console/command.ts';
+import { defined } from '#config/text/defined.ts';
 
 /** How a shell completes an option value or positional argument. */
 export type ValueKind = 'file' | 'directory' | 'text';

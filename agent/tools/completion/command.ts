@@ -1,5 +1,5 @@
-import { type AnyCommand, defineCommand } from '../../cli/console/command.ts';
-import { EXIT } from '../../exit.ts';
+import { type AnyCommand, defineCommand } from '#agent/cli/console/command.ts';
+import { EXIT } from '#agent/exit.ts';
 import { bashCompletion } from './bash.ts';
 import { commandTree } from './command-tree.ts';
 import { fishCompletion } from './fish.ts';

@@ -1,23 +1,23 @@
 import { join, resolve } from 'node:path';
-import { codeOf } from '../../../cgroup/disk/system-error.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { formatFinding, type TextFile } from '../../../config/finding.ts';
-import { readKubeletConfiguration } from '../../../config/kubelet/read.ts';
-import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
-import { readDocuments } from '../../../config/text/document.ts';
-import { defineCommand } from '../../cli/console/command.ts';
-import { capacityOf } from '../../cli/parse-params.ts';
-import { podsOfNode } from '../../decide/pods/pods-of-node.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { smallCapacityWarnings } from '../../inputs/machine.ts';
-import { type Io, reportWarnings } from '../../io.ts';
-import type { Pod } from '../../model/pod.ts';
-import { readInputFile } from '../../observe/files/input-file.ts';
-import { PODS_FILE } from '../../observe/node/root.ts';
-import { withIdentities } from '../../observe/pods/fake-identities.ts';
-import { readPods } from '../../observe/pods/pod-files.ts';
-import { shellWord } from '../../text/shell-word.ts';
-import { visible } from '../../text/visible.ts';
+import { defineCommand } from '#agent/cli/console/command.ts';
+import { capacityOf } from '#agent/cli/parse-params.ts';
+import { podsOfNode } from '#agent/decide/pods/pods-of-node.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { smallCapacityWarnings } from '#agent/inputs/machine.ts';
+import { type Io, reportWarnings } from '#agent/io.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readInputFile } from '#agent/observe/files/input-file.ts';
+import { PODS_FILE } from '#agent/observe/node/root.ts';
+import { withIdentities } from '#agent/observe/pods/fake-identities.ts';
+import { readPods } from '#agent/observe/pods/pod-files.ts';
+import { shellWord } from '#agent/text/shell-word.ts';
+import { visible } from '#agent/text/visible.ts';
+import { codeOf } from '#cgroup/disk/system-error.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { formatFinding, type TextFile } from '#config/finding.ts';
+import { readKubeletConfiguration } from '#config/kubelet/read.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import { readDocuments } from '#config/text/document.ts';
 import {
   type FakeNodeInputs,
   fakeNodeFiles,

@@ -1,5 +1,5 @@
-import { fold } from '../../cli/console/wrap.ts';
-import type { Io } from '../../io.ts';
+import { fold } from '#agent/cli/console/wrap.ts';
+import type { Io } from '#agent/io.ts';
 
 /**
  * An Io that wraps long lines, continuing under the start of their last column (or slightly indented). Warnings appear in

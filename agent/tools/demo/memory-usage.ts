@@ -1,6 +1,6 @@
-import { MIB } from '../../../config/numbers/bytes.ts';
-import { parseQuantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
-import { type Parsed, parsed, refused } from '../../../config/result.ts';
+import { MIB } from '#config/numbers/bytes.ts';
+import { parseQuantity, quantityToInteger } from '#config/numbers/quantity.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 import {
   asRecord,
   asString,
@@ -8,7 +8,7 @@ import {
   type PlainValue,
   typeName,
   valueAt,
-} from '../../../config/text/plain-value.ts';
+} from '#config/text/plain-value.ts';
 
 /** What a cgroup uses, all in bytes; `current` also holds what is neither anonymous nor file: kernel memory. */
 export interface MemoryUsage {

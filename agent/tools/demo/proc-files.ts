@@ -1,4 +1,4 @@
-import { uuidOf } from '../../observe/pods/fake-identities.ts';
+import { uuidOf } from '#agent/observe/pods/fake-identities.ts';
 import type { MemoryUsage } from './memory-usage.ts';
 
 /** What /proc of a fake node is made from. */

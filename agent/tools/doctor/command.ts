@@ -1,9 +1,9 @@
-import { API_VERSION } from '../../../config/api-version.ts';
-import { defineCommand } from '../../cli/console/command.ts';
-import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, ROOT_OPTIONS } from '../../cli/options.ts';
-import { onNodeParams } from '../../cli/parse-params.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { visible } from '../../text/visible.ts';
+import { defineCommand } from '#agent/cli/console/command.ts';
+import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, ROOT_OPTIONS } from '#agent/cli/options.ts';
+import { onNodeParams } from '#agent/cli/parse-params.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { visible } from '#agent/text/visible.ts';
+import { API_VERSION } from '#config/api-version.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { printDocument } from '../shared/print.ts';
 import { wrapText } from '../shared/wrap-text.ts';

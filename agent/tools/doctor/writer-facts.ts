@@ -1,7 +1,7 @@
-import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
-import { pruneJournal } from '../../../cgroup/write/journal.ts';
-import { propertyNameOf, unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
-import { readBootId } from '../../observe/node/machine.ts';
+import { readBootId } from '#agent/observe/node/machine.ts';
+import { readJournalFile } from '#cgroup/disk/journal-file.ts';
+import { pruneJournal } from '#cgroup/write/journal.ts';
+import { propertyNameOf, unitNameOf } from '#cgroup/write/systemd-unit.ts';
 import type { DoctorContext } from './context.ts';
 import { foreignValues, type JournalContents, unitDropIns } from './probes/foreign-values.ts';
 import { findOomd, otherAgents, type ProcessList, runningNodeqos } from './probes/processes.ts';

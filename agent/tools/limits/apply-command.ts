@@ -1,19 +1,19 @@
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import { applyWrites, type LimitWrite } from '../../../cgroup/write/apply.ts';
-import { ownerField } from '../../../cgroup/write/journal.ts';
 import {
   statusOf,
   type WriteSession,
   withWriteSession,
   writablePaths,
-} from '../../assembly/limits/write-session.ts';
-import { defineCommand } from '../../cli/console/command.ts';
-import { HIDDEN_OFFLINE_OPTION, ON_NODE_OPTIONS, WHAT_IF_OPTIONS } from '../../cli/options.ts';
-import { onNodeParams } from '../../cli/parse-params.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import type { OnNodeParams } from '../../inputs/params.ts';
-import { type Io, reportWarnings } from '../../io.ts';
-import type { NodeRoot } from '../../observe/node/root.ts';
+} from '#agent/assembly/limits/write-session.ts';
+import { defineCommand } from '#agent/cli/console/command.ts';
+import { HIDDEN_OFFLINE_OPTION, ON_NODE_OPTIONS, WHAT_IF_OPTIONS } from '#agent/cli/options.ts';
+import { onNodeParams } from '#agent/cli/parse-params.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { OnNodeParams } from '#agent/inputs/params.ts';
+import { type Io, reportWarnings } from '#agent/io.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { applyWrites, type LimitWrite } from '#cgroup/write/apply.ts';
+import { ownerField } from '#cgroup/write/journal.ts';
 import { coverageOf, loadNode } from '../shared/load-node.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { type ApplyReport, applyResult, printApplyResult, statusOfResults } from './apply-result.ts';

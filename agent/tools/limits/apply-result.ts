@@ -1,15 +1,15 @@
-import { containerLabel, type PlanEntry } from '../../../cgroup/plan/diff.ts';
-import type { LimitWriter } from '../../../cgroup/tree/limit-port.ts';
-import type { Warning } from '../../../cgroup/warning.ts';
-import type { Outcome, WriteResult } from '../../../cgroup/write/apply.ts';
-import { API_VERSION } from '../../../config/api-version.ts';
-import { defined } from '../../../config/text/defined.ts';
-import { statusOfFailures } from '../../assembly/limits/write-session.ts';
-import type { ExitStatus } from '../../exit.ts';
-import { type Io, reportWarnings, type Screen } from '../../io.ts';
-import { counted } from '../../text/human.ts';
-import { limitChangeText } from '../../text/limit-change.ts';
-import { visible } from '../../text/visible.ts';
+import { statusOfFailures } from '#agent/assembly/limits/write-session.ts';
+import type { ExitStatus } from '#agent/exit.ts';
+import { type Io, reportWarnings, type Screen } from '#agent/io.ts';
+import { counted } from '#agent/text/human.ts';
+import { limitChangeText } from '#agent/text/limit-change.ts';
+import { visible } from '#agent/text/visible.ts';
+import { containerLabel, type PlanEntry } from '#cgroup/plan/diff.ts';
+import type { LimitWriter } from '#cgroup/tree/limit-port.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import type { Outcome, WriteResult } from '#cgroup/write/apply.ts';
+import { API_VERSION } from '#config/api-version.ts';
+import { defined } from '#config/text/defined.ts';
 import { drawTable, type OutputFormat, printDocument } from '../shared/print.ts';
 
 /** A plan entry with its outcome and error, both absent in a dry run. `error` is null on success. */

@@ -1,9 +1,9 @@
-import { greatest } from '../../../config/numbers/bytes.ts';
-import { isPositive, quantityToInteger, ZERO } from '../../../config/numbers/quantity.ts';
-import { isCritical } from '../../decide/pods/pod.ts';
-import { qosClassInForce } from '../../decide/pods/qos-class.ts';
-import { aggregateResource, memoryRequestBytes, withClaimed } from '../../decide/pods/resources.ts';
-import type { Container, Pod } from '../../model/pod.ts';
+import { isCritical } from '#agent/decide/pods/pod.ts';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import { aggregateResource, memoryRequestBytes, withClaimed } from '#agent/decide/pods/resources.ts';
+import type { Container, Pod } from '#agent/model/pod.ts';
+import { greatest } from '#config/numbers/bytes.ts';
+import { isPositive, quantityToInteger, ZERO } from '#config/numbers/quantity.ts';
 
 const GUARANTEED = -997;
 const BEST_EFFORT = 1000;

@@ -1,5 +1,4 @@
-import type { Warning } from '../../../cgroup/warning.ts';
-import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import {
   isStalling,
   isThrottledAtOnce,
@@ -7,10 +6,11 @@ import {
   NEAR_PERCENT,
   type ThrottledCgroup,
   type ThrottlingOutlook,
-} from '../../decide/memory-qos/outlook.ts';
-import { ownerName } from '../../decide/pods/pod.ts';
-import { counted, preciseBytes } from '../../text/human.ts';
-import { truncatedList } from '../../text/sentences.ts';
+} from '#agent/decide/memory-qos/outlook.ts';
+import { ownerName } from '#agent/decide/pods/pod.ts';
+import { counted, preciseBytes } from '#agent/text/human.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import type { Warning } from '#cgroup/warning.ts';
 
 /** A judged cgroup, with its node where several are shown. */
 type Located = ThrottledCgroup & { readonly node?: string };

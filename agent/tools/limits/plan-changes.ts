@@ -1,8 +1,8 @@
-import { compareBytewise } from '../../../cgroup/byte-order.ts';
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import type { Warning } from '../../../cgroup/warning.ts';
-import { shellWord } from '../../text/shell-word.ts';
-import { visible } from '../../text/visible.ts';
+import { shellWord } from '#agent/text/shell-word.ts';
+import { visible } from '#agent/text/visible.ts';
+import { compareBytewise } from '#cgroup/byte-order.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import type { Warning } from '#cgroup/warning.ts';
 
 /** The changes per cgroup, in bytewise order. An unknown current value has no `-` line. */
 export function planDiff(entries: readonly PlanEntry[]): string {

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { defineCommand } from '../../cli/console/command.ts';
-import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '../../cli/options.ts';
-import type { NodeArguments } from '../../cli/parse-params.ts';
-import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
-import { EXIT, type ExitStatus } from '../../exit.ts';
-import { type Io, reportWarnings } from '../../io.ts';
+import { defineCommand } from '#agent/cli/console/command.ts';
+import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '#agent/cli/options.ts';
+import type { NodeArguments } from '#agent/cli/parse-params.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import { EXIT, type ExitStatus } from '#agent/exit.ts';
+import { type Io, reportWarnings } from '#agent/io.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
 import { CLUSTER_OPTIONS, nodeParams, STATS_OPTIONS } from '../shared/options.ts';
 import { type OutputFormat, printDocument, printText } from '../shared/print.ts';

@@ -1,7 +1,7 @@
-import { protectsRequests } from '../../../config/policy.ts';
-import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
-import type { NodeParams } from '../../inputs/params.ts';
-import { visible } from '../../text/visible.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import type { NodeParams } from '#agent/inputs/params.ts';
+import { visible } from '#agent/text/visible.ts';
+import { protectsRequests } from '#config/policy.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
 import { verdictLines } from './outlook-text.rules.ts';
 

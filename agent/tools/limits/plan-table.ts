@@ -1,15 +1,15 @@
-import { compareBytewise } from '../../../cgroup/byte-order.ts';
-import { containerLabel, type PlanEntry } from '../../../cgroup/plan/diff.ts';
-import { isOptionalFile, WRITABLE_FILES } from '../../../cgroup/tree/memory-files.ts';
-import { protectsRequests } from '../../../config/policy.ts';
-import { lruConsequence } from '../../decide/memory-qos/lru-leak.ts';
-import type { MemoryQosPlan } from '../../decide/memory-qos/node-plan.ts';
-import { isThrottledAtOnce, judgementFinder } from '../../decide/memory-qos/outlook.ts';
-import { groupedBy } from '../../text/grouped-by.ts';
-import { counted, humanBytes } from '../../text/human.ts';
-import { limitChangeText, limitValueText, otherValueText } from '../../text/limit-change.ts';
-import { orderedBy, whereFirst } from '../../text/ordered-by.ts';
-import { visible } from '../../text/visible.ts';
+import { lruConsequence } from '#agent/decide/memory-qos/lru-leak.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import { isThrottledAtOnce, judgementFinder } from '#agent/decide/memory-qos/outlook.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { counted, humanBytes } from '#agent/text/human.ts';
+import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';
+import { orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
+import { visible } from '#agent/text/visible.ts';
+import { compareBytewise } from '#cgroup/byte-order.ts';
+import { containerLabel, type PlanEntry } from '#cgroup/plan/diff.ts';
+import { isOptionalFile, WRITABLE_FILES } from '#cgroup/tree/memory-files.ts';
+import { protectsRequests } from '#config/policy.ts';
 import { usageCell } from './outlook-text.rules.ts';
 
 /** About a screenful. */

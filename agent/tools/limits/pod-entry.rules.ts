@@ -1,6 +1,5 @@
-import { quantityToMilli } from '../../../config/numbers/quantity.ts';
-import { isCritical } from '../../decide/pods/pod.ts';
-import { computeQosClass } from '../../decide/pods/qos-class.ts';
+import { isCritical } from '#agent/decide/pods/pod.ts';
+import { computeQosClass } from '#agent/decide/pods/qos-class.ts';
 import {
   memoryLimitBytes,
   memoryRequestBytes,
@@ -8,8 +7,9 @@ import {
   podMemoryLimitBytes,
   podMemoryRequestBytes,
   podRequest,
-} from '../../decide/pods/resources.ts';
-import type { Container, ContainerType, Pod, QosClass } from '../../model/pod.ts';
+} from '#agent/decide/pods/resources.ts';
+import type { Container, ContainerType, Pod, QosClass } from '#agent/model/pod.ts';
+import { quantityToMilli } from '#config/numbers/quantity.ts';
 import { oomScoreAdj } from './oom-score.rules.ts';
 
 /** One container of a QosReport. Bytes; null if there is none. */

@@ -1,26 +1,26 @@
-import type { Warning } from '../../../cgroup/warning.ts';
-import { API_VERSION } from '../../../config/api-version.ts';
-import { defineCommand } from '../../cli/console/command.ts';
-import { NODE_OPTIONS } from '../../cli/options.ts';
-import type { NodeArguments } from '../../cli/parse-params.ts';
-import { asAllocated } from '../../decide/pods/allocated.ts';
+import { defineCommand } from '#agent/cli/console/command.ts';
+import { NODE_OPTIONS } from '#agent/cli/options.ts';
+import type { NodeArguments } from '#agent/cli/parse-params.ts';
+import { asAllocated } from '#agent/decide/pods/allocated.ts';
 import {
   distinctPods,
   otherNodeWarning,
   podsNamingNode,
   podWarnings,
-} from '../../decide/pods/pods-of-node.ts';
-import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import { loadConfiguration } from '../../inputs/configuration.ts';
-import { machineOf, nodeObjectOf } from '../../inputs/machine.ts';
-import type { ConfigurationFiles, LoadContext, NodeParams } from '../../inputs/params.ts';
-import { podsInText, podsNamed } from '../../inputs/pod-files.ts';
-import { type PodOrigin, podOrigin, podSourceName } from '../../inputs/pods.ts';
-import { loadRoot } from '../../inputs/root.ts';
-import { type Io, reportWarnings, type Screen } from '../../io.ts';
-import type { Pod, PodSnapshot } from '../../model/pod.ts';
-import { isRemote, parseSourceName } from '../../observe/pods/source-name.ts';
-import { humanBytes } from '../../text/human.ts';
+} from '#agent/decide/pods/pods-of-node.ts';
+import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
+import { loadConfiguration } from '#agent/inputs/configuration.ts';
+import { machineOf, nodeObjectOf } from '#agent/inputs/machine.ts';
+import type { ConfigurationFiles, LoadContext, NodeParams } from '#agent/inputs/params.ts';
+import { podsInText, podsNamed } from '#agent/inputs/pod-files.ts';
+import { type PodOrigin, podOrigin, podSourceName } from '#agent/inputs/pods.ts';
+import { loadRoot } from '#agent/inputs/root.ts';
+import { type Io, reportWarnings, type Screen } from '#agent/io.ts';
+import type { Pod, PodSnapshot } from '#agent/model/pod.ts';
+import { isRemote, parseSourceName } from '#agent/observe/pods/source-name.ts';
+import { humanBytes } from '#agent/text/human.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import { API_VERSION } from '#config/api-version.ts';
 import { listPodsOnce, podsNotKnown } from '../shared/list-pods.ts';
 import { withClusterObjects } from '../shared/load-node.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS } from '../shared/options.ts';

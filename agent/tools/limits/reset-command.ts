@@ -1,7 +1,7 @@
-import { defineCommand } from '../../cli/console/command.ts';
-import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, ROOT_OPTIONS } from '../../cli/options.ts';
-import { onNodeParams } from '../../cli/parse-params.ts';
-import { reportWarnings } from '../../io.ts';
+import { defineCommand } from '#agent/cli/console/command.ts';
+import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, ROOT_OPTIONS } from '#agent/cli/options.ts';
+import { onNodeParams } from '#agent/cli/parse-params.ts';
+import { reportWarnings } from '#agent/io.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { printApplyResult } from './apply-result.ts';
 import { resetLimits } from './reset.ts';

@@ -1,12 +1,12 @@
-import { compareBytewise } from '../../../cgroup/byte-order.ts';
-import type { QosLevel } from '../../../cgroup/memory-qos/model.ts';
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import { inWriteOrder } from '../../../cgroup/plan/write-order.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { parsePodCgroup } from '../../../cgroup/tree/layout.ts';
-import { type LimitRead, targetKey } from '../../../cgroup/tree/limit-port.ts';
-import { formatLimit, kernelDefault, limitText, MEMORY_FILES } from '../../../cgroup/tree/memory-files.ts';
-import { changeOf, type ResetWrite } from '../../../cgroup/write/reset.ts';
+import { compareBytewise } from '#cgroup/byte-order.ts';
+import type { QosLevel } from '#cgroup/memory-qos/model.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { inWriteOrder } from '#cgroup/plan/write-order.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { parsePodCgroup } from '#cgroup/tree/layout.ts';
+import { type LimitRead, targetKey } from '#cgroup/tree/limit-port.ts';
+import { formatLimit, kernelDefault, limitText, MEMORY_FILES } from '#cgroup/tree/memory-files.ts';
+import { changeOf, type ResetWrite } from '#cgroup/write/reset.ts';
 
 /**
  * The writes of `reset --neutral`, in write order: the kernel's defaults (min and low 0, high `max`) for every existing

@@ -1,14 +1,5 @@
-import { limitFiles } from '../../../cgroup/disk/limit-files.ts';
-import { closeMount } from '../../../cgroup/disk/mount.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { type LimitFiles, targetKey } from '../../../cgroup/tree/limit-port.ts';
-import { MEMORY_FILES } from '../../../cgroup/tree/memory-files.ts';
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { applyWrites, type WriteResult } from '../../../cgroup/write/apply.ts';
-import { emptyJournal, type Journal, type JournalRecord } from '../../../cgroup/write/journal.ts';
-import { optionalRecords, type ResetWrite, restorations } from '../../../cgroup/write/reset.ts';
-import { readLimits, restoreJournal } from '../../act/memory-qos/restore.ts';
-import { thawLeftovers } from '../../assembly/limits/thaw.ts';
+import { readLimits, restoreJournal } from '#agent/act/memory-qos/restore.ts';
+import { thawLeftovers } from '#agent/assembly/limits/thaw.ts';
 import {
   mountOf,
   openJournal,
@@ -17,14 +8,23 @@ import {
   type WriteSession,
   withWriteSession,
   writablePaths,
-} from '../../assembly/limits/write-session.ts';
-import { EXIT, type ExitStatus, Failure } from '../../exit.ts';
-import { loadKubeletSettings, loadSettingsLeniently, salvagedForUndo } from '../../inputs/configuration.ts';
-import { driverOf } from '../../inputs/machine.ts';
-import type { OnNodeParams } from '../../inputs/params.ts';
-import { type InputRoot, loadRoot } from '../../inputs/root.ts';
-import { type Io, reportWarnings } from '../../io.ts';
-import { type NodeRoot, requireCgroup2 } from '../../observe/node/root.ts';
+} from '#agent/assembly/limits/write-session.ts';
+import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
+import { loadKubeletSettings, loadSettingsLeniently, salvagedForUndo } from '#agent/inputs/configuration.ts';
+import { driverOf } from '#agent/inputs/machine.ts';
+import type { OnNodeParams } from '#agent/inputs/params.ts';
+import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
+import { type Io, reportWarnings } from '#agent/io.ts';
+import { type NodeRoot, requireCgroup2 } from '#agent/observe/node/root.ts';
+import { limitFiles } from '#cgroup/disk/limit-files.ts';
+import { closeMount } from '#cgroup/disk/mount.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { type LimitFiles, targetKey } from '#cgroup/tree/limit-port.ts';
+import { MEMORY_FILES } from '#cgroup/tree/memory-files.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { applyWrites, type WriteResult } from '#cgroup/write/apply.ts';
+import { emptyJournal, type Journal, type JournalRecord } from '#cgroup/write/journal.ts';
+import { optionalRecords, type ResetWrite, restorations } from '#cgroup/write/reset.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
 import { cgroupsAtAndBelow, neutralWrites, resetEntry } from './reset.rules.ts';
 

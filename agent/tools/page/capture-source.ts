@@ -1,11 +1,11 @@
 import { basename } from 'node:path';
-import { OverviewSeries } from '../../assembly/overview/series.ts';
-import { shortageOutcome } from '../../assembly/page/what-if.ts';
-import { Failure } from '../../exit.ts';
-import type { LoadContext, NodeParams } from '../../inputs/params.ts';
-import type { PageSnapshot } from '../../model/page.ts';
-import { evictionDecision, pagePlan } from '../../report/page/content.ts';
-import type { PageSource } from '../../report/page/routes.ts';
+import { OverviewSeries } from '#agent/assembly/overview/series.ts';
+import { shortageOutcome } from '#agent/assembly/page/what-if.ts';
+import { Failure } from '#agent/exit.ts';
+import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
+import type { PageSnapshot } from '#agent/model/page.ts';
+import { evictionDecision, pagePlan } from '#agent/report/page/content.ts';
+import type { PageSource } from '#agent/report/page/routes.ts';
 import { planOfNode } from '../limits/load-plan.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
 import { loadForOverview, ownInputs, ownOverview } from '../top/own-view.ts';

@@ -1,8 +1,8 @@
-import { MARGIN } from '../../../config/eviction/derived.ts';
-import { amountIn } from '../../../config/numbers/percent.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import { MIN_GAIN_BYTES } from '../../decide/eviction/growth/causes.ts';
-import { humanBytes } from '../../text/human.ts';
+import { MIN_GAIN_BYTES } from '#agent/decide/eviction/growth/causes.ts';
+import { humanBytes } from '#agent/text/human.ts';
+import { MARGIN } from '#config/eviction/derived.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Threshold } from '#config/signal.ts';
 
 type Listed = Pick<Threshold, 'signal' | 'type' | 'value' | 'basis'>;
 

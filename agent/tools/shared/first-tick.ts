@@ -1,14 +1,14 @@
-import type { Warning } from '../../../cgroup/warning.ts';
-import type { EvictionPolicy } from '../../decide/eviction/state/policy.ts';
-import { coverageWarnings, type ListCoverage } from '../../decide/pods/list-coverage.ts';
-import type { Compatibility } from '../../decide/pods/resources.ts';
-import type { LoadContext } from '../../inputs/params.ts';
-import { policyOf } from '../../inputs/thresholds.ts';
-import type { Observation } from '../../model/observation.ts';
-import type { Assumption } from '../../model/verdict.ts';
-import { canSeeStopFile, findStopFile, stateDirectoryIn } from '../../observe/agent/state-directory.ts';
-import { systemClock } from '../../observe/node/system-clock.ts';
-import { foreignListHere, podCgroups, unlistedPodCount } from '../../observe/pods/pods-in-tree.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { coverageWarnings, type ListCoverage } from '#agent/decide/pods/list-coverage.ts';
+import type { Compatibility } from '#agent/decide/pods/resources.ts';
+import type { LoadContext } from '#agent/inputs/params.ts';
+import { policyOf } from '#agent/inputs/thresholds.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Assumption } from '#agent/model/verdict.ts';
+import { canSeeStopFile, findStopFile, stateDirectoryIn } from '#agent/observe/agent/state-directory.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { foreignListHere, podCgroups, unlistedPodCount } from '#agent/observe/pods/pods-in-tree.ts';
+import type { Warning } from '#cgroup/warning.ts';
 import { coverageOf, type LoadedNode } from './load-node.ts';
 import { loadReadings, loadUsage, warnIfStale } from './usage.ts';
 

@@ -1,13 +1,13 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import type { TextFile } from '../../../config/finding.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
 import {
   type ClusterAccess,
   type ClusterTarget,
   kubectlFlags,
   type LoadContext,
   type NodeParams,
-} from '../../inputs/params.ts';
+} from '#agent/inputs/params.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import type { TextFile } from '#config/finding.ts';
 import { type KubectlError, type KubectlOptions, kubectlGet, subjectOf, withServerPath } from './kubectl.ts';
 
 /** Parameters, completed with what was fetched for them. */

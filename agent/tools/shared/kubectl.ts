@@ -1,11 +1,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { isatty } from 'node:tty';
-import { errorCode } from '../../../cgroup/disk/system-error.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { humanDuration } from '../../text/human.ts';
-import { shellWord } from '../../text/shell-word.ts';
-import { visible } from '../../text/visible.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { humanDuration } from '#agent/text/human.ts';
+import { shellWord } from '#agent/text/shell-word.ts';
+import { visible } from '#agent/text/visible.ts';
+import { errorCode } from '#cgroup/disk/system-error.ts';
 
 export interface KubectlOptions {
   /** Such as `--context=prod`. */

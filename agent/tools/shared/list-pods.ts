@@ -1,18 +1,18 @@
-import type { TextFile } from '../../../config/finding.ts';
-import { podsOfNode } from '../../decide/pods/pods-of-node.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { loadConfiguration } from '../../inputs/configuration.ts';
-import type { ConfigurationFiles, LoadContext } from '../../inputs/params.ts';
-import { podsInFiles, podsInText } from '../../inputs/pod-files.ts';
-import { remotePodSource } from '../../inputs/pod-source.ts';
-import { createClients, type LoadedPods, type PodSetup } from '../../inputs/pods.ts';
-import type { RemoteClients } from '../../inputs/remote-clients.ts';
-import { loadRoot } from '../../inputs/root.ts';
-import type { NodeObject } from '../../model/node.ts';
-import type { PodSnapshot } from '../../model/pod.ts';
-import { systemClock } from '../../observe/node/system-clock.ts';
-import { readPods } from '../../observe/pods/pod-files.ts';
-import { isRemote, parseSourceName } from '../../observe/pods/source-name.ts';
+import { podsOfNode } from '#agent/decide/pods/pods-of-node.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { loadConfiguration } from '#agent/inputs/configuration.ts';
+import type { ConfigurationFiles, LoadContext } from '#agent/inputs/params.ts';
+import { podsInFiles, podsInText } from '#agent/inputs/pod-files.ts';
+import { remotePodSource } from '#agent/inputs/pod-source.ts';
+import { createClients, type LoadedPods, type PodSetup } from '#agent/inputs/pods.ts';
+import type { RemoteClients } from '#agent/inputs/remote-clients.ts';
+import { loadRoot } from '#agent/inputs/root.ts';
+import type { NodeObject } from '#agent/model/node.ts';
+import type { PodSnapshot } from '#agent/model/pod.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { readPods } from '#agent/observe/pods/pod-files.ts';
+import { isRemote, parseSourceName } from '#agent/observe/pods/source-name.ts';
+import type { TextFile } from '#config/finding.ts';
 
 /** Runs `request` with clients that are closed afterwards. */
 export async function withClients<T>(

@@ -1,25 +1,25 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import type { TextFile } from '../../../config/finding.ts';
-import { annotationWarnings } from '../../decide/overrides/warnings.ts';
-import { type ListCoverage, listCoverage } from '../../decide/pods/list-coverage.ts';
-import { isFinished } from '../../decide/pods/pod.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import { loadConfiguration } from '../../inputs/configuration.ts';
-import { loadSetup, type NodeSetup, profileWarnings, type WithRoot } from '../../inputs/node-setup.ts';
-import type { LoadContext, NodeParams, OnNodeParams } from '../../inputs/params.ts';
-import { podsInText } from '../../inputs/pod-files.ts';
-import { countedPods } from '../../inputs/pods.ts';
+import { annotationWarnings } from '#agent/decide/overrides/warnings.ts';
+import { type ListCoverage, listCoverage } from '#agent/decide/pods/list-coverage.ts';
+import { isFinished } from '#agent/decide/pods/pod.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { loadConfiguration } from '#agent/inputs/configuration.ts';
+import { loadSetup, type NodeSetup, profileWarnings, type WithRoot } from '#agent/inputs/node-setup.ts';
+import type { LoadContext, NodeParams, OnNodeParams } from '#agent/inputs/params.ts';
+import { podsInText } from '#agent/inputs/pod-files.ts';
+import { countedPods } from '#agent/inputs/pods.ts';
 import {
   askPublishedKubelet,
   hasPublishedKubelet,
   withPublishedKubelet,
-} from '../../inputs/published-kubelet.ts';
-import { type InputRoot, loadRoot } from '../../inputs/root.ts';
-import type { Pod, PodSnapshot, UsageByUid } from '../../model/pod.ts';
-import { readInputFile } from '../../observe/files/input-file.ts';
-import { requireCgroup2 } from '../../observe/node/root.ts';
-import { podsInTree } from '../../observe/pods/pods-in-tree.ts';
-import { kubeletSummaryText } from '../../peers/kubelet/kubelet-summary.ts';
+} from '#agent/inputs/published-kubelet.ts';
+import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
+import type { Pod, PodSnapshot, UsageByUid } from '#agent/model/pod.ts';
+import { readInputFile } from '#agent/observe/files/input-file.ts';
+import { requireCgroup2 } from '#agent/observe/node/root.ts';
+import { podsInTree } from '#agent/observe/pods/pods-in-tree.ts';
+import { kubeletSummaryText } from '#agent/peers/kubelet/kubelet-summary.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import type { TextFile } from '#config/finding.ts';
 import { listPodsOnce, podsNotKnown, withClients } from './list-pods.ts';
 
 /** What a command needs besides the configuration. */

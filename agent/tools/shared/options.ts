@@ -1,9 +1,9 @@
 import type { Options } from 'yargs';
-import { CONFIGURATION_OPTIONS } from '../../cli/options.ts';
-import { type NodeArguments, onNodeParams } from '../../cli/parse-params.ts';
-import { EXIT, Failure } from '../../exit.ts';
-import type { ClusterTarget, NodeParams } from '../../inputs/params.ts';
-import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
+import { CONFIGURATION_OPTIONS } from '#agent/cli/options.ts';
+import { type NodeArguments, onNodeParams } from '#agent/cli/parse-params.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { ClusterTarget, NodeParams } from '#agent/inputs/params.ts';
+import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
 
 /** For commands without --root, which read the configurations only to reach a remote pod source. */
 export const CLIENT_CONFIGURATION_OPTIONS = {

@@ -1,10 +1,10 @@
 import Table from 'cli-table3';
-import { formatQuantity, quantityOf } from '../../../config/numbers/quantity.ts';
-import type { Amount, Signal } from '../../../config/signal.ts';
-import { fold } from '../../cli/console/wrap.ts';
-import type { Io, Screen } from '../../io.ts';
-import { jsonText } from '../../text/json-text.ts';
-import { visible } from '../../text/visible.ts';
+import { fold } from '#agent/cli/console/wrap.ts';
+import type { Io, Screen } from '#agent/io.ts';
+import { jsonText } from '#agent/text/json-text.ts';
+import { visible } from '#agent/text/visible.ts';
+import { formatQuantity, quantityOf } from '#config/numbers/quantity.ts';
+import type { Amount, Signal } from '#config/signal.ts';
 import { wrapText } from './wrap-text.ts';
 import { yamlText } from './yaml-text.ts';
 

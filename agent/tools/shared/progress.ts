@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs';
-import type { Io } from '../../io.ts';
+import type { Io } from '#agent/io.ts';
 
 /** Commands that finish sooner show no progress. */
 const QUIET_MS = 500;

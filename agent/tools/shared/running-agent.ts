@@ -1,10 +1,10 @@
 import { type RequestOptions, request } from 'node:http';
-import { type LockStatus, lockPath, readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
-import { parseListen } from '../../../config/nodeqos/listen-address.ts';
-import { parseAs } from '../../../config/text/json-schemas.ts';
-import { withDeadline } from '../../deadline.ts';
-import { AGENT_STATE, type AgentView, type ReportedAgentState } from '../../model/agent-state.ts';
-import { systemClock } from '../../observe/node/system-clock.ts';
+import { withDeadline } from '#agent/deadline.ts';
+import { AGENT_STATE, type AgentView, type ReportedAgentState } from '#agent/model/agent-state.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { type LockStatus, lockPath, readLockStatus } from '#cgroup/disk/lock-owner.ts';
+import { parseListen } from '#config/nodeqos/listen-address.ts';
+import { parseAs } from '#config/text/json-schemas.ts';
 
 /** Whether an agent runs on a node, and the state that it reports. */
 export type RunningAgent =

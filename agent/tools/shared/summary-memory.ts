@@ -1,3 +1,5 @@
+import type { MemoryUse, ReportedMemory } from '#agent/model/memory-use.ts';
+import { unsignedCount } from '#agent/observe/summary/summary-shape.ts';
 import {
   asList,
   asRecord,
@@ -5,9 +7,7 @@ import {
   type PlainRecord,
   type PlainValue,
   valueAt,
-} from '../../../config/text/plain-value.ts';
-import type { MemoryUse, ReportedMemory } from '../../model/memory-use.ts';
-import { unsignedCount } from '../../observe/summary/summary-shape.ts';
+} from '#config/text/plain-value.ts';
 
 /** The memory of each pod and container in a /stats/summary. Of duplicates the first counts. */
 export function summaryMemory(summary: PlainValue): ReportedMemory {

@@ -1,26 +1,30 @@
-import { type Warning, warning } from '../../../cgroup/warning.ts';
-import { accountingRules, countedReadings } from '../../decide/eviction/signals/accounting.ts';
-import { withMemoryDetails } from '../../decide/eviction/signals/honest.ts';
+import { accountingRules, countedReadings } from '#agent/decide/eviction/signals/accounting.ts';
+import { withMemoryDetails } from '#agent/decide/eviction/signals/honest.ts';
 import {
   memoryCapacityIn,
   plausiblePodUsage,
   plausibleReadings,
-} from '../../decide/eviction/signals/plausibility.ts';
-import { filesystemLayout, signalReadings, withoutHugepages } from '../../decide/eviction/signals/signals.ts';
-import type { Compatibility } from '../../decide/pods/resources.ts';
-import { strayWarnings } from '../../decide/pods/stray-processes.ts';
-import type { LoadContext } from '../../inputs/params.ts';
-import { documentIn, readSummaryText } from '../../inputs/summary.ts';
-import type { ReportedMemory } from '../../model/memory-use.ts';
-import type { FilesystemLayout, Readings } from '../../model/node.ts';
-import type { UsageByUid } from '../../model/pod.ts';
-import { readCgroupUsage } from '../../observe/node/cgroup-usage.ts';
-import { scanMemory } from '../../observe/node/honest-memory.ts';
-import { hugepageReservation, readMeminfo } from '../../observe/node/machine.ts';
-import { readNodeCounters, swapUseIn } from '../../observe/node/node-counters.ts';
-import { findStrayProcesses } from '../../observe/pods/stray-processes.ts';
-import type { SummaryStatistics } from '../../observe/summary/summary.ts';
-import { humanDuration } from '../../text/human.ts';
+} from '#agent/decide/eviction/signals/plausibility.ts';
+import {
+  filesystemLayout,
+  signalReadings,
+  withoutHugepages,
+} from '#agent/decide/eviction/signals/signals.ts';
+import type { Compatibility } from '#agent/decide/pods/resources.ts';
+import { strayWarnings } from '#agent/decide/pods/stray-processes.ts';
+import type { LoadContext } from '#agent/inputs/params.ts';
+import { documentIn, readSummaryText } from '#agent/inputs/summary.ts';
+import type { ReportedMemory } from '#agent/model/memory-use.ts';
+import type { FilesystemLayout, Readings } from '#agent/model/node.ts';
+import type { UsageByUid } from '#agent/model/pod.ts';
+import { readCgroupUsage } from '#agent/observe/node/cgroup-usage.ts';
+import { scanMemory } from '#agent/observe/node/honest-memory.ts';
+import { hugepageReservation, readMeminfo } from '#agent/observe/node/machine.ts';
+import { readNodeCounters, swapUseIn } from '#agent/observe/node/node-counters.ts';
+import { findStrayProcesses } from '#agent/observe/pods/stray-processes.ts';
+import type { SummaryStatistics } from '#agent/observe/summary/summary.ts';
+import { humanDuration } from '#agent/text/human.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import type { LoadedNode } from './load-node.ts';
 import { anonymousOutsidePods, summaryMemory } from './summary-memory.ts';
 

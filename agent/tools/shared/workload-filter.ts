@@ -1,7 +1,7 @@
 import type { Options } from 'yargs';
-import { EXIT, Failure } from '../../exit.ts';
-import type { WorkloadContainer } from '../../model/sizing.ts';
-import { isDnsSubdomain } from '../../text/dns-subdomain.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { WorkloadContainer } from '#agent/model/sizing.ts';
+import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
 
 export const WORKLOAD_OPTIONS = {
   namespace: {

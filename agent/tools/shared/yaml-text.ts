@@ -1,5 +1,5 @@
 import { type ScalarTag, stringify } from 'yaml';
-import { visible } from '../../text/visible.ts';
+import { visible } from '#agent/text/visible.ts';
 
 /** Starts with a letter or a slash, so it is no number or date, and has no character that YAML gives a meaning. */
 const PLAIN = /^[A-Za-z/][\w./ -]*(?<! )$/;

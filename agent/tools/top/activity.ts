@@ -1,6 +1,6 @@
-import type { NodeOverview, OverviewTier } from '../../model/overview.ts';
-import { humanDuration } from '../../text/human.ts';
-import { fileValueText } from '../../text/limit-change.ts';
+import type { NodeOverview, OverviewTier } from '#agent/model/overview.ts';
+import { humanDuration } from '#agent/text/human.ts';
+import { fileValueText } from '#agent/text/limit-change.ts';
 import { bytesText } from './amounts.ts';
 import { aligned, cut, type Line, type Style, text, widthOf } from './lines.ts';
 

@@ -1,6 +1,6 @@
-import { isCriticalPriority } from '../../decide/pods/pod.ts';
-import type { OverviewCgroup, OverviewLimit, Severity } from '../../model/overview.ts';
-import { humanBytes } from '../../text/human.ts';
+import { isCriticalPriority } from '#agent/decide/pods/pod.ts';
+import type { OverviewCgroup, OverviewLimit, Severity } from '#agent/model/overview.ts';
+import { humanBytes } from '#agent/text/human.ts';
 import type { Style } from './lines.ts';
 
 export const UNKNOWN = '-';

@@ -1,4 +1,4 @@
-import type { Io } from '../../io.ts';
+import type { Io } from '#agent/io.ts';
 import { ansiText, type Capabilities, type Line, widthOf } from './lines.ts';
 import type { Size } from './screen.ts';
 

@@ -1,7 +1,7 @@
-import { defineCommand } from '../../cli/console/command.ts';
-import { NODE_OPTIONS } from '../../cli/options.ts';
-import { ifGiven, intervalOf, parseAll } from '../../cli/parse-params.ts';
-import { EXIT, Failure } from '../../exit.ts';
+import { defineCommand } from '#agent/cli/console/command.ts';
+import { NODE_OPTIONS } from '#agent/cli/options.ts';
+import { ifGiven, intervalOf, parseAll } from '#agent/cli/parse-params.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
 import { ASK_OPTIONS, nodeParams, STATS_OPTIONS } from '../shared/options.ts';
 import { keepRefreshing } from './refresh.ts';
 import { jsonLines, statusTables } from './stream.ts';

@@ -1,5 +1,5 @@
-import type { Severity } from '../../model/overview.ts';
-import { type NamedContainer, percentText, strainOf } from '../../text/highlights.ts';
+import type { Severity } from '#agent/model/overview.ts';
+import { type NamedContainer, percentText, strainOf } from '#agent/text/highlights.ts';
 import { bytesText, countText, SEVERITY_COLOURS, UNKNOWN } from './amounts.ts';
 import { aligned, cut, type Line, text, widthOf } from './lines.ts';
 

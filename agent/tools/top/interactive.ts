@@ -1,6 +1,6 @@
-import { childController } from '../../deadline.ts';
-import type { Io } from '../../io.ts';
-import type { NodeOverview } from '../../model/overview.ts';
+import { childController } from '#agent/deadline.ts';
+import type { Io } from '#agent/io.ts';
+import type { NodeOverview } from '#agent/model/overview.ts';
 import type { StatusParams } from '../inspect/status/status.ts';
 import { Canvas } from './canvas.ts';
 import { type Display, keepRefreshing, type Schedule } from './refresh.ts';

@@ -1,4 +1,4 @@
-import { visibleAscii } from '../../text/visible.ts';
+import { visibleAscii } from '#agent/text/visible.ts';
 import { wrapText } from '../shared/wrap-text.ts';
 
 const SGR = { bold: 1, dim: 2, inverse: 7, red: 31, green: 32, yellow: 33, cyan: 36 } as const;

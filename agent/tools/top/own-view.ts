@@ -1,9 +1,9 @@
-import type { OverviewSeries } from '../../assembly/overview/series.ts';
-import type { OverviewInputs } from '../../decide/overview/overview.ts';
-import type { LoadContext, NodeParams } from '../../inputs/params.ts';
-import type { NodeOverview } from '../../model/overview.ts';
-import { readMemoryPressure } from '../../observe/node/node-counters.ts';
-import { systemClock } from '../../observe/node/system-clock.ts';
+import type { OverviewSeries } from '#agent/assembly/overview/series.ts';
+import type { OverviewInputs } from '#agent/decide/overview/overview.ts';
+import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
+import type { NodeOverview } from '#agent/model/overview.ts';
+import { readMemoryPressure } from '#agent/observe/node/node-counters.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { firstTickOf, stateDirectoryOf } from '../shared/first-tick.ts';
 import { podsNotKnown } from '../shared/list-pods.ts';
 import { type LoadedNode, loadNode } from '../shared/load-node.ts';

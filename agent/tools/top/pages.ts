@@ -1,8 +1,8 @@
-import { podName } from '../../decide/pods/pod.ts';
-import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
-import { containersOf } from '../../text/highlights.ts';
-import { truncatedList } from '../../text/sentences.ts';
-import { shellWord } from '../../text/shell-word.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { NodeOverview, OverviewPod } from '#agent/model/overview.ts';
+import { containersOf } from '#agent/text/highlights.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { shellWord } from '#agent/text/shell-word.ts';
 import { recentLines, tierLines } from './activity.ts';
 import { bytesText, signedBytesText } from './amounts.ts';
 import { containerTable } from './container-table.ts';

@@ -1,6 +1,6 @@
-import { podName } from '../../decide/pods/pod.ts';
-import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
-import { containersOf, isGrowing, percentText, strainOf } from '../../text/highlights.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { NodeOverview, OverviewPod } from '#agent/model/overview.ts';
+import { containersOf, isGrowing, percentText, strainOf } from '#agent/text/highlights.ts';
 import {
   bytesText,
   countText,

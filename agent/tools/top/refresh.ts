@@ -1,7 +1,7 @@
-import { childController } from '../../deadline.ts';
-import { Failure } from '../../exit.ts';
-import { type Io, interruptibly } from '../../io.ts';
-import { systemClock } from '../../observe/node/system-clock.ts';
+import { childController } from '#agent/deadline.ts';
+import { Failure } from '#agent/exit.ts';
+import { type Io, interruptibly } from '#agent/io.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
 
 export interface Schedule {
   readonly intervalMs: number;

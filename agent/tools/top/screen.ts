@@ -1,5 +1,5 @@
-import type { NodeOverview, OverviewPod } from '../../model/overview.ts';
-import { containersOf } from '../../text/highlights.ts';
+import type { NodeOverview, OverviewPod } from '#agent/model/overview.ts';
+import { containersOf } from '#agent/text/highlights.ts';
 import { recentLines, tierLines } from './activity.ts';
 import { timeText } from './amounts.ts';
 import { containerTable } from './container-table.ts';

@@ -1,6 +1,6 @@
-import { API_VERSION } from '../../../config/api-version.ts';
-import type { Io } from '../../io.ts';
-import { jsonText } from '../../text/json-text.ts';
+import type { Io } from '#agent/io.ts';
+import { jsonText } from '#agent/text/json-text.ts';
+import { API_VERSION } from '#config/api-version.ts';
 import { statusTable } from '../inspect/status/command.ts';
 import { type NodeStatusReport, readNodeStatus, type StatusParams } from '../inspect/status/status.ts';
 import { paragraph } from '../shared/print.ts';

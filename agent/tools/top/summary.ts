@@ -1,10 +1,15 @@
-import { isInBytes } from '../../decide/eviction/signals/usage.ts';
-import { timeLeftText } from '../../decide/overview/next-eviction.ts';
-import { podName } from '../../decide/pods/pod.ts';
-import type { NodeOverview, OverviewAgent, OverviewSignal, OverviewThreshold } from '../../model/overview.ts';
-import { growingPods, slowedContainers } from '../../text/highlights.ts';
-import { counted } from '../../text/human.ts';
-import { assumptionsText } from '../../text/verdict.ts';
+import { isInBytes } from '#agent/decide/eviction/signals/usage.ts';
+import { timeLeftText } from '#agent/decide/overview/next-eviction.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type {
+  NodeOverview,
+  OverviewAgent,
+  OverviewSignal,
+  OverviewThreshold,
+} from '#agent/model/overview.ts';
+import { growingPods, slowedContainers } from '#agent/text/highlights.ts';
+import { counted } from '#agent/text/human.ts';
+import { assumptionsText } from '#agent/text/verdict.ts';
 import { bytesText, countText, SEVERITY_COLOURS, signedBytesText, timeText } from './amounts.ts';
 import {
   aligned,

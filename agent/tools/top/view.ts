@@ -1,8 +1,8 @@
-import { podName } from '../../decide/pods/pod.ts';
-import type { OverviewPod } from '../../model/overview.ts';
-import { containersOf } from '../../text/highlights.ts';
-import { byNumber, byText, type Comparator } from '../../text/ordered-by.ts';
-import { visibleAscii } from '../../text/visible.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { OverviewPod } from '#agent/model/overview.ts';
+import { containersOf } from '#agent/text/highlights.ts';
+import { byNumber, byText, type Comparator } from '#agent/text/ordered-by.ts';
+import { visibleAscii } from '#agent/text/visible.ts';
 
 function mostFirst(amount: (pod: OverviewPod) => number | null): Comparator<OverviewPod> {
   return byNumber((pod) => -(amount(pod) ?? -Number.MAX_VALUE));

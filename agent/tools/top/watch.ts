@@ -1,7 +1,7 @@
-import { OverviewSeries } from '../../assembly/overview/series.ts';
-import { joinedCaveats } from '../../decide/overview/next-eviction.ts';
-import type { LoadContext } from '../../inputs/params.ts';
-import type { NodeOverview } from '../../model/overview.ts';
+import { OverviewSeries } from '#agent/assembly/overview/series.ts';
+import { joinedCaveats } from '#agent/decide/overview/next-eviction.ts';
+import type { LoadContext } from '#agent/inputs/params.ts';
+import type { NodeOverview } from '#agent/model/overview.ts';
 import { fetchOverview } from '../inspect/status/agent-overview.ts';
 import { replacesInputs, type StatusParams } from '../inspect/status/status.ts';
 import { stateDirectoryOf } from '../shared/first-tick.ts';

@@ -1,7 +1,7 @@
 // The result of a trial: what the agents in dry-run would have evicted in the last week.
-import { WORKLOAD_SERIES as SERIES, TRIAL_REASONS, WORKLOAD_LABELS } from '../../model/workload-series.ts';
-import { groupedBy } from '../../text/grouped-by.ts';
-import { byNumber, byText, orderedBy, reversed } from '../../text/ordered-by.ts';
+import { WORKLOAD_SERIES as SERIES, TRIAL_REASONS, WORKLOAD_LABELS } from '#agent/model/workload-series.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
 import { type NodeOf, nodeNames } from '../shared/prometheus/nodes.rules.ts';
 import {
   type Row,

@@ -1,5 +1,5 @@
-import { type Fault, faultIf } from '../../finding.ts';
-import type { PlainRecord } from '../../text/plain-value.ts';
+import { type Fault, faultIf } from '#config/finding.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { FORMER_THROTTLING_FACTOR } from '../defaults.ts';
 import { isGateOn, statedGate } from '../gates.ts';
 import { asQuantity, durationMsAt, entriesAt, fieldAt, listAt, textAt } from '../values.ts';

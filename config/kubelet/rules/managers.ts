@@ -1,4 +1,4 @@
-import { type Fault, faultIf } from '../../finding.ts';
+import { type Fault, faultIf } from '#config/finding.ts';
 import {
   addQuantities,
   compareQuantities,
@@ -6,8 +6,8 @@ import {
   isPositive,
   type Quantity,
   ZERO,
-} from '../../numbers/quantity.ts';
-import { asRecord, asString, type PlainRecord, type PlainValue } from '../../text/plain-value.ts';
+} from '#config/numbers/quantity.ts';
+import { asRecord, asString, type PlainRecord, type PlainValue } from '#config/text/plain-value.ts';
 import { asQuantity, entriesAt, fieldAt, listAt, numberAt, parseBoolean, textAt } from '../values.ts';
 import { NEWEST_MINOR } from '../version.ts';
 import { choiceFaults, needsGate } from './rule.ts';

@@ -1,7 +1,7 @@
-import { milliWarning } from '../../eviction/thresholds.ts';
-import { type Fault, type Faults, faultIf } from '../../finding.ts';
-import { parseQuantity, type Quantity } from '../../numbers/quantity.ts';
-import { asList, asRecord, type PlainRecord, type PlainValue } from '../../text/plain-value.ts';
+import { milliWarning } from '#config/eviction/thresholds.ts';
+import { type Fault, type Faults, faultIf } from '#config/finding.ts';
+import { parseQuantity, type Quantity } from '#config/numbers/quantity.ts';
+import { asList, asRecord, type PlainRecord, type PlainValue } from '#config/text/plain-value.ts';
 import { textAt } from '../values.ts';
 import { NEWEST_MINOR } from '../version.ts';
 import { numberFaults } from './numbers.ts';

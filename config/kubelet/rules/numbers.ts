@@ -1,5 +1,5 @@
-import { type Fault, faultIf } from '../../finding.ts';
-import type { PlainRecord } from '../../text/plain-value.ts';
+import { type Fault, faultIf } from '#config/finding.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { durationMsAt, numberAt } from '../values.ts';
 
 /** Field, lowest and highest value (ValidateKubeletConfiguration). */

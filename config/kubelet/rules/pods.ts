@@ -1,6 +1,6 @@
-import { type Fault, faultIf } from '../../finding.ts';
-import { taintFault } from '../../taints/taint.ts';
-import { asString, type PlainRecord } from '../../text/plain-value.ts';
+import { type Fault, faultIf } from '#config/finding.ts';
+import { taintFault } from '#config/taints/taint.ts';
+import { asString, type PlainRecord } from '#config/text/plain-value.ts';
 import { asQuantity, durationMsAt, entriesAt, fieldAt, listAt, numberAt, textAt } from '../values.ts';
 import { choiceFaults } from './rule.ts';
 

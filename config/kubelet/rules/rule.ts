@@ -1,5 +1,5 @@
-import type { Fault } from '../../finding.ts';
-import type { PlainRecord } from '../../text/plain-value.ts';
+import type { Fault } from '#config/finding.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { gateUnverifiedFrom, isGateOn } from '../gates.ts';
 import { textAt } from '../values.ts';
 import { NEWEST_MINOR } from '../version.ts';

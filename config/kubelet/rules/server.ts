@@ -1,5 +1,5 @@
-import { type Fault, faultIf } from '../../finding.ts';
-import { asString, type PlainRecord } from '../../text/plain-value.ts';
+import { type Fault, faultIf } from '#config/finding.ts';
+import { asString, type PlainRecord } from '#config/text/plain-value.ts';
 import { durationMsAt, listAt, numberAt, textAt } from '../values.ts';
 import { choiceFaults } from './rule.ts';
 

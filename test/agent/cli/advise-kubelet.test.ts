@@ -1,10 +1,10 @@
 // What advise proposes for a kubelet has to leave a configuration that starts.
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
-import type { Advice } from '../../../agent/model/sizing.ts';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
-import { BuiltNode, GI, runningPod } from '../../fakes/node/built-node.ts';
-import { run } from '../../fakes/program/fake-nodes.ts';
+import type { Advice } from '#agent/model/sizing.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { BuiltNode, GI, runningPod } from '#test/fakes/node/built-node.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
 
 async function nodeOf(kubelet: PlainRecord, usedGib = 3): Promise<BuiltNode> {
   const node = await BuiltNode.of({ pods: [runningPod('db', '8Gi')], usage: { 'db/app': '100Mi' }, kubelet });

@@ -1,11 +1,11 @@
 // What advise reads of a node, such that no advice does harm when it is pasted.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { dayOf } from '../../../agent/decide/sizing/history.ts';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
-import { container, podDocument } from '../../fakes/cluster/pods.ts';
-import { BuiltNode, GI, MI } from '../../fakes/node/built-node.ts';
-import { run } from '../../fakes/program/fake-nodes.ts';
+import { dayOf } from '#agent/decide/sizing/history.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { container, podDocument } from '#test/fakes/cluster/pods.ts';
+import { BuiltNode, GI, MI } from '#test/fakes/node/built-node.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
 
 const DAY_MS = 86_400_000;
 const POD = 'sys/fs/cgroup/kubepods/burstable/poddb-0';

@@ -1,10 +1,10 @@
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { dayOf } from '../../../agent/decide/sizing/history.ts';
-import { container } from '../../fakes/cluster/pods.ts';
-import { BuiltNode, MI, runningPod } from '../../fakes/node/built-node.ts';
-import { run } from '../../fakes/program/fake-nodes.ts';
-import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../../fakes/program/hostile-names.ts';
+import { dayOf } from '#agent/decide/sizing/history.ts';
+import { container } from '#test/fakes/cluster/pods.ts';
+import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
+import { CONTROL_CHARACTER, HOSTILE_NAMES } from '#test/fakes/program/hostile-names.ts';
 
 const STORED = 'test/fixtures/state/history/2026-03-01.v1.jsonl';
 

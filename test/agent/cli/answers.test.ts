@@ -1,12 +1,12 @@
 /** What a first-time user reads: help, hints, the order of the output and its width. */
 import { afterAll, describe, expect, it } from 'vitest';
-import { commandName } from '../../../agent/cli/console/command.ts';
-import { parseArguments } from '../../../agent/cli/parser.ts';
-import { allCommands, runProgram } from '../../../agent/program.ts';
-import { memoryGapNote } from '../../../agent/tools/inspect/status/memory-gap.rules.ts';
-import { CommandInputs } from '../../fakes/program/command-inputs.ts';
-import { run } from '../../fakes/program/fake-nodes.ts';
-import { RecordingIo } from '../../fakes/program/recording-io.ts';
+import { commandName } from '#agent/cli/console/command.ts';
+import { parseArguments } from '#agent/cli/parser.ts';
+import { allCommands, runProgram } from '#agent/program.ts';
+import { memoryGapNote } from '#agent/tools/inspect/status/memory-gap.rules.ts';
+import { CommandInputs } from '#test/fakes/program/command-inputs.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const inputs = new CommandInputs();
 afterAll(() => {

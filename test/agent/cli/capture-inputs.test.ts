@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { openRoot } from '../../../agent/observe/node/root.ts';
-import { run, SECRETIVE_PODS, Workplace } from '../../fakes/program/fake-nodes.ts';
+import { openRoot } from '#agent/observe/node/root.ts';
+import { run, SECRETIVE_PODS, Workplace } from '#test/fakes/program/fake-nodes.ts';
 
 const work = new Workplace();
 const node = work.path('node');

@@ -12,9 +12,9 @@ import {
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { openRoot } from '../../../agent/observe/node/root.ts';
-import { CAPTURED_CGROUP_FILES } from '../../../agent/tools/capture/captured-files.ts';
-import { run, SECRETIVE_KUBELET, SECRETIVE_PODS, Workplace } from '../../fakes/program/fake-nodes.ts';
+import { openRoot } from '#agent/observe/node/root.ts';
+import { CAPTURED_CGROUP_FILES } from '#agent/tools/capture/captured-files.ts';
+import { run, SECRETIVE_KUBELET, SECRETIVE_PODS, Workplace } from '#test/fakes/program/fake-nodes.ts';
 
 const work = new Workplace();
 const node = work.path('node');

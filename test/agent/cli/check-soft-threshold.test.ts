@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../../../agent/program.ts';
-import { BuiltNode, runningPod } from '../../fakes/node/built-node.ts';
-import { RecordingIo } from '../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import { BuiltNode, runningPod } from '#test/fakes/node/built-node.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const memory = (value?: string) => ({ 'memory.available': value });
 

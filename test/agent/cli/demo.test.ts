@@ -1,14 +1,14 @@
 import { readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { fold } from '../../../agent/cli/console/wrap.ts';
-import type { Io } from '../../../agent/io.ts';
-import { runProgram } from '../../../agent/program.ts';
-import { demoCommand } from '../../../agent/tools/demo/command.ts';
-import { traceSource } from '../../../agent/tools/page/trace-source.ts';
-import { nodeParams } from '../../../agent/tools/shared/options.ts';
-import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
-import { RecordingIo } from '../../fakes/program/recording-io.ts';
+import { fold } from '#agent/cli/console/wrap.ts';
+import type { Io } from '#agent/io.ts';
+import { runProgram } from '#agent/program.ts';
+import { demoCommand } from '#agent/tools/demo/command.ts';
+import { traceSource } from '#agent/tools/page/trace-source.ts';
+import { nodeParams } from '#agent/tools/shared/options.ts';
+import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const nothing = {} as never;
 

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { run, SECRETIVE_KUBELET, SECRETIVE_PODS, Workplace } from '../../fakes/program/fake-nodes.ts';
+import { run, SECRETIVE_KUBELET, SECRETIVE_PODS, Workplace } from '#test/fakes/program/fake-nodes.ts';
 
 const work = new Workplace();
 const pods = work.write('pods.yaml', SECRETIVE_PODS);

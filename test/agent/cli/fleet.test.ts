@@ -1,10 +1,10 @@
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../agent/program.ts';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
-import { BuiltNode, GI, runningPod } from '../../fakes/node/built-node.ts';
-import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
-import { RecordingIo } from '../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { BuiltNode, GI, runningPod } from '#test/fakes/node/built-node.ts';
+import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const place = new Workplace();
 afterAll(() => {

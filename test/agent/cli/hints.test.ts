@@ -1,7 +1,7 @@
 // Each case provokes a hint and follows it. The hint must be gone, and the configuration must be valid.
 import { mkdirSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
+import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
 
 /** The two configurations, and further options. */
 interface Inputs {

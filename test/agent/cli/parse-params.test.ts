@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { parseArguments } from '../../../agent/cli/parser.ts';
-import { allCommands, runProgram } from '../../../agent/program.ts';
-import { nodeParams } from '../../../agent/tools/shared/options.ts';
-import { RecordingIo } from '../../fakes/program/recording-io.ts';
+import { parseArguments } from '#agent/cli/parser.ts';
+import { allCommands, runProgram } from '#agent/program.ts';
+import { nodeParams } from '#agent/tools/shared/options.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 describe('nodeQuestion', () => {
   it('parses options into typed values', () => {

@@ -1,6 +1,6 @@
 import { cpSync, mkdirSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
+import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
 
 const DB = 'examples/pods/db.yaml';
 const WEB = 'examples/pods/web.yaml';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { ConfigReport } from '../../../agent/tools/check/check.ts';
-import { derivedThresholds } from '../../../config/eviction/derived.ts';
-import { BuiltNode, MI, runningPod } from '../../fakes/node/built-node.ts';
+import type { ConfigReport } from '#agent/tools/check/check.ts';
+import { derivedThresholds } from '#config/eviction/derived.ts';
+import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
 
 const PROTECT = ['--profile', 'protect'];
 

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { allCommands } from '../../../agent/program.ts';
-import type { ConfigReport } from '../../../agent/tools/check/check.ts';
-import { container } from '../../fakes/cluster/pods.ts';
-import { BuiltNode, MI, runningPod } from '../../fakes/node/built-node.ts';
-import { run } from '../../fakes/program/fake-nodes.ts';
+import { allCommands } from '#agent/program.ts';
+import type { ConfigReport } from '#agent/tools/check/check.ts';
+import { container } from '#test/fakes/cluster/pods.ts';
+import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
 
 const PROTECT = ['--profile', 'protect'];
 const FACTOR = ['--throttling-factor', '0.9'];

@@ -1,7 +1,7 @@
 /** Input files as shells, editors and web pages leave them. */
 import { truncateSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
+import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
 
 const place = new Workplace();
 afterAll(() => {

@@ -1,11 +1,11 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { PageSnapshot } from '../../../agent/model/page.ts';
-import { runProgram } from '../../../agent/program.ts';
-import { answerOf } from '../../e2e/support/http-answer.ts';
-import { BuiltNode, GI, MI, runningPod } from '../../fakes/node/built-node.ts';
-import { run } from '../../fakes/program/fake-nodes.ts';
-import { RecordingIo } from '../../fakes/program/recording-io.ts';
+import type { PageSnapshot } from '#agent/model/page.ts';
+import { runProgram } from '#agent/program.ts';
+import { answerOf } from '#test/e2e/support/http-answer.ts';
+import { BuiltNode, GI, MI, runningPod } from '#test/fakes/node/built-node.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const PODS = [runningPod('db', '2Gi'), runningPod('hog', '100Mi')];
 

@@ -1,12 +1,8 @@
 import { expect, it } from 'vitest';
-import {
-  disagreement,
-  withHigherThreshold,
-  withImpliedAmounts,
-} from '../../../agent/decide/node/implied-kubelet.ts';
-import { absoluteAllocatableBytes } from '../../../cgroup/memory-qos/allocatable.ts';
-import { readKubeletConfiguration } from '../../../config/kubelet/read.ts';
-import { MIB } from '../../../config/numbers/bytes.ts';
+import { disagreement, withHigherThreshold, withImpliedAmounts } from '#agent/decide/node/implied-kubelet.ts';
+import { absoluteAllocatableBytes } from '#cgroup/memory-qos/allocatable.ts';
+import { readKubeletConfiguration } from '#config/kubelet/read.ts';
+import { MIB } from '#config/numbers/bytes.ts';
 
 const CAPACITY_MIB = 8192;
 const bytes = (mib: number) => BigInt(Math.round(mib * 1024)) * 1024n;

@@ -1,10 +1,10 @@
 /** With a script for kubectl; test/cluster has the real one. */
 import { chmodSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../agent/program.ts';
-import { kubectlGet } from '../../../agent/tools/shared/kubectl.ts';
-import { SECRETIVE_KUBELET, SECRETIVE_PODS, Workplace } from '../../fakes/program/fake-nodes.ts';
-import { RecordingIo } from '../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import { kubectlGet } from '#agent/tools/shared/kubectl.ts';
+import { SECRETIVE_KUBELET, SECRETIVE_PODS, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const place = new Workplace();
 const env = { PATH: place.folder };

@@ -2,12 +2,12 @@ import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { onNodeParams } from '../../../agent/cli/parse-params.ts';
-import { configurationPaths, loadConfiguration } from '../../../agent/inputs/configuration.ts';
-import { loadRoot } from '../../../agent/inputs/root.ts';
-import type { ConfigReport } from '../../../agent/tools/check/check.ts';
-import { CommandInputs } from '../../fakes/program/command-inputs.ts';
-import { RecordingIo } from '../../fakes/program/recording-io.ts';
+import { onNodeParams } from '#agent/cli/parse-params.ts';
+import { configurationPaths, loadConfiguration } from '#agent/inputs/configuration.ts';
+import { loadRoot } from '#agent/inputs/root.ts';
+import type { ConfigReport } from '#agent/tools/check/check.ts';
+import { CommandInputs } from '#test/fakes/program/command-inputs.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const NODEQOS = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
 const STATUS = 'State:\tS\nUid:\t0\t0\t0\t0\nGid:\t0\t0\t0\t0\nNSpid:\t7\n';

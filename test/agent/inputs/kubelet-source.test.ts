@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../agent/program.ts';
-import { container, podDocument } from '../../fakes/cluster/pods.ts';
-import type { NodeFolder } from '../../fakes/node/node-folder.ts';
-import { nodeUnderPressure } from '../../fakes/node/node-under-pressure.ts';
-import { KubeletHarness, TOKEN } from '../../fakes/peers/kubelet-harness.ts';
-import { KubeletServer } from '../../fakes/peers/kubelet-server.ts';
-import { RecordingIo } from '../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import { container, podDocument } from '#test/fakes/cluster/pods.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
+import { KubeletHarness, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
+import { KubeletServer } from '#test/fakes/peers/kubelet-server.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const fixtures = process.env['NODEQOS_FIXTURES'];
 if (fixtures === undefined) {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { machineOf } from '../../../agent/inputs/machine.ts';
-import type { NodeObject } from '../../../agent/model/node.ts';
+import { machineOf } from '#agent/inputs/machine.ts';
+import type { NodeObject } from '#agent/model/node.ts';
 
 const nodeOf = (memoryCapacityBytes: bigint): NodeObject => ({
   name: 'n1',

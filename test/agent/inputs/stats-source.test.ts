@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Failure } from '../../../agent/exit.ts';
-import { type StatsOrigin, statsSource } from '../../../agent/inputs/stats-source.ts';
-import { runProgram } from '../../../agent/program.ts';
-import { nodeParams } from '../../../agent/tools/shared/options.ts';
-import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
-import type { NodeFolder } from '../../fakes/node/node-folder.ts';
-import { nodeUnderPressure } from '../../fakes/node/node-under-pressure.ts';
-import { RecordingIo } from '../../fakes/program/recording-io.ts';
+import { Failure } from '#agent/exit.ts';
+import { type StatsOrigin, statsSource } from '#agent/inputs/stats-source.ts';
+import { runProgram } from '#agent/program.ts';
+import { nodeParams } from '#agent/tools/shared/options.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const HEAD = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
 const OTHER = { node: { rlimit: { maxpid: 9, curproc: 1 } }, pods: [] };

@@ -1,10 +1,10 @@
 import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Failure } from '../../../agent/exit.ts';
-import { WatchedTaints } from '../../../agent/inputs/watched-taints.ts';
-import { type NodeRoot, openRoot } from '../../../agent/observe/node/root.ts';
-import type { TaintSettings } from '../../../config/nodeqos/settings.ts';
-import { NodeFolder } from '../../fakes/node/node-folder.ts';
+import { Failure } from '#agent/exit.ts';
+import { WatchedTaints } from '#agent/inputs/watched-taints.ts';
+import { type NodeRoot, openRoot } from '#agent/observe/node/root.ts';
+import type { TaintSettings } from '#config/nodeqos/settings.ts';
+import { NodeFolder } from '#test/fakes/node/node-folder.ts';
 
 const FILE = 'etc/nodeqos/node.json';
 const A = { key: 'a', value: '1', effect: 'NoExecute' };

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { restoreJournal } from '../../../agent/act/memory-qos/restore.ts';
-import { decideLadder } from '../../../agent/mitigation/ladder.rules.ts';
-import type { SignalReading } from '../../../agent/model/node.ts';
-import { hard, readingsOf } from '../../fakes/eviction/eviction.ts';
-import { MIB, MitigationNode, settingsOf } from '../../fakes/eviction/mitigation-node.ts';
-import { policyOf } from '../../fakes/eviction/policy.ts';
-import { MI, used } from '../../fakes/eviction/ranking.ts';
+import { restoreJournal } from '#agent/act/memory-qos/restore.ts';
+import { decideLadder } from '#agent/mitigation/ladder.rules.ts';
+import type { SignalReading } from '#agent/model/node.ts';
+import { hard, readingsOf } from '#test/fakes/eviction/eviction.ts';
+import { MIB, MitigationNode, settingsOf } from '#test/fakes/eviction/mitigation-node.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { MI, used } from '#test/fakes/eviction/ranking.ts';
 
 const CACHE = { bestEffort: 'enforce', burstable: 'enforce' };
 

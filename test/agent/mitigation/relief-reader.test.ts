@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { MitigationReader } from '../../../agent/mitigation/reader.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { podOf } from '../../fakes/cluster/pods.ts';
-import { LiteralTree } from '../../fakes/files/literal-tree.ts';
+import { MitigationReader } from '#agent/mitigation/reader.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 const POD = 'kubepods/besteffort/podweb';
 const INNER = `${POD}/c1/container`;

@@ -12,11 +12,11 @@ import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { hostProcesses } from '../../../agent/act/eviction/processes.ts';
-import { loadNative, unixSocketAddress } from '../../../agent/native/load-native.ts';
-import { type ArmedTrigger, isNative, type Native } from '../../../agent/native/native.ts';
-import { RealCgroups, usableMount } from '../../fakes/kernel/real-cgroups.ts';
-import { DatagramReceiver } from '../../fakes/systemd/datagram-receiver.ts';
+import { hostProcesses } from '#agent/act/eviction/processes.ts';
+import { loadNative, unixSocketAddress } from '#agent/native/load-native.ts';
+import { type ArmedTrigger, isNative, type Native } from '#agent/native/native.ts';
+import { RealCgroups, usableMount } from '#test/fakes/kernel/real-cgroups.ts';
+import { DatagramReceiver } from '#test/fakes/systemd/datagram-receiver.ts';
 
 const PRESSURE = '/proc/pressure/cpu';
 /** A window that no privilege is needed for. */

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { EXIT, Failure } from '../../../agent/exit.ts';
-import type { PodSnapshot } from '../../../agent/model/pod.ts';
-import { type AutoSource, autoPods } from '../../../agent/peers/auto-pods.ts';
-import type { PodUpdate } from '../../../agent/ports.ts';
-import { FakeClock } from '../../fakes/clocks/fake-clock.ts';
-import { podOf } from '../../fakes/cluster/pods.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { PodSnapshot } from '#agent/model/pod.ts';
+import { type AutoSource, autoPods } from '#agent/peers/auto-pods.ts';
+import type { PodUpdate } from '#agent/ports.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 const NONE = new AbortController().signal;
 

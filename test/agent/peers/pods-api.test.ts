@@ -1,15 +1,15 @@
 import { readFileSync } from 'node:fs';
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { chooseEvictor } from '../../../agent/decide/eviction/mode.ts';
-import { podMemoryRequestBytes } from '../../../agent/decide/pods/resources.ts';
-import { type AutoSource, lastResort } from '../../../agent/peers/auto-pods.ts';
-import { PodsApi } from '../../../agent/peers/pods-api/pods-api.ts';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
-import { FakeClock } from '../../fakes/clocks/fake-clock.ts';
-import { podOf } from '../../fakes/memory-qos/planning.ts';
-import { encodedPod, FakePodsApi, field } from '../../fakes/peers/pods-api-server.ts';
-import { run } from '../../fakes/program/fake-nodes.ts';
+import { chooseEvictor } from '#agent/decide/eviction/mode.ts';
+import { podMemoryRequestBytes } from '#agent/decide/pods/resources.ts';
+import { type AutoSource, lastResort } from '#agent/peers/auto-pods.ts';
+import { PodsApi } from '#agent/peers/pods-api/pods-api.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { podOf } from '#test/fakes/memory-qos/planning.ts';
+import { encodedPod, FakePodsApi, field } from '#test/fakes/peers/pods-api-server.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
 
 /** Pods as an API server of 1.34 gave them in both encodings; test/cluster/protobuf.test.ts writes it. */
 const SAMPLE = JSON.parse(

@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { blockedByUnit } from '../../../agent/peers/unit-network.ts';
-import { Workplace } from '../../fakes/program/fake-nodes.ts';
+import { blockedByUnit } from '#agent/peers/unit-network.ts';
+import { Workplace } from '#test/fakes/program/fake-nodes.ts';
 
 const NETWORK = readFileSync('systemd/drop-ins/network.conf', 'utf8');
 

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import type { AgentEvent, TimedEvent } from '../../../agent/model/agent-event.ts';
-import { auditRecord } from '../../../agent/report/audit/audit-record.ts';
-import { eventLine } from '../../../agent/report/log/event-line.ts';
-import { createMetrics } from '../../../agent/report/metrics/metrics.ts';
-import { jsonText } from '../../../agent/text/json-text.ts';
-import { visible, visibleAscii } from '../../../agent/text/visible.ts';
-import { nodeUnderPressure } from '../../fakes/node/node-under-pressure.ts';
-import { watchedContainer } from '../../fakes/node/watched-container.ts';
-import { run } from '../../fakes/program/fake-nodes.ts';
-import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../../fakes/program/hostile-names.ts';
-import { evictionOrder, tickRecord } from '../../fakes/program/tick-records.ts';
+import type { AgentEvent, TimedEvent } from '#agent/model/agent-event.ts';
+import { auditRecord } from '#agent/report/audit/audit-record.ts';
+import { eventLine } from '#agent/report/log/event-line.ts';
+import { createMetrics } from '#agent/report/metrics/metrics.ts';
+import { jsonText } from '#agent/text/json-text.ts';
+import { visible, visibleAscii } from '#agent/text/visible.ts';
+import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
+import { watchedContainer } from '#test/fakes/node/watched-container.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
+import { CONTROL_CHARACTER, HOSTILE_NAMES } from '#test/fakes/program/hostile-names.ts';
+import { evictionOrder, tickRecord } from '#test/fakes/program/tick-records.ts';
 
 const NAME = Object.values(HOSTILE_NAMES).join('');
 const order = evictionOrder({ namespace: NAME, name: NAME });

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { loadNative } from '../../../agent/native/load-native.ts';
-import type { Native, NativeResult } from '../../../agent/native/native.ts';
-import type { ServiceManager } from '../../../agent/ports.ts';
-import { serviceManager } from '../../../agent/report/sd-notify.ts';
-import { DatagramReceiver } from '../../fakes/systemd/datagram-receiver.ts';
+import { loadNative } from '#agent/native/load-native.ts';
+import type { Native, NativeResult } from '#agent/native/native.ts';
+import type { ServiceManager } from '#agent/ports.ts';
+import { serviceManager } from '#agent/report/sd-notify.ts';
+import { DatagramReceiver } from '#test/fakes/systemd/datagram-receiver.ts';
 
 const SOCKET = '/run/systemd/notify';
 const LACK = { whyUnavailable: 'the library koffi is not installed beside nodeqos' };

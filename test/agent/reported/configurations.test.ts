@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { CommandInputs } from '../../fakes/program/command-inputs.ts';
+import { CommandInputs } from '#test/fakes/program/command-inputs.ts';
 
 /** What people reported about configurations that were read wrongly: `check` on the smallest input of each. */
 const inputs = new CommandInputs();

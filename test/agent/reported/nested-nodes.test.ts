@@ -1,8 +1,8 @@
 // What people reported about nodes that are containers, and about nodes with a past: the smallest node of each.
 import { cpSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { type Answer, BuiltNode, codesOf, GI, MI, runningPod } from '../../fakes/node/built-node.ts';
-import { nestedNode, putFiles, setMemory } from '../../fakes/node/nested-node.ts';
+import { type Answer, BuiltNode, codesOf, GI, MI, runningPod } from '#test/fakes/node/built-node.ts';
+import { nestedNode, putFiles, setMemory } from '#test/fakes/node/nested-node.ts';
 
 const PROTECT = ['--profile', 'protect'];
 const CGROUPS = 'sys/fs/cgroup';

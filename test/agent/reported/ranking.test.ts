@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { CommandInputs } from '../../fakes/program/command-inputs.ts';
+import { CommandInputs } from '#test/fakes/program/command-inputs.ts';
 
 /** What people reported about who was evicted: `rank` on the smallest input of each. */
 const inputs = new CommandInputs();

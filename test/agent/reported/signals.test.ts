@@ -1,6 +1,6 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { type Files, NodeFolder } from '../../fakes/node/node-folder.ts';
-import { CommandInputs } from '../../fakes/program/command-inputs.ts';
+import { type Files, NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { CommandInputs } from '#test/fakes/program/command-inputs.ts';
 
 /** What people reported about signals, pressure and tolerations: `status` and `explain` on the smallest input of each. */
 const inputs = new CommandInputs();

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import type { TimedEvent } from '../../../agent/model/agent-event.ts';
-import type { EventSink } from '../../../agent/ports.ts';
-import { EventReporter } from '../../../agent/run/event-reporter.ts';
-import { FakeClock, settled } from '../../fakes/clocks/fake-clock.ts';
+import type { TimedEvent } from '#agent/model/agent-event.ts';
+import type { EventSink } from '#agent/ports.ts';
+import { EventReporter } from '#agent/run/event-reporter.ts';
+import { FakeClock, settled } from '#test/fakes/clocks/fake-clock.ts';
 
 function recording(
   name: string,

@@ -1,20 +1,20 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
-import type { TickRecord } from '../../../agent/model/tick.ts';
-import { auditRecord } from '../../../agent/report/audit/audit-record.ts';
-import { stateDocument } from '../../../agent/report/http/state-document.ts';
-import { eventLine } from '../../../agent/report/log/event-line.ts';
-import { createMetrics } from '../../../agent/report/metrics/metrics.ts';
-import { traceLine } from '../../../agent/report/trace/trace-line.ts';
-import type { ActiveConfiguration } from '../../../agent/run/agent.ts';
-import { jsonText } from '../../../agent/text/json-text.ts';
-import { hard, readingsOf } from '../../fakes/eviction/eviction.ts';
-import { policyOf } from '../../fakes/eviction/policy.ts';
-import { MI } from '../../fakes/eviction/ranking.ts';
-import { pod, TaintedNode } from '../../fakes/eviction/tainted-node.ts';
-import { NodeFolder } from '../../fakes/node/node-folder.ts';
-import { run } from '../../fakes/program/fake-nodes.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import { auditRecord } from '#agent/report/audit/audit-record.ts';
+import { stateDocument } from '#agent/report/http/state-document.ts';
+import { eventLine } from '#agent/report/log/event-line.ts';
+import { createMetrics } from '#agent/report/metrics/metrics.ts';
+import { traceLine } from '#agent/report/trace/trace-line.ts';
+import type { ActiveConfiguration } from '#agent/run/agent.ts';
+import { jsonText } from '#agent/text/json-text.ts';
+import { hard, readingsOf } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { MI } from '#test/fakes/eviction/ranking.ts';
+import { pod, TaintedNode } from '#test/fakes/eviction/tainted-node.ts';
+import { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
 
 const WARNING =
   /memory.available will reach its hard threshold of 100Mi in about 1\d min,\s+falling\s+by\s+60Mi\/min;\s+default\/cart grows by 60Mi\/min/;

@@ -1,12 +1,12 @@
 import { appendFileSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { dayOf, KEPT_DAYS, MAX_CONTAINERS } from '../../../agent/decide/sizing/history.ts';
-import type { OomKill } from '../../../agent/model/agent-event.ts';
-import type { Lru } from '../../../agent/model/node.ts';
-import type { Pod } from '../../../agent/model/pod.ts';
-import { readHistoryFile } from '../../../agent/observe/sizing/history-files.ts';
-import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
-import { DAY_MS, MI, mi, podNamed, WatchedNode } from '../../fakes/program/watched-node.ts';
+import { dayOf, KEPT_DAYS, MAX_CONTAINERS } from '#agent/decide/sizing/history.ts';
+import type { OomKill } from '#agent/model/agent-event.ts';
+import type { Lru } from '#agent/model/node.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readHistoryFile } from '#agent/observe/sizing/history-files.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { DAY_MS, MI, mi, podNamed, WatchedNode } from '#test/fakes/program/watched-node.ts';
 
 describe('the history of a container', () => {
   it('has a peak of two seconds, also at a limit where memory.current stands still', async () => {

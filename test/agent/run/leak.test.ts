@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { createCgroupEvictor } from '../../../agent/act/eviction/evict-cgroup.ts';
-import type { NodeReader } from '../../../agent/ports.ts';
-import { auditRecord } from '../../../agent/report/audit/audit-record.ts';
-import { eventLine } from '../../../agent/report/log/event-line.ts';
-import { EventReporter } from '../../../agent/run/event-reporter.ts';
-import { EvictionStep } from '../../../agent/run/eviction/step.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import { FakeClock } from '../../fakes/clocks/fake-clock.ts';
-import { hard, readingsOf, soft } from '../../fakes/eviction/eviction.ts';
-import { policyOf } from '../../fakes/eviction/policy.ts';
-import { MI, used } from '../../fakes/eviction/ranking.ts';
-import { FakeKernel } from '../../fakes/kernel/fake-kernel.ts';
+import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
+import type { NodeReader } from '#agent/ports.ts';
+import { auditRecord } from '#agent/report/audit/audit-record.ts';
+import { eventLine } from '#agent/report/log/event-line.ts';
+import { EventReporter } from '#agent/run/event-reporter.ts';
+import { EvictionStep } from '#agent/run/eviction/step.ts';
+import type { Threshold } from '#config/signal.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { hard, readingsOf, soft } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { MI, used } from '#test/fakes/eviction/ranking.ts';
+import { FakeKernel } from '#test/fakes/kernel/fake-kernel.ts';
 
 const UID = '6a4f2e3b-1c9d-4a5e-8f7b-2d3e4f5a6b7c';
 const CGROUP = `kubepods/besteffort/pod${UID}`;

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import type { TickRecord } from '../../../agent/model/tick.ts';
-import type { ActiveConfiguration } from '../../../agent/run/agent.ts';
-import { runLoop } from '../../../agent/run/loop.ts';
-import { Wakeup } from '../../../agent/run/wakeup.ts';
-import { FakeClock, settled } from '../../fakes/clocks/fake-clock.ts';
-import { hard, readingsOf, soft } from '../../fakes/eviction/eviction.ts';
-import { MI } from '../../fakes/eviction/ranking.ts';
-import { tickRecord } from '../../fakes/program/tick-records.ts';
-import { RecordingManager } from '../../fakes/systemd/recording-manager.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import type { ActiveConfiguration } from '#agent/run/agent.ts';
+import { runLoop } from '#agent/run/loop.ts';
+import { Wakeup } from '#agent/run/wakeup.ts';
+import { FakeClock, settled } from '#test/fakes/clocks/fake-clock.ts';
+import { hard, readingsOf, soft } from '#test/fakes/eviction/eviction.ts';
+import { MI } from '#test/fakes/eviction/ranking.ts';
+import { tickRecord } from '#test/fakes/program/tick-records.ts';
+import { RecordingManager } from '#test/fakes/systemd/recording-manager.ts';
 
 class Scene {
   readonly clock = new FakeClock();

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import type { ActiveConfiguration } from '../../../agent/run/agent.ts';
-import { EventReporter } from '../../../agent/run/event-reporter.ts';
-import { type LoadResult, Reload } from '../../../agent/run/reload.ts';
-import { FakeClock } from '../../fakes/clocks/fake-clock.ts';
-import { RecordingManager } from '../../fakes/systemd/recording-manager.ts';
+import type { ActiveConfiguration } from '#agent/run/agent.ts';
+import { EventReporter } from '#agent/run/event-reporter.ts';
+import { type LoadResult, Reload } from '#agent/run/reload.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { RecordingManager } from '#test/fakes/systemd/recording-manager.ts';
 
 function reloading(...answers: readonly LoadResult[]) {
   const clock = new FakeClock(1000);

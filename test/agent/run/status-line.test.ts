@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import type { TickRecord } from '../../../agent/model/tick.ts';
-import { statusLine } from '../../../agent/run/loop.ts';
-import { tickRecord } from '../../fakes/program/tick-records.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import { statusLine } from '#agent/run/loop.ts';
+import { tickRecord } from '#test/fakes/program/tick-records.ts';
 
 const { agent, decision } = tickRecord();
 const WELL: Partial<TickRecord> = {

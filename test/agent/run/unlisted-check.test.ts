@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { UNLISTED_GRACE_MS, UnlistedCheck } from '../../../agent/run/unlisted-check.ts';
+import { UNLISTED_GRACE_MS, UnlistedCheck } from '#agent/run/unlisted-check.ts';
 
 it('reports unlisted pods at the start, and later only when a second check confirms them', () => {
   const check = new UnlistedCheck();

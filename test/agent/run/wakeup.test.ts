@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { Wakeup } from '../../../agent/run/wakeup.ts';
-import { FakeClock, settled } from '../../fakes/clocks/fake-clock.ts';
+import { Wakeup } from '#agent/run/wakeup.ts';
+import { FakeClock, settled } from '#test/fakes/clocks/fake-clock.ts';
 
 function sleeping(ms = 1000, leastMs = 100) {
   const clock = new FakeClock();

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { counted, humanBytes, humanDuration, ordinal } from '../../../agent/text/human.ts';
-import { byNumber, byText, orderedBy, reversed, whereFirst } from '../../../agent/text/ordered-by.ts';
+import { counted, humanBytes, humanDuration, ordinal } from '#agent/text/human.ts';
+import { byNumber, byText, orderedBy, reversed, whereFirst } from '#agent/text/ordered-by.ts';
 
 describe('bytes for a person', () => {
   it.each([

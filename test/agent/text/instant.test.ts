@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { instantOf } from '../../../agent/text/instant.ts';
+import { instantOf } from '#agent/text/instant.ts';
 
 describe('a time', () => {
   it.each<[string, bigint]>([

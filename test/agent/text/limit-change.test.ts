@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { limitChangeText } from '../../../agent/text/limit-change.ts';
+import { limitChangeText } from '#agent/text/limit-change.ts';
 
 it.each([
   ['memory.high', 'max', '1986420736', 'max -> 1894Mi'],

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { nearNames } from '../../../agent/text/near-names.ts';
-import { editDistance } from '../../../config/text/likely-word.ts';
+import { nearNames } from '#agent/text/near-names.ts';
+import { editDistance } from '#config/text/likely-word.ts';
 
 describe('edit distance', () => {
   it.each([

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { truncatedList, withClauses, withoutFullStop } from '../../../agent/text/sentences.ts';
+import { truncatedList, withClauses, withoutFullStop } from '#agent/text/sentences.ts';
 
 describe('clauses behind a sentence', () => {
   it.each([

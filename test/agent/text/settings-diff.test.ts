@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { settingsDiff } from '../../../agent/run/reload.ts';
+import { settingsDiff } from '#agent/run/reload.ts';
 
 it.each([
   {

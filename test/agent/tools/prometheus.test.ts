@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { Prometheus } from '../../../agent/tools/shared/prometheus/client.ts';
-import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
+import { Prometheus } from '#agent/tools/shared/prometheus/client.ts';
+import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
 
 type Answer = (response: ServerResponse, query: string, request: IncomingMessage) => unknown;
 

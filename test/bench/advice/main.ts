@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import yargs from 'yargs';
-import { EXIT } from '../../../agent/exit.ts';
-import { PSI_KERNEL_TOOLS, psiKernelFolder } from '../../kernel/machine/psi-kernel.ts';
-import { lackOf } from '../../kernel/machine/run-tool.ts';
+import { EXIT } from '#agent/exit.ts';
+import { PSI_KERNEL_TOOLS, psiKernelFolder } from '#test/kernel/machine/psi-kernel.ts';
+import { lackOf } from '#test/kernel/machine/run-tool.ts';
 import { markdownTable, median } from '../support/figures.ts';
 import { appendResult, readResults, scratchFolder } from '../support/results-file.ts';
 import { LRUS, type Lru } from '../workloads/entries.ts';

@@ -3,7 +3,7 @@ import { existsSync, rmSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { dirname } from 'node:path';
 import yargs from 'yargs';
-import { EXIT } from '../../../agent/exit.ts';
+import { EXIT } from '#agent/exit.ts';
 import { benchNode } from '../fake-node.ts';
 import { servePods, shippedAgent } from '../shipped-agent.ts';
 import { markdownTable } from '../support/figures.ts';

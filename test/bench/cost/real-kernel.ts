@@ -1,9 +1,9 @@
 import { cpSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { makeAppDisk } from '../../kernel/machine/app-disk.ts';
-import { umlCommand } from '../../kernel/machine/boot-command.ts';
-import { debianRoot } from '../../kernel/machine/debian-root.ts';
-import { psiKernelFolder } from '../../kernel/machine/psi-kernel.ts';
+import { makeAppDisk } from '#test/kernel/machine/app-disk.ts';
+import { umlCommand } from '#test/kernel/machine/boot-command.ts';
+import { debianRoot } from '#test/kernel/machine/debian-root.ts';
+import { psiKernelFolder } from '#test/kernel/machine/psi-kernel.ts';
 import { BenchMachine, buildGuest, KERNEL_ARGS } from '../support/bench-machine.ts';
 import { scratchFolder } from '../support/results-file.ts';
 import type { Cost } from './compare.ts';

@@ -1,4 +1,4 @@
-import { SimRandom } from '../../fakes/simulation/sim-random.ts';
+import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 
 const PAGE_BYTES = 4096;
 const MAX_STEP_PAGES = 1024;

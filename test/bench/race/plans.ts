@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { TestPodOptions } from '../../kernel/guest/pod.ts';
+import type { TestPodOptions } from '#test/kernel/guest/pod.ts';
 
 /** A pod and its workload; see loads.c. */
 export interface PodPlan {

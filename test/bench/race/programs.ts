@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { packageFiles } from '../../kernel/machine/kernels.ts';
-import { runTool } from '../../kernel/machine/run-tool.ts';
+import { packageFiles } from '#test/kernel/machine/kernels.ts';
+import { runTool } from '#test/kernel/machine/run-tool.ts';
 
 /** What a machine of either race has as /app/loads and /app/packages: the workloads, built in `folder`, and Debian's contestants. */
 export async function racePrograms(folder: string): Promise<readonly string[]> {

@@ -6,7 +6,7 @@ import {
   GuestProcess,
   KernelFailure,
   retryingKernelFailures,
-} from '../../kernel/machine/guest-process.ts';
+} from '#test/kernel/machine/guest-process.ts';
 
 const RUN_TIMEOUT_MS = 600_000;
 

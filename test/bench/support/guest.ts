@@ -2,7 +2,7 @@
 
 import { existsSync, openSync, readFileSync, renameSync, truncateSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import type { TestPod, TestPodOptions } from '../../kernel/guest/pod.ts';
+import type { TestPod, TestPodOptions } from '#test/kernel/guest/pod.ts';
 
 export const AUDIT_LOG = '/var/lib/nodeqos/audit.jsonl';
 export const POD_LIST = '/run/pods.json';

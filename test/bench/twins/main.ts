@@ -1,7 +1,7 @@
 import { loadavg } from 'node:os';
 import yargs from 'yargs';
-import { EXIT } from '../../../agent/exit.ts';
-import { PSI_KERNEL_TOOLS } from '../../kernel/machine/psi-kernel.ts';
+import { EXIT } from '#agent/exit.ts';
+import { PSI_KERNEL_TOOLS } from '#test/kernel/machine/psi-kernel.ts';
 import { interruption, lackOfStoryNode, StoryNode } from '../race/kubelet/story-node.ts';
 import { appendResult, readResults } from '../support/results-file.ts';
 import type { Result } from './deaths.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PODS } from '../../kubelet/kubelet-node.ts';
+import { PODS } from '#test/kubelet/kubelet-node.ts';
 import { containerId, isEnded, isRunning, type RacePod } from '../race/kubelet/evidence.ts';
 import { NODE_MIB } from '../race/kubelet/stories.ts';
 import { isPodOf, type StoryNode } from '../race/kubelet/story-node.ts';

@@ -1,8 +1,8 @@
 import { loadavg } from 'node:os';
 import yargs from 'yargs';
-import { EXIT } from '../../../agent/exit.ts';
-import { PSI_KERNEL_TOOLS, psiKernelFolder } from '../../kernel/machine/psi-kernel.ts';
-import { lackOf } from '../../kernel/machine/run-tool.ts';
+import { EXIT } from '#agent/exit.ts';
+import { PSI_KERNEL_TOOLS, psiKernelFolder } from '#test/kernel/machine/psi-kernel.ts';
+import { lackOf } from '#test/kernel/machine/run-tool.ts';
 import { appendResult, readResults, scratchFolder } from '../support/results-file.ts';
 import { type Entry, LRUS, type Result, RUNS, VARIANT_NAMES } from './entries.ts';
 import { ALL_PROGRAMS } from './programs.ts';

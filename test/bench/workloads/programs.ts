@@ -1,9 +1,9 @@
 import { cpSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { debianSource } from '../../../systemd/image/mirror.ts';
-import { cached, contentHash } from '../../kernel/machine/cache.ts';
-import { makeDisk } from '../../kernel/machine/disk-image.ts';
-import { runTool } from '../../kernel/machine/run-tool.ts';
+import { debianSource } from '#systemd/image/mirror.ts';
+import { cached, contentHash } from '#test/kernel/machine/cache.ts';
+import { makeDisk } from '#test/kernel/machine/disk-image.ts';
+import { runTool } from '#test/kernel/machine/run-tool.ts';
 
 const SUITE = 'bookworm';
 const SCRIPTS = 'test/bench/workloads/programs';

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { makeAppDisk } from '../../kernel/machine/app-disk.ts';
-import { umlCommand } from '../../kernel/machine/boot-command.ts';
-import { debianRoot } from '../../kernel/machine/debian-root.ts';
-import { runTool } from '../../kernel/machine/run-tool.ts';
+import { makeAppDisk } from '#test/kernel/machine/app-disk.ts';
+import { umlCommand } from '#test/kernel/machine/boot-command.ts';
+import { debianRoot } from '#test/kernel/machine/debian-root.ts';
+import { runTool } from '#test/kernel/machine/run-tool.ts';
 import { BenchMachine, buildGuest, KERNEL_ARGS } from '../support/bench-machine.ts';
 import type { Entry, Measurement } from './entries.ts';
 import { type ProgramSet, programsDisk } from './programs.ts';

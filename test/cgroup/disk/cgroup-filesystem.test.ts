@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, symlinkSync } 
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { isInCgroupFilesystem } from '../../../cgroup/disk/directories.ts';
+import { isInCgroupFilesystem } from '#cgroup/disk/directories.ts';
 
 let top: string;
 let mount: string;

@@ -13,10 +13,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { controlFiles } from '../../../cgroup/disk/control-files.ts';
-import { closeMount, type Mount, openMount } from '../../../cgroup/disk/mount.ts';
-import { SYSTEM_CALLS, type SystemCalls } from '../../../cgroup/disk/system-calls.ts';
-import type { CgroupHandle } from '../../../cgroup/tree/control-port.ts';
+import { controlFiles } from '#cgroup/disk/control-files.ts';
+import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
+import { SYSTEM_CALLS, type SystemCalls } from '#cgroup/disk/system-calls.ts';
+import type { CgroupHandle } from '#cgroup/tree/control-port.ts';
 
 const POD = 'kubepods/pod1';
 

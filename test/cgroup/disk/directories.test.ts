@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, wri
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { makeDirectories } from '../../../cgroup/disk/directories.ts';
+import { makeDirectories } from '#cgroup/disk/directories.ts';
 
 let top: string;
 

@@ -3,8 +3,8 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, write
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
-import { subtree } from '../../../cgroup/tree/file-tree.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { subtree } from '#cgroup/tree/file-tree.ts';
 
 let folder = '';
 

@@ -20,14 +20,14 @@ import {
   journalPath,
   openJournalFile,
   readJournalFile,
-} from '../../../cgroup/disk/journal-file.ts';
+} from '#cgroup/disk/journal-file.ts';
 import {
   emptyJournal,
   type JournalRecord,
   printJournal,
   printRecords,
   recordWrites,
-} from '../../../cgroup/write/journal.ts';
+} from '#cgroup/write/journal.ts';
 
 let top: string;
 let state: string;

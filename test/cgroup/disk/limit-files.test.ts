@@ -15,11 +15,11 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { limitFiles, readLimit, writeLimit } from '../../../cgroup/disk/limit-files.ts';
-import { closeMount, type Mount, openMount } from '../../../cgroup/disk/mount.ts';
-import { SYSTEM_CALLS, type SystemCalls } from '../../../cgroup/disk/system-calls.ts';
-import type { PinnedLimitTarget } from '../../../cgroup/tree/limit-port.ts';
-import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
+import { limitFiles, readLimit, writeLimit } from '#cgroup/disk/limit-files.ts';
+import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
+import { SYSTEM_CALLS, type SystemCalls } from '#cgroup/disk/system-calls.ts';
+import type { PinnedLimitTarget } from '#cgroup/tree/limit-port.ts';
+import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
 
 let top: string;
 let mountPath: string;

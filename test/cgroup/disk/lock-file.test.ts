@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { acquireLock, type Lock } from '../../../cgroup/disk/lock-file.ts';
-import { lockPath, ownIdentity, readLockStatus } from '../../../cgroup/disk/lock-owner.ts';
+import { acquireLock, type Lock } from '#cgroup/disk/lock-file.ts';
+import { lockPath, ownIdentity, readLockStatus } from '#cgroup/disk/lock-owner.ts';
 
 const NOW = Date.UTC(2026, 0, 2, 3, 4, 5);
 const SINCE = '2026-01-02T03:04:05.000Z';

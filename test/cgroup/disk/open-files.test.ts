@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
-import { OpenFiles, READS_PER_OPEN } from '../../../cgroup/disk/open-files.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { OpenFiles, READS_PER_OPEN } from '#cgroup/disk/open-files.ts';
 
 function setUp() {
   const folder = mkdtempSync(`${tmpdir()}/open-files-`);

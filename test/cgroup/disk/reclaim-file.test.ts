@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { closeMount, openMount } from '../../../cgroup/disk/mount.ts';
-import { writeReclaim } from '../../../cgroup/disk/reclaim-file.ts';
-import { SYSTEM_CALLS } from '../../../cgroup/disk/system-calls.ts';
+import { closeMount, openMount } from '#cgroup/disk/mount.ts';
+import { writeReclaim } from '#cgroup/disk/reclaim-file.ts';
+import { SYSTEM_CALLS } from '#cgroup/disk/system-calls.ts';
 
 function pod(calls = SYSTEM_CALLS) {
   const root = mkdtempSync(join(tmpdir(), 'nodeqos-reclaim-'));

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { absoluteAllocatableBytes, statusAllocatableBytes } from '../../../cgroup/memory-qos/allocatable.ts';
-import { parsePercent } from '../../../config/numbers/percent.ts';
-import type { Amount, Threshold } from '../../../config/signal.ts';
-import { HARD_100MI, quantity } from '../../fakes/memory-qos/planning.ts';
+import { absoluteAllocatableBytes, statusAllocatableBytes } from '#cgroup/memory-qos/allocatable.ts';
+import { parsePercent } from '#config/numbers/percent.ts';
+import type { Amount, Threshold } from '#config/signal.ts';
+import { HARD_100MI, quantity } from '#test/fakes/memory-qos/planning.ts';
 
 const GI16 = 17179869184n;
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { desiredMemoryQos } from '../../../cgroup/memory-qos/desired.ts';
-import type { QosInputs, QosPod } from '../../../cgroup/memory-qos/model.ts';
-import { memoryHighBytes } from '../../../cgroup/memory-qos/throttling.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import type { Limit } from '../../../cgroup/tree/memory-files.ts';
-import { POLICY } from '../../fakes/memory-qos/planning.ts';
+import { desiredMemoryQos } from '#cgroup/memory-qos/desired.ts';
+import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import { memoryHighBytes } from '#cgroup/memory-qos/throttling.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import type { Limit } from '#cgroup/tree/memory-files.ts';
+import { POLICY } from '#test/fakes/memory-qos/planning.ts';
 
 const MI = 1048576n;
 

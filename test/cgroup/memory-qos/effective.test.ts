@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { effectiveOfChildren, effectiveProtection } from '../../../cgroup/memory-qos/effective.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import { cgroupTree, type FakeCgroup } from '../../fakes/files/tree.ts';
+import { effectiveOfChildren, effectiveProtection } from '#cgroup/memory-qos/effective.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import { cgroupTree, type FakeCgroup } from '#test/fakes/files/tree.ts';
 
 const MI = 1048576n;
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { desiredValues } from '../../../agent/decide/memory-qos/node-plan.ts';
-import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
-import { type MemoryQosPolicy, memoryQosPolicy } from '../../../config/policy.ts';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
-import { kubeletSettings, MACHINE, POLICY, planInputs, podOf } from '../../fakes/memory-qos/planning.ts';
+import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import { type MemoryQosPolicy, memoryQosPolicy } from '#config/policy.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { kubeletSettings, MACHINE, POLICY, planInputs, podOf } from '#test/fakes/memory-qos/planning.ts';
 
 const GIB = 2n ** 30n;
 const of = (request: string, limit: string): PlainRecord => ({

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { type ReservationSettings, reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { quantity } from '../../fakes/memory-qos/planning.ts';
+import { type ReservationSettings, reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { quantity } from '#test/fakes/memory-qos/planning.ts';
 
 const SETTINGS: ReservationSettings = {
   enforceNodeAllocatable: ['pods', 'kube-reserved', 'system-reserved'],

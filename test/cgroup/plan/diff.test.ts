@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import { planEntries, summarize } from '../../../cgroup/plan/diff.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import { cgroupTree, type FakeTree } from '../../fakes/files/tree.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
+import { planEntries, summarize } from '#cgroup/plan/diff.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import { cgroupTree, type FakeTree } from '#test/fakes/files/tree.ts';
 
 function desired(
   cgroup: string | null,

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import type { DesiredValue } from '../../../cgroup/memory-qos/model.ts';
-import { planEntries, readDifferences, summarize } from '../../../cgroup/plan/diff.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import type { Limit, MemoryFile } from '../../../cgroup/tree/memory-files.ts';
-import { readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import { FakeTree } from '../../fakes/files/tree.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
+import { planEntries, readDifferences, summarize } from '#cgroup/plan/diff.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import type { Limit, MemoryFile } from '#cgroup/tree/memory-files.ts';
+import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import { FakeTree } from '#test/fakes/files/tree.ts';
 
 function desired(cgroup: string | null, file: MemoryFile, limit: Limit): DesiredValue {
   return {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type Change, inWriteOrder } from '../../../cgroup/plan/write-order.ts';
+import { type Change, inWriteOrder } from '#cgroup/plan/write-order.ts';
 
 function change(text: string): Change {
   const [cgroup = '', file = '', from = '', to = ''] = text.split(' ');

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { chooseDriver, detectDriver } from '../../../cgroup/tree/driver.ts';
-import { FakeTree } from '../../fakes/files/tree.ts';
+import { chooseDriver, detectDriver } from '#cgroup/tree/driver.ts';
+import { FakeTree } from '#test/fakes/files/tree.ts';
 
 describe('detectDriver', () => {
   it.each([

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { cgroupLayout, parsePodCgroup } from '../../../cgroup/tree/layout.ts';
+import { cgroupLayout, parsePodCgroup } from '#cgroup/tree/layout.ts';
 
 const UID = '6a4f2e3b-1c9d-4a5e-8f7b-2d3e4f5a6b7c';
 const STATIC_UID = '0123456789abcdef0123456789abcdef';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isCgroupPath, isMemoryFile } from '../../../cgroup/tree/limit-port.ts';
+import { isCgroupPath, isMemoryFile } from '#cgroup/tree/limit-port.ts';
 
 describe('what may be written', () => {
   it.each(['kubepods', 'kubepods.slice/kubepods-pod1.slice/a.scope', 'a/..b', 'a/.b', 'a/b..', ' '])(

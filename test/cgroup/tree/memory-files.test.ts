@@ -8,7 +8,7 @@ import {
   MEMORY_FILES,
   parseLimit,
   toKernelLimit,
-} from '../../../cgroup/tree/memory-files.ts';
+} from '#cgroup/tree/memory-files.ts';
 
 describe('parseLimit', () => {
   it.each([

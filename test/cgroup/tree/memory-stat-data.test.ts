@@ -1,14 +1,14 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
+import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import {
   flatKeyedValue,
   parseCounter,
   parseFlatKeyed,
   parsePressure,
   workingSetInText,
-} from '../../../cgroup/tree/parse.ts';
+} from '#cgroup/tree/parse.ts';
 
 const data = process.env['NODEQOS_FIXTURES'];
 const folder = data === undefined ? undefined : join(data, 'memory-stat');

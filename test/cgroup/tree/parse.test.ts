@@ -6,7 +6,7 @@ import {
   parseFlatKeyed,
   parseProcs,
   workingSetInText,
-} from '../../../cgroup/tree/parse.ts';
+} from '#cgroup/tree/parse.ts';
 
 describe('parseFlatKeyed', () => {
   it('takes keys in any order and leaves out what it does not understand', () => {

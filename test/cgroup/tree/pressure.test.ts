@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parsePressure } from '../../../cgroup/tree/parse.ts';
+import { parsePressure } from '#cgroup/tree/parse.ts';
 
 const SOME = 'some avg10=1.50 avg60=0.25 avg300=12.00 total=9007199254740993';
 const some = { avg10: 1.5, avg60: 0.25, avg300: 12, totalUs: 9007199254740993n };

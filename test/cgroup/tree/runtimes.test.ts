@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { RUNTIMES, runtimeOfScheme } from '../../../cgroup/tree/runtimes.ts';
+import { RUNTIMES, runtimeOfScheme } from '#cgroup/tree/runtimes.ts';
 
 it.each(Object.values(RUNTIMES))('the units and the polkit rule know $title', ({ prefix, service }) => {
   for (const unit of ['nodeqos.service', 'nodeqos-apply.service'])

@@ -1,11 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import {
-  type CgroupReading,
-  readCgroupSnapshot,
-  type SnapshotRequest,
-} from '../../../cgroup/tree/snapshot.ts';
-import { addCgroup, cgroupTree, type FakeTree } from '../../fakes/files/tree.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { type CgroupReading, readCgroupSnapshot, type SnapshotRequest } from '#cgroup/tree/snapshot.ts';
+import { addCgroup, cgroupTree, type FakeTree } from '#test/fakes/files/tree.ts';
 
 const REQUEST: SnapshotRequest = {
   layout: cgroupLayout('cgroupfs', '/'),

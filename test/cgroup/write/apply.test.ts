@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
-import { applyWrites, type LimitWrite, writeInOrder } from '../../../cgroup/write/apply.ts';
-import { emptyJournal } from '../../../cgroup/write/journal.ts';
-import { FakeJournal, FakeLimitFiles } from '../../fakes/memory-qos/limit-files.ts';
+import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
+import { applyWrites, type LimitWrite, writeInOrder } from '#cgroup/write/apply.ts';
+import { emptyJournal } from '#cgroup/write/journal.ts';
+import { FakeJournal, FakeLimitFiles } from '#test/fakes/memory-qos/limit-files.ts';
 
 function write(cgroup: string, file: MemoryFile, desired: string, inode?: bigint): LimitWrite {
   return { cgroup, file, desired, ...(inode === undefined ? {} : { inode }) };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { JournalFailure, LimitWrite, WriteResult } from '../../../cgroup/write/apply.ts';
+import type { JournalFailure, LimitWrite, WriteResult } from '#cgroup/write/apply.ts';
 import {
   allowance,
   isRefusal,
@@ -7,7 +7,7 @@ import {
   targetsInBackoff,
   updateBackoff,
   type WriteBackoff,
-} from '../../../cgroup/write/backoff.ts';
+} from '#cgroup/write/backoff.ts';
 
 const WRITE: LimitWrite = { cgroup: 'k', file: 'memory.min', desired: '4096' };
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import { type LimitTarget, targetKey } from '../../../cgroup/tree/limit-port.ts';
-import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
-import type { Outcome, WriteResult } from '../../../cgroup/write/apply.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { type LimitTarget, targetKey } from '#cgroup/tree/limit-port.ts';
+import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
+import type { Outcome, WriteResult } from '#cgroup/write/apply.ts';
 import {
   type Drift,
   type DriftObservation,
@@ -10,8 +10,8 @@ import {
   driftAtStart,
   observeDrift,
   updateDrift,
-} from '../../../cgroup/write/drift.ts';
-import { emptyJournal, type JournalRecord, recordWrites } from '../../../cgroup/write/journal.ts';
+} from '#cgroup/write/drift.ts';
+import { emptyJournal, type JournalRecord, recordWrites } from '#cgroup/write/journal.ts';
 
 const MINUTE = 60_000;
 const CGROUP = 'kubepods/pod1';

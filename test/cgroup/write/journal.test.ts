@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { targetKey } from '../../../cgroup/tree/limit-port.ts';
-import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
+import { targetKey } from '#cgroup/tree/limit-port.ts';
+import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
 import {
   emptyJournal,
   type Journal,
@@ -11,7 +11,7 @@ import {
   pruneJournal,
   recordWrites,
   removeRecords,
-} from '../../../cgroup/write/journal.ts';
+} from '#cgroup/write/journal.ts';
 
 const BOOT = '7b0d1bd6-0c4e-4f0c-9f5f-5d6f8c7b1a01';
 

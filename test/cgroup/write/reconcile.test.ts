@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { PlanEntry } from '../../../cgroup/plan/diff.ts';
-import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
-import { type ReconcileLimits, writesOfTick } from '../../../cgroup/write/reconcile.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
+import { type ReconcileLimits, writesOfTick } from '#cgroup/write/reconcile.ts';
 
 function entry(text: string): PlanEntry {
   const [cgroup = '', word = ''] = text.split(' ');

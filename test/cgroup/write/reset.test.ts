@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { cgroupsAtAndBelow, neutralWrites, resetEntry } from '../../../agent/tools/limits/reset.rules.ts';
-import type { DirectoryRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
-import type { LimitRead } from '../../../cgroup/tree/limit-port.ts';
-import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
-import { emptyJournal, type JournalRecord, recordWrites } from '../../../cgroup/write/journal.ts';
-import { restorations } from '../../../cgroup/write/reset.ts';
+import { cgroupsAtAndBelow, neutralWrites, resetEntry } from '#agent/tools/limits/reset.rules.ts';
+import type { DirectoryRead, FileTree } from '#cgroup/tree/file-tree.ts';
+import type { LimitRead } from '#cgroup/tree/limit-port.ts';
+import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
+import { emptyJournal, type JournalRecord, recordWrites } from '#cgroup/write/journal.ts';
+import { restorations } from '#cgroup/write/reset.ts';
 
 const REASON = "the value before nodeqos' first write";
 const NEUTRAL = "the kernel's value for a new cgroup";

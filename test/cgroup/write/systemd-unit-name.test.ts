@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { unitNameOf } from '../../../cgroup/write/systemd-unit.ts';
+import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 
 const POD = 'kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod1_2.slice';
 

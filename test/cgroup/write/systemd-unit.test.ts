@@ -4,7 +4,7 @@ import {
   PROPERTIES_OF_INTEREST,
   type StoredProperties,
   unitChange,
-} from '../../../cgroup/write/systemd-unit.ts';
+} from '#cgroup/write/systemd-unit.ts';
 
 const INFINITY = 18446744073709551615n;
 const MIB = 1_048_576n;

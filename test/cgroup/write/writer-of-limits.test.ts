@@ -4,16 +4,16 @@ import type {
   LimitWriter,
   PinnedLimitTarget,
   WriteRoute,
-} from '../../../cgroup/tree/limit-port.ts';
-import { applyWrites } from '../../../cgroup/write/apply.ts';
+} from '#cgroup/tree/limit-port.ts';
+import { applyWrites } from '#cgroup/write/apply.ts';
 import {
   emptyJournal,
   type JournalRecord,
   parseJournal,
   printJournal,
   recordWrites,
-} from '../../../cgroup/write/journal.ts';
-import { FakeJournal, FakeLimitFiles } from '../../fakes/memory-qos/limit-files.ts';
+} from '#cgroup/write/journal.ts';
+import { FakeJournal, FakeLimitFiles } from '#test/fakes/memory-qos/limit-files.ts';
 
 /** Files of which those below `k.slice` are written through systemd, and what they were asked to write, and how. */
 class TwoWays extends FakeLimitFiles {

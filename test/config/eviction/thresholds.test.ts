@@ -5,10 +5,10 @@ import {
   sortThresholds,
   type ThresholdMaps,
   type ThresholdReading,
-} from '../../../config/eviction/thresholds.ts';
-import type { Amount, Threshold } from '../../../config/signal.ts';
-import type { PlainValue } from '../../../config/text/plain-value.ts';
-import { formatPath } from '../../../config/text/position.ts';
+} from '#config/eviction/thresholds.ts';
+import type { Amount, Threshold } from '#config/signal.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
+import { formatPath } from '#config/text/position.ts';
 
 const PATHS = { hard: ['hard'], soft: ['soft'], softGracePeriod: ['grace'], minimumReclaim: ['reclaim'] };
 const SIGNALS =

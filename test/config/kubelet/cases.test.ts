@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readKubeletConfiguration } from '../../../config/kubelet/read.ts';
+import { readKubeletConfiguration } from '#config/kubelet/read.ts';
 import { lines } from '../text/documents.ts';
 import { RULES } from './rules-cases.ts';
 import { SHAPE } from './shape-cases.ts';

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { addedAfter, KUBELET_FIELDS } from '../../../config/kubelet/fields.ts';
-import { readKubeletConfiguration } from '../../../config/kubelet/read.ts';
-import { DEFAULT_MINOR, NEWEST_MINOR } from '../../../config/kubelet/version.ts';
+import { addedAfter, KUBELET_FIELDS } from '#config/kubelet/fields.ts';
+import { readKubeletConfiguration } from '#config/kubelet/read.ts';
+import { DEFAULT_MINOR, NEWEST_MINOR } from '#config/kubelet/version.ts';
 import { lines } from '../text/documents.ts';
 
 const text = readFileSync(new URL('../../fixtures/config/every-field.yaml', import.meta.url), 'utf8');

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { redactedConfiguration } from '../../../agent/tools/capture/redacted-configuration.ts';
-import { KUBELET_RULES } from '../../../agent/tools/capture/secret-fields.ts';
+import { redactedConfiguration } from '#agent/tools/capture/redacted-configuration.ts';
+import { KUBELET_RULES } from '#agent/tools/capture/secret-fields.ts';
 import {
   type KubeletReading,
   type KubeletReadOptions,
   readKubeletConfiguration,
-} from '../../../config/kubelet/read.ts';
+} from '#config/kubelet/read.ts';
 import { lines } from '../text/documents.ts';
 
 const HEAD = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';

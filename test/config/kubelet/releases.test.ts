@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import STAGES from '../../../config/kubelet/gate-stages.json' with { type: 'json' };
+import STAGES from '#config/kubelet/gate-stages.json' with { type: 'json' };
 import {
   type KubeletReading,
   type KubeletReadOptions,
   readKubeletConfiguration,
-} from '../../../config/kubelet/read.ts';
-import { DEFAULT_MINOR, OLDEST_MINOR, parseMinor } from '../../../config/kubelet/version.ts';
+} from '#config/kubelet/read.ts';
+import { DEFAULT_MINOR, OLDEST_MINOR, parseMinor } from '#config/kubelet/version.ts';
 import { lines } from '../text/documents.ts';
 
 function read(fields: string, options: KubeletReadOptions = {}): KubeletReading {

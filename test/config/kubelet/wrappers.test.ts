@@ -1,6 +1,6 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { type KubeletReading, readKubeletConfiguration } from '../../../config/kubelet/read.ts';
+import { type KubeletReading, readKubeletConfiguration } from '#config/kubelet/read.ts';
 
 const HEAD = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';
 const SETTING = 'systemReserved: {memory: 2Gi}';

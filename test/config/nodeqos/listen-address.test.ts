@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseListen } from '../../../config/nodeqos/listen-address.ts';
+import { parseListen } from '#config/nodeqos/listen-address.ts';
 
 describe('where the agent answers', () => {
   it.each([

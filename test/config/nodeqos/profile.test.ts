@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { profileReport } from '../../../agent/tools/check/profile-report.rules.ts';
-import { readKubeletConfiguration } from '../../../config/kubelet/read.ts';
-import { profileOption } from '../../../config/nodeqos/profile.ts';
-import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
-import { memoryQosPolicy, protectsRequests, type WhatIf } from '../../../config/policy.ts';
+import { profileReport } from '#agent/tools/check/profile-report.rules.ts';
+import { readKubeletConfiguration } from '#config/kubelet/read.ts';
+import { profileOption } from '#config/nodeqos/profile.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import { memoryQosPolicy, protectsRequests, type WhatIf } from '#config/policy.ts';
 
 const HEAD = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
 const RELEASED = readFileSync('test/fixtures/config/nodeqos-before-profiles.yaml', 'utf8');

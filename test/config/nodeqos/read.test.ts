@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type NodeQosReading, readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
+import { type NodeQosReading, readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import { lines } from '../text/documents.ts';
 import { NODEQOS } from './cases.ts';
 

@@ -2,8 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { Ajv } from 'ajv';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
-import { nodeQosJsonSchema } from '../../../config/nodeqos/schema.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import { nodeQosJsonSchema } from '#config/nodeqos/schema.ts';
 
 const SCHEMA_FILE = new URL('../../../config/nodeqos/nodeqos.schema.json', import.meta.url);
 const DEFAULT_FILE = new URL('../../../config/nodeqos/nodeqos.yaml', import.meta.url);

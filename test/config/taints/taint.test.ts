@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { taintFault } from '../../../config/taints/taint.ts';
+import { taintFault } from '#config/taints/taint.ts';
 
 const GOOD = { key: 'example.com/team', value: 'a', effect: 'NoSchedule' };
 const NAME =

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { readDocuments, readFirstDocument } from '../../../config/text/document.ts';
-import { sized } from '../../tools/sizes.ts';
+import { readDocuments, readFirstDocument } from '#config/text/document.ts';
+import { sized } from '#test/tools/sizes.ts';
 import { documentOf, refusalOf } from './documents.ts';
 
 const TOO_DEEP = 'is nested more than 500 levels deep; check the program that wrote this file';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { splitJsonList } from '../../../config/text/json-list.ts';
+import { splitJsonList } from '#config/text/json-list.ts';
 
 /** The value that the pieces make, or undefined where the text is not taken apart. */
 function putTogether(text: string): unknown {

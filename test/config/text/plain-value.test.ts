@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { mergePatch } from '../../../config/source.ts';
+import { mergePatch } from '#config/source.ts';
 import {
   asBoolean,
   asInteger,
@@ -9,8 +9,8 @@ import {
   type PlainValue,
   typeName,
   valueAt,
-} from '../../../config/text/plain-value.ts';
-import { formatPath, isDeeperThan, positionAt } from '../../../config/text/position.ts';
+} from '#config/text/plain-value.ts';
+import { formatPath, isDeeperThan, positionAt } from '#config/text/position.ts';
 
 const VALUES: readonly PlainValue[] = [null, true, 1, 1.5, 2n, 'x', [1], { a: 1 }];
 

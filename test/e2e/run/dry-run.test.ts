@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
-import { lacking } from '../../package/support/tools.ts';
+import type { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
+import { lacking } from '#test/package/support/tools.ts';
 import { AgentOnNode, ORDERS } from '../support/agent-on-node.ts';
 
 const hasStrace = !lacking('what run opens', { strace: 'strace' });

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { KUBEPODS } from '../../fakes/node/fixture-node.ts';
+import { KUBEPODS } from '#test/fakes/node/fixture-node.ts';
 import { type AgentOnNode, CALM_MIB, FLOUR, ORDERS, onCalmNode, RECIPES } from '../support/agent-on-node.ts';
 
 /** What it uses when the node has less than 200 MiB left, while the pods together stay within what is allocatable. */

@@ -1,9 +1,9 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { PendingFile } from '../../../agent/act/eviction/pending-file.ts';
-import { BOOT_ID, type LivingNode } from '../../fakes/node/living-node.ts';
-import { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
+import { PendingFile } from '#agent/act/eviction/pending-file.ts';
+import { BOOT_ID, type LivingNode } from '#test/fakes/node/living-node.ts';
+import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 import { type BrokenRun, withRun } from '../support/broken-run.ts';
 
 /** What a command that is not the agent gives; not waited for in a way that would stop the node's kernel. */

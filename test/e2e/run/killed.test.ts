@@ -2,13 +2,13 @@ import { existsSync, type FSWatcher, mkdirSync, readFileSync, watch } from 'node
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { PendingFile } from '../../../agent/act/eviction/pending-file.ts';
-import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
-import type { JournalRecord } from '../../../cgroup/write/journal.ts';
-import { BOOT_ID, LivingNode, type LivingPod, namesIn } from '../../fakes/node/living-node.ts';
-import { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
-import { SimRandom } from '../../fakes/simulation/sim-random.ts';
-import { sized } from '../../tools/sizes.ts';
+import { PendingFile } from '#agent/act/eviction/pending-file.ts';
+import { readJournalFile } from '#cgroup/disk/journal-file.ts';
+import type { JournalRecord } from '#cgroup/write/journal.ts';
+import { BOOT_ID, LivingNode, type LivingPod, namesIn } from '#test/fakes/node/living-node.ts';
+import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
+import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
+import { sized } from '#test/tools/sizes.ts';
 
 /** How often `run` is killed in all, and the seed of when. */
 const KILLS = Number(process.env['NODEQOS_KILLS'] ?? sized(15, 100));

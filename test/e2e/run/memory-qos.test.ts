@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { cgroupFiles } from '../../../agent/tools/demo/cgroup-files.ts';
-import { NO_USAGE } from '../../../agent/tools/demo/memory-usage.ts';
+import { cgroupFiles } from '#agent/tools/demo/cgroup-files.ts';
+import { NO_USAGE } from '#agent/tools/demo/memory-usage.ts';
 import { type AgentOnNode, type AuditRecord, beside, ORDERS, onCalmNode } from '../support/agent-on-node.ts';
 
 /** The values of the fixture's pods. */

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, it } from 'vitest';
-import { FakeCriServer } from '../../fakes/peers/cri-server.ts';
-import { KubeletHarness, TOKEN } from '../../fakes/peers/kubelet-harness.ts';
-import { KubeletServer } from '../../fakes/peers/kubelet-server.ts';
+import { FakeCriServer } from '#test/fakes/peers/cri-server.ts';
+import { KubeletHarness, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
+import { KubeletServer } from '#test/fakes/peers/kubelet-server.ts';
 import { type AgentOnNode, beside, FLOUR, onCalmNode } from '../support/agent-on-node.ts';
 
 const HARD_ONLY = 'eviction: {thresholds: {hard: {memory.available: 200Mi}}}';

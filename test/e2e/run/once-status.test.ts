@@ -1,8 +1,8 @@
 import { chmodSync, chownSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { NodeFolder } from '../../fakes/node/node-folder.ts';
-import { argumentsFor, nodeWithPods } from '../../fakes/node/node-with-pods.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { argumentsFor, nodeWithPods } from '#test/fakes/node/node-with-pods.ts';
 import { type BinaryOptions, type BinaryRun, nodeqos } from '../support/binary.ts';
 
 const NOBODY = 65534;

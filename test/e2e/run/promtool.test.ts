@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { lacking } from '../../package/support/tools.ts';
+import { lacking } from '#test/package/support/tools.ts';
 import { FLOUR, onCalmNode } from '../support/agent-on-node.ts';
 
 function expectNoFault(input: string): void {

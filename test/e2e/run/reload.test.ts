@@ -1,7 +1,7 @@
 import { cpSync, existsSync, renameSync, rmSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
+import type { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 import {
   type AgentOnNode,
   beside,

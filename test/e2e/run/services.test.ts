@@ -1,8 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { run, Workplace } from '../../fakes/program/fake-nodes.ts';
-import { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
+import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 
 const MIB = 2 ** 20;
 const SLICE = 'system.slice';

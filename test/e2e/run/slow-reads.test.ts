@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { DatagramReceiver } from '../../fakes/systemd/datagram-receiver.ts';
-import { lacking } from '../../package/support/tools.ts';
+import { DatagramReceiver } from '#test/fakes/systemd/datagram-receiver.ts';
+import { lacking } from '#test/package/support/tools.ts';
 import { type AgentOnNode, FLOUR, onCalmNode } from '../support/agent-on-node.ts';
 
 /** What it uses when the node has less than 200 MiB left. */

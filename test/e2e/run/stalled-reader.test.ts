@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { nodeUnderPressure } from '../../fakes/node/node-under-pressure.ts';
+import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
 import { BINARY } from '../support/binary.ts';
 
 const node = nodeUnderPressure();

@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { LiveKernel } from '../../fakes/kernel/live-kernel.ts';
-import { FixtureNode } from '../../fakes/node/fixture-node.ts';
-import { PATIENCE_MS, RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
+import { LiveKernel } from '#test/fakes/kernel/live-kernel.ts';
+import { FixtureNode } from '#test/fakes/node/fixture-node.ts';
+import { PATIENCE_MS, RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 import type { BinaryRun } from './binary.ts';
 import { type Answer, answerOf } from './http-answer.ts';
 

@@ -2,10 +2,10 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { readJournalFile } from '../../../cgroup/disk/journal-file.ts';
-import { LivingNode, type LivingPod } from '../../fakes/node/living-node.ts';
-import { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
-import { SimRandom } from '../../fakes/simulation/sim-random.ts';
+import { readJournalFile } from '#cgroup/disk/journal-file.ts';
+import { LivingNode, type LivingPod } from '#test/fakes/node/living-node.ts';
+import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
+import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 import { isWritten, type State as NodeState } from './agent-on-node.ts';
 import { type Answer, answerOf } from './http-answer.ts';
 

@@ -1,6 +1,6 @@
-import { runProgram } from '../../../agent/program.ts';
-import { RecordingIo } from '../../fakes/program/recording-io.ts';
-import { IS_FULL } from '../../tools/sizes.ts';
+import { runProgram } from '#agent/program.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
+import { IS_FULL } from '#test/tools/sizes.ts';
 import { type BinaryRun, nodeqos } from './binary.ts';
 
 /** For large tables of cases. Runs the bundle with NODEQOS_FULL=1, and otherwise the same program in this process. */

@@ -1,5 +1,5 @@
-import type { RunningNodeqos } from '../../fakes/program/running-nodeqos.ts';
-import { DatagramReceiver } from '../../fakes/systemd/datagram-receiver.ts';
+import type { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
+import { DatagramReceiver } from '#test/fakes/systemd/datagram-receiver.ts';
 
 /** What a service manager is told, as it comes. */
 export class Manager {

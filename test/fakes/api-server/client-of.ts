@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ApiClient, apiClient } from '../../../agent/peers/api/api-client.ts';
-import type { Clock } from '../../../agent/ports.ts';
+import { type ApiClient, apiClient } from '#agent/peers/api/api-client.ts';
+import type { Clock } from '#agent/ports.ts';
 import type { ApiServer } from './api-server.ts';
 
 /** Whom the server takes the agent for, and the token that must never be seen anywhere. */

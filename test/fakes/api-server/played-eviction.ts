@@ -1,7 +1,7 @@
-import { type ApiEvictorOptions, createApiEvictor } from '../../../agent/act/eviction/evict-api.ts';
-import type { EvictionOutcome } from '../../../agent/model/eviction.ts';
-import type { ApiAnswer } from '../../../agent/peers/api/api-client.ts';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import { type ApiEvictorOptions, createApiEvictor } from '#agent/act/eviction/evict-api.ts';
+import type { EvictionOutcome } from '#agent/model/eviction.ts';
+import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { FakeClock } from '../clocks/fake-clock.ts';
 import { type PodParts, podOf } from '../cluster/pods.ts';
 import { answered, podNotFound, refusal, type ScriptedAnswer, ScriptedApi } from './scripted-api.ts';

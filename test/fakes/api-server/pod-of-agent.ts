@@ -1,9 +1,9 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { systemClock } from '../../../agent/observe/node/system-clock.ts';
-import { type ApiClient, apiClient } from '../../../agent/peers/api/api-client.ts';
-import type { Clock } from '../../../agent/ports.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { type ApiClient, apiClient } from '#agent/peers/api/api-client.ts';
+import type { Clock } from '#agent/ports.ts';
 import type { ApiServer } from './api-server.ts';
 import { AGENT } from './client-of.ts';
 

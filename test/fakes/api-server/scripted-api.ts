@@ -1,7 +1,7 @@
-import { type ExitStatus, Failure } from '../../../agent/exit.ts';
-import type { ApiAnswer, ApiClient, ApiRequest, WatchEnd } from '../../../agent/peers/api/api-client.ts';
-import type { Clock } from '../../../agent/ports.ts';
-import type { PlainRecord, PlainValue } from '../../../config/text/plain-value.ts';
+import { type ExitStatus, Failure } from '#agent/exit.ts';
+import type { ApiAnswer, ApiClient, ApiRequest, WatchEnd } from '#agent/peers/api/api-client.ts';
+import type { Clock } from '#agent/ports.ts';
+import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
 
 /** A request as a client was asked for it. */
 export interface AskedRequest extends ApiRequest {

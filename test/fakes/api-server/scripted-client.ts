@@ -4,9 +4,9 @@ import type {
   ApiRequest,
   WatchEnd,
   WatchListener,
-} from '../../../agent/peers/api/api-client.ts';
-import type { Clock } from '../../../agent/ports.ts';
-import type { PlainValue } from '../../../config/text/plain-value.ts';
+} from '#agent/peers/api/api-client.ts';
+import type { Clock } from '#agent/ports.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
 
 /** What becomes of a watch: how it goes on from its beginning, or how it is refused or fails before that. */
 export type WatchScript = (listener: WatchListener, signal: AbortSignal) => Promise<WatchEnd> | WatchEnd;

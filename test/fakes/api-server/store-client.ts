@@ -1,13 +1,13 @@
-import { EXIT, Failure } from '../../../agent/exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
 import type {
   ApiAnswer,
   ApiClient,
   ApiRequest,
   WatchEnd,
   WatchListener,
-} from '../../../agent/peers/api/api-client.ts';
-import type { Clock } from '../../../agent/ports.ts';
-import type { PlainValue } from '../../../config/text/plain-value.ts';
+} from '#agent/peers/api/api-client.ts';
+import type { Clock } from '#agent/ports.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
 import type { SimRandom } from '../simulation/sim-random.ts';
 import { type StatusAnswer, statusObject } from './calls.ts';
 import type { ObjectStore, StoreChange } from './object-store.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../agent/ports.ts';
+import type { Clock } from '#agent/ports.ts';
 
 interface Sleeper {
   readonly untilMs: number;

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Clock } from '../../../agent/ports.ts';
+import type { Clock } from '#agent/ports.ts';
 
 /**
  * A clock whose pauses are shorter than the world's, for those that are long beside what really has to be waited for. Only

@@ -1,5 +1,5 @@
-import { systemClock } from '../../../agent/observe/node/system-clock.ts';
-import type { Clock } from '../../../agent/ports.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import type { Clock } from '#agent/ports.ts';
 
 /** A clock on which so many times as much time goes by: for those who wait minutes for something. */
 export function hurriedClock(times: number): Clock {

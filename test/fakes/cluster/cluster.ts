@@ -1,12 +1,12 @@
-import type { ClusterSnapshot } from '../../../agent/model/cluster.ts';
-import { readSnapshotTexts } from '../../../agent/tools/whatif/read/read-snapshot.ts';
-import { planPodPreemption } from '../../../agent/tools/whatif/rules/preempt/plan-pod.ts';
+import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import { planPodPreemption } from '#agent/tools/whatif/rules/preempt/plan-pod.ts';
 import type {
   PreemptionCandidate,
   PreemptionPlan,
   SchedulerRelease,
-} from '../../../agent/tools/whatif/rules/preempt/preemption-plan.ts';
-import type { PlainRecord, PlainValue } from '../../../config/text/plain-value.ts';
+} from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
+import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
 
 /** What the tables of preemption call their priorities and sizes of cpu; a node has XL. */
 export const PRIORITY = { neg: -100, low: 0, mid: 100, high: 1000, vhigh: 10_000 } as const;

@@ -1,7 +1,7 @@
-import type { ClusterSnapshot } from '../../../agent/model/cluster.ts';
-import type { GroupPreemptionPlan } from '../../../agent/tools/whatif/rules/group/group-plan.ts';
-import { type GroupParams, planGroupPreemption } from '../../../agent/tools/whatif/rules/group/plan-group.ts';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import type { GroupPreemptionPlan } from '#agent/tools/whatif/rules/group/group-plan.ts';
+import { type GroupParams, planGroupPreemption } from '#agent/tools/whatif/rules/group/plan-group.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   type ClusterPodParts,
   namesOf,

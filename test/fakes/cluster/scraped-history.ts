@@ -1,9 +1,9 @@
 // The last hours of a cluster as Prometheus would have stored them, from the agents' own metrics and those of kube-state-metrics.
-import { byContainer } from '../../../agent/decide/sizing/history.ts';
-import { withListedPods } from '../../../agent/decide/sizing/listed-pods.ts';
-import type { Pod } from '../../../agent/model/pod.ts';
-import { WORKLOAD_SERIES } from '../../../agent/model/workload-series.ts';
-import { createMetrics } from '../../../agent/report/metrics/metrics.ts';
+import { byContainer } from '#agent/decide/sizing/history.ts';
+import { withListedPods } from '#agent/decide/sizing/listed-pods.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { WORKLOAD_SERIES } from '#agent/model/workload-series.ts';
+import { createMetrics } from '#agent/report/metrics/metrics.ts';
 import { holding, workloadPod } from './workload-pods.ts';
 
 export const HOURS = 6;

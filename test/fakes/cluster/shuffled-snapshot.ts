@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import type { ClusterSnapshot } from '../../../agent/model/cluster.ts';
+import type { ClusterSnapshot } from '#agent/model/cluster.ts';
 
 /** The objects of a snapshot in any order. */
 export function shuffled(snapshot: ClusterSnapshot): fc.Arbitrary<ClusterSnapshot> {

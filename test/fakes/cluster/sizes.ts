@@ -1,4 +1,4 @@
-import type { ContainerHistory } from '../../../agent/model/sizing.ts';
+import type { ContainerHistory } from '#agent/model/sizing.ts';
 
 export const mi = (count: number): bigint => BigInt(count) << 20n;
 

@@ -1,7 +1,7 @@
-import { seenOnce } from '../../../agent/decide/sizing/history.ts';
-import type { Pod } from '../../../agent/model/pod.ts';
-import type { ContainerHistory } from '../../../agent/model/sizing.ts';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import { seenOnce } from '#agent/decide/sizing/history.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { ContainerHistory } from '#agent/model/sizing.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { podOf } from './pods.ts';
 import { mi } from './sizes.ts';
 

@@ -1,14 +1,14 @@
-import { decideEviction } from '../../../agent/decide/eviction/decide.ts';
-import { evictionEnded, evictionStarted } from '../../../agent/decide/eviction/pending/lifecycle.ts';
-import type { EvictionPolicy } from '../../../agent/decide/eviction/state/policy.ts';
-import { type EvictionState, INITIAL_EVICTION_STATE } from '../../../agent/decide/eviction/state/state.ts';
-import type { EvictionOutcome, PendingEviction, PressureOrder } from '../../../agent/model/eviction.ts';
-import type { FilesystemLayout, Readings, SignalReading } from '../../../agent/model/node.ts';
-import type { Observation } from '../../../agent/model/observation.ts';
-import type { UsageByUid } from '../../../agent/model/pod.ts';
-import { readAmount, readReclaim } from '../../../config/eviction/thresholds.ts';
-import { parseQuantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
-import { isSignal, type Signal, type Threshold } from '../../../config/signal.ts';
+import { decideEviction } from '#agent/decide/eviction/decide.ts';
+import { evictionEnded, evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { type EvictionState, INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import type { EvictionOutcome, PendingEviction, PressureOrder } from '#agent/model/eviction.ts';
+import type { FilesystemLayout, Readings, SignalReading } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { UsageByUid } from '#agent/model/pod.ts';
+import { readAmount, readReclaim } from '#config/eviction/thresholds.ts';
+import { parseQuantity, quantityToInteger } from '#config/numbers/quantity.ts';
+import { isSignal, type Signal, type Threshold } from '#config/signal.ts';
 import type { UsedPod } from './ranking.ts';
 
 /** The capacity of every signal whose reading names none. */

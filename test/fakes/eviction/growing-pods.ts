@@ -1,16 +1,16 @@
 // Plays the eviction decision of the profile protect on pods whose usage is a function of time.
 import { expect } from 'vitest';
-import { neededUsage } from '../../../agent/decide/eviction/decide.ts';
-import { recheckEviction } from '../../../agent/decide/eviction/recheck.ts';
-import { countedReadings } from '../../../agent/decide/eviction/signals/accounting.ts';
-import type { EvictionPolicy } from '../../../agent/decide/eviction/state/policy.ts';
-import { nodeOverview } from '../../../agent/decide/overview/overview.ts';
-import { evictionQueue, situationOf, verdictEntry } from '../../../agent/decide/overview/queue.ts';
-import type { PressureOrder } from '../../../agent/model/eviction.ts';
-import type { Pod } from '../../../agent/model/pod.ts';
-import { verdictSentence } from '../../../agent/text/verdict.ts';
-import { derivedThresholds } from '../../../config/eviction/derived.ts';
-import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
+import { neededUsage } from '#agent/decide/eviction/decide.ts';
+import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
+import { countedReadings } from '#agent/decide/eviction/signals/accounting.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { nodeOverview } from '#agent/decide/overview/overview.ts';
+import { evictionQueue, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
+import type { PressureOrder } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { verdictSentence } from '#agent/text/verdict.ts';
+import { derivedThresholds } from '#config/eviction/derived.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import { container } from '../cluster/pods.ts';
 import { hard, observationOf, readingsOf, Story } from './eviction.ts';
 import { policyOf } from './policy.ts';

@@ -1,5 +1,5 @@
-import type { OverviewInputs } from '../../../agent/decide/overview/overview.ts';
-import type { OverviewAgent } from '../../../agent/model/overview.ts';
+import type { OverviewInputs } from '#agent/decide/overview/overview.ts';
+import type { OverviewAgent } from '#agent/model/overview.ts';
 import { type Available, hard, readingsOf, soft } from './eviction.ts';
 import { policyOf } from './policy.ts';
 import type { UsedPod } from './ranking.ts';

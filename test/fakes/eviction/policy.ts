@@ -1,5 +1,5 @@
-import type { EvictionPolicy } from '../../../agent/decide/eviction/state/policy.ts';
-import type { Threshold } from '../../../config/signal.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import type { Threshold } from '#config/signal.ts';
 
 /** A policy of these thresholds with nothing special about it: 5m of transition, no grace, nobody protected. */
 export function policyOf(

@@ -1,11 +1,11 @@
-import type { RankingRules as Order } from '../../../agent/decide/eviction/ranking/candidate.ts';
-import { type RankedPod, rankingEntries } from '../../../agent/decide/eviction/ranking/entries.ts';
-import type { EvictionPolicy } from '../../../agent/decide/eviction/state/policy.ts';
-import { INITIAL_EVICTION_STATE } from '../../../agent/decide/eviction/state/state.ts';
-import { verdict } from '../../../agent/decide/eviction/verdict/verdict.ts';
-import type { GroupPriority, Pod, PodUsage, UsageByUid } from '../../../agent/model/pod.ts';
-import type { Signal } from '../../../config/signal.ts';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import type { RankingRules as Order } from '#agent/decide/eviction/ranking/candidate.ts';
+import { type RankedPod, rankingEntries } from '#agent/decide/eviction/ranking/entries.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import { verdict } from '#agent/decide/eviction/verdict/verdict.ts';
+import type { GroupPriority, Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
+import type { Signal } from '#config/signal.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, podOf } from '../cluster/pods.ts';
 import { policyOf } from './policy.ts';
 

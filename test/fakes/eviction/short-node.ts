@@ -1,9 +1,9 @@
-import type { AgentEvent } from '../../../agent/model/agent-event.ts';
-import type { PendingEviction } from '../../../agent/model/eviction.ts';
-import type { Pod, PodUsage } from '../../../agent/model/pod.ts';
-import type { CgroupIdentity, Evictor, NodeReader } from '../../../agent/ports.ts';
-import { EventReporter } from '../../../agent/run/event-reporter.ts';
-import { EvictionStep } from '../../../agent/run/eviction/step.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
+import type { PendingEviction } from '#agent/model/eviction.ts';
+import type { Pod, PodUsage } from '#agent/model/pod.ts';
+import type { CgroupIdentity, Evictor, NodeReader } from '#agent/ports.ts';
+import { EventReporter } from '#agent/run/event-reporter.ts';
+import { EvictionStep } from '#agent/run/eviction/step.ts';
 import { FakeClock, settled } from '../clocks/fake-clock.ts';
 import { hard, readingsOf } from './eviction.ts';
 import { policyOf } from './policy.ts';

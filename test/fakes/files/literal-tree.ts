@@ -1,4 +1,4 @@
-import type { DirectoryRead, FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { DirectoryRead, FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
 
 /** A folder as a literal: paths and texts; a text of `!EACCES` is a file whose reading fails with that code. */
 export class LiteralTree implements FileTree {

@@ -1,5 +1,5 @@
-import { compareBytewise } from '../../../cgroup/byte-order.ts';
-import type { DirectoryRead, FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
+import { compareBytewise } from '#cgroup/byte-order.ts';
+import type { DirectoryRead, FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
 
 /** A file's text, or the code of the error that reading it gives. */
 export type FakeFile = string | { readonly failed: string };

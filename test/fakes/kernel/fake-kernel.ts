@@ -1,5 +1,5 @@
-import type { Processes, ProcessHandle } from '../../../agent/act/eviction/processes.ts';
-import type { Clock } from '../../../agent/ports.ts';
+import type { Processes, ProcessHandle } from '#agent/act/eviction/processes.ts';
+import type { Clock } from '#agent/ports.ts';
 import type {
   CgroupHandle,
   CgroupOpenResult,
@@ -7,7 +7,7 @@ import type {
   ControlRead,
   ControlWriteResult,
   WritableControlFile,
-} from '../../../cgroup/tree/control-port.ts';
+} from '#cgroup/tree/control-port.ts';
 
 /** How a process takes it. */
 export interface FakeProcess {

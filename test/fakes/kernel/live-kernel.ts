@@ -8,10 +8,10 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { memoryStatText } from '../../../agent/tools/demo/cgroup-files.ts';
-import { addUsage, type MemoryUsage, NO_USAGE } from '../../../agent/tools/demo/memory-usage.ts';
-import { flatKeyedValue, parseCounter } from '../../../cgroup/tree/parse.ts';
-import { greatest } from '../../../config/numbers/bytes.ts';
+import { memoryStatText } from '#agent/tools/demo/cgroup-files.ts';
+import { addUsage, type MemoryUsage, NO_USAGE } from '#agent/tools/demo/memory-usage.ts';
+import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import { greatest } from '#config/numbers/bytes.ts';
 
 const MIB = 1024n * 1024n;
 const LOOK_EVERY_MS = 10;

@@ -5,7 +5,7 @@ import {
   type LimitWriteResult,
   type PinnedLimitTarget,
   targetKey,
-} from '../../../cgroup/tree/limit-port.ts';
+} from '#cgroup/tree/limit-port.ts';
 
 /** Limit files of which some writes block, as lowering memory.high does in a kernel, until they are let through. */
 export class GatedFiles implements LimitFiles {

@@ -1,4 +1,4 @@
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import {
   type LimitFiles,
   type LimitRead,
@@ -6,9 +6,9 @@ import {
   type LimitWriteResult,
   type PinnedLimitTarget,
   targetKey,
-} from '../../../cgroup/tree/limit-port.ts';
-import type { JournalFailure, JournalPort } from '../../../cgroup/write/apply.ts';
-import { type Journal, type JournalRecord, recordWrites } from '../../../cgroup/write/journal.ts';
+} from '#cgroup/tree/limit-port.ts';
+import type { JournalFailure, JournalPort } from '#cgroup/write/apply.ts';
+import { type Journal, type JournalRecord, recordWrites } from '#cgroup/write/journal.ts';
 
 interface FakeCgroup {
   readonly inode: bigint;

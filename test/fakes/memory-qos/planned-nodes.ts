@@ -1,8 +1,8 @@
 import fc from 'fast-check';
-import type { Pod } from '../../../agent/model/pod.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { type CgroupReading, readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import type { MemoryQosPolicy } from '../../../config/policy.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { type CgroupReading, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
 import { addCgroup, cgroupTree, type FakeTree } from '../files/tree.ts';
 import { planOn, podOf } from './planning.ts';
 

@@ -1,16 +1,16 @@
-import { type MemoryQosPlan, memoryQosPlan } from '../../../agent/decide/memory-qos/node-plan.ts';
-import type { PlanInputs } from '../../../agent/decide/memory-qos/plan-inputs.ts';
-import type { Pod } from '../../../agent/model/pod.ts';
-import { readPod } from '../../../agent/observe/pods/podspec.ts';
-import { reservedCgroups } from '../../../cgroup/memory-qos/allocatable.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import { readCgroupSnapshot } from '../../../cgroup/tree/snapshot.ts';
-import type { KubeletSettings } from '../../../config/kubelet/settings.ts';
-import { parseQuantity, type Quantity } from '../../../config/numbers/quantity.ts';
-import type { MemoryQosPolicy } from '../../../config/policy.ts';
-import type { Threshold } from '../../../config/signal.ts';
-import type { PlainValue } from '../../../config/text/plain-value.ts';
+import { type MemoryQosPlan, memoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readPod } from '#agent/observe/pods/podspec.ts';
+import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import { parseQuantity, type Quantity } from '#config/numbers/quantity.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
+import type { Threshold } from '#config/signal.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
 
 /** An exact amount from its text; a test that misspells one fails. */
 export function quantity(text: string): Quantity {

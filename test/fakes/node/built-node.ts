@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { onTestFinished } from 'vitest';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, type PodParts, podDocument } from '../cluster/pods.ts';
 import { type ProgramRun, run, Workplace } from '../program/fake-nodes.ts';
 

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { nodeqos } from '../../e2e/support/binary.ts';
+import { nodeqos } from '#test/e2e/support/binary.ts';
 
 const FIXTURES = resolve('test/fixtures/node');
 

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { MEMORY_FILES } from '../../../cgroup/tree/memory-files.ts';
+import { MEMORY_FILES } from '#cgroup/tree/memory-files.ts';
 import type { SimRandom } from '../simulation/sim-random.ts';
 
 /** The boot that this node is in. */

@@ -1,6 +1,6 @@
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { PlainRecord } from '../../../config/text/plain-value.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { BuiltNode, MI, runningPod } from './built-node.ts';
 
 /** The memory of a node's container and of its host of 16Gi, in Mi. */

@@ -1,4 +1,4 @@
-import type { ContainerSample, WatchedContainer } from '../../../agent/model/sizing.ts';
+import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { container, podOf } from '../cluster/pods.ts';
 
 const EMPTY: ContainerSample = {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as grpc from '@grpc/grpc-js';
 import { fromJSON, type ServiceDefinition } from '@grpc/proto-loader';
-import { CRI_READING, CRI_SERVICE, type CriCall, criDescriptor } from '../../../agent/peers/cri/wire.ts';
+import { CRI_READING, CRI_SERVICE, type CriCall, criDescriptor } from '#agent/peers/cri/wire.ts';
 
 type Texts = Readonly<Record<string, string>>;
 

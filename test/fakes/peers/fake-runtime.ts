@@ -1,7 +1,7 @@
-import { EXIT, Failure } from '../../../agent/exit.ts';
-import type { CriClient } from '../../../agent/peers/cri/cri-client.ts';
-import type { RuntimeContainer, Sandbox } from '../../../agent/peers/cri/messages.ts';
-import type { CgroupHandle, ControlFiles } from '../../../cgroup/tree/control-port.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { CriClient } from '#agent/peers/cri/cri-client.ts';
+import type { RuntimeContainer, Sandbox } from '#agent/peers/cri/messages.ts';
+import type { CgroupHandle, ControlFiles } from '#cgroup/tree/control-port.ts';
 import { FakeClock } from '../clocks/fake-clock.ts';
 
 interface Running extends RuntimeContainer {

@@ -1,12 +1,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Failure } from '../../../agent/exit.ts';
-import { HOST_PATHS } from '../../../agent/observe/files/input-file.ts';
-import { systemClock } from '../../../agent/observe/node/system-clock.ts';
-import type { KubeletFiles } from '../../../agent/peers/kubelet/credentials.ts';
-import { type KubeletClient, kubeletClient } from '../../../agent/peers/kubelet/kubelet-client.ts';
-import type { KubeletAccess } from '../../../config/nodeqos/settings.ts';
+import { Failure } from '#agent/exit.ts';
+import { HOST_PATHS } from '#agent/observe/files/input-file.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import type { KubeletFiles } from '#agent/peers/kubelet/credentials.ts';
+import { type KubeletClient, kubeletClient } from '#agent/peers/kubelet/kubelet-client.ts';
+import type { KubeletAccess } from '#config/nodeqos/settings.ts';
 import { CertificateAuthority, type KeyPair } from './certificates.ts';
 
 /** What must stay out of every sentence. */

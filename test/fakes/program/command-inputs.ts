@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { runProgram } from '../../../agent/program.ts';
+import { runProgram } from '#agent/program.ts';
 import { RecordingIo } from './recording-io.ts';
 
 /** A JSON document of a command, as far as a test looks into it. */

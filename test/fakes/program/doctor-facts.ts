@@ -1,6 +1,6 @@
-import type { DoctorFacts } from '../../../agent/tools/doctor/rules/facts.ts';
-import { doctorReport } from '../../../agent/tools/doctor/rules/report.ts';
-import { readNodeQosConfiguration } from '../../../config/nodeqos/read.ts';
+import type { DoctorFacts } from '#agent/tools/doctor/rules/facts.ts';
+import { doctorReport } from '#agent/tools/doctor/rules/report.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 
 /** What differs from a node where all is well; a field that is undefined is taken away. */
 export type FactsChange = {

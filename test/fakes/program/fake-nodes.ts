@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { runProgram } from '../../../agent/program.ts';
+import { runProgram } from '#agent/program.ts';
 import { RecordingIo } from './recording-io.ts';
 
 /** What one command line gave. */

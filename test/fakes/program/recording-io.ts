@@ -1,5 +1,5 @@
-import type { Io } from '../../../agent/io.ts';
-import { allCommands } from '../../../agent/program.ts';
+import type { Io } from '#agent/io.ts';
+import { allCommands } from '#agent/program.ts';
 
 // Commands are imported on demand. Transforming their sources takes seconds, which no test's timeout should include.
 await allCommands();

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { StringDecoder } from 'node:string_decoder';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BINARY } from '../../e2e/support/binary.ts';
-import type { Answer } from '../../e2e/support/http-answer.ts';
+import { BINARY } from '#test/e2e/support/binary.ts';
+import type { Answer } from '#test/e2e/support/http-answer.ts';
 
 /** Only a failing test waits this long. Below the timeout of a test, so that the failure shows the agent's output. */
 export const PATIENCE_MS = 150_000;

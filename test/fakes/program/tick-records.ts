@@ -1,6 +1,6 @@
-import type { PressureOrder } from '../../../agent/model/eviction.ts';
-import type { TickRecord } from '../../../agent/model/tick.ts';
-import type { Threshold } from '../../../config/signal.ts';
+import type { PressureOrder } from '#agent/model/eviction.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import type { Threshold } from '#config/signal.ts';
 import { podOf } from '../cluster/pods.ts';
 
 const MI = 1024n * 1024n;

@@ -1,17 +1,17 @@
 // The watch, the day's sums and the files together, on a cgroup tree in memory.
 import { readdirSync } from 'node:fs';
 import { onTestFinished } from 'vitest';
-import { byContainer } from '../../../agent/decide/sizing/history.ts';
-import type { OomKill } from '../../../agent/model/agent-event.ts';
-import type { Lru } from '../../../agent/model/node.ts';
-import type { Pod } from '../../../agent/model/pod.ts';
-import { ContainerWatch } from '../../../agent/observe/sizing/container-watch.ts';
-import { readHistoryFile } from '../../../agent/observe/sizing/history-files.ts';
-import { historyStore } from '../../../agent/report/history/history-store.ts';
-import { HistoryStep } from '../../../agent/run/history-step.ts';
-import { diskTree } from '../../../cgroup/disk/disk-tree.ts';
-import type { FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
+import { byContainer } from '#agent/decide/sizing/history.ts';
+import type { OomKill } from '#agent/model/agent-event.ts';
+import type { Lru } from '#agent/model/node.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { ContainerWatch } from '#agent/observe/sizing/container-watch.ts';
+import { readHistoryFile } from '#agent/observe/sizing/history-files.ts';
+import { historyStore } from '#agent/report/history/history-store.ts';
+import { HistoryStep } from '#agent/run/history-step.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { container, podOf } from '../cluster/pods.ts';
 import { Workplace } from './fake-nodes.ts';
 

@@ -1,6 +1,6 @@
-import type { Pod } from '../../../agent/model/pod.ts';
-import type { ApiAnswer, ApiClient } from '../../../agent/peers/api/api-client.ts';
-import type { Clock } from '../../../agent/ports.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
+import type { Clock } from '#agent/ports.ts';
 import { BUDGET, BUSY, TOLD } from '../api-server/played-eviction.ts';
 import { answered, noAnswer, podNotFound, refusal } from '../api-server/scripted-api.ts';
 

@@ -1,4 +1,4 @@
-import type { Processes, ProcessFacts, ProcessHandle } from '../../../agent/act/eviction/processes.ts';
+import type { Processes, ProcessFacts, ProcessHandle } from '#agent/act/eviction/processes.ts';
 import type {
   CgroupHandle,
   CgroupOpenResult,
@@ -8,7 +8,7 @@ import type {
   ControlWriteResult,
   ReadableControlFile,
   WritableControlFile,
-} from '../../../cgroup/tree/control-port.ts';
+} from '#cgroup/tree/control-port.ts';
 import { ENDS_AFTER_MS, type SimCgroup, type SimNode } from './sim-node.ts';
 import type { Lifeline, SimTime } from './sim-time.ts';
 

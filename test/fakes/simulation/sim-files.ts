@@ -1,5 +1,5 @@
-import type { NodeRoot } from '../../../agent/observe/node/root.ts';
-import type { FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import type { FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
 import { KERNEL_BYTES, type SimKernel } from './sim-kernel.ts';
 import { parentOf, type SimCgroup, type SimNode } from './sim-node.ts';
 import { limitBytes } from './sim-pods.ts';

@@ -1,5 +1,5 @@
-import { greatest, least } from '../../../config/numbers/bytes.ts';
-import type { Signal } from '../../../config/signal.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
+import type { Signal } from '#config/signal.ts';
 import { GI, MI } from '../eviction/ranking.ts';
 import type { SimCgroup, SimNode } from './sim-node.ts';
 import { limitBytes } from './sim-pods.ts';

@@ -1,4 +1,4 @@
-import type { Pod } from '../../../agent/model/pod.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import { ENDS_AFTER_MS, type SimCgroup, type SimNode } from './sim-node.ts';
 import { exposedPod, randomInside, randomPod } from './sim-pods.ts';
 import type { SimRandom } from './sim-random.ts';

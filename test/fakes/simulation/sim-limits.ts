@@ -1,4 +1,4 @@
-import type { DirectoryRead, FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
+import type { DirectoryRead, FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
 import {
   isMemoryFile,
   type LimitFiles,
@@ -7,14 +7,9 @@ import {
   type LimitWriteResult,
   type PinnedLimitTarget,
   targetKey,
-} from '../../../cgroup/tree/limit-port.ts';
-import type { JournalFailure } from '../../../cgroup/write/apply.ts';
-import {
-  type Journal,
-  type JournalRecord,
-  pruneJournal,
-  recordWrites,
-} from '../../../cgroup/write/journal.ts';
+} from '#cgroup/tree/limit-port.ts';
+import type { JournalFailure } from '#cgroup/write/apply.ts';
+import { type Journal, type JournalRecord, pruneJournal, recordWrites } from '#cgroup/write/journal.ts';
 import { keptLimit } from '../kernel/kept-limit.ts';
 import type { LimitGroup, SimNode } from './sim-node.ts';
 import type { Lifeline, SimTime } from './sim-time.ts';

@@ -1,9 +1,9 @@
-import { qosClassInForce } from '../../../agent/decide/pods/qos-class.ts';
-import type { Pod, PodUsage } from '../../../agent/model/pod.ts';
-import type { CgroupIdentity } from '../../../agent/ports.ts';
-import { cgroupLayout } from '../../../cgroup/tree/layout.ts';
-import type { MemoryFile } from '../../../cgroup/tree/memory-files.ts';
-import type { Signal } from '../../../config/signal.ts';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import type { Pod, PodUsage } from '#agent/model/pod.ts';
+import type { CgroupIdentity } from '#agent/ports.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
+import type { Signal } from '#config/signal.ts';
 import { GI } from '../eviction/ranking.ts';
 
 /** How a pod takes being told to go: at once, late, only when killed, or not even then. */

@@ -1,5 +1,5 @@
-import type { Pod } from '../../../agent/model/pod.ts';
-import { quantityToInteger } from '../../../config/numbers/quantity.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { quantityToInteger } from '#config/numbers/quantity.ts';
 import { container, podOf } from '../cluster/pods.ts';
 import { MI } from '../eviction/ranking.ts';
 import type { SimCgroup, Taken, Temper } from './sim-node.ts';

@@ -1,9 +1,9 @@
-import { withoutHugepages } from '../../../agent/decide/eviction/signals/signals.ts';
-import { asAllocated } from '../../../agent/decide/pods/allocated.ts';
-import type { FilesystemLayout, Readings, SignalReading } from '../../../agent/model/node.ts';
-import type { Pod, PodUsage, UsageByUid, UsageDetail } from '../../../agent/model/pod.ts';
-import type { CachedPods, CgroupIdentity, NodeReader, SignalObservation } from '../../../agent/ports.ts';
-import type { Signal } from '../../../config/signal.ts';
+import { withoutHugepages } from '#agent/decide/eviction/signals/signals.ts';
+import { asAllocated } from '#agent/decide/pods/allocated.ts';
+import type { FilesystemLayout, Readings, SignalReading } from '#agent/model/node.ts';
+import type { Pod, PodUsage, UsageByUid, UsageDetail } from '#agent/model/pod.ts';
+import type { CachedPods, CgroupIdentity, NodeReader, SignalObservation } from '#agent/ports.ts';
+import type { Signal } from '#config/signal.ts';
 import type { SimKernel, Truth } from './sim-kernel.ts';
 import { CAPACITY, SIM_SIGNALS, type SimNode, type SimSignal } from './sim-node.ts';
 import type { Lifeline, SimTime } from './sim-time.ts';

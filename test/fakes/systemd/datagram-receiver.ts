@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { closeSync } from 'node:fs';
 import koffi from 'koffi';
-import { unixSocketAddress } from '../../../agent/native/load-native.ts';
+import { unixSocketAddress } from '#agent/native/load-native.ts';
 
 type CFunction = (...parameters: readonly (number | Uint8Array)[]) => number;
 

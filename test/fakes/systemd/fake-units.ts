@@ -1,9 +1,4 @@
-import type {
-  UnitFailure,
-  UnitManager,
-  UnitProperty,
-  UnitState,
-} from '../../../cgroup/write/systemd-unit.ts';
+import type { UnitFailure, UnitManager, UnitProperty, UnitState } from '#cgroup/write/systemd-unit.ts';
 import type { FakeLimitFiles } from '../memory-qos/limit-files.ts';
 
 const FILES = new Map([

@@ -1,4 +1,4 @@
-import type { ServiceManager } from '../../../agent/ports.ts';
+import type { ServiceManager } from '#agent/ports.ts';
 
 /** A service manager that notes what it is told. */
 export class RecordingManager implements ServiceManager {

@@ -1,5 +1,5 @@
 import { mkdtempSync } from 'node:fs';
-import { DatagramReceiver } from '../../fakes/systemd/datagram-receiver.ts';
+import { DatagramReceiver } from '#test/fakes/systemd/datagram-receiver.ts';
 import { until } from './machine.ts';
 
 /** A service manager that an agent tells how it is. */

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { request } from 'node:http';
-import type { NodeOverview } from '../../../agent/model/overview.ts';
+import type { NodeOverview } from '#agent/model/overview.ts';
 import { sleep, until } from './machine.ts';
 
 /** A record of the audit log, as far as a case knows it. */

@@ -1,6 +1,6 @@
 import { copyFileSync, cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { debianSource } from '../../../systemd/image/mirror.ts';
+import { debianSource } from '#systemd/image/mirror.ts';
 import { copyLibraries } from './busybox-root.ts';
 import { cached, contentHash } from './cache.ts';
 import { makeRootDisk } from './disk-image.ts';

@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { debianSource } from '../../../systemd/image/mirror.ts';
+import { debianSource } from '#systemd/image/mirror.ts';
 import type { KernelName } from '../guest/kernels.ts';
 import { cached } from './cache.ts';
 import { runTool } from './run-tool.ts';

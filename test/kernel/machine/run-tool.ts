@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { debianSource } from '../../../systemd/image/mirror.ts';
+import { debianSource } from '#systemd/image/mirror.ts';
 
 /** Where tools lie that a plain user's PATH leaves out. */
 const SYSTEM_FOLDERS = ['/usr/sbin', '/sbin'];

@@ -1,6 +1,6 @@
 import { Client, credentials } from '@grpc/grpc-js';
 import { fromJSON, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader';
-import { CRI_MESSAGES, CRI_READING, CRI_SERVICE, criDescriptor } from '../../../agent/peers/cri/wire.ts';
+import { CRI_MESSAGES, CRI_READING, CRI_SERVICE, criDescriptor } from '#agent/peers/cri/wire.ts';
 
 export const CRI_SOCKET = '/run/containerd/containerd.sock';
 

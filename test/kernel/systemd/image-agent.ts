@@ -6,7 +6,7 @@ import {
   onlyContainer,
   type PodSpecObject,
   templateOf,
-} from '../../package/support/daemonset.ts';
+} from '#test/package/support/daemonset.ts';
 import { MIB, sleep } from '../guest/machine.ts';
 import { type TestPod, testPod } from '../guest/pod.ts';
 import type { AgentState } from '../guest/running-agent.ts';

@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import type { Architecture } from '../../../systemd/deb/architecture.ts';
-import type { Compression } from '../../../systemd/deb/archive.ts';
-import type { LayerCompression } from '../../../systemd/image/oci.ts';
+import type { Architecture } from '#systemd/deb/architecture.ts';
+import type { Compression } from '#systemd/deb/archive.ts';
+import type { LayerCompression } from '#systemd/image/oci.ts';
 
 /** All that a package is made of, but what package-lock.json and runtime.json pin. */
 export const SOURCES = [

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { BinaryRun } from '../../e2e/support/binary.ts';
+import type { BinaryRun } from '#test/e2e/support/binary.ts';
 
 const POD = `apiVersion: v1
 kind: Pod

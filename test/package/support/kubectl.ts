@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { readDocuments } from '../../../config/text/document.ts';
-import { unpackedArchive } from '../../../systemd/deb/runtime.ts';
+import { readDocuments } from '#config/text/document.ts';
+import { unpackedArchive } from '#systemd/deb/runtime.ts';
 
 /**
  * A kubectl that reads folders as resources, components and patches, which that of Debian bookworm (1.20) is too old for; in

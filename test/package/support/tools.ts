@@ -1,6 +1,6 @@
 import { accessSync, constants } from 'node:fs';
-import type { Architecture } from '../../../systemd/deb/architecture.ts';
-import { nodeRuntime } from '../../../systemd/deb/runtime.ts';
+import type { Architecture } from '#systemd/deb/architecture.ts';
+import { nodeRuntime } from '#systemd/deb/runtime.ts';
 
 /** Whether a command is on the path. */
 function isHere(command: string): boolean {

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { SimRandom } from '../../fakes/simulation/sim-random.ts';
+import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 import type { CaseCluster, CaseNode, CasePod, Labels, Manifest } from '../case.ts';
 
 export const ZONE = 'topology.kubernetes.io/zone';

@@ -1,4 +1,4 @@
-import type { Api } from '../../cluster/api.ts';
+import type { Api } from '#test/cluster/api.ts';
 import type { Manifest } from '../case.ts';
 
 function collectionOf({ apiVersion, kind, metadata: { namespace } }: Manifest): string {

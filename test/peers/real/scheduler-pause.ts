@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { Api } from '../../cluster/api.ts';
+import type { Api } from '#test/cluster/api.ts';
 import { podManifest } from '../case.ts';
 import { type ComponentLog, TIMEOUT_MS } from './component-log.ts';
 import { create, remove } from './objects.ts';

@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Api } from '../../cluster/api.ts';
-import type { ControlPlane } from '../../cluster/control-plane.ts';
+import type { Api } from '#test/cluster/api.ts';
+import type { ControlPlane } from '#test/cluster/control-plane.ts';
 import {
   bestNodes,
   type CasePod,

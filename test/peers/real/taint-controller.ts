@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import type { Api } from '../../cluster/api.ts';
-import type { ControlPlane } from '../../cluster/control-plane.ts';
+import type { Api } from '#test/cluster/api.ts';
+import type { ControlPlane } from '#test/cluster/control-plane.ts';
 import { nodeManifest, podManifest, type TaintCase } from '../case.ts';
 import type { Params } from '../generate/families.ts';
 import { ComponentLog } from './component-log.ts';

@@ -1,8 +1,8 @@
 import { fromJSON, type ServiceDefinition } from '@grpc/proto-loader';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { containerDetailOf, containersOf, sandboxesOf } from '../../../agent/peers/cri/messages.ts';
-import { CRI_READING, CRI_SERVICE, type CriCall, criDescriptor } from '../../../agent/peers/cri/wire.ts';
+import { containerDetailOf, containersOf, sandboxesOf } from '#agent/peers/cri/messages.ts';
+import { CRI_READING, CRI_SERVICE, type CriCall, criDescriptor } from '#agent/peers/cri/wire.ts';
 
 // The fake runtime encodes with nodeqos' own descriptor, so it shares any mistake in it. Here the bytes are made by hand, with
 // the field numbers of k8s.io/cri-api, and with fields that nodeqos does not know.

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { parseMounts } from '../../../agent/observe/node/cgroup2.ts';
-import { parseLimit } from '../../../cgroup/tree/memory-files.ts';
-import { flatKeyedValue, parseFlatKeyed, parsePressure, parseProcs } from '../../../cgroup/tree/parse.ts';
+import { parseMounts } from '#agent/observe/node/cgroup2.ts';
+import { parseLimit } from '#cgroup/tree/memory-files.ts';
+import { flatKeyedValue, parseFlatKeyed, parsePressure, parseProcs } from '#cgroup/tree/parse.ts';
 
 // No library reads these files, so each is printed as the kernel does and read back.
 

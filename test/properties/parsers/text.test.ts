@@ -2,15 +2,10 @@ import { quantityToScalar } from '@kubernetes/client-node/dist/util.js';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments, stringify } from 'yaml';
-import { parseQuantity, quantityToInteger } from '../../../config/numbers/quantity.ts';
-import {
-  isJsonTooDeep,
-  JsonListScanner,
-  jsonMapBounds,
-  splitJsonList,
-} from '../../../config/text/json-list.ts';
-import { DEEPEST_LEVEL } from '../../../config/text/position.ts';
-import { splitDocuments, splitItems } from '../../../config/text/yaml-split.ts';
+import { parseQuantity, quantityToInteger } from '#config/numbers/quantity.ts';
+import { isJsonTooDeep, JsonListScanner, jsonMapBounds, splitJsonList } from '#config/text/json-list.ts';
+import { DEEPEST_LEVEL } from '#config/text/position.ts';
+import { splitDocuments, splitItems } from '#config/text/yaml-split.ts';
 
 /** Strings of what a scanner could take for structure. */
 const tricky = fc.string({

@@ -1,6 +1,6 @@
 // The second family of stories: hours or days on a node whose memory always moves. Pods, jobs and starts are sized by the node's
 // capacity, not by what it has left, so many stories never get close to a shortage.
-import { SimRandom } from '../../fakes/simulation/sim-random.ts';
+import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 import {
   type Life,
   type LifeNode,

@@ -1,6 +1,6 @@
-import type { NodeRoot } from '../../../agent/observe/node/root.ts';
-import type { FileRead, FileTree } from '../../../cgroup/tree/file-tree.ts';
-import { parentOf, type SimNode } from '../../fakes/simulation/sim-node.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import type { FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
+import { parentOf, type SimNode } from '#test/fakes/simulation/sim-node.ts';
 import type { TwinKernel } from './kernel.ts';
 import { bytesOf, type PodWorkload } from './workload.ts';
 

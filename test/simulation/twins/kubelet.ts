@@ -1,6 +1,6 @@
-import type { Pod } from '../../../agent/model/pod.ts';
-import type { SimNode } from '../../fakes/simulation/sim-node.ts';
-import type { SimTime } from '../../fakes/simulation/sim-time.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { SimNode } from '#test/fakes/simulation/sim-node.ts';
+import type { SimTime } from '#test/fakes/simulation/sim-time.ts';
 import type { TwinKernel } from './kernel.ts';
 import type { LifePod } from './life.ts';
 import { byKubeletOrder, PodWorkload, podFor } from './workload.ts';

@@ -1,6 +1,6 @@
 // The first family of stories: a few minutes on a node that is often nearly full. A story is plain data, generated from a seed, so
 // that a model and a real node can both play it.
-import { SimRandom } from '../../fakes/simulation/sim-random.ts';
+import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 
 export interface LifeNode {
   readonly capacityMi: number;

@@ -1,6 +1,6 @@
-import type { Pod } from '../../../agent/model/pod.ts';
-import { container, podOf } from '../../fakes/cluster/pods.ts';
-import type { SimCgroup } from '../../fakes/simulation/sim-node.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
+import type { SimCgroup } from '#test/fakes/simulation/sim-node.ts';
 import { CRITICAL_PRIORITY, type FileUse, type LifePod } from './life.ts';
 
 /** Memory that is being taken. */

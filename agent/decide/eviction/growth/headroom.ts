@@ -1,8 +1,9 @@
 // How far a memory signal is from each level that matters to the rule of the profile protect.
-import { atRest } from '../../../../config/eviction/derived.ts';
-import { amountIn } from '../../../../config/numbers/percent.ts';
-import type { Threshold, ThresholdBasis } from '../../../../config/signal.ts';
-import type { SignalReading } from '../../../model/node.ts';
+
+import type { SignalReading } from '#agent/model/node.ts';
+import { atRest } from '#config/eviction/derived.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Threshold, ThresholdBasis } from '#config/signal.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';
 import type { GrowthSample } from '../state/state.ts';
 import { cacheInUseBytes } from './samples.ts';

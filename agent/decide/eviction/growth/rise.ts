@@ -1,8 +1,9 @@
 // What pods have taken in the last seconds, whatever they held earlier. eviction.lookahead extrapolates this, and the safeguards
 // of the kubelet's order compare pods by it. The rule of the profile protect uses gain.ts instead.
-import { greatest, least } from '../../../../config/numbers/bytes.ts';
-import type { Signal } from '../../../../config/signal.ts';
-import type { Pod } from '../../../model/pod.ts';
+
+import type { Pod } from '#agent/model/pod.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
+import type { Signal } from '#config/signal.ts';
 import { NOISE_BYTES, type Sample } from '../signals/memory-trend.ts';
 import type { GrowthSample } from '../state/state.ts';
 

@@ -1,8 +1,9 @@
 // The eviction rule of the profile protect. nodeqos waits until the kernel or the kubelet is about to take a pod anyway. It then
 // evicts the pod over its request that has gained the most memory, and leaves every other shortage to the kubelet.
-import { greatest, least, MIB } from '../../../../config/numbers/bytes.ts';
-import type { Pod } from '../../../model/pod.ts';
-import { byNumber, orderedBy, whereFirst } from '../../../text/ordered-by.ts';
+
+import type { Pod } from '#agent/model/pod.ts';
+import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Candidate } from '../ranking/candidate.ts';
 import type { Growth } from './causes.ts';
 import type { Headroom } from './headroom.ts';

@@ -1,7 +1,8 @@
 // Remembers the pods that kept running because the cause of a shortage was evicted ahead of them.
-import { HOUR_MS, MINUTE_MS } from '../../../../config/numbers/duration.ts';
-import type { EvictionOrder } from '../../../model/eviction.ts';
-import type { Pod } from '../../../model/pod.ts';
+
+import type { EvictionOrder } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
 
 /** Evictions within this time belong to one shortage, as when several pods leak at once. */

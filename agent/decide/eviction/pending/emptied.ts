@@ -1,7 +1,8 @@
 // Whether an evicted pod's memory is back. Its tasks do not tell: the sandbox stays for a while, and one that waits for a dead
 // disk for weeks.
-import { MIB } from '../../../../config/numbers/bytes.ts';
-import type { PodUsage } from '../../../model/pod.ts';
+
+import type { PodUsage } from '#agent/model/pod.ts';
+import { MIB } from '#config/numbers/bytes.ts';
 import { countedMemoryBytes } from '../signals/accounting.ts';
 
 /** More than the pause process and the pod's cgroups take. */

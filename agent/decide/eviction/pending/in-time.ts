@@ -1,6 +1,7 @@
 // At a hard threshold, memory counts as coming back only if it comes in time.
-import type { Threshold } from '../../../../config/signal.ts';
-import type { PendingEviction } from '../../../model/eviction.ts';
+
+import type { PendingEviction } from '#agent/model/eviction.ts';
+import type { Threshold } from '#config/signal.ts';
 import { IMMEDIATE_GRACE_SECONDS } from '../grace.ts';
 import { type MemoryTrend, timeLeftMs } from '../signals/memory-trend.ts';
 

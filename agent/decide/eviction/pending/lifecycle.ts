@@ -1,5 +1,5 @@
-import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '../../../model/eviction.ts';
-import type { Observation } from '../../../model/observation.ts';
+import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '#agent/model/eviction.ts';
+import type { Observation } from '#agent/model/observation.ts';
 import { withSpared } from '../growth/spared.ts';
 import { availableInForce } from '../signals/own-pages.ts';
 import type { EvictionPolicy } from '../state/policy.ts';

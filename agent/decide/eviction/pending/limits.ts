@@ -1,8 +1,9 @@
 // The evictions that count towards eviction.limits.
-import { HOUR_MS } from '../../../../config/numbers/duration.ts';
-import type { RecentEviction } from '../../../model/eviction.ts';
-import type { Observation } from '../../../model/observation.ts';
-import type { Pod } from '../../../model/pod.ts';
+
+import type { RecentEviction } from '#agent/model/eviction.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { HOUR_MS } from '#config/numbers/duration.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
 

@@ -1,10 +1,10 @@
-import { amountIn } from '../../../../config/numbers/percent.ts';
-import type { Signal, Threshold } from '../../../../config/signal.ts';
-import type { PendingEviction } from '../../../model/eviction.ts';
-import type { FilesystemLayout, SignalReading } from '../../../model/node.ts';
-import type { Observation } from '../../../model/observation.ts';
-import { type Pod, type PodUsage, USAGE_NUMBERS, type UsageByUid } from '../../../model/pod.ts';
-import { isFinished } from '../../pods/pod.ts';
+import { isFinished } from '#agent/decide/pods/pod.ts';
+import type { PendingEviction } from '#agent/model/eviction.ts';
+import type { FilesystemLayout, SignalReading } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import { type Pod, type PodUsage, USAGE_NUMBERS, type UsageByUid } from '#agent/model/pod.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 import { countedMemoryBytes, type MemoryAccounting, residentOnly } from '../signals/accounting.ts';
 import { availableInForce, usable, usableWithReserve } from '../signals/own-pages.ts';
 import { measuredUsage, starvedResource } from '../signals/usage.ts';

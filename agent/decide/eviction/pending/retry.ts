@@ -1,11 +1,11 @@
+import { podName } from '#agent/decide/pods/pod.ts';
 import {
   type EvictionOrder,
   type EvictionOutcome,
   isEarly,
   type PendingEviction,
-} from '../../../model/eviction.ts';
-import type { Observation } from '../../../model/observation.ts';
-import { podName } from '../../pods/pod.ts';
+} from '#agent/model/eviction.ts';
+import type { Observation } from '#agent/model/observation.ts';
 import { hardMemorySignal } from '../grace.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { type EvictionFailure, type EvictionState, type Outage, podKey } from '../state/state.ts';

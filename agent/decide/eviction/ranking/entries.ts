@@ -1,12 +1,12 @@
 // A queue as people and programs read it.
 
-import { MIB } from '../../../../config/numbers/bytes.ts';
-import type { EvictionCandidate } from '../../../model/eviction.ts';
-import type { QosClass } from '../../../model/pod.ts';
-import { counted, humanBytes, ordinal } from '../../../text/human.ts';
-import { isCritical } from '../../pods/pod.ts';
-import { priorityOf } from '../../pods/priority.ts';
-import { qosClassInForce } from '../../pods/qos-class.ts';
+import { isCritical } from '#agent/decide/pods/pod.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import type { EvictionCandidate } from '#agent/model/eviction.ts';
+import type { QosClass } from '#agent/model/pod.ts';
+import { counted, humanBytes, ordinal } from '#agent/text/human.ts';
+import { MIB } from '#config/numbers/bytes.ts';
 import { type StarvedResource, starvedResource } from '../signals/usage.ts';
 import type { QueueEntry } from '../verdict/context.ts';
 import type { SkipReason } from '../verdict/reasons.ts';

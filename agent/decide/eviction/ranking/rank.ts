@@ -1,5 +1,5 @@
-import type { Signal } from '../../../../config/signal.ts';
-import type { Pod, UsageByUid } from '../../../model/pod.ts';
+import { isFinished } from '#agent/decide/pods/pod.ts';
+import type { Pod, UsageByUid } from '#agent/model/pod.ts';
 import {
   byNumber,
   byText,
@@ -7,8 +7,8 @@ import {
   orderedBy,
   reversed,
   whereFirst,
-} from '../../../text/ordered-by.ts';
-import { isFinished } from '../../pods/pod.ts';
+} from '#agent/text/ordered-by.ts';
+import type { Signal } from '#config/signal.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { type Candidate, candidateOf, type RankingRules } from './candidate.ts';
 

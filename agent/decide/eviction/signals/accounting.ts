@@ -1,14 +1,14 @@
-import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
-import type { Signal } from '../../../../config/signal.ts';
+import type { Compatibility } from '#agent/decide/pods/resources.ts';
 import {
   MEMORY_DETAILS,
   type MemoryDetails,
   type Readings,
   type SignalAmounts,
   type SignalReading,
-} from '../../../model/node.ts';
-import type { PodUsage } from '../../../model/pod.ts';
-import type { Compatibility } from '../../pods/resources.ts';
+} from '#agent/model/node.ts';
+import type { PodUsage } from '#agent/model/pod.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import type { Signal } from '#config/signal.ts';
 import { MEMORY_SIGNALS } from './memory-trend.ts';
 
 /** How memory is counted: `eviction.availability` and `eviction.swap`. Where it is absent, as the kubelet does. */

@@ -1,9 +1,9 @@
-import { type ProtectedCache, within } from '../../../../cgroup/tree/reclaimable.ts';
-import { greatest } from '../../../../config/numbers/bytes.ts';
-import { amountIn } from '../../../../config/numbers/percent.ts';
-import type { Signal, Threshold } from '../../../../config/signal.ts';
-import { defined } from '../../../../config/text/defined.ts';
-import type { HostUse, MemoryDetails, MemoryTotals, Readings } from '../../../model/node.ts';
+import type { HostUse, MemoryDetails, MemoryTotals, Readings } from '#agent/model/node.ts';
+import { type ProtectedCache, within } from '#cgroup/tree/reclaimable.ts';
+import { greatest } from '#config/numbers/bytes.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
+import { defined } from '#config/text/defined.ts';
 import { isOthersDoing } from './host-share.ts';
 import { type MemoryTrend, NOISE_BYTES, timeLeftMs, URGENT_MS } from './memory-trend.ts';
 import { usable } from './own-pages.ts';

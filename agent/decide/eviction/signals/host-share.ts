@@ -1,7 +1,8 @@
 // Whose doing it is when the host of a nested node runs short. The nodes of a kind cluster share one host, and each of them sees
 // a leak on another as a shortage of its own.
-import { least } from '../../../../config/numbers/bytes.ts';
-import type { HostUse } from '../../../model/node.ts';
+
+import type { HostUse } from '#agent/model/node.ts';
+import { least } from '#config/numbers/bytes.ts';
 import { NOISE_BYTES, withSample } from './memory-trend.ts';
 
 export interface HostSample extends HostUse {

@@ -1,5 +1,5 @@
-import type { Signal, Threshold } from '../../../../config/signal.ts';
-import type { Readings } from '../../../model/node.ts';
+import type { Readings } from '#agent/model/node.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 import { usableWithReserve } from './own-pages.ts';
 
 /** A smaller fall is noise: the kernel counts pages in batches per CPU, and a process that shuts down allocates a little. */

@@ -1,5 +1,5 @@
-import { within } from '../../../../cgroup/tree/reclaimable.ts';
-import type { Readings, SignalAmounts, SignalReading } from '../../../model/node.ts';
+import type { Readings, SignalAmounts, SignalReading } from '#agent/model/node.ts';
+import { within } from '#cgroup/tree/reclaimable.ts';
 
 /** The memory of the cgroup that the agent runs in. */
 export interface OwnMemory {

@@ -1,7 +1,7 @@
-import type { Readings } from '../../../model/node.ts';
-import { type Pod, type PodUsage, type UsageByUid } from '../../../model/pod.ts';
-import { humanBytes } from '../../../text/human.ts';
-import { podName } from '../../pods/pod.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { Readings } from '#agent/model/node.ts';
+import { type Pod, type PodUsage, type UsageByUid } from '#agent/model/pod.ts';
+import { humanBytes } from '#agent/text/human.ts';
 import { amountText } from './usage.ts';
 
 /** The plausible readings, and a message for each rejected one that stays the same from tick to tick. */

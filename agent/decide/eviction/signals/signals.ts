@@ -1,5 +1,3 @@
-import { workingSetBytes } from '../../../../cgroup/tree/parse.ts';
-import type { Signal } from '../../../../config/signal.ts';
 import type {
   FilesystemLayout,
   FilesystemStats,
@@ -8,7 +6,9 @@ import type {
   NodeFilesystems,
   Readings,
   SignalReading,
-} from '../../../model/node.ts';
+} from '#agent/model/node.ts';
+import { workingSetBytes } from '#cgroup/tree/parse.ts';
+import type { Signal } from '#config/signal.ts';
 
 /** The fields of the root cgroup's memory.stat that make up the node's usage. */
 interface RootMemory {

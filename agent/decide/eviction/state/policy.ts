@@ -1,15 +1,15 @@
-import type { NodeFacts } from '../../../../config/eviction/derived.ts';
-import type { KubeletSettings } from '../../../../config/kubelet/settings.ts';
-import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
+import type { Compatibility } from '#agent/decide/pods/resources.ts';
+import type { NodeFacts } from '#config/eviction/derived.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import {
   derivesThresholds,
   evictionThresholds,
   maxPodGracePeriodSeconds,
   pressureTransitionPeriodMs,
   statedThresholds,
-} from '../../../../config/policy.ts';
-import type { Threshold } from '../../../../config/signal.ts';
-import type { Compatibility } from '../../pods/resources.ts';
+} from '#config/policy.ts';
+import type { Threshold } from '#config/signal.ts';
 import { accountingRules, type MemoryAccounting } from '../signals/accounting.ts';
 
 /** The settings that govern evictions; constant between reloads. */

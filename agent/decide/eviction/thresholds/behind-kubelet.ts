@@ -1,8 +1,8 @@
-import type { NodeFacts } from '../../../../config/eviction/derived.ts';
-import type { KubeletSettings } from '../../../../config/kubelet/settings.ts';
-import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
-import { amountIn } from '../../../../config/numbers/percent.ts';
-import type { Threshold } from '../../../../config/signal.ts';
+import type { NodeFacts } from '#config/eviction/derived.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Threshold } from '#config/signal.ts';
 import { amountText } from '../signals/usage.ts';
 
 /** A threshold of nodeqos.yaml that gains nothing: its key, and why. */

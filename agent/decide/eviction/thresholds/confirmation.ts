@@ -1,8 +1,8 @@
-import { atRest } from '../../../../config/eviction/derived.ts';
-import { amountIn } from '../../../../config/numbers/percent.ts';
-import type { Signal, Threshold } from '../../../../config/signal.ts';
-import type { Confirmation } from '../../../model/eviction.ts';
-import type { Readings, SignalReading } from '../../../model/node.ts';
+import type { Confirmation } from '#agent/model/eviction.ts';
+import type { Readings, SignalReading } from '#agent/model/node.ts';
+import { atRest } from '#config/eviction/derived.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 import type { MemoryAccounting } from '../signals/accounting.ts';
 import { MEMORY_SIGNALS, type MemoryTrend, timeLeftMs, withSamples } from '../signals/memory-trend.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';

@@ -1,7 +1,7 @@
-import { amountIn } from '../../../../config/numbers/percent.ts';
-import { conditionOf, type NodeCondition, type Signal, type Threshold } from '../../../../config/signal.ts';
-import type { EvictionOrder, ThresholdStatus } from '../../../model/eviction.ts';
-import type { Readings, SignalReading } from '../../../model/node.ts';
+import type { EvictionOrder, ThresholdStatus } from '#agent/model/eviction.ts';
+import type { Readings, SignalReading } from '#agent/model/node.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import { conditionOf, type NodeCondition, type Signal, type Threshold } from '#config/signal.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import type { EvictionState } from '../state/state.ts';
 import { confirmation, type MemoryHistory, needsConfirmation, withMemorySample } from './confirmation.ts';

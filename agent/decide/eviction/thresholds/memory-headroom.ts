@@ -1,8 +1,8 @@
-import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
-import { greatest, MIB } from '../../../../config/numbers/bytes.ts';
-import { amountIn } from '../../../../config/numbers/percent.ts';
-import type { Threshold } from '../../../../config/signal.ts';
-import { humanBytes, humanDuration } from '../../../text/human.ts';
+import { humanBytes, humanDuration } from '#agent/text/human.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { greatest, MIB } from '#config/numbers/bytes.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Threshold } from '#config/signal.ts';
 
 /** What memory.available counts as free on a node although no pod can have it. */
 export interface HiddenMemory {

@@ -1,6 +1,7 @@
 // loop.pollMemory: between ticks only a number or two are read, so that a sudden leak is noticed without the cost of fast ticks.
-import { greatest, least } from '../../../../config/numbers/bytes.ts';
-import type { TickRecord } from '../../../model/tick.ts';
+
+import type { TickRecord } from '#agent/model/tick.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
 import { obtainableBytes } from '../signals/honest.ts';
 import { NOISE_BYTES } from '../signals/memory-trend.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';

@@ -1,8 +1,8 @@
-import { atRest } from '../../../../config/eviction/derived.ts';
-import { amountIn } from '../../../../config/numbers/percent.ts';
-import type { Threshold } from '../../../../config/signal.ts';
-import type { ThresholdStatus } from '../../../model/eviction.ts';
-import type { Readings, SignalReading } from '../../../model/node.ts';
+import type { ThresholdStatus } from '#agent/model/eviction.ts';
+import type { Readings, SignalReading } from '#agent/model/node.ts';
+import { atRest } from '#config/eviction/derived.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Threshold } from '#config/signal.ts';
 import { usable, usableWithReserve } from '../signals/own-pages.ts';
 
 /** The bounds of the time between ticks. */

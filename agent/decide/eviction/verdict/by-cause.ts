@@ -1,9 +1,10 @@
 // Applies the rule of the profile protect (growth/rule.ts) to a queue of pods.
-import { greatest } from '../../../../config/numbers/bytes.ts';
-import { amountIn } from '../../../../config/numbers/percent.ts';
-import { humanBytes, humanDuration } from '../../../text/human.ts';
-import { byNumber } from '../../../text/ordered-by.ts';
-import { podName } from '../../pods/pod.ts';
+
+import { podName } from '#agent/decide/pods/pod.ts';
+import { humanBytes, humanDuration } from '#agent/text/human.ts';
+import { byNumber } from '#agent/text/ordered-by.ts';
+import { greatest } from '#config/numbers/bytes.ts';
+import { amountIn } from '#config/numbers/percent.ts';
 import type { Growth } from '../growth/causes.ts';
 import { podsBytesPerMs } from '../growth/gain.ts';
 import { headroomOf } from '../growth/headroom.ts';

@@ -1,8 +1,9 @@
 // What the checks of a verdict look at.
-import type { Signal, Threshold } from '../../../../config/signal.ts';
-import type { PendingEviction } from '../../../model/eviction.ts';
-import type { Observation } from '../../../model/observation.ts';
-import type { Pod } from '../../../model/pod.ts';
+
+import type { PendingEviction } from '#agent/model/eviction.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 import type { Candidate } from '../ranking/candidate.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import type { EvictionState } from '../state/state.ts';

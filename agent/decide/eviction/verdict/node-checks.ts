@@ -1,8 +1,8 @@
 // What keeps every pod from being evicted. verdict.ts has their order.
 
-import { HOUR_MS, MINUTE_MS } from '../../../../config/numbers/duration.ts';
-import type { Signal, Threshold } from '../../../../config/signal.ts';
-import { podName } from '../../pods/pod.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
+import type { Signal, Threshold } from '#config/signal.ts';
 import { comesInTime } from '../pending/in-time.ts';
 import { within } from '../pending/limits.ts';
 import { shortfall } from '../pending/pending.ts';

@@ -1,11 +1,11 @@
 // What spares a pod whatever the other pods do. verdict.ts has their order.
 
-import { MINUTE_MS } from '../../../../config/numbers/duration.ts';
-import type { Pod, PodUsage } from '../../../model/pod.ts';
-import { overrideOf } from '../../overrides/resolve.ts';
-import { effectiveGroup, rankingPriority } from '../../pods/group-priority.ts';
-import { isCritical, isCriticalPriority, podName } from '../../pods/pod.ts';
-import { priorityOf } from '../../pods/priority.ts';
+import { overrideOf } from '#agent/decide/overrides/resolve.ts';
+import { effectiveGroup, rankingPriority } from '#agent/decide/pods/group-priority.ts';
+import { isCritical, isCriticalPriority, podName } from '#agent/decide/pods/pod.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import type { Pod, PodUsage } from '#agent/model/pod.ts';
+import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { risesBehind } from '../growth/rise.ts';
 import { isEmptied, isMemoryBack } from '../pending/emptied.ts';
 import { graceLeftMs } from '../pending/in-time.ts';

@@ -1,7 +1,7 @@
 // What spares a pod for what it uses, and for who ranks before it. verdict.ts has their order.
 
-import type { Pod } from '../../../model/pod.ts';
-import { podName } from '../../pods/pod.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import { isHardMemory } from '../grace.ts';
 import { MAX_SLOWER, recentlyGrownBytes } from '../growth/rise.ts';
 import { roomToLimitBytes } from '../growth/samples.ts';

@@ -1,8 +1,9 @@
 // Each reason to spare a pod, as data and in words. A sentence stays the same from tick to tick, so that it is logged once.
-import { formatDuration } from '../../../../config/numbers/duration.ts';
-import type { Signal } from '../../../../config/signal.ts';
-import type { Withheld } from '../../../model/eviction.ts';
-import { withoutFullStop } from '../../../text/sentences.ts';
+
+import type { Withheld } from '#agent/model/eviction.ts';
+import { withoutFullStop } from '#agent/text/sentences.ts';
+import { formatDuration } from '#config/numbers/duration.ts';
+import type { Signal } from '#config/signal.ts';
 
 /** Why a pod is spared, or every pod. A `pod` is `namespace/name`. */
 export type SkipReason = NodeSkipReason | PodSkipReason | LateSkipReason;

@@ -1,10 +1,10 @@
-import { greatest } from '../../../../config/numbers/bytes.ts';
-import { byContainer, joined } from '../../../decide/sizing/history.ts';
-import { joinedReplicas, startMs } from '../../../decide/sizing/listed-pods.ts';
-import { workloadKey } from '../../../decide/sizing/workload.ts';
-import { type Advice, type ContainerHistory, SEVERITIES } from '../../../model/sizing.ts';
-import { groupedBy } from '../../../text/grouped-by.ts';
-import { byNumber, byText, orderedBy, reversed } from '../../../text/ordered-by.ts';
+import { byContainer, joined } from '#agent/decide/sizing/history.ts';
+import { joinedReplicas, startMs } from '#agent/decide/sizing/listed-pods.ts';
+import { workloadKey } from '#agent/decide/sizing/workload.ts';
+import { type Advice, type ContainerHistory, SEVERITIES } from '#agent/model/sizing.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
+import { greatest } from '#config/numbers/bytes.ts';
 import { containerAdvice, mayRequestTooMuch, UNPROVEN } from './container-advice.ts';
 import { withCurrentTemplates } from './current-template.ts';
 

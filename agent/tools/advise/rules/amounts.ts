@@ -1,5 +1,5 @@
-import { GIB, greatest, least, MIB, roundedUpTo } from '../../../../config/numbers/bytes.ts';
-import type { ContainerHistory, Size } from '../../../model/sizing.ts';
+import type { ContainerHistory, Size } from '#agent/model/sizing.ts';
+import { GIB, greatest, least, MIB, roundedUpTo } from '#config/numbers/bytes.ts';
 
 /** In percent: a request of what it needed, a limit of that, and a limit of one at which it was killed. */
 export const MARGINS = { request: 115n, limit: 130n, afterOomKill: 150n } as const;

@@ -1,11 +1,11 @@
 // The history of all replicas, from the series that the agents export.
-import { impliedTemplate } from '../../../decide/sizing/template.ts';
-import { workloadKey } from '../../../decide/sizing/workload.ts';
-import type { ContainerHistory, WorkloadContainer } from '../../../model/sizing.ts';
-import type { PEAKS, Sighting, SizeName } from '../../../model/workload-series.ts';
-import { groupedBy } from '../../../text/grouped-by.ts';
-import { type NodeOf, oncePerNode } from '../../shared/prometheus/nodes.rules.ts';
-import { containerOf, type Row, targetOf } from '../../shared/prometheus/queries.rules.ts';
+import { impliedTemplate } from '#agent/decide/sizing/template.ts';
+import { workloadKey } from '#agent/decide/sizing/workload.ts';
+import type { ContainerHistory, WorkloadContainer } from '#agent/model/sizing.ts';
+import type { PEAKS, Sighting, SizeName } from '#agent/model/workload-series.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { type NodeOf, oncePerNode } from '#agent/tools/shared/prometheus/nodes.rules.ts';
+import { containerOf, type Row, targetOf } from '#agent/tools/shared/prometheus/queries.rules.ts';
 import { acrossNodes } from './advice.ts';
 import { coverageFinder, type Scrape } from './coverage.ts';
 import type { CoverageAnswers } from './coverage-queries.ts';

@@ -1,8 +1,9 @@
 // What a container should request and be limited to, by its history. One that is sized well gets no advice, and neither does
 // one that has followed it.
-import { least } from '../../../../config/numbers/bytes.ts';
-import type { Advice, ContainerHistory } from '../../../model/sizing.ts';
-import { counted, humanDuration, preciseBytes as size } from '../../../text/human.ts';
+
+import type { Advice, ContainerHistory } from '#agent/model/sizing.ts';
+import { counted, humanDuration, preciseBytes as size } from '#agent/text/human.ts';
+import { least } from '#config/numbers/bytes.ts';
 import { MARGINS, percentOf, presumedCacheBytes } from './amounts.ts';
 import { isWatchedEnough, lowering } from './lowering.ts';
 import { isInjected, pasteOf } from './paste.ts';

@@ -1,6 +1,6 @@
 // What `advise` asks Prometheus to learn which pods ran during the week, and when the agents were watching them.
-import { JOB_OF_CRONJOB } from '../../../decide/sizing/workload.ts';
-import { CONTAINER_LABELS, WORKLOAD_SERIES } from '../../../model/workload-series.ts';
+import { JOB_OF_CRONJOB } from '#agent/decide/sizing/workload.ts';
+import { CONTAINER_LABELS, WORKLOAD_SERIES } from '#agent/model/workload-series.ts';
 import {
   aboutPods,
   type Row,
@@ -9,7 +9,7 @@ import {
   TARGET,
   WEEK,
   WEEK_SECONDS,
-} from '../../shared/prometheus/queries.rules.ts';
+} from '#agent/tools/shared/prometheus/queries.rules.ts';
 
 const STEP_SECONDS = 1800;
 const STEPS = `[${WEEK}:${STEP_SECONDS}s]`;

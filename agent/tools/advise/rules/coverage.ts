@@ -1,10 +1,10 @@
 // Whether the agents saw every replica and revision of the week. They cannot know what they missed, so kube-state-metrics is the witness.
-import { workloadKey } from '../../../decide/sizing/workload.ts';
-import type { ContainerHistory, WorkloadContainer } from '../../../model/sizing.ts';
-import { groupedBy } from '../../../text/grouped-by.ts';
-import { truncatedList } from '../../../text/sentences.ts';
-import { type NodeOf, nodeNames } from '../../shared/prometheus/nodes.rules.ts';
-import { containerOf, type Row, targetOf } from '../../shared/prometheus/queries.rules.ts';
+import { workloadKey } from '#agent/decide/sizing/workload.ts';
+import type { ContainerHistory, WorkloadContainer } from '#agent/model/sizing.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { type NodeOf, nodeNames } from '#agent/tools/shared/prometheus/nodes.rules.ts';
+import { containerOf, type Row, targetOf } from '#agent/tools/shared/prometheus/queries.rules.ts';
 import { BEGAN, type CoverageAnswers } from './coverage-queries.ts';
 import type { HistoryAnswers } from './history-queries.ts';
 import { otherRevisionFinder, type Sighted } from './revisions.ts';

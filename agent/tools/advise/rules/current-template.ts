@@ -1,7 +1,7 @@
-import { templateList } from '../../../decide/sizing/template.ts';
-import { workloadKey } from '../../../decide/sizing/workload.ts';
-import type { ContainerHistory } from '../../../model/sizing.ts';
-import { byNumber, orderedBy } from '../../../text/ordered-by.ts';
+import { templateList } from '#agent/decide/sizing/template.ts';
+import { workloadKey } from '#agent/decide/sizing/workload.ts';
+import type { ContainerHistory } from '#agent/model/sizing.ts';
+import { byNumber, orderedBy } from '#agent/text/ordered-by.ts';
 
 /** A listed pod that has yet to start is the newest. */
 const oldestFirst = orderedBy<ContainerHistory>(

@@ -4,7 +4,7 @@ import {
   WORKLOAD_SERIES as SERIES,
   TRAIT_LABELS,
   WORKLOAD_LABELS,
-} from '../../../model/workload-series.ts';
+} from '#agent/model/workload-series.ts';
 import {
   type Row,
   type Scope,
@@ -12,7 +12,7 @@ import {
   TARGET,
   WEEK,
   WEEK_SECONDS,
-} from '../../shared/prometheus/queries.rules.ts';
+} from '#agent/tools/shared/prometheus/queries.rules.ts';
 
 const CONTAINER = CONTAINER_LABELS.join(', ');
 const CRON_JOBS = 'workload_kind="CronJob"';

@@ -1,8 +1,9 @@
 // A size that is too high wastes memory, and one that is too low kills. So a size is lowered only as far as the evidence reaches.
-import { greatest, MIB } from '../../../../config/numbers/bytes.ts';
-import { isJob } from '../../../decide/sizing/workload.ts';
-import type { ContainerHistory } from '../../../model/sizing.ts';
-import { preciseBytes as size } from '../../../text/human.ts';
+
+import { isJob } from '#agent/decide/sizing/workload.ts';
+import type { ContainerHistory } from '#agent/model/sizing.ts';
+import { preciseBytes as size } from '#agent/text/human.ts';
+import { greatest, MIB } from '#config/numbers/bytes.ts';
 import { MARGINS, percentOf, presumedCacheBytes, type Resize, roundedUp } from './amounts.ts';
 import { isVirtualMachine } from './paste.ts';
 

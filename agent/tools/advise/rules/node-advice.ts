@@ -1,13 +1,14 @@
 // Whether a node's reservations, thresholds and profile fit what runs on it.
-import { MIB } from '../../../../config/numbers/bytes.ts';
-import type { UselessThreshold } from '../../../decide/eviction/thresholds/behind-kubelet.ts';
+
+import type { UselessThreshold } from '#agent/decide/eviction/thresholds/behind-kubelet.ts';
 import {
   headroomRemedy,
   headroomText,
   type MemoryHeadroom,
-} from '../../../decide/eviction/thresholds/memory-headroom.ts';
-import type { Advice } from '../../../model/sizing.ts';
-import { preciseBytes as size } from '../../../text/human.ts';
+} from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+import type { Advice } from '#agent/model/sizing.ts';
+import { preciseBytes as size } from '#agent/text/human.ts';
+import { MIB } from '#config/numbers/bytes.ts';
 import { percentOf, roundedUp } from './amounts.ts';
 import { type ReservingNode, raisedReservation } from './reservation.ts';
 

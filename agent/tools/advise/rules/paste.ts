@@ -1,8 +1,8 @@
-import { templateList } from '../../../decide/sizing/template.ts';
-import type { Size, WorkloadContainer } from '../../../model/sizing.ts';
-import { isDnsSubdomain } from '../../../text/dns-subdomain.ts';
-import { shellWord } from '../../../text/shell-word.ts';
-import { visible } from '../../../text/visible.ts';
+import { templateList } from '#agent/decide/sizing/template.ts';
+import type { Size, WorkloadContainer } from '#agent/model/sizing.ts';
+import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
+import { shellWord } from '#agent/text/shell-word.ts';
+import { visible } from '#agent/text/visible.ts';
 import { quantityText, type Resize } from './amounts.ts';
 
 /** The kinds whose template kubectl can change. */

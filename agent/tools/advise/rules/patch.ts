@@ -1,9 +1,9 @@
 // The advice as strategic merge patches, for a repository that GitOps applies.
-import { templateList } from '../../../decide/sizing/template.ts';
-import { workloadKey } from '../../../decide/sizing/workload.ts';
-import type { Advice, ContainerHistory } from '../../../model/sizing.ts';
-import { groupedBy } from '../../../text/grouped-by.ts';
-import { byText } from '../../../text/ordered-by.ts';
+import { templateList } from '#agent/decide/sizing/template.ts';
+import { workloadKey } from '#agent/decide/sizing/workload.ts';
+import type { Advice, ContainerHistory } from '#agent/model/sizing.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { byText } from '#agent/text/ordered-by.ts';
 import { quantityText } from './amounts.ts';
 import { withCurrentTemplates } from './current-template.ts';
 import { isSettable } from './paste.ts';

@@ -1,7 +1,8 @@
 // The higher request and limit that mend a finding.
-import { greatest, least, MIB } from '../../../../config/numbers/bytes.ts';
-import type { Advice, ContainerHistory } from '../../../model/sizing.ts';
-import { preciseBytes as size } from '../../../text/human.ts';
+
+import type { Advice, ContainerHistory } from '#agent/model/sizing.ts';
+import { preciseBytes as size } from '#agent/text/human.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { MARGINS, percentOf, presumedCacheBytes, type Resize, roundedUp } from './amounts.ts';
 import { unjudgedCache } from './lowering.ts';
 import { isVirtualMachine } from './paste.ts';

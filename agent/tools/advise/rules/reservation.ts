@@ -1,6 +1,8 @@
 // How to raise systemReserved so that the kubelet still starts, and keeps its pods.
-import type { KubeletSettings } from '../../../../config/kubelet/settings.ts';
-import { MIB } from '../../../../config/numbers/bytes.ts';
+
+import { preciseBytes as size } from '#agent/text/human.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import { MIB } from '#config/numbers/bytes.ts';
 import {
   addQuantities,
   formatQuantity,
@@ -8,8 +10,7 @@ import {
   quantityOf,
   quantityToInteger,
   ZERO,
-} from '../../../../config/numbers/quantity.ts';
-import { preciseBytes as size } from '../../../text/human.ts';
+} from '#config/numbers/quantity.ts';
 import { quantityText } from './amounts.ts';
 
 export interface ReservingNode {

@@ -1,9 +1,9 @@
 // Knative, blue-green releases and many operators make a whole new Deployment for each revision. Nothing in its pods says so, and
 // so other revisions can only be suspected. A wrong suspicion delays a lower size by a week.
-import { isJob } from '../../../decide/sizing/workload.ts';
-import type { WorkloadContainer } from '../../../model/sizing.ts';
-import { groupedBy } from '../../../text/grouped-by.ts';
-import { byText } from '../../../text/ordered-by.ts';
+import { isJob } from '#agent/decide/sizing/workload.ts';
+import type { WorkloadContainer } from '#agent/model/sizing.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { byText } from '#agent/text/ordered-by.ts';
 
 /** What the agents saw of a container during the week. A workload that they never saw has no pods here. */
 export interface Sighted extends WorkloadContainer {

@@ -1,10 +1,10 @@
 // `trial` refers its workloads to `advise`, so each has an entry there even if none of its containers does.
-import { workloadKey } from '../../../decide/sizing/workload.ts';
-import type { Advice, WorkloadContainer } from '../../../model/sizing.ts';
-import { groupedBy } from '../../../text/grouped-by.ts';
-import { preciseBytes as size } from '../../../text/human.ts';
-import { listed } from '../../../text/sentences.ts';
-import { containerOf, type Row } from '../../shared/prometheus/queries.rules.ts';
+import { workloadKey } from '#agent/decide/sizing/workload.ts';
+import type { Advice, WorkloadContainer } from '#agent/model/sizing.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { preciseBytes as size } from '#agent/text/human.ts';
+import { listed } from '#agent/text/sentences.ts';
+import { containerOf, type Row } from '#agent/tools/shared/prometheus/queries.rules.ts';
 import type { HistoryAnswers } from './history-queries.ts';
 
 export function trialAdvice(

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { EXIT, Failure } from '../../../exit.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
 import { outputFailure } from '../write-failure.ts';
 
 /** A trace that is being written, whole lines only. */

@@ -1,4 +1,4 @@
-import { type Amount, conditionOf } from '../../../../config/signal.ts';
+import { type Amount, conditionOf } from '#config/signal.ts';
 import { evictionsOf, type ReplayedEviction, type ReplayedTick } from './replay.rules.ts';
 
 /** How much two configurations diverge over a trace. */

@@ -1,21 +1,21 @@
-import type { ForecastSettings } from '../../../../config/nodeqos/settings.ts';
-import type { Amount, NodeCondition, Signal } from '../../../../config/signal.ts';
-import { decideEviction, type EvictionDecisionResult } from '../../../decide/eviction/decide.ts';
-import { areSamplesTooRare } from '../../../decide/eviction/lookahead.ts';
-import { evictionStarted } from '../../../decide/eviction/pending/lifecycle.ts';
-import { evictionCounted } from '../../../decide/eviction/pending/limits.ts';
-import { withoutUnlisted } from '../../../decide/eviction/pending/pending.ts';
-import { countedReadings } from '../../../decide/eviction/signals/accounting.ts';
-import type { EvictionPolicy } from '../../../decide/eviction/state/policy.ts';
-import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../../../decide/eviction/state/state.ts';
-import { Announcer } from '../../../decide/forecast/announcer.ts';
-import { forecastEntry } from '../../../decide/forecast/describe.ts';
-import { Forecaster } from '../../../decide/forecast/forecaster.ts';
-import type { DecisionInputs } from '../../../decide/overview/queue.ts';
-import type { EvictionDecision, PressureOrder, StorageLimit, Withheld } from '../../../model/eviction.ts';
-import type { ForecastEntry } from '../../../model/forecast.ts';
-import type { Observation } from '../../../model/observation.ts';
-import type { Assumption } from '../../../model/verdict.ts';
+import { decideEviction, type EvictionDecisionResult } from '#agent/decide/eviction/decide.ts';
+import { areSamplesTooRare } from '#agent/decide/eviction/lookahead.ts';
+import { evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
+import { withoutUnlisted } from '#agent/decide/eviction/pending/pending.ts';
+import { countedReadings } from '#agent/decide/eviction/signals/accounting.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
+import { Announcer } from '#agent/decide/forecast/announcer.ts';
+import { forecastEntry } from '#agent/decide/forecast/describe.ts';
+import { Forecaster } from '#agent/decide/forecast/forecaster.ts';
+import type { DecisionInputs } from '#agent/decide/overview/queue.ts';
+import type { EvictionDecision, PressureOrder, StorageLimit, Withheld } from '#agent/model/eviction.ts';
+import type { ForecastEntry } from '#agent/model/forecast.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Assumption } from '#agent/model/verdict.ts';
+import type { ForecastSettings } from '#config/nodeqos/settings.ts';
+import type { Amount, NodeCondition, Signal } from '#config/signal.ts';
 
 /** A simulated eviction in the output of `replay`. */
 export interface ReplayedEviction {

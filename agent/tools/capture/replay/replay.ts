@@ -1,19 +1,19 @@
-import { hasLadder } from '../../../../config/nodeqos/mitigation-settings.ts';
-import { derivesThresholds } from '../../../../config/policy.ts';
 import {
   memoryCapacityIn,
   plausiblePodUsage,
   plausibleReadings,
-} from '../../../decide/eviction/signals/plausibility.ts';
-import { type EvictionPolicy, evictionPolicy } from '../../../decide/eviction/state/policy.ts';
-import { withCapacities } from '../../../decide/eviction/thresholds/thresholds.ts';
-import { incompleteList } from '../../../decide/pods/list-coverage.ts';
-import type { Compatibility } from '../../../decide/pods/resources.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import { loadConfiguration } from '../../../inputs/configuration.ts';
-import type { ConfigurationFiles } from '../../../inputs/params.ts';
-import type { Io } from '../../../io.ts';
-import type { Observation } from '../../../model/observation.ts';
+} from '#agent/decide/eviction/signals/plausibility.ts';
+import { type EvictionPolicy, evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { withCapacities } from '#agent/decide/eviction/thresholds/thresholds.ts';
+import { incompleteList } from '#agent/decide/pods/list-coverage.ts';
+import type { Compatibility } from '#agent/decide/pods/resources.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { loadConfiguration } from '#agent/inputs/configuration.ts';
+import type { ConfigurationFiles } from '#agent/inputs/params.ts';
+import type { Io } from '#agent/io.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import { hasLadder } from '#config/nodeqos/mitigation-settings.ts';
+import { derivesThresholds } from '#config/policy.ts';
 import { isDiskThresholdMet } from './compare.rules.ts';
 import { LazyMap } from './lazy-map.ts';
 import { Replay, type ReplayedTick } from './replay.rules.ts';

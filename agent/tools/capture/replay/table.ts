@@ -1,13 +1,13 @@
-import { formatDuration } from '../../../../config/numbers/duration.ts';
-import { isSignal } from '../../../../config/signal.ts';
-import { forecastText } from '../../../decide/forecast/describe.ts';
-import type { Screen } from '../../../io.ts';
-import type { Assumption } from '../../../model/verdict.ts';
-import { counted } from '../../../text/human.ts';
-import { assumptionLines } from '../../../text/verdict.ts';
-import { visible } from '../../../text/visible.ts';
-import { drawTable, paragraph, thresholdAmountText } from '../../shared/print.ts';
-import { wrapText } from '../../shared/wrap-text.ts';
+import { forecastText } from '#agent/decide/forecast/describe.ts';
+import type { Screen } from '#agent/io.ts';
+import type { Assumption } from '#agent/model/verdict.ts';
+import { counted } from '#agent/text/human.ts';
+import { assumptionLines } from '#agent/text/verdict.ts';
+import { visible } from '#agent/text/visible.ts';
+import { drawTable, paragraph, thresholdAmountText } from '#agent/tools/shared/print.ts';
+import { wrapText } from '#agent/tools/shared/wrap-text.ts';
+import { formatDuration } from '#config/numbers/duration.ts';
+import { isSignal } from '#config/signal.ts';
 import { type ComparisonSummary, isSameTick, NOTHING_COMPARED, withComparedTick } from './compare.rules.ts';
 import { evictionsOf, type ReplayedEviction, type ReplayedTick } from './replay.rules.ts';
 

@@ -1,7 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
-import { codeOf } from '../../../../cgroup/disk/system-error.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import { failedRead } from '../../../observe/files/input-file.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { failedRead } from '#agent/observe/files/input-file.ts';
+import { codeOf } from '#cgroup/disk/system-error.ts';
 
 /** Some lines of a trace, in order. */
 export interface TraceLines {

@@ -1,28 +1,23 @@
-import { type Finding, formatFinding } from '../../../../config/finding.ts';
-import { isSignal, type Signal } from '../../../../config/signal.ts';
-import { parseJson, readDocuments } from '../../../../config/text/document.ts';
-import { isJsonTooDeep } from '../../../../config/text/json-list.ts';
-import { asRecord, type PlainValue, valueAt } from '../../../../config/text/plain-value.ts';
-import { DEEPEST_LEVEL, formatPath, isDeeperThan, TOO_DEEP } from '../../../../config/text/position.ts';
-import { asAllocated } from '../../../decide/pods/allocated.ts';
-import { withGroupPriority } from '../../../decide/pods/group-priority.ts';
-import type { GroupTree } from '../../../decide/pods/group-tree.ts';
-import { areSamePods } from '../../../decide/pods/pod.ts';
-import { podsOfNode } from '../../../decide/pods/pods-of-node.ts';
-import {
-  MEMORY_DETAILS,
-  type MemoryDetails,
-  type Readings,
-  type SignalReading,
-} from '../../../model/node.ts';
-import type { Observation } from '../../../model/observation.ts';
-import type { Pod, UsageByUid } from '../../../model/pod.ts';
-import { FieldFault, Fields, SharedAmounts, shown } from '../../../observe/files/fields.ts';
-import { PodGroupCollector } from '../../../observe/pods/pod-groups.ts';
-import { readPod } from '../../../observe/pods/podspec.ts';
-import { signedInteger } from '../../../observe/summary/summary-shape.ts';
-import { instantOf } from '../../../text/instant.ts';
-import { cacheKey } from '../../../text/json-text.ts';
+import { asAllocated } from '#agent/decide/pods/allocated.ts';
+import { withGroupPriority } from '#agent/decide/pods/group-priority.ts';
+import type { GroupTree } from '#agent/decide/pods/group-tree.ts';
+import { areSamePods } from '#agent/decide/pods/pod.ts';
+import { podsOfNode } from '#agent/decide/pods/pods-of-node.ts';
+import { MEMORY_DETAILS, type MemoryDetails, type Readings, type SignalReading } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Pod, UsageByUid } from '#agent/model/pod.ts';
+import { FieldFault, Fields, SharedAmounts, shown } from '#agent/observe/files/fields.ts';
+import { PodGroupCollector } from '#agent/observe/pods/pod-groups.ts';
+import { readPod } from '#agent/observe/pods/podspec.ts';
+import { signedInteger } from '#agent/observe/summary/summary-shape.ts';
+import { instantOf } from '#agent/text/instant.ts';
+import { cacheKey } from '#agent/text/json-text.ts';
+import { type Finding, formatFinding } from '#config/finding.ts';
+import { isSignal, type Signal } from '#config/signal.ts';
+import { parseJson, readDocuments } from '#config/text/document.ts';
+import { isJsonTooDeep } from '#config/text/json-list.ts';
+import { asRecord, type PlainValue, valueAt } from '#config/text/plain-value.ts';
+import { DEEPEST_LEVEL, formatPath, isDeeperThan, TOO_DEEP } from '#config/text/position.ts';
 import { readUsage, splitOffUsage } from './trace-usage.ts';
 
 /** An observation, or what is wrong with its line as a message with file, line and, if it is known, column. */

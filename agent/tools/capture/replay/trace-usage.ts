@@ -1,16 +1,10 @@
-import { defined } from '../../../../config/text/defined.ts';
-import { type KeyPath, parseJson } from '../../../../config/text/document.ts';
-import {
-  isRecord,
-  type PlainRecord,
-  type PlainValue,
-  typeName,
-  valueAt,
-} from '../../../../config/text/plain-value.ts';
-import type { ContainerStorage, PodUsage, UsageByUid } from '../../../model/pod.ts';
-import { USAGE_NUMBERS } from '../../../model/pod.ts';
-import { FieldFault } from '../../../observe/files/fields.ts';
-import { unsignedCount } from '../../../observe/summary/summary-shape.ts';
+import type { ContainerStorage, PodUsage, UsageByUid } from '#agent/model/pod.ts';
+import { USAGE_NUMBERS } from '#agent/model/pod.ts';
+import { FieldFault } from '#agent/observe/files/fields.ts';
+import { unsignedCount } from '#agent/observe/summary/summary-shape.ts';
+import { defined } from '#config/text/defined.ts';
+import { type KeyPath, parseJson } from '#config/text/document.ts';
+import { isRecord, type PlainRecord, type PlainValue, typeName, valueAt } from '#config/text/plain-value.ts';
 import { LazyMap } from './lazy-map.ts';
 
 const USAGE_KEY = ',"usage":';

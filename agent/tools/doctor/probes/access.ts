@@ -1,9 +1,9 @@
 import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { isSharedDirectory, isWritableByOthers } from '../../../../cgroup/disk/directories.ts';
-import { errorCode } from '../../../../cgroup/disk/system-error.ts';
-import { type FileTree, textOf } from '../../../../cgroup/tree/file-tree.ts';
-import { DEFAULT_SOCKETS } from '../../../../cgroup/tree/runtimes.ts';
+import { isSharedDirectory, isWritableByOthers } from '#cgroup/disk/directories.ts';
+import { errorCode } from '#cgroup/disk/system-error.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { DEFAULT_SOCKETS } from '#cgroup/tree/runtimes.ts';
 import type { OwnUser, SocketFacts, StateDirectoryFacts } from '../rules/facts.ts';
 
 /**

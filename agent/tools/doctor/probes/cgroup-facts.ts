@@ -1,9 +1,4 @@
 import { posix } from 'node:path';
-import { type FileTree, textOf } from '../../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { parseLimit } from '../../../../cgroup/tree/memory-files.ts';
-import { childCgroups, processCgroup, soleOccupiedCgroup } from '../../../../cgroup/tree/placement.ts';
-import { RUNTIMES } from '../../../../cgroup/tree/runtimes.ts';
 import {
   cgroup2Fault,
   cgroup2MountAt,
@@ -11,11 +6,16 @@ import {
   type Mount,
   memoryIsOnV1,
   parseMounts,
-} from '../../../observe/node/cgroup2.ts';
-import { cgroupMountPoint } from '../../../observe/node/machine.ts';
-import type { NodeRoot } from '../../../observe/node/root.ts';
-import { podCgroups } from '../../../observe/pods/pods-in-tree.ts';
-import { findStrayProcesses } from '../../../observe/pods/stray-processes.ts';
+} from '#agent/observe/node/cgroup2.ts';
+import { cgroupMountPoint } from '#agent/observe/node/machine.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import { podCgroups } from '#agent/observe/pods/pods-in-tree.ts';
+import { findStrayProcesses } from '#agent/observe/pods/stray-processes.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { parseLimit } from '#cgroup/tree/memory-files.ts';
+import { childCgroups, processCgroup, soleOccupiedCgroup } from '#cgroup/tree/placement.ts';
+import { RUNTIMES } from '#cgroup/tree/runtimes.ts';
 import { NEWER_FILES } from '../rules/cgroup-checks.ts';
 import type { AncestorProtection, CgroupFacts, CgroupLevel, Hierarchy, Placements } from '../rules/facts.ts';
 import { writeAccessError } from './access.ts';

@@ -1,17 +1,12 @@
-import { sortBytewise } from '../../../../cgroup/byte-order.ts';
-import type { FileTree } from '../../../../cgroup/tree/file-tree.ts';
-import type { CgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { targetKey } from '../../../../cgroup/tree/limit-port.ts';
-import {
-  formatLimit,
-  kernelDefault,
-  type Limit,
-  type MemoryFile,
-} from '../../../../cgroup/tree/memory-files.ts';
-import { isContainerScope } from '../../../../cgroup/tree/runtimes.ts';
-import { type CgroupReading, readCgroupSnapshot } from '../../../../cgroup/tree/snapshot.ts';
-import { type JournalRecord } from '../../../../cgroup/write/journal.ts';
-import { byText } from '../../../text/ordered-by.ts';
+import { byText } from '#agent/text/ordered-by.ts';
+import { sortBytewise } from '#cgroup/byte-order.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { targetKey } from '#cgroup/tree/limit-port.ts';
+import { formatLimit, kernelDefault, type Limit, type MemoryFile } from '#cgroup/tree/memory-files.ts';
+import { isContainerScope } from '#cgroup/tree/runtimes.ts';
+import { type CgroupReading, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import { type JournalRecord } from '#cgroup/write/journal.ts';
 import type { ForeignValues, UnitSetting } from '../rules/facts.ts';
 
 /** The records of a node's journal, or why they are unavailable. */

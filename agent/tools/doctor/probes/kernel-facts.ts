@@ -1,10 +1,10 @@
 import { closeSync } from 'node:fs';
-import { type FileTree, textOf } from '../../../../cgroup/tree/file-tree.ts';
-import { parsePressure } from '../../../../cgroup/tree/parse.ts';
-import { isNative, type Native, type NativeUnavailable } from '../../../native/native.ts';
-import type { MachineObservation } from '../../../observe/node/machine.ts';
-import type { NodeRoot } from '../../../observe/node/root.ts';
-import { PRESSURE_TRIGGERS } from '../../../observe/wake/psi.ts';
+import { isNative, type Native, type NativeUnavailable } from '#agent/native/native.ts';
+import type { MachineObservation } from '#agent/observe/node/machine.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import { PRESSURE_TRIGGERS } from '#agent/observe/wake/psi.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { parsePressure } from '#cgroup/tree/parse.ts';
 import type { KernelFacts, PressureFacts } from '../rules/facts.ts';
 
 export interface KernelFactsInputs {

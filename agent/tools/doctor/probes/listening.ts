@@ -1,5 +1,5 @@
-import type { FileTree } from '../../../../cgroup/tree/file-tree.ts';
-import { type ListenAddress, parseListen } from '../../../../config/nodeqos/listen-address.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { type ListenAddress, parseListen } from '#config/nodeqos/listen-address.ts';
 import type { ListenFacts } from '../rules/facts.ts';
 
 /** TCP_LISTEN (linux/tcp_states.h), and __SO_ACCEPTCON of a Unix socket. */

@@ -1,8 +1,8 @@
-import { ownPidNamespace } from '../../../../cgroup/disk/lock-owner.ts';
-import { directoriesIn, type FileTree, textOf } from '../../../../cgroup/tree/file-tree.ts';
-import { parseProcs } from '../../../../cgroup/tree/parse.ts';
-import type { NodeRoot } from '../../../observe/node/root.ts';
-import { byText } from '../../../text/ordered-by.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import { byText } from '#agent/text/ordered-by.ts';
+import { ownPidNamespace } from '#cgroup/disk/lock-owner.ts';
+import { directoriesIn, type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { parseProcs } from '#cgroup/tree/parse.ts';
 import type { OtherAgent } from '../rules/facts.ts';
 
 /** One process of this machine. */

@@ -1,7 +1,7 @@
-import { ancestorAdvice } from '../../../decide/memory-qos/ancestor-warnings.ts';
-import { controllerRemedy } from '../../../decide/node/controller-remedy.ts';
-import { humanBytes } from '../../../text/human.ts';
-import { baseName } from '../../../text/paths.ts';
+import { ancestorAdvice } from '#agent/decide/memory-qos/ancestor-warnings.ts';
+import { controllerRemedy } from '#agent/decide/node/controller-remedy.ts';
+import { humanBytes } from '#agent/text/human.ts';
+import { baseName } from '#agent/text/paths.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { CgroupFacts, CgroupLevel, DoctorFacts, Hierarchy } from './facts.ts';
 import { isAtLeast, type KernelVersion, kernelVersion } from './kernel-checks.ts';

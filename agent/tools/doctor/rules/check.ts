@@ -1,4 +1,4 @@
-import { counted } from '../../../text/human.ts';
+import { counted } from '#agent/text/human.ts';
 import type { ConfigurationFacts } from './facts.ts';
 
 /** `missing`: something required or useful is absent. `not-known`: it could not be inspected. */

@@ -1,12 +1,12 @@
-import type { Shortfall } from '../../../../cgroup/memory-qos/ancestors.ts';
-import type { CgroupDriver } from '../../../../config/kubelet/settings.ts';
-import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
-import type { Signal } from '../../../../config/signal.ts';
-import type { MemoryHeadroom } from '../../../decide/eviction/thresholds/memory-headroom.ts';
-import type { Confinement } from '../../../decide/node/confinement.ts';
-import type { Misplaced } from '../../../decide/node/misplaced-pods.ts';
-import type { StrayProcesses } from '../../../decide/pods/stray-processes.ts';
-import type { Lru, Nesting } from '../../../model/node.ts';
+import type { MemoryHeadroom } from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+import type { Confinement } from '#agent/decide/node/confinement.ts';
+import type { Misplaced } from '#agent/decide/node/misplaced-pods.ts';
+import type { StrayProcesses } from '#agent/decide/pods/stray-processes.ts';
+import type { Lru, Nesting } from '#agent/model/node.ts';
+import type { Shortfall } from '#cgroup/memory-qos/ancestors.ts';
+import type { CgroupDriver } from '#config/kubelet/settings.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import type { Signal } from '#config/signal.ts';
 
 /** Everything the doctor observed. An absent field could not be inspected; it never means "none". */
 export interface DoctorFacts {

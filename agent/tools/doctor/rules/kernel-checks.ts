@@ -1,6 +1,6 @@
-import { leaksLow, lruConsequence, lruRemedy } from '../../../decide/memory-qos/lru-leak.ts';
-import { EXPOSED, isExposed } from '../../../decide/node/exposed-node.ts';
-import { humanBytes } from '../../../text/human.ts';
+import { leaksLow, lruConsequence, lruRemedy } from '#agent/decide/memory-qos/lru-leak.ts';
+import { EXPOSED, isExposed } from '#agent/decide/node/exposed-node.ts';
+import { humanBytes } from '#agent/text/human.ts';
 import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KernelFacts, NodeqosFacts } from './facts.ts';
 

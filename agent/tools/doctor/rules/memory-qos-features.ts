@@ -1,6 +1,6 @@
-import { unitNameOf } from '../../../../cgroup/write/systemd-unit.ts';
-import { writeDenial } from '../../../decide/node/confinement.ts';
-import { EXPOSED, isExposed } from '../../../decide/node/exposed-node.ts';
+import { writeDenial } from '#agent/decide/node/confinement.ts';
+import { EXPOSED, isExposed } from '#agent/decide/node/exposed-node.ts';
+import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 import { unprotectedAncestors } from './cgroup-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import type { DoctorFacts } from './facts.ts';

@@ -1,4 +1,4 @@
-import { writeDenial } from '../../../decide/node/confinement.ts';
+import { writeDenial } from '#agent/decide/node/confinement.ts';
 import { configurationCheck, type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import { chosenEvictor, enforcedMode } from './eviction-features.ts';
 import type { DoctorFacts, NodeqosFacts, SourceFacts } from './facts.ts';

@@ -2,8 +2,8 @@ import {
   headroomRemedy,
   headroomText,
   type MemoryHeadroom,
-} from '../../../decide/eviction/thresholds/memory-headroom.ts';
-import { triggerDenial } from '../../../decide/node/confinement.ts';
+} from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+import { triggerDenial } from '#agent/decide/node/confinement.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, NodeqosFacts, PressureFacts } from './facts.ts';
 

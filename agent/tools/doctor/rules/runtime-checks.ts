@@ -1,6 +1,6 @@
-import { SOCKET_OWNERS } from '../../../../cgroup/tree/runtimes.ts';
-import { isClusterSource } from '../../../model/pod.ts';
-import { counted } from '../../../text/human.ts';
+import { isClusterSource } from '#agent/model/pod.ts';
+import { counted } from '#agent/text/human.ts';
+import { SOCKET_OWNERS } from '#cgroup/tree/runtimes.ts';
 import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts, NodeqosFacts, SocketFacts } from './facts.ts';
 

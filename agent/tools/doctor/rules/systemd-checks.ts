@@ -1,6 +1,6 @@
-import { unitNameOf } from '../../../../cgroup/write/systemd-unit.ts';
-import { misplacedText } from '../../../decide/node/misplaced-pods.ts';
-import { strayText } from '../../../decide/pods/stray-processes.ts';
+import { misplacedText } from '#agent/decide/node/misplaced-pods.ts';
+import { strayText } from '#agent/decide/pods/stray-processes.ts';
+import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
 

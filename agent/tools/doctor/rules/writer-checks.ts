@@ -1,4 +1,4 @@
-import { likelyWriter } from '../../../decide/memory-qos/likely-writer.ts';
+import { likelyWriter } from '#agent/decide/memory-qos/likely-writer.ts';
 import { type DoctorCheck, notObservable, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KubeletFacts, OtherAgent, WriterFacts } from './facts.ts';
 

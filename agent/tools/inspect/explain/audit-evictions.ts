@@ -1,8 +1,6 @@
 import { createReadStream, existsSync } from 'node:fs';
-import { errorCode } from '../../../../cgroup/disk/system-error.ts';
-import { parseAs } from '../../../../config/text/json-schemas.ts';
-import { podName } from '../../../decide/pods/pod.ts';
-import { EXIT, Failure } from '../../../exit.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
 import {
   FORECAST,
   OOM_KILL,
@@ -11,9 +9,11 @@ import {
   type RecordedOomKill,
   type RecordedStall,
   STALL,
-} from '../../../model/recorded-eviction.ts';
-import { recordedEviction } from '../../../observe/audit/eviction-record.ts';
-import { failedRead, HOST_PATHS, STANDARD_INPUT } from '../../../observe/files/input-file.ts';
+} from '#agent/model/recorded-eviction.ts';
+import { recordedEviction } from '#agent/observe/audit/eviction-record.ts';
+import { failedRead, HOST_PATHS, STANDARD_INPUT } from '#agent/observe/files/input-file.ts';
+import { errorCode } from '#cgroup/disk/system-error.ts';
+import { parseAs } from '#config/text/json-schemas.ts';
 import type { RecordedPast } from './rules/pod-past.ts';
 
 /** What an audit log has about one pod name. Of its stalls only the last is kept. */

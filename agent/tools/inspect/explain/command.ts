@@ -1,12 +1,12 @@
-import { API_VERSION } from '../../../../config/api-version.ts';
-import { defineCommand } from '../../../cli/console/command.ts';
-import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '../../../cli/options.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import { reportWarnings } from '../../../io.ts';
-import { visible } from '../../../text/visible.ts';
-import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS, STATS_OPTIONS } from '../../shared/options.ts';
-import { printDocument } from '../../shared/print.ts';
-import { wrapText } from '../../shared/wrap-text.ts';
+import { defineCommand } from '#agent/cli/console/command.ts';
+import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '#agent/cli/options.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { reportWarnings } from '#agent/io.ts';
+import { visible } from '#agent/text/visible.ts';
+import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS, STATS_OPTIONS } from '#agent/tools/shared/options.ts';
+import { printDocument } from '#agent/tools/shared/print.ts';
+import { wrapText } from '#agent/tools/shared/wrap-text.ts';
+import { API_VERSION } from '#config/api-version.ts';
 import { explainPod } from './explain.ts';
 import type { Section } from './rules/explain.ts';
 

@@ -1,10 +1,6 @@
-import { effectiveProtection } from '../../../../cgroup/memory-qos/effective.ts';
-import { isProtectionFile } from '../../../../cgroup/tree/memory-files.ts';
-import type { Warning } from '../../../../cgroup/warning.ts';
-import type { Signal } from '../../../../config/signal.ts';
-import { consumption, groundsOf, type RankedPod } from '../../../decide/eviction/ranking/entries.ts';
-import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
-import { skipText } from '../../../decide/eviction/verdict/reasons.ts';
+import { consumption, groundsOf, type RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
+import { starvedResource } from '#agent/decide/eviction/signals/usage.ts';
+import { skipText } from '#agent/decide/eviction/verdict/reasons.ts';
 import {
   type EvictionQueue,
   evictionQueue,
@@ -12,21 +8,25 @@ import {
   type Situation,
   situationOf,
   verdictEntry,
-} from '../../../decide/overview/queue.ts';
-import { isFinished, podName } from '../../../decide/pods/pod.ts';
-import { priorityOf, shutdownGraceSeconds } from '../../../decide/pods/priority.ts';
-import { withTolerationWarnings } from '../../../decide/taints/toleration-warnings.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import type { LoadContext, NodeParams } from '../../../inputs/params.ts';
-import type { Pod } from '../../../model/pod.ts';
-import type { VerdictEntry } from '../../../model/verdict.ts';
-import { nearNames } from '../../../text/near-names.ts';
-import { visible } from '../../../text/visible.ts';
-import { hasEnforcingAgent, planOfNode } from '../../limits/load-plan.ts';
-import { podEntry } from '../../limits/pod-entry.rules.ts';
-import { firstTickOf } from '../../shared/first-tick.ts';
-import { type LoadedNode, loadNode } from '../../shared/load-node.ts';
-import { podTaintEntry } from '../../whatif/rules/taints/taint-match.ts';
+} from '#agent/decide/overview/queue.ts';
+import { isFinished, podName } from '#agent/decide/pods/pod.ts';
+import { priorityOf, shutdownGraceSeconds } from '#agent/decide/pods/priority.ts';
+import { withTolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { VerdictEntry } from '#agent/model/verdict.ts';
+import { nearNames } from '#agent/text/near-names.ts';
+import { visible } from '#agent/text/visible.ts';
+import { hasEnforcingAgent, planOfNode } from '#agent/tools/limits/load-plan.ts';
+import { podEntry } from '#agent/tools/limits/pod-entry.rules.ts';
+import { firstTickOf } from '#agent/tools/shared/first-tick.ts';
+import { type LoadedNode, loadNode } from '#agent/tools/shared/load-node.ts';
+import { podTaintEntry } from '#agent/tools/whatif/rules/taints/taint-match.ts';
+import { effectiveProtection } from '#cgroup/memory-qos/effective.ts';
+import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import type { Signal } from '#config/signal.ts';
 import { type PodHistory, podHistory, readPodPast } from './pod-past.ts';
 import {
   belongsTo,

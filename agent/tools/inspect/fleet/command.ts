@@ -1,15 +1,15 @@
-import { API_VERSION } from '../../../../config/api-version.ts';
-import { parseDuration } from '../../../../config/numbers/duration.ts';
-import { type Arguments, defineCommand } from '../../../cli/console/command.ts';
-import { CONFIGURATION_OPTIONS, WHAT_IF_OPTIONS } from '../../../cli/options.ts';
-import { onNodeParams, optionValue } from '../../../cli/parse-params.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import type { Screen } from '../../../io.ts';
-import type { AdviceReport } from '../../advise/rules/advice.ts';
-import { adviceText, basisText } from '../../advise/text.ts';
-import { OUTPUT_OPTIONS, WHOLE_CLUSTER_OPTIONS } from '../../shared/options.ts';
-import { printDocument } from '../../shared/print.ts';
-import { Progress } from '../../shared/progress.ts';
+import { type Arguments, defineCommand } from '#agent/cli/console/command.ts';
+import { CONFIGURATION_OPTIONS, WHAT_IF_OPTIONS } from '#agent/cli/options.ts';
+import { onNodeParams, optionValue } from '#agent/cli/parse-params.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Screen } from '#agent/io.ts';
+import type { AdviceReport } from '#agent/tools/advise/rules/advice.ts';
+import { adviceText, basisText } from '#agent/tools/advise/text.ts';
+import { OUTPUT_OPTIONS, WHOLE_CLUSTER_OPTIONS } from '#agent/tools/shared/options.ts';
+import { printDocument } from '#agent/tools/shared/print.ts';
+import { Progress } from '#agent/tools/shared/progress.ts';
+import { API_VERSION } from '#config/api-version.ts';
+import { parseDuration } from '#config/numbers/duration.ts';
 import { type FleetParams, readFleet } from './fleet.ts';
 import { fleetText, fleetWarnings } from './text.ts';
 

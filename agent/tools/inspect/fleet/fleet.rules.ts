@@ -1,14 +1,14 @@
-import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
-import { formatLimit, kernelDefault } from '../../../../cgroup/tree/memory-files.ts';
-import type { Warning } from '../../../../cgroup/warning.ts';
-import { amountIn } from '../../../../config/numbers/percent.ts';
-import type { NodeCondition, Signal, Threshold } from '../../../../config/signal.ts';
-import type { RankedPod } from '../../../decide/eviction/ranking/entries.ts';
-import { usable } from '../../../decide/eviction/signals/own-pages.ts';
-import type { MemoryQosPlan } from '../../../decide/memory-qos/node-plan.ts';
-import type { Readings } from '../../../model/node.ts';
-import type { Assumption, VerdictEntry } from '../../../model/verdict.ts';
-import { byNumber, byText, orderedBy, whereFirst } from '../../../text/ordered-by.ts';
+import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
+import { usable } from '#agent/decide/eviction/signals/own-pages.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import type { Readings } from '#agent/model/node.ts';
+import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
+import { byNumber, byText, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { formatLimit, kernelDefault } from '#cgroup/tree/memory-files.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { NodeCondition, Signal, Threshold } from '#config/signal.ts';
 
 /** How far a signal is from a threshold. */
 export interface Margin {

@@ -1,24 +1,24 @@
 import * as z from 'zod';
-import { type Warning, warning } from '../../../../cgroup/warning.ts';
-import { atRest } from '../../../../config/eviction/derived.ts';
-import type { TextFile } from '../../../../config/finding.ts';
-import { memoryQosPolicy } from '../../../../config/policy.ts';
-import { thresholdsMet } from '../../../decide/eviction/thresholds/thresholds.ts';
-import { evictionQueue, queueEntries, situationOf, verdictEntry } from '../../../decide/overview/queue.ts';
-import { EXIT, type ExitStatus, Failure } from '../../../exit.ts';
+import { thresholdsMet } from '#agent/decide/eviction/thresholds/thresholds.ts';
+import { evictionQueue, queueEntries, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
+import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
+import { type ClusterAccess, kubectlFlags, type LoadContext, type NodeParams } from '#agent/inputs/params.ts';
+import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
 import {
-  type ClusterAccess,
-  kubectlFlags,
-  type LoadContext,
-  type NodeParams,
-} from '../../../inputs/params.ts';
-import { isDnsSubdomain } from '../../../text/dns-subdomain.ts';
-import { type AdviceReport, acrossNodes, adviceReport, MIN_WATCHED_MS } from '../../advise/rules/advice.ts';
-import { planOfNode } from '../../limits/load-plan.ts';
-import { firstTickOf } from '../../shared/first-tick.ts';
-import { fetchNodeList } from '../../shared/from-cluster.ts';
-import { loadHistory, type NodeHistory } from '../../shared/history.ts';
-import { loadNode } from '../../shared/load-node.ts';
+  type AdviceReport,
+  acrossNodes,
+  adviceReport,
+  MIN_WATCHED_MS,
+} from '#agent/tools/advise/rules/advice.ts';
+import { planOfNode } from '#agent/tools/limits/load-plan.ts';
+import { firstTickOf } from '#agent/tools/shared/first-tick.ts';
+import { fetchNodeList } from '#agent/tools/shared/from-cluster.ts';
+import { loadHistory, type NodeHistory } from '#agent/tools/shared/history.ts';
+import { loadNode } from '#agent/tools/shared/load-node.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { atRest } from '#config/eviction/derived.ts';
+import type { TextFile } from '#config/finding.ts';
+import { memoryQosPolicy } from '#config/policy.ts';
 import { rankingWarnings } from '../rank/rank.ts';
 import { conditionsOf } from '../status/status.rules.ts';
 import {

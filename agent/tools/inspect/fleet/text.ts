@@ -1,21 +1,21 @@
-import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
-import { amountText } from '../../../decide/eviction/signals/usage.ts';
+import { amountText } from '#agent/decide/eviction/signals/usage.ts';
 import {
   isStalling,
   isThrottledAtOnce,
   judgementFinder,
   type ThrottlingOutlook,
   worstOutcomeFirst,
-} from '../../../decide/memory-qos/outlook.ts';
-import type { Screen } from '../../../io.ts';
-import { groupedBy } from '../../../text/grouped-by.ts';
-import { humanBytes } from '../../../text/human.ts';
-import { limitValueText } from '../../../text/limit-change.ts';
-import { truncatedList } from '../../../text/sentences.ts';
-import { assumptionLines, verdictSentence } from '../../../text/verdict.ts';
-import { visible } from '../../../text/visible.ts';
-import { usageCell, verdictLines } from '../../limits/outlook-text.rules.ts';
-import { drawTable, paragraph } from '../../shared/print.ts';
+} from '#agent/decide/memory-qos/outlook.ts';
+import type { Screen } from '#agent/io.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { humanBytes } from '#agent/text/human.ts';
+import { limitValueText } from '#agent/text/limit-change.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { assumptionLines, verdictSentence } from '#agent/text/verdict.ts';
+import { visible } from '#agent/text/visible.ts';
+import { usageCell, verdictLines } from '#agent/tools/limits/outlook-text.rules.ts';
+import { drawTable, paragraph } from '#agent/tools/shared/print.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import type { FleetNode, ReadNode } from './fleet.rules.ts';
 
 const HEAD = [

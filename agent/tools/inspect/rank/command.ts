@@ -1,16 +1,16 @@
-import { API_VERSION } from '../../../../config/api-version.ts';
-import { SIGNALS, type Signal } from '../../../../config/signal.ts';
-import { defineCommand } from '../../../cli/console/command.ts';
-import { NODE_OPTIONS } from '../../../cli/options.ts';
-import type { RankedPod } from '../../../decide/eviction/ranking/entries.ts';
-import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
-import { podName } from '../../../decide/pods/pod.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import { reportWarnings, type Screen } from '../../../io.ts';
-import { humanBytes } from '../../../text/human.ts';
-import { assumptionLines, occasionText, verdictSentence } from '../../../text/verdict.ts';
-import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS, STATS_OPTIONS } from '../../shared/options.ts';
-import { drawTable, paragraph, printDocument } from '../../shared/print.ts';
+import { defineCommand } from '#agent/cli/console/command.ts';
+import { NODE_OPTIONS } from '#agent/cli/options.ts';
+import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
+import { starvedResource } from '#agent/decide/eviction/signals/usage.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { reportWarnings, type Screen } from '#agent/io.ts';
+import { humanBytes } from '#agent/text/human.ts';
+import { assumptionLines, occasionText, verdictSentence } from '#agent/text/verdict.ts';
+import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS, STATS_OPTIONS } from '#agent/tools/shared/options.ts';
+import { drawTable, paragraph, printDocument } from '#agent/tools/shared/print.ts';
+import { API_VERSION } from '#config/api-version.ts';
+import { SIGNALS, type Signal } from '#config/signal.ts';
 import { type Ranking, rankNodePods } from './rank.ts';
 
 export const rankCommand = defineCommand({

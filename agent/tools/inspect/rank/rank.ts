@@ -1,17 +1,17 @@
-import { type Warning } from '../../../../cgroup/warning.ts';
-import { type Signal } from '../../../../config/signal.ts';
-import type { RankingRules } from '../../../decide/eviction/ranking/candidate.ts';
-import type { RankedPod } from '../../../decide/eviction/ranking/entries.ts';
-import { starvedResource } from '../../../decide/eviction/signals/usage.ts';
-import { skipLabel } from '../../../decide/eviction/verdict/reasons.ts';
-import { evictionQueue, queueEntries, situationOf, verdictEntry } from '../../../decide/overview/queue.ts';
-import { podGroupWarnings } from '../../../decide/pods/group-priority.ts';
-import { type Compatibility } from '../../../decide/pods/resources.ts';
-import { type LoadContext, type NodeParams } from '../../../inputs/params.ts';
-import type { Assumption, VerdictEntry } from '../../../model/verdict.ts';
-import { type FirstTick, firstTickOf } from '../../shared/first-tick.ts';
-import { type LoadedNode, loadNode } from '../../shared/load-node.ts';
-import { storageWarning } from '../../shared/usage.ts';
+import type { RankingRules } from '#agent/decide/eviction/ranking/candidate.ts';
+import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
+import { starvedResource } from '#agent/decide/eviction/signals/usage.ts';
+import { skipLabel } from '#agent/decide/eviction/verdict/reasons.ts';
+import { evictionQueue, queueEntries, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
+import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
+import { type Compatibility } from '#agent/decide/pods/resources.ts';
+import { type LoadContext, type NodeParams } from '#agent/inputs/params.ts';
+import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
+import { type FirstTick, firstTickOf } from '#agent/tools/shared/first-tick.ts';
+import { type LoadedNode, loadNode } from '#agent/tools/shared/load-node.ts';
+import { storageWarning } from '#agent/tools/shared/usage.ts';
+import { type Warning } from '#cgroup/warning.ts';
+import { type Signal } from '#config/signal.ts';
 
 interface RankParams {
   readonly signal: Signal;

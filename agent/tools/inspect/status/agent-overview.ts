@@ -1,6 +1,6 @@
-import { parseAs } from '../../../../config/text/json-schemas.ts';
-import { AGENT_OVERVIEW, type NodeOverview } from '../../../model/overview.ts';
-import { askAgent } from '../../shared/running-agent.ts';
+import { AGENT_OVERVIEW, type NodeOverview } from '#agent/model/overview.ts';
+import { askAgent } from '#agent/tools/shared/running-agent.ts';
+import { parseAs } from '#config/text/json-schemas.ts';
 
 /** The agent gathers an overview only in its spare time. */
 const TIMEOUT_MS = 5000;

@@ -1,29 +1,29 @@
-import { API_VERSION } from '../../../../config/api-version.ts';
-import { defineCommand } from '../../../cli/console/command.ts';
-import { NODE_OPTIONS } from '../../../cli/options.ts';
-import { availableInForce } from '../../../decide/eviction/signals/own-pages.ts';
-import { amountText, valueText } from '../../../decide/eviction/signals/usage.ts';
-import { thresholdDistance } from '../../../decide/eviction/thresholds/thresholds.ts';
-import { forecastText } from '../../../decide/forecast/describe.ts';
-import type { SignalEntry, ThresholdEntry } from '../../../decide/node/node-status.ts';
-import { isNearby } from '../../../decide/overview/signals.ts';
-import { EXIT } from '../../../exit.ts';
-import { reportWarnings } from '../../../io.ts';
-import type { AgentView } from '../../../model/agent-state.ts';
-import type { HostFacts } from '../../../model/node.ts';
-import { counted, humanBytes, humanDuration } from '../../../text/human.ts';
-import { assumptionLines, verdictSentence } from '../../../text/verdict.ts';
-import { visible } from '../../../text/visible.ts';
-import { basisLines } from '../../shared/basis-text.rules.ts';
+import { defineCommand } from '#agent/cli/console/command.ts';
+import { NODE_OPTIONS } from '#agent/cli/options.ts';
+import { availableInForce } from '#agent/decide/eviction/signals/own-pages.ts';
+import { amountText, valueText } from '#agent/decide/eviction/signals/usage.ts';
+import { thresholdDistance } from '#agent/decide/eviction/thresholds/thresholds.ts';
+import { forecastText } from '#agent/decide/forecast/describe.ts';
+import type { SignalEntry, ThresholdEntry } from '#agent/decide/node/node-status.ts';
+import { isNearby } from '#agent/decide/overview/signals.ts';
+import { EXIT } from '#agent/exit.ts';
+import { reportWarnings } from '#agent/io.ts';
+import type { AgentView } from '#agent/model/agent-state.ts';
+import type { HostFacts } from '#agent/model/node.ts';
+import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
+import { assumptionLines, verdictSentence } from '#agent/text/verdict.ts';
+import { visible } from '#agent/text/visible.ts';
+import { basisLines } from '#agent/tools/shared/basis-text.rules.ts';
 import {
   ASK_OPTIONS,
   CLUSTER_OPTIONS,
   nodeParams,
   OUTPUT_OPTIONS,
   STATS_OPTIONS,
-} from '../../shared/options.ts';
-import { drawTable, printDocument } from '../../shared/print.ts';
-import { wrapText } from '../../shared/wrap-text.ts';
+} from '#agent/tools/shared/options.ts';
+import { drawTable, printDocument } from '#agent/tools/shared/print.ts';
+import { wrapText } from '#agent/tools/shared/wrap-text.ts';
+import { API_VERSION } from '#config/api-version.ts';
 import { type GapEvidence, memoryGapNote } from './memory-gap.rules.ts';
 import type { NodeStatus } from './status.rules.ts';
 import { readStatusWithHost } from './status.ts';

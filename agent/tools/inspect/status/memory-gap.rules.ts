@@ -1,5 +1,5 @@
-import type { SignalAmounts } from '../../../model/node.ts';
-import { humanBytes } from '../../../text/human.ts';
+import type { SignalAmounts } from '#agent/model/node.ts';
+import { humanBytes } from '#agent/text/human.ts';
 
 /** What can account for a gap between memory.available and MemAvailable. */
 export interface GapEvidence {

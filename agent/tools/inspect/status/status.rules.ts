@@ -1,21 +1,21 @@
-import { type Amount, conditionOf, type NodeCondition, type Threshold } from '../../../../config/signal.ts';
-import { defined } from '../../../../config/text/defined.ts';
 import {
   confirmation,
   NO_MEMORY_HISTORY,
   needsConfirmation,
-} from '../../../decide/eviction/thresholds/confirmation.ts';
-import { isMet, thresholdsMet } from '../../../decide/eviction/thresholds/thresholds.ts';
+} from '#agent/decide/eviction/thresholds/confirmation.ts';
+import { isMet, thresholdsMet } from '#agent/decide/eviction/thresholds/thresholds.ts';
 import {
   pressureTaints,
   type SignalEntry,
   signalEntries,
   type ThresholdEntry,
-} from '../../../decide/node/node-status.ts';
-import type { AgentView, ReportedAgentState, ReportedThreshold } from '../../../model/agent-state.ts';
-import type { ForecastEntry } from '../../../model/forecast.ts';
-import type { Pressure, Readings, Taint } from '../../../model/node.ts';
-import type { Assumption, VerdictEntry } from '../../../model/verdict.ts';
+} from '#agent/decide/node/node-status.ts';
+import type { AgentView, ReportedAgentState, ReportedThreshold } from '#agent/model/agent-state.ts';
+import type { ForecastEntry } from '#agent/model/forecast.ts';
+import type { Pressure, Readings, Taint } from '#agent/model/node.ts';
+import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
+import { type Amount, conditionOf, type NodeCondition, type Threshold } from '#config/signal.ts';
+import { defined } from '#config/text/defined.ts';
 
 /** NodeStatus without its envelope, in output order. */
 export interface NodeStatus {

@@ -1,5 +1,5 @@
-import type { PageDecision, PageOrigin, PageSnapshot, PlannedWrite } from '../../../model/page.ts';
-import { fileValueText } from '../../../text/limit-change.ts';
+import type { PageDecision, PageOrigin, PageSnapshot, PlannedWrite } from '#agent/model/page.ts';
+import { fileValueText } from '#agent/text/limit-change.ts';
 import { h, show, withAttributes } from './dom.ts';
 import { bytes, time } from './format.ts';
 

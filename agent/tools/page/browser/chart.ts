@@ -1,7 +1,7 @@
 import uPlot from 'uplot';
-import type { OverviewThreshold } from '../../../model/overview.ts';
-import type { MemorySample, PageOrigin, PageSnapshot } from '../../../model/page.ts';
-import { counted } from '../../../text/human.ts';
+import type { OverviewThreshold } from '#agent/model/overview.ts';
+import type { MemorySample, PageOrigin, PageSnapshot } from '#agent/model/page.ts';
+import { counted } from '#agent/text/human.ts';
 import { byId, key, show } from './dom.ts';
 import { axisTime, bytes, time } from './format.ts';
 

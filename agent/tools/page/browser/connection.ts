@@ -1,4 +1,4 @@
-import type { PageSnapshot } from '../../../model/page.ts';
+import type { PageSnapshot } from '#agent/model/page.ts';
 import { byId, show } from './dom.ts';
 import { time } from './format.ts';
 import { latestOnly, request } from './requests.ts';

@@ -1,5 +1,5 @@
-import type { OverviewPod, Severity } from '../../../model/overview.ts';
-import { containersOf, type NamedContainer, percentText, strainOf } from '../../../text/highlights.ts';
+import type { OverviewPod, Severity } from '#agent/model/overview.ts';
+import { containersOf, type NamedContainer, percentText, strainOf } from '#agent/text/highlights.ts';
 import { byId, h, show } from './dom.ts';
 import { bytes } from './format.ts';
 

@@ -1,4 +1,4 @@
-import { visible } from '../../../text/visible.ts';
+import { visible } from '#agent/text/visible.ts';
 
 /** `false` is left out, so that a child can be conditional. */
 export type Child = Node | string | false;

@@ -1,6 +1,6 @@
-import type { OverviewLimit } from '../../../model/overview.ts';
-import type { PageOrigin } from '../../../model/page.ts';
-import { humanBytes } from '../../../text/human.ts';
+import type { OverviewLimit } from '#agent/model/overview.ts';
+import type { PageOrigin } from '#agent/model/page.ts';
+import { humanBytes } from '#agent/text/human.ts';
 
 export function bytes(amount: OverviewLimit): string {
   if (amount === null) return 'unknown';

@@ -1,4 +1,4 @@
-import type { PageSnapshot } from '../../../model/page.ts';
+import type { PageSnapshot } from '#agent/model/page.ts';
 import { showDecisions, showPlan } from './actions.ts';
 import { chartPanel } from './chart.ts';
 import { firstSnapshot, followAgent, followTrace, showStatus } from './connection.ts';

@@ -1,5 +1,5 @@
-import type { NodeOverview, OverviewPod } from '../../../model/overview.ts';
-import { isGrowing } from '../../../text/highlights.ts';
+import type { NodeOverview, OverviewPod } from '#agent/model/overview.ts';
+import { isGrowing } from '#agent/text/highlights.ts';
 import { byId, h, key, layer, show, withAttributes } from './dom.ts';
 import { bytes } from './format.ts';
 

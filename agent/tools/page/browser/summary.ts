@@ -1,10 +1,10 @@
-import { amountText } from '../../../decide/eviction/signals/usage.ts';
-import type { NodeOverview, OverviewSignal, OverviewThreshold } from '../../../model/overview.ts';
-import type { PageSnapshot } from '../../../model/page.ts';
-import { growingPods, slowedContainers } from '../../../text/highlights.ts';
-import { humanDuration } from '../../../text/human.ts';
-import { assumptionsText } from '../../../text/verdict.ts';
-import { visible } from '../../../text/visible.ts';
+import { amountText } from '#agent/decide/eviction/signals/usage.ts';
+import type { NodeOverview, OverviewSignal, OverviewThreshold } from '#agent/model/overview.ts';
+import type { PageSnapshot } from '#agent/model/page.ts';
+import { growingPods, slowedContainers } from '#agent/text/highlights.ts';
+import { humanDuration } from '#agent/text/human.ts';
+import { assumptionsText } from '#agent/text/verdict.ts';
+import { visible } from '#agent/text/visible.ts';
 import { byId, type Child, h, layer, show } from './dom.ts';
 import { bytes } from './format.ts';
 

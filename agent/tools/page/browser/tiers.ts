@@ -1,5 +1,5 @@
-import type { OverviewLimit, OverviewTier } from '../../../model/overview.ts';
-import { counted } from '../../../text/human.ts';
+import type { OverviewLimit, OverviewTier } from '#agent/model/overview.ts';
+import { counted } from '#agent/text/human.ts';
 import { type Child, h, key, layer, show } from './dom.ts';
 import { bytes } from './format.ts';
 

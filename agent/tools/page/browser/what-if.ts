@@ -1,5 +1,5 @@
-import type { PageSnapshot, PredictedEviction, ShortageOutcome } from '../../../model/page.ts';
-import { humanDuration } from '../../../text/human.ts';
+import type { PageSnapshot, PredictedEviction, ShortageOutcome } from '#agent/model/page.ts';
+import { humanDuration } from '#agent/text/human.ts';
 import { byId, h, layer, show } from './dom.ts';
 import { bytes } from './format.ts';
 import { latestOnly } from './requests.ts';

@@ -1,12 +1,12 @@
 // The first step of a command that reads Prometheus: which agents does it scrape, and are they all of one cluster?
 import type { Options } from 'yargs';
-import { type Warning, warning } from '../../../../cgroup/warning.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import type { Io } from '../../../io.ts';
-import { WORKLOAD_SERIES } from '../../../model/workload-series.ts';
-import { unavailable } from '../../../peers/https.ts';
-import { counted, humanDuration } from '../../../text/human.ts';
-import { truncatedList } from '../../../text/sentences.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Io } from '#agent/io.ts';
+import { WORKLOAD_SERIES } from '#agent/model/workload-series.ts';
+import { unavailable } from '#agent/peers/https.ts';
+import { counted, humanDuration } from '#agent/text/human.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import { Prometheus, prometheusUrl } from './client.ts';
 import { type ClusterLabel, clusterLabel, valuesOf } from './clusters.rules.ts';
 import { readHeaders } from './credentials.ts';

@@ -1,15 +1,15 @@
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import * as z from 'zod';
-import { parseAs } from '../../../../config/text/json-schemas.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import type { Io } from '../../../io.ts';
-import { systemClock } from '../../../observe/node/system-clock.ts';
-import { contextTrusting, readSystemAuthorities } from '../../../peers/api/system-authorities.ts';
-import { connectionFailure, type Peer } from '../../../peers/connection-failure.ts';
-import { notPermitted, unavailable } from '../../../peers/https.ts';
-import { readBody, send, withTimeout } from '../../../peers/transport.ts';
-import { humanDuration } from '../../../text/human.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Io } from '#agent/io.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { contextTrusting, readSystemAuthorities } from '#agent/peers/api/system-authorities.ts';
+import { connectionFailure, type Peer } from '#agent/peers/connection-failure.ts';
+import { notPermitted, unavailable } from '#agent/peers/https.ts';
+import { readBody, send, withTimeout } from '#agent/peers/transport.ts';
+import { humanDuration } from '#agent/text/human.ts';
+import { parseAs } from '#config/text/json-schemas.ts';
 import { type SecretHeaders, withoutSecrets } from './credentials.ts';
 import type { Row } from './queries.rules.ts';
 

@@ -1,5 +1,5 @@
 // Whether the agents in a Prometheus belong to several clusters. Those have workloads of the same names, with different sizes.
-import { groupedBy } from '../../../text/grouped-by.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
 import type { NodeOf } from './nodes.rules.ts';
 import type { Row } from './queries.rules.ts';
 

@@ -1,6 +1,6 @@
 // The headers that are sent to Prometheus. Their values are secrets, so no message quotes these files.
-import { EXIT, Failure } from '../../../exit.ts';
-import { readInputFile } from '../../../observe/files/input-file.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { readInputFile } from '#agent/observe/files/input-file.ts';
 
 /** Values by lowercase name. */
 export type SecretHeaders = ReadonlyMap<string, string>;

@@ -1,6 +1,6 @@
 // What the queries of `advise` and `trial` share.
-import type { WorkloadContainer } from '../../../model/sizing.ts';
-import { WORKLOAD_LABELS } from '../../../model/workload-series.ts';
+import type { WorkloadContainer } from '#agent/model/sizing.ts';
+import { WORKLOAD_LABELS } from '#agent/model/workload-series.ts';
 
 /** A sample of an answer. A subquery has many for one series, oldest first. */
 export interface Row {

@@ -1,10 +1,11 @@
 // What the scheduler would look at, from a live cluster.
-import { warning } from '../../../../cgroup/warning.ts';
-import { Failure } from '../../../exit.ts';
-import type { ClusterAccess, LoadContext } from '../../../inputs/params.ts';
-import type { SchedulingPod } from '../../../model/cluster.ts';
-import type { ListFile } from '../../../observe/files/list-file.ts';
-import { fetchKinds } from '../../shared/from-cluster.ts';
+
+import { Failure } from '#agent/exit.ts';
+import type { ClusterAccess, LoadContext } from '#agent/inputs/params.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import type { ListFile } from '#agent/observe/files/list-file.ts';
+import { fetchKinds } from '#agent/tools/shared/from-cluster.ts';
+import { warning } from '#cgroup/warning.ts';
 import { readMergedSnapshot, type SnapshotRead } from '../read/read-snapshot.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
 

@@ -1,10 +1,10 @@
-import type { Warning } from '../../../../cgroup/warning.ts';
-import type { Parsed } from '../../../../config/result.ts';
-import { podName } from '../../../decide/pods/pod.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../../model/cluster.ts';
-import type { ListFile } from '../../../observe/files/list-file.ts';
-import { truncatedList } from '../../../text/sentences.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import type { ListFile } from '#agent/observe/files/list-file.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import type { Parsed } from '#config/result.ts';
 import { readSnapshotTexts, type SnapshotRead } from '../read/read-snapshot.ts';
 import { type GroupParams, planGroupPreemption } from '../rules/group/plan-group.ts';
 import { hierarchyWarnings } from '../rules/group/warnings.ts';

@@ -1,8 +1,8 @@
-import { podName } from '../../../decide/pods/pod.ts';
-import type { Screen } from '../../../io.ts';
-import { groupedBy } from '../../../text/grouped-by.ts';
-import { truncatedList } from '../../../text/sentences.ts';
-import { drawTable, paragraph } from '../../shared/print.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { Screen } from '#agent/io.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { drawTable, paragraph } from '#agent/tools/shared/print.ts';
 import type { CheaperPlacement, GroupPreemptionPlan, Shortfall } from '../rules/group/group-plan.ts';
 import { CHEAPEST_FIRST } from '../rules/preempt/candidate.ts';
 import type {

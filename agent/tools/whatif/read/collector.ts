@@ -6,14 +6,14 @@ import type {
   PodSelector,
   PriorityClass,
   SchedulingPod,
-} from '../../../model/cluster.ts';
-import { isEmptySelector, type Labels, NAMESPACE_NAME_LABEL } from '../../../model/selector.ts';
-import { FieldFault, Fields } from '../../../observe/files/fields.ts';
-import { namespacedName, requiredName } from '../../../observe/files/manifest-objects.ts';
-import { readClusterNode } from '../../../observe/manifests/node-object.ts';
-import { readCompositePodGroup, readPodGroup } from '../../../observe/pods/pod-groups.ts';
-import { readPriorityClass } from '../../../observe/pods/priority-classes.ts';
-import { replicasOf, templatePod } from '../../../observe/pods/workloads.ts';
+} from '#agent/model/cluster.ts';
+import { isEmptySelector, type Labels, NAMESPACE_NAME_LABEL } from '#agent/model/selector.ts';
+import { FieldFault, Fields } from '#agent/observe/files/fields.ts';
+import { namespacedName, requiredName } from '#agent/observe/files/manifest-objects.ts';
+import { readClusterNode } from '#agent/observe/manifests/node-object.ts';
+import { readCompositePodGroup, readPodGroup } from '#agent/observe/pods/pod-groups.ts';
+import { readPriorityClass } from '#agent/observe/pods/priority-classes.ts';
+import { replicasOf, templatePod } from '#agent/observe/pods/workloads.ts';
 import { withAutomaticTolerations } from '../rules/taints/automatic-tolerations.ts';
 import { DEVICE_KINDS, DeviceCollector } from './device-collector.ts';
 import { SchedulingPodReader } from './scheduling-pod.ts';

@@ -1,15 +1,15 @@
-import { podName } from '../../../decide/pods/pod.ts';
-import type { DeviceTaintRule } from '../../../model/device.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { DeviceTaintRule } from '#agent/model/device.ts';
 import type {
   AllocatableDevice,
   ClaimSpec,
   ClusterDevices,
   DeviceClaim,
   DeviceClass,
-} from '../../../model/device-allocation.ts';
-import type { Fields } from '../../../observe/files/fields.ts';
-import { namespacedName } from '../../../observe/files/manifest-objects.ts';
-import { readToleration } from '../../../observe/pods/podspec.ts';
+} from '#agent/model/device-allocation.ts';
+import type { Fields } from '#agent/observe/files/fields.ts';
+import { namespacedName } from '#agent/observe/files/manifest-objects.ts';
+import { readToleration } from '#agent/observe/pods/podspec.ts';
 import { readDeviceTaintRule, readResourceClaim, readResourceSlice } from './device-objects.ts';
 import { readNodeTerms } from './selectors.ts';
 

@@ -1,4 +1,3 @@
-import { defined } from '../../../../config/text/defined.ts';
 import type {
   AllocatedDevice,
   Device,
@@ -6,9 +5,10 @@ import type {
   DeviceTaint,
   DeviceTaintRule,
   ResourceClaim,
-} from '../../../model/device.ts';
-import { FieldFault, type Fields } from '../../../observe/files/fields.ts';
-import { readToleration } from '../../../observe/pods/podspec.ts';
+} from '#agent/model/device.ts';
+import { FieldFault, type Fields } from '#agent/observe/files/fields.ts';
+import { readToleration } from '#agent/observe/pods/podspec.ts';
+import { defined } from '#config/text/defined.ts';
 import { deviceTaintEffect } from '../rules/taints/device-taints.ts';
 
 /** The devices of one ResourceSlice, and its pool generation. */

@@ -1,10 +1,10 @@
-import { type Warning, warning } from '../../../../cgroup/warning.ts';
-import { formatFinding, type TextFile } from '../../../../config/finding.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import type { DeviceSnapshot, DeviceTaintRule, ResourceClaim } from '../../../model/device.ts';
-import { FieldFault, Fields } from '../../../observe/files/fields.ts';
-import { readInputFile } from '../../../observe/files/input-file.ts';
-import { findingOf } from '../../../observe/files/manifest-objects.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { DeviceSnapshot, DeviceTaintRule, ResourceClaim } from '#agent/model/device.ts';
+import { FieldFault, Fields } from '#agent/observe/files/fields.ts';
+import { readInputFile } from '#agent/observe/files/input-file.ts';
+import { findingOf } from '#agent/observe/files/manifest-objects.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { formatFinding, type TextFile } from '#config/finding.ts';
 import {
   readDeviceTaintRule,
   readResourceClaim,

@@ -1,13 +1,13 @@
-import { admitPriority } from '../../../decide/pods/priority.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import type { PriorityClass, SchedulingPod } from '../../../model/cluster.ts';
+import { admitPriority } from '#agent/decide/pods/priority.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { PriorityClass, SchedulingPod } from '#agent/model/cluster.ts';
 import {
   isFromCluster,
   ManifestCheck,
   mistakeText,
   type PlacedObject,
-} from '../../../observe/manifests/manifest-check.ts';
-import { templatePod } from '../../../observe/pods/workloads.ts';
+} from '#agent/observe/manifests/manifest-check.ts';
+import { templatePod } from '#agent/observe/pods/workloads.ts';
 
 /**
  * Remembers which pods of a snapshot the API would reject. That ends a command only if it asks about such a pod, whereas

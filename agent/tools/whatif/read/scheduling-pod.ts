@@ -1,14 +1,14 @@
-import { defined } from '../../../../config/text/defined.ts';
-import type { KeyPath } from '../../../../config/text/document.ts';
-import type { PlainValue } from '../../../../config/text/plain-value.ts';
-import { DEFAULT_SCHEDULER, type PodResourceClaim, type SchedulingPod } from '../../../model/cluster.ts';
-import type { Pod } from '../../../model/pod.ts';
-import type { Labels } from '../../../model/selector.ts';
-import { FieldFault, Fields, SharedAmounts } from '../../../observe/files/fields.ts';
-import { readPreemptionPolicy } from '../../../observe/pods/pod-groups.ts';
-import { readPod } from '../../../observe/pods/podspec.ts';
-import { instantOf } from '../../../text/instant.ts';
-import { cacheKey } from '../../../text/json-text.ts';
+import { DEFAULT_SCHEDULER, type PodResourceClaim, type SchedulingPod } from '#agent/model/cluster.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { Labels } from '#agent/model/selector.ts';
+import { FieldFault, Fields, SharedAmounts } from '#agent/observe/files/fields.ts';
+import { readPreemptionPolicy } from '#agent/observe/pods/pod-groups.ts';
+import { readPod } from '#agent/observe/pods/podspec.ts';
+import { instantOf } from '#agent/text/instant.ts';
+import { cacheKey } from '#agent/text/json-text.ts';
+import { defined } from '#config/text/defined.ts';
+import type { KeyPath } from '#config/text/document.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
 import {
   REQUIRED,
   readNodeTerms,

@@ -7,8 +7,8 @@ import type {
   SelectorRequirement,
   SpreadConstraint,
   Weighted,
-} from '../../../model/selector.ts';
-import { FieldFault, type Fields } from '../../../observe/files/fields.ts';
+} from '#agent/model/selector.ts';
+import { FieldFault, type Fields } from '#agent/observe/files/fields.ts';
 
 // Every reader here throws FieldFault.
 

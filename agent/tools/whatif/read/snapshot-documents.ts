@@ -1,17 +1,17 @@
-import { formatFinding, type TextFile } from '../../../../config/finding.ts';
-import { defined } from '../../../../config/text/defined.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { FieldFault, Fields } from '#agent/observe/files/fields.ts';
+import type { ListFile } from '#agent/observe/files/list-file.ts';
+import { formatFinding, type TextFile } from '#config/finding.ts';
+import { defined } from '#config/text/defined.ts';
 import {
   type KeyPath,
   parseJson,
   readObjectDocuments,
   type StructuredDocument,
-} from '../../../../config/text/document.ts';
-import { splitJsonList } from '../../../../config/text/json-list.ts';
-import type { PlainValue } from '../../../../config/text/plain-value.ts';
-import { withoutPositions } from '../../../../config/text/position.ts';
-import { EXIT, Failure } from '../../../exit.ts';
-import { FieldFault, Fields } from '../../../observe/files/fields.ts';
-import type { ListFile } from '../../../observe/files/list-file.ts';
+} from '#config/text/document.ts';
+import { splitJsonList } from '#config/text/json-list.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
+import { withoutPositions } from '#config/text/position.ts';
 
 /** A document, and its items where they are read one by one. */
 export interface SnapshotDocument {

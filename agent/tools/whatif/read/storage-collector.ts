@@ -1,5 +1,4 @@
-import { quantityToInteger, ZERO } from '../../../../config/numbers/quantity.ts';
-import { podName } from '../../../decide/pods/pod.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
 import type {
   ClusterStorage,
   CsiDriver,
@@ -11,9 +10,10 @@ import type {
   StorageClass,
   VolumeAttachment,
   VolumeProperties,
-} from '../../../model/storage.ts';
-import type { Fields } from '../../../observe/files/fields.ts';
-import { namespacedName, requiredName } from '../../../observe/files/manifest-objects.ts';
+} from '#agent/model/storage.ts';
+import type { Fields } from '#agent/observe/files/fields.ts';
+import { namespacedName, requiredName } from '#agent/observe/files/manifest-objects.ts';
+import { quantityToInteger, ZERO } from '#config/numbers/quantity.ts';
 import { readLabelSelector, readNodeTerms } from './selectors.ts';
 
 /** The API group of each storage kind. */

@@ -1,5 +1,5 @@
-import { podName } from '../../../decide/pods/pod.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../../model/cluster.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { branchesOf, type GroupBranch, pendingOf } from './group/hierarchy.ts';
 import type { FeatureGate, SchedulerRelease } from './preempt/preemption-plan.ts';
 

@@ -1,27 +1,27 @@
-import { type Warning, warning } from '../../../../cgroup/warning.ts';
-import { API_VERSION } from '../../../../config/api-version.ts';
-import { parseTaintAddition, parseTaintRemoval } from '../../../../config/taints/taint.ts';
-import { type Arguments, defineCommand } from '../../../cli/console/command.ts';
-import { POD_OPTIONS } from '../../../cli/options.ts';
-import { optionValue } from '../../../cli/parse-params.ts';
-import { isCordonTaint, taintText } from '../../../decide/taints/taint.ts';
-import { withTolerationWarnings } from '../../../decide/taints/toleration-warnings.ts';
-import { EXIT, type ExitStatus, Failure } from '../../../exit.ts';
-import { nodeObjectOf } from '../../../inputs/machine.ts';
-import type { LoadContext } from '../../../inputs/params.ts';
-import { type Io, reportWarnings, type Screen } from '../../../io.ts';
-import type { NodeObject, Taint } from '../../../model/node.ts';
-import { counted } from '../../../text/human.ts';
-import { visible } from '../../../text/visible.ts';
-import { podsOnNode } from '../../shared/list-pods.ts';
-import { withClusterObjects } from '../../shared/load-node.ts';
+import { type Arguments, defineCommand } from '#agent/cli/console/command.ts';
+import { POD_OPTIONS } from '#agent/cli/options.ts';
+import { optionValue } from '#agent/cli/parse-params.ts';
+import { isCordonTaint, taintText } from '#agent/decide/taints/taint.ts';
+import { withTolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
+import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
+import { nodeObjectOf } from '#agent/inputs/machine.ts';
+import type { LoadContext } from '#agent/inputs/params.ts';
+import { type Io, reportWarnings, type Screen } from '#agent/io.ts';
+import type { NodeObject, Taint } from '#agent/model/node.ts';
+import { counted } from '#agent/text/human.ts';
+import { visible } from '#agent/text/visible.ts';
+import { podsOnNode } from '#agent/tools/shared/list-pods.ts';
+import { withClusterObjects } from '#agent/tools/shared/load-node.ts';
 import {
   CLIENT_CONFIGURATION_OPTIONS,
   CLUSTER_OPTIONS,
   nodeParams,
   OUTPUT_OPTIONS,
-} from '../../shared/options.ts';
-import { drawTable, paragraph, printDocument } from '../../shared/print.ts';
+} from '#agent/tools/shared/options.ts';
+import { drawTable, paragraph, printDocument } from '#agent/tools/shared/print.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { API_VERSION } from '#config/api-version.ts';
+import { parseTaintAddition, parseTaintRemoval } from '#config/taints/taint.ts';
 import { readDevices } from '../read/read-devices.ts';
 import {
   ADMISSION_PLUGINS,

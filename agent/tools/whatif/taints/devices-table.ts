@@ -1,8 +1,8 @@
-import { taintText } from '../../../decide/taints/taint.ts';
-import type { Screen } from '../../../io.ts';
-import type { DeviceName } from '../../../model/device.ts';
-import { truncatedList } from '../../../text/sentences.ts';
-import { drawTable } from '../../shared/print.ts';
+import { taintText } from '#agent/decide/taints/taint.ts';
+import type { Screen } from '#agent/io.ts';
+import type { DeviceName } from '#agent/model/device.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { drawTable } from '#agent/tools/shared/print.ts';
 import { deviceId } from '../rules/fit/devices.ts';
 import type {
   DevicePodEntry,

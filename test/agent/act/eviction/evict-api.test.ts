@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { createApiEvictor } from '../../../../agent/act/eviction/evict-api.ts';
-import type { ApiAnswer } from '../../../../agent/peers/api/api-client.ts';
-import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { BUSY, DYING, GONE, POD, play, TOLD, there } from '../../../fakes/api-server/played-eviction.ts';
+import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
+import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { BUSY, DYING, GONE, POD, play, TOLD, there } from '#test/fakes/api-server/played-eviction.ts';
 import {
   answered,
   noAnswer,
   refusal,
   type ScriptedAnswer,
   ScriptedApi,
-} from '../../../fakes/api-server/scripted-api.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+} from '#test/fakes/api-server/scripted-api.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 
 describe('the API evictor', () => {
   it('names itself', () => {

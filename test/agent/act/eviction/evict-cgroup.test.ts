@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { createCgroupEvictor } from '../../../../agent/act/eviction/evict-cgroup.ts';
-import { dryEvictor } from '../../../../agent/assembly/agent/evictors.ts';
-import type { EvictionOutcome } from '../../../../agent/model/eviction.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import type { CgroupIdentity } from '../../../../agent/ports.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { FakeKernel, type KernelLimits } from '../../../fakes/kernel/fake-kernel.ts';
+import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
+import { dryEvictor } from '#agent/assembly/agent/evictors.ts';
+import type { EvictionOutcome } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { CgroupIdentity } from '#agent/ports.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { FakeKernel, type KernelLimits } from '#test/fakes/kernel/fake-kernel.ts';
 
 const UID = '6a4f2e3b-1c9d-4a5e-8f7b-2d3e4f5a6b7c';
 const POD = `kubepods/burstable/pod${UID}`;

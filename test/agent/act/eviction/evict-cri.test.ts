@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { createCriEvictor } from '../../../../agent/act/eviction/evict-cri.ts';
-import type { EvictionOutcome } from '../../../../agent/model/eviction.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import type { CgroupIdentity } from '../../../../agent/ports.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { FakeRuntime } from '../../../fakes/peers/fake-runtime.ts';
+import { createCriEvictor } from '#agent/act/eviction/evict-cri.ts';
+import type { EvictionOutcome } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { CgroupIdentity } from '#agent/ports.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { FakeRuntime } from '#test/fakes/peers/fake-runtime.ts';
 
 const UID = '6a4f2e3b-1c9d-4a5e-8f7b-2d3e4f5a6b7c';
 const PLACE: CgroupIdentity = { cgroup: `kubepods/burstable/pod${UID}`, inode: 7n };

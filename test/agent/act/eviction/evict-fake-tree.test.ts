@@ -2,18 +2,18 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createCgroupEvictor } from '../../../../agent/act/eviction/evict-cgroup.ts';
-import type { EvictionOutcome } from '../../../../agent/model/eviction.ts';
-import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
-import { withIdentities } from '../../../../agent/observe/pods/fake-identities.ts';
-import { cgroupFiles } from '../../../../agent/tools/demo/cgroup-files.ts';
-import { fakeCgroups } from '../../../../agent/tools/demo/fake-cgroups.ts';
-import { writeFakeNode } from '../../../../agent/tools/demo/fake-node.ts';
-import { controlFiles } from '../../../../cgroup/disk/control-files.ts';
-import { closeMount, type Mount, openMount } from '../../../../cgroup/disk/mount.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { container, podOf } from '../../../fakes/cluster/pods.ts';
-import { TreeKernel } from '../../../fakes/kernel/tree-kernel.ts';
+import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
+import type { EvictionOutcome } from '#agent/model/eviction.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { withIdentities } from '#agent/observe/pods/fake-identities.ts';
+import { cgroupFiles } from '#agent/tools/demo/cgroup-files.ts';
+import { fakeCgroups } from '#agent/tools/demo/fake-cgroups.ts';
+import { writeFakeNode } from '#agent/tools/demo/fake-node.ts';
+import { controlFiles } from '#cgroup/disk/control-files.ts';
+import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
+import { TreeKernel } from '#test/fakes/kernel/tree-kernel.ts';
 
 const LAYOUT = cgroupLayout('systemd', '/');
 const PODS = withIdentities([

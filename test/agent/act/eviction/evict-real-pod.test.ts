@@ -1,17 +1,17 @@
 import { existsSync, rmdirSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createCgroupEvictor } from '../../../../agent/act/eviction/evict-cgroup.ts';
-import { openPodCgroup } from '../../../../agent/act/eviction/pod-cgroup.ts';
-import { hostProcesses } from '../../../../agent/act/eviction/processes.ts';
-import { killPod, thawLeftBehind } from '../../../../agent/act/eviction/terminate.ts';
-import type { EvictionOutcome } from '../../../../agent/model/eviction.ts';
-import { loadNative } from '../../../../agent/native/load-native.ts';
-import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
-import { controlFiles } from '../../../../cgroup/disk/control-files.ts';
-import { closeMount, type Mount, openMount } from '../../../../cgroup/disk/mount.ts';
-import type { CgroupOpenResult, ControlFiles } from '../../../../cgroup/tree/control-port.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { RealCgroups, usableMount } from '../../../fakes/kernel/real-cgroups.ts';
+import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
+import { openPodCgroup } from '#agent/act/eviction/pod-cgroup.ts';
+import { hostProcesses } from '#agent/act/eviction/processes.ts';
+import { killPod, thawLeftBehind } from '#agent/act/eviction/terminate.ts';
+import type { EvictionOutcome } from '#agent/model/eviction.ts';
+import { loadNative } from '#agent/native/load-native.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { controlFiles } from '#cgroup/disk/control-files.ts';
+import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
+import type { CgroupOpenResult, ControlFiles } from '#cgroup/tree/control-port.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { RealCgroups, usableMount } from '#test/fakes/kernel/real-cgroups.ts';
 
 const usable = usableMount();
 if ('whyUnavailable' in usable) {

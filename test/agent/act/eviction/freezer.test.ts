@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { CgroupFreezer } from '../../../../agent/act/eviction/freezer.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { FakeKernel } from '../../../fakes/kernel/fake-kernel.ts';
+import { CgroupFreezer } from '#agent/act/eviction/freezer.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { FakeKernel } from '#test/fakes/kernel/fake-kernel.ts';
 
 const POD = 'kubepods/burstable/podweb';
 

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { FrozenRecords } from '../../../../agent/act/eviction/frozen-records.ts';
+import { FrozenRecords } from '#agent/act/eviction/frozen-records.ts';
 
 /** Version 1, as it is stored. */
 const SAMPLE = '{"schemaVersion":1,"bootId":"boot-1","cgroup":"kubepods/podu1","inode":"9007199254740993"}\n';

@@ -12,10 +12,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { PendingFile, pendingPath } from '../../../../agent/act/eviction/pending-file.ts';
-import { parsePending, printPending } from '../../../../agent/act/eviction/pending-record.ts';
-import type { EvictionCause, PendingEviction } from '../../../../agent/model/eviction.ts';
-import { SIGNALS, type Threshold } from '../../../../config/signal.ts';
+import { PendingFile, pendingPath } from '#agent/act/eviction/pending-file.ts';
+import { parsePending, printPending } from '#agent/act/eviction/pending-record.ts';
+import type { EvictionCause, PendingEviction } from '#agent/model/eviction.ts';
+import { SIGNALS, type Threshold } from '#config/signal.ts';
 
 const THRESHOLD: Threshold = {
   id: 'memory.available hard 100Mi',

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { stopThroughRuntime } from '../../../../agent/act/eviction/runtime-victim.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { FakeRuntime } from '../../../fakes/peers/fake-runtime.ts';
+import { stopThroughRuntime } from '#agent/act/eviction/runtime-victim.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { FakeRuntime } from '#test/fakes/peers/fake-runtime.ts';
 
 let runtime: FakeRuntime;
 

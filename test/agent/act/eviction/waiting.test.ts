@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { Processes, ProcessFacts } from '../../../../agent/act/eviction/processes.ts';
-import { mainProcess, thawLeftBehind } from '../../../../agent/act/eviction/terminate.ts';
-import { waitUntil } from '../../../../agent/act/eviction/wait.ts';
-import { FakeKernel } from '../../../fakes/kernel/fake-kernel.ts';
+import type { Processes, ProcessFacts } from '#agent/act/eviction/processes.ts';
+import { mainProcess, thawLeftBehind } from '#agent/act/eviction/terminate.ts';
+import { waitUntil } from '#agent/act/eviction/wait.ts';
+import { FakeKernel } from '#test/fakes/kernel/fake-kernel.ts';
 
 const NEVER = new AbortController().signal;
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { LimitWrites, type RequestedWrite } from '../../../../agent/act/memory-qos/limit-writes.ts';
-import type { LimitFiles } from '../../../../cgroup/tree/limit-port.ts';
-import type { MemoryFile } from '../../../../cgroup/tree/memory-files.ts';
-import type { Outcome } from '../../../../cgroup/write/apply.ts';
-import { emptyJournal } from '../../../../cgroup/write/journal.ts';
-import { GatedFiles } from '../../../fakes/memory-qos/gated-files.ts';
-import { FakeJournal, FakeLimitFiles } from '../../../fakes/memory-qos/limit-files.ts';
+import { LimitWrites, type RequestedWrite } from '#agent/act/memory-qos/limit-writes.ts';
+import type { LimitFiles } from '#cgroup/tree/limit-port.ts';
+import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
+import type { Outcome } from '#cgroup/write/apply.ts';
+import { emptyJournal } from '#cgroup/write/journal.ts';
+import { GatedFiles } from '#test/fakes/memory-qos/gated-files.ts';
+import { FakeJournal, FakeLimitFiles } from '#test/fakes/memory-qos/limit-files.ts';
 
 const PATIENCE_MS = 40;
 

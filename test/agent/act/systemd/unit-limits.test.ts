@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { restoreJournal } from '../../../../agent/act/memory-qos/restore.ts';
-import { UnitLimits } from '../../../../agent/act/systemd/unit-limits.ts';
-import type { LimitWriter, PinnedLimitTarget } from '../../../../cgroup/tree/limit-port.ts';
-import { applyWrites } from '../../../../cgroup/write/apply.ts';
-import { emptyJournal, type JournalRecord, recordWrites } from '../../../../cgroup/write/journal.ts';
-import type { UnitFailure } from '../../../../cgroup/write/systemd-unit.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { FakeLimitFiles } from '../../../fakes/memory-qos/limit-files.ts';
-import { FakeUnits } from '../../../fakes/systemd/fake-units.ts';
+import { restoreJournal } from '#agent/act/memory-qos/restore.ts';
+import { UnitLimits } from '#agent/act/systemd/unit-limits.ts';
+import type { LimitWriter, PinnedLimitTarget } from '#cgroup/tree/limit-port.ts';
+import { applyWrites } from '#cgroup/write/apply.ts';
+import { emptyJournal, type JournalRecord, recordWrites } from '#cgroup/write/journal.ts';
+import type { UnitFailure } from '#cgroup/write/systemd-unit.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { FakeLimitFiles } from '#test/fakes/memory-qos/limit-files.ts';
+import { FakeUnits } from '#test/fakes/systemd/fake-units.ts';
 
 const SLICE = 'kubepods.slice/kubepods-pod1.slice';
 const UNIT = 'kubepods-pod1.slice';

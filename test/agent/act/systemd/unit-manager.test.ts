@@ -1,9 +1,9 @@
 import { Message, Variant } from '@jellybrick/dbus-next';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { SystemBus } from '../../../../agent/act/systemd/system-bus.ts';
-import { polkitSupport, systemdVersion, unitManager } from '../../../../agent/act/systemd/unit-manager.ts';
-import { FakeSystemd, RunningBus } from '../../../fakes/systemd/message-bus.ts';
-import { lacking } from '../../../package/support/tools.ts';
+import { SystemBus } from '#agent/act/systemd/system-bus.ts';
+import { polkitSupport, systemdVersion, unitManager } from '#agent/act/systemd/unit-manager.ts';
+import { FakeSystemd, RunningBus } from '#test/fakes/systemd/message-bus.ts';
+import { lacking } from '#test/package/support/tools.ts';
 
 const INFINITY = 18446744073709551615n;
 const POD = 'kubepods-pod1.slice';

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { desiredLimits } from '../../../../agent/assembly/agent/desired-limits.ts';
-import { desiredValues } from '../../../../agent/decide/memory-qos/node-plan.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { readCgroupSnapshot } from '../../../../cgroup/tree/snapshot.ts';
-import { container, podOf } from '../../../fakes/cluster/pods.ts';
-import { podList, policies, treeOf } from '../../../fakes/memory-qos/planned-nodes.ts';
-import { planInputs } from '../../../fakes/memory-qos/planning.ts';
+import { desiredLimits } from '#agent/assembly/agent/desired-limits.ts';
+import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
+import { podList, policies, treeOf } from '#test/fakes/memory-qos/planned-nodes.ts';
+import { planInputs } from '#test/fakes/memory-qos/planning.ts';
 
 const { layout } = planInputs([]);
 

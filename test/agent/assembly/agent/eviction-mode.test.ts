@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { EvictionModeReporter } from '../../../../agent/assembly/agent/eviction-mode.ts';
-import { dryEvictor } from '../../../../agent/assembly/agent/evictors.ts';
-import { evictionPolicy } from '../../../../agent/decide/eviction/state/policy.ts';
-import type { AgentEvent, AgentMode, ReportedEvictionMode } from '../../../../agent/model/agent-event.ts';
-import { EventReporter } from '../../../../agent/run/event-reporter.ts';
-import type { EvictionRules } from '../../../../agent/run/eviction/rules.ts';
-import { readKubeletConfiguration } from '../../../../config/kubelet/read.ts';
-import { readNodeQosConfiguration } from '../../../../config/nodeqos/read.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { EvictionModeReporter } from '#agent/assembly/agent/eviction-mode.ts';
+import { dryEvictor } from '#agent/assembly/agent/evictors.ts';
+import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import type { AgentEvent, AgentMode, ReportedEvictionMode } from '#agent/model/agent-event.ts';
+import { EventReporter } from '#agent/run/event-reporter.ts';
+import type { EvictionRules } from '#agent/run/eviction/rules.ts';
+import { readKubeletConfiguration } from '#config/kubelet/read.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 
 const DRY = { evictions: 'dry', because: 'a kubelet runs here' } as const;
 const ON = { evictions: 'on' } as const;

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import type { AgentInputs } from '../../../../agent/assembly/agent/inputs.ts';
-import { NodeWatch } from '../../../../agent/assembly/agent/node-watch.ts';
-import type { ApiAnswer } from '../../../../agent/peers/api/api-client.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import type { AgentInputs } from '#agent/assembly/agent/inputs.ts';
+import { NodeWatch } from '#agent/assembly/agent/node-watch.ts';
+import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const node = (allocatable: string, heartbeat: string): ApiAnswer => ({
   status: 200,

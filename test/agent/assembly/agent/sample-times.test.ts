@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SampleTimes } from '../../../../agent/assembly/agent/sample-times.ts';
-import type { Readings } from '../../../../agent/model/node.ts';
+import { SampleTimes } from '#agent/assembly/agent/sample-times.ts';
+import type { Readings } from '#agent/model/node.ts';
 
 const READING = { available: 1n, capacity: 2n, source: 'node.memory of the summary' };
 

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { savedSummary } from '../../../../agent/assembly/agent/summary-reader.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { savedSummary } from '#agent/assembly/agent/summary-reader.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 
 it('keeps the summary before while its file is rewritten in place, for two seconds at most', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'nodeqos-summary-'));

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { rehearseEviction } from '../../../../agent/assembly/agent/warm-up.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { policyOf } from '../../../fakes/eviction/policy.ts';
+import { rehearseEviction } from '#agent/assembly/agent/warm-up.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
 
 it('the rehearsal runs an eviction to its end without waiting, whatever thresholds are configured', async () => {
   const written = await rehearseEviction(policyOf([]), new FakeClock());

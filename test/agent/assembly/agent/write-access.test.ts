@@ -1,12 +1,12 @@
 import { existsSync, rmSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { NodeWriteAccess } from '../../../../agent/assembly/agent/write-access.ts';
-import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
-import { openRoot } from '../../../../agent/observe/node/root.ts';
-import { EventReporter } from '../../../../agent/run/event-reporter.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
-import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
+import { NodeWriteAccess } from '#agent/assembly/agent/write-access.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
+import { openRoot } from '#agent/observe/node/root.ts';
+import { EventReporter } from '#agent/run/event-reporter.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
 
 let node: NodeFolder;
 let hold: NodeWriteAccess | undefined;

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { desiredLimits } from '../../../../agent/assembly/agent/desired-limits.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { OVERRIDES_SCHEMA, overrideSettings } from '../../../../config/nodeqos/overrides.ts';
-import type { MemoryQosPolicy } from '../../../../config/policy.ts';
-import { container, podOf } from '../../../fakes/cluster/pods.ts';
-import { treeOf } from '../../../fakes/memory-qos/planned-nodes.ts';
-import { POLICY, planInputs, planOn } from '../../../fakes/memory-qos/planning.ts';
+import { desiredLimits } from '#agent/assembly/agent/desired-limits.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { OVERRIDES_SCHEMA, overrideSettings } from '#config/nodeqos/overrides.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
+import { treeOf } from '#test/fakes/memory-qos/planned-nodes.ts';
+import { POLICY, planInputs, planOn } from '#test/fakes/memory-qos/planning.ts';
 
 const MIB = 2 ** 20;
 const { layout } = planInputs([]);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { isAtRest } from '../../../../agent/assembly/memory-qos/rest.ts';
-import { MIB } from '../../../../config/numbers/bytes.ts';
+import { isAtRest } from '#agent/assembly/memory-qos/rest.ts';
+import { MIB } from '#config/numbers/bytes.ts';
 
 const BEFORE = {
   currentBytes: 10_000n * MIB,

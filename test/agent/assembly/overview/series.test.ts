@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { OverviewSeries } from '../../../../agent/assembly/overview/series.ts';
-import { HARD, overviewInputs } from '../../../fakes/eviction/overview.ts';
-import { policyOf } from '../../../fakes/eviction/policy.ts';
-import { used } from '../../../fakes/eviction/ranking.ts';
+import { OverviewSeries } from '#agent/assembly/overview/series.ts';
+import { HARD, overviewInputs } from '#test/fakes/eviction/overview.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { used } from '#test/fakes/eviction/ranking.ts';
 
 const NO_FILES = { node: {}, auditFile: undefined } as Parameters<OverviewSeries['next']>[1];
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { inSpareTime } from '../../../../agent/assembly/overview/agent-view.ts';
+import { inSpareTime } from '#agent/assembly/overview/agent-view.ts';
 
 /** Work of 100 steps of a millisecond each, on a clock that only it and its sleeps advance. */
 function setUp(isBusyAt: (nowMs: number) => boolean = () => false) {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Io } from '../../../../agent/io.ts';
-import { visible } from '../../../../agent/text/visible.ts';
-import { drawTable, printDocument } from '../../../../agent/tools/shared/print.ts';
+import type { Io } from '#agent/io.ts';
+import { visible } from '#agent/text/visible.ts';
+import { drawTable, printDocument } from '#agent/tools/shared/print.ts';
 
 class Collected implements Io {
   text = '';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { Progress } from '../../../../agent/tools/shared/progress.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import { Progress } from '#agent/tools/shared/progress.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 class TerminalIo extends RecordingIo {
   readonly isErrTerminal = true;

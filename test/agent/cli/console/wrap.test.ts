@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { wrapText } from '../../../../agent/tools/shared/wrap-text.ts';
+import { wrapText } from '#agent/tools/shared/wrap-text.ts';
 
 describe('wrapping', () => {
   it.each<[string, number, number, string]>([

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { yamlText } from '../../../../agent/tools/shared/yaml-text.ts';
+import { yamlText } from '#agent/tools/shared/yaml-text.ts';
 
 describe('YAML output', () => {
   it.each([

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { graceSeconds, IMMEDIATE_GRACE_SECONDS } from '../../../../agent/decide/eviction/grace.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { hard, soft } from '../../../fakes/eviction/eviction.ts';
+import { graceSeconds, IMMEDIATE_GRACE_SECONDS } from '#agent/decide/eviction/grace.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { hard, soft } from '#test/fakes/eviction/eviction.ts';
 
 const SOFT = soft('memory.available', '1Gi', 60);
 

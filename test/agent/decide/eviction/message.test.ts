@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { evictionMessage } from '../../../../agent/decide/eviction/message.ts';
-import type { PodUsage } from '../../../../agent/model/pod.ts';
-import type { Threshold } from '../../../../config/signal.ts';
-import { container, podOf } from '../../../fakes/cluster/pods.ts';
-import { amount, hard, soft } from '../../../fakes/eviction/eviction.ts';
+import { evictionMessage } from '#agent/decide/eviction/message.ts';
+import type { PodUsage } from '#agent/model/pod.ts';
+import type { Threshold } from '#config/signal.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
+import { amount, hard, soft } from '#test/fakes/eviction/eviction.ts';
 
 const PLAIN = podOf({ name: 'plain' });
 

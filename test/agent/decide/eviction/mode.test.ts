@@ -5,8 +5,8 @@ import {
   type EvictionMode,
   type EvictionModeInputs,
   evictionMode,
-} from '../../../../agent/decide/eviction/mode.ts';
-import type { NodeQosSettings } from '../../../../config/nodeqos/settings.ts';
+} from '#agent/decide/eviction/mode.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 
 const KUBELET = 'process 812 is a kubelet';
 

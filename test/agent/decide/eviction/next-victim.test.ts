@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { hard, Story } from '../../../fakes/eviction/eviction.ts';
-import { policyOf } from '../../../fakes/eviction/policy.ts';
-import { memoryPod, type UsedPod, used } from '../../../fakes/eviction/ranking.ts';
+import { hard, Story } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { memoryPod, type UsedPod, used } from '#test/fakes/eviction/ranking.ts';
 
 const DATABASE = memoryPod('database', 300, { memory: '400Mi' });
 

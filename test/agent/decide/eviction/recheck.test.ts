@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { neededUsage } from '../../../../agent/decide/eviction/decide.ts';
-import { recheckEviction } from '../../../../agent/decide/eviction/recheck.ts';
-import { freshReadings } from '../../../../agent/decide/eviction/signals/plausibility.ts';
-import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
-import type { Readings } from '../../../../agent/model/node.ts';
-import { container } from '../../../fakes/cluster/pods.ts';
-import { type Available, hard, readingsOf, Story, soft } from '../../../fakes/eviction/eviction.ts';
-import { policyOf } from '../../../fakes/eviction/policy.ts';
-import { GI, memoryPod, used } from '../../../fakes/eviction/ranking.ts';
+import { neededUsage } from '#agent/decide/eviction/decide.ts';
+import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
+import { freshReadings } from '#agent/decide/eviction/signals/plausibility.ts';
+import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import type { Readings } from '#agent/model/node.ts';
+import { container } from '#test/fakes/cluster/pods.ts';
+import { type Available, hard, readingsOf, Story, soft } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { GI, memoryPod, used } from '#test/fakes/eviction/ranking.ts';
 
 const A = memoryPod('a', 500);
 const B = memoryPod('b', 400);

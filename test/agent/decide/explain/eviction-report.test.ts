@@ -2,16 +2,16 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { type EvictionReport, evictionReport } from '../../../../agent/decide/explain/eviction-report.ts';
-import { noExecuteOutcome } from '../../../../agent/decide/taints/tolerations.ts';
-import type { EvictionOrder, EvictionOutcome } from '../../../../agent/model/eviction.ts';
-import { recordedEviction } from '../../../../agent/observe/audit/eviction-record.ts';
-import { auditRecord } from '../../../../agent/report/audit/audit-record.ts';
-import { reportHtml } from '../../../../agent/report/owner/report-html.ts';
-import { reportText } from '../../../../agent/report/owner/report-text.ts';
-import { SIGNALS, type Signal } from '../../../../config/signal.ts';
-import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { hard } from '../../../fakes/eviction/eviction.ts';
+import { type EvictionReport, evictionReport } from '#agent/decide/explain/eviction-report.ts';
+import { noExecuteOutcome } from '#agent/decide/taints/tolerations.ts';
+import type { EvictionOrder, EvictionOutcome } from '#agent/model/eviction.ts';
+import { recordedEviction } from '#agent/observe/audit/eviction-record.ts';
+import { auditRecord } from '#agent/report/audit/audit-record.ts';
+import { reportHtml } from '#agent/report/owner/report-html.ts';
+import { reportText } from '#agent/report/owner/report-text.ts';
+import { SIGNALS, type Signal } from '#config/signal.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { hard } from '#test/fakes/eviction/eviction.ts';
 import {
   GI,
   MI,
@@ -20,8 +20,8 @@ import {
   rankOf,
   type UsedPod,
   used,
-} from '../../../fakes/eviction/ranking.ts';
-import { evictionOrder, WALL_MS } from '../../../fakes/program/tick-records.ts';
+} from '#test/fakes/eviction/ranking.ts';
+import { evictionOrder, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 function reportOf(
   order: Partial<EvictionOrder>,

@@ -5,11 +5,11 @@ import {
   explanationSections,
   type PodFacts,
   type QueuePosition,
-} from '../../../../agent/tools/inspect/explain/rules/explain.ts';
-import type { PodEntry } from '../../../../agent/tools/limits/pod-entry.rules.ts';
-import { podTaintEntry } from '../../../../agent/tools/whatif/rules/taints/taint-match.ts';
-import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+} from '#agent/tools/inspect/explain/rules/explain.ts';
+import type { PodEntry } from '#agent/tools/limits/pod-entry.rules.ts';
+import { podTaintEntry } from '#agent/tools/whatif/rules/taints/taint-match.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 const POD: PodEntry = {
   namespace: 'shop',

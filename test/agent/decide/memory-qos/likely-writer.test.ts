@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { likelyResetter, likelyWriter } from '../../../../agent/decide/memory-qos/likely-writer.ts';
+import { likelyResetter, likelyWriter } from '#agent/decide/memory-qos/likely-writer.ts';
 
 it.each([
   {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { podEntry } from '../../../../agent/tools/limits/pod-entry.rules.ts';
-import type { PlainRecord, PlainValue } from '../../../../config/text/plain-value.ts';
-import { container, podOf, sidecar } from '../../../fakes/cluster/pods.ts';
+import { podEntry } from '#agent/tools/limits/pod-entry.rules.ts';
+import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
+import { container, podOf, sidecar } from '#test/fakes/cluster/pods.ts';
 
 /** A container by its memory; cpu makes no difference where it is not said. */
 function memory(requests: PlainValue | undefined, limits?: PlainValue): PlainValue {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { unlistedSums } from '../../../../agent/decide/memory-qos/plan-warnings.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
+import { unlistedSums } from '#agent/decide/memory-qos/plan-warnings.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
 
 const LAYOUT = cgroupLayout('cgroupfs', '/');
 const TIERED = { memoryReservationPolicy: 'TieredReservation' } as const;

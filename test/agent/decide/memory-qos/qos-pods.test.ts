@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { qosPods } from '../../../../agent/decide/memory-qos/qos-pods.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { readCgroupSnapshot } from '../../../../cgroup/tree/snapshot.ts';
-import type { CgroupDriver } from '../../../../config/kubelet/settings.ts';
-import { cgroupTree, type FakeCgroup, type FakeTree } from '../../../fakes/files/tree.ts';
-import { podOf } from '../../../fakes/memory-qos/planning.ts';
+import { qosPods } from '#agent/decide/memory-qos/qos-pods.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import type { CgroupDriver } from '#config/kubelet/settings.ts';
+import { cgroupTree, type FakeCgroup, type FakeTree } from '#test/fakes/files/tree.ts';
+import { podOf } from '#test/fakes/memory-qos/planning.ts';
 
 const ID = 'ab12';
 

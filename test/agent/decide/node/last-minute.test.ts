@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { oomText } from '../../../../agent/decide/explain/oom-figures.ts';
-import { grownPods, withOomFigures } from '../../../../agent/decide/node/last-minute.ts';
-import { overviewContainers } from '../../../../agent/decide/overview/containers.ts';
-import type { OomKill } from '../../../../agent/model/agent-event.ts';
-import { oomKillEvent } from '../../../../agent/report/cluster/event-content.ts';
-import { watchedContainer } from '../../../fakes/node/watched-container.ts';
+import { oomText } from '#agent/decide/explain/oom-figures.ts';
+import { grownPods, withOomFigures } from '#agent/decide/node/last-minute.ts';
+import { overviewContainers } from '#agent/decide/overview/containers.ts';
+import type { OomKill } from '#agent/model/agent-event.ts';
+import { oomKillEvent } from '#agent/report/cluster/event-content.ts';
+import { watchedContainer } from '#test/fakes/node/watched-container.ts';
 
 const MI = 1n << 20n;
 const holding = (mib: bigint) => ({ anonBytes: mib * MI, currentBytes: mib * MI });

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { foreignStatistics, nodeNameOf } from '../../../../agent/decide/node/node-name.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+import { foreignStatistics, nodeNameOf } from '#agent/decide/node/node-name.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 const hostname = 'Worker-1.Example.COM';
 

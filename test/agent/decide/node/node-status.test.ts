@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { ReportedAgentState, ReportedThreshold } from '../../../../agent/model/agent-state.ts';
-import type { Readings } from '../../../../agent/model/node.ts';
-import { nodeStatus, withAgentState } from '../../../../agent/tools/inspect/status/status.rules.ts';
-import type { Threshold } from '../../../../config/signal.ts';
+import type { ReportedAgentState, ReportedThreshold } from '#agent/model/agent-state.ts';
+import type { Readings } from '#agent/model/node.ts';
+import { nodeStatus, withAgentState } from '#agent/tools/inspect/status/status.rules.ts';
+import type { Threshold } from '#config/signal.ts';
 
 const READINGS: Readings = new Map([
   ['pid.available', { available: 5n, capacity: 10n, source: 'p', atMs: 3 }],

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { qosPods } from '../../../../agent/decide/memory-qos/qos-pods.ts';
-import { annotationWarnings } from '../../../../agent/decide/overrides/warnings.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { readPod } from '../../../../agent/observe/pods/podspec.ts';
-import { podDocument } from '../../../../agent/report/trace/pod-document.ts';
-import { desiredMemoryQos } from '../../../../cgroup/memory-qos/desired.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { OVERRIDES_SCHEMA, overrideSettings, PERMISSIONS } from '../../../../config/nodeqos/overrides.ts';
-import type { MemoryQosPolicy } from '../../../../config/policy.ts';
-import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { container, podOf } from '../../../fakes/cluster/pods.ts';
-import { type RankingRules, rankPods, rules as rulesOf } from '../../../fakes/eviction/ranking.ts';
+import { qosPods } from '#agent/decide/memory-qos/qos-pods.ts';
+import { annotationWarnings } from '#agent/decide/overrides/warnings.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readPod } from '#agent/observe/pods/podspec.ts';
+import { podDocument } from '#agent/report/trace/pod-document.ts';
+import { desiredMemoryQos } from '#cgroup/memory-qos/desired.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { OVERRIDES_SCHEMA, overrideSettings, PERMISSIONS } from '#config/nodeqos/overrides.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
+import { type RankingRules, rankPods, rules as rulesOf } from '#test/fakes/eviction/ranking.ts';
 
 const MIB = 1n << 20n;
 const APP = container('app', { memory: '100Mi' }, { memory: '500Mi' });

@@ -1,15 +1,15 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { decideEviction } from '../../../../agent/decide/eviction/decide.ts';
-import { type EvictionState, INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
-import { nodeOverview, overviewSample } from '../../../../agent/decide/overview/overview.ts';
-import { changePerMinute, type Sample, withOverviewSample } from '../../../../agent/decide/overview/rates.ts';
-import { podName } from '../../../../agent/decide/pods/pod.ts';
-import { derivedThresholds } from '../../../../config/eviction/derived.ts';
-import { hard, Story } from '../../../fakes/eviction/eviction.ts';
-import { ENFORCING, HARD, overviewInputs, SOFT } from '../../../fakes/eviction/overview.ts';
-import { policyOf } from '../../../fakes/eviction/policy.ts';
-import { MI, memoryPod, type UsedPod } from '../../../fakes/eviction/ranking.ts';
+import { decideEviction } from '#agent/decide/eviction/decide.ts';
+import { type EvictionState, INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import { nodeOverview, overviewSample } from '#agent/decide/overview/overview.ts';
+import { changePerMinute, type Sample, withOverviewSample } from '#agent/decide/overview/rates.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { derivedThresholds } from '#config/eviction/derived.ts';
+import { hard, Story } from '#test/fakes/eviction/eviction.ts';
+import { ENFORCING, HARD, overviewInputs, SOFT } from '#test/fakes/eviction/overview.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { MI, memoryPod, type UsedPod } from '#test/fakes/eviction/ranking.ts';
 
 const pod = (name: string, usageMi: number, priority = 0): UsedPod =>
   memoryPod(name, usageMi, { memory: '100Mi', priority });

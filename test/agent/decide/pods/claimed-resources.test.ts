@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
-import { withStatusLimits } from '../../../../agent/decide/memory-qos/limits-in-force.ts';
-import { asAllocated } from '../../../../agent/decide/pods/allocated.ts';
+import { withStatusLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
+import { asAllocated } from '#agent/decide/pods/allocated.ts';
 import {
   memoryLimitBytes,
   memoryRequestBytes,
   podMemoryLimitBytes,
   podMemoryRequestBytes,
   rankingRequest,
-} from '../../../../agent/decide/pods/resources.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { podDocument } from '../../../../agent/report/trace/pod-document.ts';
-import { reservedAtKubelet, reservedRequest } from '../../../../agent/tools/whatif/rules/fit/load.ts';
-import { quantityToInteger } from '../../../../config/numbers/quantity.ts';
-import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { podOf } from '../../../fakes/memory-qos/planning.ts';
+} from '#agent/decide/pods/resources.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { podDocument } from '#agent/report/trace/pod-document.ts';
+import { reservedAtKubelet, reservedRequest } from '#agent/tools/whatif/rules/fit/load.ts';
+import { quantityToInteger } from '#config/numbers/quantity.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { podOf } from '#test/fakes/memory-qos/planning.ts';
 
 const memory = (mib: number): PlainRecord => ({ memory: `${mib}Mi` });
 const mib = (bytes: bigint | null): number | null => (bytes === null ? null : Number(bytes >> 20n));

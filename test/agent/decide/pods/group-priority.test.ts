@@ -5,12 +5,12 @@ import {
   rankingPriority,
   resolvedGroup,
   withGroupPriority,
-} from '../../../../agent/decide/pods/group-priority.ts';
-import { GroupTree } from '../../../../agent/decide/pods/group-tree.ts';
-import type { CompositePodGroup, PodGroup } from '../../../../agent/model/cluster.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { memoryPod, rankOf } from '../../../fakes/eviction/ranking.ts';
+} from '#agent/decide/pods/group-priority.ts';
+import { GroupTree } from '#agent/decide/pods/group-tree.ts';
+import type { CompositePodGroup, PodGroup } from '#agent/model/cluster.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { memoryPod, rankOf } from '#test/fakes/eviction/ranking.ts';
 
 const group = (stated: Partial<PodGroup>): PodGroup => ({
   kind: 'PodGroup',

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { runningPodsOnly } from '../../../../agent/decide/pods/list-coverage.ts';
-import type { Observation } from '../../../../agent/model/observation.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+import { runningPodsOnly } from '#agent/decide/pods/list-coverage.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 const A = podOf({ name: 'a', metadata: { uid: 'uid-a' } });
 const B = podOf({ name: 'b', metadata: { uid: 'uid-b' } });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { oomScoreAdj } from '../../../../agent/tools/limits/oom-score.rules.ts';
-import { container, type PodParts, podOf, sidecar } from '../../../fakes/cluster/pods.ts';
+import { oomScoreAdj } from '#agent/tools/limits/oom-score.rules.ts';
+import { container, type PodParts, podOf, sidecar } from '#test/fakes/cluster/pods.ts';
 
 const MI = 1024n * 1024n;
 const GI = 1024n * MI;

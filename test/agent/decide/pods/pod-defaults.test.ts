@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { withDefaults } from '../../../../agent/decide/pods/pod-defaults.ts';
-import type { Pod, Resources } from '../../../../agent/model/pod.ts';
-import { formatQuantity } from '../../../../config/numbers/quantity.ts';
-import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { container, podOf, sidecar } from '../../../fakes/cluster/pods.ts';
+import { withDefaults } from '#agent/decide/pods/pod-defaults.ts';
+import type { Pod, Resources } from '#agent/model/pod.ts';
+import { formatQuantity } from '#config/numbers/quantity.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { container, podOf, sidecar } from '#test/fakes/cluster/pods.ts';
 
 function texts(resources: Resources | undefined): Record<string, string> | undefined {
   return resources === undefined

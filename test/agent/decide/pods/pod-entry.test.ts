@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { podEntry } from '../../../../agent/tools/limits/pod-entry.rules.ts';
-import { container, podOf, sidecar } from '../../../fakes/cluster/pods.ts';
+import { podEntry } from '#agent/tools/limits/pod-entry.rules.ts';
+import { container, podOf, sidecar } from '#test/fakes/cluster/pods.ts';
 
 const GI = 1024n ** 3n;
 

@@ -1,15 +1,15 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isCritical, isFinished, isStaticOrMirror, podName } from '../../../../agent/decide/pods/pod.ts';
+import { isCritical, isFinished, isStaticOrMirror, podName } from '#agent/decide/pods/pod.ts';
 import {
   distinctPods,
   otherNodeWarning,
   podsNamingNode,
   podsOfNode,
   podWarnings,
-} from '../../../../agent/decide/pods/pods-of-node.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { container, podOf } from '../../../fakes/cluster/pods.ts';
+} from '#agent/decide/pods/pods-of-node.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
 
 const HASH = '0123456789abcdef0123456789abcdef';
 const SOURCE = 'kubernetes.io/config.source';

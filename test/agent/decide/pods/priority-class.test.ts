@@ -6,8 +6,8 @@ import {
   priorityClassRefusal,
   priorityClassUpdateRefusal,
   SYSTEM_CLASSES,
-} from '../../../../agent/decide/pods/priority-class.ts';
-import type { PriorityClass } from '../../../../agent/model/cluster.ts';
+} from '#agent/decide/pods/priority-class.ts';
+import type { PriorityClass } from '#agent/model/cluster.ts';
 
 function classOf(parts: Partial<PriorityClass> = {}): PriorityClass {
   return { name: 'a', value: 5, globalDefault: false, ...parts };

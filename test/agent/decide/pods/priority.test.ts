@@ -7,10 +7,10 @@ import {
   resolvePriority,
   type StatedPriority,
   shutdownGraceSeconds,
-} from '../../../../agent/decide/pods/priority.ts';
-import { SYSTEM_CLASSES } from '../../../../agent/decide/pods/priority-class.ts';
-import type { PriorityClass } from '../../../../agent/model/cluster.ts';
-import type { ShutdownGrace } from '../../../../config/kubelet/settings.ts';
+} from '#agent/decide/pods/priority.ts';
+import { SYSTEM_CLASSES } from '#agent/decide/pods/priority-class.ts';
+import type { PriorityClass } from '#agent/model/cluster.ts';
+import type { ShutdownGrace } from '#config/kubelet/settings.ts';
 
 function classOf(name: string, value: number, more: Partial<PriorityClass> = {}): PriorityClass {
   return { name, value, globalDefault: false, ...more };

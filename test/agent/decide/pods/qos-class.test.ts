@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { computeQosClass, qosClassInForce } from '../../../../agent/decide/pods/qos-class.ts';
-import { container, type PodParts, podOf, sidecar } from '../../../fakes/cluster/pods.ts';
+import { computeQosClass, qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import { container, type PodParts, podOf, sidecar } from '#test/fakes/cluster/pods.ts';
 
 const GUARANTEED = { cpu: '100m', memory: '256Mi' };
 

@@ -1,11 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import {
-  isPodLevelResource,
-  podMemoryRequestBytes,
-  rankingRequest,
-} from '../../../../agent/decide/pods/resources.ts';
-import { quantityToInteger } from '../../../../config/numbers/quantity.ts';
-import { container, type PodParts, podOf } from '../../../fakes/cluster/pods.ts';
+import { isPodLevelResource, podMemoryRequestBytes, rankingRequest } from '#agent/decide/pods/resources.ts';
+import { quantityToInteger } from '#config/numbers/quantity.ts';
+import { container, type PodParts, podOf } from '#test/fakes/cluster/pods.ts';
 
 const MI = 1024n * 1024n;
 const GI = 1024n * MI;

@@ -7,10 +7,10 @@ import {
   podMemoryLimitBytes,
   podMemoryRequestBytes,
   podRequest,
-} from '../../../../agent/decide/pods/resources.ts';
-import { quantityToInteger, quantityToMilli } from '../../../../config/numbers/quantity.ts';
-import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { container, type PodParts, podOf, sidecar } from '../../../fakes/cluster/pods.ts';
+} from '#agent/decide/pods/resources.ts';
+import { quantityToInteger, quantityToMilli } from '#config/numbers/quantity.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { container, type PodParts, podOf, sidecar } from '#test/fakes/cluster/pods.ts';
 
 const MI = 1024n * 1024n;
 const GI = 1024n * MI;

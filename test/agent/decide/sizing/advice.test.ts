@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { workloadContainer } from '../../../../agent/decide/sizing/workload.ts';
-import type { ContainerHistory } from '../../../../agent/model/sizing.ts';
-import { acrossNodes, adviceReport } from '../../../../agent/tools/advise/rules/advice.ts';
-import { containerAdvice } from '../../../../agent/tools/advise/rules/container-advice.ts';
-import { pasteOf } from '../../../../agent/tools/advise/rules/paste.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { HOSTILE_NAMES } from '../../../fakes/program/hostile-names.ts';
+import { workloadContainer } from '#agent/decide/sizing/workload.ts';
+import type { ContainerHistory } from '#agent/model/sizing.ts';
+import { acrossNodes, adviceReport } from '#agent/tools/advise/rules/advice.ts';
+import { containerAdvice } from '#agent/tools/advise/rules/container-advice.ts';
+import { pasteOf } from '#agent/tools/advise/rules/paste.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { HOSTILE_NAMES } from '#test/fakes/program/hostile-names.ts';
 
 const DAY_MS = 86_400_000;
 const mi = (count: number) => BigInt(count) << 20n;

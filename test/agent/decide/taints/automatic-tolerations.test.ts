@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Toleration } from '../../../../agent/model/pod.ts';
+import type { Toleration } from '#agent/model/pod.ts';
 import {
   withAutomaticTolerations,
   withDaemonTolerations,
   withDefaultSeconds,
-} from '../../../../agent/tools/whatif/rules/taints/automatic-tolerations.ts';
-import { podTaintEntry } from '../../../../agent/tools/whatif/rules/taints/taint-match.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+} from '#agent/tools/whatif/rules/taints/automatic-tolerations.ts';
+import { podTaintEntry } from '#agent/tools/whatif/rules/taints/taint-match.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 const tol = (key: string, effect = '', more: Partial<Toleration> = {}): Toleration => ({
   key: key === '' ? '' : `node.kubernetes.io/${key}`,

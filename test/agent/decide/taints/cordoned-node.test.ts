@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { taintText } from '../../../../agent/decide/taints/taint.ts';
-import { readNodeObject, readNodeText } from '../../../../agent/observe/manifests/node-object.ts';
-import { podOfDocument } from '../../../../agent/observe/pods/pod-documents.ts';
-import { nodeText } from '../../../../agent/tools/capture/capture-node.ts';
-import { taintReport } from '../../../../agent/tools/whatif/rules/taints/taint-report.ts';
+import { taintText } from '#agent/decide/taints/taint.ts';
+import { readNodeObject, readNodeText } from '#agent/observe/manifests/node-object.ts';
+import { podOfDocument } from '#agent/observe/pods/pod-documents.ts';
+import { nodeText } from '#agent/tools/capture/capture-node.ts';
+import { taintReport } from '#agent/tools/whatif/rules/taints/taint-report.ts';
 
 const KEY = 'node.kubernetes.io/unschedulable';
 const CORDON = { key: KEY, value: '', effect: 'NoSchedule' };

@@ -6,10 +6,10 @@ import type {
   DeviceSnapshot,
   DeviceTaint,
   ResourceClaim,
-} from '../../../../agent/model/device.ts';
-import type { Pod, Toleration } from '../../../../agent/model/pod.ts';
-import { deviceReport } from '../../../../agent/tools/whatif/rules/taints/device-report.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+} from '#agent/model/device.ts';
+import type { Pod, Toleration } from '#agent/model/pod.ts';
+import { deviceReport } from '#agent/tools/whatif/rules/taints/device-report.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 const name = (device: string) => ({ driver: 'gpu', pool: 'p', device });
 const BROKEN: DeviceTaint = {

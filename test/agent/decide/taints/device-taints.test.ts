@@ -1,11 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type {
-  DeviceName,
-  DeviceTaint,
-  DeviceTaintEffect,
-  DeviceTaintRule,
-} from '../../../../agent/model/device.ts';
-import type { Toleration } from '../../../../agent/model/pod.ts';
+import type { DeviceName, DeviceTaint, DeviceTaintEffect, DeviceTaintRule } from '#agent/model/device.ts';
+import type { Toleration } from '#agent/model/pod.ts';
 import {
   claimEviction,
   type DeviceEviction,
@@ -16,7 +11,7 @@ import {
   taintsOfDevice,
   toleratesDevice,
   untoleratedOfDevice,
-} from '../../../../agent/tools/whatif/rules/taints/device-taints.ts';
+} from '#agent/tools/whatif/rules/taints/device-taints.ts';
 
 const GPU: DeviceName = { driver: 'gpu.example.com', pool: 'n1', device: 'gpu-0' };
 const taint = (effect: DeviceTaintEffect, more: Partial<DeviceTaint> = {}): DeviceTaint => ({

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { taintText } from '../../../../agent/decide/taints/taint.ts';
-import type { Taint } from '../../../../agent/model/node.ts';
-import { expectedTaints, taintDrift } from '../../../../agent/tools/whatif/rules/taints/expected-taints.ts';
+import { taintText } from '#agent/decide/taints/taint.ts';
+import type { Taint } from '#agent/model/node.ts';
+import { expectedTaints, taintDrift } from '#agent/tools/whatif/rules/taints/expected-taints.ts';
 
 /** `Ready=False` as a condition. */
 const condition = (text: string) => {

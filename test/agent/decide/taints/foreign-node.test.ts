@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { taintsOfAnotherNode } from '../../../../agent/decide/taints/known-taints.ts';
+import { taintsOfAnotherNode } from '#agent/decide/taints/known-taints.ts';
 
 const READ = { name: 'n1', file: '/etc/nodeqos/node.yaml' };
 const on = (nodeName?: string): { readonly nodeName?: string } =>

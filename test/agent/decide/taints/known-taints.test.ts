@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { knownTaints } from '../../../../agent/decide/taints/known-taints.ts';
+import { knownTaints } from '#agent/decide/taints/known-taints.ts';
 
 const TAINTS = [{ key: 'a', value: '', effect: 'NoExecute' }] as const;
 const NODE = { name: 'n1', file: 'node.json' };

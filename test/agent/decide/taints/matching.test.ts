@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { tolerates } from '../../../../agent/decide/taints/tolerations.ts';
-import type { Taint } from '../../../../agent/model/node.ts';
-import type { Toleration } from '../../../../agent/model/pod.ts';
+import { tolerates } from '#agent/decide/taints/tolerations.ts';
+import type { Taint } from '#agent/model/node.ts';
+import type { Toleration } from '#agent/model/pod.ts';
 
 /** `k=v:NoSchedule`. */
 function taint(text: string): Taint {

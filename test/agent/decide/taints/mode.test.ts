@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { EvictionMode } from '../../../../agent/decide/eviction/mode.ts';
-import { type TaintEvictionModeInputs, taintEvictionMode } from '../../../../agent/decide/taints/mode.ts';
+import type { EvictionMode } from '#agent/decide/eviction/mode.ts';
+import { type TaintEvictionModeInputs, taintEvictionMode } from '#agent/decide/taints/mode.ts';
 
 const ON: EvictionMode = { evictions: 'on' };
 const ALONE: TaintEvictionModeInputs = { kubelet: undefined, podSource: 'file:/pods.yaml' };

@@ -4,10 +4,10 @@ import {
   NO_TAINT_EVICTIONS,
   type TaintEvictionState,
   updateTaintDeadlines,
-} from '../../../../agent/decide/taints/taint-evictions.ts';
-import type { Taint } from '../../../../agent/model/node.ts';
-import type { Pod, Toleration } from '../../../../agent/model/pod.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+} from '#agent/decide/taints/taint-evictions.ts';
+import type { Taint } from '#agent/model/node.ts';
+import type { Pod, Toleration } from '#agent/model/pod.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 const TAINT: Taint = { key: 'a', value: '', effect: 'NoExecute' };
 const OTHER: Taint = { key: 'b', value: '', effect: 'NoExecute' };

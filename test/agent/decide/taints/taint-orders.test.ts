@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { INITIAL_EVICTION_STATE, podKey } from '../../../../agent/decide/eviction/state/state.ts';
+import { INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
 import {
   chooseForTaints,
   recheckTaintEviction,
   type TaintChoiceRules,
-} from '../../../../agent/decide/taints/taint-evictions.ts';
-import type { Taint } from '../../../../agent/model/node.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { policyOf } from '../../../fakes/eviction/policy.ts';
-import { GONE, pod, tolerates } from '../../../fakes/eviction/tainted-node.ts';
+} from '#agent/decide/taints/taint-evictions.ts';
+import type { Taint } from '#agent/model/node.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { GONE, pod, tolerates } from '#test/fakes/eviction/tainted-node.ts';
 
 const VALUED: Taint = { key: 'maintenance', value: 'now', effect: 'NoExecute' };
 

@@ -1,12 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { taintText } from '../../../../agent/decide/taints/taint.ts';
-import type { Taint } from '../../../../agent/model/node.ts';
-import {
-  addedTwice,
-  editTaints,
-  type TaintEdits,
-} from '../../../../agent/tools/whatif/rules/taints/taint-edits.ts';
+import { taintText } from '#agent/decide/taints/taint.ts';
+import type { Taint } from '#agent/model/node.ts';
+import { addedTwice, editTaints, type TaintEdits } from '#agent/tools/whatif/rules/taints/taint-edits.ts';
 
 const taint = (key: string, effect = 'NoSchedule', value = ''): Taint => ({ key, value, effect });
 const NODE = [taint('a'), taint('a', 'NoExecute'), taint('b', 'NoSchedule', 'x')];

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { tolerationWarnings } from '../../../../agent/decide/taints/toleration-warnings.ts';
-import type { Toleration } from '../../../../agent/model/pod.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
+import type { Toleration } from '#agent/model/pod.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 const tol = (more: Partial<Toleration>): Toleration => ({
   key: 'a',

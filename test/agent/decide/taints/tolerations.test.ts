@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { tolerates } from '../../../../agent/decide/taints/tolerations.ts';
-import type { Taint } from '../../../../agent/model/node.ts';
-import type { Pod, Toleration } from '../../../../agent/model/pod.ts';
-import { avoidanceScores, podTaintEntry } from '../../../../agent/tools/whatif/rules/taints/taint-match.ts';
-import { taintLines } from '../../../../agent/tools/whatif/rules/taints/taint-report.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+import { tolerates } from '#agent/decide/taints/tolerations.ts';
+import type { Taint } from '#agent/model/node.ts';
+import type { Pod, Toleration } from '#agent/model/pod.ts';
+import { avoidanceScores, podTaintEntry } from '#agent/tools/whatif/rules/taints/taint-match.ts';
+import { taintLines } from '#agent/tools/whatif/rules/taints/taint-report.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 const tol = (more: Partial<Toleration> = {}): Toleration => ({
   key: '',

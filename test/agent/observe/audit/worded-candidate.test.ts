@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { withFieldsFromWords } from '../../../../agent/observe/audit/eviction-record.ts';
+import { withFieldsFromWords } from '#agent/observe/audit/eviction-record.ts';
 
 const ENTRY = {
   namespace: 'shop',

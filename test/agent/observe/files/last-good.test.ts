@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { EXIT, Failure } from '../../../../agent/exit.ts';
-import { LastGood } from '../../../../agent/observe/files/last-good.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { LastGood } from '#agent/observe/files/last-good.ts';
 
 describe('LastGood after a reload', () => {
   it.each(['new', undefined])(

@@ -2,10 +2,10 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { readListFile } from '../../../../agent/observe/files/list-file.ts';
-import { readPods } from '../../../../agent/observe/pods/pod-files.ts';
-import { readSnapshot } from '../../../../agent/tools/whatif/read/read-snapshot.ts';
-import { JsonListScanner } from '../../../../config/text/json-list.ts';
+import { readListFile } from '#agent/observe/files/list-file.ts';
+import { readPods } from '#agent/observe/pods/pod-files.ts';
+import { readSnapshot } from '#agent/tools/whatif/read/read-snapshot.ts';
+import { JsonListScanner } from '#config/text/json-list.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'nodeqos-list-'));
 afterAll(() => {

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { readSnapshotTexts, snapshotFiles } from '../../../../agent/tools/whatif/read/read-snapshot.ts';
-import { IS_FULL } from '../../../tools/sizes.ts';
+import { readSnapshotTexts, snapshotFiles } from '#agent/tools/whatif/read/read-snapshot.ts';
+import { IS_FULL } from '#test/tools/sizes.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'nodeqos-progress-'));
 

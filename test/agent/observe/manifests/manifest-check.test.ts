@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { readPodDocuments } from '../../../../agent/observe/pods/pod-documents.ts';
+import { readPodDocuments } from '#agent/observe/pods/pod-documents.ts';
 
 function read(text: string) {
   const reading = readPodDocuments({ file: 'p.yaml', text });

@@ -1,10 +1,10 @@
 import { describe, expect, it, vi } from 'vitest';
-import { readCgroupUsage } from '../../../../agent/observe/node/cgroup-usage.ts';
-import { readNodeCounters } from '../../../../agent/observe/node/node-counters.ts';
-import type { NodeRoot } from '../../../../agent/observe/node/root.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { container, podOf } from '../../../fakes/cluster/pods.ts';
-import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
+import { readCgroupUsage } from '#agent/observe/node/cgroup-usage.ts';
+import { readNodeCounters } from '#agent/observe/node/node-counters.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 const LAYOUT = cgroupLayout('cgroupfs', '/');
 const POD = podOf({

@@ -1,7 +1,7 @@
 import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { describe, expect, it } from 'vitest';
-import { observeHostFilesystems } from '../../../../agent/observe/node/disk.ts';
+import { observeHostFilesystems } from '#agent/observe/node/disk.ts';
 
 describe('disks of the host', () => {
   const folder = tmpdir();

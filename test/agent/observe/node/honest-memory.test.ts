@@ -1,19 +1,19 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { MemoryAccounting } from '../../../../agent/decide/eviction/signals/accounting.ts';
-import { timeLeftMs } from '../../../../agent/decide/eviction/signals/memory-trend.ts';
+import type { MemoryAccounting } from '#agent/decide/eviction/signals/accounting.ts';
+import { timeLeftMs } from '#agent/decide/eviction/signals/memory-trend.ts';
 import {
   NO_MEMORY_HISTORY,
   RUNNING_OUT_MS,
   withMemorySample,
-} from '../../../../agent/decide/eviction/thresholds/confirmation.ts';
-import { withHonestMemory } from '../../../../agent/observe/node/honest-memory.ts';
-import { nodeReader } from '../../../../agent/observe/node/node-reader.ts';
-import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { hard } from '../../../fakes/eviction/eviction.ts';
-import { MI, used } from '../../../fakes/eviction/ranking.ts';
-import { type Files, NodeFolder } from '../../../fakes/node/node-folder.ts';
-import { run } from '../../../fakes/program/fake-nodes.ts';
+} from '#agent/decide/eviction/thresholds/confirmation.ts';
+import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
+import { nodeReader } from '#agent/observe/node/node-reader.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { hard } from '#test/fakes/eviction/eviction.ts';
+import { MI, used } from '#test/fakes/eviction/ranking.ts';
+import { type Files, NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
 
 const HONEST: MemoryAccounting = {
   availability: 'honest',

@@ -1,6 +1,6 @@
 import { release } from 'node:os';
 import { describe, expect, it } from 'vitest';
-import { hostFactsOf, observeHost } from '../../../../agent/observe/node/host.ts';
+import { hostFactsOf, observeHost } from '#agent/observe/node/host.ts';
 
 function hostWith(files: Readonly<Record<string, string>>): ReturnType<typeof observeHost> {
   return observeHost({

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { KubeletDetector } from '../../../../agent/observe/node/kubelet-process.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { MI, memoryPod } from '../../../fakes/eviction/ranking.ts';
-import { ShortNode } from '../../../fakes/eviction/short-node.ts';
-import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
+import { KubeletDetector } from '#agent/observe/node/kubelet-process.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { MI, memoryPod } from '#test/fakes/eviction/ranking.ts';
+import { ShortNode } from '#test/fakes/eviction/short-node.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 const SOCKET = '/var/lib/kubelet/device-plugins/kubelet.sock';
 const MINUTE_MS = 60_000;

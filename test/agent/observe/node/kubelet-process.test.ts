@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { liveKubelet } from '../../../../agent/observe/node/kubelet-process.ts';
-import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
+import { liveKubelet } from '#agent/observe/node/kubelet-process.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 const HEAD = 'Num       RefCount Protocol Flags    Type St Inode Path\n';
 

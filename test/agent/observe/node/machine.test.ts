@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
-import type { CaptureManifest } from '../../../../agent/observe/captured/manifest.ts';
-import { cgroup2MountAt, memoryIsOnV1, parseMounts } from '../../../../agent/observe/node/cgroup2.ts';
-import { observeMachine, parsePageSize } from '../../../../agent/observe/node/machine.ts';
-import { type NodeRoot, openRoot } from '../../../../agent/observe/node/root.ts';
-import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
+import type { CaptureManifest } from '#agent/observe/captured/manifest.ts';
+import { cgroup2MountAt, memoryIsOnV1, parseMounts } from '#agent/observe/node/cgroup2.ts';
+import { observeMachine, parsePageSize } from '#agent/observe/node/machine.ts';
+import { type NodeRoot, openRoot } from '#agent/observe/node/root.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 function folderOf(files: Readonly<Record<string, string>>, capture?: CaptureManifest): NodeRoot {
   return {

@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { nodeReader, tierReader } from '../../../../agent/observe/node/node-reader.ts';
-import { openRoot } from '../../../../agent/observe/node/root.ts';
-import { PodFileCache } from '../../../../agent/observe/pods/pod-cache.ts';
-import type { NodeReader } from '../../../../agent/ports.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
-import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
+import { nodeReader, tierReader } from '#agent/observe/node/node-reader.ts';
+import { openRoot } from '#agent/observe/node/root.ts';
+import { PodFileCache } from '#agent/observe/pods/pod-cache.ts';
+import type { NodeReader } from '#agent/ports.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
 
 const LAYOUT = cgroupLayout('cgroupfs', '/');
 const MI = 1024n * 1024n;

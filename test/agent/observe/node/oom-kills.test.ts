@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { oomText } from '../../../../agent/decide/explain/oom-figures.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { OomKills } from '../../../../agent/observe/node/oom-kills.ts';
-import type { FileRead } from '../../../../cgroup/tree/file-tree.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { container, podOf } from '../../../fakes/cluster/pods.ts';
-import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
+import { oomText } from '#agent/decide/explain/oom-figures.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { OomKills } from '#agent/observe/node/oom-kills.ts';
+import type { FileRead } from '#cgroup/tree/file-tree.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 const TIER = 'kubepods/besteffort';
 const INFERRED = '(inferred: no other has ended)';

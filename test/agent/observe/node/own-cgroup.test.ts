@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ownNamespaceRoot } from '../../../../agent/observe/node/own-cgroup.ts';
-import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
+import { ownNamespaceRoot } from '#agent/observe/node/own-cgroup.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
 
 const OWN = 'kubepods.slice/kubepods-pod1.slice/own.scope';
 

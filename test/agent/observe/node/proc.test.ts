@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { parseTasks, readProc } from '../../../../agent/observe/node/node-counters.ts';
-import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
+import { parseTasks, readProc } from '#agent/observe/node/node-counters.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 const LINE = 'avg10=1.50 avg60=0.20 avg300=0.00 total=12345';
 const AVERAGES = { avg10: 1.5, avg60: 0.2, avg300: 0, totalUs: 12345n };

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { BuiltNode, runningPod } from '../../../fakes/node/built-node.ts';
+import { BuiltNode, runningPod } from '#test/fakes/node/built-node.ts';
 
 it("counts the reclaim for the node and for kubepods, and none for a container's limit", async () => {
   const node = await BuiltNode.of({ pods: [runningPod('web', '100Mi')] });

@@ -2,12 +2,12 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { EXIT, Failure } from '../../../../agent/exit.ts';
-import { formatManifest } from '../../../../agent/observe/captured/manifest.ts';
-import { cgroup2Fault } from '../../../../agent/observe/node/cgroup2.ts';
-import { type NodeRoot, openRoot, requireCgroup2 } from '../../../../agent/observe/node/root.ts';
-import { archiveOf } from '../../../fakes/files/archives.ts';
-import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { formatManifest } from '#agent/observe/captured/manifest.ts';
+import { cgroup2Fault } from '#agent/observe/node/cgroup2.ts';
+import { type NodeRoot, openRoot, requireCgroup2 } from '#agent/observe/node/root.ts';
+import { archiveOf } from '#test/fakes/files/archives.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 const base = mkdtempSync(join(tmpdir(), 'nodeqos-root-'));
 afterAll(() => {

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { socketPath } from '../../../../agent/observe/node/runtime-socket.ts';
-import { muteSocket } from '../../../fakes/peers/cri-server.ts';
+import { socketPath } from '#agent/observe/node/runtime-socket.ts';
+import { muteSocket } from '#test/fakes/peers/cri-server.ts';
 
 it.each([
   ['directory', ['var/run'], 'var/run'],

@@ -2,12 +2,12 @@ import { appendFileSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
-import { AuditTail } from '../../../../agent/observe/overview/audit-tail.ts';
-import { auditRecord } from '../../../../agent/report/audit/audit-record.ts';
-import { jsonText } from '../../../../agent/text/json-text.ts';
-import { readAuditPast } from '../../../../agent/tools/inspect/explain/audit-evictions.ts';
-import { evictionOrder } from '../../../fakes/program/tick-records.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
+import { AuditTail } from '#agent/observe/overview/audit-tail.ts';
+import { auditRecord } from '#agent/report/audit/audit-record.ts';
+import { jsonText } from '#agent/text/json-text.ts';
+import { readAuditPast } from '#agent/tools/inspect/explain/audit-evictions.ts';
+import { evictionOrder } from '#test/fakes/program/tick-records.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'nodeqos-tail-'));
 const pause = (): Promise<void> => Promise.resolve();

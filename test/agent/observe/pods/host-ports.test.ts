@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { readPod } from '../../../../agent/observe/pods/podspec.ts';
-import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { podDocument, podOf } from '../../../fakes/cluster/pods.ts';
+import { readPod } from '#agent/observe/pods/podspec.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { podDocument, podOf } from '#test/fakes/cluster/pods.ts';
 
 const withPorts = (name: string, ...ports: readonly PlainRecord[]): PlainRecord => ({ name, ports });
 const taken = (spec: PlainRecord) => podOf({ spec }).hostPorts?.map(({ port }) => port);

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { NodeCheckedPodCache } from '../../../../agent/observe/pods/list-guards.ts';
-import type { CachedPods, LastGoodPods, PodCache } from '../../../../agent/ports.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { NodeCheckedPodCache } from '#agent/observe/pods/list-guards.ts';
+import type { CachedPods, LastGoodPods, PodCache } from '#agent/ports.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 const pod = (uid: string, phase?: string): Pod =>
   podOf({ name: uid, metadata: { name: uid, uid }, ...(phase === undefined ? {} : { status: { phase } }) });

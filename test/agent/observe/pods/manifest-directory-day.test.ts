@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { PodFileCache } from '../../../../agent/observe/pods/pod-cache.ts';
-import { readPods } from '../../../../agent/observe/pods/pod-files.ts';
-import { SimRandom } from '../../../fakes/simulation/sim-random.ts';
+import { PodFileCache } from '#agent/observe/pods/pod-cache.ts';
+import { readPods } from '#agent/observe/pods/pod-files.ts';
+import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 
 const MINUTES_OF_A_DAY = 1440;
 const NAMES = ['bread', 'cake', 'rolls', 'pie', 'tart', 'scone'];

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { EXIT, Failure } from '../../../../agent/exit.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { WatchedPodCache } from '../../../../agent/observe/pods/pod-cache.ts';
-import { polledSource } from '../../../../agent/peers/polling.ts';
-import type { PodUpdate, SourcedSnapshot } from '../../../../agent/ports.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { WatchedPodCache } from '#agent/observe/pods/pod-cache.ts';
+import { polledSource } from '#agent/peers/polling.ts';
+import type { PodUpdate, SourcedSnapshot } from '#agent/ports.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 const WEB = [podOf({ name: 'web' })];
 const DB = [podOf({ name: 'db' })];

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { podName } from '../../../../agent/decide/pods/pod.ts';
-import { readPodDocuments } from '../../../../agent/observe/pods/pod-documents.ts';
-import { podDocument as bareDocument, type PodParts } from '../../../fakes/cluster/pods.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { readPodDocuments } from '#agent/observe/pods/pod-documents.ts';
+import { podDocument as bareDocument, type PodParts } from '#test/fakes/cluster/pods.ts';
 
 const podDocument = (parts: PodParts = {}) =>
   bareDocument({ ...parts, spec: { containers: [{ name: 'c' }], ...parts.spec } });

@@ -2,10 +2,10 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { EXIT, Failure } from '../../../../agent/exit.ts';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { PodFileCache } from '../../../../agent/observe/pods/pod-cache.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { PodFileCache } from '#agent/observe/pods/pod-cache.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 let folder = '';
 beforeEach(() => {

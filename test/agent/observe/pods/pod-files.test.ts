@@ -5,10 +5,10 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Failure } from '../../../../agent/exit.ts';
-import { failedRead, readInputFile } from '../../../../agent/observe/files/input-file.ts';
-import { readPods } from '../../../../agent/observe/pods/pod-files.ts';
-import type { FileTree } from '../../../../cgroup/tree/file-tree.ts';
+import { Failure } from '#agent/exit.ts';
+import { failedRead, readInputFile } from '#agent/observe/files/input-file.ts';
+import { readPods } from '#agent/observe/pods/pod-files.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
 
 const MANIFEST = 'apiVersion: v1\nkind: Pod\nspec: {containers: [{name: c}]}\nmetadata:\n  name: etcd\n';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { Failure } from '../../../../agent/exit.ts';
-import { readSnapshotTexts } from '../../../../agent/tools/whatif/read/read-snapshot.ts';
-import type { PlainValue } from '../../../../config/text/plain-value.ts';
+import { Failure } from '#agent/exit.ts';
+import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
 
 /** What a snapshot of one group is refused with: status and sentence; undefined where it is taken. */
 function refusal(kind: string, spec: PlainValue): unknown {

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { readPod } from '../../../../agent/observe/pods/podspec.ts';
-import { formatQuantity } from '../../../../config/numbers/quantity.ts';
-import type { PlainRecord, PlainValue } from '../../../../config/text/plain-value.ts';
-import { container, podDocument, podOf } from '../../../fakes/cluster/pods.ts';
+import { readPod } from '#agent/observe/pods/podspec.ts';
+import { formatQuantity } from '#config/numbers/quantity.ts';
+import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
+import { container, podDocument, podOf } from '#test/fakes/cluster/pods.ts';
 
 function refusal(value: PlainValue): unknown {
   const reading = readPod(value);

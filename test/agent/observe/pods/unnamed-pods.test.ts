@@ -1,12 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import {
-  type MissingListContext,
-  withMissingListNotice,
-} from '../../../../agent/observe/pods/list-guards.ts';
-import type { CachedPods, NodeReader } from '../../../../agent/ports.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { LiteralTree } from '../../../fakes/files/literal-tree.ts';
+import { type MissingListContext, withMissingListNotice } from '#agent/observe/pods/list-guards.ts';
+import type { CachedPods, NodeReader } from '#agent/ports.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 const TREES = {
   'a Guaranteed pod': 'kubepods/poda/memory.min',

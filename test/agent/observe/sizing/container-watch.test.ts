@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { lowering } from '../../../../agent/tools/advise/rules/lowering.ts';
-import { mi, podNamed, WatchedNode } from '../../../fakes/program/watched-node.ts';
+import { lowering } from '#agent/tools/advise/rules/lowering.ts';
+import { mi, podNamed, WatchedNode } from '#test/fakes/program/watched-node.ts';
 
 const NEIGHBOURS = 100;
 const ONE_GI = { cpu: '1', memory: '1Gi' };

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { readSummary } from '../../../../agent/observe/summary/summary.ts';
-import type { PlainValue } from '../../../../config/text/plain-value.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readSummary } from '#agent/observe/summary/summary.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 function doubts(summary: PlainValue, pods: readonly Pod[] = []): readonly string[] {
   const read = readSummary(summary, pods);

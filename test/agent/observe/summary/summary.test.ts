@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { readSummary, type SummaryStatistics } from '../../../../agent/observe/summary/summary.ts';
-import type { PlainRecord, PlainValue } from '../../../../config/text/plain-value.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readSummary, type SummaryStatistics } from '#agent/observe/summary/summary.ts';
+import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 const TIME = '2026-02-03T04:05:06Z';
 const AT_MS = Date.UTC(2026, 1, 3, 4, 5, 6);

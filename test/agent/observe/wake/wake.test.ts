@@ -2,12 +2,12 @@ import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Native, NativeResult } from '../../../../agent/native/native.ts';
-import { cgroupWake } from '../../../../agent/observe/wake/cgroup-events.ts';
-import { pressureWake } from '../../../../agent/observe/wake/psi.ts';
-import { filesWake, hangupWake } from '../../../../agent/observe/wake/reload.ts';
-import type { WakeSource } from '../../../../agent/ports.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
+import type { Native, NativeResult } from '#agent/native/native.ts';
+import { cgroupWake } from '#agent/observe/wake/cgroup-events.ts';
+import { pressureWake } from '#agent/observe/wake/psi.ts';
+import { filesWake, hangupWake } from '#agent/observe/wake/reload.ts';
+import type { WakeSource } from '#agent/ports.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
 
 const PRESSURE = '/proc/pressure/memory';
 const LONGEST_MS = 10_000;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { answerFailure } from '../../../../agent/peers/api/failures.ts';
+import { answerFailure } from '#agent/peers/api/failures.ts';
 
 const client = { name: 'the API server at https://a:6443', identity: 'the token in /t' };
 

@@ -1,14 +1,14 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Failure } from '../../../../agent/exit.ts';
-import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
-import { apiClient } from '../../../../agent/peers/api/api-client.ts';
-import { answerFailure } from '../../../../agent/peers/api/failures.ts';
-import { ApiServer } from '../../../fakes/api-server/api-server.ts';
-import { AGENT } from '../../../fakes/api-server/client-of.ts';
-import { PodOfAgent } from '../../../fakes/api-server/pod-of-agent.ts';
-import { CertificateAuthority } from '../../../fakes/peers/certificates.ts';
+import { Failure } from '#agent/exit.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { apiClient } from '#agent/peers/api/api-client.ts';
+import { answerFailure } from '#agent/peers/api/failures.ts';
+import { ApiServer } from '#test/fakes/api-server/api-server.ts';
+import { AGENT } from '#test/fakes/api-server/client-of.ts';
+import { PodOfAgent } from '#test/fakes/api-server/pod-of-agent.ts';
+import { CertificateAuthority } from '#test/fakes/peers/certificates.ts';
 
 let server: ApiServer;
 let pod: PodOfAgent;

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { apiPods } from '../../../../agent/peers/api/pod-informer.ts';
-import type { PodUpdate } from '../../../../agent/ports.ts';
-import { ObjectStore } from '../../../fakes/api-server/object-store.ts';
-import { StoreClient } from '../../../fakes/api-server/store-client.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { SimRandom } from '../../../fakes/simulation/sim-random.ts';
-import { sized } from '../../../tools/sizes.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { apiPods } from '#agent/peers/api/pod-informer.ts';
+import type { PodUpdate } from '#agent/ports.ts';
+import { ObjectStore } from '#test/fakes/api-server/object-store.ts';
+import { StoreClient } from '#test/fakes/api-server/store-client.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
+import { sized } from '#test/tools/sizes.ts';
 
 const MINUTE_MS = 60_000;
 const MINUTES_OF_A_DAY = 24 * 60;

@@ -1,6 +1,6 @@
 import { CoreV1Api, KubeConfig, Watch } from '@kubernetes/client-node';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { ApiServer } from '../../../fakes/api-server/api-server.ts';
+import { ApiServer } from '#test/fakes/api-server/api-server.ts';
 
 /** The client library itself, against the server that the other tests go by: what it sends, and what it takes for an answer. */
 const ON_NODE = 'spec.nodeName=node-1';

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
-import { inClusterAccount } from '../../../../agent/peers/api/account.ts';
-import { type ApiClient, apiClient } from '../../../../agent/peers/api/api-client.ts';
-import { readKubeconfig } from '../../../../agent/peers/api/kubeconfig.ts';
-import { ApiServer } from '../../../fakes/api-server/api-server.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { inClusterAccount } from '#agent/peers/api/account.ts';
+import { type ApiClient, apiClient } from '#agent/peers/api/api-client.ts';
+import { readKubeconfig } from '#agent/peers/api/kubeconfig.ts';
+import { ApiServer } from '#test/fakes/api-server/api-server.ts';
 
 const CONTEXT = `current-context: here
 contexts:

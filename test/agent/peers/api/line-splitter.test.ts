@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { LineSplitter } from '../../../../agent/peers/api/transport.ts';
+import { LineSplitter } from '#agent/peers/api/transport.ts';
 
 it('gives the same lines however the bytes are cut, also inside a character', () => {
   const texts = fc.array(fc.string({ unit: 'grapheme' }).map((text) => text.replace(/\n/g, '')));

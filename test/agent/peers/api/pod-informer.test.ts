@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Failure } from '../../../../agent/exit.ts';
-import { apiPods } from '../../../../agent/peers/api/pod-informer.ts';
-import type { PodSource, PodUpdate, SourcedSnapshot } from '../../../../agent/ports.ts';
-import { ApiServer } from '../../../fakes/api-server/api-server.ts';
-import { PodOfAgent } from '../../../fakes/api-server/pod-of-agent.ts';
-import { hurriedClock } from '../../../fakes/clocks/hurried-clock.ts';
+import { Failure } from '#agent/exit.ts';
+import { apiPods } from '#agent/peers/api/pod-informer.ts';
+import type { PodSource, PodUpdate, SourcedSnapshot } from '#agent/ports.ts';
+import { ApiServer } from '#test/fakes/api-server/api-server.ts';
+import { PodOfAgent } from '#test/fakes/api-server/pod-of-agent.ts';
+import { hurriedClock } from '#test/fakes/clocks/hurried-clock.ts';
 
 let server: ApiServer;
 let pod: PodOfAgent;

@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { readPod } from '../../../../agent/observe/pods/podspec.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readPod } from '#agent/observe/pods/podspec.ts';
 import {
   afterChange,
   type PodChange,
   type PodStore,
   podsInOrder,
   storeOf,
-} from '../../../../agent/peers/api/pod-store.ts';
+} from '#agent/peers/api/pod-store.ts';
 
 function pod(name: string, uid: string, phase = 'Running'): Pod {
   const reading = readPod({ metadata: { namespace: 'a', name, uid }, status: { phase } });

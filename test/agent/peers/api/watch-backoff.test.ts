@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { EXIT, Failure } from '../../../../agent/exit.ts';
-import type { ApiAnswer, WatchEnd, WatchListener } from '../../../../agent/peers/api/api-client.ts';
-import { apiPods } from '../../../../agent/peers/api/pod-informer.ts';
-import { ScriptedClient } from '../../../fakes/api-server/scripted-client.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { ApiAnswer, WatchEnd, WatchListener } from '#agent/peers/api/api-client.ts';
+import { apiPods } from '#agent/peers/api/pod-informer.ts';
+import { ScriptedClient } from '#test/fakes/api-server/scripted-client.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 
 let clock: FakeClock;
 let client: ScriptedClient;

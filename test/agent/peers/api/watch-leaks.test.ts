@@ -2,11 +2,11 @@ import { getEventListeners } from 'node:events';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it, onTestFinished } from 'vitest';
-import { apiPods } from '../../../../agent/peers/api/pod-informer.ts';
-import type { Clock } from '../../../../agent/ports.ts';
-import { ApiServer } from '../../../fakes/api-server/api-server.ts';
-import { PodOfAgent } from '../../../fakes/api-server/pod-of-agent.ts';
-import { hurriedClock } from '../../../fakes/clocks/hurried-clock.ts';
+import { apiPods } from '#agent/peers/api/pod-informer.ts';
+import type { Clock } from '#agent/ports.ts';
+import { ApiServer } from '#test/fakes/api-server/api-server.ts';
+import { PodOfAgent } from '#test/fakes/api-server/pod-of-agent.ts';
+import { hurriedClock } from '#test/fakes/clocks/hurried-clock.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;

@@ -1,10 +1,10 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
-import { type CriClient, criClient } from '../../../../agent/peers/cri/cri-client.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { FakeCriServer, muteSocket, type Trouble } from '../../../fakes/peers/cri-server.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { type CriClient, criClient } from '#agent/peers/cri/cri-client.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { FakeCriServer, muteSocket, type Trouble } from '#test/fakes/peers/cri-server.ts';
 
 const never = new AbortController().signal;
 

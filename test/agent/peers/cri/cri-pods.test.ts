@@ -1,14 +1,14 @@
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { EXIT, Failure } from '../../../../agent/exit.ts';
-import type { Pod, PodSnapshot } from '../../../../agent/model/pod.ts';
-import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
-import { type CriClient, criClient } from '../../../../agent/peers/cri/cri-client.ts';
-import { criPods } from '../../../../agent/peers/cri/cri-pods.ts';
-import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '../../../../agent/ports.ts';
-import { formatQuantity } from '../../../../config/numbers/quantity.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { FakeCriServer } from '../../../fakes/peers/cri-server.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Pod, PodSnapshot } from '#agent/model/pod.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { type CriClient, criClient } from '#agent/peers/cri/cri-client.ts';
+import { criPods } from '#agent/peers/cri/cri-pods.ts';
+import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '#agent/ports.ts';
+import { formatQuantity } from '#config/numbers/quantity.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { FakeCriServer } from '#test/fakes/peers/cri-server.ts';
 
 const never = new AbortController().signal;
 const MIB = 1 << 20;

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { criPods } from '../../../../agent/peers/cri/cri-pods.ts';
-import type { PodUpdate } from '../../../../agent/ports.ts';
-import { FakeRuntime } from '../../../fakes/peers/fake-runtime.ts';
-import { SimRandom } from '../../../fakes/simulation/sim-random.ts';
-import { sized } from '../../../tools/sizes.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { criPods } from '#agent/peers/cri/cri-pods.ts';
+import type { PodUpdate } from '#agent/ports.ts';
+import { FakeRuntime } from '#test/fakes/peers/fake-runtime.ts';
+import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
+import { sized } from '#test/tools/sizes.ts';
 
 const EVERY_MS = 30_000;
 const DAY_MS = 86_400_000;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Failure } from '../../../../agent/exit.ts';
-import { kubeletAddress } from '../../../../agent/peers/kubelet/address.ts';
+import { Failure } from '#agent/exit.ts';
+import { kubeletAddress } from '#agent/peers/kubelet/address.ts';
 
 const WANTED = 'use https://HOST:10250, or http://HOST:10255 for a read-only port';
 const NO_URL = `is not valid; ${WANTED}`;

@@ -1,11 +1,11 @@
 import { createServer, type Server } from 'node:net';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { kubeletAddress } from '../../../../agent/peers/kubelet/address.ts';
-import { requestFailure } from '../../../../agent/peers/kubelet/failures.ts';
-import { kubeletPods } from '../../../../agent/peers/kubelet/kubelet-pods.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { KubeletHarness, never, refusalOf, TOKEN } from '../../../fakes/peers/kubelet-harness.ts';
-import { KubeletServer, sendJson } from '../../../fakes/peers/kubelet-server.ts';
+import { kubeletAddress } from '#agent/peers/kubelet/address.ts';
+import { requestFailure } from '#agent/peers/kubelet/failures.ts';
+import { kubeletPods } from '#agent/peers/kubelet/kubelet-pods.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { KubeletHarness, never, refusalOf, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
+import { KubeletServer, sendJson } from '#test/fakes/peers/kubelet-server.ts';
 
 let scene: KubeletHarness;
 let server: KubeletServer;

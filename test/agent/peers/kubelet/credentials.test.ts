@@ -1,11 +1,11 @@
 import { chmodSync, mkdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Failure } from '../../../../agent/exit.ts';
-import { HOST_PATHS } from '../../../../agent/observe/files/input-file.ts';
-import { kubeletAddress } from '../../../../agent/peers/kubelet/address.ts';
-import { hasKubeletCredentials, readCredentials } from '../../../../agent/peers/kubelet/credentials.ts';
-import type { KubeletAccess } from '../../../../config/nodeqos/settings.ts';
-import { KubeletHarness, never, refusalOf, TOKEN } from '../../../fakes/peers/kubelet-harness.ts';
+import { Failure } from '#agent/exit.ts';
+import { HOST_PATHS } from '#agent/observe/files/input-file.ts';
+import { kubeletAddress } from '#agent/peers/kubelet/address.ts';
+import { hasKubeletCredentials, readCredentials } from '#agent/peers/kubelet/credentials.ts';
+import type { KubeletAccess } from '#config/nodeqos/settings.ts';
+import { KubeletHarness, never, refusalOf, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
 
 const HERE = kubeletAddress('https://127.0.0.1:10250');
 const ELSEWHERE = kubeletAddress('https://10.0.0.7:10250');

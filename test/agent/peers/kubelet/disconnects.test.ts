@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { EXIT, Failure } from '../../../../agent/exit.ts';
-import { kubeletAddress } from '../../../../agent/peers/kubelet/address.ts';
-import type { KubeletClient } from '../../../../agent/peers/kubelet/kubelet-client.ts';
-import { kubeletPods } from '../../../../agent/peers/kubelet/kubelet-pods.ts';
-import type { PodUpdate } from '../../../../agent/ports.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { SimRandom } from '../../../fakes/simulation/sim-random.ts';
-import { sized } from '../../../tools/sizes.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { kubeletAddress } from '#agent/peers/kubelet/address.ts';
+import type { KubeletClient } from '#agent/peers/kubelet/kubelet-client.ts';
+import { kubeletPods } from '#agent/peers/kubelet/kubelet-pods.ts';
+import type { PodUpdate } from '#agent/ports.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
+import { sized } from '#test/tools/sizes.ts';
 
 const HOURS = sized(4, 24);
 const LONG_MS = HOURS * 60 * 60 * 1000;

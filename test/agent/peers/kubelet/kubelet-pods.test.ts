@@ -1,18 +1,18 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
-import { readPodDocuments } from '../../../../agent/observe/pods/pod-documents.ts';
-import { readSummary } from '../../../../agent/observe/summary/summary.ts';
-import { kubeletPods } from '../../../../agent/peers/kubelet/kubelet-pods.ts';
-import { kubeletSummaryText } from '../../../../agent/peers/kubelet/kubelet-summary.ts';
-import type { PodUpdate } from '../../../../agent/ports.ts';
-import { parseJson } from '../../../../config/text/document.ts';
-import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { container, podDocument } from '../../../fakes/cluster/pods.ts';
-import { KubeletHarness, never, refusalOf, TOKEN } from '../../../fakes/peers/kubelet-harness.ts';
-import { KubeletServer } from '../../../fakes/peers/kubelet-server.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { readPodDocuments } from '#agent/observe/pods/pod-documents.ts';
+import { readSummary } from '#agent/observe/summary/summary.ts';
+import { kubeletPods } from '#agent/peers/kubelet/kubelet-pods.ts';
+import { kubeletSummaryText } from '#agent/peers/kubelet/kubelet-summary.ts';
+import type { PodUpdate } from '#agent/ports.ts';
+import { parseJson } from '#config/text/document.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { container, podDocument } from '#test/fakes/cluster/pods.ts';
+import { KubeletHarness, never, refusalOf, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
+import { KubeletServer } from '#test/fakes/peers/kubelet-server.ts';
 
 const fixtures = process.env['NODEQOS_FIXTURES'];
 if (fixtures === undefined) {

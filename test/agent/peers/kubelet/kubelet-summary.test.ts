@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { EXIT, Failure } from '../../../../agent/exit.ts';
-import { kubeletAddress } from '../../../../agent/peers/kubelet/address.ts';
-import type { KubeletClient } from '../../../../agent/peers/kubelet/kubelet-client.ts';
-import { kubeletSummaryText, summaryCache } from '../../../../agent/peers/kubelet/kubelet-summary.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { never, refusalOf } from '../../../fakes/peers/kubelet-harness.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { kubeletAddress } from '#agent/peers/kubelet/address.ts';
+import type { KubeletClient } from '#agent/peers/kubelet/kubelet-client.ts';
+import { kubeletSummaryText, summaryCache } from '#agent/peers/kubelet/kubelet-summary.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { never, refusalOf } from '#test/fakes/peers/kubelet-harness.ts';
 
 /** A kubelet that answers as it is told to. */
 class TellingKubelet implements KubeletClient {

@@ -1,9 +1,9 @@
 import { hostname, networkInterfaces } from 'node:os';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { CertificateAuthority, type KeyPair } from '../../../fakes/peers/certificates.ts';
-import { expiredCertificate } from '../../../fakes/peers/expired-certificate.ts';
-import { KubeletHarness, never, refusalOf, TOKEN } from '../../../fakes/peers/kubelet-harness.ts';
-import { KubeletServer, type KubeletServerParts } from '../../../fakes/peers/kubelet-server.ts';
+import { CertificateAuthority, type KeyPair } from '#test/fakes/peers/certificates.ts';
+import { expiredCertificate } from '#test/fakes/peers/expired-certificate.ts';
+import { KubeletHarness, never, refusalOf, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
+import { KubeletServer, type KubeletServerParts } from '#test/fakes/peers/kubelet-server.ts';
 
 const hasIPv6 = Object.values(networkInterfaces()).some((some) =>
   some?.some(({ address }) => address === '::1'),

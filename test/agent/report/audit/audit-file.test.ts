@@ -16,9 +16,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { appendLines } from '../../../../agent/report/audit/append-lines.ts';
-import { type AuditFailure, openAuditFile } from '../../../../agent/report/audit/audit-file.ts';
-import { tickRecord, WALL_MS } from '../../../fakes/program/tick-records.ts';
+import { appendLines } from '#agent/report/audit/append-lines.ts';
+import { type AuditFailure, openAuditFile } from '#agent/report/audit/audit-file.ts';
+import { tickRecord, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 const isRoot = process.getuid?.() === 0;
 if (isRoot)

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
-import { auditRecord } from '../../../../agent/report/audit/audit-record.ts';
-import { jsonText } from '../../../../agent/text/json-text.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { evictionOrder, WALL_MS } from '../../../fakes/program/tick-records.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
+import { auditRecord } from '#agent/report/audit/audit-record.ts';
+import { jsonText } from '#agent/text/json-text.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { evictionOrder, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 const MI = 1024 * 1024;
 const ORDER = evictionOrder();

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
-import { auditRecord, lostRecord } from '../../../../agent/report/audit/audit-record.ts';
-import { jsonText } from '../../../../agent/text/json-text.ts';
-import { evictionOrder, WALL_MS } from '../../../fakes/program/tick-records.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
+import { auditRecord, lostRecord } from '#agent/report/audit/audit-record.ts';
+import { jsonText } from '#agent/text/json-text.ts';
+import { evictionOrder, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 describe('the text of an audit record', () => {
   it('has bytes as exact integers, however large', () => {

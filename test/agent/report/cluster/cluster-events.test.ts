@@ -1,15 +1,15 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { EvictionOrder, EvictionOutcome } from '../../../../agent/model/eviction.ts';
-import type { ApiClient } from '../../../../agent/peers/api/api-client.ts';
-import { type ClosableSink, clusterEvents } from '../../../../agent/report/cluster/cluster-events.ts';
-import { ApiServer } from '../../../fakes/api-server/api-server.ts';
-import { sendJson } from '../../../fakes/api-server/calls.ts';
-import { AGENT, clientOf, SECRET_TOKEN } from '../../../fakes/api-server/client-of.ts';
-import { EventWrites } from '../../../fakes/api-server/events.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { FastClock } from '../../../fakes/clocks/fast-clock.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { evictionOrder, tickRecord, WALL_MS } from '../../../fakes/program/tick-records.ts';
+import type { EvictionOrder, EvictionOutcome } from '#agent/model/eviction.ts';
+import type { ApiClient } from '#agent/peers/api/api-client.ts';
+import { type ClosableSink, clusterEvents } from '#agent/report/cluster/cluster-events.ts';
+import { ApiServer } from '#test/fakes/api-server/api-server.ts';
+import { sendJson } from '#test/fakes/api-server/calls.ts';
+import { AGENT, clientOf, SECRET_TOKEN } from '#test/fakes/api-server/client-of.ts';
+import { EventWrites } from '#test/fakes/api-server/events.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { FastClock } from '#test/fakes/clocks/fast-clock.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { evictionOrder, tickRecord, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 const ORDER = evictionOrder();
 const MINUTE_MS = 60_000;

@@ -1,18 +1,18 @@
 import { copyFileSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { TickRecord } from '../../../../agent/model/tick.ts';
-import type { ApiClient } from '../../../../agent/peers/api/api-client.ts';
-import type { ClosableSink } from '../../../../agent/report/cluster/cluster-events.ts';
-import { type NodeStatusDependencies, nodeStatus } from '../../../../agent/report/cluster/node-status.ts';
-import { unmarkNodes } from '../../../../agent/tools/limits/unmark-command.ts';
-import type { NodeCondition } from '../../../../config/signal.ts';
-import { ApiServer } from '../../../fakes/api-server/api-server.ts';
-import { AGENT, clientOf, SECRET_TOKEN } from '../../../fakes/api-server/client-of.ts';
-import { NodePatches } from '../../../fakes/api-server/node-status.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { FastClock } from '../../../fakes/clocks/fast-clock.ts';
-import { MEMORY_HARD, NODEFS_SOFT, tickRecord } from '../../../fakes/program/tick-records.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import type { ApiClient } from '#agent/peers/api/api-client.ts';
+import type { ClosableSink } from '#agent/report/cluster/cluster-events.ts';
+import { type NodeStatusDependencies, nodeStatus } from '#agent/report/cluster/node-status.ts';
+import { unmarkNodes } from '#agent/tools/limits/unmark-command.ts';
+import type { NodeCondition } from '#config/signal.ts';
+import { ApiServer } from '#test/fakes/api-server/api-server.ts';
+import { AGENT, clientOf, SECRET_TOKEN } from '#test/fakes/api-server/client-of.ts';
+import { NodePatches } from '#test/fakes/api-server/node-status.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { FastClock } from '#test/fakes/clocks/fast-clock.ts';
+import { MEMORY_HARD, NODEFS_SOFT, tickRecord } from '#test/fakes/program/tick-records.ts';
 
 const READY = { type: 'Ready', status: 'True', lastHeartbeatTime: '2026-03-04T05:00:00Z' };
 const OTHERS = [

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { TickRecord } from '../../../../agent/model/tick.ts';
-import { type HealthInput, health, readiness } from '../../../../agent/report/http/health.ts';
-import { tickRecord } from '../../../fakes/program/tick-records.ts';
+import type { TickRecord } from '#agent/model/tick.ts';
+import { type HealthInput, health, readiness } from '#agent/report/http/health.ts';
+import { tickRecord } from '#test/fakes/program/tick-records.ts';
 
 /** A tick that finished at 100 008 ms. */
 function record(

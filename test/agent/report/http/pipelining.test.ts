@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { expect, it } from 'vitest';
-import { limitRequestsPerRead } from '../../../../agent/report/http/connection-limit.ts';
+import { limitRequestsPerRead } from '#agent/report/http/connection-limit.ts';
 
 it.each([
   { sent: 5, parsed: 5 },

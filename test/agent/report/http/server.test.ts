@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type RouteHandlers, type Server, startServer } from '../../../../agent/report/http/server.ts';
-import { jsonText } from '../../../../agent/text/json-text.ts';
+import { type RouteHandlers, type Server, startServer } from '#agent/report/http/server.ts';
+import { jsonText } from '#agent/text/json-text.ts';
 
 const ANSWERS: RouteHandlers = {
   metrics: () => Promise.resolve({ text: 'a 1\n', contentType: 'text/plain; version=0.0.4' }),

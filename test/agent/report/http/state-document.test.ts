@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { stateDocument } from '../../../../agent/report/http/state-document.ts';
-import { jsonText } from '../../../../agent/text/json-text.ts';
-import { tickRecord, WALL_MS } from '../../../fakes/program/tick-records.ts';
+import { stateDocument } from '#agent/report/http/state-document.ts';
+import { jsonText } from '#agent/text/json-text.ts';
+import { tickRecord, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 const MI = 1024 * 1024;
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
-import type { EvictionCause, EvictionOutcome } from '../../../../agent/model/eviction.ts';
-import { eventLine } from '../../../../agent/report/log/event-line.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { evictionOrder, WALL_MS } from '../../../fakes/program/tick-records.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
+import type { EvictionCause, EvictionOutcome } from '#agent/model/eviction.ts';
+import { eventLine } from '#agent/report/log/event-line.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { evictionOrder, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 const ALONE = podOf({ metadata: { namespace: 'shop', name: 'cache', uid: 'uid-cache' } });
 const { pod: CONTROLLED } = evictionOrder();

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { EvictionOutcome } from '../../../../agent/model/eviction.ts';
-import { eventLine } from '../../../../agent/report/log/event-line.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { evictionOrder, WALL_MS } from '../../../fakes/program/tick-records.ts';
+import type { EvictionOutcome } from '#agent/model/eviction.ts';
+import { eventLine } from '#agent/report/log/event-line.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { evictionOrder, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 const ORDER = { ...evictionOrder(), candidates: [] };
 const ALONE = { ...ORDER, pod: podOf({ metadata: { namespace: 'shop', name: 'cache', uid: 'uid-cache' } }) };

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { AgentComponent, AgentEvent } from '../../../../agent/model/agent-event.ts';
-import { eventLine } from '../../../../agent/report/log/event-line.ts';
-import { hard } from '../../../fakes/eviction/eviction.ts';
-import { evictionOrder, MEMORY_HARD, NODEFS_SOFT, WALL_MS } from '../../../fakes/program/tick-records.ts';
+import type { AgentComponent, AgentEvent } from '#agent/model/agent-event.ts';
+import { eventLine } from '#agent/report/log/event-line.ts';
+import { hard } from '#test/fakes/eviction/eviction.ts';
+import { evictionOrder, MEMORY_HARD, NODEFS_SOFT, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 const ORDER = evictionOrder();
 const MI = 1024n * 1024n;

@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { isJournalStream } from '../../../../agent/report/log/journal-stream.ts';
+import { isJournalStream } from '#agent/report/log/journal-stream.ts';
 
 describe('whether a stream is the journal', () => {
   it('compares device and inode', () => {

@@ -1,8 +1,8 @@
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import type { AgentEvent, AgentMode } from '../../../../agent/model/agent-event.ts';
-import { createLogSink, syslogLevel } from '../../../../agent/report/log/log.ts';
-import { evictionOrder, WALL_MS } from '../../../fakes/program/tick-records.ts';
+import type { AgentEvent, AgentMode } from '#agent/model/agent-event.ts';
+import { createLogSink, syslogLevel } from '#agent/report/log/log.ts';
+import { evictionOrder, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 const LIMIT = { pod: null, container: null, cgroup: '', file: 'memory.min' } as const;
 const DRIFT: AgentEvent = { kind: 'drift', ...LIMIT, wrote: '4096', found: '0' };

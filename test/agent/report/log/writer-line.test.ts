@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { eventLine } from '../../../../agent/report/log/event-line.ts';
-import type { LimitWriter } from '../../../../cgroup/tree/limit-port.ts';
+import { eventLine } from '#agent/report/log/event-line.ts';
+import type { LimitWriter } from '#cgroup/tree/limit-port.ts';
 
 const CHANGE = 'wrote memory.high of kubepods/pod1: max -> 1Mi';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { MetricSet, type Series } from '../../../../agent/report/metrics/metric-set.ts';
+import { MetricSet, type Series } from '#agent/report/metrics/metric-set.ts';
 
 it('prints scraped series as prom-client does, also repeated ones and odd labels', async () => {
   const series = [

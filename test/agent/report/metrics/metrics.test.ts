@@ -1,16 +1,16 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
-import { createMetrics, type Metrics, processUsage } from '../../../../agent/report/metrics/metrics.ts';
-import { expectGolden } from '../../../e2e/support/golden-file.ts';
-import { exported } from '../../../fakes/cluster/sizes.ts';
-import { watchedContainer } from '../../../fakes/node/watched-container.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
+import { createMetrics, type Metrics, processUsage } from '#agent/report/metrics/metrics.ts';
+import { expectGolden } from '#test/e2e/support/golden-file.ts';
+import { exported } from '#test/fakes/cluster/sizes.ts';
+import { watchedContainer } from '#test/fakes/node/watched-container.ts';
 import {
   evictionOrder,
   MEMORY_HARD,
   NODEFS_SOFT,
   tickRecord,
   WALL_MS,
-} from '../../../fakes/program/tick-records.ts';
+} from '#test/fakes/program/tick-records.ts';
 
 const FIGURES = { cpuSeconds: 1.5, residentBytes: 50_000_000, startedAtSeconds: 1000.5, openDescriptors: 21 };
 const ORDER = evictionOrder();

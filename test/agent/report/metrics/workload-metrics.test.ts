@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import type { EvictionOrder } from '../../../../agent/model/eviction.ts';
-import type { ContainerHistory } from '../../../../agent/model/sizing.ts';
-import { createMetrics, type Metrics } from '../../../../agent/report/metrics/metrics.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
-import { exported } from '../../../fakes/cluster/sizes.ts';
+import type { EvictionOrder } from '#agent/model/eviction.ts';
+import type { ContainerHistory } from '#agent/model/sizing.ts';
+import { createMetrics, type Metrics } from '#agent/report/metrics/metrics.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { exported } from '#test/fakes/cluster/sizes.ts';
 
 async function seriesOf(metrics: Metrics, prefix: string): Promise<string[]> {
   return (await metrics.text()).split('\n').filter((line) => line.startsWith(prefix));

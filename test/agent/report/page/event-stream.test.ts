@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { PassThrough, Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { EventStream } from '../../../../agent/report/page/routes.ts';
+import { EventStream } from '#agent/report/page/routes.ts';
 
 describe('server-sent events', () => {
   it('drop a client that does not read without queueing for it, and stop with the last client', async () => {

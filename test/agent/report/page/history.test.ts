@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryHistory } from '../../../../agent/report/page/history.ts';
-import { DecisionRecorder } from '../../../../agent/report/page/recorder.ts';
-import { evictionOrder } from '../../../fakes/program/tick-records.ts';
+import { MemoryHistory } from '#agent/report/page/history.ts';
+import { DecisionRecorder } from '#agent/report/page/recorder.ts';
+import { evictionOrder } from '#test/fakes/program/tick-records.ts';
 
 function filled(history: MemoryHistory, at: (second: number) => number | null): MemoryHistory['samples'] {
   for (let second = 0; second < 1024; second += 1)

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { decideEviction } from '../../../../agent/decide/eviction/decide.ts';
-import { INITIAL_EVICTION_STATE } from '../../../../agent/decide/eviction/state/state.ts';
-import type { AgentEvent } from '../../../../agent/model/agent-event.ts';
-import { evictionDecision } from '../../../../agent/report/page/content.ts';
-import { DecisionRecorder } from '../../../../agent/report/page/recorder.ts';
-import { overviewInputs } from '../../../fakes/eviction/overview.ts';
-import { memoryPod } from '../../../fakes/eviction/ranking.ts';
+import { decideEviction } from '#agent/decide/eviction/decide.ts';
+import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
+import { evictionDecision } from '#agent/report/page/content.ts';
+import { DecisionRecorder } from '#agent/report/page/recorder.ts';
+import { overviewInputs } from '#test/fakes/eviction/overview.ts';
+import { memoryPod } from '#test/fakes/eviction/ranking.ts';
 
 function wouldEvict(name: string): readonly AgentEvent[] {
   const { observation, policy } = overviewInputs([memoryPod(name, 100)], '1Mi');

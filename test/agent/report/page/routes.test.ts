@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { PageSnapshot } from '../../../../agent/model/page.ts';
-import { startListener } from '../../../../agent/report/http/server.ts';
-import { type PageSource, pageRoutes } from '../../../../agent/report/page/routes.ts';
+import type { PageSnapshot } from '#agent/model/page.ts';
+import { startListener } from '#agent/report/http/server.ts';
+import { type PageSource, pageRoutes } from '#agent/report/page/routes.ts';
 
 async function served(
   source: Partial<PageSource> = {},

@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { readPodDocuments } from '../../../../agent/observe/pods/pod-documents.ts';
-import { podDocument, podListText } from '../../../../agent/report/trace/pod-document.ts';
-import { compareQuantities } from '../../../../config/numbers/quantity.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readPodDocuments } from '#agent/observe/pods/pod-documents.ts';
+import { podDocument, podListText } from '#agent/report/trace/pod-document.ts';
+import { compareQuantities } from '#config/numbers/quantity.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 /** The pods again, after they were written down and read. */
 function again(pods: readonly Pod[]): readonly Pod[] {

@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Observation } from '../../../../agent/model/observation.ts';
-import type { Pod, PodUsage } from '../../../../agent/model/pod.ts';
-import { type TraceLine, traceLine } from '../../../../agent/report/trace/trace-line.ts';
-import { Replay } from '../../../../agent/tools/capture/replay/replay.rules.ts';
-import { TraceReader } from '../../../../agent/tools/capture/replay/trace-reader.ts';
-import { SIGNALS, type Signal } from '../../../../config/signal.ts';
-import { container, podOf } from '../../../fakes/cluster/pods.ts';
-import { amount, hard, readingsOf } from '../../../fakes/eviction/eviction.ts';
-import { policyOf } from '../../../fakes/eviction/policy.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { Pod, PodUsage } from '#agent/model/pod.ts';
+import { type TraceLine, traceLine } from '#agent/report/trace/trace-line.ts';
+import { Replay } from '#agent/tools/capture/replay/replay.rules.ts';
+import { TraceReader } from '#agent/tools/capture/replay/trace-reader.ts';
+import { SIGNALS, type Signal } from '#config/signal.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
+import { amount, hard, readingsOf } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
 
 const WEB = podOf({ name: 'web', metadata: { uid: 'u1' }, spec: { containers: [{ name: 'main' }] } });
 

@@ -12,9 +12,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Observation } from '../../../../agent/model/observation.ts';
-import { TraceRing } from '../../../../agent/report/trace/trace-ring.ts';
-import { podOf } from '../../../fakes/cluster/pods.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import { TraceRing } from '#agent/report/trace/trace-ring.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
 
 let folder: string;
 let file: string;

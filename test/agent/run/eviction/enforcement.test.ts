@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { hard, soft } from '../../../fakes/eviction/eviction.ts';
-import { policyOf } from '../../../fakes/eviction/policy.ts';
-import { type Racer, RacingNode } from '../../../fakes/eviction/racing-node.ts';
-import type { KernelLimits } from '../../../fakes/kernel/fake-kernel.ts';
+import { hard, soft } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { type Racer, RacingNode } from '#test/fakes/eviction/racing-node.ts';
+import type { KernelLimits } from '#test/fakes/kernel/fake-kernel.ts';
 
 const DATABASE: Racer = { name: 'database', usedMib: 400, requestMib: 500, mibPerSecond: 0 };
 const FROZEN = ['record leaker', 'freeze leaker', 'POST leaker'];

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import type { EvictionDecision, EvictionEvidence } from '../../../../agent/model/eviction.ts';
-import type { SignalObservation } from '../../../../agent/ports.ts';
-import { withEvidence } from '../../../../agent/run/eviction/evidence.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { evictionOrder, MEMORY_HARD, NODEFS_SOFT } from '../../../fakes/program/tick-records.ts';
+import type { EvictionDecision, EvictionEvidence } from '#agent/model/eviction.ts';
+import type { SignalObservation } from '#agent/ports.ts';
+import { withEvidence } from '#agent/run/eviction/evidence.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { evictionOrder, MEMORY_HARD, NODEFS_SOFT } from '#test/fakes/program/tick-records.ts';
 
 const averages = { avg10: 12.5, avg60: 1, avg300: 0.25, totalUs: 1_500_000n };
 const PSI = { some: averages };

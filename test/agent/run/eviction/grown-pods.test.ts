@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../../agent/observe/node/system-clock.ts';
-import { auditRecord } from '../../../../agent/report/audit/audit-record.ts';
-import { withEvidence } from '../../../../agent/run/eviction/evidence.ts';
-import { evictionOrder, NODEFS_SOFT, tickRecord } from '../../../fakes/program/tick-records.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { auditRecord } from '#agent/report/audit/audit-record.ts';
+import { withEvidence } from '#agent/run/eviction/evidence.ts';
+import { evictionOrder, NODEFS_SOFT, tickRecord } from '#test/fakes/program/tick-records.ts';
 
 it('records who grew before an eviction for memory, and for no other', () => {
   const growing = [{ namespace: 'a', name: 'leak', uid: null, grownBytes: 1n << 30n, overMs: 60_000 }];

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import { dryEvictor } from '../../../../agent/assembly/agent/evictors.ts';
-import type { NodeReader } from '../../../../agent/ports.ts';
-import { EventReporter } from '../../../../agent/run/event-reporter.ts';
-import { EvictionStep } from '../../../../agent/run/eviction/step.ts';
-import { FakeClock } from '../../../fakes/clocks/fake-clock.ts';
-import { container } from '../../../fakes/cluster/pods.ts';
-import { hard, readingsOf } from '../../../fakes/eviction/eviction.ts';
-import { policyOf } from '../../../fakes/eviction/policy.ts';
-import { MI, used } from '../../../fakes/eviction/ranking.ts';
+import { dryEvictor } from '#agent/assembly/agent/evictors.ts';
+import type { NodeReader } from '#agent/ports.ts';
+import { EventReporter } from '#agent/run/event-reporter.ts';
+import { EvictionStep } from '#agent/run/eviction/step.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { container } from '#test/fakes/cluster/pods.ts';
+import { hard, readingsOf } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { MI, used } from '#test/fakes/eviction/ranking.ts';
 
 const pods = ['small', 'large'].map(
   (name) => used(name, { uid: name, spec: { containers: [container('app')] } }).pod,

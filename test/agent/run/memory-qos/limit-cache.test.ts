@@ -1,14 +1,14 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { loadNative } from '../../../../agent/native/load-native.ts';
-import { isNative } from '../../../../agent/native/native.ts';
-import { InotifyLimitWatch } from '../../../../agent/observe/node/limit-watch.ts';
-import { LimitCache } from '../../../../agent/run/memory-qos/limit-cache.ts';
-import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
-import type { DesiredValue } from '../../../../cgroup/memory-qos/model.ts';
-import { readDifferences } from '../../../../cgroup/plan/diff.ts';
-import { want } from '../../../fakes/memory-qos/harness.ts';
+import { loadNative } from '#agent/native/load-native.ts';
+import { isNative } from '#agent/native/native.ts';
+import { InotifyLimitWatch } from '#agent/observe/node/limit-watch.ts';
+import { LimitCache } from '#agent/run/memory-qos/limit-cache.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
+import { readDifferences } from '#cgroup/plan/diff.ts';
+import { want } from '#test/fakes/memory-qos/harness.ts';
 
 const CGROUPS = Array.from({ length: 16 }, (_, at) => `kubepods/pod${at}`);
 const DESIRED = CGROUPS.map(

@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { ARCHIVE_LIMITS, readArchive } from '../../../../agent/observe/captured/archive-tree.ts';
-import { type ArchiveEntry, archiveOf, tarOf } from '../../../fakes/files/archives.ts';
+import { ARCHIVE_LIMITS, readArchive } from '#agent/observe/captured/archive-tree.ts';
+import { type ArchiveEntry, archiveOf, tarOf } from '#test/fakes/files/archives.ts';
 
 const nameOf = (path: string): string => `node.tar.gz:${path}`;
 const SMALL = { unpackedBytes: 100_000, contentBytes: 50_000, entries: 5 };

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { CaptureManifest } from '../../../../agent/observe/captured/manifest.ts';
-import { formatManifest, readManifest } from '../../../../agent/observe/captured/manifest.ts';
-import { readDocuments } from '../../../../config/text/document.ts';
-import type { PlainValue } from '../../../../config/text/plain-value.ts';
+import type { CaptureManifest } from '#agent/observe/captured/manifest.ts';
+import { formatManifest, readManifest } from '#agent/observe/captured/manifest.ts';
+import { readDocuments } from '#config/text/document.ts';
+import type { PlainValue } from '#config/text/plain-value.ts';
 
 const FULL: CaptureManifest = {
   root: '/',

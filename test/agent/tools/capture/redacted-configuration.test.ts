@@ -1,13 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { redactedConfiguration } from '../../../../agent/tools/capture/redacted-configuration.ts';
-import {
-  KUBELET_RULES,
-  NODEQOS_RULES,
-  withoutUrlSecrets,
-} from '../../../../agent/tools/capture/secret-fields.ts';
-import { readKubeletConfiguration } from '../../../../config/kubelet/read.ts';
-import { readNodeQosConfiguration } from '../../../../config/nodeqos/read.ts';
+import { redactedConfiguration } from '#agent/tools/capture/redacted-configuration.ts';
+import { KUBELET_RULES, NODEQOS_RULES, withoutUrlSecrets } from '#agent/tools/capture/secret-fields.ts';
+import { readKubeletConfiguration } from '#config/kubelet/read.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 
 const HEAD = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { Pod } from '../../../../agent/model/pod.ts';
-import { identitiesInTree, withIdentities } from '../../../../agent/observe/pods/fake-identities.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { cgroupTree } from '../../../fakes/files/tree.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { identitiesInTree, withIdentities } from '#agent/observe/pods/fake-identities.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { cgroupTree } from '#test/fakes/files/tree.ts';
 
 const EMPTY = new Map();
 const container = (name: string) =>

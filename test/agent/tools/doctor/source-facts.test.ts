@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../../agent/program.ts';
-import type { DoctorCheck } from '../../../../agent/tools/doctor/rules/check.ts';
-import { NodeFolder } from '../../../fakes/node/node-folder.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import type { DoctorCheck } from '#agent/tools/doctor/rules/check.ts';
+import { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const OWN = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
 

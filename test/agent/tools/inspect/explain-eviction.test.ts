@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { BuiltNode, runningPod } from '../../../fakes/node/built-node.ts';
-import { run, Workplace } from '../../../fakes/program/fake-nodes.ts';
+import { BuiltNode, runningPod } from '#test/fakes/node/built-node.ts';
+import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
 
 const RELEASED = 'test/fixtures/audit/eviction-0.1.0.jsonl';
 const [BEGAN = {}, ENDED = {}] = readFileSync(RELEASED, 'utf8')

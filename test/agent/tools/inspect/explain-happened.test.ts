@@ -1,9 +1,9 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { container } from '../../../fakes/cluster/pods.ts';
-import { BuiltNode, GI, MI, runningPod } from '../../../fakes/node/built-node.ts';
-import { run } from '../../../fakes/program/fake-nodes.ts';
-import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../../../fakes/program/hostile-names.ts';
+import { container } from '#test/fakes/cluster/pods.ts';
+import { BuiltNode, GI, MI, runningPod } from '#test/fakes/node/built-node.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
+import { CONTROL_CHARACTER, HOSTILE_NAMES } from '#test/fakes/program/hostile-names.ts';
 
 const OOM = {
   exitCode: 137,

@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../../agent/program.ts';
-import type { PodFacts } from '../../../../agent/tools/inspect/explain/rules/explain.ts';
-import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
-import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import type { PodFacts } from '#agent/tools/inspect/explain/rules/explain.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 let node: NodeFolder;
 

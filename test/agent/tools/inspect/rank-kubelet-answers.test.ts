@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { RankedPod } from '../../../../agent/decide/eviction/ranking/entries.ts';
-import { runProgram } from '../../../../agent/program.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
+import { runProgram } from '#agent/program.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const fixtures = process.env['NODEQOS_FIXTURES'];
 if (fixtures === undefined) {

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { RankedPod } from '../../../../agent/decide/eviction/ranking/entries.ts';
-import { runProgram } from '../../../../agent/program.ts';
-import { NodeFolder } from '../../../fakes/node/node-folder.ts';
-import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
+import { runProgram } from '#agent/program.ts';
+import { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const SUMMARY = {
   node: { nodeName: 'n1', fs: { availableBytes: 1, capacityBytes: 10 } },

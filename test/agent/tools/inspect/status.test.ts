@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../../agent/program.ts';
-import { statusTable } from '../../../../agent/tools/inspect/status/command.ts';
-import type { NodeStatus } from '../../../../agent/tools/inspect/status/status.rules.ts';
-import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
-import { nodeUnderPressure } from '../../../fakes/node/node-under-pressure.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import { statusTable } from '#agent/tools/inspect/status/command.ts';
+import type { NodeStatus } from '#agent/tools/inspect/status/status.rules.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 let node: NodeFolder;
 

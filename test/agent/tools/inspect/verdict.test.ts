@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { BuiltNode, runningPod } from '../../../fakes/node/built-node.ts';
-import { run } from '../../../fakes/program/fake-nodes.ts';
+import { BuiltNode, runningPod } from '#test/fakes/node/built-node.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
 
 const WITHIN = [runningPod('db', '2Gi'), runningPod('web', '1Gi')];
 const OVER = ['a', 'b', 'c'].map((name) => runningPod(name, '256Mi'));

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { applyResult, printApplyResult } from '../../../../agent/tools/limits/apply-result.ts';
-import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
-import type { WriteResult } from '../../../../cgroup/write/apply.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import { applyResult, printApplyResult } from '#agent/tools/limits/apply-result.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import type { WriteResult } from '#cgroup/write/apply.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const ENTRY: PlanEntry = {
   level: 'node',

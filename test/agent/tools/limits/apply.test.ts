@@ -2,9 +2,9 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../../agent/program.ts';
-import { acquireLock } from '../../../../cgroup/disk/lock-file.ts';
-import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
+import { runProgram } from '#agent/program.ts';
+import { acquireLock } from '#cgroup/disk/lock-file.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
 import {
   argumentsFor,
   BURSTABLE_CONTAINER,
@@ -12,8 +12,8 @@ import {
   GUARANTEED_POD,
   nodeWithPods,
   PLANNED,
-} from '../../../fakes/node/node-with-pods.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+} from '#test/fakes/node/node-with-pods.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 interface Entry {
   readonly cgroup: string;

@@ -1,15 +1,15 @@
 import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { MemoryQosPlan } from '../../../../agent/decide/memory-qos/node-plan.ts';
-import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
 import {
   argumentsFor,
   BURSTABLE_CONTAINER,
   GUARANTEED_CONTAINER,
   GUARANTEED_POD,
   nodeWithPods,
-} from '../../../fakes/node/node-with-pods.ts';
-import { run } from '../../../fakes/program/fake-nodes.ts';
+} from '#test/fakes/node/node-with-pods.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
 
 const SWAP = `${BURSTABLE_CONTAINER}/memory.swap.max`;
 const GROUP = `${BURSTABLE_CONTAINER}/memory.oom.group`;

@@ -3,14 +3,14 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { EXIT, Failure } from '../../../../agent/exit.ts';
-import { planDiff, planScript } from '../../../../agent/tools/limits/plan-changes.ts';
-import { planCommand } from '../../../../agent/tools/limits/plan-command.ts';
-import { nothingToWrite, planTable } from '../../../../agent/tools/limits/plan-table.ts';
-import type { PlanEntry } from '../../../../cgroup/plan/diff.ts';
-import { cgroupTree } from '../../../fakes/files/tree.ts';
-import { planOn, podOf } from '../../../fakes/memory-qos/planning.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { planDiff, planScript } from '#agent/tools/limits/plan-changes.ts';
+import { planCommand } from '#agent/tools/limits/plan-command.ts';
+import { nothingToWrite, planTable } from '#agent/tools/limits/plan-table.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { cgroupTree } from '#test/fakes/files/tree.ts';
+import { planOn, podOf } from '#test/fakes/memory-qos/planning.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const WEB = {
   apiVersion: 'v1',

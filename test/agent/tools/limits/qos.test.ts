@@ -2,10 +2,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Failure } from '../../../../agent/exit.ts';
-import { type QosArguments, runQos } from '../../../../agent/tools/limits/qos-command.ts';
-import { podDocument } from '../../../fakes/cluster/pods.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import { Failure } from '#agent/exit.ts';
+import { type QosArguments, runQos } from '#agent/tools/limits/qos-command.ts';
+import { podDocument } from '#test/fakes/cluster/pods.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const SHOP = join(import.meta.dirname, '../../../fixtures/pods/shop.yaml');
 const SHELF = join(import.meta.dirname, '../../../fixtures/pods/shelf-1.yaml');

@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import type { MemoryQosPlan } from '../../../../agent/decide/memory-qos/node-plan.ts';
-import { CommandInputs } from '../../../fakes/program/command-inputs.ts';
-import { run } from '../../../fakes/program/fake-nodes.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import { CommandInputs } from '#test/fakes/program/command-inputs.ts';
+import { run } from '#test/fakes/program/fake-nodes.ts';
 
 const MI = 2 ** 20;
 const TIERED = ['--reservation-policy', 'TieredReservation'];

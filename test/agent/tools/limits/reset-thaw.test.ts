@@ -1,17 +1,17 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { FrozenRecords } from '../../../../agent/act/eviction/frozen-records.ts';
-import { runProgram } from '../../../../agent/program.ts';
-import { acquireLock } from '../../../../cgroup/disk/lock-file.ts';
-import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
+import { FrozenRecords } from '#agent/act/eviction/frozen-records.ts';
+import { runProgram } from '#agent/program.ts';
+import { acquireLock } from '#cgroup/disk/lock-file.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
 import {
   argumentsFor,
   BURSTABLE_POD,
   GUARANTEED_POD,
   nodeWithPods,
-} from '../../../fakes/node/node-with-pods.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+} from '#test/fakes/node/node-with-pods.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 let node: NodeFolder;
 

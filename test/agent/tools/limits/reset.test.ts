@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../../agent/program.ts';
-import { acquireLock } from '../../../../cgroup/disk/lock-file.ts';
-import type { NodeFolder } from '../../../fakes/node/node-folder.ts';
+import { runProgram } from '#agent/program.ts';
+import { acquireLock } from '#cgroup/disk/lock-file.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
 import {
   argumentsFor,
   BURSTABLE,
@@ -14,8 +14,8 @@ import {
   nodeWithPods,
   PLANNED,
   SANDBOX,
-} from '../../../fakes/node/node-with-pods.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+} from '#test/fakes/node/node-with-pods.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 interface Result {
   readonly kind: string;

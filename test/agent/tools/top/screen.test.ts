@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { nodeOverview } from '../../../../agent/decide/overview/overview.ts';
-import { ansiText } from '../../../../agent/tools/top/lines.ts';
-import { type Content, frameOf, type Size } from '../../../../agent/tools/top/screen.ts';
-import { afterKey, INITIAL_VIEW, type View } from '../../../../agent/tools/top/view.ts';
-import { overviewInputs } from '../../../fakes/eviction/overview.ts';
-import { memoryPod } from '../../../fakes/eviction/ranking.ts';
-import { HOSTILE_NAMES } from '../../../fakes/program/hostile-names.ts';
+import { nodeOverview } from '#agent/decide/overview/overview.ts';
+import { ansiText } from '#agent/tools/top/lines.ts';
+import { type Content, frameOf, type Size } from '#agent/tools/top/screen.ts';
+import { afterKey, INITIAL_VIEW, type View } from '#agent/tools/top/view.ts';
+import { overviewInputs } from '#test/fakes/eviction/overview.ts';
+import { memoryPod } from '#test/fakes/eviction/ranking.ts';
+import { HOSTILE_NAMES } from '#test/fakes/program/hostile-names.ts';
 
 const SMALL = { columns: 80, rows: 24 };
 const MANY = Array.from({ length: 60 }, (_, index) => `p${index + 1}`);

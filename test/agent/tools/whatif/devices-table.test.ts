@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { DevicePodEntry } from '../../../../agent/tools/whatif/rules/taints/device-report.ts';
-import { devicesTable } from '../../../../agent/tools/whatif/taints/devices-table.ts';
+import type { DevicePodEntry } from '#agent/tools/whatif/rules/taints/device-report.ts';
+import { devicesTable } from '#agent/tools/whatif/taints/devices-table.ts';
 
 const name = { driver: 'gpu', pool: 'p', device: 'a' };
 const taint = { key: 'hot', value: '9', effect: 'NoExecute', timeAdded: null };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../../../../agent/program.ts';
-import { NodeFolder } from '../../../fakes/node/node-folder.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const PRESSURE = 'node.kubernetes.io/memory-pressure:NoSchedule';
 const NODE = {

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { runProgram } from '../../../../agent/program.ts';
-import { podGroupNamed, podNamed } from '../../../fakes/cluster/cluster.ts';
-import { roomy } from '../../../fakes/cluster/group-cluster.ts';
-import { NodeFolder } from '../../../fakes/node/node-folder.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import { podGroupNamed, podNamed } from '#test/fakes/cluster/cluster.ts';
+import { roomy } from '#test/fakes/cluster/group-cluster.ts';
+import { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const member = podNamed('a', {
   requests: { cpu: '1' },

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../../agent/program.ts';
-import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { budgetFor, nodeNamed, podNamed, timeText } from '../../../fakes/cluster/cluster.ts';
-import { counted, job, roomy } from '../../../fakes/cluster/group-cluster.ts';
-import { NodeFolder } from '../../../fakes/node/node-folder.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { budgetFor, nodeNamed, podNamed, timeText } from '#test/fakes/cluster/cluster.ts';
+import { counted, job, roomy } from '#test/fakes/cluster/group-cluster.ts';
+import { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const NODES = [roomy('n1', 2), roomy('n2', 1), roomy('n3', 1, { spec: { unschedulable: true } })];
 const PODS = [

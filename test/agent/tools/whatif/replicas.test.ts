@@ -1,8 +1,8 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../../agent/program.ts';
-import type { PreemptionPlan } from '../../../../agent/tools/whatif/rules/preempt/preemption-plan.ts';
-import { Workplace } from '../../../fakes/program/fake-nodes.ts';
-import { RecordingIo } from '../../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import type { PreemptionPlan } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
+import { Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const place = new Workplace();
 afterAll(() => {

@@ -1,15 +1,15 @@
 // Runs in the machine: one program at one size, and what the agent then advises.
 
-import { counter, MIB, numberIn, sleep } from '../../../kernel/guest/machine.ts';
-import { succeed } from '../../../kernel/systemd/commands.ts';
-import { listPods, serveEntries } from '../../support/guest.ts';
-import { Agent } from '../../workloads/guest/agent.ts';
-import { httpGet, probe } from '../../workloads/guest/clients.ts';
-import { Container, outputOf, spawnInImage } from '../../workloads/guest/container.ts';
-import { queries, startReading } from '../../workloads/guest/databases.ts';
-import { onFreshNode, setUpNode, switchLru } from '../../workloads/guest/node.ts';
-import { job, PLAYS } from '../../workloads/guest/plays.ts';
-import type { Play } from '../../workloads/guest/stage.ts';
+import { listPods, serveEntries } from '#test/bench/support/guest.ts';
+import { Agent } from '#test/bench/workloads/guest/agent.ts';
+import { httpGet, probe } from '#test/bench/workloads/guest/clients.ts';
+import { Container, outputOf, spawnInImage } from '#test/bench/workloads/guest/container.ts';
+import { queries, startReading } from '#test/bench/workloads/guest/databases.ts';
+import { onFreshNode, setUpNode, switchLru } from '#test/bench/workloads/guest/node.ts';
+import { job, PLAYS } from '#test/bench/workloads/guest/plays.ts';
+import type { Play } from '#test/bench/workloads/guest/stage.ts';
+import { counter, MIB, numberIn, sleep } from '#test/kernel/guest/machine.ts';
+import { succeed } from '#test/kernel/systemd/commands.ts';
 import type { Outcome, Program, Trial } from '../trials.ts';
 
 const SAMPLE_MS = 100;

@@ -1,13 +1,13 @@
 // Runs in the machine: agents on real cgroups, whose memory is a file in a tmpfs for each container.
 import { ftruncateSync, mkdirSync, openSync, writeFileSync, writeSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { API_VERSION } from '../../../../config/api-version.ts';
-import { answerOf } from '../../../e2e/support/http-answer.ts';
-import { MIB, MOUNT, writeCgroup } from '../../../kernel/guest/machine.ts';
-import { type TestPod, testPod, tiers } from '../../../kernel/guest/pod.ts';
-import { makeParent } from '../../../kernel/guest/test-node.ts';
-import { startNode, usageOf } from '../../bench-agent.ts';
-import { listPods, POD_LIST, serveEntries } from '../../support/guest.ts';
+import { API_VERSION } from '#config/api-version.ts';
+import { startNode, usageOf } from '#test/bench/bench-agent.ts';
+import { listPods, POD_LIST, serveEntries } from '#test/bench/support/guest.ts';
+import { answerOf } from '#test/e2e/support/http-answer.ts';
+import { MIB, MOUNT, writeCgroup } from '#test/kernel/guest/machine.ts';
+import { type TestPod, testPod, tiers } from '#test/kernel/guest/pod.ts';
+import { makeParent } from '#test/kernel/guest/test-node.ts';
 import { compare, type MeasuredAgent } from '../compare.ts';
 import type { KernelRun } from '../real-kernel.ts';
 import { wanderer } from '../wander.ts';

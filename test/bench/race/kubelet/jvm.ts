@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { packageFiles } from '../../../kernel/machine/kernels.ts';
-import { runTool } from '../../../kernel/machine/run-tool.ts';
+import { packageFiles } from '#test/kernel/machine/kernels.ts';
+import { runTool } from '#test/kernel/machine/run-tool.ts';
 import { NOTES, type Workload } from './workloads.ts';
 
 /** The files that the machine needs for it. Debian's package goes as an archive in `folder`, which keeps its absolute links. */

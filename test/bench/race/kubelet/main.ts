@@ -1,7 +1,7 @@
 import { loadavg } from 'node:os';
 import yargs from 'yargs';
-import { EXIT } from '../../../../agent/exit.ts';
-import { appendResult, readResults } from '../../support/results-file.ts';
+import { EXIT } from '#agent/exit.ts';
+import { appendResult, readResults } from '#test/bench/support/results-file.ts';
 import type { Result } from './evidence.ts';
 import { holdsAlso, remainingEntries, resultTable, type Selection, verdict } from './judge.ts';
 import { RaceNode } from './race-node.ts';

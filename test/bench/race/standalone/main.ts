@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import yargs from 'yargs';
-import { EXIT } from '../../../../agent/exit.ts';
-import { PSI_KERNEL_TOOLS } from '../../../kernel/machine/psi-kernel.ts';
-import { lackOf } from '../../../kernel/machine/run-tool.ts';
-import { appendResult, readResults, scratchFolder } from '../../support/results-file.ts';
+import { EXIT } from '#agent/exit.ts';
+import { appendResult, readResults, scratchFolder } from '#test/bench/support/results-file.ts';
+import { PSI_KERNEL_TOOLS } from '#test/kernel/machine/psi-kernel.ts';
+import { lackOf } from '#test/kernel/machine/run-tool.ts';
 import { CONTESTANTS, type Entry, MACHINES, type MachineName } from './entries.ts';
 import { raceMachine } from './race-machine.ts';
 import { remainingEntries, resultTables, verdict } from './results.ts';

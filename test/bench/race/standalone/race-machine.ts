@@ -1,13 +1,13 @@
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { makeAppDisk } from '../../../kernel/machine/app-disk.ts';
-import { qemuCommand, umlCommand } from '../../../kernel/machine/boot-command.ts';
-import { debianRoot } from '../../../kernel/machine/debian-root.ts';
-import { kernelFolder } from '../../../kernel/machine/kernels.ts';
-import { psiKernelFolder } from '../../../kernel/machine/psi-kernel.ts';
-import { runTool } from '../../../kernel/machine/run-tool.ts';
-import { builtPackage } from '../../../package/support/built.ts';
-import { BenchMachine, buildGuest, KERNEL_ARGS } from '../../support/bench-machine.ts';
+import { BenchMachine, buildGuest, KERNEL_ARGS } from '#test/bench/support/bench-machine.ts';
+import { makeAppDisk } from '#test/kernel/machine/app-disk.ts';
+import { qemuCommand, umlCommand } from '#test/kernel/machine/boot-command.ts';
+import { debianRoot } from '#test/kernel/machine/debian-root.ts';
+import { kernelFolder } from '#test/kernel/machine/kernels.ts';
+import { psiKernelFolder } from '#test/kernel/machine/psi-kernel.ts';
+import { runTool } from '#test/kernel/machine/run-tool.ts';
+import { builtPackage } from '#test/package/support/built.ts';
 import { racePrograms } from '../programs.ts';
 import { type Entry, MACHINES, type Measurement } from './entries.ts';
 

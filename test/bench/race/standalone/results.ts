@@ -1,4 +1,4 @@
-import { markdownTable, median, spread } from '../../support/figures.ts';
+import { markdownTable, median, spread } from '#test/bench/support/figures.ts';
 import { seeded } from '../plans.ts';
 import {
   CONTESTANTS,

@@ -1,8 +1,8 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { counter, MIB, numberIn, writeCgroup } from '../../../kernel/guest/machine.ts';
-import { run, systemctl } from '../../../kernel/systemd/commands.ts';
-import { AUDIT_LOG, POD_LIST, takeAuditRecords } from '../../support/guest.ts';
+import { AUDIT_LOG, POD_LIST, takeAuditRecords } from '#test/bench/support/guest.ts';
+import { counter, MIB, numberIn, writeCgroup } from '#test/kernel/guest/machine.ts';
+import { run, systemctl } from '#test/kernel/systemd/commands.ts';
 import type { Measurement } from '../entries.ts';
 import { KUBEPODS } from './node.ts';
 

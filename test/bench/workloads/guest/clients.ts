@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import { sleep } from '../../../kernel/guest/machine.ts';
+import { sleep } from '#test/kernel/guest/machine.ts';
 import type { Work } from '../entries.ts';
 import type { Container } from './container.ts';
 

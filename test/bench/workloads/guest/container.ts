@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
+import { meminfoMib, oomScoreAdj } from '#test/bench/support/guest.ts';
 import {
   counter,
   HAS_PSI,
@@ -9,9 +10,8 @@ import {
   numberIn,
   readCgroup,
   writeCgroup,
-} from '../../../kernel/guest/machine.ts';
-import { type TestPod, type TestPodOptions, testPod } from '../../../kernel/guest/pod.ts';
-import { meminfoMib, oomScoreAdj } from '../../support/guest.ts';
+} from '#test/kernel/guest/machine.ts';
+import { type TestPod, type TestPodOptions, testPod } from '#test/kernel/guest/pod.ts';
 import type { Observed, PodResult, Work } from '../entries.ts';
 import { type Sample, type Stall, stallsOf } from '../stalls.ts';
 import type { PodPlan } from '../stories.ts';

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { sleep, writeCgroup } from '../../../kernel/guest/machine.ts';
-import { meminfoMib } from '../../support/guest.ts';
+import { meminfoMib } from '#test/bench/support/guest.ts';
+import { sleep, writeCgroup } from '#test/kernel/guest/machine.ts';
 import { probe, workOf } from './clients.ts';
 import { type Container, outputOf, spawnInImage } from './container.ts';
 import { IMAGE, KUBEPODS } from './node.ts';

@@ -1,7 +1,7 @@
 // Runs in the machine: plays the story of each entry, and answers with what it saw.
 
-import { HAS_PSI, sleep } from '../../../kernel/guest/machine.ts';
-import { listPods, meminfoMib, serveEntries } from '../../support/guest.ts';
+import { listPods, meminfoMib, serveEntries } from '#test/bench/support/guest.ts';
+import { HAS_PSI, sleep } from '#test/kernel/guest/machine.ts';
 import { type Entry, type Measurement, VARIANTS } from '../entries.ts';
 import { type Aim, storyOf } from '../stories.ts';
 import { Agent } from './agent.ts';

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { counter, MIB, MOUNT, sleep, writeCgroup } from '../../../kernel/guest/machine.ts';
-import { tiers } from '../../../kernel/guest/pod.ts';
-import { removeCgroup } from '../../../kernel/guest/test-node.ts';
-import { succeed } from '../../../kernel/systemd/commands.ts';
-import { meminfoMib } from '../../support/guest.ts';
+import { meminfoMib } from '#test/bench/support/guest.ts';
+import { counter, MIB, MOUNT, sleep, writeCgroup } from '#test/kernel/guest/machine.ts';
+import { tiers } from '#test/kernel/guest/pod.ts';
+import { removeCgroup } from '#test/kernel/guest/test-node.ts';
+import { succeed } from '#test/kernel/systemd/commands.ts';
 import type { Lru } from '../entries.ts';
 
 /** Where the programs' disk is mounted: the root of every container. */

@@ -1,5 +1,5 @@
-import { sleep } from '../../../kernel/guest/machine.ts';
-import { meminfoMib } from '../../support/guest.ts';
+import { meminfoMib } from '#test/bench/support/guest.ts';
+import { sleep } from '#test/kernel/guest/machine.ts';
 import { plannedHighMib, type StoryName } from '../stories.ts';
 import { ask, httpGet, probe, type Request, serve, workOf } from './clients.ts';
 import { type Container, outputOf, spawnInImage } from './container.ts';

@@ -1,8 +1,8 @@
 // Stories in which memory gets short, and yet nobody has to die but a leaker.
 
 import { existsSync, readFileSync } from 'node:fs';
-import { sleep } from '../../../kernel/guest/machine.ts';
-import { meminfoMib } from '../../support/guest.ts';
+import { meminfoMib } from '#test/bench/support/guest.ts';
+import { sleep } from '#test/kernel/guest/machine.ts';
 import type { StoryName } from '../stories.ts';
 import type { AgentState } from './agent.ts';
 import type { Container } from './container.ts';

@@ -1,4 +1,4 @@
-import { sleep } from '../../../kernel/guest/machine.ts';
+import { sleep } from '#test/kernel/guest/machine.ts';
 import type { Agent } from './agent.ts';
 import type { Container } from './container.ts';
 

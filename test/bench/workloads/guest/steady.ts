@@ -1,7 +1,7 @@
 // Two databases answer queries at a fixed pace, and a system service keeps running its code, while something else wants their memory.
 
-import { sleep } from '../../../kernel/guest/machine.ts';
-import { meminfoMib } from '../../support/guest.ts';
+import { meminfoMib } from '#test/bench/support/guest.ts';
+import { sleep } from '#test/kernel/guest/machine.ts';
 import { outputOf, spawnInImage } from './container.ts';
 import { client, startDatabase } from './databases.ts';
 import { grow, growUntil } from './shortages.ts';

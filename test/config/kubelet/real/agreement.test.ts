@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { executableMinor } from '../../../../agent/observe/node/running-kubelet.ts';
-import { formatFinding } from '../../../../config/finding.ts';
-import { KUBELET_FIELDS } from '../../../../config/kubelet/fields.ts';
-import { parseKubeletFlags } from '../../../../config/kubelet/flags.ts';
-import STAGES from '../../../../config/kubelet/gate-stages.json' with { type: 'json' };
-import { gateSpec } from '../../../../config/kubelet/gates.ts';
-import { type KubeletReading, readKubeletConfiguration } from '../../../../config/kubelet/read.ts';
-import type { KubeletSettings } from '../../../../config/kubelet/settings.ts';
-import type { PlainRecord } from '../../../../config/text/plain-value.ts';
-import { sized } from '../../../tools/sizes.ts';
+import { executableMinor } from '#agent/observe/node/running-kubelet.ts';
+import { formatFinding } from '#config/finding.ts';
+import { KUBELET_FIELDS } from '#config/kubelet/fields.ts';
+import { parseKubeletFlags } from '#config/kubelet/flags.ts';
+import STAGES from '#config/kubelet/gate-stages.json' with { type: 'json' };
+import { gateSpec } from '#config/kubelet/gates.ts';
+import { type KubeletReading, readKubeletConfiguration } from '#config/kubelet/read.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { sized } from '#test/tools/sizes.ts';
 import { KUBELET, SandboxedKubelet } from './kubelet.ts';
 import { FLAGS, REASONS, SETTINGS } from './settings.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { cgroupFiles, rootCgroupFiles } from '../../../../agent/tools/demo/cgroup-files.ts';
-import { NO_USAGE } from '../../../../agent/tools/demo/memory-usage.ts';
+import { cgroupFiles, rootCgroupFiles } from '#agent/tools/demo/cgroup-files.ts';
+import { NO_USAGE } from '#agent/tools/demo/memory-usage.ts';
 import { MOUNT, readCgroup } from '../machine.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { makeParent, removeCgroup } from '../test-node.ts';

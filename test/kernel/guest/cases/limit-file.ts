@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, rmdirSync, statSync, writeFileSync, writeSync } from 'node:fs';
-import { loadNative } from '../../../../agent/native/load-native.ts';
-import { isNative } from '../../../../agent/native/native.ts';
-import { InotifyLimitWatch } from '../../../../agent/observe/node/limit-watch.ts';
-import { limitFiles } from '../../../../cgroup/disk/limit-files.ts';
-import { closeMount, openMount } from '../../../../cgroup/disk/mount.ts';
-import { formatLimit, parseLimit, toKernelLimit } from '../../../../cgroup/tree/memory-files.ts';
+import { loadNative } from '#agent/native/load-native.ts';
+import { isNative } from '#agent/native/native.ts';
+import { InotifyLimitWatch } from '#agent/observe/node/limit-watch.ts';
+import { limitFiles } from '#cgroup/disk/limit-files.ts';
+import { closeMount, openMount } from '#cgroup/disk/mount.ts';
+import { formatLimit, parseLimit, toKernelLimit } from '#cgroup/tree/memory-files.ts';
 import { codeOf } from '../error-code.ts';
 import { MOUNT, readCgroup, sleep, until, writeCgroup } from '../machine.ts';
 import type { KernelCase } from '../result.ts';

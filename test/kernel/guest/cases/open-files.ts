@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readlinkSync, rmdirSync } from 'node:fs';
-import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
-import { MAX_OPEN_FILES, OpenFiles } from '../../../../cgroup/disk/open-files.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { MAX_OPEN_FILES, OpenFiles } from '#cgroup/disk/open-files.ts';
 import { MOUNT, writeCgroup } from '../machine.ts';
 import type { KernelCase } from '../result.ts';
 import { makeParent, removeCgroup } from '../test-node.ts';

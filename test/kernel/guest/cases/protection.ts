@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
-import { diskTree } from '../../../../cgroup/disk/disk-tree.ts';
-import { type EffectiveProtection, effectiveProtection } from '../../../../cgroup/memory-qos/effective.ts';
-import { cgroupLayout } from '../../../../cgroup/tree/layout.ts';
-import { readCgroupSnapshot } from '../../../../cgroup/tree/snapshot.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { type EffectiveProtection, effectiveProtection } from '#cgroup/memory-qos/effective.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { counter, MIB, MOUNT, numberIn, writeCgroup } from '../machine.ts';
 import { reclaimIn } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';

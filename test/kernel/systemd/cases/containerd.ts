@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { MIB, MOUNT, readCgroup, sleep, until } from '../../guest/machine.ts';
-import type { KernelCase, Notes } from '../../guest/result.ts';
-import { populated, Shortage } from '../../guest/shortage.ts';
+import { MIB, MOUNT, readCgroup, sleep, until } from '#test/kernel/guest/machine.ts';
+import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
+import { populated, Shortage } from '#test/kernel/guest/shortage.ts';
 import { systemctl } from '../commands.ts';
 import { type ContainerNode, onContainerd } from '../container-node.ts';
 import { held, ONE_LOOK_MS, takenBack } from '../taken-back.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync } from 'node:fs';
-import { MIB, MOUNT, readCgroup, until } from '../../guest/machine.ts';
-import type { KernelCase, Notes } from '../../guest/result.ts';
-import { populated, Shortage } from '../../guest/shortage.ts';
+import { MIB, MOUNT, readCgroup, until } from '#test/kernel/guest/machine.ts';
+import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
+import { populated, Shortage } from '#test/kernel/guest/shortage.ts';
 import { systemctl } from '../commands.ts';
 import { type CriNode, onCri, shimsOf } from '../cri-node.ts';
 import { takenBack } from '../taken-back.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { appendFileSync, existsSync, readFileSync, renameSync } from 'node:fs';
-import { MIB, readCgroup, until, writeCgroup } from '../../guest/machine.ts';
-import type { KernelCase, Notes } from '../../guest/result.ts';
-import { deafHog } from '../../guest/workload.ts';
+import { MIB, readCgroup, until, writeCgroup } from '#test/kernel/guest/machine.ts';
+import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
+import { deafHog } from '#test/kernel/guest/workload.ts';
 import { succeed, systemctl } from '../commands.ts';
 import { onService, type Service, UNIT } from '../service.ts';
 import { install } from './package.ts';

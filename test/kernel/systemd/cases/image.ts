@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { FULL_KERNEL } from '../../guest/kernels.ts';
-import { MIB, readCgroup, until } from '../../guest/machine.ts';
-import type { KernelCase, Notes } from '../../guest/result.ts';
-import type { AuditRecord } from '../../guest/running-agent.ts';
-import { availableMib, populated } from '../../guest/shortage.ts';
+import { FULL_KERNEL } from '#test/kernel/guest/kernels.ts';
+import { MIB, readCgroup, until } from '#test/kernel/guest/machine.ts';
+import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
+import type { AuditRecord } from '#test/kernel/guest/running-agent.ts';
+import { availableMib, populated } from '#test/kernel/guest/shortage.ts';
 import { run, succeed } from '../commands.ts';
 import { type ContainerNode, type ContainerPod, hasImage, onContainerd } from '../container-node.ts';
 import { PAUSE } from '../cri-node.ts';

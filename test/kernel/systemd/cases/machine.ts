@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import type { KernelCase } from '../../guest/result.ts';
+import type { KernelCase } from '#test/kernel/guest/result.ts';
 import { run, systemctl } from '../commands.ts';
 
 async function isWhatANodeIs(notes: (note: string) => void): Promise<void> {

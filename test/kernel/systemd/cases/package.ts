@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { MIB, MOUNT, sleep, writeCgroup } from '../../guest/machine.ts';
-import { testPod, tiers } from '../../guest/pod.ts';
-import type { KernelCase, Notes } from '../../guest/result.ts';
-import { type AgentState, isSettled } from '../../guest/running-agent.ts';
-import { makeParent, makePod, removeCgroup } from '../../guest/test-node.ts';
+import { MIB, MOUNT, sleep, writeCgroup } from '#test/kernel/guest/machine.ts';
+import { testPod, tiers } from '#test/kernel/guest/pod.ts';
+import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
+import { type AgentState, isSettled } from '#test/kernel/guest/running-agent.ts';
+import { makeParent, makePod, removeCgroup } from '#test/kernel/guest/test-node.ts';
 import { run, succeed } from '../commands.ts';
 import { RELEASES, type Release } from '../releases.ts';
 import { askService } from '../service.ts';

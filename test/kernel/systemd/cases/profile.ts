@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { MIB, readCgroup, until } from '../../guest/machine.ts';
-import type { KernelCase } from '../../guest/result.ts';
-import { hog } from '../../guest/workload.ts';
+import { MIB, readCgroup, until } from '#test/kernel/guest/machine.ts';
+import type { KernelCase } from '#test/kernel/guest/result.ts';
+import { hog } from '#test/kernel/guest/workload.ts';
 import { run, succeed, systemctl } from '../commands.ts';
 import { APPLY_UNIT, onService, UNIT } from '../service.ts';
 import { startPod, startTiers, stopTiers } from '../unit-node.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { readCgroup, until } from '../../guest/machine.ts';
-import type { TestPod } from '../../guest/pod.ts';
-import type { KernelCase } from '../../guest/result.ts';
-import { hog, readFileAgain, removeFiles } from '../../guest/workload.ts';
+import { readCgroup, until } from '#test/kernel/guest/machine.ts';
+import type { TestPod } from '#test/kernel/guest/pod.ts';
+import type { KernelCase } from '#test/kernel/guest/result.ts';
+import { hog, readFileAgain, removeFiles } from '#test/kernel/guest/workload.ts';
 import { systemctl } from '../commands.ts';
 import { onService, type Service } from '../service.ts';
 import { nearThreshold } from '../service-shortage.ts';

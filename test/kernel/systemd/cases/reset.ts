@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { readCgroup, sleep, until } from '../../guest/machine.ts';
-import type { TestPod } from '../../guest/pod.ts';
-import type { KernelCase, Notes } from '../../guest/result.ts';
+import { readCgroup, sleep, until } from '#test/kernel/guest/machine.ts';
+import type { TestPod } from '#test/kernel/guest/pod.ts';
+import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
 import { systemctl } from '../commands.ts';
 import { held, ONE_LOOK_MS, placeOf, takenBack, WATCH_MS } from '../taken-back.ts';
 import { onUnits, type UnitNode, unitOf } from '../unit-node.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { FULL_KERNEL } from '../../guest/kernels.ts';
-import type { KernelCase } from '../../guest/result.ts';
+import { FULL_KERNEL } from '#test/kernel/guest/kernels.ts';
+import type { KernelCase } from '#test/kernel/guest/result.ts';
 import { type CommandRun, run, succeed, systemctl } from '../commands.ts';
 import { APP_IMAGE, hasImage, startContainerd } from '../container-node.ts';
 import { sharedFolder } from '../container-process.ts';

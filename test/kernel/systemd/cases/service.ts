@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { accessSync, constants, readFileSync, statSync } from 'node:fs';
-import { codeOf } from '../../guest/error-code.ts';
-import { FASTEST, FULL_KERNEL } from '../../guest/kernels.ts';
-import { HAS_PSI, MIB, readCgroup, sleep, unexpected } from '../../guest/machine.ts';
-import type { KernelCase, Notes } from '../../guest/result.ts';
-import { populated } from '../../guest/shortage.ts';
-import { hog } from '../../guest/workload.ts';
+import { codeOf } from '#test/kernel/guest/error-code.ts';
+import { FASTEST, FULL_KERNEL } from '#test/kernel/guest/kernels.ts';
+import { HAS_PSI, MIB, readCgroup, sleep, unexpected } from '#test/kernel/guest/machine.ts';
+import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
+import { populated } from '#test/kernel/guest/shortage.ts';
+import { hog } from '#test/kernel/guest/workload.ts';
 import { run, succeed, systemctl } from '../commands.ts';
 import { APPLY_UNIT, OWN_CGROUP, Service, UNIT, withService } from '../service.ts';
 import { keepsItsPages, outlivesTheOomKiller } from '../service-memory.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { truncateSync, writeFileSync } from 'node:fs';
-import { MIB, readCgroup, until, writeCgroup } from '../../guest/machine.ts';
-import { tiers } from '../../guest/pod.ts';
-import type { KernelCase, Notes } from '../../guest/result.ts';
-import { Workload } from '../../guest/workload.ts';
+import { MIB, readCgroup, until, writeCgroup } from '#test/kernel/guest/machine.ts';
+import { tiers } from '#test/kernel/guest/pod.ts';
+import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
+import { Workload } from '#test/kernel/guest/workload.ts';
 import { succeed, systemctl } from '../commands.ts';
 import { memoryMib, onService, type Service, UNIT } from '../service.ts';
 import { install } from './package.ts';

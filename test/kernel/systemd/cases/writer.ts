@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
-import { MIB, readCgroup, sleep, until, writeCgroup } from '../../guest/machine.ts';
-import type { TestPod } from '../../guest/pod.ts';
-import type { KernelCase, Notes } from '../../guest/result.ts';
-import type { AuditRecord } from '../../guest/running-agent.ts';
+import { MIB, readCgroup, sleep, until, writeCgroup } from '#test/kernel/guest/machine.ts';
+import type { TestPod } from '#test/kernel/guest/pod.ts';
+import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
+import type { AuditRecord } from '#test/kernel/guest/running-agent.ts';
 import { run, succeed, systemctl } from '../commands.ts';
 import { onService, type Service } from '../service.ts';
 import { placeOf, WATCH_MS } from '../taken-back.ts';

@@ -1,22 +1,18 @@
-import { evictionReport, evictionVerdict } from '../../../../decide/explain/eviction-report.ts';
+import { evictionReport, evictionVerdict } from '#agent/decide/explain/eviction-report.ts';
 import {
   oomFigureSentences,
   quotedMessage,
   strainClauses,
   timesText,
-} from '../../../../decide/explain/oom-figures.ts';
-import { withStatusLimits } from '../../../../decide/memory-qos/limits-in-force.ts';
-import { oomExit } from '../../../../decide/pods/pod.ts';
-import { memoryLimitBytes, podMemoryLimitBytes } from '../../../../decide/pods/resources.ts';
-import type { Container, Pod } from '../../../../model/pod.ts';
-import type { ContainerExit, Disruption } from '../../../../model/pod-status.ts';
-import type {
-  RecordedEviction,
-  RecordedOomKill,
-  RecordedStall,
-} from '../../../../model/recorded-eviction.ts';
-import { counted, humanBytes, humanDuration } from '../../../../text/human.ts';
-import { listed } from '../../../../text/sentences.ts';
+} from '#agent/decide/explain/oom-figures.ts';
+import { withStatusLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
+import { oomExit } from '#agent/decide/pods/pod.ts';
+import { memoryLimitBytes, podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
+import type { Container, Pod } from '#agent/model/pod.ts';
+import type { ContainerExit, Disruption } from '#agent/model/pod-status.ts';
+import type { RecordedEviction, RecordedOomKill, RecordedStall } from '#agent/model/recorded-eviction.ts';
+import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
+import { listed } from '#agent/text/sentences.ts';
 import type { ContainerStrain, PodPast } from './pod-past.ts';
 
 /** The agent sees a kill within a tick of the runtime; the rest allows for a node that is stalling. */

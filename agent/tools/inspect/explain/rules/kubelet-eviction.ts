@@ -1,9 +1,9 @@
-import type { EvictionAdvice } from '../../../../decide/explain/eviction-advice.ts';
-import type { EvictionReport } from '../../../../decide/explain/eviction-report.ts';
-import { podName } from '../../../../decide/pods/pod.ts';
-import { podMemoryLimitBytes, podMemoryRequestBytes } from '../../../../decide/pods/resources.ts';
-import type { Pod } from '../../../../model/pod.ts';
-import { humanBytes } from '../../../../text/human.ts';
+import type { EvictionAdvice } from '#agent/decide/explain/eviction-advice.ts';
+import type { EvictionReport } from '#agent/decide/explain/eviction-report.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { podMemoryLimitBytes, podMemoryRequestBytes } from '#agent/decide/pods/resources.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { humanBytes } from '#agent/text/human.ts';
 
 /** The owner's report of a pod that the kubelet evicted, from its status alone; undefined for any other pod. */
 export function kubeletEvictionReport(pod: Pod, happened: readonly string[]): EvictionReport | undefined {

@@ -1,10 +1,6 @@
 // What has happened to a pod, as its status, its Events and the audit log tell it. Times are RFC 3339.
-import type { ContainerPast, Disruption } from '../../../../model/pod-status.ts';
-import type {
-  RecordedEviction,
-  RecordedOomKill,
-  RecordedStall,
-} from '../../../../model/recorded-eviction.ts';
+import type { ContainerPast, Disruption } from '#agent/model/pod-status.ts';
+import type { RecordedEviction, RecordedOomKill, RecordedStall } from '#agent/model/recorded-eviction.ts';
 
 /** A Kubernetes Event about a pod. */
 export interface PodEvent {

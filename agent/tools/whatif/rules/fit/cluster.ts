@@ -1,5 +1,5 @@
-import { priorityOf } from '../../../../decide/pods/priority.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { Loads, resourcesOf, scoredRequest } from './load.ts';
 import { type OccupiedNode, occupiedNodes } from './node-fit.ts';
 import { NodeResources } from './node-resources.ts';

@@ -1,4 +1,4 @@
-import type { AllocatableDevice } from '../../../../model/device-allocation.ts';
+import type { AllocatableDevice } from '#agent/model/device-allocation.ts';
 
 /** Undefined where the device lacks an attribute that the selector reads, which is an error to the scheduler. */
 export type DeviceTest = (device: AllocatableDevice) => boolean | undefined;

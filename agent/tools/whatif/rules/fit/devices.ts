@@ -1,14 +1,14 @@
-import { taintText } from '../../../../decide/taints/taint.ts';
-import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
-import type { DeviceName } from '../../../../model/device.ts';
+import { taintText } from '#agent/decide/taints/taint.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
+import type { DeviceName } from '#agent/model/device.ts';
 import type {
   AllocatableDevice,
   ClaimAllocation,
   ClusterDevices,
   DeviceClaim,
   ExactRequest,
-} from '../../../../model/device-allocation.ts';
-import { groupedBy, memoized } from '../../../../text/grouped-by.ts';
+} from '#agent/model/device-allocation.ts';
+import { groupedBy, memoized } from '#agent/text/grouped-by.ts';
 import { taintsOfDevice, untoleratedOfDevice } from '../taints/device-taints.ts';
 import type { Cluster } from './cluster.ts';
 import { type DeviceTest, deviceTest } from './device-selector.ts';

@@ -1,6 +1,6 @@
-import { podName } from '../../../../decide/pods/pod.ts';
-import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
-import { truncatedList } from '../../../../text/sentences.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
 
 export type ObstacleKind =
   | 'taint'

@@ -1,4 +1,8 @@
-import { type Warning, warning } from '../../../../../cgroup/warning.ts';
+import { isFinished } from '#agent/decide/pods/pod.ts';
+import { aggregateResource, podRequest, withClaimed } from '#agent/decide/pods/resources.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import type { Container, ContainerType, HostPort, Pod, Resources } from '#agent/model/pod.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import {
   addQuantities,
   isPositive,
@@ -8,11 +12,7 @@ import {
   quantityToMilli,
   subtractQuantities,
   ZERO,
-} from '../../../../../config/numbers/quantity.ts';
-import { isFinished } from '../../../../decide/pods/pod.ts';
-import { aggregateResource, podRequest, withClaimed } from '../../../../decide/pods/resources.ts';
-import type { SchedulingPod } from '../../../../model/cluster.ts';
-import type { Container, ContainerType, HostPort, Pod, Resources } from '../../../../model/pod.ts';
+} from '#config/numbers/quantity.ts';
 import { podList } from './filter.ts';
 
 /** The resources that the incoming pods request; no others affect the result. Amounts are indexed in this order. */

@@ -1,6 +1,6 @@
-import { MIB } from '../../../../../config/numbers/bytes.ts';
-import { formatQuantity, type Quantity, quantityOf } from '../../../../../config/numbers/quantity.ts';
-import type { HostPort, Resources } from '../../../../model/pod.ts';
+import type { HostPort, Resources } from '#agent/model/pod.ts';
+import { MIB } from '#config/numbers/bytes.ts';
+import { formatQuantity, type Quantity, quantityOf } from '#config/numbers/quantity.ts';
 import { amountsOf, type Load, type ResourceNames } from './load.ts';
 
 /** A resource, pod slot or host port that a node cannot provide. Amounts are in the units of `Load`. */

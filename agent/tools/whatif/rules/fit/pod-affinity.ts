@@ -1,11 +1,11 @@
-import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import {
   isEmptySelector,
   type LabelSelector,
   type Labels,
   NAMESPACE_NAME_LABEL,
   type PodAffinityTerm,
-} from '../../../../model/selector.ts';
+} from '#agent/model/selector.ts';
 import type { Cluster } from './cluster.ts';
 import {
   type Caveats,

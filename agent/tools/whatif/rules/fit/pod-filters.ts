@@ -1,5 +1,5 @@
-import { priorityOf } from '../../../../decide/pods/priority.ts';
-import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Cluster } from './cluster.ts';
 import { deviceFilters } from './devices.ts';
 import { Caveats, type Filter, type FilterFailure, type Obstacle } from './filter.ts';

@@ -1,4 +1,4 @@
-import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Cluster } from './cluster.ts';
 import { type Filter, type FilterFailure, resolvable, unresolvable } from './filter.ts';
 import type { Load } from './load.ts';

@@ -1,12 +1,7 @@
-import { podWarning, type Warning, warning } from '../../../../../cgroup/warning.ts';
-import { podName } from '../../../../decide/pods/pod.ts';
-import type { ClusterNode, PodDisruptionBudget, SchedulingPod } from '../../../../model/cluster.ts';
-import type {
-  LabelSelector,
-  Labels,
-  NodeSelectorTerm,
-  SelectorRequirement,
-} from '../../../../model/selector.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { ClusterNode, PodDisruptionBudget, SchedulingPod } from '#agent/model/cluster.ts';
+import type { LabelSelector, Labels, NodeSelectorTerm, SelectorRequirement } from '#agent/model/selector.ts';
+import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
 
 /**
  * Whether labels match a selector (apimachinery: LabelSelectorAsSelector). An invalid selector (unknown operator, missing

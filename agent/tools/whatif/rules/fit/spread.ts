@@ -1,7 +1,7 @@
-import { isCordonTaint } from '../../../../decide/taints/taint.ts';
-import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
-import { isEmptySelector, type SpreadConstraint } from '../../../../model/selector.ts';
-import { increase } from '../../../../text/grouped-by.ts';
+import { isCordonTaint } from '#agent/decide/taints/taint.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
+import { isEmptySelector, type SpreadConstraint } from '#agent/model/selector.ts';
+import { increase } from '#agent/text/grouped-by.ts';
 import type { Cluster } from './cluster.ts';
 import { type Caveats, type Filter, type FilterFailure, resolvable, unresolvable } from './filter.ts';
 import { matchesNodeAffinity, type OccupiedNode, untoleratedTaints } from './node-fit.ts';

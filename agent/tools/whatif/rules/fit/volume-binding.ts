@@ -1,13 +1,13 @@
-import { podName } from '../../../../decide/pods/pod.ts';
-import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import type {
   ClusterStorage,
   PersistentVolume,
   PersistentVolumeClaim,
   StorageClass,
-} from '../../../../model/storage.ts';
-import { memoized } from '../../../../text/grouped-by.ts';
-import { byNumber, byText, orderedBy } from '../../../../text/ordered-by.ts';
+} from '#agent/model/storage.ts';
+import { memoized } from '#agent/text/grouped-by.ts';
+import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import type { Cluster } from './cluster.ts';
 import type { Caveats } from './filter.ts';
 import { matchesLabelSelector, matchesNodeTerms, nodeTermsText } from './selectors.ts';

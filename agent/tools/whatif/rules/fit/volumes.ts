@@ -1,7 +1,7 @@
-import { podName } from '../../../../decide/pods/pod.ts';
-import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
-import type { ClusterStorage, CsiVolume, PersistentVolumeClaim } from '../../../../model/storage.ts';
-import { groupedBy, memoized } from '../../../../text/grouped-by.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
+import type { ClusterStorage, CsiVolume, PersistentVolumeClaim } from '#agent/model/storage.ts';
+import { groupedBy, memoized } from '#agent/text/grouped-by.ts';
 import type { Cluster } from './cluster.ts';
 import { type Caveats, type Filter, podList, resolvable, unresolvable } from './filter.ts';
 import { claimsOf, STORAGE_KINDS_HINT, VolumeBinder } from './volume-binding.ts';

@@ -1,5 +1,5 @@
-import type { SchedulingPod } from '../../../../model/cluster.ts';
-import { groupedBy } from '../../../../text/grouped-by.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
 import { tryGroup } from './attempt.ts';
 import { branchesOf, type GroupBranch, pendingOf } from './hierarchy.ts';

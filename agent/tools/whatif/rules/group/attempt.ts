@@ -1,4 +1,4 @@
-import { groupedBy } from '../../../../text/grouped-by.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
 import type { Shortfall } from './group-plan.ts';
 import { type GroupBranch, minimumOf, pendingOf, runningOf } from './hierarchy.ts';
 import type { CandidateNode, ClusterPlacer, PlacedMember } from './placement.ts';

@@ -1,7 +1,7 @@
-import { podName } from '../../../../decide/pods/pod.ts';
-import type { SchedulingPod } from '../../../../model/cluster.ts';
-import { groupedBy } from '../../../../text/grouped-by.ts';
-import { truncatedList } from '../../../../text/sentences.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
 import { type Obstacle, obstaclesText, podList } from '../fit/filter.ts';
 import { feasible, infeasible } from '../preempt/candidate.ts';
 import type { ExplainedPod, PreemptionCandidate } from '../preempt/preemption-plan.ts';

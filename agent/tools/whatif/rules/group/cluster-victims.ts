@@ -1,5 +1,5 @@
-import { podName } from '../../../../decide/pods/pod.ts';
-import { byNumber, orderedBy } from '../../../../text/ordered-by.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { byNumber, orderedBy } from '#agent/text/ordered-by.ts';
 import { Budgets } from '../preempt/budgets.ts';
 import { CHEAPEST_FIRST, feasible, plannedVictims } from '../preempt/candidate.ts';
 import { type NodeVictims, reprieveInTurn } from '../preempt/node-victims.ts';

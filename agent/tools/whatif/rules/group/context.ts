@@ -1,7 +1,7 @@
-import { effectivePriority, GroupTree } from '../../../../decide/pods/group-tree.ts';
-import { podName } from '../../../../decide/pods/pod.ts';
-import { priorityOf } from '../../../../decide/pods/priority.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+import { effectivePriority, GroupTree } from '#agent/decide/pods/group-tree.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Cluster } from '../fit/cluster.ts';
 import type { Caveats } from '../fit/filter.ts';
 import { unitsBelow } from '../preempt/cycle.ts';

@@ -1,6 +1,6 @@
-import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
-import { podName } from '../../../../decide/pods/pod.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 
 /** A placement given by the user: node names by the pod's namespace/name. */
 export type GivenPlacement = ReadonlyMap<string, string>;

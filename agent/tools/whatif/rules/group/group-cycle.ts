@@ -1,4 +1,4 @@
-import { defined } from '../../../../../config/text/defined.ts';
+import { defined } from '#config/text/defined.ts';
 import type { Obstacle } from '../fit/filter.ts';
 import type { ExplainedPod } from '../preempt/preemption-plan.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';

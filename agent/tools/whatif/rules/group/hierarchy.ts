@@ -1,15 +1,15 @@
-import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
 import {
   type AnyGroup,
   type BrokenHierarchy,
   type GroupTree,
   MAX_GROUP_DEPTH,
-} from '../../../../decide/pods/group-tree.ts';
-import { isFinished, podName } from '../../../../decide/pods/pod.ts';
-import { priorityOf } from '../../../../decide/pods/priority.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
-import { groupedBy } from '../../../../text/grouped-by.ts';
-import { byNumber, byText, orderedBy, reversed } from '../../../../text/ordered-by.ts';
+} from '#agent/decide/pods/group-tree.ts';
+import { isFinished, podName } from '#agent/decide/pods/pod.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 import { NO_NODES, notPending, type PodReference } from '../preempt/pending-pod.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { BY_NAME, byStart } from '../preempt/units.ts';

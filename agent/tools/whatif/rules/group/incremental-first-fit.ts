@@ -1,4 +1,4 @@
-import type { SchedulingPod } from '../../../../model/cluster.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { Load } from '../fit/load.ts';
 import type { CandidateNode, ClusterPlacer, PlacedMember } from './placement.ts';
 

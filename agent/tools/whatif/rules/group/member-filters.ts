@@ -1,6 +1,6 @@
-import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
-import { isEmptySelector, type LabelSelector } from '../../../../model/selector.ts';
-import { memoized } from '../../../../text/grouped-by.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
+import { isEmptySelector, type LabelSelector } from '#agent/model/selector.ts';
+import { memoized } from '#agent/text/grouped-by.ts';
 import type { Cluster } from '../fit/cluster.ts';
 import { deviceFilters } from '../fit/devices.ts';
 import { type Caveats, type Filter, type FilterFailure, keyOf } from '../fit/filter.ts';

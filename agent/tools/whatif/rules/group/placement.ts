@@ -1,6 +1,6 @@
-import { podName } from '../../../../decide/pods/pod.ts';
-import type { SchedulingPod } from '../../../../model/cluster.ts';
-import { memoized } from '../../../../text/grouped-by.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import { memoized } from '#agent/text/grouped-by.ts';
 import { type Filter, type FilterFailure, keyOf, type Obstacle } from '../fit/filter.ts';
 import type { Load } from '../fit/load.ts';
 import { nodeFailures, type OccupiedNode } from '../fit/node-fit.ts';

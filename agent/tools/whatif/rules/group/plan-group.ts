@@ -1,8 +1,8 @@
-import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
-import { GroupTree } from '../../../../decide/pods/group-tree.ts';
-import { podName } from '../../../../decide/pods/pod.ts';
-import { creationRefusal } from '../../../../decide/pods/priority.ts';
-import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '../../../../model/cluster.ts';
+import { GroupTree } from '#agent/decide/pods/group-tree.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { creationRefusal } from '#agent/decide/pods/priority.ts';
+import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '#agent/model/cluster.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 import { featureGatesOf } from '../feature-gates.ts';
 import { clusterOf } from '../fit/cluster.ts';
 import { Caveats, podList } from '../fit/filter.ts';

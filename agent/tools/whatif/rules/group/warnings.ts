@@ -1,13 +1,13 @@
-import { type Warning, warning } from '../../../../../cgroup/warning.ts';
 import {
   brokenHierarchyWarnings,
   type GroupAncestry,
   sortedNameList,
-} from '../../../../decide/pods/group-priority.ts';
-import { type AnyGroup, effectivePriority, GroupTree } from '../../../../decide/pods/group-tree.ts';
-import { isFinished, podName } from '../../../../decide/pods/pod.ts';
-import { priorityOf } from '../../../../decide/pods/priority.ts';
-import type { PodGroup, SchedulingPod } from '../../../../model/cluster.ts';
+} from '#agent/decide/pods/group-priority.ts';
+import { type AnyGroup, effectivePriority, GroupTree } from '#agent/decide/pods/group-tree.ts';
+import { isFinished, podName } from '#agent/decide/pods/pod.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import type { PodGroup, SchedulingPod } from '#agent/model/cluster.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { branchesOf, type GroupBranch, type Groups, groupLabel, pendingOf } from './hierarchy.ts';
 

@@ -1,12 +1,12 @@
-import { ZERO } from '../../../../../config/numbers/quantity.ts';
-import { NODE_CONDITIONS } from '../../../../../config/signal.ts';
-import { isCritical, isFinished, isStaticOrMirror } from '../../../../decide/pods/pod.ts';
-import { qosClassInForce } from '../../../../decide/pods/qos-class.ts';
-import { tolerates } from '../../../../decide/taints/tolerations.ts';
-import type { SchedulingPod } from '../../../../model/cluster.ts';
-import type { NodeObject, Taint } from '../../../../model/node.ts';
-import type { Pod, QosClass, Resources } from '../../../../model/pod.ts';
-import { byText } from '../../../../text/ordered-by.ts';
+import { isCritical, isFinished, isStaticOrMirror } from '#agent/decide/pods/pod.ts';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import { tolerates } from '#agent/decide/taints/tolerations.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import type { NodeObject, Taint } from '#agent/model/node.ts';
+import type { Pod, QosClass, Resources } from '#agent/model/pod.ts';
+import { byText } from '#agent/text/ordered-by.ts';
+import { ZERO } from '#config/numbers/quantity.ts';
+import { NODE_CONDITIONS } from '#config/signal.ts';
 import { matchesNodeAffinity } from '../fit/node-fit.ts';
 import { isPortTaken } from '../fit/node-resources.ts';
 import {

@@ -1,8 +1,8 @@
-import { isCritical, isFinished } from '../../../../decide/pods/pod.ts';
-import { qosClassInForce } from '../../../../decide/pods/qos-class.ts';
-import type { Pod, QosClass, Resources } from '../../../../model/pod.ts';
-import { groupedBy, memoized } from '../../../../text/grouped-by.ts';
-import { byNumber, type Comparator, orderedBy } from '../../../../text/ordered-by.ts';
+import { isCritical, isFinished } from '#agent/decide/pods/pod.ts';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import type { Pod, QosClass, Resources } from '#agent/model/pod.ts';
+import { groupedBy, memoized } from '#agent/text/grouped-by.ts';
+import { byNumber, type Comparator, orderedBy } from '#agent/text/ordered-by.ts';
 import { BY_NAME } from '../preempt/units.ts';
 import { freedBy, type InsufficientResource, insufficientResources } from './insufficient-resources.ts';
 

@@ -1,8 +1,8 @@
-import { least } from '../../../../../config/numbers/bytes.ts';
-import { ZERO } from '../../../../../config/numbers/quantity.ts';
-import { asAllocated } from '../../../../decide/pods/allocated.ts';
-import { isExtendedResource, rankingRequest } from '../../../../decide/pods/resources.ts';
-import type { Pod, Resources } from '../../../../model/pod.ts';
+import { asAllocated } from '#agent/decide/pods/allocated.ts';
+import { isExtendedResource, rankingRequest } from '#agent/decide/pods/resources.ts';
+import type { Pod, Resources } from '#agent/model/pod.ts';
+import { least } from '#config/numbers/bytes.ts';
+import { ZERO } from '#config/numbers/quantity.ts';
 import { allocatedRequest, reservedAtKubelet, resourcesOf, toAmount } from '../fit/load.ts';
 
 /** A resource that is insufficient for a pod: millicores for cpu, otherwise whole units. */

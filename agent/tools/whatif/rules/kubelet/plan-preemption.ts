@@ -1,8 +1,8 @@
-import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
-import { podName } from '../../../../decide/pods/pod.ts';
-import { creationRefusal, priorityOf } from '../../../../decide/pods/priority.ts';
-import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
-import { byNumber, reversed } from '../../../../text/ordered-by.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { creationRefusal, priorityOf } from '#agent/decide/pods/priority.ts';
+import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import { byNumber, reversed } from '#agent/text/ordered-by.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 import { nodeWarnings } from '../fit/node-fit.ts';
 import { amountText } from '../fit/node-resources.ts';
 import { budgetWarnings } from '../fit/selectors.ts';

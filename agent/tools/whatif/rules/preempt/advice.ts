@@ -1,5 +1,5 @@
-import type { SchedulingPod } from '../../../../model/cluster.ts';
-import { byNumber, orderedBy, whereFirst } from '../../../../text/ordered-by.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import type { Cluster } from '../fit/cluster.ts';
 import { podList } from '../fit/filter.ts';
 import {

@@ -1,5 +1,5 @@
-import type { PodDisruptionBudget, SchedulingPod } from '../../../../model/cluster.ts';
-import { groupedBy, increase } from '../../../../text/grouped-by.ts';
+import type { PodDisruptionBudget, SchedulingPod } from '#agent/model/cluster.ts';
+import { groupedBy, increase } from '#agent/text/grouped-by.ts';
 import { matchesLabelSelector } from '../fit/selectors.ts';
 import { BY_NAME, type PreemptionUnit } from './units.ts';
 

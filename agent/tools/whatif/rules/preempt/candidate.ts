@@ -1,5 +1,5 @@
-import { instantOf } from '../../../../text/instant.ts';
-import { byNumber, byText, type Comparator, orderedBy, reversed } from '../../../../text/ordered-by.ts';
+import { instantOf } from '#agent/text/instant.ts';
+import { byNumber, byText, type Comparator, orderedBy, reversed } from '#agent/text/ordered-by.ts';
 import type { ViolatingPods } from './budgets.ts';
 import type { NodeVictims } from './node-victims.ts';
 import type { PlannedVictim, PreemptionCandidate } from './preemption-plan.ts';

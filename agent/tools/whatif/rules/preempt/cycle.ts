@@ -1,6 +1,6 @@
-import { GroupTree } from '../../../../decide/pods/group-tree.ts';
-import { priorityOf } from '../../../../decide/pods/priority.ts';
-import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
+import { GroupTree } from '#agent/decide/pods/group-tree.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Cluster } from '../fit/cluster.ts';
 import type { Unknown } from '../fit/filter.ts';
 import { PodFilters } from '../fit/pod-filters.ts';

@@ -1,7 +1,7 @@
-import { priorityOf } from '../../../../decide/pods/priority.ts';
-import type { ClusterNode } from '../../../../model/cluster.ts';
-import { counted } from '../../../../text/human.ts';
-import { truncatedList } from '../../../../text/sentences.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import type { ClusterNode } from '#agent/model/cluster.ts';
+import { counted } from '#agent/text/human.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
 import { type Obstacle, obstaclesText, podList } from '../fit/filter.ts';
 import { advantageOver, bestNodes } from '../score/score-nodes.ts';
 import { infeasible } from './candidate.ts';

@@ -1,8 +1,9 @@
 // The scheduler of 1.38 is modelled as that of 1.37, but for how it matches disruption budgets.
-import { type Warning, warning } from '../../../../../cgroup/warning.ts';
-import { parseMinor } from '../../../../../config/kubelet/version.ts';
-import type { ClusterSnapshot } from '../../../../model/cluster.ts';
-import { isEmptySelector } from '../../../../model/selector.ts';
+
+import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import { isEmptySelector } from '#agent/model/selector.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { parseMinor } from '#config/kubelet/version.ts';
 
 /** Whether a node runs 1.38 or later. A control plane is upgraded before its nodes. */
 export function hasNewerScheduler({ nodes }: ClusterSnapshot): boolean {

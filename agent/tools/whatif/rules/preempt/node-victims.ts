@@ -1,4 +1,4 @@
-import type { ClusterNode } from '../../../../model/cluster.ts';
+import type { ClusterNode } from '#agent/model/cluster.ts';
 import type { Cluster } from '../fit/cluster.ts';
 import type { Obstacle } from '../fit/filter.ts';
 import type { PodFilters } from '../fit/pod-filters.ts';

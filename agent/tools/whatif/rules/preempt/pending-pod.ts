@@ -1,7 +1,7 @@
-import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
-import { podName } from '../../../../decide/pods/pod.ts';
-import { creationRefusal } from '../../../../decide/pods/priority.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { creationRefusal } from '#agent/decide/pods/priority.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 
 /** A pod's namespace and name. */
 export interface PodReference {

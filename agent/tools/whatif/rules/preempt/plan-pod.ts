@@ -1,8 +1,8 @@
-import { type Parsed, parsed } from '../../../../../config/result.ts';
-import { podName } from '../../../../decide/pods/pod.ts';
-import { tolerationWarnings } from '../../../../decide/taints/toleration-warnings.ts';
-import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '../../../../model/cluster.ts';
-import { truncatedList } from '../../../../text/sentences.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
+import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '#agent/model/cluster.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { type Parsed, parsed } from '#config/result.ts';
 import { groupGates, tolerationGates } from '../feature-gates.ts';
 import { type Cluster, clusterOf } from '../fit/cluster.ts';
 import { podList, type Unknown } from '../fit/filter.ts';

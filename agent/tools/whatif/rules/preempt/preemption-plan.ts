@@ -1,4 +1,4 @@
-import type { Warning } from '../../../../../cgroup/warning.ts';
+import type { Warning } from '#cgroup/warning.ts';
 import type { Obstacle } from '../fit/filter.ts';
 import type { NodeScore } from '../score/score-nodes.ts';
 

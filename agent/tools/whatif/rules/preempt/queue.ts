@@ -1,7 +1,7 @@
-import { podName } from '../../../../decide/pods/pod.ts';
-import { creationRefusal, priorityOf } from '../../../../decide/pods/priority.ts';
-import type { SchedulingPod } from '../../../../model/cluster.ts';
-import { byNumber, orderedBy, reversed } from '../../../../text/ordered-by.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { creationRefusal, priorityOf } from '#agent/decide/pods/priority.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import { byNumber, orderedBy, reversed } from '#agent/text/ordered-by.ts';
 import { type Cluster, withNomination, withPodBound, withPreemption } from '../fit/cluster.ts';
 import { keyOf } from '../fit/filter.ts';
 import { isQueued } from '../fit/node-fit.ts';

@@ -1,8 +1,9 @@
 // Whether all the replicas of a manifest fit. They are queued one after another.
-import { warning } from '../../../../../cgroup/warning.ts';
-import type { Parsed } from '../../../../../config/result.ts';
-import { isFinished, isReplicaOf } from '../../../../decide/pods/pod.ts';
-import type { ClusterSnapshot, SchedulingPod } from '../../../../model/cluster.ts';
+
+import { isFinished, isReplicaOf } from '#agent/decide/pods/pod.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import { warning } from '#cgroup/warning.ts';
+import type { Parsed } from '#config/result.ts';
 import type { PreemptionOutcome, PreemptionPlan } from './preemption-plan.ts';
 
 export const ONE_REPLICA = warning(

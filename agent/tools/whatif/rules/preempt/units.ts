@@ -1,7 +1,7 @@
-import { type AnyGroup, effectivePriority, type GroupTree } from '../../../../decide/pods/group-tree.ts';
-import { isFinished } from '../../../../decide/pods/pod.ts';
-import { priorityOf } from '../../../../decide/pods/priority.ts';
-import type { SchedulingPod } from '../../../../model/cluster.ts';
+import { type AnyGroup, effectivePriority, type GroupTree } from '#agent/decide/pods/group-tree.ts';
+import { isFinished } from '#agent/decide/pods/pod.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
 import {
   byNumber,
   byText,
@@ -9,7 +9,7 @@ import {
   orderedBy,
   reversed,
   whereFirst,
-} from '../../../../text/ordered-by.ts';
+} from '#agent/text/ordered-by.ts';
 import type { SchedulerRelease } from './preemption-plan.ts';
 
 /** At equal priority a composite group (3) outranks a group (2), which outranks a pod (1). */

@@ -1,5 +1,5 @@
-import { podName } from '../../../../decide/pods/pod.ts';
-import type { SchedulingPod } from '../../../../model/cluster.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { Obstacle, ObstacleKind } from '../fit/filter.ts';
 import type { NodeVictims } from './node-victims.ts';
 import type { ExplainedPod, VictimCriterion } from './preemption-plan.ts';

@@ -1,6 +1,6 @@
-import type { ClusterNode, SchedulingPod } from '../../../../model/cluster.ts';
-import type { PodAffinityTerm } from '../../../../model/selector.ts';
-import { increase } from '../../../../text/grouped-by.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
+import type { PodAffinityTerm } from '#agent/model/selector.ts';
+import { increase } from '#agent/text/grouped-by.ts';
 import { termMatcher } from '../fit/pod-affinity.ts';
 import { matchesNodeTerms } from '../fit/selectors.ts';
 import { avoidanceScores, podTaintEntry } from '../taints/taint-match.ts';

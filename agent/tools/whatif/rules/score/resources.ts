@@ -1,4 +1,4 @@
-import type { SchedulingPod } from '../../../../model/cluster.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { NodeUsage } from '../fit/cluster.ts';
 import type { OccupiedNode } from '../fit/node-fit.ts';
 import { MAX_SCORE, type Scores, type Scoring, sum } from './scorer.ts';

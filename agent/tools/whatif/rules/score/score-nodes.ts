@@ -1,4 +1,4 @@
-import { byNumber, byText, orderedBy, reversed } from '../../../../text/ordered-by.ts';
+import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
 import { imageScores, nodeAffinityScores, podAffinityScores, taintScores } from './preferences.ts';
 import { balanceScores, leastAllocatedScores, legacyBalanceScores } from './resources.ts';
 import { rangeOf, type Scoring, sum } from './scorer.ts';

@@ -1,4 +1,4 @@
-import type { SchedulingPod } from '../../../../model/cluster.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { Cluster } from '../fit/cluster.ts';
 import type { Caveats } from '../fit/filter.ts';
 import type { OccupiedNode } from '../fit/node-fit.ts';

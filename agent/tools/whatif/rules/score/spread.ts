@@ -1,5 +1,5 @@
-import { isEmptySelector, type LabelSelector, type SpreadConstraint } from '../../../../model/selector.ts';
-import { increase } from '../../../../text/grouped-by.ts';
+import { isEmptySelector, type LabelSelector, type SpreadConstraint } from '#agent/model/selector.ts';
+import { increase } from '#agent/text/grouped-by.ts';
 import type { OccupiedNode } from '../fit/node-fit.ts';
 import { matchesLabelSelector } from '../fit/selectors.ts';
 import { countMatching, hasTopologyKeys, isIncluded } from '../fit/spread.ts';

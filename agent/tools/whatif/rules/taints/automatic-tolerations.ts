@@ -1,6 +1,6 @@
-import { computeQosClass } from '../../../../decide/pods/qos-class.ts';
-import { isExtendedResource } from '../../../../decide/pods/resources.ts';
-import type { Pod, Toleration } from '../../../../model/pod.ts';
+import { computeQosClass } from '#agent/decide/pods/qos-class.ts';
+import { isExtendedResource } from '#agent/decide/pods/resources.ts';
+import type { Pod, Toleration } from '#agent/model/pod.ts';
 
 const NOT_READY = 'node.kubernetes.io/not-ready';
 const UNREACHABLE = 'node.kubernetes.io/unreachable';

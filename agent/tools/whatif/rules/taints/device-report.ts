@@ -1,13 +1,7 @@
-import { type TolerationEntry, tolerationEntry } from '../../../../decide/taints/tolerations.ts';
-import type {
-  Device,
-  DeviceName,
-  DeviceSnapshot,
-  DeviceTaint,
-  ResourceClaim,
-} from '../../../../model/device.ts';
-import type { Pod } from '../../../../model/pod.ts';
-import { byText } from '../../../../text/ordered-by.ts';
+import { type TolerationEntry, tolerationEntry } from '#agent/decide/taints/tolerations.ts';
+import type { Device, DeviceName, DeviceSnapshot, DeviceTaint, ResourceClaim } from '#agent/model/device.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { byText } from '#agent/text/ordered-by.ts';
 import { BY_NAME } from '../preempt/units.ts';
 import {
   claimEviction,

@@ -1,5 +1,4 @@
-import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
-import { tolerates } from '../../../../decide/taints/tolerations.ts';
+import { tolerates } from '#agent/decide/taints/tolerations.ts';
 import type {
   AllocatedDevice,
   DeviceName,
@@ -7,9 +6,10 @@ import type {
   DeviceTaintEffect,
   DeviceTaintRule,
   ResourceClaim,
-} from '../../../../model/device.ts';
-import type { Toleration } from '../../../../model/pod.ts';
-import { byNumber, type Comparator, orderedBy, whereFirst } from '../../../../text/ordered-by.ts';
+} from '#agent/model/device.ts';
+import type { Toleration } from '#agent/model/pod.ts';
+import { byNumber, type Comparator, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
 
 /**
  * Parses a device taint's effect. PreferNoSchedule is rejected, as by the API; an unknown effect does nothing, as in

@@ -1,5 +1,5 @@
-import { isSameTaint } from '../../../../decide/taints/taint.ts';
-import type { ReportedCondition, Taint } from '../../../../model/node.ts';
+import { isSameTaint } from '#agent/decide/taints/taint.ts';
+import type { ReportedCondition, Taint } from '#agent/model/node.ts';
 
 /** The Node fields from which the control plane derives taints. */
 export interface TaintedNode {

@@ -1,7 +1,7 @@
-import { type Parsed, parsed, refused } from '../../../../../config/result.ts';
-import type { TaintRemoval } from '../../../../../config/taints/taint.ts';
-import { isSameTaint, taintText } from '../../../../decide/taints/taint.ts';
-import type { Taint } from '../../../../model/node.ts';
+import { isSameTaint, taintText } from '#agent/decide/taints/taint.ts';
+import type { Taint } from '#agent/model/node.ts';
+import { type Parsed, parsed, refused } from '#config/result.ts';
+import type { TaintRemoval } from '#config/taints/taint.ts';
 
 /** Taints to add to and remove from a node. */
 export interface TaintEdits {

@@ -6,9 +6,9 @@ import {
   type TolerationEntry,
   tolerates,
   tolerationEntry,
-} from '../../../../decide/taints/tolerations.ts';
-import type { Taint } from '../../../../model/node.ts';
-import type { Pod, Toleration } from '../../../../model/pod.ts';
+} from '#agent/decide/taints/tolerations.ts';
+import type { Taint } from '#agent/model/node.ts';
+import type { Pod, Toleration } from '#agent/model/pod.ts';
 
 /** Whether a pod tolerates one taint, and why. */
 export interface TaintMatch {

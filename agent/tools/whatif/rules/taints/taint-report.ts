@@ -1,10 +1,10 @@
-import { type Parsed, parsed } from '../../../../../config/result.ts';
-import { podName } from '../../../../decide/pods/pod.ts';
-import { isCordonTaint, taintText, withCordon } from '../../../../decide/taints/taint.ts';
-import type { PodTaintEntry, TolerationEntry } from '../../../../decide/taints/tolerations.ts';
-import type { NodeObject, Taint } from '../../../../model/node.ts';
-import type { Pod } from '../../../../model/pod.ts';
-import { truncatedList } from '../../../../text/sentences.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { isCordonTaint, taintText, withCordon } from '#agent/decide/taints/taint.ts';
+import type { PodTaintEntry, TolerationEntry } from '#agent/decide/taints/tolerations.ts';
+import type { NodeObject, Taint } from '#agent/model/node.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { type Parsed, parsed } from '#config/result.ts';
 import { ADMISSION_PLUGINS, withAdmissionPlugin } from './automatic-tolerations.ts';
 import { expectedTaints, type TaintDrift, taintDrift } from './expected-taints.ts';
 import { editTaints, matchesRemoval, type TaintEdits } from './taint-edits.ts';

@@ -4,12 +4,12 @@ import {
   evictionEnded,
   evictionStarted,
   syncRunningEvictions,
-} from '../../../../../agent/decide/eviction/pending/lifecycle.ts';
-import { INITIAL_EVICTION_STATE, podKey } from '../../../../../agent/decide/eviction/state/state.ts';
-import type { EvictionOrder, PendingEviction } from '../../../../../agent/model/eviction.ts';
-import { hard, Story } from '../../../../fakes/eviction/eviction.ts';
-import { policyOf } from '../../../../fakes/eviction/policy.ts';
-import { MI, memoryPod, type UsedPod, used } from '../../../../fakes/eviction/ranking.ts';
+} from '#agent/decide/eviction/pending/lifecycle.ts';
+import { INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
+import type { EvictionOrder, PendingEviction } from '#agent/model/eviction.ts';
+import { hard, Story } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { MI, memoryPod, type UsedPod, used } from '#test/fakes/eviction/ranking.ts';
 
 const POLICY = policyOf([hard('memory.available', '1000Mi')], { backOffMs: 60_000, unmeasured: 'evict' });
 

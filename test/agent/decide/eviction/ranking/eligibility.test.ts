@@ -5,7 +5,7 @@ import {
   type RankingRules,
   rankOf,
   type UsedPod,
-} from '../../../../fakes/eviction/ranking.ts';
+} from '#test/fakes/eviction/ranking.ts';
 
 type Row = readonly [string, RankedParts, Partial<RankingRules>, string | undefined];
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MI, memoryPod, namesOf, rankOf, used } from '../../../../fakes/eviction/ranking.ts';
+import { MI, memoryPod, namesOf, rankOf, used } from '#test/fakes/eviction/ranking.ts';
 
 const LOW = -1;
 const HIGH = 1000;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { PodUsage } from '../../../../../agent/model/pod.ts';
-import type { Signal } from '../../../../../config/signal.ts';
+import type { PodUsage } from '#agent/model/pod.ts';
+import type { Signal } from '#config/signal.ts';
 import {
   GI,
   MI,
@@ -10,7 +10,7 @@ import {
   rankOf,
   type UsedPod,
   used,
-} from '../../../../fakes/eviction/ranking.ts';
+} from '#test/fakes/eviction/ranking.ts';
 
 const KUBELET = { compat: 'kubelet' } as const;
 const storage = (rootfs: number, logs: number, volumes: number): PodUsage => ({

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { plausibleReadings } from '../../../../../agent/decide/eviction/signals/plausibility.ts';
-import type { Readings } from '../../../../../agent/model/node.ts';
-import type { Signal } from '../../../../../config/signal.ts';
+import { plausibleReadings } from '#agent/decide/eviction/signals/plausibility.ts';
+import type { Readings } from '#agent/model/node.ts';
+import type { Signal } from '#config/signal.ts';
 
 const GI = 1n << 30n;
 const readings = (...signals: readonly [Signal, bigint, bigint][]): Readings =>

@@ -4,9 +4,9 @@ import {
   type NodeCounters,
   rootUsageBytes,
   signalReadings,
-} from '../../../../../agent/decide/eviction/signals/signals.ts';
-import type { FilesystemStats } from '../../../../../agent/model/node.ts';
-import { workingSetBytes } from '../../../../../cgroup/tree/parse.ts';
+} from '#agent/decide/eviction/signals/signals.ts';
+import type { FilesystemStats } from '#agent/model/node.ts';
+import { workingSetBytes } from '#cgroup/tree/parse.ts';
 
 const DISK: FilesystemStats = { capacityBytes: 1000n, availableBytes: 400n, inodes: 50n, inodesFree: 20n };
 

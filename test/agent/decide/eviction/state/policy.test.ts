@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { evictionPolicy } from '../../../../../agent/decide/eviction/state/policy.ts';
-import type { Compatibility } from '../../../../../agent/decide/pods/resources.ts';
-import { readKubeletConfiguration } from '../../../../../config/kubelet/read.ts';
-import { readNodeQosConfiguration } from '../../../../../config/nodeqos/read.ts';
-import { Story } from '../../../../fakes/eviction/eviction.ts';
-import { memoryPod } from '../../../../fakes/eviction/ranking.ts';
+import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import type { Compatibility } from '#agent/decide/pods/resources.ts';
+import { readKubeletConfiguration } from '#config/kubelet/read.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import { Story } from '#test/fakes/eviction/eviction.ts';
+import { memoryPod } from '#test/fakes/eviction/ranking.ts';
 
 const KUBELET = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';
 const NODEQOS = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { alwaysMetWarnings } from '../../../../../agent/decide/eviction/thresholds/thresholds.ts';
-import type { Amount, Signal, Threshold } from '../../../../../config/signal.ts';
+import { alwaysMetWarnings } from '#agent/decide/eviction/thresholds/thresholds.ts';
+import type { Amount, Signal, Threshold } from '#config/signal.ts';
 
 const GI = 1n << 30n;
 const CAPACITIES = new Map<Signal, bigint>([

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { roomBytes } from '../../../../../agent/mitigation/margins.rules.ts';
-import type { SignalReading } from '../../../../../agent/model/node.ts';
-import { derivedThresholds, type NodeFacts } from '../../../../../config/eviction/derived.ts';
-import { amountIn } from '../../../../../config/numbers/percent.ts';
-import type { Threshold } from '../../../../../config/signal.ts';
-import { hard, readingsOf, Story, soft } from '../../../../fakes/eviction/eviction.ts';
-import { policyOf } from '../../../../fakes/eviction/policy.ts';
-import { MI, memoryPod } from '../../../../fakes/eviction/ranking.ts';
+import { roomBytes } from '#agent/mitigation/margins.rules.ts';
+import type { SignalReading } from '#agent/model/node.ts';
+import { derivedThresholds, type NodeFacts } from '#config/eviction/derived.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Threshold } from '#config/signal.ts';
+import { hard, readingsOf, Story, soft } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { MI, memoryPod } from '#test/fakes/eviction/ranking.ts';
 
 const SIGNAL = 'memory.available';
 const PODS = 'allocatableMemory.available';

@@ -5,13 +5,13 @@ import {
   thresholdDistance,
   thresholdsMet,
   urgencyOrder,
-} from '../../../../../agent/decide/eviction/thresholds/thresholds.ts';
-import { pressureTaints } from '../../../../../agent/decide/node/node-status.ts';
-import type { Readings } from '../../../../../agent/model/node.ts';
-import { conditionsOf } from '../../../../../agent/tools/inspect/status/status.rules.ts';
-import { amountIn } from '../../../../../config/numbers/percent.ts';
-import type { Amount, Signal, Threshold } from '../../../../../config/signal.ts';
-import { GI, MI } from '../../../../fakes/eviction/ranking.ts';
+} from '#agent/decide/eviction/thresholds/thresholds.ts';
+import { pressureTaints } from '#agent/decide/node/node-status.ts';
+import type { Readings } from '#agent/model/node.ts';
+import { conditionsOf } from '#agent/tools/inspect/status/status.rules.ts';
+import { amountIn } from '#config/numbers/percent.ts';
+import type { Amount, Signal, Threshold } from '#config/signal.ts';
+import { GI, MI } from '#test/fakes/eviction/ranking.ts';
 
 const share = (percent: number): Amount => ({ percentage: Math.fround(Math.fround(percent) / 100) });
 const amount = (quantity: bigint): Amount => ({ quantity });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { nextTickInMs } from '../../../../../agent/decide/eviction/thresholds/tick-interval.ts';
-import type { ThresholdStatus } from '../../../../../agent/model/eviction.ts';
-import type { Readings } from '../../../../../agent/model/node.ts';
-import type { Threshold } from '../../../../../config/signal.ts';
+import { nextTickInMs } from '#agent/decide/eviction/thresholds/tick-interval.ts';
+import type { ThresholdStatus } from '#agent/model/eviction.ts';
+import type { Readings } from '#agent/model/node.ts';
+import type { Threshold } from '#config/signal.ts';
 
 const RULES = { intervalMs: 1000, minIntervalMs: 100 };
 

@@ -1,11 +1,11 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Observation } from '../../../../../agent/model/observation.ts';
-import { runProgram } from '../../../../../agent/program.ts';
-import { TraceReader } from '../../../../../agent/tools/capture/replay/trace-reader.ts';
-import type { NodeFolder } from '../../../../fakes/node/node-folder.ts';
-import { nodeUnderPressure } from '../../../../fakes/node/node-under-pressure.ts';
-import { RecordingIo } from '../../../../fakes/program/recording-io.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import { runProgram } from '#agent/program.ts';
+import { TraceReader } from '#agent/tools/capture/replay/trace-reader.ts';
+import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 let node: NodeFolder;
 let out: string;

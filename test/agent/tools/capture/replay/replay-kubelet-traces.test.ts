@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../../../agent/program.ts';
-import { NodeFolder } from '../../../../fakes/node/node-folder.ts';
-import { RecordingIo } from '../../../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import { NodeFolder } from '#test/fakes/node/node-folder.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const fixtures = process.env['NODEQOS_FIXTURES'];
 if (fixtures === undefined) {

@@ -1,9 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type {
-  ReplayedEviction,
-  ReplayedTick,
-} from '../../../../../agent/tools/capture/replay/replay.rules.ts';
-import { ComparisonTable, ReplayTable } from '../../../../../agent/tools/capture/replay/table.ts';
+import type { ReplayedEviction, ReplayedTick } from '#agent/tools/capture/replay/replay.rules.ts';
+import { ComparisonTable, ReplayTable } from '#agent/tools/capture/replay/table.ts';
 
 const SHORT = { signal: 'memory.available', type: 'hard', value: { quantity: 104857600n } } as const;
 const WEB: ReplayedEviction = {

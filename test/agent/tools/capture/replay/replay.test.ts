@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { runProgram } from '../../../../../agent/program.ts';
-import { REPLAY_ASSUMES } from '../../../../../agent/tools/capture/replay/replay.rules.ts';
-import { RecordingIo } from '../../../../fakes/program/recording-io.ts';
+import { runProgram } from '#agent/program.ts';
+import { REPLAY_ASSUMES } from '#agent/tools/capture/replay/replay.rules.ts';
+import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 let folder: string;
 

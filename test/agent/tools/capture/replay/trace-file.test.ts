@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type TraceLines, traceLines } from '../../../../../agent/tools/capture/replay/trace-file.ts';
+import { type TraceLines, traceLines } from '#agent/tools/capture/replay/trace-file.ts';
 
 let folder: string;
 

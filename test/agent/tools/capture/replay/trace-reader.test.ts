@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Observation } from '../../../../../agent/model/observation.ts';
-import { TraceReader } from '../../../../../agent/tools/capture/replay/trace-reader.ts';
-import { podDocument, podOf } from '../../../../fakes/cluster/pods.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import { TraceReader } from '#agent/tools/capture/replay/trace-reader.ts';
+import { podDocument, podOf } from '#test/fakes/cluster/pods.ts';
 
 interface Read {
   readonly observations: readonly Observation[];

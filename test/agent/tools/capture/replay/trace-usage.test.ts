@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { traceLine } from '../../../../../agent/report/trace/trace-line.ts';
-import { readUsage, splitOffUsage } from '../../../../../agent/tools/capture/replay/trace-usage.ts';
-import { parseJson } from '../../../../../config/text/document.ts';
-import { asRecord } from '../../../../../config/text/plain-value.ts';
+import { traceLine } from '#agent/report/trace/trace-line.ts';
+import { readUsage, splitOffUsage } from '#agent/tools/capture/replay/trace-usage.ts';
+import { parseJson } from '#config/text/document.ts';
+import { asRecord } from '#config/text/plain-value.ts';
 
 const usage = new Map([
   [

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { Native, NativeResult } from '../../../../../agent/native/native.ts';
-import type { NodeRoot } from '../../../../../agent/observe/node/root.ts';
-import { cgroupFacts } from '../../../../../agent/tools/doctor/probes/cgroup-facts.ts';
-import { foreignValues, unitDropIns } from '../../../../../agent/tools/doctor/probes/foreign-values.ts';
-import { kernelFacts, pressureFacts } from '../../../../../agent/tools/doctor/probes/kernel-facts.ts';
-import { findOomd, otherAgents } from '../../../../../agent/tools/doctor/probes/processes.ts';
-import { cgroupLayout } from '../../../../../cgroup/tree/layout.ts';
-import { LiteralTree } from '../../../../fakes/files/literal-tree.ts';
+import type { Native, NativeResult } from '#agent/native/native.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import { cgroupFacts } from '#agent/tools/doctor/probes/cgroup-facts.ts';
+import { foreignValues, unitDropIns } from '#agent/tools/doctor/probes/foreign-values.ts';
+import { kernelFacts, pressureFacts } from '#agent/tools/doctor/probes/kernel-facts.ts';
+import { findOomd, otherAgents } from '#agent/tools/doctor/probes/processes.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 type Texts = Readonly<Record<string, string>>;
 

@@ -3,17 +3,17 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { socketPath } from '../../../../../agent/observe/node/runtime-socket.ts';
+import { socketPath } from '#agent/observe/node/runtime-socket.ts';
 import {
   probeStateDirectory,
   readAccessError,
   readOwnUser,
   runtimeSockets,
   writeAccessError,
-} from '../../../../../agent/tools/doctor/probes/access.ts';
-import { probeListenAddress } from '../../../../../agent/tools/doctor/probes/listening.ts';
-import { listProcesses, runningNodeqos } from '../../../../../agent/tools/doctor/probes/processes.ts';
-import { LiteralTree } from '../../../../fakes/files/literal-tree.ts';
+} from '#agent/tools/doctor/probes/access.ts';
+import { probeListenAddress } from '#agent/tools/doctor/probes/listening.ts';
+import { listProcesses, runningNodeqos } from '#agent/tools/doctor/probes/processes.ts';
+import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 const IS_ROOT = process.getuid?.() === 0;
 const FIRST = 'pid:[4026531836]';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { parseConfinement } from '../../../../../agent/decide/node/confinement.ts';
-import { settings, toldOf } from '../../../../fakes/program/doctor-facts.ts';
+import { parseConfinement } from '#agent/decide/node/confinement.ts';
+import { settings, toldOf } from '#test/fakes/program/doctor-facts.ts';
 
 const APPARMOR = { module: 'AppArmor', name: 'cri-containerd.apparmor.d' } as const;
 const SELINUX = { module: 'SELinux', name: 'container_t' } as const;

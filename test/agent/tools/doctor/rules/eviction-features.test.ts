@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type FactsChange, settings, toldOf } from '../../../../fakes/program/doctor-facts.ts';
+import { type FactsChange, settings, toldOf } from '#test/fakes/program/doctor-facts.ts';
 
 const V1 = { cgroup: { hierarchy: 'v1' } } as const;
 const ALIVE = 'process 812 is a kubelet';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type FactsChange, toldOf } from '../../../../fakes/program/doctor-facts.ts';
+import { type FactsChange, toldOf } from '#test/fakes/program/doctor-facts.ts';
 
 describe('the kubelet', () => {
   it.each<[string, string, FactsChange, string]>([

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { CHECK_GROUPS } from '../../../../../agent/tools/doctor/rules/check.ts';
-import { doctorReport, firstBlocker } from '../../../../../agent/tools/doctor/rules/report.ts';
-import { doctorFacts } from '../../../../fakes/program/doctor-facts.ts';
+import { CHECK_GROUPS } from '#agent/tools/doctor/rules/check.ts';
+import { doctorReport, firstBlocker } from '#agent/tools/doctor/rules/report.ts';
+import { doctorFacts } from '#test/fakes/program/doctor-facts.ts';
 
 describe('a report', () => {
   it('has every check once, in the order of the groups', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { doctorReport, firstBlocker } from '../../../../../agent/tools/doctor/rules/report.ts';
-import { doctorFacts, type FactsChange, settings, toldOf } from '../../../../fakes/program/doctor-facts.ts';
+import { doctorReport, firstBlocker } from '#agent/tools/doctor/rules/report.ts';
+import { doctorFacts, type FactsChange, settings, toldOf } from '#test/fakes/program/doctor-facts.ts';
 
 const LACKING = { kind: 'lacking', found: '/p is not there', remedy: 'put it there' } as const;
 const API: FactsChange = { own: { podsSource: 'api' } };

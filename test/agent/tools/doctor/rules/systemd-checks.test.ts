@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type FactsChange, settings, toldOf } from '../../../../fakes/program/doctor-facts.ts';
+import { type FactsChange, settings, toldOf } from '#test/fakes/program/doctor-facts.ts';
 
 describe('the driver and systemd', () => {
   it.each<[string, string, FactsChange, string]>([

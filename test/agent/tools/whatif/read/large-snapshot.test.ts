@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { Failure } from '../../../../../agent/exit.ts';
-import { readSnapshotTexts } from '../../../../../agent/tools/whatif/read/read-snapshot.ts';
-import type { PlainRecord } from '../../../../../config/text/plain-value.ts';
-import { nodeNamed, podNamed } from '../../../../fakes/cluster/cluster.ts';
+import { Failure } from '#agent/exit.ts';
+import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { nodeNamed, podNamed } from '#test/fakes/cluster/cluster.ts';
 
 const PADDING = { annotations: { note: 'x'.repeat(2000) } };
 const PODS = Array.from({ length: 600 }, (_, at) =>

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { Failure } from '../../../../../agent/exit.ts';
-import { readNodeObject, readNodeText } from '../../../../../agent/observe/manifests/node-object.ts';
-import { parseQuantity, type Quantity } from '../../../../../config/numbers/quantity.ts';
-import type { PlainRecord, PlainValue } from '../../../../../config/text/plain-value.ts';
+import { Failure } from '#agent/exit.ts';
+import { readNodeObject, readNodeText } from '#agent/observe/manifests/node-object.ts';
+import { parseQuantity, type Quantity } from '#config/numbers/quantity.ts';
+import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
 
 const node = (more: PlainRecord = {}): PlainRecord => ({ kind: 'Node', metadata: { name: 'n1' }, ...more });
 function quantity(text: string): Quantity {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { readNodeObject } from '../../../../../agent/observe/manifests/node-object.ts';
-import { readSnapshotTexts } from '../../../../../agent/tools/whatif/read/read-snapshot.ts';
-import type { PlainRecord } from '../../../../../config/text/plain-value.ts';
+import { readNodeObject } from '#agent/observe/manifests/node-object.ts';
+import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 
 const node = (...taints: readonly PlainRecord[]): PlainRecord => ({
   kind: 'Node',

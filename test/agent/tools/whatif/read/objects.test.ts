@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { PlainRecord } from '../../../../../config/text/plain-value.ts';
-import { compositeNamed, podGroupNamed, podNamed, snapshotOf } from '../../../../fakes/cluster/cluster.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { compositeNamed, podGroupNamed, podNamed, snapshotOf } from '#test/fakes/cluster/cluster.ts';
 
 describe('a pod of a snapshot', () => {
   it('has what its scheduling needs', () => {

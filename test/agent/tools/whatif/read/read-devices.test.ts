@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Failure } from '../../../../../agent/exit.ts';
-import { readDeviceTexts } from '../../../../../agent/tools/whatif/read/read-devices.ts';
+import { Failure } from '#agent/exit.ts';
+import { readDeviceTexts } from '#agent/tools/whatif/read/read-devices.ts';
 
 const read = (...objects: readonly object[]) =>
   readDeviceTexts([{ file: 'd.json', text: JSON.stringify({ kind: 'List', items: objects }) }]);

@@ -2,14 +2,14 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Failure } from '../../../../../agent/exit.ts';
+import { Failure } from '#agent/exit.ts';
 import {
   readSnapshot,
   readSnapshotTexts,
   type SnapshotRead,
-} from '../../../../../agent/tools/whatif/read/read-snapshot.ts';
-import type { PlainRecord } from '../../../../../config/text/plain-value.ts';
-import { budgetFor, nodeNamed, podGroupNamed, podNamed } from '../../../../fakes/cluster/cluster.ts';
+} from '#agent/tools/whatif/read/read-snapshot.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { budgetFor, nodeNamed, podGroupNamed, podNamed } from '#test/fakes/cluster/cluster.ts';
 
 function read(...texts: readonly string[]): SnapshotRead {
   return readSnapshotTexts(texts.map((text, at) => ({ file: `f${at + 1}`, text })));

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { shortageOutcome } from '../../../../../agent/assembly/page/what-if.ts';
-import type { DecisionInputs } from '../../../../../agent/decide/overview/queue.ts';
-import type { Observation } from '../../../../../agent/model/observation.ts';
-import { amount, hard, readingsOf, Story, soft } from '../../../../fakes/eviction/eviction.ts';
-import { policyOf } from '../../../../fakes/eviction/policy.ts';
-import { MI, memoryPod, type UsedPod, used } from '../../../../fakes/eviction/ranking.ts';
+import { shortageOutcome } from '#agent/assembly/page/what-if.ts';
+import type { DecisionInputs } from '#agent/decide/overview/queue.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import { amount, hard, readingsOf, Story, soft } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { MI, memoryPod, type UsedPod, used } from '#test/fakes/eviction/ranking.ts';
 
 const PODS = [
   memoryPod('within', 900, { memory: '1Gi' }),

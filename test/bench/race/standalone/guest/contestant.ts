@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { counter, MIB, MOUNT, numberIn, readCgroup, sleep, until } from '../../../../kernel/guest/machine.ts';
-import { succeed, systemctl } from '../../../../kernel/systemd/commands.ts';
-import { AUDIT_LOG, POD_LIST } from '../../../support/guest.ts';
+import { AUDIT_LOG, POD_LIST } from '#test/bench/support/guest.ts';
+import { counter, MIB, MOUNT, numberIn, readCgroup, sleep, until } from '#test/kernel/guest/machine.ts';
+import { succeed, systemctl } from '#test/kernel/systemd/commands.ts';
 import type { ContestantName } from '../entries.ts';
 import { THRESHOLD_MIB, THROTTLING_FACTOR } from '../stories.ts';
 

@@ -1,11 +1,11 @@
 // Runs in the machine: answers each entry from the host with its measurement.
 
 import { readFileSync, writeFileSync } from 'node:fs';
-import { writeCgroup } from '../../../../kernel/guest/machine.ts';
-import { tiers } from '../../../../kernel/guest/pod.ts';
-import { makeParent } from '../../../../kernel/guest/test-node.ts';
-import { succeed } from '../../../../kernel/systemd/commands.ts';
-import { listPods, serveEntries } from '../../../support/guest.ts';
+import { listPods, serveEntries } from '#test/bench/support/guest.ts';
+import { writeCgroup } from '#test/kernel/guest/machine.ts';
+import { tiers } from '#test/kernel/guest/pod.ts';
+import { makeParent } from '#test/kernel/guest/test-node.ts';
+import { succeed } from '#test/kernel/systemd/commands.ts';
 import { type Entry, MACHINES } from '../entries.ts';
 import { BYSTANDERS } from '../stories.ts';
 import { assertAlone, Contestant } from './contestant.ts';

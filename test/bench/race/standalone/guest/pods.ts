@@ -2,11 +2,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { counter, MIB, MOUNT, writeCgroup } from '../../../../kernel/guest/machine.ts';
-import { type TestPod, testPod } from '../../../../kernel/guest/pod.ts';
-import { makePod, removeCgroup } from '../../../../kernel/guest/test-node.ts';
-import { oomScoreAdj } from '../../../support/guest.ts';
-import { loadArguments, type PodPlan } from '../../plans.ts';
+import { loadArguments, type PodPlan } from '#test/bench/race/plans.ts';
+import { oomScoreAdj } from '#test/bench/support/guest.ts';
+import { counter, MIB, MOUNT, writeCgroup } from '#test/kernel/guest/machine.ts';
+import { type TestPod, testPod } from '#test/kernel/guest/pod.ts';
+import { makePod, removeCgroup } from '#test/kernel/guest/test-node.ts';
 import { THROTTLING_FACTOR } from '../stories.ts';
 
 /** A process of loads.c. */

@@ -1,6 +1,6 @@
-import { sleep } from '../../../../kernel/guest/machine.ts';
-import { listPods, meminfoMib, takeAuditRecords } from '../../../support/guest.ts';
-import { seededStory } from '../../plans.ts';
+import { seededStory } from '#test/bench/race/plans.ts';
+import { listPods, meminfoMib, takeAuditRecords } from '#test/bench/support/guest.ts';
+import { sleep } from '#test/kernel/guest/machine.ts';
 import type { Entry, Measurement, PodFate } from '../entries.ts';
 import { STORIES, type Story, THRESHOLD_MIB } from '../stories.ts';
 import type { Contestant } from './contestant.ts';

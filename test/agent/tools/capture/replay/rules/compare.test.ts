@@ -4,11 +4,8 @@ import {
   isSameTick,
   NOTHING_COMPARED,
   withComparedTick,
-} from '../../../../../../agent/tools/capture/replay/compare.rules.ts';
-import type {
-  ReplayedEviction,
-  ReplayedTick,
-} from '../../../../../../agent/tools/capture/replay/replay.rules.ts';
+} from '#agent/tools/capture/replay/compare.rules.ts';
+import type { ReplayedEviction, ReplayedTick } from '#agent/tools/capture/replay/replay.rules.ts';
 
 const WEB: ReplayedEviction = {
   namespace: 'shop',

@@ -1,16 +1,16 @@
 import { expect, it } from 'vitest';
-import type { Observation } from '../../../../../../agent/model/observation.ts';
-import type { PodUsage } from '../../../../../../agent/model/pod.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { PodUsage } from '#agent/model/pod.ts';
 import {
   evictionsOf,
   REPLAY_ASSUMES,
   Replay,
   type ReplayedTick,
-} from '../../../../../../agent/tools/capture/replay/replay.rules.ts';
-import { podOf } from '../../../../../fakes/cluster/pods.ts';
-import { hard, readingsOf, soft } from '../../../../../fakes/eviction/eviction.ts';
-import { policyOf } from '../../../../../fakes/eviction/policy.ts';
-import { GI, MI } from '../../../../../fakes/eviction/ranking.ts';
+} from '#agent/tools/capture/replay/replay.rules.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+import { hard, readingsOf, soft } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { GI, MI } from '#test/fakes/eviction/ranking.ts';
 
 const WEB = podOf({ name: 'web', metadata: { namespace: 'shop', uid: 'u1' } });
 const DATABASE = podOf({ name: 'db', metadata: { namespace: 'shop', uid: 'u2' } });

@@ -1,14 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { clusterOf } from '../../../../../../agent/tools/whatif/rules/fit/cluster.ts';
-import { nodeWarnings } from '../../../../../../agent/tools/whatif/rules/fit/node-fit.ts';
-import { PodFilters } from '../../../../../../agent/tools/whatif/rules/fit/pod-filters.ts';
-import type { PlainRecord, PlainValue } from '../../../../../../config/text/plain-value.ts';
-import {
-  type ClusterPodParts,
-  nodeNamed,
-  podNamed,
-  snapshotOf,
-} from '../../../../../fakes/cluster/cluster.ts';
+import { clusterOf } from '#agent/tools/whatif/rules/fit/cluster.ts';
+import { nodeWarnings } from '#agent/tools/whatif/rules/fit/node-fit.ts';
+import { PodFilters } from '#agent/tools/whatif/rules/fit/pod-filters.ts';
+import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
+import { type ClusterPodParts, nodeNamed, podNamed, snapshotOf } from '#test/fakes/cluster/cluster.ts';
 
 interface NodeFit {
   readonly kind: string;

@@ -1,12 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import {
-  allocatedRequest,
-  reservedAtKubelet,
-  reservedRequest,
-} from '../../../../../../agent/tools/whatif/rules/fit/load.ts';
-import { formatQuantity } from '../../../../../../config/numbers/quantity.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
-import { container, podOf, sidecar } from '../../../../../fakes/cluster/pods.ts';
+import { allocatedRequest, reservedAtKubelet, reservedRequest } from '#agent/tools/whatif/rules/fit/load.ts';
+import { formatQuantity } from '#config/numbers/quantity.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { container, podOf, sidecar } from '#test/fakes/cluster/pods.ts';
 
 const requests = (amounts: PlainRecord): PlainRecord => ({ resources: { requests: amounts } });
 const status = (name: string, allocated?: PlainRecord, actual?: PlainRecord): PlainRecord => ({

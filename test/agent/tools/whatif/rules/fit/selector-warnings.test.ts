@@ -1,10 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import {
-  affinityWarnings,
-  budgetWarnings,
-} from '../../../../../../agent/tools/whatif/rules/fit/selectors.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
-import { budgetFor, nodeNamed, planFor, podNamed, snapshotOf } from '../../../../../fakes/cluster/cluster.ts';
+import { affinityWarnings, budgetWarnings } from '#agent/tools/whatif/rules/fit/selectors.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { budgetFor, nodeNamed, planFor, podNamed, snapshotOf } from '#test/fakes/cluster/cluster.ts';
 
 const affinity = (...nodeSelectorTerms: readonly PlainRecord[]): PlainRecord => ({
   affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } },

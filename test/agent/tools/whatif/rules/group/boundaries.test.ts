@@ -1,11 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import {
-  compositeNamed,
-  namesOf,
-  podGroupNamed,
-  snapshotOf,
-  timeText,
-} from '../../../../../fakes/cluster/cluster.ts';
+import { compositeNamed, namesOf, podGroupNamed, snapshotOf, timeText } from '#test/fakes/cluster/cluster.ts';
 import {
   ALL,
   counted,
@@ -18,7 +12,7 @@ import {
   roomy,
   run,
   wait,
-} from '../../../../../fakes/cluster/group-cluster.ts';
+} from '#test/fakes/cluster/group-cluster.ts';
 
 describe('the boundaries of preemption for a group', () => {
   it('in 1.36 a pod is reprieved as long as the minimum still fits', () => {

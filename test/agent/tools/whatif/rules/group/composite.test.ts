@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   compositeNamed,
   namesOf,
@@ -7,7 +7,7 @@ import {
   podGroupNamed,
   podNamed,
   snapshotOf,
-} from '../../../../../fakes/cluster/cluster.ts';
+} from '#test/fakes/cluster/cluster.ts';
 import {
   gang,
   gangOfGroups,
@@ -17,7 +17,7 @@ import {
   roomy,
   run,
   wait,
-} from '../../../../../fakes/cluster/group-cluster.ts';
+} from '#test/fakes/cluster/group-cluster.ts';
 
 describe('composite groups', () => {
   const composite = (policy: PlainRecord, more: PlainRecord = {}) =>

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   budgetFor,
   compositeNamed,
@@ -7,7 +7,7 @@ import {
   podGroupNamed,
   snapshotOf,
   timeText,
-} from '../../../../../fakes/cluster/cluster.ts';
+} from '#test/fakes/cluster/cluster.ts';
 import {
   counted,
   gang,
@@ -21,7 +21,7 @@ import {
   roomy,
   run,
   wait,
-} from '../../../../../fakes/cluster/group-cluster.ts';
+} from '#test/fakes/cluster/group-cluster.ts';
 
 const WEB = { app: 'web' };
 const TERM = { labelSelector: { matchLabels: WEB }, topologyKey: 'zone' };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { groupVerdict } from '../../../../../../agent/tools/whatif/rules/group/attempt.ts';
+import { groupVerdict } from '#agent/tools/whatif/rules/group/attempt.ts';
 
 describe('what a cycle comes to for a group', () => {
   it.each([

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { parsePlacement } from '../../../../../../agent/tools/whatif/rules/group/given-placement.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
-import { namesOf, podNamed, snapshotOf } from '../../../../../fakes/cluster/cluster.ts';
+import { parsePlacement } from '#agent/tools/whatif/rules/group/given-placement.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { namesOf, podNamed, snapshotOf } from '#test/fakes/cluster/cluster.ts';
 import {
   counted,
   gang,
@@ -14,7 +14,7 @@ import {
   roomy,
   run,
   wait,
-} from '../../../../../fakes/cluster/group-cluster.ts';
+} from '#test/fakes/cluster/group-cluster.ts';
 
 describe('members of a group and their minimum', () => {
   it('no pod is preempted where all of them fit', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   budgetFor,
   compositeNamed,
@@ -7,7 +7,7 @@ import {
   podGroupNamed,
   snapshotOf,
   timeText,
-} from '../../../../../fakes/cluster/cluster.ts';
+} from '#test/fakes/cluster/cluster.ts';
 import {
   ALL,
   counted,
@@ -17,7 +17,7 @@ import {
   placesOf,
   roomy,
   SINGLE,
-} from '../../../../../fakes/cluster/group-cluster.ts';
+} from '#test/fakes/cluster/group-cluster.ts';
 
 const victims = (...objects: readonly PlainRecord[]) => namesOf(groupPlanFor(snapshotOf(...objects)).victims);
 const APP = { app: 'a' };

@@ -1,15 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { planGroupPreemption } from '../../../../../../agent/tools/whatif/rules/group/plan-group.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
-import { compositeNamed, podGroupNamed, snapshotOf } from '../../../../../fakes/cluster/cluster.ts';
-import {
-  counted,
-  gang,
-  groupPlanFor,
-  job,
-  placed,
-  roomy,
-} from '../../../../../fakes/cluster/group-cluster.ts';
+import { planGroupPreemption } from '#agent/tools/whatif/rules/group/plan-group.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { compositeNamed, podGroupNamed, snapshotOf } from '#test/fakes/cluster/cluster.ts';
+import { counted, gang, groupPlanFor, job, placed, roomy } from '#test/fakes/cluster/group-cluster.ts';
 
 const JOB = { namespace: 'default', name: 'job' };
 const below = (parent: string) => ({ parentCompositePodGroupName: parent });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { hierarchyWarnings } from '../../../../../../agent/tools/whatif/rules/group/warnings.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
-import { compositeNamed, podGroupNamed, podNamed, snapshotOf } from '../../../../../fakes/cluster/cluster.ts';
+import { hierarchyWarnings } from '#agent/tools/whatif/rules/group/warnings.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { compositeNamed, podGroupNamed, podNamed, snapshotOf } from '#test/fakes/cluster/cluster.ts';
 
 const below = (parent: string): PlainRecord => ({ parentCompositePodGroupName: parent });
 const member = (name: string, group: string, node?: string): PlainRecord =>

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { SchedulingPod } from '../../../../../../agent/model/cluster.ts';
-import type { NodeObject } from '../../../../../../agent/model/node.ts';
-import type { Pod } from '../../../../../../agent/model/pod.ts';
-import { readNodeObject } from '../../../../../../agent/observe/manifests/node-object.ts';
-import { readSnapshotTexts } from '../../../../../../agent/tools/whatif/read/read-snapshot.ts';
-import { kubeletAdmission } from '../../../../../../agent/tools/whatif/rules/kubelet/admission.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
-import { container, podDocument, podOf } from '../../../../../fakes/cluster/pods.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import type { NodeObject } from '#agent/model/node.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { readNodeObject } from '#agent/observe/manifests/node-object.ts';
+import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import { kubeletAdmission } from '#agent/tools/whatif/rules/kubelet/admission.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { container, podDocument, podOf } from '#test/fakes/cluster/pods.ts';
 
 function node(spec: PlainRecord = {}, status: PlainRecord = {}): NodeObject {
   const reading = readNodeObject({

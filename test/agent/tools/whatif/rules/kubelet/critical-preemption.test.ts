@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Pod } from '../../../../../../agent/model/pod.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import {
   preemptForCritical,
   type Requirement,
-} from '../../../../../../agent/tools/whatif/rules/kubelet/critical-preemption.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
-import { container, podOf } from '../../../../../fakes/cluster/pods.ts';
+} from '#agent/tools/whatif/rules/kubelet/critical-preemption.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
 
 const CRITICAL = podOf({ name: 'critical', spec: { priority: 2_000_000_000 } });
 

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import type { Pod, Resources } from '../../../../../../agent/model/pod.ts';
-import { kubeletPreemption } from '../../../../../../agent/tools/whatif/rules/kubelet/critical-preemption.ts';
+import type { Pod, Resources } from '#agent/model/pod.ts';
+import { kubeletPreemption } from '#agent/tools/whatif/rules/kubelet/critical-preemption.ts';
 import {
   insufficientResources,
   requestOf,
-} from '../../../../../../agent/tools/whatif/rules/kubelet/insufficient-resources.ts';
-import { parseQuantity } from '../../../../../../config/numbers/quantity.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
-import { container, podOf } from '../../../../../fakes/cluster/pods.ts';
+} from '#agent/tools/whatif/rules/kubelet/insufficient-resources.ts';
+import { parseQuantity } from '#config/numbers/quantity.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
 
 function resources(amounts: Readonly<Record<string, string>>): Resources {
   return new Map(

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { readSnapshotTexts } from '../../../../../../agent/tools/whatif/read/read-snapshot.ts';
-import { planKubeletPreemption } from '../../../../../../agent/tools/whatif/rules/kubelet/plan-preemption.ts';
+import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import { planKubeletPreemption } from '#agent/tools/whatif/rules/kubelet/plan-preemption.ts';
 
 const pod = (name: string, requests: object, spec: object = {}, more: object = {}) => ({
   kind: 'Pod',

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   budgetFor,
   type ClusterPodParts,
@@ -7,7 +7,7 @@ import {
   planFor,
   podNamed,
   snapshotOf,
-} from '../../../../../fakes/cluster/cluster.ts';
+} from '#test/fakes/cluster/cluster.ts';
 
 const pending = (parts: ClusterPodParts = {}): PlainRecord =>
   podNamed('p', { priority: 10, requests: 'L', ...parts });

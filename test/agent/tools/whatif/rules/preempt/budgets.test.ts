@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { GroupTree } from '../../../../../../agent/decide/pods/group-tree.ts';
-import { Budgets } from '../../../../../../agent/tools/whatif/rules/preempt/budgets.ts';
-import { BY_IMPORTANCE, preemptionUnits } from '../../../../../../agent/tools/whatif/rules/preempt/units.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
-import { budgetFor, podGroupNamed, podNamed, snapshotOf } from '../../../../../fakes/cluster/cluster.ts';
+import { GroupTree } from '#agent/decide/pods/group-tree.ts';
+import { Budgets } from '#agent/tools/whatif/rules/preempt/budgets.ts';
+import { BY_IMPORTANCE, preemptionUnits } from '#agent/tools/whatif/rules/preempt/units.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { budgetFor, podGroupNamed, podNamed, snapshotOf } from '#test/fakes/cluster/cluster.ts';
 
 const FOO = { app: 'foo' };
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { chooseCandidate } from '../../../../../../agent/tools/whatif/rules/preempt/candidate.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
+import { chooseCandidate } from '#agent/tools/whatif/rules/preempt/candidate.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   budgetFor,
   type CPU,
@@ -10,7 +10,7 @@ import {
   podNamed,
   snapshotOf,
   victimsByNode,
-} from '../../../../../fakes/cluster/cluster.ts';
+} from '#test/fakes/cluster/cluster.ts';
 
 type Level = keyof typeof PRIORITY;
 type Size = keyof typeof CPU;

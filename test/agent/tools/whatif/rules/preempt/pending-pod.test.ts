@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { planPodPreemption } from '../../../../../../agent/tools/whatif/rules/preempt/plan-pod.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
+import { planPodPreemption } from '#agent/tools/whatif/rules/preempt/plan-pod.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   budgetFor,
   nodeNamed,
@@ -9,7 +9,7 @@ import {
   podNamed,
   snapshotOf,
   victimsByNode,
-} from '../../../../../fakes/cluster/cluster.ts';
+} from '#test/fakes/cluster/cluster.ts';
 
 function refusal(...objects: readonly PlainRecord[]): string {
   const plan = planPodPreemption(snapshotOf(...objects), { namespace: 'default', name: 'p' }, '1.37');

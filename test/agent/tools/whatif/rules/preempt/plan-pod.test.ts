@@ -10,7 +10,7 @@ import {
   snapshotOf,
   timeText,
   victimsByNode,
-} from '../../../../../fakes/cluster/cluster.ts';
+} from '#test/fakes/cluster/cluster.ts';
 
 const FOO = { app: 'foo' };
 /** A condition as the scheduler leaves it on a pod that it preempted. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { planPodPreemption } from '../../../../../../agent/tools/whatif/rules/preempt/plan-pod.ts';
-import type { PreemptionPlan } from '../../../../../../agent/tools/whatif/rules/preempt/preemption-plan.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
+import { planPodPreemption } from '#agent/tools/whatif/rules/preempt/plan-pod.ts';
+import type { PreemptionPlan } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   type ClusterPodParts,
   nodeNamed,
@@ -9,7 +9,7 @@ import {
   podNamed,
   snapshotOf,
   timeText,
-} from '../../../../../fakes/cluster/cluster.ts';
+} from '#test/fakes/cluster/cluster.ts';
 
 const created = (seconds: number): ClusterPodParts => ({
   metadata: { creationTimestamp: timeText(seconds) },

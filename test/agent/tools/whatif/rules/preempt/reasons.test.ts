@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { readSnapshotTexts } from '../../../../../../agent/tools/whatif/read/read-snapshot.ts';
-import type { PreemptionPlan } from '../../../../../../agent/tools/whatif/rules/preempt/preemption-plan.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
+import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import type { PreemptionPlan } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   budgetFor,
   type ClusterPodParts,
@@ -10,7 +10,7 @@ import {
   podGroupNamed,
   podNamed,
   snapshotOf,
-} from '../../../../../fakes/cluster/cluster.ts';
+} from '#test/fakes/cluster/cluster.ts';
 
 const running = (name: string, parts: ClusterPodParts = {}): PlainRecord =>
   podNamed(name, { node: 'n', labels: { app: name }, ...parts });

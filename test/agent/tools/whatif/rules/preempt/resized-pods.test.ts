@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { planKubeletPreemption } from '../../../../../../agent/tools/whatif/rules/kubelet/plan-preemption.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
-import { namesOf, nodeNamed, planFor, podNamed, snapshotOf } from '../../../../../fakes/cluster/cluster.ts';
-import { counted, groupPlanFor, job, roomy } from '../../../../../fakes/cluster/group-cluster.ts';
+import { planKubeletPreemption } from '#agent/tools/whatif/rules/kubelet/plan-preemption.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { namesOf, nodeNamed, planFor, podNamed, snapshotOf } from '#test/fakes/cluster/cluster.ts';
+import { counted, groupPlanFor, job, roomy } from '#test/fakes/cluster/group-cluster.ts';
 
 /** A status in which the one container was allocated this and told that. */
 const resized = (allocated: string, actual: string, more: PlainRecord = {}): PlainRecord => ({

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { effectivePriority, GroupTree } from '../../../../../../agent/decide/pods/group-tree.ts';
-import type { SchedulingPod } from '../../../../../../agent/model/cluster.ts';
+import { effectivePriority, GroupTree } from '#agent/decide/pods/group-tree.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
 import {
   BY_IMPORTANCE,
   type PreemptionUnit,
   preemptionUnits,
-} from '../../../../../../agent/tools/whatif/rules/preempt/units.ts';
-import type { PlainRecord } from '../../../../../../config/text/plain-value.ts';
+} from '#agent/tools/whatif/rules/preempt/units.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   compositeNamed,
   nodeNamed,
@@ -14,7 +14,7 @@ import {
   podGroupNamed,
   podNamed,
   snapshotOf,
-} from '../../../../../fakes/cluster/cluster.ts';
+} from '#test/fakes/cluster/cluster.ts';
 
 const POD: SchedulingPod = snapshotOf(podNamed('pod')).pods[0] as SchedulingPod;
 
