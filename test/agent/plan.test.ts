@@ -188,7 +188,7 @@ describe('memoryQosPlan', () => {
     });
   });
 
-  it('T15: an enforced reservation is an entry of the node, under policy None as well', () => {
+  it('an enforced reservation is an entry of the node, under policy None as well', () => {
     const kubelet = kubeletSettings({
       enforceNodeAllocatable: ['pods', 'kube-reserved'],
       kubeReserved: new Map([['memory', quantity('512Mi')]]),

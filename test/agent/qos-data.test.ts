@@ -80,7 +80,7 @@ describe.skipIf(fixtures === undefined)('real manifests', () => {
     expect(left.map((name) => name.slice(0, 3))).toEqual(['34-']);
   });
 
-  it('34: an object without kind is refused', () => {
+  it('an object without kind is refused', () => {
     const name = manifests().find((file) => file.startsWith('34-')) ?? '';
     const reading = read('pods', name);
     expect(reading.ok || [reading.finding.path, reading.finding.message]).toEqual([
@@ -104,14 +104,14 @@ describe.skipIf(fixtures === undefined)('real manifests', () => {
     expect(entryOf('13-')).toMatchObject({ critical: false, priority: 1000000000 });
   });
 
-  it('21: a static pod and its mirror are one', () => {
+  it('a static pod and its mirror are one', () => {
     const counted = podsOfNode(podsIn('pods', '21-mirror-and-static-pair.json'), undefined);
     expect(counted.ok && counted.value.pods.map(({ uid, cgroupUid }) => [uid, cgroupUid])).toEqual([
       ['eaf7d48161d81d9c3359e1c008571fd6', 'eaf7d48161d81d9c3359e1c008571fd6'],
     ]);
   });
 
-  it('31: all three documents are read', () => {
+  it('all three documents are read', () => {
     const pods = podsIn('pods', '31-kata-pod-fractional-cpu.yaml').map((pod) => podEntry(pod, undefined));
     expect(pods.map(({ qosClass, cpuRequestMilli }) => [qosClass, cpuRequestMilli])).toEqual([
       ['Burstable', 0n],
@@ -131,7 +131,7 @@ describe.skipIf(fixtures === undefined)("real kubelets' pods", () => {
     for (const pod of pods) expect(computeQosClass(pod)).toBe(pod.reportedQosClass);
   });
 
-  it('L-1.9: so it is in a list of 2018', () => {
+  it('the class also matches in a pod list of Kubernetes 1.9', () => {
     const pods = podsIn('kubelet-api', 'L-1.9-minikube-2018-pods.json');
     const withClass = pods.filter(({ reportedQosClass }) => reportedQosClass !== undefined);
     expect(withClass.length).toBeGreaterThan(0);

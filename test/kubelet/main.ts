@@ -3,7 +3,7 @@ import { EXIT } from '#agent/exit.ts';
 import { missingBinaries } from '../cluster/binaries.ts';
 import { Machine } from '../kernel/machine/machine.ts';
 import { IS_FULL } from '../tools/sizes.ts';
-import { keepCluster } from './keep.ts';
+import { keepCluster } from './keep-cluster.ts';
 
 function missingNetwork(): string | undefined {
   const { error } = spawnSync('slirp4netns', ['--version']);

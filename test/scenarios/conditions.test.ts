@@ -6,7 +6,7 @@ import { memoryPod } from '../fakes/eviction/ranking.ts';
 const BOTH = ['nodeqos', 'kubelet'] as const;
 
 describe.each(BOTH)('conditions and graces, rules of %s', (compat) => {
-  it('V24, V25: a soft threshold waits for its grace from its first tick; a hard one does not wait', () => {
+  it('a soft threshold waits for its grace from its first tick; a hard one does not wait', () => {
     const thresholds = [hard('memory.available', '100Mi'), soft('memory.available', '200Mi', 60)];
     const story = new Story(policyOf(thresholds, { compat }));
     const pods = [memoryPod('a', 500)];
@@ -30,7 +30,7 @@ describe.each(BOTH)('conditions and graces, rules of %s', (compat) => {
     expect(story.look(90, { 'memory.available': '150Mi' }).met).toEqual([]);
     expect(story.look(91, { 'memory.available': '150Mi' }).met).toEqual(['memory.available soft 200Mi']);
   });
-  it('V26: a condition outlives its cause for less than the transition period', () => {
+  it('a condition outlives its cause for less than the transition period', () => {
     const long = new Story(
       policyOf([hard('pid.available', '100')], { compat, pressureTransitionPeriodMs: 120_000 }),
     );
@@ -80,7 +80,7 @@ describe.each(BOTH)('conditions and graces, rules of %s', (compat) => {
   });
 });
 
-describe('V85: a transition period of 0', () => {
+describe('a transition period of 0', () => {
   const thresholds = [hard('memory.available', '100Mi')];
   const pods = [memoryPod('a', 500), memoryPod('b', 400)];
 

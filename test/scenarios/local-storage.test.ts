@@ -39,7 +39,7 @@ const containerPod = pod(
 );
 const ALL = [emptyDirPod, podLimitPod, containerPod];
 
-describe('V55: local storage limits, with no threshold met', () => {
+describe('local storage limits, with no threshold met', () => {
   it('kubelet: all that exceed theirs in one tick, in the order of the list, again and again', () => {
     const story = new Story(policyOf([], { compat: 'kubelet' }));
     for (const atSeconds of [0, 1]) {
@@ -142,7 +142,7 @@ const message = (one: UsedPod, layout: 'single' | 'dedicated-imagefs' | 'split' 
   return story.orders.map((order) => order.message).join();
 };
 
-describe('V56: the limit of an emptyDir', () => {
+describe('the limit of an emptyDir', () => {
   it.each([
     ['used to the byte', withVolume('a', '100Mi', 100n * MI), ''],
     [
@@ -172,7 +172,7 @@ describe('V56: the limit of an emptyDir', () => {
   });
 });
 
-describe('V57: the limit of the pod', () => {
+describe('the limit of the pod', () => {
   const TOTAL = (limit: string): string =>
     `Pod ephemeral local storage usage exceeds the total limit of containers ${limit}. `;
   const withContainers = (containers: readonly unknown[], usage: PodUsage, more = {}): UsedPod =>

@@ -7,7 +7,7 @@ import { GONE, pod, TaintedNode, tolerates } from '../fakes/eviction/tainted-nod
 const SOFT: Taint = { ...GONE, effect: 'NoSchedule' };
 
 describe('an agent on a node with a NoExecute taint', () => {
-  it('vN2: evicts a pod that does not tolerate it at once, with the grace of the pod, on record and on disk first', async () => {
+  it('evicts a pod that does not tolerate it at once, with the grace of the pod, on record and on disk first', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web')];
     await node.look(0);
@@ -61,7 +61,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.told).toEqual(['still-there web']);
   });
 
-  it('vN3: lets a pod stay for its time, from the tick that first sees it, and ticks again when that expires', async () => {
+  it('lets a pod stay for its time, from the tick that first sees it, and ticks again when that expires', async () => {
     const node = new TaintedNode(5000);
     node.pods = [pod('web', [tolerates(3)])];
     node.taints = [GONE];
@@ -80,7 +80,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.told).toEqual(['gone web']);
   });
 
-  it('vN8: evicts no pod if the taint is removed in time, and grants the full time when it returns', async () => {
+  it('evicts no pod if the taint is removed in time, and grants the full time when it returns', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates(1)])];
     node.taints = [GONE];
@@ -96,7 +96,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.evicted).toEqual(['web']);
   });
 
-  it('vN15: evicts at the time that was set although the toleration was made longer since', async () => {
+  it('evicts at the time that was set although the toleration was made longer since', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates(1)])];
     node.taints = [GONE];
@@ -113,7 +113,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     });
   });
 
-  it('vN16: evicts at once when the toleration is taken away', async () => {
+  it('evicts at once when the toleration is taken away', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates(100)])];
     node.taints = [GONE];
@@ -123,7 +123,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.evicted).toEqual(['web']);
   });
 
-  it('vN4, vN21: lets those stay that tolerate it for ever, and all in spite of a NoSchedule taint', async () => {
+  it('lets those stay that tolerate it for ever, and all in spite of a NoSchedule taint', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates()])];
     node.taints = [GONE, SOFT];

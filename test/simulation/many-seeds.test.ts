@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { EVICTION_LIMITS } from '#agent/model/eviction.ts';
 import { API_TROUBLES } from '../fakes/simulation/sim-api.ts';
 import { IS_FULL } from '../tools/sizes.ts';
-import { keepsItsPromises } from './keeps-promises.ts';
+import { checkSeed } from './check-seed.ts';
 import faults from './planted-faults.json' with { type: 'json' };
 
 /** simulation.test.ts has the first four. A full run adds one that nobody has tried yet. */
@@ -62,13 +62,13 @@ const MET = [
   'write written',
 ] as const;
 
-it('keeps every promise over seeds that meet every kind of trouble', {
+it('keeps every guarantee over seeds that meet every kind of trouble', {
   timeout: 3_600_000,
 }, async () => {
   const met = new Set<string>();
   for (const seed of SEEDS) {
     if (!isAlwaysPlayed(seed) && MET.every((what) => met.has(what))) continue;
-    const { counts } = await keepsItsPromises({ seed, ticks: 2000 });
+    const { counts } = await checkSeed({ seed, ticks: 2000 });
     for (const [what, count] of Object.entries(counts)) if (count > 0) met.add(what);
   }
   expect(MET.filter((what) => !met.has(what))).toEqual([]);

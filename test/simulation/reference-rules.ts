@@ -8,7 +8,7 @@ import type { Signal, Threshold } from '#config/signal.ts';
 import { limitBytes } from '../fakes/simulation/sim-pods.ts';
 import { isFinished, nameOf } from './pod-rules.ts';
 import { amountOf, usageOf } from './reference-order.ts';
-import { resourceOf } from './restraints.ts';
+import { resourceOf } from './reference-restraints.ts';
 
 // The reference's rules that need no memory.
 

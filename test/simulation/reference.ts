@@ -12,8 +12,8 @@ import { amountIn } from '#config/numbers/percent.ts';
 import type { NodeCondition, Signal, Threshold } from '#config/signal.ts';
 import type { SimSignal } from '../fakes/simulation/sim-node.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
-import { Backlog } from './backlog.ts';
 import { cutsGrace, isFinished, mayGo, nameOf, requestBytes } from './pod-rules.ts';
+import { Backlog } from './reference-backlog.ts';
 import {
   amountOf,
   byIdentity,
@@ -24,6 +24,7 @@ import {
   URGENCY,
   usageOf,
 } from './reference-order.ts';
+import { type Attempt, Restraints, resourceOf } from './reference-restraints.ts';
 import {
   atLeast,
   CLEAN_UP_MS,
@@ -36,9 +37,8 @@ import {
   isShort,
   stillOwed,
 } from './reference-rules.ts';
-import { type Attempt, Restraints, resourceOf } from './restraints.ts';
 
-/** What one tick should come to, by the book. */
+/** What one tick should decide. */
 export interface Expected {
   /** Ids of the thresholds that are past their grace, sorted. */
   readonly past: readonly string[];

@@ -30,13 +30,13 @@ import { type SimLimitState, SimLimits } from '../fakes/simulation/sim-limits.ts
 import type { SimCgroup, SimNode } from '../fakes/simulation/sim-node.ts';
 import { nothingSeen, SimReader, type SimVisibility } from '../fakes/simulation/sim-reader.ts';
 import { Killed, type Lifeline, SimClock, type SimTime } from '../fakes/simulation/sim-time.ts';
-import type { Freezing } from './freezing.ts';
-import type { Helping } from './helping.ts';
-import type { LimitPromises } from './limit-promises.ts';
-import { Promises } from './promises.ts';
+import type { BenefitCheck } from './benefit-check.ts';
+import { EvictionGuarantees } from './eviction-guarantees.ts';
+import type { EvictionLedger } from './eviction-ledger.ts';
+import type { FreezeGuarantees } from './freeze-guarantees.ts';
+import type { LimitGuarantees } from './limit-guarantees.ts';
+import { eventLine, type RunLog, tickLine } from './run-log.ts';
 import type { SimSettings } from './settings.ts';
-import { eventLine, type Story, tickLine } from './story.ts';
-import type { Witness } from './witness.ts';
 
 export interface AgentParts {
   readonly lifeline: Lifeline;
@@ -44,13 +44,13 @@ export interface AgentParts {
   readonly node: SimNode;
   readonly kernel: SimKernel | undefined;
   readonly api: SimApi;
-  readonly helping: Helping;
-  readonly freezing: Freezing;
+  readonly benefit: BenefitCheck;
+  readonly freezing: FreezeGuarantees;
   readonly sight: SimVisibility;
-  readonly witness: Witness;
+  readonly ledger: EvictionLedger;
   readonly limitState: SimLimitState;
-  readonly limitPromises: LimitPromises;
-  readonly story: Story;
+  readonly limitGuarantees: LimitGuarantees;
+  readonly story: RunLog;
   /** The result of reading the configuration; undefined if it is rejected. */
   configured(): SimSettings | undefined;
   readonly first: SimSettings;
@@ -76,7 +76,7 @@ export const MANAGER: ServiceManager = {
 
 /** One process of the agent: all of it real but its ports. */
 export class SimulatedAgent {
-  readonly promises: Promises;
+  readonly guarantees: EvictionGuarantees;
   readonly #parts: AgentParts;
   readonly #stopping = new AbortController();
   readonly #clock: SimClock;
@@ -94,23 +94,23 @@ export class SimulatedAgent {
     this.#parts = parts;
     this.#settings = parts.first;
     setMaxListeners(0, this.#stopping.signal);
-    const { lifeline, time, node, kernel, sight, witness, first } = parts;
+    const { lifeline, time, node, kernel, sight, ledger, first } = parts;
     this.#clock = new SimClock(time, lifeline);
     this.#wakeup = new Wakeup(this.#clock);
     this.#reader = new SimReader({ node, kernel, sight, time, lifeline, broken: parts.broken });
-    this.promises = new Promises(
+    this.guarantees = new EvictionGuarantees(
       {
         duties: () => ({ rules: this.#agent.config.eviction, settings: this.#settings }),
-        helping: parts.helping,
-        isByTheBook: kernel === undefined,
+        benefit: parts.benefit,
+        hasReference: kernel === undefined,
         nowMs: () => time.nowMs,
         broken: parts.broken,
       },
-      witness,
+      ledger,
     );
-    this.promises.seen = () => this.#reader.seen;
+    this.guarantees.seen = () => this.#reader.seen;
     const reporter = new EventReporter([this.#audit(), this.#log()], this.#clock, first.mode);
-    this.#evictor = this.#witnessed(this.#cgroupEvictor());
+    this.#evictor = this.#observed(this.#cgroupEvictor());
     this.#evictions = new EvictionStep({
       clock: this.#clock,
       reporter,
@@ -123,11 +123,11 @@ export class SimulatedAgent {
       },
       signal: this.#stopping.signal,
     });
-    const { limitState, limitPromises } = parts;
-    this.#limits = new SimLimits({ node, state: limitState, time, lifeline, witness: limitPromises });
-    limitPromises.beginAnew(limitState.journal);
-    limitPromises.mode = () => this.#agent.config.mode;
-    limitPromises.budget = () => this.#settings.memoryQos.maxWritesPerTick;
+    const { limitState, limitGuarantees } = parts;
+    this.#limits = new SimLimits({ node, state: limitState, time, lifeline, observer: limitGuarantees });
+    limitGuarantees.beginAnew(limitState.journal);
+    limitGuarantees.mode = () => this.#agent.config.mode;
+    limitGuarantees.budget = () => this.#settings.memoryQos.maxWritesPerTick;
     const writable = { files: this.#limits, journal: this.#limits.journal };
     this.#memoryQos = new MemoryQosReconciler(
       { tree: this.#limits.tree, limits: () => writable, reporter },
@@ -165,9 +165,9 @@ export class SimulatedAgent {
   }
 
   async #run(): Promise<void> {
-    const { witness, time, kernel } = this.#parts;
+    const { ledger, time, kernel } = this.#parts;
     if (kernel !== undefined) await this.#thawLeftovers();
-    this.#evictions.adopt(witness.stored, witness.storedRecent);
+    this.#evictions.adopt(ledger.stored, ledger.storedRecent);
     await runLoop({
       agent: this.#agent,
       clock: this.#clock,
@@ -186,8 +186,8 @@ export class SimulatedAgent {
 
   /** A graceful shutdown: releases what it can. */
   stop(): void {
-    this.promises.isEnding = true;
-    this.#parts.helping.forget();
+    this.guarantees.isEnding = true;
+    this.#parts.benefit.forget();
     this.#stopping.abort();
     this.#memoryQos.halt();
     this.#agent.idle().catch((error: unknown) => {
@@ -248,7 +248,7 @@ export class SimulatedAgent {
         evictor:
           evictor === 'cgroup'
             ? this.#evictor
-            : this.#witnessed(createApiEvictor({ client, clock, budgetRefused })),
+            : this.#observed(createApiEvictor({ client, clock, budgetRefused })),
         mayKill: kernel !== undefined && evictor === 'auto' && evictions === 'on',
         fallbacks: evictor === 'auto' ? [this.#evictor] : [],
         evictions,
@@ -274,7 +274,7 @@ export class SimulatedAgent {
   }
 
   #memoryQosRules({ mode, memoryQos }: SimSettings): MemoryQosRules {
-    const { node, limitPromises } = this.#parts;
+    const { node, limitGuarantees } = this.#parts;
     const { layout } = node;
     return {
       mode,
@@ -285,7 +285,7 @@ export class SimulatedAgent {
         const snapshot = readCgroupSnapshot(tree, { layout, reserved: [], workingSets: false });
         const inputs = planInputs(pods, { policy: memoryQos.policy, layout, snapshot });
         const { desired } = desiredValues(inputs);
-        limitPromises.wants(desired);
+        limitGuarantees.wants(desired);
         return { values: desired, unlisted: undefined };
       },
     };
@@ -293,7 +293,7 @@ export class SimulatedAgent {
 
   #cgroupEvictor(): Evictor {
     const control = this.#control((cgroup, what) => {
-      this.promises.touched(cgroup, what);
+      this.guarantees.touched(cgroup, what);
     });
     return createCgroupEvictor({ control, processes: control.processes, clock: this.#clock });
   }
@@ -303,7 +303,7 @@ export class SimulatedAgent {
     const control = this.#control((cgroup, what) => {
       count(what === 'cgroup.freeze 1' ? 'freezes' : `freezer ${what}`);
       freezing.touched(cgroup, what, this.#settings);
-      if (what === 'cgroup.kill 1') this.promises.killed(cgroup);
+      if (what === 'cgroup.kill 1') this.guarantees.killed(cgroup);
     });
     return new CgroupFreezer({
       control: () => control,
@@ -321,9 +321,9 @@ export class SimulatedAgent {
 
   /** As the start of the agent does, by what is on disk. */
   async #thawLeftovers(): Promise<void> {
-    const { freezing, witness } = this.#parts;
+    const { freezing, ledger } = this.#parts;
     const control = this.#control(() => undefined);
-    const pending = witness.stored.flatMap(({ unfinished }) => unfinished?.place ?? []);
+    const pending = ledger.stored.flatMap(({ unfinished }) => unfinished?.place ?? []);
     for (const place of [...freezing.records.values(), ...pending]) await thawLeftBehind(control, place);
     freezing.records.clear();
   }
@@ -341,16 +341,16 @@ export class SimulatedAgent {
     });
   }
 
-  #witnessed(evictor: Evictor): Evictor {
+  #observed(evictor: Evictor): Evictor {
     const { lifeline } = this.#parts;
     return {
       name: evictor.name,
       evict: (target, signal) =>
         lifeline
           .later('calling the evictor', () => {
-            this.promises.evict(target, evictor.name);
+            this.guarantees.evict(target, evictor.name);
             const onAnswer = () => {
-              this.promises.answered(target);
+              this.guarantees.answered(target);
               target.onAnswer?.();
             };
             return evictor.evict({ ...target, onAnswer }, signal);
@@ -360,23 +360,23 @@ export class SimulatedAgent {
               evictor.name === 'api' && outcome.kind === 'refused' && target.pod.uid !== undefined;
             if (isBlamed && this.#parts.api.wasTroubled(target.pod))
               this.#parts.broken(`the server's trouble is held against ${target.pod.name}`);
-            if (!lifeline.isDead) this.promises.ended(target, outcome);
+            if (!lifeline.isDead) this.guarantees.ended(target, outcome);
             return outcome;
           }),
     };
   }
 
   #save(pending: readonly PendingEviction[], recent: readonly RecentEviction[]): Promise<string | undefined> {
-    const { witness, lifeline } = this.#parts;
+    const { ledger, lifeline } = this.#parts;
     return lifeline.later('saving what is pending', () => {
-      witness.asked = pending;
-      if (witness.storeFails) {
-        witness.isBehind = true;
+      ledger.asked = pending;
+      if (ledger.storeFails) {
+        ledger.isBehind = true;
         return 'the disk is full';
       }
-      witness.stored = pending;
-      witness.storedRecent = recent.flatMap((one) => parseRecent(printRecent(one)) ?? []);
-      witness.isBehind = false;
+      ledger.stored = pending;
+      ledger.storedRecent = recent.flatMap((one) => parseRecent(printRecent(one)) ?? []);
+      ledger.isBehind = false;
       return undefined;
     });
   }
@@ -390,15 +390,15 @@ export class SimulatedAgent {
           story.say(eventLine(timed));
           if (timed.mode !== this.#agent.config.mode) this.#parts.broken(`an event is of mode ${timed.mode}`);
           this.#parts.count(countedAs(timed.event));
-          this.promises.event(timed.event);
-          this.#parts.limitPromises.event(timed.event);
+          this.guarantees.event(timed.event);
+          this.#parts.limitGuarantees.event(timed.event);
         }),
       tick: (record: TickRecord) => {
         if (lifeline.isDead) return;
         story.say(tickLine(record));
-        this.promises.tick(record);
+        this.guarantees.tick(record);
         this.#parts.freezing.tick();
-        this.#parts.limitPromises.tick(record.memoryQos);
+        this.#parts.limitGuarantees.tick(record.memoryQos);
         this.#parts.ticked();
       },
     };

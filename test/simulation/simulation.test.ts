@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { sized } from '../tools/sizes.ts';
-import { keepsItsPromises } from './keeps-promises.ts';
+import { checkSeed } from './check-seed.ts';
 import { simulate } from './simulation.ts';
 
 /** many-seeds.test.ts has the next ones. */
@@ -14,9 +14,9 @@ function numberFrom(name: string): number | undefined {
 }
 
 describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
-  it(`keeps every promise over ${SEEDS.length} seeds`, { timeout: 600_000 }, async () => {
+  it(`keeps every guarantee over ${SEEDS.length} seeds`, { timeout: 600_000 }, async () => {
     for (const seed of SEEDS) {
-      expect((await keepsItsPromises({ seed, ticks: TICKS })).ticks).toBeGreaterThanOrEqual(TICKS);
+      expect((await checkSeed({ seed, ticks: TICKS })).ticks).toBeGreaterThanOrEqual(TICKS);
     }
   });
 
@@ -40,7 +40,7 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
 
   it('touches nothing in dry-run', async () => {
     for (const seed of SEEDS.slice(0, sized(2, 4))) {
-      const { counts } = await keepsItsPromises({ seed, ticks: TICKS, isDry: true });
+      const { counts } = await checkSeed({ seed, ticks: TICKS, isDry: true });
       expect(counts['evicting'] ?? 0).toBe(0);
       expect(counts['touches'] ?? 0).toBe(0);
       expect(counts['write written'] ?? 0).toBe(0);
@@ -49,7 +49,7 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
 });
 
 if (ONE_SEED !== undefined) {
-  it(`keeps every promise with seed ${ONE_SEED}`, { timeout: 300_000 }, async () => {
-    await keepsItsPromises({ seed: ONE_SEED, ticks: TICKS, isDry: numberFrom('NODEQOS_SIM_DRY') === 1 });
+  it(`keeps every guarantee with seed ${ONE_SEED}`, { timeout: 300_000 }, async () => {
+    await checkSeed({ seed: ONE_SEED, ticks: TICKS, isDry: numberFrom('NODEQOS_SIM_DRY') === 1 });
   });
 }

@@ -7,16 +7,16 @@ import { SimNode } from '../fakes/simulation/sim-node.ts';
 import { SimRandom } from '../fakes/simulation/sim-random.ts';
 import { SimVisibility } from '../fakes/simulation/sim-reader.ts';
 import { Lifeline, SimTime, untilAllWait } from '../fakes/simulation/sim-time.ts';
-import { Freezing } from './freezing.ts';
-import { type Happenings, World, type WorldParts } from './happenings.ts';
-import { Helping } from './helping.ts';
-import { LimitWorld } from './limit-happenings.ts';
-import { LimitPromises } from './limit-promises.ts';
-import { MemoryWorld } from './memory-happenings.ts';
+import { BenefitCheck } from './benefit-check.ts';
+import { EvictionLedger } from './eviction-ledger.ts';
+import { FreezeGuarantees } from './freeze-guarantees.ts';
+import { LimitEvents } from './limit-events.ts';
+import { LimitGuarantees } from './limit-guarantees.ts';
+import { MemoryEvents } from './memory-events.ts';
+import { NodeEvents, type WeightedEvents, type WorldParts } from './node-events.ts';
+import { RunLog } from './run-log.ts';
 import { randomSettings, type SimSettings } from './settings.ts';
 import { SimulatedAgent } from './simulated-agent.ts';
-import { Story } from './story.ts';
-import { Witness } from './witness.ts';
 
 export interface SimOptions {
   /** An even seed gives the node a kernel. */
@@ -53,17 +53,17 @@ class Simulation {
   readonly #node = new SimNode();
   readonly #api = new SimApi();
   readonly #sight = new SimVisibility();
-  readonly #witness = new Witness();
-  readonly #story: Story;
+  readonly #ledger = new EvictionLedger();
+  readonly #story: RunLog;
   readonly #hash = createHash('sha256');
-  readonly #world: World;
+  readonly #world: NodeEvents;
   readonly #kernel: SimKernel | undefined;
-  readonly #memoryWorld: MemoryWorld | undefined;
-  readonly #helping: Helping;
-  readonly #freezing: Freezing;
+  readonly #memoryWorld: MemoryEvents | undefined;
+  readonly #benefit: BenefitCheck;
+  readonly #freezing: FreezeGuarantees;
   readonly #limitState = new SimLimitState();
-  readonly #limitPromises: LimitPromises;
-  readonly #limitWorld: LimitWorld;
+  readonly #limitGuarantees: LimitGuarantees;
+  readonly #limitWorld: LimitEvents;
   readonly counts: Record<string, number> = {};
   #settings: SimSettings;
   #isRefused = false;
@@ -75,30 +75,30 @@ class Simulation {
   constructor(options: SimOptions) {
     this.#options = options;
     this.#random = new SimRandom(options.seed);
-    this.#story = new Story(30, (line) => {
+    this.#story = new RunLog(30, (line) => {
       this.#hash.update(line);
     });
     this.#sight.isReversed = options.isReversed === true;
     this.#kernel = options.seed % 2 === 0 ? new SimKernel(this.#node) : undefined;
     const parts = this.#worldParts();
-    this.#world = new World(parts);
-    this.#memoryWorld = this.#kernel && new MemoryWorld(parts, this.#kernel);
-    this.#helping = new Helping({ ...parts, kernel: this.#kernel, broken: this.#break.bind(this) });
-    this.#freezing = new Freezing({ ...parts, broken: this.#break.bind(this) });
+    this.#world = new NodeEvents(parts);
+    this.#memoryWorld = this.#kernel && new MemoryEvents(parts, this.#kernel);
+    this.#benefit = new BenefitCheck({ ...parts, kernel: this.#kernel, broken: this.#break.bind(this) });
+    this.#freezing = new FreezeGuarantees({ ...parts, broken: this.#break.bind(this) });
     this.#connect(parts.kubelet);
-    this.#limitPromises = new LimitPromises({
+    this.#limitGuarantees = new LimitGuarantees({
       node: this.#node,
       nowMs: () => this.#time.nowMs,
       broken: (sentence) => {
         this.#break(sentence);
       },
     });
-    this.#limitWorld = new LimitWorld({
+    this.#limitWorld = new LimitEvents({
       random: this.#random,
       time: this.#time,
       node: this.#node,
       state: this.#limitState,
-      promises: this.#limitPromises,
+      guarantees: this.#limitGuarantees,
     });
     this.#settings = this.#randomSettings();
     this.#lifeline = this.#newLifeline();
@@ -129,23 +129,23 @@ class Simulation {
       api: this.#api,
       kubelet: new SimKubelet(parts),
       thresholds: () => this.#settings.policy.thresholds,
-      comingBack: (signal) => this.#agent.promises.comingBack(signal),
+      comingBack: (signal) => this.#agent.guarantees.comingBack(signal),
     };
   }
 
   #connect(kubelet: SimKubelet): void {
-    const [api, kernel, helping] = [this.#api, this.#kernel, this.#helping];
+    const [api, kernel, benefit] = [this.#api, this.#kernel, this.#benefit];
     api.pods = () => kubelet.pods;
-    api.requested = helping.requested.bind(helping);
+    api.requested = benefit.requested.bind(benefit);
     api.terminate = (pod, graceSeconds) => {
-      helping.progresses();
+      benefit.progresses();
       kubelet.delete(pod, graceSeconds, true);
     };
     if (kernel === undefined) return;
     kernel.hasPsi = this.#random.chance(0.85);
     kernel.kills = ({ pod }, at) => {
       this.#story.say(`${this.#time.nowMs} the kernel kills ${pod.name} at the ${at}`);
-      if (at === 'node') helping.ranOut();
+      if (at === 'node') benefit.ranOut();
     };
     this.#time.passes = kernel.advance.bind(kernel);
   }
@@ -155,10 +155,10 @@ class Simulation {
     const random = this.#random;
     const { mishaps, jumps } = this.#world;
     this.#time.in(random.whole(1, 20) * 100, () => {
-      if (this.#memoryWorld === undefined) this.#befall([...mishaps, ...jumps]);
+      if (this.#memoryWorld === undefined) this.#playOneOf([...mishaps, ...jumps]);
       else if (!this.#memoryWorld.isQuiet) {
         if (random.chance(0.1)) this.#memoryWorld.step(this.#settings);
-        else if (random.chance(0.6)) this.#befall(mishaps);
+        else if (random.chance(0.6)) this.#playOneOf(mishaps);
       }
       this.#kernel?.settle();
       this.#goOn();
@@ -166,13 +166,13 @@ class Simulation {
   }
 
   /** One of these happens to the node, and now and then something to the agent. */
-  #befall(happenings: Happenings): void {
+  #playOneOf(events: WeightedEvents): void {
     const random = this.#random;
-    random.weighted(happenings, () => undefined)();
+    random.weighted(events, () => undefined)();
     if (random.chance(0.7)) this.#world.publish();
     if (random.chance(0.04)) this.#limitWorld.step();
     if (random.chance(this.#kernel === undefined ? 0.02 : 0.08)) this.#reconfigure();
-    if (random.chance(0.02)) this.#witness.storeFails = !this.#witness.storeFails && random.chance(0.3);
+    if (random.chance(0.02)) this.#ledger.storeFails = !this.#ledger.storeFails && random.chance(0.3);
     if (random.chance(KILL_CHANCE)) this.#lifeline.stepsLeft = random.whole(1, STEPS_TO_LIVE);
     if (random.chance(0.003)) this.#end();
     if (random.chance(0.1)) this.#agent.wake();
@@ -202,12 +202,12 @@ class Simulation {
   #afterDeath(): void {
     this.#count('deaths');
     if (this.#node.cgroups.some(({ isFrozen }) => isFrozen)) this.#count('death with a frozen pod');
-    this.#helping.forget();
+    this.#benefit.forget();
     this.#story.say(`the agent died at ${this.#lifeline.diedAt ?? ''}`);
     this.#lifeline = this.#newLifeline();
     const waitMs = this.#random.pick([0, 300, 2000, 20_000, 90_000]) ?? 0;
     if (this.#random.chance(0.3)) this.#settings = this.#randomSettings();
-    const left = this.#random.pick(this.#witness.stored);
+    const left = this.#random.pick(this.#ledger.stored);
     if (left !== undefined && this.#random.chance(0.4)) this.#world.makeAgain(left);
     this.#isRefused = false;
     const agent = this.#newAgent();
@@ -234,13 +234,13 @@ class Simulation {
       time: this.#time,
       node: this.#node,
       kernel: this.#kernel,
-      helping: this.#helping,
+      benefit: this.#benefit,
       freezing: this.#freezing,
       sight: this.#sight,
       api: this.#api,
-      witness: this.#witness,
+      ledger: this.#ledger,
       limitState: this.#limitState,
-      limitPromises: this.#limitPromises,
+      limitGuarantees: this.#limitGuarantees,
       story: this.#story,
       first: this.#settings,
       configured: () => (this.#isRefused ? undefined : this.#settings),

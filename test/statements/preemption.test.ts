@@ -16,7 +16,7 @@ import {
 describe('pod priority and preemption', () => {
   const incoming = podNamed('p', { priority: 'mid', requests: 'L' });
 
-  it('P10: pods without any priority count as 0', () => {
+  it('pods without any priority count as 0', () => {
     const old = podNamed('old', { requests: 'L', node: 'n', spec: { priority: null } });
     const pending = podNamed('p', { priority: 1, requests: 'L' });
     expect(planFor(snapshotOf(pending, nodeNamed('n'), old)).victims).toMatchObject([
@@ -26,12 +26,12 @@ describe('pod priority and preemption', () => {
     expect(planFor(snapshotOf(equal, nodeNamed('n'), old)).outcome).toBe('no-candidate');
   });
 
-  it('P16: a pod that preempts nobody can be preempted', () => {
+  it('a pod that preempts nobody can be preempted', () => {
     const patient = podNamed('patient', { requests: 'L', node: 'n', spec: { preemptionPolicy: 'Never' } });
     expect(victimsByNode(planFor(snapshotOf(incoming, nodeNamed('n'), patient)))).toEqual({ n: ['patient'] });
   });
 
-  it('P28: budgets are kept where that is possible, and broken where it is not', () => {
+  it('budgets are kept where that is possible, and broken where it is not', () => {
     const guarded = podNamed('guarded', { requests: 'L', node: 'n', labels: { app: 'a' } });
     const budget = budgetFor('a', { app: 'a' }, 0);
     const only = planFor(snapshotOf(incoming, nodeNamed('n'), guarded, budget));
@@ -41,7 +41,7 @@ describe('pod priority and preemption', () => {
     expect(both.nominatedNode).toBe('m');
   });
 
-  it('P31: pods of two nodes are never victims of one', () => {
+  it('pods of two nodes are never victims of one', () => {
     const half = (name: string, node: string, priority: 'low' | 'high') =>
       podNamed(name, { node, priority, requests: 'L' });
     const big = podNamed('p', { priority: 'mid', requests: 'XL' });
@@ -59,7 +59,7 @@ describe('pod priority and preemption', () => {
     expect([plan.outcome, plan.victims]).toEqual(['no-candidate', []]);
   });
 
-  it('P32: a pod that names no class gets the global default, and 0 only without one', () => {
+  it('a pod that names no class gets the global default, and 0 only without one', () => {
     const pending: PlainRecord = {
       kind: 'Pod',
       metadata: { name: 'p' },
@@ -77,7 +77,7 @@ describe('pod priority and preemption', () => {
     expect([outcome(true), outcome(false)]).toEqual(['planned', 'no-candidate']);
   });
 
-  it('P38, P39: the QoS class of a pod counts for nothing', () => {
+  it('the QoS class of a pod counts for nothing', () => {
     const guaranteed = podNamed('guaranteed', {
       priority: 1,
       node: 'n',
@@ -92,7 +92,7 @@ describe('pod priority and preemption', () => {
     expect(victimsByNode(plan)).toEqual({ n: ['guaranteed'] });
   });
 
-  it('P22, P29: nobody goes where the pod fits, and a node helps only if it would without all lower pods', () => {
+  it('nobody goes where the pod fits, and a node helps only if it would without all lower pods', () => {
     const lower = podNamed('lower', { requests: 'L', node: 'n' });
     const free = planFor(snapshotOf(incoming, nodeNamed('n'), lower, nodeNamed('m')));
     expect([free.outcome, free.victims]).toEqual(['not-needed', []]);
@@ -104,39 +104,39 @@ describe('pod priority and preemption', () => {
     });
   });
 
-  it('P29: not all that could go do go', () => {
+  it('not all that could go do go', () => {
     const pods = ['a', 'b'].map((name) => podNamed(name, { requests: 'M', node: 'n' }));
     const plan = planFor(snapshotOf(incoming, nodeNamed('n'), ...pods));
     expect(plan.victims.map(({ name }) => name)).toEqual(['b']);
   });
 
-  it('P23, P34: only pods of lower priority go, none of equal or higher', () => {
+  it('only pods of lower priority go, none of equal or higher', () => {
     const outcome = (priority: number) =>
       planFor(snapshotOf(incoming, nodeNamed('n'), podNamed('a', { priority, requests: 'L', node: 'n' })))
         .outcome;
     expect([99, 100, 101].map(outcome)).toEqual(['planned', 'no-candidate', 'no-candidate']);
   });
 
-  it('P24: the node that is made free is named', () => {
+  it('the node that is made free is named', () => {
     const plan = planFor(snapshotOf(incoming, nodeNamed('n'), podNamed('a', { requests: 'L', node: 'n' })));
     expect(plan.nominatedNode).toBe('n');
   });
 
-  it('P25: a pod that a node is nominated for goes to another one that is free', () => {
+  it('a pod that a node is nominated for goes to another one that is free', () => {
     const pending = podNamed('p', { priority: 'mid', requests: 'L', status: { nominatedNodeName: 'n' } });
     const full = podNamed('a', { requests: 'L', node: 'n' });
     const plan = planFor(snapshotOf(pending, nodeNamed('n'), full, nodeNamed('m')));
     expect([plan.outcome, plan.reason]).toEqual(['not-needed', 'it fits on m (on 1 of 2 nodes)']);
   });
 
-  it('P26, P36: a pod of higher priority may have the node that is nominated for another', () => {
+  it('a pod of higher priority may have the node that is nominated for another', () => {
     const waiting = podNamed('w', { priority: 'low', requests: 'L', status: { nominatedNodeName: 'n' } });
     expect(planFor(snapshotOf(incoming, nodeNamed('n'), waiting)).outcome).toBe('not-needed');
     const higher = podNamed('w', { priority: 'high', requests: 'L', status: { nominatedNodeName: 'n' } });
     expect(planFor(snapshotOf(incoming, nodeNamed('n'), higher)).outcome).toBe('no-candidate');
   });
 
-  it('P30: nobody is preempted on a node where the pod needs a pod of lower priority', () => {
+  it('nobody is preempted on a node where the pod needs a pod of lower priority', () => {
     const term = { labelSelector: { matchLabels: { app: 'a' } }, topologyKey: 'kubernetes.io/hostname' };
     const affinity = { podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } };
     const near = podNamed('p', { priority: 'mid', requests: 'L', spec: { affinity } });
@@ -145,7 +145,7 @@ describe('pod priority and preemption', () => {
     expect(planFor(snapshotOf(near, node, lower)).outcome).toBe('no-candidate');
   });
 
-  it('P34: nobody goes for a pod that runs', () => {
+  it('nobody goes for a pod that runs', () => {
     const running = podNamed('p', { priority: 'mid', requests: 'L', node: 'n' });
     const plan = planPodPreemption(
       snapshotOf(running, nodeNamed('n')),
@@ -178,7 +178,7 @@ describe('pod priority and preemption', () => {
     });
   });
 
-  it('P37: the node of the least important victims is taken, unless budgets or a lack of room say otherwise', () => {
+  it('the node of the least important victims is taken, unless budgets or a lack of room say otherwise', () => {
     const on = (node: string, priority: number, labels = {}): readonly PlainRecord[] => [
       nodeNamed(node),
       podNamed(`on-${node}`, { priority, requests: 'L', node, labels }),
@@ -192,7 +192,7 @@ describe('pod priority and preemption', () => {
     expect(planFor(snapshotOf(incoming, nodeNamed('m'), stays, ...high)).nominatedNode).toBe('n');
   });
 
-  it('P21: a pod is tried although one ahead of it finds no node', () => {
+  it('a pod is tried although one ahead of it finds no node', () => {
     const first = podNamed('first', { priority: 'vhigh', requests: { cpu: '9' } });
     const lower = podNamed('lower', { requests: 'L', node: 'n' });
     expect(planFor(snapshotOf(incoming, first, nodeNamed('n'), lower)).outcome).toBe('planned');
@@ -211,13 +211,13 @@ describe('groups that are in the way of one pod', () => {
     member('b', 'job', 'elsewhere', 7),
   ];
 
-  it('W10: the priority of the group counts, from 1.37 on', () => {
+  it('the priority of the group counts, from 1.37 on', () => {
     const high = cluster({ priority: 1000 });
     expect(planFor(snapshotOf(...high), '1.37').outcome).toBe('no-candidate');
     expect(planFor(snapshotOf(...high), '1.36').victims.map(({ name }) => name)).toEqual(['a']);
   });
 
-  it('W15: a composite group goes as its mode says', () => {
+  it('a composite group goes as its mode says', () => {
     const plan = (mode: PlainRecord) =>
       planFor(snapshotOf(...cluster({ priority: 7, disruptionMode: mode })));
     expect(plan({ all: {} }).victims.map(({ name }) => name)).toEqual(['a', 'b']);

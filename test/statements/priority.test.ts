@@ -25,12 +25,9 @@ const admitted = (classes: readonly PriorityClass[], stated: Parameters<typeof a
   return answer.ok ? answer.value.priority : answer.message;
 };
 
-/**
- * What is commonly said of priority classes, by the number of the statement. P1 to P3, P8 and P18 are about what people do, P15,
- * P27, P33 and T16 about how a cluster goes on in time (back-off, gaps, events): nodeqos answers for one moment.
- */
+/** Common claims about priority classes. Back-off and events are left out, since nodeqos answers for one moment. */
 describe('priority classes', () => {
-  it('P4: there are two of the system, which count without being listed beside others', () => {
+  it('there are two of the system, which count without being listed beside others', () => {
     expect(SYSTEM_CLASSES.map(({ name, value }) => [name, value])).toEqual([
       ['system-cluster-critical', 2_000_000_000],
       ['system-node-critical', 2_000_001_000],
@@ -44,19 +41,19 @@ describe('priority classes', () => {
     expect(snapshotOf(pending, other).pods[0]?.priority).toBe(2_000_001_000);
   });
 
-  it('P5: a class without a value has 0, as in the API', () => {
+  it('a class without a value has 0, as in the API', () => {
     const text = JSON.stringify({ kind: 'PriorityClass', metadata: { name: 'a' } });
     expect(readSnapshotTexts([{ file: 'a.json', text }]).snapshot.priorityClasses).toMatchObject([
       { value: 0 },
     ]);
   });
 
-  it('P6: its name is a DNS subdomain that does not begin with system-', () => {
+  it('its name is a DNS subdomain that does not begin with system-', () => {
     const field = (name: string) => priorityClassRefusal(classOf({ name }))?.field;
     expect(['a.b-c', 'A', 'system-a'].map(field)).toEqual([undefined, 'metadata.name', 'metadata.name']);
   });
 
-  it('P7: its value is one of 32 bits, of at most a billion', () => {
+  it('its value is one of 32 bits, of at most a billion', () => {
     const field = (value: number) => priorityClassRefusal(classOf({ value }))?.field;
     expect([-2_147_483_648, 1_000_000_000, 1_000_000_001].map(field)).toEqual([
       undefined,
@@ -65,7 +62,7 @@ describe('priority classes', () => {
     ]);
   });
 
-  it('P9: one is the global default, and of two that a race made the smaller value counts', () => {
+  it('one is the global default, and of two that a race made the smaller value counts', () => {
     const usual = classOf({ name: 'usual', value: 10, globalDefault: true });
     const second = classOf({ name: 'second', value: 4, globalDefault: true });
     expect(globalDefaultRefusal(second, [usual])?.reason).toBe('Forbidden');
@@ -74,7 +71,7 @@ describe('priority classes', () => {
     ]);
   });
 
-  it('P11, P12: pods that are there keep their priority, whatever becomes of the classes', () => {
+  it('pods that are there keep their priority, whatever becomes of the classes', () => {
     const usual = classOf({ name: 'usual', value: 10, globalDefault: true });
     const holder = { priority: 3, priorityClassName: 'gone' };
     const called = () => 'pod a';
@@ -83,11 +80,11 @@ describe('priority classes', () => {
     expect([value, warnings]).toEqual([{}, []]);
   });
 
-  it('P12, P20: a new pod of a class that is not there is refused', () => {
+  it('a new pod of a class that is not there is refused', () => {
     expect(admitted([classOf()], { priorityClassName: 'gone' })).toBe('there is no PriorityClass gone');
   });
 
-  it('P13, P19, P20: the classes of the examples are good, and their pods have their values', () => {
+  it('the classes of the examples are good, and their pods have their values', () => {
     const high = classOf({ name: 'high-priority', value: 1_000_000 });
     const patient = classOf({
       name: 'high-priority-nonpreempting',
@@ -101,7 +98,7 @@ describe('priority classes', () => {
     expect(priorities).toEqual([1_000_000, 1_000_000]);
   });
 
-  it('P14: a pod of a class that never preempts waits', () => {
+  it('a pod of a class that never preempts waits', () => {
     const pending: PlainRecord = {
       kind: 'Pod',
       metadata: { name: 'p' },
@@ -122,18 +119,18 @@ describe('priority classes', () => {
     expect([plan.outcome, plan.reason]).toEqual(['not-eligible', 'its preemption policy is Never']);
   });
 
-  it('P17: a class without a policy preempts', () => {
+  it('a class without a policy preempts', () => {
     expect(policyOf(classOf())).toBe('PreemptLowerPriority');
   });
 });
 
 /** What is said of pods that go. */
 describe('the end of a pod', () => {
-  it('P35: takes 30 s where the pod states no grace', () => {
+  it('takes 30 s where the pod states no grace', () => {
     expect(deletionGraceSeconds(podOf())).toBe(30);
   });
 
-  it('P40: under pressure goes by usage above the request, then priority, then by how far above', () => {
+  it('under pressure goes by usage above the request, then priority, then by how far above', () => {
     const pods = [
       memoryPod('within', 90, { memory: '100Mi', priority: -1 }),
       memoryPod('high-over', 900, { memory: '100Mi', priority: 9 }),
@@ -144,7 +141,7 @@ describe('the end of a pod', () => {
     expect(namesOf(rankOf(pods, 'memory.available'))).toEqual(order);
   });
 
-  it('P41: comes last to pods within their requests, and comes', () => {
+  it('comes last to pods within their requests, and comes', () => {
     const ranking = rankOf([memoryPod('within', 90, { memory: '100Mi' })], 'memory.available');
     expect(ranking.map(({ exceedsRequest, evictable }) => [exceedsRequest, evictable])).toEqual([
       [false, true],

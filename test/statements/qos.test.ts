@@ -40,7 +40,7 @@ function wanted(pods: readonly ReturnType<typeof podOf>[], policy: 'None' | 'Tie
 
 /** What is commonly said of QoS classes and of Memory QoS, by the number of the statement. */
 describe('classes', () => {
-  it('Q4: Guaranteed has cpu and memory limits that equal the requests in each container, Burstable anything less, BestEffort nothing', () => {
+  it('Guaranteed has cpu and memory limits that equal the requests in each container, Burstable anything less, BestEffort nothing', () => {
     expect(classOf(container('c', BOTH, BOTH))).toBe('Guaranteed');
     expect(classOf(container('c', {}, BOTH))).toBe('Guaranteed');
     expect(classOf(container('c', BOTH, BOTH), container('d'))).toBe('Burstable');
@@ -50,7 +50,7 @@ describe('classes', () => {
     );
   });
 
-  it('Q1, Q2, Q3, Q15: the class is no order of eviction: who uses more than it requests goes first', () => {
+  it('the class is no order of eviction: who uses more than it requests goes first', () => {
     const pods = [
       memoryPod('guaranteed', 900, { memory: '1Gi' }),
       memoryPod('burstable-over', 200, { memory: '100Mi' }),
@@ -63,11 +63,11 @@ describe('classes', () => {
     ]);
   });
 
-  it('Q5: a pod without a limit has none', () => {
+  it('a pod without a limit has none', () => {
     expect(podEntry(podWith('p', { memory: '1Mi' }), 1n << 34n).memoryLimitBytes).toBeNull();
   });
 
-  it('Q16: init containers count in the request of a pod where they ask for more, and overhead counts always', () => {
+  it('init containers count in the request of a pod where they ask for more, and overhead counts always', () => {
     const spec: PlainRecord = {
       containers: [container('c', { memory: '10Mi' }), container('d', { memory: '20Mi' })],
       initContainers: [container('i', { memory: '50Mi' })],
@@ -81,7 +81,7 @@ describe('Memory QoS', () => {
   const burstable = podWith('burstable', { memory: '256Mi' }, { memory: '1Gi' });
   const guaranteed = podWith('guaranteed', BOTH, BOTH);
 
-  it('Q7, Q8, Q9: a kubelet whose configuration says nothing neither throttles nor protects', () => {
+  it('a kubelet whose configuration says nothing neither throttles nor protects', () => {
     const kubelet = readKubeletConfiguration(undefined, []).settings;
     const nodeqos = readNodeQosConfiguration(undefined, []).settings;
     if (kubelet === undefined || nodeqos === undefined) throw new Error('the defaults are refused');
@@ -91,7 +91,7 @@ describe('Memory QoS', () => {
     });
   });
 
-  it('vQ1, Q8: memory.high is requests + factor * (limits - requests), down to a page; a Guaranteed pod has none', () => {
+  it('memory.high is requests + factor * (limits - requests), down to a page; a Guaranteed pod has none', () => {
     expect(memoryHighBytes(256n * MI, 1024n * MI, 0.9, 1)).toBe(993_211_187n);
     expect(memoryHighBytes(256n * MI, 1024n * MI, 0.9, 4096)).toBe(993_210_368n);
     const plan = wanted([burstable, guaranteed], 'None');
@@ -99,7 +99,7 @@ describe('Memory QoS', () => {
     expect(plan.get('container guaranteed memory.high')).toBe('max');
   });
 
-  it('Q9: TieredReservation keeps the requests of Guaranteed pods for certain, of Burstable ones while it can', () => {
+  it('TieredReservation keeps the requests of Guaranteed pods for certain, of Burstable ones while it can', () => {
     const plan = wanted([burstable, guaranteed], 'TieredReservation');
     expect(['min', 'low'].map((file) => plan.get(`pod guaranteed memory.${file}`))).toEqual([
       '1073741824',
@@ -111,14 +111,14 @@ describe('Memory QoS', () => {
     ]);
   });
 
-  it('Q10: the tiers above keep the sums, without which nothing below would be kept', () => {
+  it('the tiers above keep the sums, without which nothing below would be kept', () => {
     const plan = wanted([burstable, guaranteed], 'TieredReservation');
     expect([plan.get('node  memory.min'), plan.get('node  memory.low'), plan.get('qos  memory.low')]).toEqual(
       [`${1280n * MI}`, `${256n * MI}`, `${256n * MI}`],
     );
   });
 
-  it('Q12: without a policy all of that is 0', () => {
+  it('without a policy all of that is 0', () => {
     const plan = wanted([burstable, guaranteed], 'None');
     for (const entry of [
       'node  memory.min',
@@ -130,7 +130,7 @@ describe('Memory QoS', () => {
     }
   });
 
-  it('Q19: both fields are read, and either may be there without the other', () => {
+  it('both fields are read, and either may be there without the other', () => {
     const read = (fields: string) => {
       const text = `apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n${fields}`;
       const { settings } = readKubeletConfiguration({ file: 'f', text }, []);

@@ -45,7 +45,7 @@ describe('taints and tolerations', () => {
   ];
   const TAINTED = { taints: [{ key: 'a', value: 'x', effect: 'NoSchedule' }] };
 
-  it('T1: labels that a pod asks for draw it to nodes, and taints keep it off them', () => {
+  it('labels that a pod asks for draw it to nodes, and taints keep it off them', () => {
     const outcome = (spec: PlainRecord, nodeSpec: PlainRecord) =>
       planFor(snapshotOf(...cluster(spec, nodeSpec))).outcome;
     expect(outcome({ nodeSelector: { disk: 'ssd' } }, {})).toBe('not-needed');
@@ -53,7 +53,7 @@ describe('taints and tolerations', () => {
     expect(outcome({}, TAINTED)).toBe('no-candidate');
   });
 
-  it('T2: nodes have taints; a toleration lets a pod on such a node, and takes it nowhere', () => {
+  it('nodes have taints; a toleration lets a pod on such a node, and takes it nowhere', () => {
     const tolerations = [{ key: 'a', operator: 'Exists' }];
     const free = planFor(snapshotOf(...cluster({ tolerations }, TAINTED), nodeNamed('m')));
     expect(free.reason).toBe(
@@ -61,12 +61,12 @@ describe('taints and tolerations', () => {
     );
   });
 
-  it('T3: a node may have several taints, of which each has to be tolerated', () => {
+  it('a node may have several taints, of which each has to be tolerated', () => {
     const two = ['a=x:NoSchedule', 'b=y:NoSchedule'];
     expect(entry(two, tol({ key: 'a', operator: 'Exists' })).firstUntolerated?.key).toBe('b');
   });
 
-  it('T4: kubectl adds key=value:Effect, and takes it away with a dash at the end', () => {
+  it('kubectl adds key=value:Effect, and takes it away with a dash at the end', () => {
     const added = taint('key1=value1:NoSchedule');
     expect(added).toEqual({ key: 'key1', value: 'value1', effect: 'NoSchedule' });
     const removal = parseTaintRemoval('key1=value1:NoSchedule-');
@@ -76,7 +76,7 @@ describe('taints and tolerations', () => {
     });
   });
 
-  it('T5: both Equal with the value and Exists tolerate it', () => {
+  it('both Equal with the value and Exists tolerate it', () => {
     const parts = { key: 'key1', effect: 'NoSchedule' };
     const both = [
       tol({ ...parts, operator: 'Equal', value: 'value1' }),
@@ -85,7 +85,7 @@ describe('taints and tolerations', () => {
     expect(both.map((one) => tolerates(one, taint('key1=value1:NoSchedule')))).toEqual([true, true]);
   });
 
-  it('T6: past the scheduler NoSchedule counts for nothing, and NoExecute has the kubelet refuse all but static pods', () => {
+  it('past the scheduler NoSchedule counts for nothing, and NoExecute has the kubelet refuse all but static pods', () => {
     const answer = (effect: string, isStatic: boolean) => {
       const node = readNodeObject({
         kind: 'Node',
@@ -101,7 +101,7 @@ describe('taints and tolerations', () => {
     expect([answer('NoExecute', false), answer('NoExecute', true)]).toEqual(['TaintToleration', null]);
   });
 
-  it('T7, T8: without an operator values must be equal; without a key or an effect every one is meant', () => {
+  it('without an operator values must be equal; without a key or an effect every one is meant', () => {
     const matches = (parts: Partial<Toleration>, text = 'k=v:NoSchedule') =>
       tolerates(tol(parts), taint(text));
     expect([matches({ key: 'k', value: 'v' }), matches({ key: 'k', value: 'w' })]).toEqual([true, false]);
@@ -116,7 +116,7 @@ describe('taints and tolerations', () => {
     ]).toEqual([true, false]);
   });
 
-  it('T9: NoExecute ends who does not tolerate it at once, who does for a time after it, and nobody else', () => {
+  it('NoExecute ends who does not tolerate it at once, who does for a time after it, and nobody else', () => {
     const outcome = (...tolerations: readonly Toleration[]) => {
       const { noExecute, evictAfterSeconds } = entry(['k:NoExecute'], ...tolerations);
       return [noExecute, evictAfterSeconds];
@@ -129,18 +129,18 @@ describe('taints and tolerations', () => {
     expect(outcome(tol({ key: 'k', operator: 'Exists' }))).toEqual(['stay', null]);
   });
 
-  it('T10: NoSchedule keeps new pods away and lets those that run be', () => {
+  it('NoSchedule keeps new pods away and lets those that run be', () => {
     expect(entry(['k:NoSchedule'])).toMatchObject({ schedulable: false, noExecute: 'stay' });
   });
 
-  it('T11: PreferNoSchedule is only avoided, and NoScheduler and PreferNoScheduler are no effects', () => {
+  it('PreferNoSchedule is only avoided, and NoScheduler and PreferNoScheduler are no effects', () => {
     expect(entry(['k:PreferNoSchedule'])).toMatchObject({ schedulable: true, preferNoScheduleCount: 1 });
     for (const effect of ['NoScheduler', 'PreferNoScheduler']) {
       expect(parseTaintAddition(`k:${effect}`).ok).toBe(false);
     }
   });
 
-  it('T12: taints that are tolerated do not count, and the effects of the others decide', () => {
+  it('taints that are tolerated do not count, and the effects of the others decide', () => {
     const taints = ['key1=value1:NoSchedule', 'key1=value1:NoExecute', 'key2=value2:NoSchedule'];
     const both = ['NoSchedule', 'NoExecute'].map((effect) => tol({ key: 'key1', value: 'value1', effect }));
     expect(entry(taints, ...both)).toMatchObject({
@@ -154,7 +154,7 @@ describe('taints and tolerations', () => {
     ).toBe(1);
   });
 
-  it('T13: dedicated nodes and special hardware are taints like others', () => {
+  it('dedicated nodes and special hardware are taints like others', () => {
     const dedicated = taint('dedicated=groupName:NoSchedule');
     expect(tolerates(tol({ key: 'dedicated', value: 'groupName', effect: 'NoSchedule' }), dedicated)).toBe(
       true,
@@ -178,28 +178,28 @@ describe('taints of the state of a node', () => {
     ['DiskPressure', 'True', ['disk-pressure:NoSchedule']],
     ['PIDPressure', 'True', ['pid-pressure:NoSchedule']],
     ['NetworkUnavailable', 'True', ['network-unavailable:NoSchedule']],
-  ])('T14, T19: %s %s', (type, status, taints) => {
+  ])('%s %s', (type, status, taints) => {
     expect(expected({ [type]: status })).toEqual(taints);
   });
 
-  it('T15: a node that is cordoned, as for draining it, gets NoSchedule and no NoExecute', () => {
+  it('a node that is cordoned, as for draining it, gets NoSchedule and no NoExecute', () => {
     expect(expected({ Ready: 'True' }, true)).toEqual(['unschedulable:NoSchedule']);
   });
 
-  it('T17: who tolerates an unreachable node for 6000 s stays that long', () => {
+  it('who tolerates an unreachable node for 6000 s stays that long', () => {
     const parts = { key: 'node.kubernetes.io/unreachable', operator: 'Exists', effect: 'NoExecute' };
     const patient = tol({ ...parts, tolerationSeconds: 6000n });
     expect(entry(['node.kubernetes.io/unreachable:NoExecute'], patient).evictAfterSeconds).toBe(6000n);
     expect(withDefaultSeconds([patient])).toHaveLength(2);
   });
 
-  it('T17: who says nothing of it stays 300 s, as admission adds', () => {
+  it('who says nothing of it stays 300 s, as admission adds', () => {
     const added = withDefaultSeconds([]);
     expect(keysOf(added)).toEqual(['not-ready:NoExecute', 'unreachable:NoExecute']);
     expect(added.map(({ tolerationSeconds }) => tolerationSeconds)).toEqual([300n, 300n]);
   });
 
-  it('T18, T21: pods of a DaemonSet tolerate not-ready and unreachable for ever, pressure and cordon, and a missing network with the host’s', () => {
+  it('pods of a DaemonSet tolerate not-ready and unreachable for ever, pressure and cordon, and a missing network with the host’s', () => {
     const daemon = (hostNetwork: boolean) =>
       withAutomaticTolerations({ ...pod(), controllerKind: 'DaemonSet', hostNetwork }).tolerations;
     const always = [
@@ -215,7 +215,7 @@ describe('taints of the state of a node', () => {
     expect(daemon(true).every(({ tolerationSeconds }) => tolerationSeconds === undefined)).toBe(true);
   });
 
-  it('T20: a pod with requests does not tolerate memory pressure by that alone, since the plugin for it is off', () => {
+  it('a pod with requests does not tolerate memory pressure by that alone, since the plugin for it is off', () => {
     const burstable = podOf({
       spec: { containers: [{ name: 'c', resources: { requests: { memory: '1Mi' } } }] },
     });
@@ -226,7 +226,7 @@ describe('taints of the state of a node', () => {
 });
 
 describe('taints of devices', () => {
-  it('T22: are of one device, and met by tolerations of the request, for all pods that share it', () => {
+  it('are of one device, and met by tolerations of the request, for all pods that share it', () => {
     const name = { driver: 'gpu', pool: 'p', device: 'a' };
     const hot = { key: 'hot', value: '', effect: 'NoExecute', timeAddedMs: 0 } as const;
     const users = ['a', 'b'].map((called) => ({

@@ -1,5 +1,5 @@
 // Plants deliberate faults in a copy of the sources, one at a time (`npm run faults [WORD]`, WORD being a part of what a fault
-// breaks). The simulation runs until its first broken promise, beginning with the fault's `seed`; if none breaks, the scenarios
+// breaks). The simulation runs until its first broken guarantee, beginning with the fault's `seed`; if none breaks, the scenarios
 // and unit tests get their turn. A fault that nothing notices is a gap in the tests.
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -49,7 +49,7 @@ function run(args) {
   return { status, stdout, stderr };
 }
 
-/** Bundles the simulation as the copy has it now. Gives what finds the first of some seeds that breaks a promise. */
+/** Bundles the simulation as the copy has it now. Gives what finds the first of some seeds that breaks a guarantee. */
 function simulation(name) {
   const outfile = join(copy, `${name}.mjs`);
   const stdin = { contents: UNTIL_BROKEN, resolveDir: copy };

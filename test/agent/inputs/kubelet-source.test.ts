@@ -84,7 +84,7 @@ describe('a kubelet as the source of pods and statistics', () => {
     expect(server.asked.map(({ path }) => path)).toEqual(['/pods']);
   });
 
-  it('77: does not know the token', async () => {
+  it('exit status 77: does not know the token', async () => {
     server.tokens.clear();
     const { status, stderr } = await run('rank', ...asked());
     expect([status, stderr]).toEqual([
@@ -93,7 +93,7 @@ describe('a kubelet as the source of pods and statistics', () => {
     ]);
   });
 
-  it('64: is named by what is no URL of one, of which nothing is repeated', async () => {
+  it('exit status 64: is named by what is no URL of one, of which nothing is repeated', async () => {
     for (const option of ['--pods', '--stats']) {
       const { status, stderr } = await run('rank', ...asked(), `${option}=kubelet:https://me:secret@node`);
       expect(status).toBe(64);

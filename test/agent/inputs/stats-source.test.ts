@@ -103,7 +103,7 @@ describe('the source of statistics', () => {
     expect(statsSource(undefined, { root, nodeqos })).toEqual(kubelet);
   });
 
-  it.each(['', 'summary:', 'kubelet:', 'tree'])('64: %s', (source) => {
+  it.each(['', 'summary:', 'kubelet:', 'tree'])('exit status 64: %s', (source) => {
     const message = `--stats ${source}: give cgroup, summary:PATH (a saved kubelet /stats/summary) or kubelet:URL`;
     expect(() => named(source)).toThrow(new Failure(64, message));
   });

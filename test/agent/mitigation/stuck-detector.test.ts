@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
 import { MIB, MitigationNode, settingsOf } from '#test/fakes/eviction/mitigation-node.ts';
-import { want } from '#test/fakes/memory-qos/harness.ts';
+import { want } from '#test/fakes/memory-qos/reconciler-harness.ts';
 
 const PROTECT = { ...settingsOf({}), liftsThrottles: true };
 

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { dirname } from 'node:path';
 import type { BenchNode } from '../fake-node.ts';
-import { wanderer } from './wander.ts';
+import { wanderer } from './usage-random-walk.ts';
 
 const WRITTEN_BY_AGENT = /^memory\.(min|low|high)$|^cgroup\.(kill|freeze)$|fake|\.(json|yaml)$/;
 

@@ -1,6 +1,6 @@
 import type { StoryNodeOptions } from '../race/kubelet/story-node.ts';
 import type { Workload } from '../race/kubelet/workloads.ts';
-import { lifeStory } from './life-story.ts';
+import { lifeStory } from './seeded-story.ts';
 import type { Story } from './story.ts';
 
 export const TWINS = ['kubelet', 'protect'] as const;

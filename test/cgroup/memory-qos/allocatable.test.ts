@@ -24,12 +24,12 @@ function percent(text: string): Amount {
 
 describe('allocatable memory', () => {
   it.each([
-    ['N1', GI16, '512Mi', '512Mi', HARD_100MI, 16106127360n, 16001269760n],
-    ['N2: 5% as a 32-bit float', GI16, '512Mi', '512Mi', hard(percent('5%')), 16106127360n, 15247133888n],
-    ['N3: 10% as a 32-bit float', GI16, '512Mi', '512Mi', hard(percent('10%')), 16106127360n, 14388140416n],
-    ['N4', 3973447680n, '1.5Gi', '0', HARD_100MI, 2362834944n, 2257977344n],
+    ['both reservations and a threshold', GI16, '512Mi', '512Mi', HARD_100MI, 16106127360n, 16001269760n],
+    ['5% as a 32-bit float', GI16, '512Mi', '512Mi', hard(percent('5%')), 16106127360n, 15247133888n],
+    ['10% as a 32-bit float', GI16, '512Mi', '512Mi', hard(percent('10%')), 16106127360n, 14388140416n],
+    ['one reservation', 3973447680n, '1.5Gi', '0', HARD_100MI, 2362834944n, 2257977344n],
     [
-      'N5: whether pods are enforced changes nothing',
+      'whether pods are enforced changes nothing',
       GI16,
       '512Mi',
       '512Mi',
@@ -37,9 +37,9 @@ describe('allocatable memory', () => {
       16106127360n,
       16001269760n,
     ],
-    ['N6: never below 0', 1073741824n, '600Mi', '600Mi', HARD_100MI, 0n, 0n],
+    ['never below 0', 1073741824n, '600Mi', '600Mi', HARD_100MI, 0n, 0n],
     ['a byte too much set aside', 10n, '11', '0', HARD_100MI, 0n, 0n],
-    ['N7', 16671842304n, '0', '0', HARD_100MI, 16671842304n, 16566984704n],
+    ['no reservations', 16671842304n, '0', '0', HARD_100MI, 16671842304n, 16566984704n],
     [
       'a reservation of less than a byte is rounded away',
       1000n,

@@ -82,7 +82,7 @@ describe('memoryHighBytes (7.2, limit 1000 and factor 0.9 in pages of 1Mi)', () 
     expect(bytes === undefined ? undefined : bytes / MI).toBe(high);
   });
 
-  it('vQ1: 256Mi of 1Gi at 0.9 is 993211187, and 993210368 in whole pages', () => {
+  it('256Mi of 1Gi at 0.9 is 993211187, and 993210368 in whole pages', () => {
     expect(memoryHighBytes(256n * MI, 1024n * MI, 0.9, 1)).toBe(993211187n);
     expect(memoryHighBytes(256n * MI, 1024n * MI, 0.9, 4096)).toBe(993210368n);
   });
@@ -96,15 +96,15 @@ describe('memoryHighBytes (7.2, limit 1000 and factor 0.9 in pages of 1Mi)', () 
   });
 });
 
-const T1 = [pod('Guaranteed', 128n), withLimit('Burstable', 128n, 256n), pod('Burstable', 256n)];
+const MIXED_PODS = [pod('Guaranteed', 128n), withLimit('Burstable', 128n, 256n), pod('Burstable', 256n)];
 
 describe('node and tier (7.3)', () => {
   it.each([
-    ['T1: Guaranteed and Burstable', T1, 'TieredReservation', [536870912n, 402653184n, 402653184n]],
-    ['T2: BestEffort alone', [pod('BestEffort', 0n)], 'TieredReservation', [0n, 0n, 0n]],
-    ['T3: Burstable by cpu alone', [pod('Burstable', 0n)], 'TieredReservation', [0n, 0n, 0n]],
-    ['T4: no pods', [], 'TieredReservation', [0n, 0n, 0n]],
-    ['T8: policy None', T1, 'None', [0n, 0n, 0n]],
+    ['Guaranteed and Burstable', MIXED_PODS, 'TieredReservation', [536870912n, 402653184n, 402653184n]],
+    ['BestEffort alone', [pod('BestEffort', 0n)], 'TieredReservation', [0n, 0n, 0n]],
+    ['Burstable by cpu alone', [pod('Burstable', 0n)], 'TieredReservation', [0n, 0n, 0n]],
+    ['no pods', [], 'TieredReservation', [0n, 0n, 0n]],
+    ['policy None', MIXED_PODS, 'None', [0n, 0n, 0n]],
     [
       'a BestEffort pod with a request of its runtime class adds nothing',
       [pod('BestEffort', 9n)],
@@ -117,7 +117,7 @@ describe('node and tier (7.3)', () => {
     expect(values(pods, given, 'kubepods.slice/kubepods-burstable.slice')).toEqual([tierLow]);
   });
 
-  it('T9: the gate is not asked; what policy None says is what it would reset to', () => {
+  it('the gate is not asked; what policy None says is what it would reset to', () => {
     expect(lines([], inputs({ policy: { memoryReservationPolicy: 'None' } }))).toEqual([
       'kubepods.slice memory.min 0: memoryReservationPolicy is None',
       'kubepods.slice memory.low 0: memoryReservationPolicy is None',
@@ -135,7 +135,7 @@ describe('node and tier (7.3)', () => {
     ]);
   });
 
-  it('T15: an enforced reservation is protected whatever the policy', () => {
+  it('an enforced reservation is protected whatever the policy', () => {
     const reserved = [{ name: 'kube-reserved', cgroup: 'kube.slice', bytes: 536870913n }] as const;
     const given = inputs({ node: { reserved }, policy: { memoryReservationPolicy: 'None' } });
     expect(lines([], given)[2]).toBe('kube.slice memory.min 536870912: the 512Mi of kube-reserved');

@@ -20,7 +20,7 @@ interface Vector {
 
 const VECTORS: readonly Vector[] = [
   {
-    name: 'E1: unclaimed protection flows to whoever uses memory',
+    name: 'unclaimed protection flows to whoever uses memory',
     parent: 120n,
     children: [
       [40n, 40n],
@@ -31,7 +31,7 @@ const VECTORS: readonly Vector[] = [
     plain: [40n, 0n, 0n],
   },
   {
-    name: 'E2: a claim as large as the parent leaves nothing to flow',
+    name: 'a claim as large as the parent leaves nothing to flow',
     parent: 80n,
     children: [
       [40n, 0n],
@@ -42,7 +42,7 @@ const VECTORS: readonly Vector[] = [
     plain: [0n, 80n, 0n],
   },
   {
-    name: 'E3: a parent without protection makes the claims of children void',
+    name: 'a parent without protection makes the claims of children void',
     parent: 0n,
     children: [
       [80n, 80n],
@@ -52,7 +52,7 @@ const VECTORS: readonly Vector[] = [
     plain: [0n, 0n],
   },
   {
-    name: 'E5: a fully claimed parent',
+    name: 'a fully claimed parent',
     parent: 40n,
     children: [
       [40n, 40n],
@@ -63,7 +63,7 @@ const VECTORS: readonly Vector[] = [
     plain: [40n, 0n, 0n],
   },
   {
-    name: 'E6: the share of a single unprotected child may exceed its usage',
+    name: 'the share of a single unprotected child may exceed its usage',
     parent: 120n,
     children: [
       [40n, 40n],
@@ -74,7 +74,7 @@ const VECTORS: readonly Vector[] = [
     plain: [40n, 0n, 0n],
   },
   {
-    name: 'E7: an idle Guaranteed pod hands its protection on',
+    name: 'an idle Guaranteed pod hands its protection on',
     parent: 1280n,
     children: [
       [100n, 1024n],
@@ -99,7 +99,7 @@ describe('effectiveOfChildren', () => {
     });
   });
 
-  it('E4: overcommitted claims are cut in proportion, to the byte', () => {
+  it('overcommitted claims are cut in proportion, to the byte', () => {
     const children = [
       { usage: 61n * MI, value: 60n * MI },
       { usage: 31n * MI, value: 60n * MI },

@@ -16,10 +16,10 @@ const SYSTEM = { name: 'system-reserved', cgroup: 'system.slice', bytes: 1n };
 describe('reservedCgroups', () => {
   it.each([
     ['both, by base name, rounded up to bytes', SETTINGS, [KUBE, SYSTEM]],
-    ['T15: kube-reserved alone', { ...SETTINGS, enforceNodeAllocatable: ['pods', 'kube-reserved'] }, [KUBE]],
+    ['kube-reserved alone', { ...SETTINGS, enforceNodeAllocatable: ['pods', 'kube-reserved'] }, [KUBE]],
     ['system-reserved alone', { ...SETTINGS, enforceNodeAllocatable: ['system-reserved'] }, [SYSTEM]],
     [
-      'T16: the compressible twins touch no memory',
+      'the compressible twins touch no memory',
       { ...SETTINGS, enforceNodeAllocatable: ['kube-reserved-compressible', 'system-reserved-compressible'] },
       [],
     ],

@@ -3,7 +3,7 @@ import { readDifferences } from '#cgroup/plan/diff.ts';
 import { postponeLowerings, tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
-import { want } from '#test/fakes/memory-qos/harness.ts';
+import { want } from '#test/fakes/memory-qos/reconciler-harness.ts';
 
 const SUMS = tierSumKeys({ kubepods: 'pods', burstable: 'pods/burstable' });
 const WANTED = [

@@ -49,7 +49,7 @@ function told(faults: ThresholdReading['errors']): readonly string[] {
 }
 
 describe('readThresholds', () => {
-  it('V1: hard and soft with grace and reclaim, and the copy', () => {
+  it('hard and soft with grace and reclaim, and the copy', () => {
     const { thresholds, errors, warnings } = read({
       hard: { 'memory.available': '150Mi' },
       soft: { 'memory.available': '300Mi' },
@@ -90,7 +90,7 @@ describe('readThresholds', () => {
 
   it.each<[string, Maps, readonly string[]]>([
     [
-      'V2: percentages with a reclaim in percent',
+      'percentages with a reclaim in percent',
       {
         hard: { 'memory.available': '10%' },
         soft: { 'memory.available': '30%' },
@@ -100,7 +100,7 @@ describe('readThresholds', () => {
       ['memory.available hard 0.1000 0 0.0500', 'memory.available soft 0.3000 30000 0.0500'],
     ],
     [
-      'V3: disks',
+      'disks',
       {
         hard: { 'imagefs.available': '15%', 'nodefs.available': '10.5%' },
         soft: { 'imagefs.available': '30%', 'nodefs.available': '20.5%' },
@@ -114,15 +114,11 @@ describe('readThresholds', () => {
       ],
     ],
     [
-      'V4: 0% turns off, without a grace too',
+      '0% turns off, without a grace too',
       { hard: { 'memory.available': '0%' }, soft: { 'memory.available': '0%' } },
       [],
     ],
-    [
-      'V5: 100% turns off',
-      { hard: { 'memory.available': '100%' }, soft: { 'memory.available': '100%' } },
-      [],
-    ],
+    ['100% turns off', { hard: { 'memory.available': '100%' }, soft: { 'memory.available': '100%' } }, []],
     [
       'fractions are rounded up',
       { hard: { 'memory.available': '1.1Gi' } },
@@ -164,71 +160,71 @@ describe('readThresholds', () => {
 
   it.each<[string, Maps, readonly string[]]>([
     [
-      'V6: an unknown signal',
+      'an unknown signal',
       { hard: { 'mem.available': '1Gi' } },
       [`hard.mem.available: ${unsupported('mem.available')}`],
     ],
     [
-      'V7: a negative amount',
+      'a negative amount',
       { hard: { 'memory.available': '-150Mi' } },
       ['hard.memory.available: a threshold must be above 0, and -150Mi is not; to turn it off write "0%"'],
     ],
     [
-      'V7: a negative percentage',
+      'a negative percentage',
       { hard: { 'memory.available': '-15%' } },
       ['hard.memory.available: a threshold must be from 0% to 100%, and -15% is not'],
     ],
     [
-      'V7: more than all',
+      'more than 100%',
       { hard: { 'memory.available': '150%' } },
       ['hard.memory.available: a threshold must be from 0% to 100%, and 150% is not'],
     ],
     [
-      'V8: soft without grace',
+      'soft without grace',
       { soft: { 'memory.available': '300Mi' } },
       ['soft.memory.available: a soft threshold needs a grace period; add memory.available to grace'],
     ],
     [
-      'V8: a negative grace, told once',
+      'a negative grace, told once',
       { soft: { 'memory.available': '300Mi' }, softGracePeriod: { 'memory.available': '-30s' } },
       ['grace.memory.available: the grace period -30s is negative; write 0s or more'],
     ],
     [
-      'V8: a negative reclaim',
+      'a negative reclaim',
       { hard: { 'memory.available': '1Gi' }, minimumReclaim: { 'memory.available': '-300Mi' } },
       [
         'reclaim.memory.available: a minimum reclaim must not be negative, and -300Mi is; to disable it, write "0"',
       ],
     ],
     [
-      'V9: one that is good and one that is unknown',
+      'one that is good and one that is unknown',
       { hard: { 'memory.available': '150Mi', 'mem.available': '150Mi' } },
       [`hard.mem.available: ${unsupported('mem.available')}`],
     ],
     [
-      'V10: 0',
+      'a threshold of 0',
       { hard: { 'memory.available': '0' } },
       ['hard.memory.available: a threshold must be above 0, and 0 is not; to turn it off write "0%"'],
     ],
     [
-      'V10: a reclaim of 0%',
+      'a reclaim of 0%',
       { hard: { 'memory.available': '1Gi' }, minimumReclaim: { 'memory.available': '0%' } },
       [
         'reclaim.memory.available: a minimum reclaim in percent must be above 0%, and 0% is not; to disable it, write "0" or remove it',
       ],
     ],
     [
-      'V10: swap.available',
+      'swap.available',
       { hard: { 'swap.available': '1Gi' } },
       [`hard.swap.available: ${unsupported('swap.available')}`],
     ],
     [
-      'V11: two percent signs',
+      'two percent signs',
       { hard: { 'memory.available': '10%%' } },
       [`hard.memory.available: ${notPercent('10%%')}`],
     ],
     [
-      'V12: words',
+      'words in place of an amount',
       { hard: { 'memory.available': 'blah', 'nodefs.available': 'foo%' } },
       [`hard.memory.available: ${notQuantity('blah')}`, `hard.nodefs.available: ${notPercent('foo%')}`],
     ],
@@ -264,13 +260,13 @@ describe('readThresholds', () => {
 
   it.each<[string, Maps, readonly string[], readonly string[]]>([
     [
-      'V11: 0.0% is never met',
+      '0.0% is never met',
       { hard: { 'memory.available': '0.0%' } },
       ['memory.available hard 0.0000 0 -'],
       ['hard.memory.available: 0.0% is a threshold that is never met; to turn it off write "0%"'],
     ],
     [
-      'V11: 100.0% is always met',
+      '100.0% is always met',
       { hard: { 'memory.available': '100.0%' } },
       ['memory.available hard 1.0000 0 -'],
       ['hard.memory.available: 100.0% is a threshold that is always met; to turn it off write "100%"'],
@@ -343,7 +339,7 @@ const threshold = (
 });
 
 describe('the copies on allocatableMemory.available', () => {
-  it('V13: are made of hard memory thresholds only', () => {
+  it('are made of hard memory thresholds only', () => {
     const none = [
       threshold('imagefs.available', 'hard', { percentage: 0.1 }),
       threshold('memory.available', 'soft', { quantity: 1n }, 30_000),
@@ -351,7 +347,7 @@ describe('the copies on allocatableMemory.available', () => {
     expect(allocatableCopies(none)).toEqual([]);
   });
 
-  it('V14: are made of every one, with its reclaim', () => {
+  it('are made of every one, with its reclaim', () => {
     const two: readonly Threshold[] = [
       threshold('memory.available', 'hard', { quantity: 150n * MI }),
       {

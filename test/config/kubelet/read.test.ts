@@ -116,7 +116,7 @@ describe('defaults', () => {
     expect([...(settings?.systemReserved.keys() ?? [])]).toEqual(['memory']);
   });
 
-  it('F6 of 1.37: an absent factor is none, and the gate is on unless stated false', () => {
+  it('in 1.37 an absent factor is none, and the gate is on unless stated false', () => {
     expect(read('featureGates: {MemoryQoS: false}').settings).toMatchObject({
       memoryThrottlingFactor: null,
       memoryQosGate: false,
@@ -125,12 +125,12 @@ describe('defaults', () => {
     expect(read('featureGates: {EventedPLEG: false}').settings).toMatchObject({ memoryQosGate: true });
   });
 
-  it('1: one key of evictionHard turns the others off, an empty map all of them', () => {
+  it('one key of evictionHard turns the others off, an empty map all of them', () => {
     expect(thresholds(read('evictionHard: {nodefs.available: 1%}'))).toEqual(['nodefs.available hard 1%']);
     expect(thresholds(read('evictionHard: {}'))).toEqual([]);
   });
 
-  it('1: mergeDefaultEvictionSettings adds the missing ones, and the user wins', () => {
+  it('mergeDefaultEvictionSettings adds the missing ones, and the user wins', () => {
     expect(
       thresholds(
         read('evictionHard: {memory.available: 1Gi, pid.available: 5%}\nmergeDefaultEvictionSettings: true'),
@@ -159,7 +159,7 @@ const NO_HARD =
   'no hard threshold is set, because there is no main file or a drop-in deletes the defaults with null; set the thresholds explicitly';
 
 describe('drop-ins', () => {
-  it('2: merge into defaults that are there already', () => {
+  it('merge into defaults that are there already', () => {
     expect(thresholds(read('', 'evictionHard: {memory.available: 500Mi}'))).toEqual([
       'allocatableMemory.available hard 500Mi (copy)',
       ...DEFAULTS.slice(1, 3),
@@ -168,13 +168,13 @@ describe('drop-ins', () => {
     ]);
   });
 
-  it('2: null deletes all of evictionHard', () => {
+  it('null deletes all of evictionHard', () => {
     const reading = read('', 'evictionHard: ~');
     expect(thresholds(reading)).toEqual([]);
     expect(lines(reading.warnings)).toEqual([`0.conf:3:1: evictionHard: ${NO_HARD}`]);
   });
 
-  it('2: without a main file evictionHard has no defaults, all else has', () => {
+  it('without a main file evictionHard has no defaults, all else has', () => {
     const { settings } = read(undefined, 'evictionHard: {memory.available: 500Mi}');
     expect(settings?.evictionThresholds.map(({ id }) => id)).toEqual([
       'allocatableMemory.available hard 500Mi',
@@ -243,7 +243,7 @@ describe('drop-ins', () => {
     expect(read('podLogsDir: logs')).toMatchObject({ errors: [], warnings: [{ path: 'podLogsDir' }] });
   });
 
-  it('2: come too late for mergeDefaultEvictionSettings', () => {
+  it('come too late for mergeDefaultEvictionSettings', () => {
     const reading = read('evictionHard: {pid.available: 5%}', 'mergeDefaultEvictionSettings: true');
     expect(thresholds(reading)).toEqual(['pid.available hard 5%']);
     expect(lines(reading.warnings)[1]).toBe(
@@ -252,7 +252,7 @@ describe('drop-ins', () => {
     expect(lines(read('', 'mergeDefaultEvictionSettings: ~').warnings)).toEqual([]);
   });
 
-  it('27: are refused with a doubled key, where the main file is not', () => {
+  it('are refused with a doubled key, where the main file is not', () => {
     expect(lines(read('', 'address: a\naddress: b').errors)).toEqual([
       '0.conf:4:1: address: appears twice, which is not allowed in a drop-in; remove one',
     ]);

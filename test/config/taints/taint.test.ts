@@ -26,7 +26,7 @@ describe('a taint of a Node', () => {
     ],
     ['without an effect', { effect: '' }, 'effect', `a taint needs an effect; ${EFFECTS}`],
     [
-      'T11: of an effect with a letter more',
+      'of an effect with a letter more',
       { effect: 'NoScheduler' },
       'effect',
       `"NoScheduler" is not a taint effect; ${EFFECTS}`,

@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
+import { AGENT, kubeconfigOf, SECRET_TOKEN } from '#test/fakes/api-server/agent-client.ts';
 import { ApiServer } from '#test/fakes/api-server/api-server.ts';
-import { AGENT, kubeconfigOf, SECRET_TOKEN } from '#test/fakes/api-server/client-of.ts';
 import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 import { type AgentOnNode, onCalmNode } from '../support/agent-on-node.ts';
 

@@ -13,9 +13,9 @@ import {
   sendStatus,
 } from './calls.ts';
 import { answerWithFault, type Fault, type FaultFor, Faults } from './faults.ts';
+import { type ExpiredAs, Reading } from './get-list-watch.ts';
 import { ObjectStore } from './object-store.ts';
 import type { OpenWatch } from './open-watch.ts';
-import { type ExpiredAs, Reading } from './reading.ts';
 
 /**
  * An API server for tests, over TLS on this machine: bearer tokens and client certificates, objects with resourceVersions, lists

@@ -1,8 +1,8 @@
 import type { ApiServer } from './api-server.ts';
 import { type ApiCall, sendJson, sendStatus } from './calls.ts';
+import { notFound } from './get-list-watch.ts';
 import { mergePatched } from './merge-patch.ts';
 import type { ApiObject } from './objects.ts';
-import { notFound } from './reading.ts';
 
 /** POST and PATCH of Events, with what an API server asks of one. */
 export class EventWrites {

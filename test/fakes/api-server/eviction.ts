@@ -1,7 +1,7 @@
 import type { ApiServer } from './api-server.ts';
 import { type ApiCall, sendJson, sendStatus } from './calls.ts';
+import { notFound } from './get-list-watch.ts';
 import type { ApiObject } from './objects.ts';
-import { notFound } from './reading.ts';
 
 /** A budget, as the eviction subresource looks at it. */
 export interface Budget {

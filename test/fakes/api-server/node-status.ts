@@ -1,8 +1,8 @@
 import type { ApiServer } from './api-server.ts';
 import { type ApiCall, sendJson, sendStatus } from './calls.ts';
+import { notFound } from './get-list-watch.ts';
 import { mergePatched, strategicallyPatched } from './merge-patch.ts';
 import type { ApiObject } from './objects.ts';
-import { notFound } from './reading.ts';
 
 /** PATCH of a Node and of its status: each changes only its own part, and a resourceVersion in a patch has to be the one of now. */
 export class NodePatches {

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { type ApiClient, apiClient } from '#agent/peers/api/api-client.ts';
 import type { Clock } from '#agent/ports.ts';
+import { AGENT } from './agent-client.ts';
 import type { ApiServer } from './api-server.ts';
-import { AGENT } from './client-of.ts';
 
 /** What a container of a pod has: variables, and the files of its service account. */
 export class PodOfAgent {

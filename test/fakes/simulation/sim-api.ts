@@ -1,8 +1,8 @@
 import type { Pod } from '#agent/model/pod.ts';
 import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
 import type { Clock } from '#agent/ports.ts';
-import { BUDGET, BUSY, TOLD } from '../api-server/played-eviction.ts';
 import { answered, noAnswer, podNotFound, refusal } from '../api-server/scripted-api.ts';
+import { BUDGET, BUSY, TOLD } from '../api-server/scripted-eviction.ts';
 
 /** `loses-answers` does what it is asked, and the connection breaks before it can say so. */
 export const API_TROUBLES = [

@@ -15,7 +15,7 @@ import type { LimitGroup, SimNode } from './sim-node.ts';
 import type { Lifeline, SimTime } from './sim-time.ts';
 
 /** What goes on with limit files, for whoever watches. */
-export interface LimitWitness {
+export interface LimitObserver {
   /** Old values are on disk. */
   journalled(records: readonly JournalRecord[], journal: Journal): void;
   /** The system begins to write. */
@@ -46,7 +46,7 @@ interface LimitParts {
   readonly state: SimLimitState;
   readonly time: SimTime;
   readonly lifeline: Lifeline;
-  readonly witness: LimitWitness;
+  readonly observer: LimitObserver;
 }
 
 /** The limit files of the simulated node: to look at, to write to, and what they read before. */
@@ -81,15 +81,15 @@ export class SimLimits implements LimitFiles {
   }
 
   write(place: PinnedLimitTarget, text: string): Promise<LimitWriteResult> {
-    const { lifeline, state, time, witness } = this.#parts;
+    const { lifeline, state, time, observer } = this.#parts;
     return lifeline.later('writing a limit', () => {
-      witness.begins(place, text);
+      observer.begins(place, text);
       const said = this.#write(place, text);
       const takesMs = place.file === 'memory.high' ? state.reclaimMs : 0;
       return new Promise<LimitWriteResult>((resolve) => {
         const end = (): void => {
           if (lifeline.isDead) return;
-          witness.over(place);
+          observer.over(place);
           resolve(said);
         };
         // The kernel takes the value first and then reclaims, while the writer waits.
@@ -100,42 +100,42 @@ export class SimLimits implements LimitFiles {
   }
 
   #record(records: readonly JournalRecord[]): Promise<JournalFailure | undefined> {
-    const { lifeline, state, witness } = this.#parts;
+    const { lifeline, state, observer } = this.#parts;
     return lifeline.later('keeping old values', () => {
       if (state.journalFails) {
-        witness.failed(undefined);
+        observer.failed(undefined);
         return { code: 'ENOSPC', message: 'the disk is full' };
       }
       state.journal = recordWrites(state.journal, records);
-      witness.journalled(records, state.journal);
+      observer.journalled(records, state.journal);
       return undefined;
     });
   }
 
   #read(place: LimitTarget): LimitRead {
-    const { node, state, witness } = this.#parts;
+    const { node, state, observer } = this.#parts;
     const group = node.limitsOf(place.cgroup);
     if (group === undefined || group.inode !== (place.inode ?? group.inode)) return GONE;
     if (state.unreadable.has(targetKey(place))) {
-      witness.failed(place);
+      observer.failed(place);
       return { kind: 'failed', code: 'EIO', error: `${targetKey(place)} cannot be read` };
     }
     return { kind: 'read', text: group.files[place.file], inode: group.inode };
   }
 
   #write(place: PinnedLimitTarget, text: string): LimitWriteResult {
-    const { node, state, witness } = this.#parts;
+    const { node, state, observer } = this.#parts;
     const group = node.limitsOf(place.cgroup);
     if (group?.inode !== place.inode) return GONE;
     if (state.isReadOnly) {
-      witness.failed(place);
+      observer.failed(place);
       return { kind: 'failed', code: 'EROFS', error: `${targetKey(place)} cannot be written` };
     }
     const before = group.files[place.file];
     const kept = keptLimit(text);
     if (kept === undefined) return { kind: 'failed', code: 'EINVAL', error: `${text} is no limit` };
     group.files[place.file] = kept;
-    witness.written(place, before, kept);
+    observer.written(place, before, kept);
     return kept.trimEnd() === text.trimEnd()
       ? { kind: 'written' }
       : { kind: 'failed', code: 'EREADBACK', error: `found ${kept} after writing ${text}` };

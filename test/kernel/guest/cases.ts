@@ -1,20 +1,20 @@
 import { AGENT_CASES } from './cases/agent.ts';
-import { ANSWER_CASES } from './cases/answer.ts';
 import { APPLY_CASES } from './cases/apply.ts';
+import { COMMAND_CASES } from './cases/commands.ts';
 import { DOCTOR_CASES } from './cases/doctor.ts';
 import { DISTURBED_EVICTION_CASES, EVICTION_CASES } from './cases/eviction.ts';
+import { EVICTION_GUARANTEE_CASES } from './cases/eviction-guarantees.ts';
 import { FAKE_TREE_CASES } from './cases/fake-tree.ts';
-import { HONEST_CASES } from './cases/honest.ts';
+import { GUARANTEE_CASES } from './cases/guarantees.ts';
+import { HONEST_CASES } from './cases/honest-availability.ts';
 import { LAYOUT_CASES } from './cases/layout.ts';
 import { LIMIT_FILE_CASES } from './cases/limit-file.ts';
 import { MEMORY_QOS_CASES } from './cases/memory-qos.ts';
-import { NEGATIVE_CASES } from './cases/negative.ts';
+import { NO_EVICTION_CASES } from './cases/no-eviction.ts';
 import { OOM_CASES } from './cases/oom.ts';
 import { OPEN_FILE_CASES } from './cases/open-files.ts';
 import { OVERRIDE_CASES } from './cases/overrides.ts';
 import { PRESSURE_CASES } from './cases/pressure.ts';
-import { PROMISE_CASES } from './cases/promise.ts';
-import { PROMISE_EVICTION_CASES } from './cases/promise-eviction.ts';
 import { PROTECTION_CASES } from './cases/protection.ts';
 import { SECOND_LOOK_CASES } from './cases/recheck.ts';
 import { RELIEF_CASES } from './cases/relief.ts';
@@ -30,15 +30,15 @@ function on(kernels: readonly KernelName[], cases: readonly KernelCase[]): reado
 
 /** The cases of the busybox machine, roughly the longest first. None depends on another. */
 export const KERNEL_CASES: readonly KernelCase[] = [
-  ...PROMISE_CASES,
+  ...GUARANTEE_CASES,
   ...PRESSURE_CASES,
   ...RELIEF_CASES,
   ...DISTURBED_EVICTION_CASES,
   ...on(FULL_KERNEL, SECOND_LOOK_CASES),
   ...HONEST_CASES,
-  ...NEGATIVE_CASES,
+  ...NO_EVICTION_CASES,
   ...on(BOTH_VERSIONS, EVICTION_CASES),
-  ...PROMISE_EVICTION_CASES,
+  ...EVICTION_GUARANTEE_CASES,
   ...on(BOTH_LRUS, [...MEMORY_QOS_CASES, ...LAYOUT_CASES]),
   ...DOCTOR_CASES,
   ...APPLY_CASES,
@@ -46,7 +46,7 @@ export const KERNEL_CASES: readonly KernelCase[] = [
   ...OOM_CASES,
   ...OVERRIDE_CASES,
   ...WRITE_ORDER_CASES,
-  ...ANSWER_CASES,
+  ...COMMAND_CASES,
   ...on(BOTH_LRUS, [...PROTECTION_CASES, ...TREE_CASES]),
   ...on(BOTH_VERSIONS, [...LIMIT_FILE_CASES, ...OPEN_FILE_CASES]),
   ...on(BOTH_FULL_KERNELS, FAKE_TREE_CASES),

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { type Gate, type Opener, withGate } from './gate.ts';
+import { type Gate, type Opener, withGate } from './fanotify-gate.ts';
 import { MOUNT } from './machine.ts';
 import type { TestNode } from './test-node.ts';
 

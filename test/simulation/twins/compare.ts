@@ -1,6 +1,6 @@
 import { Judge, type Violation } from './judge.ts';
-import type { Life, LifePod, LifeStep } from './life.ts';
 import { playProtected } from './protect.ts';
+import type { Life, LifePod, LifeStep } from './short-stories.ts';
 import { Twin } from './twin.ts';
 import type { PodWorkload } from './workload.ts';
 

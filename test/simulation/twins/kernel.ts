@@ -1,4 +1,4 @@
-import type { LifeNode } from './life.ts';
+import type { LifeNode } from './short-stories.ts';
 import { type FileWork, type PodWorkload, sumOf, Workload } from './workload.ts';
 
 /** Memory moves in steps of this length, so both twins are the same until somebody acts. */

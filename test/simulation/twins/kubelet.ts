@@ -2,7 +2,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { SimNode } from '#test/fakes/simulation/sim-node.ts';
 import type { SimTime } from '#test/fakes/simulation/sim-time.ts';
 import type { TwinKernel } from './kernel.ts';
-import type { LifePod } from './life.ts';
+import type { LifePod } from './short-stories.ts';
 import { byKubeletOrder, PodWorkload, podFor } from './workload.ts';
 
 export const HOUSEKEEPING_MS = 10_000;

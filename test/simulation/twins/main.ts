@@ -1,8 +1,8 @@
 // npm run twins -- [--family minutes|days] [--stories N] [--from SEED] [--accounts N]; --seed SEED tells one story.
 import { parseArgs } from 'node:util';
 import { accountOf, compareTwins } from './compare.ts';
-import { daysOf } from './days.ts';
-import { type Life, lifeOf } from './life.ts';
+import { daysOf } from './long-stories.ts';
+import { type Life, lifeOf } from './short-stories.ts';
 import { COUNTS } from './totals.ts';
 
 const FAMILIES = new Map<string, (seed: number) => Life>([

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { daysOf } from './days.ts';
 import { Judge, type Violation } from './judge.ts';
-import { type Life, type LifePod, type LifeStep, lifeOf } from './life.ts';
+import { daysOf } from './long-stories.ts';
+import { type Life, type LifePod, type LifeStep, lifeOf } from './short-stories.ts';
 import { Twin } from './twin.ts';
 import { sumOf } from './workload.ts';
 

@@ -2,7 +2,7 @@ import { SimNode } from '#test/fakes/simulation/sim-node.ts';
 import { SimTime } from '#test/fakes/simulation/sim-time.ts';
 import { DISK_MI_PER_SECOND, type Shortage, STEP_MS, TwinKernel } from './kernel.ts';
 import { HOUSEKEEPING_MS, TwinKubelet } from './kubelet.ts';
-import { type Life, type LifeStep, REREAD_SECONDS } from './life.ts';
+import { type Life, type LifeStep, REREAD_SECONDS } from './short-stories.ts';
 import type { PodWorkload } from './workload.ts';
 
 export interface Death {

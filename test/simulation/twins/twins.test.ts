@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { accountOf, type Comparison, compareTwins } from './compare.ts';
-import { daysOf } from './days.ts';
-import { lifeOf } from './life.ts';
+import { daysOf } from './long-stories.ts';
+import { lifeOf } from './short-stories.ts';
 import { COUNTS } from './totals.ts';
 import { sumOf } from './workload.ts';
 

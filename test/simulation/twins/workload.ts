@@ -1,7 +1,7 @@
 import type { Pod } from '#agent/model/pod.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
 import type { SimCgroup } from '#test/fakes/simulation/sim-node.ts';
-import { CRITICAL_PRIORITY, type FileUse, type LifePod } from './life.ts';
+import { CRITICAL_PRIORITY, type FileUse, type LifePod } from './short-stories.ts';
 
 /** Memory that is being taken. */
 export interface Rise {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
-import { BUDGET, NEEDED, POD, play, REMEDY, TOLD } from '#test/fakes/api-server/played-eviction.ts';
 import { refusal } from '#test/fakes/api-server/scripted-api.ts';
+import { BUDGET, NEEDED, POD, play, REMEDY, TOLD } from '#test/fakes/api-server/scripted-eviction.ts';
 
 describe('a budget that refuses', () => {
   it.each(['pass-over', 'retry'] as const)(

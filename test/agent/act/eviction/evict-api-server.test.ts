@@ -2,10 +2,10 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type ApiEvictorOptions, createApiEvictor } from '#agent/act/eviction/evict-api.ts';
 import type { EvictionOutcome } from '#agent/model/eviction.ts';
 import type { ApiClient } from '#agent/peers/api/api-client.ts';
+import { AGENT, clientOf, SECRET_TOKEN } from '#test/fakes/api-server/agent-client.ts';
 import { ApiServer } from '#test/fakes/api-server/api-server.ts';
-import { AGENT, clientOf, SECRET_TOKEN } from '#test/fakes/api-server/client-of.ts';
 import { Evictions } from '#test/fakes/api-server/eviction.ts';
-import { REMEDY } from '#test/fakes/api-server/played-eviction.ts';
+import { REMEDY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { FastClock } from '#test/fakes/clocks/fast-clock.ts';
 import { podOf } from '#test/fakes/cluster/pods.ts';
 

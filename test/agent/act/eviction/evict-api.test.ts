@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
 import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
-import { BUSY, DYING, GONE, POD, play, TOLD, there } from '#test/fakes/api-server/played-eviction.ts';
 import {
   answered,
   noAnswer,
@@ -10,6 +9,7 @@ import {
   type ScriptedAnswer,
   ScriptedApi,
 } from '#test/fakes/api-server/scripted-api.ts';
+import { BUSY, DYING, GONE, POD, play, TOLD, there } from '#test/fakes/api-server/scripted-eviction.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 
 describe('the API evictor', () => {

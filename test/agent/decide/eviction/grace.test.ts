@@ -6,10 +6,10 @@ import { hard, soft } from '#test/fakes/eviction/eviction.ts';
 const SOFT = soft('memory.available', '1Gi', 60);
 
 it.each<[string, number, number | undefined, number]>([
-  ['V83: less than the most is the pod’s own', 60, 30, 30],
-  ['V83: more than the most is the most', 10, 30, 10],
-  ['V83: at most 0 is 0', 0, 30, 0],
-  ['V83: a pod without its own has the most', 60, undefined, 60],
+  ['keeps a grace period below evictionMaxPodGracePeriod', 60, 30, 30],
+  ['caps the grace period at evictionMaxPodGracePeriod', 10, 30, 10],
+  ['gives none if evictionMaxPodGracePeriod is 0', 0, 30, 0],
+  ['gives the maximum to a pod that states none', 60, undefined, 60],
   ['at most 0 of a pod without its own is 0', 0, undefined, 0],
   ['a pod’s own 0 is 0', 60, 0, 0],
   ['negative: the pod’s own', -1, 45, 45],

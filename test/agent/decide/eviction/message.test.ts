@@ -22,12 +22,12 @@ const DISK = 'The node was low on resource: ephemeral-storage. Threshold quantit
 describe('the message of an eviction', () => {
   it.each<[string, string, string]>([
     [
-      'V45: memory, a victim without statistics',
+      'memory, a victim without statistics',
       messageOf(soft('memory.available', '2Gi', 60), '1500Mi'),
       'The node was low on resource: memory. Threshold quantity: 2Gi, available: 1500Mi. ',
     ],
     [
-      'V46: process IDs',
+      'process IDs',
       messageOf(hard('pid.available', '1200'), '500'),
       'The node was low on resource: pids. Threshold quantity: 1200, available: 500. ',
     ],
@@ -45,7 +45,7 @@ describe('the message of an eviction', () => {
     expect(message).toBe(expected);
   });
 
-  it('V47: containers that wrote more than their request, in the order of the statistics', () => {
+  it('containers that wrote more than their request, in the order of the statistics', () => {
     const pod = podOf({
       name: 'web',
       spec: {

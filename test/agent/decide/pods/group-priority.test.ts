@@ -108,7 +108,7 @@ function member(podGroupName: string | undefined, priority?: number, namespace =
 describe('what its groups make of a pod', () => {
   it.each<[string, Pod, Pod['group']]>([
     [
-      'vW5: the priority of the root, with the names of both',
+      'the priority of the root, with the names of both',
       member('workers', 1),
       { name: 'ml/workers', root: 'ml/job', priority: 100 },
     ],

@@ -19,18 +19,18 @@ function burstable(bytes: bigint): PodParts {
 
 describe('oom_score_adj', () => {
   it.each([
-    ['V73: 0', 0n, 999],
-    ['V73: 16Mi', 16n * MI, 999],
-    ['V73: 17Mi', 17n * MI, 999],
+    ['0', 0n, 999],
+    ['16Mi', 16n * MI, 999],
+    ['17Mi', 17n * MI, 999],
     ['one byte below two thousandths', (2n * CAPACITY) / 1000n, 999],
     ['two thousandths', (2n * CAPACITY) / 1000n + 1n, 998],
-    ['V73: 100Mi', 100n * MI, 994],
-    ['V73: 1Gi, V78: 938', GI, 938],
-    ['V73: 4Gi', 4n * GI, 750],
+    ['100Mi', 100n * MI, 994],
+    ['1Gi', GI, 938],
+    ['4Gi', 4n * GI, 750],
     ['997 thousandths', (997n * CAPACITY) / 1000n, 4],
     ['just above them', (997n * CAPACITY) / 1000n + 1n, 3],
-    ['V73: 16Gi - 1Mi', CAPACITY - MI, 3],
-    ['V73: 16Gi', CAPACITY, 3],
+    ['16Gi - 1Mi', CAPACITY - MI, 3],
+    ['16Gi', CAPACITY, 3],
     ['more than the machine has', 32n * GI, 3],
     ['the largest request there is', 9223372036854775807n, 3],
   ])('of a Burstable container on 16Gi: %s', (_, request, expected) => {
@@ -38,15 +38,15 @@ describe('oom_score_adj', () => {
   });
 
   it.each([
-    ['V74', 128n * GI, 62n * GI, 516],
-    ['V74', 128n * GI, 66n * GI, 485],
-    ['V75', 1024n * GI, 50n * MI, 999],
-    ['V75', 1024n * GI, 2n * GI, 999],
-  ])('%s: capacity %d, request %d: %d', (_, capacity, request, expected) => {
+    [128n * GI, 62n * GI, 516],
+    [128n * GI, 66n * GI, 485],
+    [1024n * GI, 50n * MI, 999],
+    [1024n * GI, 2n * GI, 999],
+  ])('capacity %d, request %d: %d', (capacity, request, expected) => {
     expect(scores(burstable(request), capacity)).toEqual([expected]);
   });
 
-  it('V76: what the pod requests beyond its containers is shared out among them', () => {
+  it('what the pod requests beyond its containers is shared out among them', () => {
     const resources = { requests: { memory: '4Gi' } };
     const containers = [container('a', { memory: '1Gi' }), container('b', { memory: '0' })];
     expect(scores({ spec: { resources, containers } })).toEqual([844, 907]);
@@ -73,7 +73,7 @@ describe('oom_score_adj', () => {
     expect(scores(parts, 333_001n)).toEqual([999, 999, 999]);
   });
 
-  it('V77: a sidecar is no more exposed than the smallest regular container', () => {
+  it('a sidecar is no more exposed than the smallest regular container', () => {
     const pod = (request: string): PodParts => ({
       spec: {
         initContainers: [sidecar('proxy', { memory: request })],
@@ -121,7 +121,7 @@ describe('oom_score_adj', () => {
     expect(scores(parts)).toEqual([999]);
   });
 
-  it('V78: of Guaranteed, BestEffort and critical pods', () => {
+  it('of Guaranteed, BestEffort and critical pods', () => {
     const equal = { cpu: '1', memory: '1Gi' };
     const critical = (priorityClassName: string, priority?: number): PodParts => ({
       spec: {

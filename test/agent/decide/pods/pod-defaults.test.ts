@@ -78,7 +78,7 @@ describe('defaulting of a pod', () => {
       },
     ],
     [
-      "a pod's missing request is its limit where no container requests anything (row 44)",
+      "a pod's missing request is its limit where no container requests anything",
       { resources: { limits: { cpu: '1', memory: '1Gi' } }, containers: [container('a')] },
       {
         containers: [[{}, {}]],
@@ -94,7 +94,7 @@ describe('defaulting of a pod', () => {
       { containers: [[{ memory: '0' }, {}]], pod: [{ memory: '0' }, { memory: '1Gi' }] },
     ],
     [
-      "a pod's missing limit is the sum of its containers' where all have one (row 46)",
+      "a pod's missing limit is the sum of its containers' where all have one",
       {
         resources: { requests: { memory: '512Mi' } },
         containers: [container('a', { cpu: 1, memory: '128Mi' }, { cpu: 2, memory: '1Gi' })],
@@ -113,7 +113,7 @@ describe('defaulting of a pod', () => {
       },
     ],
     [
-      "a pod's missing limit stays missing where one container has none (row 27)",
+      "a pod's missing limit stays missing where one container has none",
       {
         resources: { limits: { cpu: '2' } },
         containers: [

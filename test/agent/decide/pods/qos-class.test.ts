@@ -8,9 +8,9 @@ const GUARANTEED = { cpu: '100m', memory: '256Mi' };
 describe('the class of a pod', () => {
   const cases: readonly [string, PodParts, string][] = [
     ['no containers', { spec: {} }, 'BestEffort'],
-    ['row 6: nothing stated', { spec: { containers: [container('a')] } }, 'BestEffort'],
+    ['nothing stated', { spec: { containers: [container('a')] } }, 'BestEffort'],
     [
-      'row 34: zeros are nothing',
+      'zeros are nothing',
       { spec: { containers: [container('a', { cpu: 0, memory: '0' }, { cpu: '0m', memory: 0 })] } },
       'BestEffort',
     ],
@@ -29,7 +29,7 @@ describe('the class of a pod', () => {
       'BestEffort',
     ],
     [
-      'row 5: equal in cpu and memory',
+      'equal in cpu and memory',
       { spec: { containers: [container('a', GUARANTEED, GUARANTEED)] } },
       'Guaranteed',
     ],
@@ -48,14 +48,14 @@ describe('the class of a pod', () => {
       'Guaranteed',
     ],
     [
-      'row 1: memory request below its limit',
+      'memory request below its limit',
       {
         spec: { containers: [container('a', { memory: '256Mi', cpu: 1 }, { memory: '512Mi', cpu: 1 })] },
       },
       'Burstable',
     ],
     [
-      'row 12: equal memory and different cpu',
+      'equal memory and different cpu',
       {
         spec: {
           containers: [container('a', { memory: '512Mi', cpu: '50m' }, { memory: '512Mi', cpu: '100m' })],
@@ -64,19 +64,15 @@ describe('the class of a pod', () => {
       'Burstable',
     ],
     [
-      'row 15: equal memory and no cpu',
+      'equal memory and no cpu',
       { spec: { containers: [container('a', {}, { memory: '15Mi' })] } },
       'Burstable',
     ],
     ['equal cpu and no memory', { spec: { containers: [container('a', {}, { cpu: '1' })] } }, 'Burstable'],
-    ['row 33: a cpu request only', { spec: { containers: [container('a', { cpu: '100m' })] } }, 'Burstable'],
+    ['a cpu request only', { spec: { containers: [container('a', { cpu: '100m' })] } }, 'Burstable'],
+    ['a memory request only', { spec: { containers: [container('a', { memory: '128Mi' })] } }, 'Burstable'],
     [
-      'row 9: a memory request only',
-      { spec: { containers: [container('a', { memory: '128Mi' })] } },
-      'Burstable',
-    ],
-    [
-      'row 32: a request of 0 below a limit',
+      'a request of 0 below a limit',
       { spec: { containers: [container('a', { memory: 0 }, { memory: '512Mi' })] } },
       'Burstable',
     ],
@@ -86,12 +82,12 @@ describe('the class of a pod', () => {
       'Burstable',
     ],
     [
-      'row 35: one container without anything',
+      'one container without anything',
       { spec: { containers: [container('a', GUARANTEED, GUARANTEED), container('b')] } },
       'Burstable',
     ],
     [
-      'row 36: init container and container both equal',
+      'init container and container both equal',
       {
         spec: {
           initContainers: [container('setup', { cpu: 1, memory: '1Gi' }, { cpu: 1, memory: '1Gi' })],
@@ -101,7 +97,7 @@ describe('the class of a pod', () => {
       'Guaranteed',
     ],
     [
-      'row 37, report 10: an init container without limits',
+      'an init container without limits',
       {
         spec: { initContainers: [container('setup')], containers: [container('a', GUARANTEED, GUARANTEED)] },
       },
@@ -128,12 +124,12 @@ describe('the class of a pod', () => {
       'Guaranteed',
     ],
     [
-      'overhead is not looked at (row 42)',
+      'overhead is not looked at',
       { spec: { overhead: { memory: '120Mi', cpu: '1' }, containers: [container('a')] } },
       'BestEffort',
     ],
     [
-      'row 43: the pod states equal amounts, containers nothing',
+      'the pod states equal amounts, containers nothing',
       {
         spec: {
           resources: { requests: { cpu: 1, memory: '1Gi' }, limits: { cpu: 1, memory: '1Gi' } },
@@ -143,7 +139,7 @@ describe('the class of a pod', () => {
       'Guaranteed',
     ],
     [
-      'row 44: the pod states limits only',
+      'the pod states limits only',
       { spec: { resources: { limits: { cpu: 1, memory: '1Gi' } }, containers: [container('a')] } },
       'Guaranteed',
     ],
@@ -158,7 +154,7 @@ describe('the class of a pod', () => {
       'Guaranteed',
     ],
     [
-      'row 24: the pod states a request below its limit',
+      'the pod states a request below its limit',
       {
         spec: {
           resources: { requests: { cpu: 1, memory: '128Mi' }, limits: { cpu: 1, memory: '256Mi' } },
@@ -168,7 +164,7 @@ describe('the class of a pod', () => {
       'Burstable',
     ],
     [
-      'row 45: the pod states memory only',
+      'the pod states memory only',
       {
         spec: {
           resources: { requests: { memory: '512Mi' }, limits: { memory: '1Gi' } },
@@ -183,7 +179,7 @@ describe('the class of a pod', () => {
       'Burstable',
     ],
     [
-      'row 26: the pod states a cpu limit only',
+      'the pod states a cpu limit only',
       { spec: { resources: { limits: { cpu: '2' } }, containers: [container('a', { memory: '100Mi' })] } },
       'Burstable',
     ],

@@ -10,7 +10,7 @@ describe('the request that pods are ranked by', () => {
   const ranked = (parts: PodParts, resource: string, compatibility: 'nodeqos' | 'kubelet'): bigint =>
     quantityToInteger(rankingRequest(podOf(parts), resource, compatibility));
 
-  it('V88: the kubelet does not see ephemeral storage of a pod with resources of its own, nodeqos does', () => {
+  it('the kubelet does not see ephemeral storage of a pod with resources of its own, nodeqos does', () => {
     const parts = {
       spec: {
         resources: { limits: { cpu: '1' } },
@@ -38,7 +38,7 @@ describe('the request that pods are ranked by', () => {
   });
 
   it.each(['nodeqos', 'kubelet'] as const)(
-    'F11: overhead counts only where something is requested (%s)',
+    'overhead counts only where something is requested (%s)',
     (mode) => {
       const overhead = { memory: '64Mi' };
       const requesting = { spec: { overhead, containers: [container('a', { memory: '1Mi' })] } };

@@ -29,7 +29,7 @@ describe('the request of a pod', () => {
       128,
     ],
     [
-      'is the peak of an init container that needs more than the rest (row 36)',
+      'is the peak of an init container that needs more than the rest',
       {
         spec: {
           initContainers: [container('setup', { memory: '1Gi' })],
@@ -59,7 +59,7 @@ describe('the request of a pod', () => {
       300,
     ],
     [
-      'adds a sidecar to an init container that stands after it (row 38)',
+      'adds a sidecar to an init container that stands after it',
       {
         spec: {
           initContainers: [sidecar('proxy', { memory: '64Mi' }), container('setup', { memory: '512Mi' })],
@@ -69,7 +69,7 @@ describe('the request of a pod', () => {
       576,
     ],
     [
-      'does not add a sidecar to an init container that stands before it (row 39)',
+      'does not add a sidecar to an init container that stands before it',
       {
         spec: {
           initContainers: [container('setup', { memory: '512Mi' }), sidecar('proxy', { memory: '64Mi' })],
@@ -104,17 +104,17 @@ describe('the request of a pod', () => {
       128,
     ],
     [
-      'has overhead on top (row 40)',
+      'has overhead on top',
       { spec: { overhead: { memory: '120Mi' }, containers: [container('a', { memory: '256Mi' })] } },
       376,
     ],
     [
-      'is the overhead of a pod that requests nothing (row 42)',
+      'is the overhead of a pod that requests nothing',
       { spec: { overhead: { memory: '120Mi' }, containers: [container('a')] } },
       120,
     ],
     [
-      'is what the pod itself states, not what its containers need (row 24)',
+      'is what the pod itself states, not what its containers need',
       {
         spec: {
           resources: { requests: { memory: '300Mi' } },
@@ -145,7 +145,7 @@ describe('the request of a pod', () => {
       0,
     ],
     [
-      'is the aggregate where the pod states another resource (row 26)',
+      'is the aggregate where the pod states another resource',
       { spec: { resources: { limits: { cpu: '2' } }, containers: [container('a', { memory: '100Mi' })] } },
       100,
     ],
@@ -224,7 +224,7 @@ describe('the memory limit of a pod', () => {
     ['is none without containers', { spec: {} }, null],
     ['is none where no container has one', { spec: { containers: [container('a')] } }, null],
     [
-      'adds up the limits of all containers (row 7)',
+      'adds up the limits of all containers',
       {
         spec: {
           containers: [container('a', {}, { memory: '512Mi' }), container('b', {}, { memory: '512Mi' })],
@@ -233,7 +233,7 @@ describe('the memory limit of a pod', () => {
       GI,
     ],
     [
-      'is none where one container has none (row 21)',
+      'is none where one container has none',
       { spec: { containers: [container('a', {}, { memory: '200Mi' }), container('b')] } },
       null,
     ],
@@ -245,7 +245,7 @@ describe('the memory limit of a pod', () => {
       null,
     ],
     [
-      'is none where one init container has none (row 37)',
+      'is none where one init container has none',
       {
         spec: {
           initContainers: [container('setup')],
@@ -265,7 +265,7 @@ describe('the memory limit of a pod', () => {
       256n * MI,
     ],
     [
-      'is the peak of the start, sidecars beside an init container after them (row 38)',
+      'is the peak of the start, sidecars beside an init container after them',
       {
         spec: {
           initContainers: [
@@ -278,7 +278,7 @@ describe('the memory limit of a pod', () => {
       640n * MI,
     ],
     [
-      'has overhead on top (row 40)',
+      'has overhead on top',
       {
         spec: {
           overhead: { memory: '120Mi' },
@@ -288,12 +288,12 @@ describe('the memory limit of a pod', () => {
       662700032n,
     ],
     [
-      'is not made of overhead alone (row 42)',
+      'is not made of overhead alone',
       { spec: { overhead: { memory: '120Mi' }, containers: [container('a')] } },
       null,
     ],
     [
-      'is what the pod states, with overhead (row 24)',
+      'is what the pod states, with overhead',
       {
         spec: {
           overhead: { memory: '64Mi' },
@@ -304,12 +304,12 @@ describe('the memory limit of a pod', () => {
       335544320n,
     ],
     [
-      'is what the pod states where its containers state nothing (row 43)',
+      'is what the pod states where its containers state nothing',
       { spec: { resources: { limits: { memory: '1Gi', cpu: 1 } }, containers: [container('a')] } },
       GI,
     ],
     [
-      'is none where the pod states a cpu limit only and a container has no limit (row 27)',
+      'is none where the pod states a cpu limit only and a container has no limit',
       {
         spec: {
           resources: { limits: { cpu: '2' } },

@@ -22,13 +22,9 @@ const UNREACHABLE = seconds('unreachable');
 
 describe('tolerations that admission adds', () => {
   it.each<[string, readonly Toleration[], readonly Toleration[]]>([
-    ['vN17: both where there is none', [], [NOT_READY, UNREACHABLE]],
-    [
-      'vN18: both beside one of every key with another effect',
-      [tol('', 'NoSchedule')],
-      [NOT_READY, UNREACHABLE],
-    ],
-    ['vN19: none beside one of everything', [tol('')], []],
+    ['both where there is none', [], [NOT_READY, UNREACHABLE]],
+    ['both beside one of every key with another effect', [tol('', 'NoSchedule')], [NOT_READY, UNREACHABLE]],
+    ['none beside one of everything', [tol('')], []],
     ['none beside one of every key with NoExecute', [tol('', 'NoExecute')], []],
     ['the other one beside one of its key', [tol('not-ready', 'NoExecute')], [UNREACHABLE]],
     ['the other one beside one of its key with every effect', [tol('unreachable')], [NOT_READY]],
@@ -39,14 +35,14 @@ describe('tolerations that admission adds', () => {
     ],
     ['both beside other keys', [tol('disk-pressure', 'NoExecute')], [NOT_READY, UNREACHABLE]],
     [
-      'vN9: the other one beside one of another operator and value',
+      'the other one beside one of another operator and value',
       [tol('not-ready', 'NoExecute', { operator: 'Equal', value: 'x', tolerationSeconds: 300n })],
       [UNREACHABLE],
     ],
   ])('%s', (_what, own, added) => {
     expect(withDefaultSeconds(own)).toEqual([...own, ...added]);
   });
-  it('vN9: a toleration of another value keeps the default away, and the pod is evicted at once', () => {
+  it('a toleration of another value keeps the default away, and the pod is evicted at once', () => {
     const own = tol('not-ready', 'NoExecute', { operator: 'Equal', value: 'x', tolerationSeconds: 300n });
     const taint = { key: 'node.kubernetes.io/not-ready', value: '', effect: 'NoExecute' };
     const entry = podTaintEntry({ ...podOf(), tolerations: withDefaultSeconds([own]) }, [taint]);
@@ -63,10 +59,10 @@ describe('tolerations of a DaemonSet', () => {
     tol('pid-pressure', 'NoSchedule'),
     tol('unschedulable', 'NoSchedule'),
   ];
-  it('vN20: six of them', () => {
+  it('six of them', () => {
     expect(withDaemonTolerations({ tolerations: [], hostNetwork: false })).toEqual(six);
   });
-  it('vN20: a seventh with the network of the host', () => {
+  it('a seventh with the network of the host', () => {
     expect(withDaemonTolerations({ tolerations: [], hostNetwork: true })).toEqual([
       ...six,
       tol('network-unavailable', 'NoSchedule'),

@@ -41,9 +41,9 @@ function story(...looks: readonly Look[]): readonly (readonly [Record<string, nu
 
 describe('NoExecute deadlines', () => {
   it.each<[string, readonly Look[], ReturnType<typeof story>]>([
-    ['vN1: nobody without such a taint', [[0, [], [pod([])]]], [[{}, []]]],
+    ['nobody without such a taint', [[0, [], [pod([])]]], [[{}, []]]],
     [
-      'vN21: nobody for a NoSchedule taint that comes while it runs',
+      'nobody for a NoSchedule taint that comes while it runs',
       [
         [0, [], [pod([])]],
         [5, [SOFT], [pod([])]],
@@ -53,9 +53,9 @@ describe('NoExecute deadlines', () => {
         [{}, []],
       ],
     ],
-    ['vN2: one without a toleration, at once', [[7, [TAINT], [pod([])]]], [[{ u1: 7 }, ['web']]]],
+    ['one without a toleration, at once', [[7, [TAINT], [pod([])]]], [[{ u1: 7 }, ['web']]]],
     [
-      'vN3: one that tolerates it for 100 s, after that',
+      'one that tolerates it for 100 s, after that',
       [
         [7, [TAINT], [pod([tolerating(100)])]],
         [100_006, [TAINT], [pod([tolerating(100)])]],
@@ -67,24 +67,24 @@ describe('NoExecute deadlines', () => {
         [{ u1: 100_007 }, ['web']],
       ],
     ],
-    ['vN4: nobody that tolerates it for ever', [[7, [TAINT], [pod([tolerating()])]]], [[{}, []]]],
+    ['nobody that tolerates it for ever', [[7, [TAINT], [pod([tolerating()])]]], [[{}, []]]],
     [
-      'vN5: one that tolerates another taint, at once',
+      'one that tolerates another taint, at once',
       [[0, [OTHER], [pod([tolerating()])]]],
       [[{ u1: 0 }, ['web']]],
     ],
     [
-      'vN6: after the shorter of two times',
+      'after the shorter of two times',
       [[0, [TAINT, OTHER], [pod([tolerating(100), tolerating(1, 'b')])]]],
       [[{ u1: 1000 }, []]],
     ],
     [
-      'vN7: at once where one of two is not tolerated',
+      'at once where one of two is not tolerated',
       [[0, [TAINT, OTHER], [pod([tolerating()])]]],
       [[{ u1: 0 }, ['web']]],
     ],
     [
-      'vN8: nobody where the taint goes before the time is over, and the time starts anew when it comes again',
+      'nobody where the taint goes before the time is over, and the time starts anew when it comes again',
       [
         [0, [TAINT], [pod([tolerating(1)])]],
         [900, [], [pod([tolerating(1)])]],
@@ -96,10 +96,10 @@ describe('NoExecute deadlines', () => {
         [{ u1: 3000 }, []],
       ],
     ],
-    ['vN13: at once with 0 s', [[3, [TAINT], [pod([tolerating(0)])]]], [[{ u1: 3 }, ['web']]]],
-    ['vN13: at once with -5 s', [[3, [TAINT], [pod([tolerating(-5)])]]], [[{ u1: 3 }, ['web']]]],
+    ['at once with 0 s', [[3, [TAINT], [pod([tolerating(0)])]]], [[{ u1: 3 }, ['web']]]],
+    ['at once with -5 s', [[3, [TAINT], [pod([tolerating(-5)])]]], [[{ u1: 3 }, ['web']]]],
     [
-      'vN15: a longer toleration does not help once the time runs',
+      'a longer toleration does not help once the time runs',
       [
         [0, [TAINT], [pod([tolerating(1)])]],
         [500, [TAINT], [pod([tolerating(100)])]],
@@ -125,7 +125,7 @@ describe('NoExecute deadlines', () => {
       ],
     ],
     [
-      'vN16: one whose toleration is taken away, at once',
+      'one whose toleration is taken away, at once',
       [
         [0, [TAINT], [pod([tolerating(100)])]],
         [500, [TAINT], [pod([])]],

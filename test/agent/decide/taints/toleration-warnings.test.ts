@@ -26,7 +26,7 @@ describe('what is wrong with tolerations', () => {
   });
   it.each<[string, Toleration, string, string]>([
     [
-      'vT9: an operator that nobody knows',
+      'an operator that nobody knows',
       tol({ operator: 'In', tolerationSeconds: 5n, effect: 'NoSchedule' }),
       'unknown-toleration-operator',
       'pod default/web: its toleration of a has the operator "In", which matches nothing; there are Exists, Equal, Gt and Lt',
@@ -44,13 +44,13 @@ describe('what is wrong with tolerations', () => {
       'pod default/web: its toleration of a has tolerationSeconds and no effect, which the API refuses; it is treated as matching every effect, and the seconds count for NoExecute: write that effect',
     ],
     [
-      'T11: an effect with a letter more',
+      'an effect with a letter more',
       tol({ effect: 'NoScheduler' }),
       'unknown-toleration-effect',
       'pod default/web: its toleration of a has the effect "NoScheduler", which no taint has, so it matches nothing; there are NoSchedule, PreferNoSchedule, NoExecute',
     ],
     [
-      'T8: a value with Exists',
+      'a value with Exists',
       tol({ value: 'v' }),
       'toleration-value-ignored',
       'pod default/web: its toleration of a has the operator Exists and the value "v", which the API refuses; the value is ignored: remove it, or write Equal',

@@ -140,47 +140,47 @@ describe('what taints mean for a pod', () => {
   type Outcome = readonly ['stay' | 'evict-now' | 'evict-after', bigint | null, string | null];
   const only = tol({ key: 'a', effect: 'NoExecute' });
   it.each<[string, readonly Taint[], readonly Toleration[], Outcome]>([
-    ['vN1: no NoExecute taint', [taint('a', 'NoSchedule')], [], ['stay', null, null]],
-    ['vN2: no toleration', [taint('a')], [], ['evict-now', null, 'a']],
-    ['vN3: 100 s', [taint('a')], [{ ...only, tolerationSeconds: 100n }], ['evict-after', 100n, 'a']],
-    ['vN4: for ever', [taint('a')], [only], ['stay', null, 'a']],
-    ['vN5: a toleration for another taint', [taint('b')], [only], ['evict-now', null, 'b']],
+    ['no NoExecute taint', [taint('a', 'NoSchedule')], [], ['stay', null, null]],
+    ['no toleration', [taint('a')], [], ['evict-now', null, 'a']],
+    ['100 s', [taint('a')], [{ ...only, tolerationSeconds: 100n }], ['evict-after', 100n, 'a']],
+    ['for ever', [taint('a')], [only], ['stay', null, 'a']],
+    ['a toleration for another taint', [taint('b')], [only], ['evict-now', null, 'b']],
     [
-      'vN6: two taints, 1 s and 100 s',
+      'two taints, 1 s and 100 s',
       [taint('a'), taint('b')],
       [tol({ key: 'a', tolerationSeconds: 100n }), tol({ key: 'b', tolerationSeconds: 1n })],
       ['evict-after', 1n, 'b'],
     ],
-    ['vN7: two taints, one tolerated', [taint('a'), taint('b')], [only], ['evict-now', null, 'b']],
+    ['two taints, one tolerated', [taint('a'), taint('b')], [only], ['evict-now', null, 'b']],
     [
-      'vN9: a toleration of another value',
+      'a toleration of another value',
       [taint('a')],
       [tol({ key: 'a', operator: 'Equal', value: 'x', effect: 'NoExecute', tolerationSeconds: 300n })],
       ['evict-now', null, 'a'],
     ],
     [
-      'vN10: the first that matches counts, 600 s before 5 s',
+      'the first that matches counts, 600 s before 5 s',
       [taint('a')],
       [tol({ key: 'a', tolerationSeconds: 600n }), tol({ tolerationSeconds: 5n })],
       ['evict-after', 600n, 'a'],
     ],
     [
-      'vN11: the first that matches counts, 5 s before 600 s',
+      'the first that matches counts, 5 s before 600 s',
       [taint('a')],
       [tol({ tolerationSeconds: 5n }), tol({ key: 'a', tolerationSeconds: 600n })],
       ['evict-after', 5n, 'a'],
     ],
     [
-      'vN12: one for ever hides a later one',
+      'one for ever hides a later one',
       [taint('a')],
       [tol(), tol({ key: 'a', tolerationSeconds: 10n })],
       ['stay', null, 'a'],
     ],
-    ['vN13: 0 s', [taint('a')], [tol({ tolerationSeconds: 0n })], ['evict-now', null, 'a']],
-    ['vN13: -5 s', [taint('a')], [tol({ tolerationSeconds: -5n })], ['evict-now', null, 'a']],
+    ['0 s', [taint('a')], [tol({ tolerationSeconds: 0n })], ['evict-now', null, 'a']],
+    ['-5 s', [taint('a')], [tol({ tolerationSeconds: -5n })], ['evict-now', null, 'a']],
     ['1 s', [taint('a')], [tol({ tolerationSeconds: 1n })], ['evict-after', 1n, 'a']],
     [
-      'vN14: two taints, 60 s and for ever',
+      'two taints, 60 s and for ever',
       [taint('a'), taint('b')],
       [tol({ key: 'a' }), tol({ key: 'b', tolerationSeconds: 60n })],
       ['evict-after', 60n, 'b'],
@@ -309,7 +309,7 @@ describe('how much the scheduler likes nodes for their PreferNoSchedule taints',
     expect(scores(tolerations, nodes)).toEqual(expected);
   });
   it.each<[string, readonly bigint[], readonly bigint[]]>([
-    ['vP4: a third is rounded down', [1n, 3n], [67n, 0n]],
+    ['a third is rounded down', [1n, 3n], [67n, 0n]],
     ['the order of the nodes is kept', [3n, 0n, 1n, 3n], [0n, 100n, 67n, 0n]],
     ['no nodes', [], []],
   ])('%s', (_what, counts, expected) => {

@@ -63,7 +63,7 @@ describe('usage from the tree', () => {
       warnings: [],
     });
   });
-  it('V81: inactive_file above memory.current gives 0', () => {
+  it('inactive_file above memory.current gives 0', () => {
     const files = { [`${CGROUP}/memory.current`]: '20\n', [`${CGROUP}/memory.stat`]: STAT };
     expect(usageOf(files).usage.get('u1')).toEqual({ memoryWorkingSetBytes: 0n });
   });

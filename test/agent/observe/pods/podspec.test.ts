@@ -113,7 +113,7 @@ describe('reading a pod', () => {
     );
   });
 
-  it('reads quantities as the API reads JSON (F5, reports 21 to 24 and 26)', () => {
+  it('reads quantities as the API reads JSON', () => {
     const memory: readonly [PlainValue, string][] = [
       [' 1Gi ', '1Gi'],
       [128974848, '128974848'],
@@ -148,7 +148,7 @@ describe('static and mirror pods', () => {
       [true, false, 'api-uid'],
     ],
     [
-      'report 15: a mirror goes by the hash',
+      'a mirror goes by the hash',
       { 'kubernetes.io/config.mirror': 'abc', 'kubernetes.io/config.hash': 'abc' },
       [false, true, 'abc'],
     ],

@@ -24,7 +24,7 @@ const memory = (availableBytes: PlainValue, workingSetBytes: PlainValue): PlainR
 });
 
 describe('signals of a summary', () => {
-  it('V21: memory and allocatable memory are available + working set', () => {
+  it('memory and allocatable memory are available + working set', () => {
     const node = {
       ...memory(GI, GI),
       systemContainers: [
@@ -53,7 +53,7 @@ describe('signals of a summary', () => {
       ],
     ]);
   });
-  it('V22: process IDs are maxpid less curproc', () => {
+  it('process IDs are maxpid less curproc', () => {
     const node = { rlimit: { time: TIME, maxpid: 255816, curproc: 1000 } };
     expect([...read(node).readings]).toEqual([
       [
@@ -101,7 +101,7 @@ describe('signals of a summary', () => {
     ['no workingSetBytes', { memory: { availableBytes: 1 } }],
     ['a text for a number', memory('5', 1)],
     ['a fraction', memory(5.5, 1)],
-    ['report 41: no system container pods', { systemContainers: [{ name: 'kubelet', ...memory(1, 1) }] }],
+    ['no system container pods', { systemContainers: [{ name: 'kubelet', ...memory(1, 1) }] }],
     ['a system container pods without memory', { systemContainers: [{ name: 'pods' }] }],
     ['no curproc', { rlimit: { maxpid: 1 } }],
     ['no maxpid', { rlimit: { curproc: 1 } }],
@@ -233,7 +233,7 @@ describe('usage of a summary', () => {
       ],
     ]);
   });
-  it('report 42: a working set of 0 is 0, and usageBytes is not looked at', () => {
+  it('a working set of 0 is 0, and usageBytes is not looked at', () => {
     const entries = [{ podRef: { uid: 'u1' }, memory: { workingSetBytes: 0 } }];
     expect([...read({}, entries).usage]).toEqual([['u1', { memoryWorkingSetBytes: 0n }]]);
   });

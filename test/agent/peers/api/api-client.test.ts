@@ -5,8 +5,8 @@ import { Failure } from '#agent/exit.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { apiClient } from '#agent/peers/api/api-client.ts';
 import { answerFailure } from '#agent/peers/api/failures.ts';
+import { AGENT } from '#test/fakes/api-server/agent-client.ts';
 import { ApiServer } from '#test/fakes/api-server/api-server.ts';
-import { AGENT } from '#test/fakes/api-server/client-of.ts';
 import { PodOfAgent } from '#test/fakes/api-server/pod-of-agent.ts';
 import { CertificateAuthority } from '#test/fakes/peers/certificates.ts';
 

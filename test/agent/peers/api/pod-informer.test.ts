@@ -4,7 +4,7 @@ import { apiPods } from '#agent/peers/api/pod-informer.ts';
 import type { PodSource, PodUpdate, SourcedSnapshot } from '#agent/ports.ts';
 import { ApiServer } from '#test/fakes/api-server/api-server.ts';
 import { PodOfAgent } from '#test/fakes/api-server/pod-of-agent.ts';
-import { hurriedClock } from '#test/fakes/clocks/hurried-clock.ts';
+import { scaledClock } from '#test/fakes/clocks/scaled-clock.ts';
 
 let server: ApiServer;
 let pod: PodOfAgent;
@@ -30,7 +30,7 @@ afterEach(async () => {
 
 /** Pauses of half a minute are over soon. */
 function source(times = 20): PodSource<SourcedSnapshot> {
-  const clock = hurriedClock(times);
+  const clock = scaledClock(times);
   return apiPods({ client: () => pod.client(), nodeName: 'node-1', clock });
 }
 
@@ -290,9 +290,7 @@ describe('a node name', () => {
   it.each(['node-1', 'ip-10-0-0-7.ec2.internal', '1', 'a'.repeat(253)])(
     'that a node can have: %s',
     (name) => {
-      expect(apiPods({ client: () => pod.client(), nodeName: name, clock: hurriedClock(1) }).name).toBe(
-        'api',
-      );
+      expect(apiPods({ client: () => pod.client(), nodeName: name, clock: scaledClock(1) }).name).toBe('api');
     },
   );
 
@@ -310,7 +308,7 @@ describe('a node name', () => {
     'a'.repeat(254),
   ])('that no node can have is refused with 64, before anybody is asked: %s', (nodeName) => {
     const message = `${JSON.stringify(nodeName)} is not a valid node name (lower-case letters, digits, "-" and "."); set the name of the Node object with --node-name or NODE_NAME`;
-    expect(() => apiPods({ client: () => pod.client(), nodeName, clock: hurriedClock(1) })).toThrow(
+    expect(() => apiPods({ client: () => pod.client(), nodeName, clock: scaledClock(1) })).toThrow(
       new Failure(64, message),
     );
     expect(server.requests).toEqual([]);
@@ -382,7 +380,7 @@ describe('refusals', () => {
       if (!held.available) throw new Failure(66, 'no credentials yet');
       return await pod.client();
     };
-    const pods = apiPods({ client, nodeName: 'node-1', clock: hurriedClock(100) });
+    const pods = apiPods({ client, nodeName: 'node-1', clock: scaledClock(100) });
     following = pods.watch((update) => told.push(shown(update)), end.signal);
     await until('66 no credentials yet');
     held.available = true;

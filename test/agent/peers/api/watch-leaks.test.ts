@@ -6,7 +6,7 @@ import { apiPods } from '#agent/peers/api/pod-informer.ts';
 import type { Clock } from '#agent/ports.ts';
 import { ApiServer } from '#test/fakes/api-server/api-server.ts';
 import { PodOfAgent } from '#test/fakes/api-server/pod-of-agent.ts';
-import { hurriedClock } from '#test/fakes/clocks/hurried-clock.ts';
+import { scaledClock } from '#test/fakes/clocks/scaled-clock.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
@@ -21,7 +21,7 @@ it('a watch that has ended leaves nothing on the heap while the agent continues'
     await server.stop();
     pod.remove();
   });
-  const hurried = hurriedClock(50);
+  const hurried = scaledClock(50);
   const signals: WeakRef<AbortSignal>[] = [];
   const clock: Clock = {
     ...hurried,

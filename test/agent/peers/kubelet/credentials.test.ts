@@ -93,7 +93,7 @@ describe('credentials that are none', () => {
     );
   });
 
-  it('66: the files of a client certificate', () => {
+  it('exit status 66: the files of a client certificate', () => {
     const path = scene.path('nowhere');
     const missing = (setting: string): Failure =>
       new Failure(66, `kubelet.${setting}: ${path}: there is no such file; check the path`);
@@ -113,7 +113,7 @@ describe('credentials that are none', () => {
     );
   });
 
-  it('77: the files are unreadable', () => {
+  it('exit status 77: the files are unreadable', () => {
     const failed = { kind: 'failed', code: 'EACCES' } as const;
     const files = { ...scene.files, tree: { ...HOST_PATHS, readFile: () => failed } };
     const path = files.serviceAccountToken;
@@ -126,13 +126,13 @@ describe('credentials that are none', () => {
     ['is empty, as it is for a moment while it is replaced', ''],
     ['holds several words', 'secret one\nsecret two'],
     ['holds what no header can', 'secr\u00e9t'],
-  ])('65: the file of a token %s', (_, text) => {
+  ])('exit status 65: the file of a token %s', (_, text) => {
     const tokenFile = scene.write('odd-token', text);
     const message = `${tokenFile} does not contain a valid bearer token; set kubelet.tokenFile to a file that contains only the token`;
     expect(() => read({ caFile: ca(), tokenFile })).toThrow(new Failure(65, message));
   });
 
-  it('65: a CA file without a certificate, or with one that is damaged', () => {
+  it('exit status 65: a CA file without a certificate, or with one that is damaged', () => {
     const key = scene.write('key.pem', scene.serving.key);
     expect(() => read({ caFile: key })).toThrow(
       new Failure(65, `${key} contains no PEM certificate; set kubelet.caFile to a file that does`),
@@ -152,7 +152,7 @@ describe('credentials that are none', () => {
     );
   });
 
-  it('65: a key of another certificate', async () => {
+  it('exit status 65: a key of another certificate', async () => {
     const pair = scene.authority.issue({ commonName: 'nodeqos', use: 'client' });
     const certificate = scene.write('one.pem', pair.certificate);
     const key = scene.write('other.key', scene.serving.key);
@@ -163,7 +163,7 @@ describe('credentials that are none', () => {
     ]);
   });
 
-  it('66: no CA is configured', () => {
+  it('exit status 66: no CA is configured', () => {
     const { serviceAccountCa, ownCertificate } = scene.files;
     const why = (address: string, files: string): Failure =>
       new Failure(
@@ -174,7 +174,7 @@ describe('credentials that are none', () => {
     expect(() => read({}, ELSEWHERE)).toThrow(why(ELSEWHERE.text, `no file ${serviceAccountCa}`));
   });
 
-  it('66: those who would say it say nothing', () => {
+  it('exit status 66: those who would say it say nothing', () => {
     const files = { ...usualFiles(), ownCertificate: '/nowhere' };
     scene.write('usual/account/ca.crt', '# nothing yet\n');
     expect(() => read({}, ELSEWHERE, files)).toThrow(

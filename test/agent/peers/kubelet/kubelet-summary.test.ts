@@ -52,7 +52,7 @@ describe('one answer', () => {
     });
   });
 
-  it('65: is no JSON', async () => {
+  it('exit status 65: is no JSON', async () => {
     const kubelet = new TellingKubelet();
     kubelet.answer = 'node: {}';
     expect(await refusalOf(kubeletSummaryText(kubelet, never()))).toEqual([

@@ -137,7 +137,7 @@ describe('a kubelet whose certificate is not trusted', () => {
     `the kubelet at ${url} has a certificate that is not signed by the CA in ${caFile}; set kubelet.caFile to the cluster's CA, or to the node's /var/lib/kubelet/pki/kubelet.crt if the certificate is self-signed`,
   ];
 
-  it('77: it comes from another authority, whatever the environment says of checking', async () => {
+  it('exit status 77: it comes from another authority, whatever the environment says of checking', async () => {
     const server = await kubelet();
     const caFile = scene.write('others.crt', new CertificateAuthority('others').certificate);
     const before = process.env['NODE_TLS_REJECT_UNAUTHORIZED'];
@@ -152,7 +152,7 @@ describe('a kubelet whose certificate is not trusted', () => {
     expect(server.asked).toEqual([]);
   });
 
-  it('77: it is self-signed, and another CA is trusted', async () => {
+  it('exit status 77: it is self-signed, and another CA is trusted', async () => {
     const own = new CertificateAuthority('shelf-1');
     const server = await kubelet({ serving: own });
     const refusal = await refusalOf(scene.client(server.url).get('/pods', never()));
@@ -160,7 +160,7 @@ describe('a kubelet whose certificate is not trusted', () => {
     expect(server.asked).toEqual([]);
   });
 
-  it('77: another one is trusted from now on, and what the kept connection was checked by counts no more', async () => {
+  it('exit status 77: another one is trusted from now on, and what the kept connection was checked by counts no more', async () => {
     const server = await kubelet();
     const caFile = scene.write('changing.crt', scene.authority.certificate);
     const client = scene.client(server.url, { caFile });
@@ -170,7 +170,7 @@ describe('a kubelet whose certificate is not trusted', () => {
     expect(server.asked).toHaveLength(1);
   });
 
-  it('77: its time is over', async () => {
+  it('exit status 77: its time is over', async () => {
     const serving = expiredCertificate(scene.serving, scene.authority);
     const server = await kubelet({ serving });
     expect(await refusalOf(scene.client(server.url).get('/pods', never()))).toEqual([
@@ -180,7 +180,7 @@ describe('a kubelet whose certificate is not trusted', () => {
     expect(server.asked).toEqual([]);
   });
 
-  it('77: it bears other names', async () => {
+  it('exit status 77: it bears other names', async () => {
     const names = ['DNS:shelf-2', 'DNS:shelf-2.example', 'IP:10.0.0.7'];
     const serving = scene.authority.issue({ commonName: 'shelf-2', use: 'server', names });
     const server = await kubelet({ serving });
@@ -195,7 +195,7 @@ describe('a kubelet whose certificate is not trusted', () => {
     expect(server.asked).toHaveLength(1);
   });
 
-  it('77: what it bears as names is not repeated where it is none', async () => {
+  it('exit status 77: what it bears as names is not repeated where it is none', async () => {
     const names = ['URI:https://evil.example/\u202e', 'email:root@evil.example'];
     const serving = scene.authority.issue({ commonName: 'odd', use: 'server', names });
     const server = await kubelet({ serving });
@@ -207,7 +207,7 @@ describe('a kubelet whose certificate is not trusted', () => {
 });
 
 describe('a kubelet that requires a client certificate', () => {
-  it('77: none is named', async () => {
+  it('exit status 77: none is named', async () => {
     const clientCa = scene.authority.certificate;
     const server = await kubelet({ serving: scene.serving, clientCa, requiresClient: true });
     expect(await refusalOf(scene.client(server.url).get('/pods', never()))).toEqual([

@@ -8,7 +8,7 @@ import { LimitCache } from '#agent/run/memory-qos/limit-cache.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { readDifferences } from '#cgroup/plan/diff.ts';
-import { want } from '#test/fakes/memory-qos/harness.ts';
+import { want } from '#test/fakes/memory-qos/reconciler-harness.ts';
 
 const CGROUPS = Array.from({ length: 16 }, (_, at) => `kubepods/pod${at}`);
 const DESIRED = CGROUPS.map(

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import { MemoryQosHarness, PODS, UNTOUCHED, want } from '#test/fakes/memory-qos/harness.ts';
+import { MemoryQosHarness, PODS, UNTOUCHED, want } from '#test/fakes/memory-qos/reconciler-harness.ts';
 
 const bounded = (cgroup: string, bytes: bigint): DesiredValue => ({
   ...want(cgroup, 'memory.min', bytes),

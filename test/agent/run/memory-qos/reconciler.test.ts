@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { AgentEvent } from '#agent/model/agent-event.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';
-import { MemoryQosHarness, PODS, UNTOUCHED, want } from '#test/fakes/memory-qos/harness.ts';
+import { MemoryQosHarness, PODS, UNTOUCHED, want } from '#test/fakes/memory-qos/reconciler-harness.ts';
 
 let scene = new MemoryQosHarness();
 beforeEach(() => {

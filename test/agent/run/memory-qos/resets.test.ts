@@ -1,7 +1,7 @@
 import { EventEmitter, once } from 'node:events';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { type AgentEvent, isRoutine } from '#agent/model/agent-event.ts';
-import { MemoryQosHarness, PODS, UNTOUCHED, want } from '#test/fakes/memory-qos/harness.ts';
+import { MemoryQosHarness, PODS, UNTOUCHED, want } from '#test/fakes/memory-qos/reconciler-harness.ts';
 
 const MINUTE = 60_000;
 const ROOT = 'kubepods.slice';

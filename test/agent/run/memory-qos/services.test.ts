@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryQosHarness, PODS, UNTOUCHED, want } from '#test/fakes/memory-qos/harness.ts';
+import { MemoryQosHarness, PODS, UNTOUCHED, want } from '#test/fakes/memory-qos/reconciler-harness.ts';
 
 const service = (bytes: bigint) => ({ ...want('daemons', 'memory.low', bytes), isService: true }) as const;
 const node = () => new MemoryQosHarness().with('daemons', 1n, UNTOUCHED).with('pods', 2n, UNTOUCHED);

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { AgentEvent } from '#agent/model/agent-event.ts';
-import { MemoryQosHarness, UNTOUCHED, want } from '#test/fakes/memory-qos/harness.ts';
+import { MemoryQosHarness, UNTOUCHED, want } from '#test/fakes/memory-qos/reconciler-harness.ts';
 
 let scene = new MemoryQosHarness();
 beforeEach(() => {

@@ -59,7 +59,7 @@ function rowsOf(order: readonly RankedPod[]): readonly (readonly unknown[])[] {
 }
 
 describe.skipIf(fixtures === undefined)('answers of real kubelets', () => {
-  it.each(['1.31', '1.34'])('report 13: %s ranks as the kubelet ranks', async (version) => {
+  it.each(['1.31', '1.34'])('%s ranks as the kubelet ranks', async (version) => {
     const { rows, text } = expectations(version);
     const ranking = (await answer(`${version}-kubelet`, 'rank', '--compat', 'kubelet')) as {
       readonly order: readonly RankedPod[];
@@ -90,7 +90,7 @@ describe.skipIf(fixtures === undefined)('answers of real kubelets', () => {
     }
     expect(seen.size).toBe(9);
   });
-  it('report 41: a node without the system container pods has no allocatable memory observed', async () => {
+  it('a node without the system container pods has no allocatable memory observed', async () => {
     const status = (await answer('1.9-minikube-2018', 'status')) as {
       readonly signals: readonly { readonly signal: string }[];
       readonly thresholds: readonly { readonly signal: string; readonly met: boolean }[];

@@ -161,7 +161,7 @@ describe('the table of a status', () => {
     statusTable({ columns: 100, status, host: undefined, hugepagesBytes: undefined, nowMs: 0, ...more })
       .split('\n')
       .slice(3);
-  it('report 20: names huge pages, and says that the numbers are far apart', () => {
+  it('names huge pages, and says that the numbers are far apart', () => {
     expect(lines(STATUS, { hugepagesBytes: 32n << 30n })).toEqual([
       'Conditions: none',
       'Memory available: 34Gi as the kubelet counts, 2Gi as the kernel does (MemAvailable)',

@@ -111,7 +111,7 @@ describe('apply', () => {
     expect(readdirSync(node.state)).toEqual(['journal.jsonl']);
   });
 
-  it('writes max and 0 where a limit no longer applies (field reports 9 and 36)', async () => {
+  it('writes max and 0 where a limit no longer applies', async () => {
     const before = node.cgroups();
     await run('apply');
     const kubelet = node.read('var/lib/kubelet/config.yaml');

@@ -10,7 +10,7 @@ import { type TestPod, testPod, tiers } from '#test/kernel/guest/pod.ts';
 import { makeParent } from '#test/kernel/guest/test-node.ts';
 import { compare, type MeasuredAgent } from '../compare.ts';
 import type { KernelRun } from '../real-kernel.ts';
-import { wanderer } from '../wander.ts';
+import { wanderer } from '../usage-random-walk.ts';
 
 const PODS = 30;
 const USUAL_BYTES = 16 * MIB;

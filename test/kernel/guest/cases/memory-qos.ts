@@ -144,8 +144,8 @@ interface PlanWithEffective {
   readonly effective: readonly { readonly cgroup: string; readonly min: number; readonly low: number }[];
 }
 
-/** E7, the kubelet's own layout: who uses how much of which request, and what is protected of it at the start. */
-const E7 = [
+/** Pods in the kubelet's layout: the request, usage and initial effective protection of each. */
+const PROTECTED_PODS = [
   { wish: { name: 'till', class: 'Guaranteed', request: '1Gi', limit: '1Gi' }, usage: 100, protects: 100 },
   { wish: { name: 'cart', class: 'Burstable', request: '256Mi' }, usage: 300, protects: 295 },
   { wish: { name: 'batch', class: 'BestEffort' }, usage: 900, protects: 885 },
@@ -177,15 +177,15 @@ async function protectedMib(node: TestNode, pods: readonly TestPod[]): Promise<r
  * is protected goes by what is used, so that it is looked at again when reclaim has found all it can.
  */
 async function planIsTrue(node: TestNode, notes: Notes): Promise<void> {
-  const pods = E7.map(({ wish }) => node.add(wish));
-  for (const [index, pod] of pods.entries()) await fillTo(pod.container, E7[index]?.usage ?? 0);
+  const pods = PROTECTED_PODS.map(({ wish }) => node.add(wish));
+  for (const [index, pod] of pods.entries()) await fillTo(pod.container, PROTECTED_PODS[index]?.usage ?? 0);
   await node.document('apply');
-  const table = E7.map(({ protects }) => protects);
+  const table = PROTECTED_PODS.map(({ protects }) => protects);
   near(await protectedMib(node, pods), table, 'protected at the start');
   await reclaimAll();
   const after = await protectedMib(node, pods);
   const left = pods.map(({ container }) => numberIn(container, 'memory.current') / MIB);
-  notes(`E7: left ${left.map((mib) => mib.toFixed(1)).join(', ')} MiB of ${table.join(', ')}`);
+  notes(`left ${left.map((mib) => mib.toFixed(1)).join(', ')} MiB of ${table.join(', ')}`);
   near(left, after, 'left, where plan protects');
   near([sum(left)], [sum(table)], 'left in all');
 }
@@ -242,7 +242,7 @@ export const MEMORY_QOS_CASES: readonly KernelCase[] = [
     run: () => onNode(usedCacheGivesWay),
   },
   {
-    name: 'E7 whole: what plan calls effective protection after apply is what reclaim of the whole machine leaves',
+    name: 'what plan calls effective protection after apply is what reclaim of the whole machine leaves',
     run: (notes) => onNode((node) => planIsTrue(node, notes)),
   },
 ];

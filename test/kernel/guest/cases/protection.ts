@@ -18,7 +18,7 @@ type Children = Readonly<Record<string, readonly [usageMib: number, valueMib: nu
 
 /** A tree of two levels in one of the two files, and what the rule gives, with the mount's option and without it. */
 interface Vector {
-  readonly id: string;
+  readonly name: string;
   readonly file: 'memory.min' | 'memory.low';
   readonly parentMib: number;
   readonly children: Children;
@@ -28,7 +28,7 @@ interface Vector {
 
 const VECTORS: readonly Vector[] = [
   {
-    id: 'E1: what nobody claims of the root flows to all by use',
+    name: 'what nobody claims of the root flows to all by use',
     file: 'memory.min',
     parentMib: 120,
     children: { g: [40, 40], burstable: [80, 0], besteffort: [80, 0] },
@@ -36,7 +36,7 @@ const VECTORS: readonly Vector[] = [
     plain: [40, 0, 0],
   },
   {
-    id: 'E2: a root that has as much low as its one claimant',
+    name: 'a root that has as much low as its one claimant',
     file: 'memory.low',
     parentMib: 80,
     children: { g: [40, 0], burstable: [80, 80], besteffort: [80, 0] },
@@ -44,7 +44,7 @@ const VECTORS: readonly Vector[] = [
     plain: [0, 80, 0],
   },
   {
-    id: 'E3: a root without low protects nobody below it',
+    name: 'a root without low protects nobody below it',
     file: 'memory.low',
     parentMib: 0,
     children: { burstable: [80, 80], besteffort: [80, 0] },
@@ -52,7 +52,7 @@ const VECTORS: readonly Vector[] = [
     plain: [0, 0],
   },
   {
-    id: 'E4: claims beyond what the parent has are cut in proportion to what is used of them',
+    name: 'claims beyond what the parent has are cut in proportion to what is used of them',
     file: 'memory.low',
     parentMib: 60,
     children: { a: [61, 60], b: [31, 60] },
@@ -60,7 +60,7 @@ const VECTORS: readonly Vector[] = [
     plain: [39, 20],
   },
   {
-    id: 'E5: a root that has as much min as its one claimant leaves nothing to others',
+    name: 'a root that has as much min as its one claimant leaves nothing to others',
     file: 'memory.min',
     parentMib: 40,
     children: { g: [40, 40], burstable: [80, 0], besteffort: [80, 0] },
@@ -68,7 +68,7 @@ const VECTORS: readonly Vector[] = [
     plain: [40, 0, 0],
   },
   {
-    id: 'E6: one that is alone with what nobody claims has all of it',
+    name: 'one that is alone with what nobody claims has all of it',
     file: 'memory.min',
     parentMib: 120,
     children: { g: [40, 40], burstable: [79, 0], besteffort: [0, 0] },
@@ -76,7 +76,7 @@ const VECTORS: readonly Vector[] = [
     plain: [40, 0, 0],
   },
   {
-    id: 'E7, at half its size: an idle Guaranteed pod leaves its protection to BestEffort',
+    name: 'an idle Guaranteed pod leaves its protection to BestEffort',
     file: 'memory.min',
     parentMib: 640,
     children: { g: [50, 512], burstable: [150, 0], besteffort: [450, 0] },
@@ -181,7 +181,7 @@ async function tried(vector: Vector, recursive: boolean, notes: Notes): Promise<
     near(standing(vector, recursive).computed, wanted, 'nodeqos computes');
     const { usage, computed: protection } = afterReclaim(vector, recursive);
     const shown = usage.map((mib) => mib.toFixed(1)).join(', ');
-    notes(`${vector.id.slice(0, 2)} ${recursive ? 'recursive' : 'plain'}: left ${shown}`);
+    notes(`${recursive ? 'recursive' : 'plain'}: left ${shown}`);
     // Nobody keeps more than it had.
     const had = Object.values(vector.children).map(([mib]) => mib);
     const kept = (values: readonly number[]): number[] =>
@@ -197,7 +197,7 @@ async function tried(vector: Vector, recursive: boolean, notes: Notes): Promise<
 }
 
 export const PROTECTION_CASES: readonly KernelCase[] = VECTORS.map((vector) => ({
-  name: `the effective protection that is computed is what the kernel leaves, ${vector.id}`,
+  name: `the effective protection that is computed is what the kernel leaves, ${vector.name}`,
   run: async (notes) => {
     await tried(vector, true, notes);
     await tried(vector, false, notes);

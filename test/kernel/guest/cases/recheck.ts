@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { withGate } from '../gate.ts';
+import { withGate } from '../fanotify-gate.ts';
 import { counter, MOUNT, sleep, until } from '../machine.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { availableMib, populated, Shortage, WATCH_MS } from '../shortage.ts';
@@ -135,11 +135,11 @@ type Test = (node: TestNode, notes: Notes) => Promise<void>;
 const CASES: readonly (readonly [name: string, test: Test])[] = [
   ['memory that is there again at the second look, right before the eviction, saves the pod', calledOff],
   [
-    'promise 4: a pod whose cgroup is made anew after it was chosen and before it is held is not touched',
+    'guarantee 4: a pod whose cgroup is made anew after it was chosen and before it is held is not touched',
     remadeBeforeHeld,
   ],
   [
-    'promise 4: a process that gets a PID between the look at it and the signal is not signalled',
+    'guarantee 4: a process that gets a PID between the look at it and the signal is not signalled',
     pidIsReused,
   ],
   ['a process that gets the PID of one that has ended during the grace is not signalled', pidIsReusedInGrace],

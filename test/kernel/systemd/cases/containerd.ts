@@ -5,7 +5,7 @@ import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
 import { populated, Shortage } from '#test/kernel/guest/shortage.ts';
 import { systemctl } from '../commands.ts';
 import { type ContainerNode, onContainerd } from '../container-node.ts';
-import { held, ONE_LOOK_MS, takenBack } from '../taken-back.ts';
+import { held, ONE_LOOK_MS, takenBack } from '../systemd-resets.ts';
 import { unitOf } from '../unit-node.ts';
 
 const LIMIT_MIB = 64;

@@ -5,7 +5,7 @@ import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
 import { populated, Shortage } from '#test/kernel/guest/shortage.ts';
 import { systemctl } from '../commands.ts';
 import { type CriNode, onCri, shimsOf } from '../cri-node.ts';
-import { takenBack } from '../taken-back.ts';
+import { takenBack } from '../systemd-resets.ts';
 
 const LIMIT_MIB = 64;
 const RAISED_MIB = 96;

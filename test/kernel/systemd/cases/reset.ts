@@ -3,7 +3,7 @@ import { readCgroup, sleep, until } from '#test/kernel/guest/machine.ts';
 import type { TestPod } from '#test/kernel/guest/pod.ts';
 import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
 import { systemctl } from '../commands.ts';
-import { held, ONE_LOOK_MS, placeOf, takenBack, WATCH_MS } from '../taken-back.ts';
+import { held, ONE_LOOK_MS, placeOf, takenBack, WATCH_MS } from '../systemd-resets.ts';
 import { onUnits, type UnitNode, unitOf } from '../unit-node.ts';
 
 async function cart(node: UnitNode): Promise<TestPod> {

@@ -6,7 +6,7 @@ import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
 import type { AuditRecord } from '#test/kernel/guest/running-agent.ts';
 import { run, succeed, systemctl } from '../commands.ts';
 import { onService, type Service } from '../service.ts';
-import { placeOf, WATCH_MS } from '../taken-back.ts';
+import { placeOf, WATCH_MS } from '../systemd-resets.ts';
 import { onUnits, startPod, startTiers, stopTiers, type UnitNode, unitOf } from '../unit-node.ts';
 
 /** What a case looks at in the document of `apply`. */

@@ -5,14 +5,14 @@ const LOW = -1;
 const HIGH = 1000;
 
 describe('memory ranking', () => {
-  it('V29: a pod over its request ranks before one of lower priority within it', () => {
+  it('a pod over its request ranks before one of lower priority within it', () => {
     const pods = [
       memoryPod('below', 199, { memory: '200Mi', priority: -1 }),
       memoryPod('exceeds', 101, { memory: '100Mi', priority: 1 }),
     ];
     expect(namesOf(rankOf(pods, 'memory.available'))).toEqual(['exceeds', 'below']);
   });
-  it('V30: equal priorities rank by usage less request', () => {
+  it('equal priorities rank by usage less request', () => {
     const pods = [
       memoryPod('p1', 500),
       memoryPod('p2', 300),
@@ -26,7 +26,7 @@ describe('memory ranking', () => {
       [700n, 500n, 300n, 200n, -224n, -824n].map((mebibytes) => mebibytes * MI),
     );
   });
-  it('V31: excess, then priority, then amount', () => {
+  it('excess, then priority, then amount', () => {
     const pods = [
       memoryPod('p8', 200, { memory: '1Gi', priority: HIGH }),
       memoryPod('p7', 800, { memory: '1Gi', priority: HIGH }),
@@ -41,7 +41,7 @@ describe('memory ranking', () => {
     expect(namesOf(rankOf(pods, 'memory.available'))).toEqual(order);
     expect(namesOf(rankOf(pods, 'memory.available', { compat: 'kubelet' }))).toEqual(order);
   });
-  it('V32, report 12: classes do not count', () => {
+  it('classes do not count', () => {
     const pods = [
       memoryPod('guaranteed-low', 900, { memory: '1Gi', priority: LOW }),
       memoryPod('burstable-within', 50, { memory: '100Mi', priority: 0 }),
@@ -57,7 +57,7 @@ describe('memory ranking', () => {
       'burstable-within',
     ]);
   });
-  it('V33: usage that equals the request does not exceed it, whatever the priority', () => {
+  it('usage that equals the request does not exceed it, whatever the priority', () => {
     const pods = [
       memoryPod('equal', 100, { memory: '100Mi', priority: -5 }),
       memoryPod('over', 101, { memory: '100Mi', priority: 1000 }),
@@ -69,11 +69,11 @@ describe('memory ranking', () => {
       ['equal', false],
     ]);
   });
-  it('V34, report 13: a pod without statistics ranks first, even with a high priority', () => {
+  it('a pod without statistics ranks first, even with a high priority', () => {
     const pods = [memoryPod('besteffort', 4096), used('missing', { priority: 1_000_000 })];
     expect(namesOf(rankOf(pods, 'memory.available'))).toEqual(['missing', 'besteffort']);
   });
-  it('V35: several without statistics rank by priority', () => {
+  it('several without statistics rank by priority', () => {
     const pods = [
       used('missing-5', { priority: 5 }),
       memoryPod('besteffort', 100),
@@ -81,7 +81,7 @@ describe('memory ranking', () => {
     ];
     expect(namesOf(rankOf(pods, 'memory.available'))).toEqual(['missing-1', 'missing-5', 'besteffort']);
   });
-  it('V36: where no pod exceeds, the least below its request ranks first', () => {
+  it('where no pod exceeds, the least below its request ranks first', () => {
     const pods = [
       memoryPod('guaranteed', 900, { memory: '1Gi' }),
       memoryPod('burstable', 99, { memory: '100Mi' }),

@@ -22,7 +22,7 @@ const inodes = (name: string, count: bigint, parts: RankedParts = {}): UsedPod =
   used(name, { ...parts, usage: { rootfsInodes: count } });
 
 describe('disk ranking', () => {
-  it('V37: uses layer, logs and volumes less the request', () => {
+  it('uses layer, logs and volumes less the request', () => {
     const pods = [
       used('p1', { usage: storage(100, 100, 100) }),
       used('p2', { usage: storage(50, 25, 25) }),
@@ -109,11 +109,11 @@ describe('what is measured', () => {
 });
 
 describe('inode ranking', () => {
-  it('V38: the most inodes rank first', () => {
+  it('the most inodes rank first', () => {
     const pods = [inodes('low', 200_000n), inodes('medium', 300_000n), inodes('high', 400_000n)];
     expect(namesOf(rankOf(pods, 'nodefs.inodesFree'))).toEqual(['high', 'medium', 'low']);
   });
-  it('V39: the lower priority ranks first', () => {
+  it('the lower priority ranks first', () => {
     const pods = [
       inodes('high-150', 150_000n, { priority: 1000 }),
       inodes('high-350', 350_000n, { priority: 1000 }),
@@ -129,7 +129,7 @@ describe('inode ranking', () => {
       ]);
     }
   });
-  it('V40: the kubelet takes a request of bytes from inodes, nodeqos does not', () => {
+  it('the kubelet takes a request of bytes from inodes, nodeqos does not', () => {
     const pods = [inodes('hog', 5_000_000n, { storage: '1Gi' }), inodes('small', 10n)];
     const own = rankOf(pods, 'nodefs.inodesFree');
     expect(own.map(({ name, request, overRequest, why }) => [name, request, overRequest, why])).toEqual([
@@ -157,7 +157,7 @@ describe('inode ranking', () => {
 describe('process ranking', () => {
   const processes = (name: string, count: bigint, priority: number): UsedPod =>
     used(name, { priority, usage: { processCount: count } });
-  it('V41: priority, then the number of processes', () => {
+  it('priority, then the number of processes', () => {
     const pods = [
       processes('high-900', 900n, 1000),
       processes('default-100', 100n, 0),

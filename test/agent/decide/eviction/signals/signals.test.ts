@@ -11,14 +11,14 @@ import { workingSetBytes } from '#cgroup/tree/parse.ts';
 const DISK: FilesystemStats = { capacityBytes: 1000n, availableBytes: 400n, inodes: 50n, inodesFree: 20n };
 
 describe('working set', () => {
-  it('V81: is 0 where inactive_file is above usage', () => {
+  it('is 0 where inactive_file is above usage', () => {
     expect(workingSetBytes(100n << 20n, 120n << 20n)).toBe(0n);
   });
   it('is 0 where both are equal, and 1 byte just above', () => {
     expect(workingSetBytes(5n, 5n)).toBe(0n);
     expect(workingSetBytes(6n, 5n)).toBe(1n);
   });
-  it('V82: the usage of the root is anon + file', () => {
+  it('the usage of the root is anon + file', () => {
     expect(rootUsageBytes(790425600n, 6502666240n)).toBe(7293091840n);
   });
 });
@@ -28,7 +28,7 @@ describe('memory.available', () => {
     memTotalBytes: 8000n,
     root: { anonBytes: 1000n, fileBytes: 3000n, inactiveFileBytes: 2500n },
   };
-  it('reports 18, 19: is MemTotal - (anon + file - inactive_file) of the root', () => {
+  it('is MemTotal - (anon + file - inactive_file) of the root', () => {
     expect([...signalReadings(counters)]).toEqual([
       [
         'memory.available',
@@ -91,7 +91,7 @@ describe('allocatableMemory.available', () => {
 
 describe('pid.available', () => {
   const available = (counters: NodeCounters) => signalReadings(counters).get('pid.available');
-  it('V22: is the limit less the tasks', () => {
+  it('is the limit less the tasks', () => {
     expect(available({ pidMax: 255816n, tasks: 1000n })).toEqual({
       available: 254816n,
       capacity: 255816n,

@@ -79,7 +79,7 @@ eviction:
       compat,
     });
   });
-  it('V53, V54: copies on containerfs are not listed, whatever the layout', () => {
+  it('copies on containerfs are not listed, whatever the layout', () => {
     const stated = `evictionHard: {nodefs.available: 100Mi, imagefs.available: 150Mi, containerfs.available: 1Gi}
 evictionSoft: {nodefs.available: 200Mi}
 evictionSoftGracePeriod: {nodefs.available: 1m}
@@ -91,7 +91,7 @@ evictionMinimumReclaim: {nodefs.available: 1Gi}
       'nodefs.available soft 200Mi',
     ]);
   });
-  it('V84: a soft threshold with a grace of 0s is hard: it has a copy, and a pod is evicted within a second', () => {
+  it('a soft threshold with a grace of 0s is hard: it has a copy, and a pod is evicted within a second', () => {
     const stated = `evictionHard: {}
 evictionSoft: {memory.available: 200Mi}
 evictionSoftGracePeriod: {memory.available: 0s}

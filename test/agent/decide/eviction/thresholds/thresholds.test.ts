@@ -35,17 +35,17 @@ describe('thresholds met at one tick', () => {
   const oneGi = threshold('memory.available', amount(GI), { minReclaim: amount(500n * MI) });
   const fifth = threshold('memory.available', share(20), { minReclaim: share(5) });
   it.each<[string, Threshold, Readings, boolean, boolean]>([
-    ['V15: 500Mi of 1Gi', oneGi, memory(500n * MI), false, true],
-    ['V15: 2Gi of 1Gi', oneGi, memory(2n * GI), false, false],
-    ['V16: 1.05Gi with the minimum reclaim', oneGi, memory(1075n * MI), true, true],
-    ['V16: 1.05Gi without it', oneGi, memory(1075n * MI), false, false],
-    ['V16: 2Gi with the minimum reclaim', oneGi, memory(2n * GI), true, false],
+    ['500Mi of 1Gi', oneGi, memory(500n * MI), false, true],
+    ['2Gi of 1Gi', oneGi, memory(2n * GI), false, false],
+    ['1.05Gi with the minimum reclaim', oneGi, memory(1075n * MI), true, true],
+    ['1.05Gi without it', oneGi, memory(1075n * MI), false, false],
+    ['2Gi with the minimum reclaim', oneGi, memory(2n * GI), true, false],
     ['exactly threshold + minimum reclaim', oneGi, memory(1524n * MI), true, false],
     ['one byte below threshold + minimum reclaim', oneGi, memory(1524n * MI - 1n), true, true],
-    ['V17: exactly 100Mi', threshold('memory.available', amount(100n * MI)), memory(100n * MI), false, false],
+    ['exactly 100Mi', threshold('memory.available', amount(100n * MI)), memory(100n * MI), false, false],
     ['one byte below', threshold('memory.available', amount(100n * MI)), memory(100n * MI - 1n), false, true],
-    ['V18: 225Mi of 1000Mi with 20% and 5%', fifth, memory(225n * MI, 1000n * MI), true, true],
-    ['V18: 300Mi of 1000Mi with 20% and 5%', fifth, memory(300n * MI, 1000n * MI), true, false],
+    ['225Mi of 1000Mi with 20% and 5%', fifth, memory(225n * MI, 1000n * MI), true, true],
+    ['300Mi of 1000Mi with 20% and 5%', fifth, memory(300n * MI, 1000n * MI), true, false],
     [
       'no minimum reclaim, though it is asked for',
       threshold('memory.available', amount(5n)),
@@ -71,7 +71,7 @@ describe('thresholds met at one tick', () => {
     expect([isMet(oneGi, seen), isMet(oneGi, seen, true)]).toEqual([false, true]);
     expect(thresholdsMet([oneGi], memory(1075n * MI))).toEqual([]);
   });
-  it('V19: of memory at 10% and disk at 40% only memory is met', () => {
+  it('of memory at 10% and disk at 40% only memory is met', () => {
     const low = threshold('memory.available', share(20));
     const disk = threshold('nodefs.available', share(30));
     const seen = readings([
@@ -88,7 +88,7 @@ describe('thresholds met at one tick', () => {
     ['10% of 16Gi', 10, 16n * GI, 1717986944n],
     ['20% of 1000Mi', 20, 1000n * MI, 209715203n],
     ['5% of 1048576', 5, 1048576n, 52428n],
-  ])('V20: %s', (_what, percent, capacity, quantity) => {
+  ])('%s', (_what, percent, capacity, quantity) => {
     expect(amountIn(share(percent), capacity)).toBe(quantity);
     const one = threshold('memory.available', share(percent));
     expect(thresholdsMet([one], memory(quantity, capacity))).toEqual([]);

@@ -4,13 +4,13 @@ import { groupVerdict } from '#agent/tools/whatif/rules/group/attempt.ts';
 describe('what a cycle comes to for a group', () => {
   it.each([
     [
-      'vF1: while enough children are still to be tried it waits, whatever one cannot be helped',
+      'while enough children are still to be tried it waits, whatever one cannot be helped',
       [2, 0, 2, 0],
       'wait',
     ],
-    ['vF2: where nothing could help enough children there is no preemption', [2, 1, 0, 0], 'unresolvable'],
-    ['vF3: where the end of others might help enough of them there is', [2, 0, 1, 1], 'unschedulable'],
-    ['vF4: enough are scheduled', [2, 2, 0, 0], 'success'],
+    ['where nothing could help enough children there is no preemption', [2, 1, 0, 0], 'unresolvable'],
+    ['where the end of others might help enough of them there is', [2, 0, 1, 1], 'unschedulable'],
+    ['enough are scheduled', [2, 2, 0, 0], 'success'],
     ['more than enough are scheduled', [2, 3, 1, 1], 'success'],
     ['one is scheduled and one still to be tried', [2, 1, 1, 0], 'wait'],
     ['one is scheduled and one might be helped', [2, 1, 0, 1], 'unschedulable'],

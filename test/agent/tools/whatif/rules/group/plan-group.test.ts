@@ -25,7 +25,7 @@ const APP = { app: 'a' };
 describe('the victims of a group', () => {
   const three = [roomy('n1', 1), roomy('n2', 1), roomy('n3', 1)];
 
-  it('vW1: of equal priority a pod without a group is preempted before pods of groups', () => {
+  it('of equal priority a pod without a group is preempted before pods of groups', () => {
     const plan = groupPlanFor(
       snapshotOf(
         ...job(1, 'high'),
@@ -47,7 +47,7 @@ describe('the victims of a group', () => {
     );
   });
 
-  it('vW2: of two pods of a group disrupted pod by pod the younger one is preempted', () => {
+  it('of two pods of a group disrupted pod by pod the younger one is preempted', () => {
     expect(
       victims(
         ...job(1, 'high'),
@@ -60,7 +60,7 @@ describe('the victims of a group', () => {
     ).toEqual(['p1']);
   });
 
-  it('vW3: as many pods are preempted as the group has members, those of the lowest priority', () => {
+  it('as many pods are preempted as the group has members, those of the lowest priority', () => {
     expect(
       [
         ...victims(
@@ -80,7 +80,7 @@ describe('the victims of a group', () => {
     ).toEqual(['p1', 'p2', 'p3']);
   });
 
-  it('vW4: a pod whose end would break a budget is spared before one without a budget', () => {
+  it('a pod whose end would break a budget is spared before one without a budget', () => {
     expect(
       victims(
         ...job(1, 'high'),
@@ -92,7 +92,7 @@ describe('the victims of a group', () => {
     ).toEqual(['victim-no-pdb']);
   });
 
-  it('vW8: a group disrupted as a whole is spared for its budget before pods of higher priority', () => {
+  it('a group disrupted as a whole is spared for its budget before pods of higher priority', () => {
     const plan = groupPlanFor(
       snapshotOf(
         ...job(2, 'mid'),
@@ -128,14 +128,9 @@ describe('the victims of a group', () => {
   ];
 
   it.each([
-    ['vW12: where a single pod is enough, a group that goes whole stays', 2, ALL, ['b1']],
-    [
-      'vW13: where it is not, the group goes on every node, also where no member goes',
-      4,
-      ALL,
-      ['a1', 'a2', 'b1'],
-    ],
-    ['vW14: of a group that goes one by one only the pod that is in the way goes', 4, SINGLE, ['a1', 'b1']],
+    ['where a single pod is enough, a group that goes whole stays', 2, ALL, ['b1']],
+    ['where it is not, the group goes on every node, also where no member goes', 4, ALL, ['a1', 'a2', 'b1']],
+    ['of a group that goes one by one only the pod that is in the way goes', 4, SINGLE, ['a1', 'b1']],
   ])('%s', (_, cpu, mode, expected) => {
     expect(victims(...job(1, 'mid', { cpu }), ...two(mode))).toEqual(expected);
   });
@@ -186,7 +181,7 @@ describe('the victims of a group', () => {
     ]);
   });
 
-  it('vW15: of two groups disrupted as a whole the smaller one is preempted, though it is older', () => {
+  it('of two groups disrupted as a whole the smaller one is preempted, though it is older', () => {
     const big = ['b1', 'b2', 'b3'].map((name) =>
       counted(name, { node: 'n1', group: 'pgBig', startedAt: 500 }),
     );
@@ -211,7 +206,7 @@ describe('the victims of a group', () => {
     ),
   ];
 
-  it('vW16: a PodGroup is preempted before a CompositePodGroup, whatever their sizes and ages', () => {
+  it('a PodGroup is preempted before a CompositePodGroup, whatever their sizes and ages', () => {
     expect(
       victims(
         ...job(1, 'mid'),
@@ -223,7 +218,7 @@ describe('the victims of a group', () => {
     ).toEqual(['g1', 'g2', 'g3']);
   });
 
-  it('vW17: priority comes before the kind of a unit', () => {
+  it('priority comes before the kind of a unit', () => {
     expect(
       victims(
         ...job(1, 'mid', { cpu: 3 }),
@@ -234,7 +229,7 @@ describe('the victims of a group', () => {
     ).toEqual(['c1', 'c2', 'c3']);
   });
 
-  it('vW18: where all that runs is of equal priority there are no victims', () => {
+  it('where all that runs is of equal priority there are no victims', () => {
     const plan = groupPlanFor(
       snapshotOf(
         ...job(1, 10),
@@ -251,7 +246,7 @@ describe('the victims of a group', () => {
     ]);
   });
 
-  it('vW19: on a node that the group does not need the pod stays', () => {
+  it('on a node that the group does not need the pod stays', () => {
     const plan = groupPlanFor(
       snapshotOf(
         ...job(2, 'high'),
@@ -289,7 +284,7 @@ describe('the victims of a group', () => {
 describe('who may preempt as a group', () => {
   const full = [roomy('n1', 1), counted('p1', { node: 'n1' })];
 
-  it('vW5: a group with the policy Never does not', () => {
+  it('a group with the policy Never does not', () => {
     const plan = groupPlanFor(
       snapshotOf(...job(1, 'high', { spec: { preemptionPolicy: 'Never' } }), ...full),
     );
@@ -305,7 +300,7 @@ describe('who may preempt as a group', () => {
     pod: { spec: { preemptionPolicy: 'Never' } },
   });
 
-  it('vW6: the policy of the group counts, not that of its pods, and a warning says so', () => {
+  it('the policy of the group counts, not that of its pods, and a warning says so', () => {
     const plan = groupPlanFor(snapshotOf(...neverPod, ...full));
     expect(namesOf(plan.victims)).toEqual(['p1']);
     expect(plan.warnings.map(({ code, message }) => [code, message])).toEqual([
@@ -338,7 +333,7 @@ describe('who may preempt as a group', () => {
   const lower = podGroupNamed('lower', { priority: 0 });
   const higher = podGroupNamed('higher', { priority: 1000 });
 
-  it('vW7: not while a pod that was preempted is still ending on the nominated node of a member', () => {
+  it('not while a pod that was preempted is still ending on the nominated node of a member', () => {
     const plan = groupPlanFor(snapshotOf(...job(1, 'high', nominated), roomy('n1', 1), ending('n1')));
     expect([plan.outcome, plan.reason]).toEqual([
       'not-eligible',
@@ -351,7 +346,7 @@ describe('who may preempt as a group', () => {
     expect(namesOf(groupPlanFor(snapshot, { release: '1.36' }).victims)).toEqual(['ending']);
   });
 
-  it('vW9: on a node that is not nominated such a pod does not make the group wait', () => {
+  it('on a node that is not nominated such a pod does not make the group wait', () => {
     const plan = groupPlanFor(
       snapshotOf(
         ...job(1, 'high', nominated),
@@ -364,7 +359,7 @@ describe('who may preempt as a group', () => {
     expect([plan.outcome, namesOf(plan.victims)]).toEqual(['planned', ['p1']]);
   });
 
-  it('vW10: it makes the group wait by the priority of its own group, also where its own is higher', () => {
+  it('it makes the group wait by the priority of its own group, also where its own is higher', () => {
     const snapshot = snapshotOf(
       ...job(1, 'high', nominated),
       roomy('n1', 1),
@@ -374,7 +369,7 @@ describe('who may preempt as a group', () => {
     expect(groupPlanFor(snapshot).outcome).toBe('not-eligible');
   });
 
-  it('vW11: nor does it where its group is of higher priority, though the pod itself is not', () => {
+  it('nor does it where its group is of higher priority, though the pod itself is not', () => {
     const snapshot = snapshotOf(
       ...job(1, 'mid', nominated),
       roomy('n1', 2),
@@ -386,7 +381,7 @@ describe('who may preempt as a group', () => {
     expect([plan.outcome, namesOf(plan.victims)]).toEqual(['planned', ['p1']]);
   });
 
-  it('vF5: a group with fewer pods than its minimum is not tried', () => {
+  it('a group with fewer pods than its minimum is not tried', () => {
     const plan = groupPlanFor(
       snapshotOf(...job(4, 'high', { spec: { schedulingPolicy: { gang: { minCount: 5 } } } }), ...full),
     );

@@ -235,13 +235,13 @@ describe('a pod that meets a group', () => {
     member('a2', 'job', { priority: 'mid', requests: 'L', node: 'n2', startedAt: 2 }),
   );
 
-  it('vW20: in 1.36 it drives away the one pod that is in its way', () => {
+  it('in 1.36 it drives away the one pod that is in its way', () => {
     expect(planFor(cluster, '1.36').victims).toMatchObject([
       { namespace: 'default', name: 'a1', node: 'n1', priority: 100, violatesPdb: false },
     ]);
   });
 
-  it('vW21: in 1.37 the whole group is preempted, on every node', () => {
+  it('in 1.37 the whole group is preempted, on every node', () => {
     const plan = planFor(cluster, '1.37');
     expect(plan.victims).toMatchObject([
       { namespace: 'default', name: 'a1', node: 'n1', priority: 100, violatesPdb: false },

@@ -2,9 +2,9 @@ import type { EvictionOrder, PendingEviction } from '#agent/model/eviction.ts';
 import type { EvictionTarget } from '#agent/ports.ts';
 import type { EvictionRules } from '#agent/run/eviction/rules.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
+import type { EvictionLedger, Recorded } from './eviction-ledger.ts';
 import { cutsGrace, isFinished, nameOf, whyNot } from './pod-rules.ts';
 import { graceLeftMs, isOver } from './reference-rules.ts';
-import type { Recorded, Witness } from './witness.ts';
 
 /** The moment at which an evictor is called. */
 export interface Call {
@@ -15,27 +15,27 @@ export interface Call {
 }
 
 /** What is wrong with an eviction that begins, one sentence each. */
-export function faultsOfBeginning(call: Call, witness: Witness): readonly string[] {
+export function evictionStartViolations(call: Call, ledger: EvictionLedger): readonly string[] {
   const { target, seen, nowMs } = call;
   const name = nameOf(target.pod);
-  const order = witness.recorded.get(name)?.order;
+  const order = ledger.recorded.get(name)?.order;
   const isOnRecord = order?.pod === target.pod;
   const mayCut = order?.cause.kind === 'threshold' && cutsGrace(order.cause.threshold, call.rules.policy);
-  const earlier = witness.isGoing(name, seen, nowMs) ? witness.told.get(name) : undefined;
+  const earlier = ledger.isGoing(name, seen, nowMs) ? ledger.told.get(name) : undefined;
   const other =
     isOnRecord && call.rules.policy.accounting === undefined
-      ? witness.whoCovers(order, seen, nowMs)
+      ? ledger.whoCovers(order, seen, nowMs)
       : undefined;
   return [
     ...faultsOfPod(call, order?.cause.kind === 'taint', mayCut),
     ...(isOnRecord ? faultsOfNumbers(order, call) : ['that is not on record']),
-    ...faultsOfStore(target, witness),
+    ...faultsOfStore(target, ledger),
     ...when(other !== undefined, `${other ?? ''} is about to end the shortage`),
     ...when(
       earlier !== undefined && !(mayCut && graceLeftMs(earlier, seen.atMs ?? 0) > 1000),
       'it was told before',
     ),
-    ...when(!witness.asked.some((one) => nameOf(one) === name), 'nobody asked the disk to keep that'),
+    ...when(!ledger.asked.some((one) => nameOf(one) === name), 'nobody asked the disk to keep that'),
   ].map((fault) => `${name} is told to go: ${fault}`);
 }
 
@@ -95,7 +95,10 @@ function faultsOfNumbers({ cause }: EvictionOrder, { seen, rules }: Call): reado
 }
 
 /** On disk, with its place, before anything reaches it; unless the disk does not take it. */
-function faultsOfStore({ pod, place }: EvictionTarget, { stored, isBehind }: Witness): readonly string[] {
+function faultsOfStore(
+  { pod, place }: EvictionTarget,
+  { stored, isBehind }: EvictionLedger,
+): readonly string[] {
   const kept = stored.find((one) => nameOf(one) === nameOf(pod));
   if (isBehind) return [];
   if (kept === undefined) return ['the disk does not know'];

@@ -86,7 +86,7 @@ describe('run that does not start', () => {
     expect(await refusal(status, ...args)).toBe(sentence);
   });
 
-  it('65: pods that are none', async () => {
+  it('exit status 65: pods that are none', async () => {
     const file = on.node.write(
       'given.yaml',
       'kind: Pod\nmetadata: {name: a, uid: u}\n---\nkind: Pod\nmetadata: {name: b, uid: u}\n',
@@ -116,7 +116,7 @@ describe('run that does not start', () => {
       /^nodeqos: NODE\/given\.yaml:3:12: eviction\.alongsideKubelet: act needs its own thresholds, /,
     ],
     ['YAML', '--config', 'mode: [\n', /^nodeqos: NODE\/given\.yaml:2:1: is not YAML: /],
-  ])('78: a configuration that check refuses (%s)', async (_what, option, text, sentence) => {
+  ])('exit status 78: a configuration that check refuses (%s)', async (_what, option, text, sentence) => {
     expect(await refusal(78, option, on.node.write('given.yaml', text))).toMatch(sentence);
   });
 
@@ -131,7 +131,7 @@ describe('run that does not start', () => {
     expect(await refusal(status, '--config', config)).toContain(`nodeqos: ${sentence}`);
   });
 
-  it('64: a captured node', async () => {
+  it('exit status 64: a captured node', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'nodeqos-captured-'));
     const archive = join(folder, 'node.tar.gz');
     expect(nodeqos(['capture', archive, '--root', on.node.root]).status).toBe(0);
@@ -141,13 +141,13 @@ describe('run that does not start', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('69: a folder without cgroup v2', async () => {
+  it('exit status 69: a folder without cgroup v2', async () => {
     expect(await refusal(69, '--cgroup-root', on.node.path('proc'))).toBe(
       'nodeqos: NODE/proc/cgroup.controllers is not there, so this is not a cgroup v2 node; check the directory that you gave',
     );
   });
 
-  it('75: another one runs, and is named', async () => {
+  it('exit status 75: another one runs, and is named', async () => {
     const first = await on.started([]);
     const { pid } = first.child;
     const second = nodeqos(['run', '--once', '--root', on.node.root, '--listen', 'none']);
@@ -199,7 +199,7 @@ describe.skipIf(!isRoot)('run beside a live kubelet', () => {
     return nodeqos(['run', '--once', '--enforce', '--listen', 'none', ...files, ...kubeletConfig, ...root]);
   }
 
-  it('78: told to act where all that it has is the cgroups, behind the back of the kubelet', () => {
+  it('exit status 78: told to act where all that it has is the cgroups, behind the back of the kubelet', () => {
     const { status, stdout, stderr } = beside(
       'eviction: {alongsideKubelet: act, thresholds: {hard: {memory.available: 300Mi}}}',
     );

@@ -158,15 +158,15 @@ async function needsNoNetwork(node: TestNode, notes: Notes): Promise<void> {
 type Test = (node: TestNode, notes: Notes) => Promise<void>;
 
 const CASES: readonly (readonly [name: string, test: Test])[] = [
-  ['promise 4: a critical, static, mirror or protected pod never goes, whatever it uses', someNeverGo],
+  ['guarantee 4: a critical, static, mirror or protected pod never goes, whatever it uses', someNeverGo],
   [
-    'promise 5: records name what was seen, who could have gone and by which rule, of evictions and of refusals',
+    'guarantee 5: records name what was seen, who could have gone and by which rule, of evictions and of refusals',
     everythingIsRecorded,
   ],
-  ['promise 6: without any network limits are written and the right pod goes', needsNoNetwork],
+  ['guarantee 6: without any network limits are written and the right pod goes', needsNoNetwork],
 ];
 
-export const PROMISE_EVICTION_CASES: readonly KernelCase[] = CASES.map(([name, test]) => ({
+export const EVICTION_GUARANTEE_CASES: readonly KernelCase[] = CASES.map(([name, test]) => ({
   name,
   run: (notes) => onNode((node) => test(node, notes)),
 }));

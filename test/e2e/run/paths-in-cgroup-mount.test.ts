@@ -45,7 +45,7 @@ describe('places among cgroups', () => {
       `audit.file: NODE/sys/fs/cgroup/new/audit.jsonl ${ENDING}`,
     ],
     ['the socket', 'listen: unix:MOUNT/agent.sock', `listen: NODE/sys/fs/cgroup/agent.sock ${ENDING}`],
-  ])('78: %s of nodeqos.yaml, in both modes', async (_, line, sentence) => {
+  ])('exit status 78: %s of nodeqos.yaml, in both modes', async (_, line, sentence) => {
     on.configure(line.replace('MOUNT', on.node.mount));
     for (const mode of ['--dry-run', '--enforce']) {
       expect(await refusal(78, 'run', '--once', mode)).toBe(`nodeqos: ${CONFIG}: ${sentence}`);
@@ -55,12 +55,12 @@ describe('places among cgroups', () => {
   it.each<[string, string, string]>([
     ['--audit-log', 'MOUNT/audit.jsonl', `--audit-log NODE/sys/fs/cgroup/audit.jsonl ${ENDING}`],
     ['--listen', 'unix:MOUNT/agent.sock', `--listen NODE/sys/fs/cgroup/agent.sock ${ENDING}`],
-  ])('64: %s', async (option, value, sentence) => {
+  ])('exit status 64: %s', async (option, value, sentence) => {
     const given = value.replace('MOUNT', on.node.mount);
     expect(await refusal(64, 'run', '--once', option, given)).toBe(`nodeqos: ${sentence}`);
   });
 
-  it('78: a state folder that a symbolic link leads there, and files of it that do', async () => {
+  it('exit status 78: a state folder that a symbolic link leads there, and files of it that do', async () => {
     symlinkSync(`${on.node.mount}/new`, on.node.path('var/lib/link'));
     on.configure('stateDir: /var/lib/link/state');
     expect(await refusal(78, 'run', '--once')).toBe(
@@ -86,7 +86,7 @@ describe('places among cgroups', () => {
     );
   });
 
-  it.each(['apply', 'reset'])('65: %s makes no state folder there either', async (command) => {
+  it.each(['apply', 'reset'])('exit status 65: %s makes no state folder there either', async (command) => {
     on.configure('stateDir: /sys/fs/cgroup/nodeqos');
     expect(await refusal(65, command)).toBe(`nodeqos: stateDir: NODE/sys/fs/cgroup/nodeqos ${ENDING}`);
   });

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { withGate } from '../gate.ts';
+import { withGate } from '../fanotify-gate.ts';
 import { FULL_KERNEL } from '../kernels.ts';
 import { HAS_PSI, MIB, MOUNT, sleep } from '../machine.ts';
-import { Notified } from '../notified.ts';
+import { Notified } from '../notify-socket.ts';
 import { withoutGenerations } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { populated, Shortage, shop, WATCH_MS } from '../shortage.ts';
@@ -130,7 +130,7 @@ const CASES: readonly (readonly [name: string, test: Test, kernels?: KernelCase[
   ],
 ];
 
-export const NEGATIVE_CASES: readonly KernelCase[] = [
+export const NO_EVICTION_CASES: readonly KernelCase[] = [
   ...CASES.map(
     ([name, test, kernels]): KernelCase => ({
       name,

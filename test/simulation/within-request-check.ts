@@ -8,7 +8,7 @@ import { overRequest } from './reference-order.ts';
  * The ninth promise, in its own words and without any memory, so that no backoff, limit or outage can excuse a breach: while
  * a pod that exceeds its request could be ended or is terminating, none within its request is begun.
  */
-export function breachOfInnocence(
+export function withinRequestViolation(
   { pod, cause }: EvictionOrder,
   seen: Seen,
   policy: EvictionPolicy,

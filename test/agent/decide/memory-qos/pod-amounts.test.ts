@@ -24,7 +24,7 @@ const POD_LEVEL = {
   limits: { cpu: 1, memory: '256Mi' },
 };
 
-/** Vectors of Memory QoS by their row: the class, what the pod requests of memory, and its limit, in bytes. */
+/** The class, memory request and memory limit of the pods in test/fixtures/vectors/memory-qos.ts, by row. */
 const ROWS: readonly [string, PlainRecord, readonly [string, bigint, bigint | null]][] = [
   ['rows 1 to 4', only(memory('256Mi', '512Mi')), ['Burstable', 268435456n, 536870912n]],
   ['row 5', only(GUARANTEED_256), ['Guaranteed', 268435456n, 268435456n]],

@@ -20,7 +20,7 @@ const SOFT = 'memory.available soft 2Gi';
 const HARD = 'memory.available hard 1Gi';
 const MINUTE = 60;
 
-describe.each(['nodeqos', 'kubelet'] as const)('V43: a day of memory pressure, rules of %s', (compat) => {
+describe.each(['nodeqos', 'kubelet'] as const)('a day of memory pressure, rules of %s', (compat) => {
   it('soft with a grace of its own, hard at once, and quiet after the transition period', () => {
     const thresholds = [hard('memory.available', '1Gi'), soft('memory.available', '2Gi', 2 * MINUTE)];
     const story = new Story(policyOf(thresholds, { compat, maxPodGracePeriodSeconds: 5 }));
@@ -45,7 +45,7 @@ describe.each(['nodeqos', 'kubelet'] as const)('V43: a day of memory pressure, r
   });
 });
 
-describe('V44: minimum reclaim', () => {
+describe('minimum reclaim', () => {
   const thresholds = [hard('memory.available', '1Gi', '500Mi')];
 
   it('kubelet: the same pod again while it is listed, until threshold and reclaim are there', () => {

@@ -15,8 +15,8 @@ interface Parts {
 /** Five seconds for the API server's answer, and some slack. */
 const LONGEST_FREEZE_MS = 5500;
 
-/** The promises of freeze, evict, kill. It outlives the agent, as frozen pods and their records do. */
-export class Freezing {
+/** The guarantees of freeze, evict, kill. It outlives the agent, as frozen pods and their records do. */
+export class FreezeGuarantees {
   /** What the disk says may be frozen, by inode. */
   readonly records = new Map<bigint, CgroupIdentity>();
   readonly #parts: Parts;

@@ -3,7 +3,7 @@ import { amountIn } from '#config/numbers/percent.ts';
 import { GI, MI } from '../fakes/eviction/ranking.ts';
 import type { SimKernel } from '../fakes/simulation/sim-kernel.ts';
 import type { SimCgroup } from '../fakes/simulation/sim-node.ts';
-import type { Happenings, WorldParts } from './happenings.ts';
+import type { WeightedEvents, WorldParts } from './node-events.ts';
 import type { SimSettings } from './settings.ts';
 
 /** In Mi a second. A slow leak leaves the agent time to wait too long, a fast one outgrows any stand-in. */
@@ -12,7 +12,7 @@ const FAST = [150, 300];
 const ANY = [4, 8, ...SLOW, 60, 60, ...FAST, 800];
 
 /** What programs and people do to the memory of a node with a kernel. */
-export class MemoryWorld {
+export class MemoryEvents {
   #quietUntilMs = 0;
   readonly #parts: WorldParts;
   readonly #kernel: SimKernel;
@@ -33,11 +33,11 @@ export class MemoryWorld {
       this.#calm();
       this.#quietUntilMs = time.nowMs + 35_000;
     }
-    random.weighted(this.#happenings(settings), () => undefined)();
+    random.weighted(this.#events(settings), () => undefined)();
   }
 
   /** Anything can happen, and what these settings could get wrong happens most. */
-  #happenings({ policy, evictor, hasOwnThresholds }: SimSettings): Happenings {
+  #events({ policy, evictor, hasOwnThresholds }: SimSettings): WeightedEvents {
     const isHonest = policy.accounting?.availability === 'honest';
     const weight = (matters: boolean, often: number): number => (matters ? often : 0.3);
     return [

@@ -3,20 +3,20 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { TickRecord } from '#agent/model/tick.ts';
 import type { Evictor } from '#agent/ports.ts';
 import type { Signal } from '#config/signal.ts';
-import type { Call } from './beginning.ts';
+import type { EvictionLedger } from './eviction-ledger.ts';
+import type { Call } from './eviction-start-checks.ts';
 import { nameOf } from './pod-rules.ts';
 import { type Expected, Reference } from './reference.ts';
 import { amountOf } from './reference-order.ts';
+import type { Attempt } from './reference-restraints.ts';
 import { fresh, isShort } from './reference-rules.ts';
-import type { Attempt } from './restraints.ts';
-import type { Witness } from './witness.ts';
 
 type Tick = Pick<Call, 'seen' | 'rules'>;
 type Victim = NonNullable<Expected['victim']>;
 
 /** Tells the reference what one process of the agent sees and does, and compares their decisions. */
-export class ByTheBook {
-  readonly #witness: Witness;
+export class ReferenceCheck {
+  readonly #ledger: EvictionLedger;
   readonly #same: (what: string, is: unknown, should: unknown) => void;
   readonly #reference: Reference;
   /** What each running eviction was when it was begun. */
@@ -26,10 +26,10 @@ export class ByTheBook {
   /** Before this tick's eviction. */
   #pendingBefore: readonly PendingEviction[] = [];
 
-  constructor(witness: Witness, same: (what: string, is: unknown, should: unknown) => void) {
-    this.#witness = witness;
+  constructor(ledger: EvictionLedger, same: (what: string, is: unknown, should: unknown) => void) {
+    this.#ledger = ledger;
     this.#same = same;
-    this.#reference = new Reference(witness.stored, witness.storedRecent);
+    this.#reference = new Reference(ledger.stored, ledger.storedRecent);
   }
 
   comingBack(signal: Signal): bigint {
@@ -46,14 +46,14 @@ export class ByTheBook {
   begun({ target: { pod }, seen, rules }: Call, evictor: Evictor['name']): void {
     const name = nameOf(pod);
     const { restraints, pending } = this.#reference;
-    const release = this.#witness.asked.find((one) => nameOf(one) === name);
+    const release = this.#ledger.asked.find((one) => nameOf(one) === name);
     if (release !== undefined) {
       pending.set(name, release);
       this.#begun.set(name, release);
     }
     const { pods, atMs = 0, placedAtMs } = seen;
     const startedAtMs = placedAtMs.get(pod) ?? atMs;
-    const order = this.#witness.recorded.get(name)?.order;
+    const order = this.#ledger.recorded.get(name)?.order;
     const isFallback = evictor !== rules.evictor.name;
     const isDue =
       (rules.fallbacks ?? []).length > 0 &&

@@ -10,7 +10,7 @@ import {
 import { formatLimit, MEMORY_FILES, type MemoryFile, parseLimit } from '#cgroup/tree/memory-files.ts';
 import { type Journal, type JournalRecord } from '#cgroup/write/journal.ts';
 import { restorations } from '#cgroup/write/reset.ts';
-import type { LimitWitness } from '../fakes/simulation/sim-limits.ts';
+import type { LimitObserver } from '../fakes/simulation/sim-limits.ts';
 import { parentOf, type SimNode } from '../fakes/simulation/sim-node.ts';
 
 interface Parts {
@@ -35,7 +35,7 @@ const PATIENT_LOOKS = 40;
 const PATIENT_TICKS = 15;
 
 /** What the world knows of limit files whichever agent writes them, and what it holds each agent to. */
-export class LimitPromises implements LimitWitness {
+export class LimitGuarantees implements LimitObserver {
   readonly #parts: Parts;
   /** What each file of each cgroup read before nodeqos came to it, by `targetKey` and inode. */
   readonly #originals = new Map<string, string>();

@@ -9,7 +9,7 @@ import {
   logUniform,
   PRIORITIES,
   type Swing,
-} from './life.ts';
+} from './short-stories.ts';
 import { sumOf } from './workload.ts';
 
 const HOUR_SECONDS = 3600;

@@ -86,7 +86,7 @@ async function limitBelowUsage(node: TestNode): Promise<void> {
   assert.equal(process.isRunning, true);
 }
 
-export const ANSWER_CASES: readonly KernelCase[] = [
+export const COMMAND_CASES: readonly KernelCase[] = [
   {
     name: "status shows the kubelet's number and the honest one side by side where page cache is read again and again",
     // Newer kernels keep such pages on another list.

@@ -9,7 +9,7 @@ const MEMORY = hard('memory.available', '100Mi');
 
 describe('an unchanged sample', () => {
   const UNTIMED = { available: 50n * MI, isUntimed: true };
-  // V23, in order: no sample before; the same again; an earlier one; the one after it; one without a time; any after that.
+  // In order: no sample before; the same again; an earlier one; the one after it; one without a time; any after that.
   const samples: readonly (readonly [number | undefined, boolean])[] = [
     [1000, true],
     [1000, false],
@@ -19,7 +19,7 @@ describe('an unchanged sample', () => {
     [1000, true],
     [1001, true],
   ];
-  it.each(BOTH)('V23, %s: takes no pod; one without a time, or later than the last, does', (compat) => {
+  it.each(BOTH)('%s: takes no pod; one without a time, or later than the last, does', (compat) => {
     const story = new Story(policyOf([MEMORY], { compat }));
     samples.forEach(([atMs, isServed], index) => {
       const reading = atMs === undefined ? UNTIMED : { available: 50n * MI, atMs };
@@ -69,7 +69,7 @@ describe('which threshold is served', () => {
     'pid.available': '50',
   } as const;
 
-  it.each(BOTH)('V27, %s: memory, then process IDs, then disk', (compat) => {
+  it.each(BOTH)('%s: memory, then process IDs, then disk', (compat) => {
     const thresholds = [hard('nodefs.available', '1Gi'), hard('pid.available', '100'), MEMORY];
     expect(new Story(policyOf(thresholds, { compat })).look(0, LOW, { pods }).evict).toEqual([
       'a memory.available hard 1',
@@ -80,7 +80,7 @@ describe('which threshold is served', () => {
     ]);
   });
   it.each(BOTH)(
-    'V28, %s: of several of memory a hard one, by signal, whatever the order of the policy',
+    '%s: of several of memory a hard one, by signal, whatever the order of the policy',
     (compat) => {
       const thresholds = [
         soft('memory.available', '200Mi', 0.001),
@@ -229,7 +229,7 @@ describe('excluded pods', () => {
 describe('the filesystems', () => {
   const disk = [hard('nodefs.available', '1Gi')];
 
-  it('V52, V86: nothing is garbage-collected first, so a pod is evicted at once, in every layout', () => {
+  it('nothing is garbage-collected first, so a pod is evicted at once, in every layout', () => {
     for (const compat of BOTH) {
       for (const layout of ['single', 'dedicated-imagefs', 'split'] as const) {
         const pods = [used('a', { usage: { logsBytes: 5n } })];
@@ -240,7 +240,7 @@ describe('the filesystems', () => {
       }
     }
   });
-  it('V40: the pod with most inodes is evicted; the kubelet picks one with a smaller request of bytes', () => {
+  it('the pod with most inodes is evicted; the kubelet picks one with a smaller request of bytes', () => {
     const pods = [
       used('hog', { storage: '1Gi', usage: { inodes: 5_000_000n } }),
       used('tiny', { usage: { inodes: 10n } }),
@@ -251,7 +251,7 @@ describe('the filesystems', () => {
     expect(evicted('nodeqos')).toEqual(['hog nodefs.inodesFree hard 1']);
     expect(evicted('kubelet')).toEqual(['tiny nodefs.inodesFree hard 1']);
   });
-  it('V87: split image filesystems are measured; for the kubelet the smallest request ranks first', () => {
+  it('split image filesystems are measured; for the kubelet the smallest request ranks first', () => {
     const pods = [
       used('large', { storage: '1Gi', usage: { rootfsBytes: 3000n * MI } }),
       used('none', { usage: { rootfsBytes: 1n } }),
@@ -265,7 +265,7 @@ describe('the filesystems', () => {
     expect(look('nodeqos')).toEqual(['large imagefs.available hard 1']);
     expect(look('kubelet')).toEqual(['none imagefs.available hard 1']);
   });
-  it('V88: resources of the whole pod do not hide a request of storage; the kubelet does not see it', () => {
+  it('resources of the whole pod do not hide a request of storage; the kubelet does not see it', () => {
     const pods = [
       used('hidden', {
         storage: '10Gi',

@@ -6,7 +6,7 @@ import {
   type LifeStep,
   lifeOf,
   REREAD_SECONDS,
-} from '#test/simulation/twins/life.ts';
+} from '#test/simulation/twins/short-stories.ts';
 import { NOTES, type Workload } from '../race/kubelet/workloads.ts';
 import { RESERVED_MIB, type Step, type Story } from './story.ts';
 

@@ -6,14 +6,14 @@ import type { EvictionRules } from '#agent/run/eviction/rules.ts';
 import type { Signal } from '#config/signal.ts';
 import type { SimCgroup } from '../fakes/simulation/sim-node.ts';
 import { nothingSeen, type Seen } from '../fakes/simulation/sim-reader.ts';
-import { type Call, faultsOfBeginning, faultsOfSeeingThrough } from './beginning.ts';
-import { ByTheBook } from './by-the-book.ts';
-import type { Helping } from './helping.ts';
-import { breachOfInnocence } from './innocence.ts';
+import type { BenefitCheck } from './benefit-check.ts';
+import type { EvictionLedger } from './eviction-ledger.ts';
+import { type Call, evictionStartViolations, faultsOfSeeingThrough } from './eviction-start-checks.ts';
 import { nameOf } from './pod-rules.ts';
+import { ReferenceCheck } from './reference-check.ts';
 import { fresh } from './reference-rules.ts';
 import type { SimSettings } from './settings.ts';
-import type { Witness } from './witness.ts';
+import { withinRequestViolation } from './within-request-check.ts';
 
 /** The rules that one process of the agent must follow; fetched on each use, since a reload changes them. */
 interface Duties {
@@ -23,9 +23,9 @@ interface Duties {
 
 interface Parts {
   readonly duties: () => Duties;
-  readonly helping: Helping;
+  readonly benefit: BenefitCheck;
   /** Each decision must be the reference's. */
-  readonly isByTheBook: boolean;
+  readonly hasReference: boolean;
   readonly nowMs: () => number;
   /** A promise was broken. */
   readonly broken: (sentence: string) => void;
@@ -36,11 +36,11 @@ interface Ended {
   readonly atMs: number;
 }
 
-/** Holds one process of the agent to its promises, at each thing that it does and after each tick. */
-export class Promises {
+/** Holds one process of the agent to its guarantees, at each thing that it does and after each tick. */
+export class EvictionGuarantees {
   readonly #parts: Parts;
-  readonly #witness: Witness;
-  readonly #book: ByTheBook | undefined;
+  readonly #ledger: EvictionLedger;
+  readonly #referenceCheck: ReferenceCheck | undefined;
   readonly #adopted: ReadonlyMap<string, PendingEviction>;
   /** The pods whose eviction this process has put on record: it does not resume them. */
   readonly #recordedHere = new Set<string>();
@@ -60,13 +60,13 @@ export class Promises {
   seen: () => Seen = nothingSeen;
   isEnding = false;
 
-  constructor(parts: Parts, witness: Witness) {
+  constructor(parts: Parts, ledger: EvictionLedger) {
     this.#parts = parts;
-    this.#witness = witness;
-    witness.beginAnew();
-    this.#book = parts.isByTheBook ? new ByTheBook(witness, this.#same.bind(this)) : undefined;
+    this.#ledger = ledger;
+    ledger.beginAnew();
+    this.#referenceCheck = parts.hasReference ? new ReferenceCheck(ledger, this.#same.bind(this)) : undefined;
     this.#adopted = new Map(
-      witness.stored
+      ledger.stored
         .filter(({ goneAtMs }) => goneAtMs === undefined)
         .map((release) => [nameOf(release), release]),
     );
@@ -74,7 +74,7 @@ export class Promises {
 
   /** How much evicted pods still hold, for choosing boundary values. */
   comingBack(signal: Signal): bigint {
-    return this.#book?.comingBack(signal) ?? 0n;
+    return this.#referenceCheck?.comingBack(signal) ?? 0n;
   }
 
   /** Something is on record. */
@@ -104,16 +104,16 @@ export class Promises {
     const call = { target, seen: this.seen(), rules, nowMs: this.#parts.nowMs() };
     if (rules.evictions !== 'on' || settings.mode !== 'enforce')
       this.#break(`${name} is told to go in mode ${settings.mode}`);
-    const recorded = this.#witness.recorded.get(name);
+    const recorded = this.#ledger.recorded.get(name);
     const adopted = this.#recordedHere.has(name) ? undefined : this.#adopted.get(name);
     if (adopted === undefined) this.#begin(call, evictor);
     else {
       this.#breakAll(faultsOfSeeingThrough(call, adopted, recorded));
-      this.#book?.resumed(adopted, call.seen);
+      this.#referenceCheck?.resumed(adopted, call.seen);
     }
-    if (evictor === 'api') this.#book?.asked(target.pod);
+    if (evictor === 'api') this.#referenceCheck?.asked(target.pod);
     if (recorded !== undefined)
-      this.#parts.helping.begins(
+      this.#parts.benefit.begins(
         recorded.order,
         evictor,
         { seen: call.seen, settings },
@@ -136,15 +136,15 @@ export class Promises {
       before.gracePeriodSeconds <= call.target.gracePeriodSeconds
     )
       this.#break(`${name} is told to go while that goes on already`);
-    this.#breakAll(faultsOfBeginning(call, this.#witness));
-    this.#book?.begun(call, evictor);
-    const release = this.#witness.asked.find((one) => nameOf(one) === name);
-    if (release !== undefined) this.#witness.told.set(name, release);
+    this.#breakAll(evictionStartViolations(call, this.#ledger));
+    this.#referenceCheck?.begun(call, evictor);
+    const release = this.#ledger.asked.find((one) => nameOf(one) === name);
+    if (release !== undefined) this.#ledger.told.set(name, release);
   }
 
   /** The API server has answered a request. */
   answered(target: EvictionTarget): void {
-    if (this.#running.get(nameOf(target.pod)) === target) this.#book?.answered(target.pod);
+    if (this.#running.get(nameOf(target.pod)) === target) this.#referenceCheck?.answered(target.pod);
   }
 
   /** The evictor has said what became of it. */
@@ -152,14 +152,14 @@ export class Promises {
     const name = nameOf(target.pod);
     // An eviction with a shorter grace period has taken over.
     if (this.#running.get(name) !== target) return;
-    this.#book?.ended(target.pod);
+    this.#referenceCheck?.ended(target.pod);
     this.#running.delete(name);
     this.#ended.set(name, { outcome, atMs: this.#parts.nowMs() });
   }
 
   /** Something was done to a cgroup or to a process in it. */
   touched(cgroup: SimCgroup, what: string): void {
-    if (what.includes('kill')) this.#parts.helping.progresses();
+    if (what.includes('kill')) this.#parts.benefit.progresses();
     const target = [...this.#running.values()].find(({ place }) => place?.cgroup === cgroup.cgroup);
     if (target?.place?.inode !== cgroup.inode) {
       this.#break(`${what} reached ${cgroup.cgroup} with inode ${cgroup.inode}, which nobody decided on`);
@@ -170,8 +170,8 @@ export class Promises {
   killed({ pod }: SimCgroup): void {
     const target = this.#running.get(nameOf(pod));
     if (target !== undefined) this.#killed.add(target);
-    this.#witness.told.delete(nameOf(pod));
-    this.#parts.helping.progresses();
+    this.#ledger.told.delete(nameOf(pod));
+    this.#parts.benefit.progresses();
   }
 
   /** The tick is over. */
@@ -182,13 +182,13 @@ export class Promises {
     this.#look();
     if (decision.evictions.length > 1) this.#break('more than one pod is to go in one tick');
     for (const order of decision.evictions) {
-      const breach = breachOfInnocence(order, seen, rules.policy);
+      const breach = withinRequestViolation(order, seen, rules.policy);
       if (breach !== undefined) this.#break(breach);
       if (rules.evictions === 'on' && this.#begunInTick !== 1)
         this.#break(`${nameOf(order.pod)} was to go and nobody told it`);
     }
-    this.#parts.helping.tick(record, { seen, settings });
-    this.#book?.tick(record, { seen, rules });
+    this.#parts.benefit.tick(record, { seen, settings });
+    this.#referenceCheck?.tick(record, { seen, rules });
     this.#same('conditions on record', [...this.#conditions].sort(), decision.conditions);
     this.#refusalsOnRecord(record);
     this.#blindTicks = this.#isBlind() ? this.#blindTicks + 1 : 0;
@@ -207,8 +207,8 @@ export class Promises {
   #look(): void {
     if (this.#hasLooked) return;
     this.#hasLooked = true;
-    this.#book?.look({ seen: this.seen(), rules: this.#parts.duties().rules });
-    this.#witness.look(this.seen());
+    this.#referenceCheck?.look({ seen: this.seen(), rules: this.#parts.duties().rules });
+    this.#ledger.look(this.seen());
   }
 
   #isBlind(): boolean {
@@ -238,7 +238,7 @@ export class Promises {
   #orderOnRecord(order: EvictionOrder): void {
     const { pod, cause, candidates, message } = order;
     const name = nameOf(pod);
-    this.#witness.recorded.set(name, { order, atMs: this.#parts.nowMs() });
+    this.#ledger.recorded.set(name, { order, atMs: this.#parts.nowMs() });
     this.#recordedHere.add(name);
     if (message === '') this.#break(`the record of ${name} has no message`);
     if (cause.kind !== 'threshold') return;
@@ -262,11 +262,12 @@ export class Promises {
     }
     this.#same(`what became of ${name}`, outcome, ended?.outcome ?? outcome);
     if (this.isEnding) return;
-    this.#witness.told.delete(name);
+    this.#ledger.told.delete(name);
     // For a resumed eviction, a recreated cgroup is noticed at once.
     const atMs = ended?.atMs ?? this.seen().placedAtMs.get(pod) ?? this.#parts.nowMs();
-    if (ended === undefined && rules.evictor.name === 'api' && !pod.terminating) this.#book?.withdrawn(pod);
-    else this.#book?.recorded(order, outcome, atMs, { seen: this.seen(), rules });
+    if (ended === undefined && rules.evictor.name === 'api' && !pod.terminating)
+      this.#referenceCheck?.withdrawn(pod);
+    else this.#referenceCheck?.recorded(order, outcome, atMs, { seen: this.seen(), rules });
   }
 
   #same(what: string, is: unknown, should: unknown): void {

@@ -3,14 +3,14 @@ import type { SimLimitState } from '../fakes/simulation/sim-limits.ts';
 import type { SimNode } from '../fakes/simulation/sim-node.ts';
 import type { SimRandom } from '../fakes/simulation/sim-random.ts';
 import type { SimTime } from '../fakes/simulation/sim-time.ts';
-import type { LimitPromises } from './limit-promises.ts';
+import type { LimitGuarantees } from './limit-guarantees.ts';
 
 interface LimitWorldParts {
   readonly random: SimRandom;
   readonly time: SimTime;
   readonly node: SimNode;
   readonly state: SimLimitState;
-  readonly promises: LimitPromises;
+  readonly guarantees: LimitGuarantees;
 }
 
 interface Place {
@@ -19,7 +19,7 @@ interface Place {
 }
 
 /** What befalls limit files besides what nodeqos does to them. */
-export class LimitWorld {
+export class LimitEvents {
   readonly #parts: LimitWorldParts;
   readonly #steps: readonly (readonly [number, () => void])[];
 
@@ -71,14 +71,14 @@ export class LimitWorld {
 
   /** Another writer changes a value. */
   #change(place: Place | undefined): void {
-    const { node, random, promises } = this.#parts;
+    const { node, random, guarantees } = this.#parts;
     const group = place === undefined ? undefined : node.limitsOf(place.cgroup);
     if (place === undefined || group === undefined) return;
     const before = group.files[place.file];
     const text = `${random.whole(1, 1000) * 4096}\n`;
     if (text === before) return;
     group.files[place.file] = text;
-    promises.dirtied({ ...place, inode: group.inode }, before, text);
+    guarantees.dirtied({ ...place, inode: group.inode }, before, text);
   }
 
   /** Another writer does so repeatedly. */

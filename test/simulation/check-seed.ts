@@ -1,7 +1,7 @@
 import { type SimOptions, type SimResult, simulate } from './simulation.ts';
 
-/** Lives a seed through; fails with the story of the first broken promise, and with how to see it again. */
-export async function keepsItsPromises(options: SimOptions): Promise<SimResult> {
+/** Lives a seed through; fails with the story of the first broken guarantee, and with how to see it again. */
+export async function checkSeed(options: SimOptions): Promise<SimResult> {
   const result = await simulate(options);
   if (result.broken !== undefined) {
     const { seed, ticks, isDry } = options;

@@ -39,14 +39,14 @@ const SAMPLINGS = [
 ] as const satisfies readonly (readonly [number, Sampling])[];
 
 /** Things that can happen, each with its weight. */
-export type Happenings = readonly (readonly [number, () => void])[];
+export type WeightedEvents = readonly (readonly [number, () => void])[];
 
 /** What happens on a node apart from the agent: each is one event, drawn from the seed. */
-export class World {
+export class NodeEvents {
   /** On any node: pods come and go, and the agent's peers and inputs fail. */
-  readonly mishaps: Happenings;
+  readonly mishaps: WeightedEvents;
   /** On a node without a kernel, numbers jump to the very edges of the rules. */
-  readonly jumps: Happenings;
+  readonly jumps: WeightedEvents;
   readonly #parts: WorldParts;
 
   constructor(parts: WorldParts) {

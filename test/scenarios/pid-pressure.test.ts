@@ -26,7 +26,7 @@ function looksOf(story: Story): (minutes: number, taken: number, pods?: typeof N
     );
 }
 
-describe('V42: process IDs run short', () => {
+describe('process IDs run short', () => {
   it('kubelet: soft with its grace, then hard, the same pod as long as it is listed', () => {
     const look = looksOf(new Story(policyOf(THRESHOLDS, { compat: 'kubelet', maxPodGracePeriodSeconds: 5 })));
     expect(look(0, 300)).toEqual({ conditions: [], met: [], evict: [] });

@@ -11,7 +11,7 @@ import type { Seen, SimVisibility } from '../fakes/simulation/sim-reader.ts';
 import type { SimTime } from '../fakes/simulation/sim-time.ts';
 import { countedUsage, isFinished, mayGo, nameOf, requestBytes } from './pod-rules.ts';
 import { ranked, usageOf } from './reference-order.ts';
-import { resourceOf } from './restraints.ts';
+import { resourceOf } from './reference-restraints.ts';
 import type { SimSettings } from './settings.ts';
 
 interface Parts {
@@ -48,7 +48,7 @@ const PATIENCE_MS = 12_000;
  * The tenth promise, that an eviction must help, and its converse. They are judged by what the simulated node really holds and
  * does, not by what the agent makes of it, and their times are generous: they bound the rules and do not repeat them.
  */
-export class Helping {
+export class BenefitCheck {
   readonly #parts: Parts;
   /** Since when this process has been ticking with these settings on a machine that runs. */
   #watchesSinceMs = 0;

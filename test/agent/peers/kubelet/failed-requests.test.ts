@@ -36,7 +36,7 @@ function ask(
 const CHECK_WHO = 'check that the address points to the kubelet and not to a proxy';
 
 describe('an answer that says no', () => {
-  it('77: the token is not accepted', async () => {
+  it('exit status 77: the token is not accepted', async () => {
     server.tokens.clear();
     const remedy = 'set kubelet.tokenFile to a token that was issued by this cluster';
     const file = scene.path('token');
@@ -44,7 +44,7 @@ describe('an answer that says no', () => {
     expect(server.asked).toHaveLength(1);
   });
 
-  it('77: there are no credentials', async () => {
+  it('exit status 77: there are no credentials', async () => {
     const client = scene.bareClient(server.url, { caFile: scene.path('ca.crt') });
     expect(await refusalOf(client.get('/pods', never()))).toEqual([
       77,
@@ -52,7 +52,7 @@ describe('an answer that says no', () => {
     ]);
   });
 
-  it('77: no credentials are sent over http', async () => {
+  it('exit status 77: no credentials are sent over http', async () => {
     const open = await KubeletServer.start({});
     open.instead = (response) => response.writeHead(401).end();
     expect(await refusalOf(scene.client(open.url).get('/pods', never()))).toEqual([
@@ -78,7 +78,7 @@ describe('an answer that says no', () => {
     [503, 'failed to answer /pods (status 503); check its log'],
     [204, 'failed to answer /pods (status 204); check its log'],
     [400, 'failed to answer /pods (status 400); check its log'],
-  ])('69: status %i', async (status, why) => {
+  ])('exit status 69: status %i', async (status, why) => {
     server.instead = (response) => response.writeHead(status).end('secret');
     expect(await ask()).toEqual([69, `${who} ${why}`]);
   });
@@ -99,7 +99,7 @@ describe('an answer that says no', () => {
 });
 
 describe('an answer that is none', () => {
-  it('69: headers that do not come in time', async () => {
+  it('exit status 69: headers that do not come in time', async () => {
     server.instead = () => undefined;
     const remedy = 'check how busy the node is, or raise kubelet.deadline';
     expect(await ask({ deadlineMs: 300 })).toEqual([
@@ -108,7 +108,7 @@ describe('an answer that is none', () => {
     ]);
   });
 
-  it('69: a body that drips, each drop in time', async () => {
+  it('exit status 69: a body that drips, each drop in time', async () => {
     server.instead = (response) => {
       response.writeHead(200, { 'content-type': 'application/json' });
       const drips = setInterval(() => response.write(' '), 20);
@@ -126,7 +126,7 @@ describe('an answer that is none', () => {
   it.each([
     ['of a length that was told', { 'content-length': '1000' }],
     ['in pieces', {}],
-  ])('69: a body %s that is cut', async (_, headers) => {
+  ])('exit status 69: a body %s that is cut', async (_, headers) => {
     server.instead = (response) => {
       response.writeHead(200, { 'content-type': 'application/json', ...headers });
       response.write('{"kind":"PodList","items":[]');
@@ -138,7 +138,7 @@ describe('an answer that is none', () => {
     ]);
   });
 
-  it('69: a connection that is closed instead', async () => {
+  it('exit status 69: a connection that is closed instead', async () => {
     server.instead = (response) => response.socket?.destroy();
     expect(await ask()).toEqual([
       69,
@@ -147,7 +147,7 @@ describe('an answer that is none', () => {
     expect(server.asked).toHaveLength(1);
   });
 
-  it('69: a change of protocol', async () => {
+  it('exit status 69: a change of protocol', async () => {
     server.instead = (response) => {
       response.socket?.end(
         'HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: spdy\r\n\r\n',
@@ -159,7 +159,7 @@ describe('an answer that is none', () => {
     ]);
   });
 
-  it('69: a length of more than can be held, of which nothing is read', async () => {
+  it('exit status 69: a length of more than can be held, of which nothing is read', async () => {
     server.instead = (response) => {
       response.writeHead(200, { 'content-type': 'application/json', 'content-length': String(2 ** 40) });
       response.flushHeaders();
@@ -167,7 +167,7 @@ describe('an answer that is none', () => {
     expect(await ask()).toEqual([69, `${who} returned more than 64 MB; ${CHECK_WHO}`]);
   });
 
-  it('69: a body that does not end', async () => {
+  it('exit status 69: a body that does not end', async () => {
     const block = Buffer.alloc(1024 * 1024, ' ');
     server.instead = (response) => {
       response.writeHead(200, { 'content-type': 'application/json' });
@@ -184,12 +184,12 @@ describe('an answer that is none', () => {
     ['something other than JSON', { 'content-type': 'text/html' }],
     ['something other than JSON', { 'content-type': 'application/jsonlines' }],
     ['something other than JSON', {}],
-  ])('69: %s', async (_, headers) => {
+  ])('exit status 69: %s', async (_, headers) => {
     server.instead = (response) => response.writeHead(200, headers).end('{}');
     expect(await ask()).toEqual([69, `${who} answers /pods with something other than JSON; ${CHECK_WHO}`]);
   });
 
-  it('69: an answer that has to be unpacked', async () => {
+  it('exit status 69: an answer that has to be unpacked', async () => {
     server.instead = (response) =>
       response.writeHead(200, { 'content-type': 'application/json', 'content-encoding': 'gzip' }).end('');
     expect(await ask()).toEqual([
@@ -205,7 +205,7 @@ describe('an answer that is none', () => {
     ['JSON that is not a pod list', '[]'],
     ['JSON that is not a pod list', '{"kind":"NodeList","items":[]}'],
     ['JSON that is not a pod list', '{"kind":"PodList","items":{}}'],
-  ])('65: %s', async (what, text) => {
+  ])('exit status 65: %s', async (what, text) => {
     server.instead = (response) => {
       sendJson(response, text);
     };
@@ -216,7 +216,7 @@ describe('an answer that is none', () => {
     ]);
   });
 
-  it('65: a pod that is none', async () => {
+  it('exit status 65: a pod that is none', async () => {
     const metadata = { namespace: 'shop', name: 'till' };
     const pods = kubeletPods(scene.client(server.url), { everyMs: 1000, clock: new FakeClock() });
     const containers = [{ name: 'a', resources: { requests: { memory: 'much' } } }];
@@ -232,7 +232,7 @@ describe('an answer that is none', () => {
 });
 
 describe('a place where no kubelet answers', () => {
-  it('69: the connection is refused', async () => {
+  it('exit status 69: the connection is refused', async () => {
     const { url } = server;
     await server.stop();
     expect(await refusalOf(scene.client(url).get('/pods', never()))).toEqual([
@@ -242,14 +242,14 @@ describe('a place where no kubelet answers', () => {
     server = await KubeletServer.start({});
   });
 
-  it('69: the host name does not resolve', async () => {
+  it('exit status 69: the host name does not resolve', async () => {
     expect(await refusalOf(scene.client('https://no-such-node.invalid').get('/pods', never()))).toEqual([
       69,
       'the host name of the kubelet at https://no-such-node.invalid:10250 cannot be resolved; check the URL and DNS',
     ]);
   });
 
-  it('69: https is asked of the read-only port, and http of the other one', async () => {
+  it('exit status 69: https is asked of the read-only port, and http of the other one', async () => {
     const open = await KubeletServer.start({});
     const secured = open.url.replace('http:', 'https:');
     expect(await refusalOf(scene.client(secured).get('/pods', never()))).toEqual([
@@ -267,7 +267,7 @@ describe('a place where no kubelet answers', () => {
     await open.stop();
   });
 
-  it('69: the peer speaks another protocol', async () => {
+  it('exit status 69: the peer speaks another protocol', async () => {
     const other: Server = createServer((socket) => socket.end('SSH-2.0-OpenSSH_9.2\r\n'));
     await new Promise<void>((resolve) => {
       other.listen(0, '127.0.0.1', resolve);

@@ -163,29 +163,29 @@ function turn(pods: string): void {
   writeFileSync(pods, JSON.stringify({ ...list, items: list.items.toReversed() }));
 }
 
-export const PROMISE_CASES: readonly KernelCase[] = [
+export const GUARANTEE_CASES: readonly KernelCase[] = [
   {
-    name: 'promise 1: an agent that nobody has allowed to act changes nothing and ends nobody',
+    name: 'guarantee 1: an agent that nobody has allowed to act changes nothing and ends nobody',
     run: () => onNode(nothingUnasked),
   },
   {
-    name: 'promise 2: in dry-run no file below the cgroup mount is opened for writing',
+    name: 'guarantee 2: in dry-run no file below the cgroup mount is opened for writing',
     kernels: FULL_KERNEL,
     isFullOnly: true,
     run: (notes) => onNode((node) => nothingOpened(node, notes)),
   },
   {
-    name: 'promise 3: killed between any two writes, it is undone by reset, or taken over by the next one',
+    name: 'guarantee 3: killed between any two writes, it is undone by reset, or taken over by the next one',
     kernels: FULL_KERNEL,
     isFullOnly: true,
     run: (notes) => onNode((node) => killedAtAnyInstant(node, notes)),
   },
   {
-    name: 'promise 7: a number that could not be read is not zero: a blind agent says so and evicts nobody',
+    name: 'guarantee 7: a number that could not be read is not zero: a blind agent says so and evicts nobody',
     run: () => onNode(blindWaits),
   },
   {
-    name: 'promise 8: the same node gives the same answer, in whatever order its pods are listed',
+    name: 'guarantee 8: the same node gives the same answer, in whatever order its pods are listed',
     run: () => onNode(sameAnswers),
   },
 ];

@@ -2,8 +2,8 @@
 import type { PendingEviction } from '#agent/model/eviction.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import { nameOf } from './pod-rules.ts';
+import type { Restraints } from './reference-restraints.ts';
 import { graceLeftMs } from './reference-rules.ts';
-import type { Restraints } from './restraints.ts';
 
 export class Backlog {
   /** By cgroup UID: what each pod held when it was last measured, and at most. */

@@ -3,7 +3,7 @@ import type { EvictionDecision, PendingEviction } from '#agent/model/eviction.ts
 import type { TickRecord } from '#agent/model/tick.ts';
 
 /** Where a simulated agent leaves its lines: what survives it when it is killed. */
-export class Story {
+export class RunLog {
   /** The newest lines, for a person who looks into a failure. */
   readonly last: string[] = [];
   readonly #keep: number;

@@ -12,7 +12,7 @@ export interface Recorded {
 }
 
 /** What survives an agent: which pods were evicted, the records, the disk. */
-export class Witness {
+export class EvictionLedger {
   /** The pods that were really evicted, whatever the agent remembers. */
   readonly told = new Map<string, PendingEviction>();
   readonly recorded = new Map<string, Recorded>();
