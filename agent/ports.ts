@@ -1,5 +1,5 @@
 import type { Failure } from './exit.ts';
-import type { TimedEvent } from './model/agent-event.ts';
+import type { AgentEvent, TimedEvent } from './model/agent-event.ts';
 import type { EvictionOutcome } from './model/eviction.ts';
 import type {
   FilesystemLayout,
@@ -177,6 +177,12 @@ export interface Evictor {
   prepare?(signal: AbortSignal): Promise<void>;
   /** Resolves when the pod is gone or the eviction has failed. `signal` aborts when the agent shuts down. */
   evict(target: EvictionTarget, signal: AbortSignal): Promise<EvictionOutcome>;
+}
+
+/** Delivers events to every sink. Its promises never reject. */
+export interface EventRecorder {
+  event(event: AgentEvent): Promise<void>;
+  events(events: readonly AgentEvent[]): Promise<void>;
 }
 
 /** Receives the agent's events. A sink that throws is reported and dropped; it never stops the agent. */

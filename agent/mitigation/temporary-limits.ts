@@ -7,11 +7,10 @@ import { prepareWrites, type WriteResult, writeInOrder, writePrepared } from '#c
 import type { CgroupOwner, Journal, JournalRecord } from '#cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords, throttleRecords } from '#cgroup/write/temporary.ts';
 import type { RequestedWrite } from '../act/memory-qos/limit-writes.ts';
+import { dryRunWriteEvent, writeEvent } from '../act/memory-qos/write-event.ts';
 import { finishesWithin } from '../deadline.ts';
 import { ownerName } from '../decide/pods/pod.ts';
-import type { CgroupIdentity, Clock } from '../ports.ts';
-import type { EventReporter } from '../run/event-reporter.ts';
-import { dryRunWriteEvent, writeEvent } from '../run/memory-qos/write-events.ts';
+import type { CgroupIdentity, Clock, EventRecorder } from '../ports.ts';
 import type { Throttleable } from './reader.ts';
 import type { WriteQueue } from './write-queue.ts';
 
@@ -44,7 +43,7 @@ export interface WritePorts {
   /** undefined while the lock, the mount or the journal is unavailable. */
   limits(): JournalledLimits | undefined;
   readonly clock: Clock;
-  readonly reporter: EventReporter;
+  readonly reporter: EventRecorder;
   readonly queue: WriteQueue;
 }
 

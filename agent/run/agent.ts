@@ -12,14 +12,15 @@ import type { EvictionDecision } from '../model/eviction.ts';
 import type { Forecast } from '../model/forecast.ts';
 import type { GrownPod } from '../model/oom.ts';
 import type { Pod } from '../model/pod.ts';
-import type { AgentStatus, MemoryQosStats, TickRecord, TierStats } from '../model/tick.ts';
-import type { CachedPods, Clock, NodeReader, SignalObservation } from '../ports.ts';
+import type { AgentStatus, TickRecord, TierStats } from '../model/tick.ts';
+import type { Clock, NodeReader } from '../ports.ts';
 import type { EventReporter } from './event-reporter.ts';
-import type { EvictionRules } from './eviction/rules.ts';
+import type { EvictionRules, TickInput } from './eviction/rules.ts';
 import type { EvictionStep } from './eviction/step.ts';
 import { ForecastStep } from './forecast-step.ts';
 import type { HistoryStep } from './history-step.ts';
 import type { MemoryQosReconciler } from './memory-qos/reconciler.ts';
+import { MemoryQosStep } from './memory-qos/step.ts';
 import { UnlistedCheck } from './unlisted-check.ts';
 import { type PerInput, Visibility } from './visibility.ts';
 
@@ -31,11 +32,11 @@ export interface ActiveConfiguration {
   /** Why evictions are dry-run only or disabled; undefined when they are enabled. */
   readonly evictionsBecause: string | undefined;
   readonly intervals: TickIntervals;
-  /** Absent: no forecasts are made. */
+  /** Absent if forecasts are turned off. */
   readonly forecast?: ForecastSettings;
   /** Which inputs come over a connection. If one is missing, that is the peer's outage and not the agent's. */
   readonly remoteInputs: PerInput;
-  /** undefined: not enabled. */
+  /** Undefined if Memory QoS is turned off. */
   readonly memoryQos: MemoryQosReconciler | undefined;
   /** Requests and usage of each QoS tier, read on every tick. */
   tiers(pods: readonly Pod[]): readonly TierStats[];
@@ -60,40 +61,46 @@ export interface AgentDependencies {
   processStatus(): ProcessStatus;
   /** Follows the memory of each container. Returns whether any of them has changed. */
   watchContainers?(pods: readonly Pod[], atMs: number, hasRoom: boolean): boolean;
-  /** Absent for a single tick. */
+  /** Absent with `--once`. */
   readonly history?: HistoryStep;
   /** OOM kills since the previous call. */
   oomKills?(pods: readonly Pod[], atMs: number): readonly OomKill[];
   readonly grownPods?: () => readonly GrownPod[];
 }
 
-/** The longest pause after a slow reconcile. */
-const MAX_RECONCILE_PAUSE_MS = 1000;
+/** What a tick has read of the node. */
+interface Observed extends TickInput {
+  readonly oomKills: readonly OomKill[];
+  readonly spareBytes: bigint | undefined;
+  readonly haveContainersChanged: boolean;
+}
 
-/** Runs ticks: observe, decide, act, report. A tick never waits for a pod to terminate or for a limit write to finish. */
+/** Runs ticks. A tick never waits for a pod to terminate or for a limit write to finish. */
 export class Agent {
   readonly #deps: AgentDependencies;
-  #config: ActiveConfiguration;
-  #before: LastTwoSamples['before'];
   readonly #visibility: Visibility;
+  readonly #memoryQos: MemoryQosStep;
   readonly #forecasts: ForecastStep;
   readonly #unlisted = new UnlistedCheck();
+  #config: ActiveConfiguration;
   #checkedPods: readonly Pod[] | undefined;
-  #reconciledAtMs: number | undefined;
-  #reconcilePausedUntilMs = 0;
-  #reconciledPods: readonly Pod[] | undefined;
-  #memoryQos: MemoryQosStats | undefined;
-  /** At the last tick. */
-  #spareBytes: bigint | undefined;
-  /** Kept after Memory QoS is disabled, since writes in flight still have to be recorded. */
-  #turnedOff: MemoryQosReconciler | undefined;
+  #previousSample: LastTwoSamples['before'];
   #last: TickRecord | undefined;
 
   constructor(deps: AgentDependencies, config: ActiveConfiguration) {
     this.#deps = deps;
     this.#forecasts = new ForecastStep(deps.reporter);
     this.#visibility = new Visibility(deps.reporter, deps.clock);
+    this.#memoryQos = new MemoryQosStep(deps.clock, config.memoryQos);
     this.#config = config;
+  }
+
+  async tick(): Promise<TickRecord> {
+    const observed = await this.#observe();
+    const decision = await this.#evict(observed);
+    await this.#reconcile(observed);
+    const forecasts = await this.#remember(observed, decision);
+    return this.#report(observed, decision, forecasts);
   }
 
   get config(): ActiveConfiguration {
@@ -102,14 +109,8 @@ export class Agent {
 
   /** Switches to a new configuration. Call only between two ticks. */
   use(config: ActiveConfiguration): void {
-    if (config.memoryQos === undefined) {
-      this.#turnedOff = this.#config.memoryQos ?? this.#turnedOff;
-      this.#turnedOff?.halt();
-    } else {
-      this.#turnedOff = undefined;
-    }
+    this.#memoryQos.use(config.memoryQos);
     this.#config = config;
-    this.#reconciledAtMs = undefined;
   }
 
   /** Call when a pod's cgroup is created or removed. */
@@ -122,129 +123,71 @@ export class Agent {
     return this.#last;
   }
 
-  async tick(): Promise<TickRecord> {
-    const { clock, reporter, evictions, grownPods } = this.#deps;
-    const { reader, eviction, intervals } = this.#config;
-    const atMs = clock.nowMs();
-    const signals = reader.signals(atMs);
-    const pods = reader.pods(atMs);
-    await this.#visibility.update({ atMs, signals, pods }, eviction, this.#config.remoteInputs);
-    this.#spareBytes = spareBytes(signals.readings, eviction.policy.thresholds);
-    const hasChanged =
-      pods.pods !== undefined &&
-      this.#deps.watchContainers?.(pods.pods, atMs, hasRoom(this.#spareBytes)) === true;
-    const oomKills = this.#deps.oomKills?.(pods.pods ?? [], atMs) ?? [];
-    const decision = await evictions.run({ atMs, signals, pods, oomKills, grownPods }, reader, eviction);
-    await reporter.events(oomKills.map((kill) => ({ kind: 'oom-kill', ...kill })));
-    await this.#reconcile(pods, atMs);
-    if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
-    this.#deps.history?.run(pods.pods ?? [], hasChanged, oomKills);
-    const forecasts = await this.#forecasts.run({ atMs, signals, pods }, decision, this.#config);
-    const now = {
-      readings: signals.readings,
-      memAvailableBytes: obtainableBytes(signals.memAvailableBytes, signals),
-      atMs,
-    };
-    const samples = this.#before === undefined ? { now } : { before: this.#before, now };
-    this.#before = now;
-    const { growthSamples, memory } = evictions.state;
-    const untilSampleMs = nextSampleInMs(growthSamples, memory.trend, now, eviction.policy);
-    const untilTaintMs = evictions.taints.nextAtMs - atMs;
-    const nextInMs = Math.min(
-      nextTickInMs(samples, decision.thresholds, intervals),
-      Math.max(intervals.minIntervalMs, Math.min(untilSampleMs, untilTaintMs)),
-      this.#untilReconcileMs(pods, atMs),
-    );
-    const record = this.#record({ atMs, signals, pods, decision, forecasts, nextInMs });
-    this.#last = record;
-    reporter.tick(record);
-    return record;
-  }
-
   /** Resolves when all evictions and writes have finished and their outcomes are recorded. */
   async idle(): Promise<void> {
     await this.#deps.evictions.idle(this.#config.eviction.policy);
-    await (this.#config.memoryQos ?? this.#turnedOff)?.idle(this.#deps.clock.nowMs());
+    await this.#memoryQos.idle();
   }
 
   /** For `--once`: reconciles until no further write can be started. */
-  async writeAll(): Promise<void> {
-    const { memoryQos, reader } = this.#config;
-    while (memoryQos?.hasStartedWrites === true) {
-      const atMs = this.#deps.clock.nowMs();
-      await memoryQos.idle(atMs);
-      const { pods } = reader.pods(atMs);
-      // Without a pod list the desired state is unknown, which is not the same as empty.
-      if (pods === undefined) return;
-      this.#memoryQos = await memoryQos.reconcile(pods, atMs, this.#spareBytes);
-    }
+  writeAll(): Promise<void> {
+    return this.#memoryQos.writeAll(this.#config.reader);
   }
 
-  /**
-   * Reconciles once per interval, and at once when the pods change, a value drifts or memory.min pins too much. Faster ticks only watch the signals,
-   * to spare a starving node. After a slow pass it pauses for as long as the pass took, so
-   * that the ticks in between are quick, unless there are more writes than one tick may start.
-   */
-  async #reconcile({ pods }: CachedPods, atMs: number): Promise<void> {
-    const { memoryQos, intervals } = this.#config;
-    if (memoryQos === undefined || pods === undefined) {
-      memoryQos?.halt();
-      await this.#turnedOff?.settle(atMs);
-      this.#memoryQos = undefined;
-      return;
-    }
-    const isDue =
-      this.#reconciledAtMs === undefined ||
-      memoryQos.mustRecall(this.#spareBytes) ||
-      (atMs >= this.#reconcilePausedUntilMs &&
-        (atMs - this.#reconciledAtMs >= intervals.intervalMs * 0.9 ||
-          pods !== this.#reconciledPods ||
-          memoryQos.hasDrift));
-    if (!isDue) return;
-    this.#reconciledAtMs = atMs;
-    this.#reconciledPods = pods;
-    const { clock } = this.#deps;
-    const startedMs = clock.nowMs();
-    this.#memoryQos = await memoryQos.reconcile(pods, atMs, this.#spareBytes);
-    const endedMs = clock.nowMs();
-    const { write, inFlight, leftAlone } = this.#memoryQos;
-    const hasBacklog = memoryQos.hasStartedWrites && write > inFlight + leftAlone;
-    this.#reconcilePausedUntilMs = hasBacklog
-      ? 0
-      : endedMs + Math.min(endedMs - startedMs, MAX_RECONCILE_PAUSE_MS);
+  async #observe(): Promise<Observed> {
+    const { reader, eviction, remoteInputs } = this.#config;
+    const atMs = this.#deps.clock.nowMs();
+    const signals = reader.signals(atMs);
+    const pods = reader.pods(atMs);
+    await this.#visibility.update({ atMs, signals, pods }, eviction, remoteInputs);
+    const spare = spareBytes(signals.readings, eviction.policy.thresholds);
+    return {
+      atMs,
+      signals,
+      pods,
+      spareBytes: spare,
+      haveContainersChanged:
+        pods.pods !== undefined && this.#deps.watchContainers?.(pods.pods, atMs, hasRoom(spare)) === true,
+      oomKills: this.#deps.oomKills?.(pods.pods ?? [], atMs) ?? [],
+      grownPods: this.#deps.grownPods,
+    };
   }
 
-  async #reportUnlisted({ pods }: CachedPods, atMs: number): Promise<void> {
+  async #evict(observed: Observed): Promise<EvictionDecision> {
+    const { evictions, reporter } = this.#deps;
+    const decision = await evictions.run(observed, this.#config.reader, this.#config.eviction);
+    // OOM kills are recorded second, so that an eviction does not wait for their records to reach the disk.
+    await reporter.events(observed.oomKills.map((kill) => ({ kind: 'oom-kill', ...kill })));
+    return decision;
+  }
+
+  async #reconcile({ atMs, pods: { pods }, spareBytes }: Observed): Promise<void> {
+    await this.#memoryQos.run({ atMs, pods, spareBytes }, this.#config.intervals);
+    if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
+  }
+
+  async #reportUnlisted(pods: readonly Pod[] | undefined, atMs: number): Promise<void> {
     if (pods !== this.#checkedPods) this.#unlisted.noteChange(atMs);
     this.#checkedPods = pods;
     const count = (): number => (pods === undefined ? 0 : (this.#config.reader.unlistedPods?.(pods) ?? 0));
     await this.#deps.reporter.reportFailure('unlisted', this.#unlisted.message(atMs, count));
   }
 
-  /** Pods that arrived during that pause do not also wait for a full interval. */
-  #untilReconcileMs({ pods }: CachedPods, atMs: number): number {
-    const isOwed = this.#memoryQos !== undefined && pods !== this.#reconciledPods;
-    return isOwed
-      ? Math.max(this.#config.intervals.minIntervalMs, this.#reconcilePausedUntilMs - atMs)
-      : Number.POSITIVE_INFINITY;
+  #remember(observed: Observed, decision: EvictionDecision): Promise<readonly Forecast[]> {
+    const { pods, haveContainersChanged, oomKills } = observed;
+    this.#deps.history?.run(pods.pods ?? [], haveContainersChanged, oomKills);
+    return this.#forecasts.run(observed, decision, this.#config);
   }
 
-  #record(tick: {
-    readonly atMs: number;
-    readonly signals: SignalObservation;
-    readonly pods: CachedPods;
-    readonly decision: EvictionDecision;
-    readonly forecasts: readonly Forecast[];
-    readonly nextInMs: number;
-  }): TickRecord {
+  #report(observed: Observed, decision: EvictionDecision, forecasts: readonly Forecast[]): TickRecord {
     const { clock, reporter, evictions } = this.#deps;
     const { mode, eviction, evictionsBecause } = this.#config;
-    const { signals, pods } = tick;
-    return {
-      atMs: tick.atMs,
+    const { atMs, signals, pods } = observed;
+    this.#last = {
+      atMs,
       wallMs: clock.wallMs(),
-      tookMs: clock.nowMs() - tick.atMs,
-      nextInMs: tick.nextInMs,
+      tookMs: clock.nowMs() - atMs,
+      nextInMs: this.#nextWakeMs(observed, decision),
       readings: signals.readings,
       psi: signals.psi,
       memAvailableBytes: signals.memAvailableBytes,
@@ -253,9 +196,9 @@ export class Agent {
       taints: evictions.taints.status,
       podsAgeMs: pods.pods && pods.ageMs,
       tiers: pods.pods === undefined ? [] : this.#config.tiers(pods.pods),
-      decision: tick.decision,
-      forecasts: tick.forecasts.length === 0 ? undefined : tick.forecasts,
-      memoryQos: this.#memoryQos,
+      decision,
+      forecasts: forecasts.length === 0 ? undefined : forecasts,
+      memoryQos: this.#memoryQos.stats,
       agent: {
         ...this.#deps.processStatus(),
         mode,
@@ -265,5 +208,26 @@ export class Agent {
         failures: reporter.failures,
       },
     };
+    reporter.tick(this.#last);
+    return this.#last;
+  }
+
+  /** The time until the next tick. It is shorter while memory is falling, or if a sample, a taint or a write is due. */
+  #nextWakeMs({ atMs, signals, pods }: Observed, { thresholds }: EvictionDecision): number {
+    const { eviction, intervals } = this.#config;
+    const { state, taints } = this.#deps.evictions;
+    const memAvailableBytes = obtainableBytes(signals.memAvailableBytes, signals);
+    const now = { atMs, readings: signals.readings, memAvailableBytes };
+    const before = this.#previousSample;
+    this.#previousSample = now;
+    const untilDueMs = Math.min(
+      nextSampleInMs(state.growthSamples, state.memory.trend, now, eviction.policy),
+      taints.nextAtMs - atMs,
+      this.#memoryQos.nextAtMs(pods.pods) - atMs,
+    );
+    return Math.min(
+      nextTickInMs({ before, now }, thresholds, intervals),
+      Math.max(intervals.minIntervalMs, untilDueMs),
+    );
   }
 }

@@ -1,18 +1,18 @@
 import { finishesWithin } from '../deadline.ts';
 import type { AgentComponent, AgentEvent, AgentMode } from '../model/agent-event.ts';
 import type { TickRecord } from '../model/tick.ts';
-import type { Clock, EventSink } from '../ports.ts';
+import type { Clock, EventRecorder, EventSink } from '../ports.ts';
 
 /** How long the agent waits for an event to be recorded. */
 const DELIVERY_TIMEOUT_MS = 1000;
-/** Events handed over between two waits: few enough for the queue of the audit log. */
+/** How many events are delivered at a time, so that they fit into the audit log's queue. */
 const BATCH_SIZE = 256;
 
 /**
  * Delivers every event to all sinks concurrently, so that a log line never waits for the audit log's disk. A sink that
  * throws is dropped, which is reported to the others, and a slow one is not awaited: logging must never stop the agent.
  */
-export class EventReporter {
+export class EventReporter implements EventRecorder {
   readonly #clock: Clock;
   #mode: AgentMode;
   #sinks: readonly EventSink[];
@@ -37,7 +37,7 @@ export class EventReporter {
     this.#mode = mode;
   }
 
-  /** Limits all waiting from now on to `budgetMs` together, while memory is running out; undefined lifts the limit. */
+  /** Limits the total time spent waiting for the disk to `budgetMs`, while memory is running out. Undefined lifts the limit. */
   hurry(budgetMs: number | undefined): void {
     this.#deadlineMs = this.#clock.nowMs() + (budgetMs ?? Infinity);
   }
@@ -57,7 +57,7 @@ export class EventReporter {
     await this.events([event]);
   }
 
-  /** The same for many events, which cost the audit log one write and not one each. */
+  /** Like `event`, but the audit log writes the whole batch at once. */
   async events(events: readonly AgentEvent[]): Promise<void> {
     for (let from = 0; from < events.length; from += BATCH_SIZE) {
       const delivered = Promise.all(

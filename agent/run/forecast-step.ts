@@ -14,7 +14,7 @@ interface ForecastConfiguration {
   readonly forecast?: ForecastSettings;
 }
 
-/** The part of a tick that looks ahead. Its history outlives a reload, unless that changes how it is measured. */
+/** The part of a tick that makes forecasts. Their history is kept across a reload, unless the way of measuring it changes. */
 export class ForecastStep {
   readonly #reporter: EventReporter;
   readonly #announcer = new Announcer();

@@ -9,7 +9,10 @@ import type { ContainerHistory, WatchedContainer } from '../model/sizing.ts';
 import type { Clock, HistoryStore } from '../ports.ts';
 import type { EventReporter } from './event-reporter.ts';
 
-/** The day is stored after a quarter of the agent's age, within these bounds, and after the least if there is news. */
+/**
+ * Today's history is saved at intervals of a quarter of the agent's uptime, within these bounds. An important change uses the
+ * lower bound.
+ */
 const STORE_EVERY_MS = { least: 10_000, most: 900_000 } as const;
 const LAST_WRITE_MS = 500;
 
@@ -18,7 +21,7 @@ export interface HistoryDependencies {
   readonly reporter: Pick<EventReporter, 'reportFailure'>;
   readonly store: HistoryStore;
   readonly containers: { readonly all: readonly WatchedContainer[] };
-  /** It can be switched while the node runs. */
+  /** The kernel's LRU, which can be switched while the node runs. */
   lru(): Lru | undefined;
 }
 
@@ -31,7 +34,7 @@ export class HistoryStep {
   #storedAtMs: number;
   #writing: Promise<void> | undefined;
   #pods: readonly Pod[] = [];
-  /** The day before, for as long as its last peaks may not have been scraped. */
+  /** Yesterday's history, kept until Prometheus has had time to scrape its last peaks. */
   #ended: { readonly histories: readonly ContainerHistory[]; readonly atMs: number } | undefined;
 
   constructor(deps: HistoryDependencies) {
@@ -43,7 +46,7 @@ export class HistoryStep {
     this.#storedAtMs = this.#startedAtMs;
   }
 
-  /** `hasChanged`: the containers may have changed since the last call. */
+  /** `hasChanged` says whether any container may have changed since the last call. */
   run(pods: readonly Pod[], hasChanged: boolean, oomKills: readonly OomKill[]): void {
     const now = this.#now();
     this.#pods = pods;
@@ -57,13 +60,13 @@ export class HistoryStep {
     if (now.atMs - this.#storedAtMs >= everyMs) this.#writing ??= this.#store(now);
   }
 
-  /** For the metrics. */
+  /** The histories that the metrics export. */
   recent(allocatableBytes: bigint | undefined): readonly ContainerHistory[] {
     const histories = [...(this.#ended?.histories ?? []), ...this.#today.histories];
     return recentHistories(histories, this.#pods, allocatableBytes, this.#deps.clock.wallMs());
   }
 
-  /** Stores the day a last time. */
+  /** Saves today's history before the agent exits. */
   async close(): Promise<void> {
     const last = async (): Promise<void> => {
       await this.#writing;

@@ -56,7 +56,7 @@ export async function runLoop(deps: LoopDependencies): Promise<void> {
   }
 }
 
-/** Wakes the loop once memory has fallen. Polls until that is urgent, or until it is aborted. */
+/** Polls memory between ticks, and wakes the loop when it has fallen. Stops after an urgent fall, or when it is aborted. */
 function pollMemory(poll: MemoryPoll, { agent, clock, wakeup, signal }: LoopDependencies): AbortController {
   const { reader } = agent.config;
   const polling = childController(signal);

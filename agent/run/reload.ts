@@ -20,7 +20,7 @@ export interface ReloadDependencies {
   readonly reporter: EventReporter;
   readonly manager: ServiceManager;
   readonly clock: Clock;
-  /** Reads everything again. Throws nothing that a file can cause. */
+  /** Reads the configuration again. A bad file gives a `refused` result, not an exception. */
   load(): Promise<LoadResult>;
 }
 

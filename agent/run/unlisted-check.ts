@@ -6,7 +6,10 @@ export const UNLISTED_GRACE_MS = 3000;
 /** How often the tree is listed while no watch reports a change, since inotify can drop events. */
 const LISTING_RESYNC_MS = 30_000;
 
-/** Finds an incomplete list of pods while Memory QoS, which otherwise reports one, is turned off. */
+/**
+ * Detects running pods that the pod list lacks. It is used only while Memory QoS is turned off, since the reconciler does the
+ * same.
+ */
 export class UnlistedCheck {
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #changedAtMs = Number.NEGATIVE_INFINITY;

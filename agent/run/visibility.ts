@@ -13,14 +13,14 @@ export interface PerInput {
   readonly statistics: boolean;
 }
 
-/** What the agent cannot see: reports missing and stale inputs and the blindness that follows, each once, and counts blind ticks. */
+/** Reports missing and stale inputs, each once, and counts the ticks at which the agent could not see the node. */
 export class Visibility {
   readonly #reporter: EventReporter;
   readonly #clock: Clock;
   #status = { blindTicks: 0, ownBlindTicks: 0 };
   /** The pod source's latest status: a reload does not end an outage. */
   #source: Pick<CachedPods, 'whyUnavailable' | 'notice'> = {};
-  /** Kept while it lasts: a source that is always late has another time in every sample. */
+  /** The first message about a stale signal. It is reused, since a new timestamp in every message would flood the log. */
   #stale: { readonly signal: Signal; readonly message: string } | undefined;
 
   constructor(reporter: EventReporter, clock: Clock) {
@@ -32,7 +32,7 @@ export class Visibility {
     return this.#status;
   }
 
-  /** Once a tick. `isRemote`: which inputs come over a connection, so that no restart would bring them back. */
+  /** Call once per tick. `isRemote` marks the inputs that come over a connection, which restarting the agent would not repair. */
   async update(input: TickInput, rules: EvictionRules, isRemote: PerInput): Promise<void> {
     const { atMs, signals, pods } = input;
     if (pods.isAwaited !== true) this.#source = pods;

@@ -6,7 +6,7 @@ export class Wakeup {
   #isRequested = false;
   #isUrgent = false;
   #isRecovering = false;
-  /** Whether the part of a sleep that only `wakeNow` ends is under way. */
+  /** True during the first `minMs` of a sleep, which only `wakeNow` can end. */
   #isFixed = false;
   #end: (() => void) | undefined;
 
@@ -21,21 +21,21 @@ export class Wakeup {
     if (!this.#isFixed) this.#end?.();
   };
 
-  /** Ends the current sleep even in its first part: memory is running out. */
+  /** Ends the current sleep even during its first `minMs`. Call it when memory is running out. */
   wakeNow(): void {
     this.wake();
     this.#end?.();
   }
 
-  /** The same for routine changes, such as pods that come and go: they wait for the pause after a slow tick. */
+  /** Like `wake`, but waits for the pause after a slow tick. It is for routine changes, such as pods that come and go. */
   readonly wakeSoon = (): void => {
     this.#isRequested = true;
     if (!this.#isRecovering) this.#end?.();
   };
 
   /**
-   * Sleeps `ms`, or until it is woken or the signal aborts. Only `wakeNow` ends the first `minMs` of it, so that a storm of wake-ups
-   * costs a few ticks and not a hundred, and no routine one ends the first `recoveryMs`.
+   * Sleeps for `ms`, or until it is woken or the signal aborts. Only `wakeNow` can end the first `minMs`, which limits the ticks
+   * that a storm of wake-ups causes. `wakeSoon` cannot end the first `recoveryMs`.
    */
   async sleep(ms: number, minMs: number, signal: AbortSignal, recoveryMs = 0): Promise<void> {
     const fixedMs = Math.min(ms, minMs);

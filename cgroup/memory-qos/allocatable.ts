@@ -54,9 +54,8 @@ export interface ReservationSettings extends Reservations {
 }
 
 /**
- * The cgroups whose memory.min is their memory reservation: those that enforceNodeAllocatable names, with memory in the
- * reservation, whatever the reservation policy is. The `-compressible` keys touch cpu alone (kubelet:
- * enforceExistingCgroup).
+ * The reserved cgroups that get their memory reservation as memory.min, under any reservation policy. They are the ones named in
+ * enforceNodeAllocatable, where the `-compressible` keys concern only CPU (kubelet: enforceExistingCgroup).
  */
 export function reservedCgroups(
   settings: ReservationSettings,

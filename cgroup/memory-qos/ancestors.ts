@@ -12,15 +12,18 @@ export interface ProtectionClaim {
   readonly bytes: bigint;
 }
 
-/** An ancestor that has less protection than those below it claim. The kernel gives them no more than it has. */
+/** An ancestor with less protection than its descendants claim. The kernel caps their protection at the ancestor's. */
 export interface Shortfall extends ProtectionClaim {
   readonly neededBytes: bigint;
   readonly claimants: readonly string[];
-  /** Its own value is a reservation, which nodeqos writes. */
+  /** Whether the ancestor is itself a reserved cgroup, whose value nodeqos writes. */
   readonly isReserved: boolean;
 }
 
-/** The claims in a plan. Where kubepods follows usage, it can come to claim all that its pods are given. */
+/**
+ * The protection that a plan needs from ancestors. The value of kubepods can rise with usage, so the sum of its pods' values is
+ * counted.
+ */
 export function protectionClaims(
   values: readonly DesiredValue[],
   kubepods: string,
@@ -42,7 +45,7 @@ export function protectionClaims(
     });
 }
 
-/** Outermost first. A file that cannot be read is no shortfall. Nothing is read where all claimants are children of the root. */
+/** The ancestors with too little protection, outermost first. Unreadable files are ignored. */
 export function shortfalls(
   claims: readonly ProtectionClaim[],
   tree: Pick<FileTree, 'readFile'>,
@@ -73,7 +76,7 @@ function finiteLimit(tree: Pick<FileTree, 'readFile'>, path: string): bigint | u
   return limit === 'max' ? undefined : limit;
 }
 
-/** Without the root, which has no protection files. */
+/** A cgroup's ancestors except the root, which has no protection files. */
 function ancestorsOf(cgroup: string): readonly string[] {
   const parts = cgroup.split('/');
   return parts.slice(1).map((_, index) => parts.slice(0, index + 1).join('/'));

@@ -103,7 +103,7 @@ function pushPod(values: DesiredValue[], pod: QosPod, inputs: QosInputs): void {
   }
 }
 
-/** In place of a container's name, which it cannot be. A sandbox has all memory of its pod, overhead included. */
+/** The container name shown for a gVisor or Kata sandbox. The parentheses keep it from clashing with a real name. */
 const SANDBOX = '(sandbox)';
 
 /** The values of the cgroup that has a container's processes. */
@@ -133,8 +133,8 @@ export function containerValues(
 }
 
 /**
- * What the cgroup around crun's sub-cgroup needs for a value to hold inside. Protection and swap pass through it, and a group
- * kill at either level ends the container. It never throttles, so that relief has one value to raise.
+ * crun runs a container in a sub-cgroup, so the outer cgroup needs the same protection and swap values for them to take effect.
+ * Its memory.high stays at max, so that relief has only one value to raise.
  */
 function outerValue(value: DesiredValue, cgroup: string): readonly DesiredValue[] {
   const outer = { ...value, cgroup, isOuter: true } as const;
@@ -142,7 +142,7 @@ function outerValue(value: DesiredValue, cgroup: string): readonly DesiredValue[
     return [
       { ...outer, desired: 'max', reason: "throttling is in crun's sub-cgroup", needsCapacity: undefined },
     ];
-  // systemd would write 0 over it along with any other value.
+  // systemd resets memory.oom.group of the outer cgroup to 0 whenever it writes another value.
   if (value.file === 'memory.oom.group' && value.desired !== 0n) return [];
   return [{ ...outer, reason: `as in crun's sub-cgroup: ${value.reason}` }];
 }

@@ -8,7 +8,7 @@ export interface EffectiveProtection {
   readonly low: bigint;
 }
 
-/** One cgroup as the reclaim rule sees it, for one of the two knobs. */
+/** A cgroup's usage, with either its memory.min or its memory.low. */
 export interface Claim {
   readonly usage: bigint;
   /** The value of memory.min or memory.low. */

@@ -1,4 +1,5 @@
-// One step of `protection: safe` under TieredReservation or Hard: from the last state and a reading of the node to the next state.
+// Adjusts protection to usage for `protection: safe` under TieredReservation or Hard. It maps the last state and a reading to the
+// next state.
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { claimOf, type Followed, followPod, followSum, type Moment, SPARE_BYTES, STEPS } from './followed.ts';
 import { grantedMins, lentBytes } from './loans.ts';
@@ -9,21 +10,21 @@ import {
   type Need,
   newPodsNeed,
   nextNeed,
-  takenBytes,
+  unreclaimableBytes,
 } from './need.ts';
 
 /** A pod that has a memory.min or a memory.low. */
 export interface ProtectedPod {
   readonly cgroup: string;
   readonly isGuaranteed: boolean;
-  /** The one that it has in plans. */
+  /** The file that protects this pod. */
   readonly file: 'memory.min' | 'memory.low';
   readonly plannedBytes: bigint;
   /** Whether its value leaves out idle page cache. */
   readonly yieldsIdleCache: boolean;
 }
 
-/** Such a pod, as it was read. */
+/** A protected pod with its current usage. */
 export interface PodReading extends ProtectedPod {
   /** Its usage, up to the planned value. */
   readonly heldBytes: bigint;
@@ -34,11 +35,11 @@ export interface PodReading extends ProtectedPod {
 export interface NodeReading {
   readonly atMs: number;
   readonly pods: readonly PodReading[];
-  /** What is available above the nearest memory threshold. If that is unknown, no value is bounded. */
+  /** The memory available above the nearest threshold. If it is unknown, memory.min is not capped. */
   readonly spareBytes: bigint | undefined;
 }
 
-/** The protection that the files hold. It is asked only for what has no history. */
+/** Reads the protection that is in the files now. It gives the starting values when there is no previous state. */
 export interface WrittenProtection {
   ofKubepods(): bigint;
   ofPod(cgroup: string): bigint;
@@ -49,7 +50,7 @@ export interface FollowedPod {
   /** The planned value, less idle page cache. */
   readonly value: Followed;
   readonly plannedBytes: bigint;
-  /** Its memory.min, within what is spare. */
+  /** Its memory.min, capped by what the node can spare. */
   readonly minBytes: bigint;
 }
 
@@ -61,7 +62,7 @@ interface FollowedSum {
   readonly spareUntilMs: number;
 }
 
-/** One file's sum for each class. */
+/** The sum of memory.min, or of memory.low, for each QoS class. */
 export type ClassSums = Readonly<Record<'guaranteed' | 'burstable', FollowedSum>>;
 
 export interface FollowedNode {
@@ -72,11 +73,11 @@ export interface FollowedNode {
   readonly low: ClassSums;
   /** What the pods' memory.min covers beyond their unreclaimable memory. */
   readonly lentBytes: bigint;
-  /** Whether a pod has less memory.min than it would with more to spare. */
+  /** Whether any pod's memory.min is capped because the node cannot spare more. */
   readonly isBounded: boolean;
 }
 
-/** A sum has room to spare for this long after a pod has come, or its pods have grown by more than a trickle. */
+/** A sum includes room for growth for this long after a pod has started, or its pods have grown by more than TRICKLE_BYTES. */
 const SPARE_MS = 60_000;
 const TRICKLE_BYTES = MIB;
 /** Memory is running out if it falls by more than noise, and would last no longer than this. */
@@ -101,7 +102,7 @@ export function followNode(
     if (use === undefined) return [];
     const known = before?.pods.get(cgroup);
     const shown = needOf(known, { use, plannedBytes, inForceBytes: inForce?.(cgroup) }, atMs);
-    // New cache gets the benefit of the doubt only while that takes nothing from a system service.
+    // Protect newly read cache only while the node has room, so that it cannot displace a system service.
     const need = hasRoom && !moment.isRunningOut ? shown : { ...shown, freshBytes: 0n };
     const from =
       known?.plannedBytes === plannedBytes
@@ -115,7 +116,7 @@ export function followNode(
       need,
       value,
       wantedBytes: value.bytes,
-      takenBytes: takenBytes(use),
+      unreclaimableBytes: unreclaimableBytes(use),
       provenBytes: least(need.provenBytes, use.cacheBytes),
       likelyBytes: need.provenBytes + need.freshBytes,
       grantedBytes: known?.minBytes ?? 0n,
@@ -125,7 +126,7 @@ export function followNode(
   const pods = new Map<string, FollowedPod>();
   let [lent, isBounded] = [0n, false];
   for (const [at, borrower] of followed.entries()) {
-    const { pod, need, value, wantedBytes, takenBytes: taken } = borrower;
+    const { pod, need, value, wantedBytes, unreclaimableBytes: taken } = borrower;
     const minBytes = spareBytes === undefined ? wantedBytes : (granted[at] ?? 0n);
     pods.set(pod.cgroup, { need, value, plannedBytes: pod.plannedBytes, minBytes });
     lent += lentBytes(minBytes, taken);
@@ -144,7 +145,7 @@ export function followNode(
   return { reading, pods, min: sums('min'), low: sums('low'), lentBytes: lent, isBounded };
 }
 
-/** What a pod adds to a sum now, and at most. */
+/** A pod's contribution to the sum of its class. */
 type Share = Pick<FollowedSum, 'claimedBytes' | 'mostBytes' | 'plannedBytes'>;
 
 function shareOf(
@@ -154,7 +155,7 @@ function shareOf(
 ): Share | undefined {
   if (file !== ofSum) return undefined;
   if (pod === undefined) return { claimedBytes: heldBytes, mostBytes: plannedBytes, plannedBytes };
-  // A parent hands what its children do not claim to whoever is there, so a sum may pin no more than is granted.
+  // Cap the share at the pod's own memory.min, since a parent's surplus would protect other pods.
   const mostBytes = pod.minBytes;
   return {
     claimedBytes: least(claimOf(pod.value, pod.need, plannedBytes), mostBytes),
@@ -177,7 +178,7 @@ function nextSum(last: FollowedSum | undefined, shares: readonly Share[], moment
   return { sum: next, claimedBytes, mostBytes, plannedBytes, spareUntilMs };
 }
 
-/** When a value may have to change although the node rests. */
+/** When a value may next have to change even if no usage does. */
 export function nextChangeMs({ reading, pods, min, low }: FollowedNode): number {
   const all = [...pods.values()];
   if (all.some(({ need, plannedBytes }) => doubtfulBytes(need) > plannedBytes / STEPS)) return reading.atMs;
@@ -198,12 +199,12 @@ function needOf(
     : firstNeed(pod.use, pod.inForceBytes, atMs);
 }
 
-/** A value that an earlier agent has lowered stays low. */
+/** Starts from the value in the file, so that restarting the agent does not raise a value that it had lowered. */
 function startingValue(writtenBytes: bigint, plannedBytes: bigint): bigint {
   return writtenBytes === 0n ? plannedBytes : least(writtenBytes, plannedBytes);
 }
 
-/** What the values in the tree protect of each pod, as an earlier agent left them. */
+/** How much of each pod's memory is protected by the values that an earlier run left in the tree. */
 function protectionInForce(
   pods: readonly PodReading[],
   written: WrittenProtection,
@@ -218,15 +219,15 @@ function protectionInForce(
 }
 
 /**
- * Whether something that has no protection, such as a system service, is about to meet the protected page cache. It would lose
- * its own code first, so whatever is protected on the chance of being needed gives way then.
+ * Whether unprotected growth, such as a system service's, will soon leave only protected page cache to reclaim. The service would
+ * then lose its own code, so cache that is not known to be needed loses its protection first.
  */
 function isRunningOut(then: NodeReading, now: NodeReading, cacheBytes: bigint): boolean {
   const elapsedMs = now.atMs - then.atMs;
   if (then.spareBytes === undefined || now.spareBytes === undefined || elapsedMs <= 0) return false;
   const entitled = (reading: NodeReading): bigint =>
     sum(reading.pods, ({ use, heldBytes }) =>
-      use === undefined ? heldBytes : least(takenBytes(use), heldBytes),
+      use === undefined ? heldBytes : least(unreclaimableBytes(use), heldBytes),
     );
   const fallBytes = then.spareBytes - now.spareBytes - greatest(entitled(now) - entitled(then), 0n);
   const leftBytes = now.spareBytes - cacheBytes;
@@ -235,7 +236,7 @@ function isRunningOut(then: NodeReading, now: NodeReading, cacheBytes: bigint): 
 
 function protectedCacheBytes({ pods }: FollowedNode): bigint {
   return sum([...pods.values()], ({ need: { use }, value }) =>
-    lentBytes(least(use.currentBytes, value.bytes), takenBytes(use)),
+    lentBytes(least(use.currentBytes, value.bytes), unreclaimableBytes(use)),
   );
 }
 

@@ -1,4 +1,4 @@
-// What `protection: safe` follows of a pod in `run`, and the values that come of it, with their reasons.
+// Turns the state of followed-node.ts into the values to write, each with its reason.
 import { humanLimit } from '#config/numbers/bytes.ts';
 import { floorToPage, type MemoryFile } from '../tree/memory-files.ts';
 import type { ClassSums, FollowedNode, FollowedPod, ProtectedPod } from './followed-node.ts';

@@ -1,15 +1,18 @@
-// The values that follow usage in `run` under `protection: safe`. The kernel lets a cgroup claim min(usage, protection). A
-// parent with less than its children claim cuts every claim in proportion, the needed with the idle; a parent with more hands
-// the rest to whoever is there (memory_recursiveprot). So idle cache is left out at the pod, and kubepods has just the claims.
+// How the agent adjusts protection to usage under `protection: safe`. A cgroup claims min(usage, protection) from its parent. If
+// the parent has less, the kernel cuts every claim in proportion. If it has more, memory_recursiveprot gives the surplus to other
+// pods. So each pod's value excludes its idle cache, and kubepods gets exactly the sum of the claims.
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { inUseBytes, type Need } from './need.ts';
 
-/** A value is written one step above what is wanted, and stays while it is at most two above: 5%. */
+/** A step is 2.5%. A value is written one step above what is needed, and is kept while it is at most two steps above. */
 export const STEPS = 40n;
 export const TOLERATED_STEPS = 2n;
-/** A value that is n steps too high is lowered after this time divided by n squared: 5% after five minutes, half after 3 s. */
+/**
+ * The higher a value is, the sooner it is lowered: after this time divided by its excess steps squared. That is 5 minutes for 5%,
+ * and 3 s for 50%.
+ */
 const PATIENCE_MS = 1_200_000;
-/** A sum whose pods are growing has this much to spare, for what they load before the next reading. */
+/** The extra room in a sum whose pods are growing, for what they load before the next reading. */
 export const SPARE_BYTES = 64n * MIB;
 
 /** A value that is raised at once and lowered lazily. */
@@ -17,19 +20,19 @@ export interface Followed {
   readonly bytes: bigint;
   /** What was wanted at the last reading. */
   readonly wantedBytes: bigint;
-  /** While it is too high: since when, and when it will be lowered if nothing changes. */
+  /** Set while the value is too high. It will be lowered at `untilMs` if nothing changes. */
   readonly excess?: { readonly sinceMs: number; readonly untilMs: number };
 }
 
 export interface Moment {
   readonly atMs: number;
-  /** Then nothing waits to be lowered. */
+  /** While memory is running out, values are lowered without delay. */
   readonly isRunningOut: boolean;
 }
 
 interface Aim {
   readonly wantedBytes: bigint;
-  /** Since the last reading. It may grow as much again by the next. */
+  /** The growth since the last reading. The same is expected until the next one. */
   readonly grownBytes: bigint;
   readonly stepBytes: bigint;
   readonly mostBytes: bigint;
@@ -61,7 +64,7 @@ export function followPod(before: Followed, need: Need, plannedBytes: bigint, mo
   const aim = {
     wantedBytes,
     grownBytes,
-    // A step of a large request is a lot of idle cache.
+    // While memory is running out, base the step on usage, since 2.5% of a large request is a lot of idle cache.
     stepBytes: (moment.isRunningOut ? wantedBytes : plannedBytes) / STEPS,
     mostBytes: plannedBytes,
     excessBytes,
@@ -69,7 +72,7 @@ export function followPod(before: Followed, need: Need, plannedBytes: bigint, mo
   return follow(before, aim, moment);
 }
 
-/** What a pod adds to the sum: all that the kernel lets it claim, but for idle cache that its own value is yet to give up. */
+/** What a pod adds to its parent's sum: min(usage, protection), less any idle cache that its value still covers. */
 export function claimOf(value: Followed, need: Need, plannedBytes: bigint): bigint {
   return least(
     need.use.currentBytes,

@@ -1,7 +1,7 @@
-// How much memory.min the pods may have under TieredReservation or Hard with `protection: safe`.
-// What a value covers beyond a pod's unreclaimable memory is lent: no other process can
-// get it, and the kernel kills rather than take it. So all loans together stay below half of what the node can spare. The
-// bound is on each pod, since reclaim at the limit of kubepods ignores the value of kubepods itself.
+// Caps the pods' memory.min under TieredReservation or Hard with `protection: safe`. The part of a value above the pod's
+// unreclaimable memory is called a loan: it pins page cache, and the kernel would rather OOM-kill than reclaim it. All loans
+// together stay below half of what the node can spare. Each pod is capped, since reclaim at the limit of kubepods ignores the
+// value of kubepods itself.
 import { greatest, least } from '#config/numbers/bytes.ts';
 
 /** A pod that asks for a memory.min. */
@@ -9,35 +9,35 @@ export interface Borrower {
   /** The value that it would have on a node with room. */
   readonly wantedBytes: bigint;
   /** Its memory that reclaim cannot take anyway. */
-  readonly takenBytes: bigint;
+  readonly unreclaimableBytes: bigint;
   /** The page cache that it has and is known to need. */
   readonly provenBytes: bigint;
   /** The page cache that it may need, including what it is about to read. */
   readonly likelyBytes: bigint;
-  /** Its value so far. */
+  /** Its present memory.min. */
   readonly grantedBytes: bigint;
 }
 
-/** The most that may be lent. The other half is for what starts to grow before a loan is taken back. */
+/** Half of the spare memory may be lent. The other half covers growth during the time that it takes to lower memory.min. */
 export function mostLentBytes(spareBytes: bigint): bigint {
   return greatest(spareBytes, 0n) / 2n;
 }
 
 /** How much a value lends to a pod. */
-export function lentBytes(minBytes: bigint, takenBytes: bigint): bigint {
-  return greatest(minBytes - takenBytes, 0n);
+export function lentBytes(minBytes: bigint, unreclaimableBytes: bigint): bigint {
+  return greatest(minBytes - unreclaimableBytes, 0n);
 }
 
 /**
  * The memory.min of each borrower. Proven cache is served first, then likely cache, then the rest of the requests, each in
- * proportion. A value that is near its share stays, so that a node that breathes has no writes.
+ * proportion. A value close to its share is kept, so that small changes in usage cause no writes.
  */
 export function grantedMins(borrowers: readonly Borrower[], spareBytes: bigint): readonly bigint[] {
   let leftBytes = (mostLentBytes(spareBytes) * 4n) / 5n;
   let shares = borrowers.map(() => 0n);
   for (const key of ['provenBytes', 'likelyBytes', 'wantedBytes'] as const) {
     const asked = borrowers.map((one, at) =>
-      greatest(least(one[key], lentBytes(one.wantedBytes, one.takenBytes)) - (shares[at] ?? 0n), 0n),
+      greatest(least(one[key], lentBytes(one.wantedBytes, one.unreclaimableBytes)) - (shares[at] ?? 0n), 0n),
     );
     const askedBytes = asked.reduce((all, bytes) => all + bytes, 0n);
     if (askedBytes === 0n) continue;
@@ -45,11 +45,11 @@ export function grantedMins(borrowers: readonly Borrower[], spareBytes: bigint):
     shares = shares.map((bytes, at) => bytes + ((asked[at] ?? 0n) * givenBytes) / askedBytes);
     leftBytes -= givenBytes;
   }
-  return borrowers.map(({ wantedBytes, takenBytes, grantedBytes }, at) => {
+  return borrowers.map(({ wantedBytes, unreclaimableBytes, grantedBytes }, at) => {
     const share = shares[at] ?? 0n;
-    if (takenBytes + share >= wantedBytes) return wantedBytes;
-    const heldBytes = lentBytes(grantedBytes, takenBytes);
+    if (unreclaimableBytes + share >= wantedBytes) return wantedBytes;
+    const heldBytes = lentBytes(grantedBytes, unreclaimableBytes);
     const isNear = heldBytes * 10n >= share * 9n && heldBytes * 4n <= share * 5n;
-    return isNear && share > 0n && grantedBytes <= wantedBytes ? grantedBytes : takenBytes + share;
+    return isNear && share > 0n && grantedBytes <= wantedBytes ? grantedBytes : unreclaimableBytes + share;
   });
 }

@@ -7,11 +7,11 @@ import type { Limit, MemoryFile } from '../tree/memory-files.ts';
 export interface QosContainer {
   readonly name: string;
   readonly requestBytes: bigint;
-  /** Its own limit; null for none, and a limit of 0 is none. */
+  /** The container's own limit; null if it has none, or if it is 0. */
   readonly limitBytes: bigint | null;
-  /** The one with its processes, relative to the mount; null while it is unknown, and in a sandbox. */
+  /** The cgroup that holds its processes, relative to the mount; null if it is unknown, or if the pod runs in a sandbox. */
   readonly cgroup: string | null;
-  /** The cgroup that bears its name, if `cgroup` is crun's sub-cgroup of that. */
+  /** The parent of `cgroup`, if that is a sub-cgroup created by crun. */
   readonly outerCgroup?: string;
 }
 
@@ -39,7 +39,7 @@ export interface QosPod {
   readonly workingSetBytes?: bigint;
   /** Static, mirror or of a system priority. */
   readonly isCritical?: true;
-  /** A resize is granted and not carried out. */
+  /** The kubelet has accepted a resize, but has not applied it yet. */
   readonly isResizing?: true;
   readonly overrides?: PodOverrides;
 }
@@ -59,11 +59,11 @@ interface QosNode {
   readonly swapTotalBytes?: bigint;
   readonly pageSizeBytes: number;
   readonly reserved: readonly ReservedCgroup[];
-  /** By cgroup, as far as it was read; it shows what another writer left in the tiers, and what a running agent follows. */
+  /** The values now in the tree, by cgroup. They show what another writer has left, and what a running agent has set. */
   readonly current?: ReadonlyMap<string, CurrentValues>;
   /** The agent's own container, whose values it cannot write. */
   readonly unwritable?: string;
-  /** An enforcing agent runs, so a value that follows usage is its business. */
+  /** An enforcing agent is running, so a command leaves the values that depend on usage to it. */
   readonly hasAgent?: boolean;
 }
 
@@ -90,7 +90,7 @@ export interface DesiredValue {
   readonly reason: string;
   /** `desired` is `max` only because the node's capacity is not known. */
   readonly needsCapacity?: true;
-  /** For the cgroup around the one with the container's processes, which has a value of its own for this file. */
+  /** The value is for the parent of crun's sub-cgroup, not for the cgroup that holds the processes. */
   readonly isOuter?: true;
   /** The agent adjusts it whenever usage moves. */
   readonly followsUsage?: true;

@@ -1,5 +1,5 @@
-// How much of its memory a pod needs. The working set alone cannot say: pressure makes page cache inactive, and under the
-// multi-generational LRU even cache that is read all the time is. What a pod has to read again, it needs.
+// Estimates how much of its memory a pod needs, mainly from the pages that it has to read again. The working set is not enough:
+// pressure makes page cache inactive, and under the multi-generational LRU even constantly read cache counts as inactive.
 import { greatest, least } from '#config/numbers/bytes.ts';
 import { flatKeyedValue, parseCounter } from '../tree/parse.ts';
 
@@ -12,7 +12,7 @@ export interface CacheUse {
   readonly slabBytes: bigint;
   /** The part of the page cache that is active or mapped. */
   readonly activeBytes: bigint;
-  /** Since the cgroup was created: what was read again after reclaim had taken it, and what reclaim has taken. */
+  /** This and `reclaimedBytes` are totals since the cgroup was created. A refault is a page read again after it was reclaimed. */
   readonly refaultedBytes: bigint;
   readonly reclaimedBytes: bigint;
 }
@@ -21,27 +21,27 @@ export interface CacheUse {
 export interface Need {
   readonly use: CacheUse;
   readonly atMs: number;
-  /** Page cache that it is known to need. Like the next, it can exceed what the pod has. */
+  /** The page cache that the pod is known to need. This estimate can exceed the cache that it has. */
   readonly provenBytes: bigint;
-  /** Page cache that gets the benefit of the doubt, because the pod is loading it or starting to use it. */
+  /** The page cache that is assumed to be needed for now, because the pod has just read it. */
   readonly freshBytes: bigint;
-  /** Active page cache that proves nothing: a block of inodes or of a directory has many entries, so one walk makes it active. */
+  /** Filesystem metadata among the active cache. It is not counted as needed, since a single directory walk makes it active. */
   readonly metadataBytes: bigint;
 }
 
-/** A page that is read again vouches for this many, so a pod that loses its cache is covered once it has read 3% of it back. */
+/** Each refaulted page counts as 32 needed pages, so a pod that lost its cache is fully protected once it has reread 3% of it. */
 const PROVEN = { weight: 32n, halfLifeMs: 300_000 } as const;
 /**
- * So does, briefly, a page that is new or has become active. What was read once is covered for 30 s, since a server that has
- * loaded its data gets no requests until it has passed a readiness probe.
+ * Each new or newly active page briefly counts as 8 needed pages. That protects data for 30 s after it was loaded, while a server
+ * waits for its readiness probe.
  */
 const FRESH = { weight: 8n, halfLifeMs: 10_000 } as const;
 
-/** Cache that was there already and becomes active is read a second time. That proves half as much, since it cost the pod nothing. */
+/** A cached page that becomes active was read a second time. It counts half as much as a refault, since it caused no disk read. */
 const ACTIVATED_WEIGHT = PROVEN.weight / 2n;
-/** Page cache needs slab for its inodes and its index: up to one part in this many. */
+/** Slab of up to 1/16 of the needed page cache is needed too, for its inodes and index. */
 const SLAB_PARTS = 16n;
-/** An inode and its dentry take about this many times more slab than their part of a block. */
+/** An inode and its dentry take about four times as much slab as page cache. */
 const SLAB_PER_METADATA = 4n;
 
 /** From memory.current and memory.stat; undefined if they do not tell the working set. */
@@ -69,7 +69,7 @@ export function firstNeed(use: CacheUse, protectedBytes: bigint, atMs: number): 
   const need = newPodsNeed(use, atMs);
   return {
     ...need,
-    provenBytes: greatest(need.provenBytes, protectedBytes - takenBytes(use)),
+    provenBytes: greatest(need.provenBytes, protectedBytes - unreclaimableBytes(use)),
     freshBytes: 0n,
   };
 }
@@ -81,12 +81,12 @@ export function newPodsNeed(use: CacheUse, atMs: number): Need {
   return { use, atMs, provenBytes, freshBytes: use.cacheBytes * FRESH.weight, metadataBytes };
 }
 
-/** The need after another reading. It fades unless the pod shows it again. `mostBytes` is the pod's planned protection. */
+/** Updates the need from a new reading. It decays unless the pod keeps reading. `mostBytes` is the pod's planned protection. */
 export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: number): Need {
   const faded = (bytes: bigint, { halfLifeMs }: { readonly halfLifeMs: number }): bigint =>
     BigInt(Math.round(Number(bytes) * 2 ** ((before.atMs - atMs) / halfLifeMs)));
   const grown = (key: keyof CacheUse): bigint => greatest(use[key] - before.use[key], 0n);
-  // Metadata comes with slab, and is the first to leave the active list.
+  // Active cache that grows along with slab is taken to be metadata. When active cache shrinks, metadata is subtracted first.
   const walked = least(use.activeBytes - before.use.activeBytes, grown('slabBytes') / SLAB_PER_METADATA);
   const metadataBytes = greatest(before.metadataBytes + walked, 0n);
   const known = greatest(faded(before.provenBytes, PROVEN), use.activeBytes - metadataBytes);
@@ -105,7 +105,7 @@ export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: n
 }
 
 /** The memory that reclaim cannot take without swap. */
-export function takenBytes({ currentBytes, cacheBytes, slabBytes }: CacheUse): bigint {
+export function unreclaimableBytes({ currentBytes, cacheBytes, slabBytes }: CacheUse): bigint {
   return greatest(currentBytes - cacheBytes - slabBytes, 0n);
 }
 
@@ -115,12 +115,12 @@ export function idleBytes({ use, provenBytes, freshBytes }: Need): bigint {
   return greatest(use.cacheBytes - neededBytes, 0n) + greatest(use.slabBytes - neededBytes / SLAB_PARTS, 0n);
 }
 
-/** The rest of its memory. */
+/** The pod's memory without its idle page cache and slab. */
 export function inUseBytes(need: Need): bigint {
   return greatest(need.use.currentBytes - idleBytes(need), 0n);
 }
 
-/** How much of what it needs will soon turn out to be idle, unless it goes on reading. */
+/** The memory that counts as needed only because it was read recently. */
 export function doubtfulBytes(need: Need): bigint {
   return inUseBytes(need) - inUseBytes({ ...need, freshBytes: 0n });
 }

@@ -36,7 +36,8 @@ export function swapMax(pod: QosPod, container: QosContainer, inputs: QosInputs)
 export function podSwapMax(pod: QosPod, inputs: QosInputs): ExplainedLimit | undefined {
   if (!hasPodSwap(pod, inputs)) return undefined;
   const stated = pod.overrides?.['swap-max'];
-  // The kubelet's value would cap those of the containers. In a sandbox they get none, so it is the only cap.
+  // Lift the pod's limit, which would cap the containers' override. A sandboxed pod has no container cgroups, so it keeps its
+  // limit.
   if (stated !== undefined && pod.sandbox === undefined)
     return { limit: 'max', reason: `${stated.source} limits each container` };
   const { swap } = inputs.policy;
@@ -56,7 +57,7 @@ function podLevelOf({ requestBytes, overheadBytes = 0n, podLevelLimitBytes }: Qo
   return { requestBytes: requestBytes - overheadBytes, limitBytes: podLevelLimitBytes };
 }
 
-/** The share of swap that the request has of memory, in float64 like the kubelet (KEP-2400); undefined if a total is unknown. */
+/** request / capacity × total swap, in float64 like the kubelet (KEP-2400); undefined if either total is unknown. */
 function limitedSwap(
   pod: QosPod,
   { requestBytes, limitBytes }: Amounts,

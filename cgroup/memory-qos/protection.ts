@@ -29,9 +29,8 @@ export interface Claimant {
 }
 
 /**
- * memory.min of a pod or container: the request of a Guaranteed one, and under Hard or before 1.36 of a Burstable one too (KEP-2570).
- * With `protection: safe` at most the limit less the headroom, since min equal to max leaves page cache no room and ends in
- * OOM kills.
+ * memory.min of a pod or container is its request if the pod is Guaranteed (KEP-2570). Under Hard, or before 1.36, Burstable pods
+ * get it too. `protection: safe` caps it at the limit less the headroom, since a memory.min equal to memory.max causes OOM kills.
  */
 export function minProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   const without = unprotected(pod, claimant, inputs);

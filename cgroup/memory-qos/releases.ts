@@ -3,13 +3,13 @@ import { FIRST_TIERED_MINOR, type MemoryQosPolicy } from '#config/policy.ts';
 
 /** What differs between the Memory QoS of kubelet releases. */
 export interface ReleaseRules {
-  /** For reasons: `kubelet 1.34`. */
+  /** The name used in reasons, such as `kubelet 1.34`. */
   readonly name: string;
-  /** Burstable pods are protected by memory.low, and not by memory.min like Guaranteed ones, as before 1.36 and under Hard. */
+  /** Whether Burstable pods get memory.low. Before 1.36 and under Hard they get memory.min instead. */
   readonly isTiered: boolean;
-  /** kubepods has a memory.low, without which that of Burstable pods does not hold against node-wide reclaim. */
+  /** Whether kubepods gets a memory.low. Without one, the pods' memory.low has no effect in node-wide reclaim. */
   readonly hasRootLow: boolean;
-  /** A container with neither a memory request nor a limit is throttled; before, 0 and 0 counted as equal. */
+  /** Whether a container without a memory request or limit is throttled. Older releases treat that as request = limit. */
   readonly throttlesWithoutResources: boolean;
   /** A pod-level limit throttles the pod's cgroup, in place of the containers that have no limit. */
   readonly throttlesPods: boolean;

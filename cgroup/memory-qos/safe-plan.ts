@@ -1,5 +1,5 @@
-// `protection: safe` from one reading. Without a history a plan cannot tell needed page cache from idle, so it leaves a value
-// alone that a running agent may have arrived at (followed.ts).
+// Plans `protection: safe` from a single reading, as `plan` and `apply` do. One reading cannot tell needed page cache from idle,
+// so any value that a running agent could have set (followed.ts) is kept.
 
 import { humanLimit, least } from '#config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
@@ -32,7 +32,7 @@ export function safeRootMin(
   const planned = { limit: toKernelLimit(neededBytes, node.pageSizeBytes), reason };
   const allBytes = used.reduce((sum, ofClass) => sum + ofClass.allBytes, 0n);
   const current = node.current?.get(inputs.layout.kubepods)?.min;
-  // A higher value is that of another layout.
+  // The agent never writes more than the sum of the requests, so a higher value was not set for these pods.
   const isOurs = typeof current === 'bigint' && current > 0n && current <= allBytes + tolerance(allBytes);
   return keptBetween(planned, current, target, mostBytes, isOurs && node.hasAgent);
 }
@@ -92,7 +92,10 @@ function isLowered({ limit }: ExplainedLimit, current: Limit | undefined, { poli
   return policy.protection === 'safe' && isBelow;
 }
 
-/** Whether the pod's containers have their protection. If not, it is new or resized, and a value above it is merely old. */
+/**
+ * Whether the pod's containers have their planned protection. If not, the pod is new or resized, and its parents' values are out
+ * of date.
+ */
 function isApplied(pod: QosPod, inputs: QosInputs): boolean {
   return pod.containers.every((container) => {
     const current = inputs.node.current?.get(container.cgroup ?? '');

@@ -9,22 +9,28 @@ import { servicesIn } from '../tree/service-cgroups.ts';
 import { type Warning, warning } from '../warning.ts';
 import { NO_POD } from './desired.ts';
 import type { DesiredValue, QosInputs } from './model.ts';
-import { parseCacheUse, takenBytes } from './need.ts';
+import { parseCacheUse, unreclaimableBytes } from './need.ts';
 import { type Demand, withSlack } from './slack.ts';
 
 const GROUP_ROOM_BYTES = 32n * MIB;
 const SERVICE_ROOM_BYTES = 8n * MIB;
-/** A service that outgrows its value loses its code at once, so a growing one gets room for this many more readings. */
+/**
+ * A growing service gets room for three more readings' worth of growth, since its code is reclaimed as soon as it outgrows its
+ * value.
+ */
 const READINGS_AHEAD = 3n;
 /** A service that maps less than this gets no value of its own. */
 const MIN_MAPPED_BYTES = MIB;
-/** Only page cache is capped. Covering unreclaimable memory costs the pods nothing, and one leak must not expose every service. */
+/**
+ * The cap applies only to page cache. Protecting unreclaimable memory costs the pods nothing, and capping it would let one
+ * leaking service use up the protection of all.
+ */
 const CACHE_CAP = { minBytes: 256n * MIB, capacityDivisor: 10n } as const;
 
 export interface ServiceInputs {
   readonly tree: FileTree;
   readonly node: QosInputs['node'];
-  /** The agent's last plan. Without one, the files' contents count. */
+  /** The agent's last plan. Without one, the values in the files are used. */
   readonly previous?: ServicePlan['byCgroup'];
 }
 
@@ -85,7 +91,7 @@ function planCgroup(cgroup: string, inputs: ServiceInputs): CgroupPlan | readonl
   const current = known?.desired ?? parseCounter(textOf(tree, `${cgroup}/memory.low`));
   const lowBytes = typeof current === 'bigint' ? current : 0n;
   if (cgroup.includes('/') && lowBytes === 0n && mappedBytes < MIN_MAPPED_BYTES) return [];
-  // memory_recursiveprot would share the parent's value out by usage, and so give most of it to a service that streams files.
+  // Give each service its own value. memory_recursiveprot alone would give most of the parent's to a service that streams files.
   const children = servicesIn(tree, cgroup).flatMap((child) => planCgroup(child, inputs));
   const demand = demandOf({ cgroup, usage, children }, inputs);
   const isLeftToAgent = node.hasAgent === true && lowBytes > 0n;
@@ -122,7 +128,7 @@ function readUsage(cgroup: string, { tree, node }: ServiceInputs): ServiceUsage 
   if (use === undefined) return undefined;
   // file_mapped includes mapped tmpfs, which is unreclaimable.
   const mappedBytes = least(flatKeyedValue(stat, 'file_mapped') ?? 0n, use.cacheBytes);
-  return { currentBytes: use.currentBytes, unreclaimableBytes: takenBytes(use), mappedBytes };
+  return { currentBytes: use.currentBytes, unreclaimableBytes: unreclaimableBytes(use), mappedBytes };
 }
 
 function cacheCapBytes({ node }: ServiceInputs): bigint {

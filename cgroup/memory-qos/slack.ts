@@ -7,7 +7,7 @@ const TOLERATED_EXCESS_BYTES = 64n * MIB;
 /** What a memory.low that follows usage has to cover. */
 export interface Demand {
   readonly neededBytes: bigint;
-  /** For growth until the next reading. */
+  /** The room for growth until the next reading. */
   readonly roomBytes: bigint;
   readonly maxBytes?: bigint;
 }

@@ -7,7 +7,10 @@ import { plannedProtection } from './protection.ts';
 import { withSlack } from './slack.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
-/** Each pod gets room to grow until the next reading. Few grow at once, and unused room protects the neighbours, so the sum is bounded. */
+/**
+ * Each pod adds room to grow until the next reading. The total is capped, since unused room would protect pods beyond their
+ * requests.
+ */
 const ROOM_PER_POD_BYTES = 16n * MIB;
 const MAX_ROOM_BYTES = 64n * MIB;
 

@@ -1,7 +1,7 @@
 import { greatest } from '#config/numbers/bytes.ts';
 import { flatKeyedValue } from '../tree/parse.ts';
 
-/** With less than a twentieth of memory.high to turn over, reclaim takes the pages that a program runs on. */
+/** If less than a twentieth of memory.high is left for page cache, reclaim starts to take the program's own code. */
 const SLACK_DIVISOR = 20n;
 
 /**

@@ -7,13 +7,13 @@ import { containerThrottling, type ExplainedLimit, podThrottling } from './throt
 /** memory.high of one cgroup by the formula. */
 type Formula = (inputs: QosInputs) => ExplainedLimit;
 
-/** A sandbox cannot give back what the programs inside regard as page cache. */
+/** The host cannot reclaim the page cache inside a gVisor or Kata sandbox, so throttling would only stall it. */
 const SANDBOXED: ExplainedLimit = {
   limit: 'max',
   reason: 'a sandbox would only stall, so it is not throttled',
 };
 
-/** memory.high of a container with its pod's overrides. Where a size does not suit it, the formula applies. */
+/** memory.high of a container with its pod's overrides. If an overriding size is unusable for this container, the formula applies. */
 export function containerHigh(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
   if (pod.overrides === undefined || pod.qosClass === 'Guaranteed')
     return containerThrottling(pod, container, inputs);
@@ -30,7 +30,7 @@ export function containerHigh(pod: QosPod, container: QosContainer, inputs: QosI
       );
 }
 
-/** memory.high of a pod's own cgroup with its overrides. A size is for containers, but `max` lifts this value too. */
+/** memory.high of a pod's own cgroup with its overrides. An overriding size applies only to containers, but `max` applies here too. */
 export function podHigh(pod: QosPod, inputs: QosInputs): ExplainedLimit {
   if (pod.sandbox !== undefined) return SANDBOXED;
   if (pod.overrides === undefined || pod.qosClass === 'Guaranteed' || !pod.podLevel)
@@ -42,7 +42,7 @@ export function podHigh(pod: QosPod, inputs: QosInputs): ExplainedLimit {
     : byFactor(pod, formula, inputs);
 }
 
-/** A container must get its request unthrottled, and never gets beyond its limit. */
+/** A memory.high is usable only if it is above the request and not above the limit. */
 export function whyUnusableHigh(
   high: Limit,
   { requestBytes, limitBytes }: Pick<QosContainer, 'requestBytes' | 'limitBytes'>,
@@ -65,7 +65,7 @@ function byFactor(pod: QosPod, formula: Formula, inputs: QosInputs): ExplainedLi
   return withinBounds(value, factor, formula, inputs);
 }
 
-/** Bounds the result and not the annotation: a factor so small that it gives `max` must not escape the upper bound. */
+/** Applies the operator's bounds to the resulting value, not to the factor, since a tiny factor results in `max`. */
 function withinBounds(
   value: ExplainedLimit,
   { bounds, source }: Override<unknown>,
@@ -89,7 +89,7 @@ function withFactor(inputs: QosInputs, memoryThrottlingFactor: number): QosInput
   return { ...inputs, policy: { ...inputs.policy, memoryThrottlingFactor } };
 }
 
-/** An override says nothing of a value that is not known. */
+/** Appends a note to the reason, unless the value is unknown for lack of the node's capacity. */
 function withNote(value: ExplainedLimit, note: string): ExplainedLimit {
   return value.needsCapacity === true ? value : { ...value, reason: `${value.reason}; ${note}` };
 }

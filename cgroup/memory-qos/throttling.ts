@@ -3,7 +3,7 @@ import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts'
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
 import { releaseRules } from './releases.ts';
 
-/** A limit and its explanation, which does not repeat it. */
+/** A limit, and the reason for it. */
 export interface ExplainedLimit {
   readonly limit: Limit;
   readonly reason: string;
@@ -31,8 +31,8 @@ const NO_CAPACITY: ExplainedLimit = {
 };
 
 /**
- * memory.high of a container: the kubelet's value, but none in a Guaranteed pod. The kubelet looks at the container alone, and
- * so throttles some in a pod that is Guaranteed by its pod-level resources; the reason then gives its value.
+ * memory.high of a container. It is the kubelet's value, except that a Guaranteed pod is never throttled. The kubelet does
+ * throttle some containers of a pod that is Guaranteed by pod-level resources; the reason then mentions its value.
  */
 export function containerThrottling(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
   const { memoryThrottlingFactor: factor } = inputs.policy;
@@ -105,9 +105,8 @@ export function podThrottling(pod: QosPod, inputs: QosInputs): ExplainedLimit {
 }
 
 /**
- * memory.high in bytes for a request and a limit (or what stands in for one): request + factor x (limit - request) in
- * float64, floored, then floored to a page. Undefined unless it is above the request and not 0 (KEP-2570; kubelet:
- * kuberuntime memory QoS). The binary arithmetic is the kubelet's own and can be a page below the exact result.
+ * The formula of KEP-2570: request + factor × (limit − request), rounded down to a page; undefined unless that is above the
+ * request. It is computed in float64 like the kubelet's, so it can be a page below the exact result.
  */
 export function memoryHighBytes(
   requestBytes: bigint,

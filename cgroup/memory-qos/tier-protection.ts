@@ -19,9 +19,9 @@ export interface TierProtection {
 }
 
 /**
- * Sums over all pods, so that parents cover their children (kubelet: qos_container_manager_linux.go): the root's min is
- * Guaranteed and Burstable together, the rest is Burstable. With `protection: safe` the root has what the pods use of
- * their protection, so that an idle one does not shield others through memory_recursiveprot.
+ * The parents' values are sums over their pods (kubelet: qos_container_manager_linux.go). The memory.min of kubepods covers
+ * Guaranteed and Burstable pods, and the other values cover Burstable ones. With `protection: safe`, kubepods gets only what the
+ * pods use, because memory_recursiveprot would give the surplus to other pods.
  */
 export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierProtection {
   if (!protectsRequests(inputs.policy)) {

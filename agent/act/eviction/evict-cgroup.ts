@@ -138,7 +138,7 @@ async function killAndWait(
   return stillThere(
     waited === 'aborted'
       ? 'it was killed, and the agent stopped before it was gone'
-      : `it was killed and is still there after ${longestMs / MS_PER_SECOND} s (${leftIn(podCgroup.whole)})`,
+      : `it still has ${leftIn(podCgroup.whole)} ${longestMs / MS_PER_SECOND} s after it was killed`,
   );
 }
 

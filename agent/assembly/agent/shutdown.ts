@@ -1,8 +1,8 @@
 // The steps of a shutdown that take time. Their order is in run-agent.ts.
 import { restoreJournal } from '#agent/act/memory-qos/restore.ts';
+import { writeEvent } from '#agent/act/memory-qos/write-event.ts';
 import { finishesWithin } from '#agent/deadline.ts';
 import type { Io } from '#agent/io.ts';
-import { writeEvent } from '#agent/run/memory-qos/write-events.ts';
 import type { Daemon } from './daemon.ts';
 
 /** How long a shutdown waits for writes that block in the kernel. */

@@ -58,34 +58,40 @@ export function isHardMemory({ type, signal }: Pick<Threshold, 'type' | 'signal'
   return type === 'hard' && MEMORY_SIGNALS.includes(signal);
 }
 
-/** The kubelet grants no container less (minimumGracePeriodInSeconds). */
+/** The kubelet gives every container at least this grace period (minimumGracePeriodInSeconds). */
 const KUBELET_MIN_GRACE_SECONDS = 2;
 
-/** The time that a pod evicted through the API was allowed; undefined if an earlier deletion has set it. */
+/** The grace period that a pod evicted through the API really had; undefined if it was already terminating. */
 export function apiGraceMs(pod: Pod, askedSeconds: number, killed: Kill | undefined): number | undefined {
   if (killed !== undefined) return killed.graceMs;
   return pod.terminating ? undefined : Math.max(askedSeconds, KUBELET_MIN_GRACE_SECONDS) * 1000;
 }
 
-/** How long the kubelet may take to end a pod with a grace period of 1 s: a preStop hook, its 2 s, and its own delays. */
+/** How long the kubelet may take to stop a pod whose grace period is 1 s, counting a preStop hook and the minimum above. */
 const KUBELET_ENDS_WITHIN_MS = 5000;
-/** With memory to spare, a kubelet that is merely slow gets this long, so that the pod keeps its hook and its signal. */
+/**
+ * While memory is not running out, nodeqos waits this long for the kubelet, so that the pod still gets its preStop hook and
+ * SIGTERM.
+ */
 const OVERDUE_AFTER_MS = 8000;
-/** How long memory must last in any case, for the next tick and for a kill to free it. */
+/** Memory must always last at least this long, which covers the next tick and the time that a kill takes to free it. */
 const MIN_LASTING_MS = 1500;
-/** A fall counts as spread over this long at least. The signal moves in steps, and starting a hook takes memory too. */
+/**
+ * A fall in memory is averaged over at least this time, because the signal moves in steps and starting a hook causes a small
+ * spike.
+ */
 const FALL_SPAN_MS = 1000;
 
-/** Whether what is left outlasts the kubelet's termination of a pod that gains at this pace. */
+/** Whether the kubelet can stop a pod that grows at this rate before memory runs out. */
 export function isSlowLeak(bytesPerMs: number, leftBytes: bigint): boolean {
   return bytesPerMs * KUBELET_ENDS_WITHIN_MS < Number(leftBytes);
 }
 
 /**
- * Whether memory would run out before the kubelet has ended a pod, of whose eviction it learned that long ago. Beside a slow leak,
- * a quick fall is usually a neighbour's swing, so it counts only at the last moment.
+ * Whether memory would run out before the kubelet has stopped the pod. If the leak is slow, a quick fall usually comes from
+ * another pod's short spike, so it counts only if memory would not last for MIN_LASTING_MS.
  */
-export function wouldNotLast(
+export function wouldRunOut(
   trend: MemoryTrend,
   signal: Signal,
   sinceAcceptedMs = 0,
@@ -108,20 +114,20 @@ export interface AcceptedEviction {
   readonly sinceAcceptedMs: number;
   /** It is frozen, so that memory has stopped falling and the pod cannot act on SIGTERM. */
   readonly isFrozen: boolean;
-  /** It was terminating before, so the kubelet goes by another grace period. */
+  /** The pod was already terminating, so the kubelet keeps to its earlier, longer grace period. */
   readonly cutsGrace: boolean;
   readonly isSlow?: boolean;
 }
 
-/** Why nodeqos has to kill the pod's containers itself now; undefined: that is left to the kubelet. */
+/** Why nodeqos has to kill the pod's containers now; undefined if the kubelet can still do it in time. */
 export function killReason(eviction: AcceptedEviction, trend: MemoryTrend): Kill['because'] | undefined {
   const { signal, sinceAcceptedMs, isFrozen, cutsGrace, isSlow } = eviction;
-  if (isFrozen || wouldNotLast(trend, signal, sinceAcceptedMs, isSlow)) return 'running-out';
+  if (isFrozen || wouldRunOut(trend, signal, sinceAcceptedMs, isSlow)) return 'running-out';
   if (sinceAcceptedMs < killDueAfterMs(cutsGrace)) return undefined;
   return cutsGrace ? 'grace-cut' : 'overdue';
 }
 
-/** How long after the acceptance containers are killed, however long memory would last. */
+/** The longest time from the API server's acceptance to the kill, even if memory is not running out. */
 export function killDueAfterMs(cutsGrace: boolean): number {
   return cutsGrace ? IMMEDIATE_GRACE_SECONDS * 1000 : OVERDUE_AFTER_MS;
 }
@@ -129,7 +135,7 @@ export function killDueAfterMs(cutsGrace: boolean): number {
 /** The share of the remaining memory that a pod may take while another is frozen. */
 const ALONGSIDE_SHARE = 8n;
 
-/** Whether a pod that is next in line has grown so much, since the first was frozen, that freezing one is not enough. */
+/** Whether another pod has grown so much since the victim was frozen that it has to be frozen too. */
 export function leaksAlongside(grownBytes: bigint, leftBytes: bigint): boolean {
   return grownBytes > NOISE_BYTES && grownBytes * ALONGSIDE_SHARE > leftBytes;
 }

@@ -1,5 +1,5 @@
-// eviction.lookahead: evicts a leaking pod shortly before it takes the node below a hard threshold. The threshold is not met,
-// so there is no node condition and no minimum reclaim, and no other pod pays for the prediction.
+// eviction.lookahead: evicts a leaking pod shortly before it takes the node below a hard threshold. The threshold is not met yet,
+// so there is no node condition and no minimum reclaim, and only a growing pod is evicted.
 
 import type { PressureOrder } from '#agent/model/eviction.ts';
 import type { Readings, SignalReading } from '#agent/model/node.ts';
@@ -26,13 +26,16 @@ import { verdict } from './verdict/verdict.ts';
 
 /** Pods are sampled once a threshold is this many lookaheads away, so that their growth is known in time. */
 const SAMPLED_LOOKAHEADS = 2;
-/** A sudden fall by one such part of the headroom starts the sampling too, since only the next tick can tell its rate. */
+/**
+ * Sampling also starts when an eighth of the headroom is lost at once, since the rate of that fall is not known until the next
+ * tick.
+ */
 const SUDDEN_PARTS = 8n;
 const SAMPLES_PER_LOOKAHEAD = 8;
 /** A leak that starts within a lookahead of the threshold is sampled faster, so that it shows before the crossing. */
 const SAMPLES_BEFORE_CROSSING = 4;
 
-/** When the usage of pods is next due for the lookahead: 0 at this tick, Infinity while no threshold is near. */
+/** The time until the lookahead needs the next sample of the pods; Infinity while no threshold is near. */
 export function nextSampleInMs(
   samples: readonly GrowthSample[],
   trend: MemoryTrend,
@@ -49,14 +52,14 @@ export function isLookingAhead(trend: MemoryTrend, readings: Readings, policy: E
   return sampleIntervalMs(trend, readings, policy) !== undefined;
 }
 
-/** Whether observations come too rarely for the three samples that a leak takes to show. */
+/** Whether ticks are too far apart to take the three samples that detect a leak within the lookahead. */
 export function areSamplesTooRare(trend: MemoryTrend, readings: Readings, policy: EvictionPolicy): boolean {
   const [before, now] = [...trend.values()][0]?.slice(-2) ?? [];
   if (before === undefined || now === undefined || !isLookingAhead(trend, readings, policy)) return false;
   return 2 * (now.atMs - before.atMs) > (policy.lookaheadMs ?? Infinity);
 }
 
-/** undefined while no threshold is near. */
+/** How often to sample the pods; undefined while no threshold is near. */
 function sampleIntervalMs(
   trend: MemoryTrend,
   readings: Readings,
@@ -76,7 +79,10 @@ function sampleIntervalMs(
   return intervalMs;
 }
 
-/** By the honest number only: the kubelet's also falls while there is page cache left to reclaim. */
+/**
+ * The hard memory thresholds that are not crossed yet. Only honest availability is extrapolated, since the kubelet's number also
+ * falls when reclaimable page cache grows.
+ */
 function thresholdsAhead(
   thresholds: readonly Threshold[],
   readings: Readings,
@@ -86,7 +92,10 @@ function thresholdsAhead(
   );
 }
 
-/** The thresholds that their signals would cross within the lookahead. A slow leak leaves time enough after the crossing. */
+/**
+ * The thresholds that would be crossed within the lookahead. Slow leaks are left out, since there is time to evict after the
+ * crossing.
+ */
 export function aboutToBeCrossed(
   trend: MemoryTrend,
   readings: Readings,
@@ -100,7 +109,7 @@ export function aboutToBeCrossed(
   );
 }
 
-/** The eviction of the pod that is first in line, if it is among those that are about to use up the headroom. */
+/** Evicts the first pod of the ranking early, if it is growing and a threshold is about to be crossed. */
 export function earlyEviction(context: Context): PressureOrder | undefined {
   const { state, observation, policy } = context;
   if (state.growthSamples.at(-1)?.atMs !== observation.atMs) return undefined;
@@ -115,8 +124,8 @@ export function earlyEviction(context: Context): PressureOrder | undefined {
 }
 
 /**
- * The pod that is first in line, if it is growing, and what all pods above their requests will take within the lookahead. None is
- * expected to take more than it has in this rise, or than its limit allows, nor all of them more than the signal loses.
+ * The first pod of the ranking, if it is growing, and the expected growth of all pods over their requests within the lookahead.
+ * Each pod's estimate is capped by its growth so far and by its limit. The total is capped by the rate at which the signal falls.
  */
 function leakOfFirstInLine(
   threshold: Threshold,
@@ -140,7 +149,7 @@ function leakOfFirstInLine(
   return { pod: next.pod, expectedGrowthBytes: least(ofPodsBytes, withinLookahead(fallBytesPerMs)) };
 }
 
-/** What the threshold would lead to with this reading, under all of its safeguards, unless that is a stand-in for another pod. */
+/** The eviction that the threshold would cause at this predicted reading; undefined if it would replace that of a blocked pod. */
 function evictionAt(
   threshold: Threshold,
   reading: SignalReading,

@@ -17,7 +17,7 @@ import { type StarvedResource, starvedResource } from './signals/usage.ts';
 /** The victim of a threshold, as the message needs it. */
 export interface Victim {
   readonly pod: Pod;
-  /** undefined: without statistics. */
+  /** Undefined if the pod has no statistics. */
   readonly usage: PodUsage | undefined;
 }
 
@@ -55,7 +55,7 @@ export function evictionMessage(
   ].join('');
 }
 
-/** Completes an order that was decided from totals: its message names the containers that exceed their requests. */
+/** Adds the containers' usage to an eviction that was decided from pod totals, so that its message can name them. */
 export function withContainerUsage(
   order: PressureOrder,
   full: PodUsage | undefined,

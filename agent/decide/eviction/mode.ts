@@ -66,7 +66,7 @@ function dryRunReason({ eviction, mode, kubelet, evictor }: EvictionModeInputs):
   return evictor.unavailable ?? (evictor.name === 'dry' ? 'eviction.evictor is dry' : undefined);
 }
 
-/** What keeps evictions from going through the API server, where they have to. */
+/** What the operator has to change so that evictions can go through the API server. */
 function apiRemedy(
   { actsByProfile, evictor: setting }: NodeQosSettings['eviction'],
   { name, unavailable }: ChosenEvictor,
@@ -75,9 +75,7 @@ function apiRemedy(
   return actsByProfile === true ? `delete eviction.evictor: ${setting}` : undefined;
 }
 
-/**
- * The evictor setting that counts. Beside a kubelet the profile's `auto` is the API server, wherever the pods come from.
- */
+/** The effective evictor setting. Under the profile protect and beside a kubelet, `auto` always means the API server. */
 export function evictorSetting(
   { actsByProfile, evictor }: NodeQosSettings['eviction'],
   hasKubelet: boolean,

@@ -6,9 +6,9 @@ import { beingFreed, outlookOf } from './verdict/node-checks.ts';
 import type { SkipReason } from './verdict/reasons.ts';
 
 /**
- * Rechecks an eviction against fresh readings right before it starts; undefined if it stands. It does if the threshold is still
- * met after counting pending evictions or, if it was for minimum reclaim, while that is still outstanding. An early eviction
- * keeps the growth that it expected. Local storage limits are not rechecked.
+ * Rechecks an eviction against fresh readings right before it starts, and returns the reason to cancel it, if any. It goes ahead
+ * while the threshold is still met after the pending evictions, or its minimum reclaim is not reached. Local storage limits are
+ * not rechecked.
  */
 export function recheckEviction(
   { cause }: PressureOrder,

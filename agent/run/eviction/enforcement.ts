@@ -1,5 +1,5 @@
 import { childController, finishesWithin, timedController } from '#agent/deadline.ts';
-import { killDueAfterMs, killReason, leaksAlongside, wouldNotLast } from '#agent/decide/eviction/grace.ts';
+import { killDueAfterMs, killReason, leaksAlongside, wouldRunOut } from '#agent/decide/eviction/grace.ts';
 import { bytesLeft, type MemoryTrend } from '#agent/decide/eviction/signals/memory-trend.ts';
 import type { Enforced, Kill } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
@@ -8,7 +8,7 @@ import type { Signal } from '#config/signal.ts';
 
 /** The longest freeze of the victim and of other leakers. Both are well below leases and the default liveness probe. */
 const MAX_FREEZE_MS = { victim: 5000, others: 3000 } as const;
-/** How long the request waits for the freeze, which waits for its record. A later freeze still takes effect. */
+/** How long the eviction request waits for the freeze, which is first recorded on disk. A slower freeze still takes effect. */
 const RECORD_WITHIN_MS = 100;
 /** How often other leakers and killed containers are looked at. */
 const WATCH_INTERVAL_MS = 20;
@@ -28,7 +28,7 @@ export interface NextInLine {
   readonly pods: readonly Pod[];
   /** Those of them that were already known to be causes when the eviction was decided. */
   readonly growing: readonly Pod[];
-  /** undefined: it has no cgroup. */
+  /** The pod with its cgroup; undefined if it has none. */
   placed(pod: Pod): PlacedPod | undefined;
   /** What each of them uses now. */
   usedBytes(): ReadonlyMap<Pod, bigint>;
@@ -41,7 +41,7 @@ export interface EnforcedEviction extends PlacedPod {
   readonly cutsGrace: boolean;
   readonly isSlow?: boolean;
   readonly next: NextInLine;
-  /** Whether the pod may be frozen; asking uses up its one freeze. */
+  /** Whether the pod may be frozen. It returns true only once per shortage. */
   takeFreeze(): boolean;
 }
 
@@ -52,14 +52,14 @@ interface Freeze {
 }
 
 /**
- * Gets one pod's memory back in time, where the kubelet would be too slow: freezes the pod while the API server is asked, and
- * kills its containers once that shows it terminating. The rules are in decide/eviction/grace.ts.
+ * Frees one pod's memory in time when the kubelet would be too slow. It freezes the pod during the eviction request, and kills
+ * its containers once the API server shows it as terminating. The rules are in decide/eviction/grace.ts.
  */
 export class Enforcement {
   readonly #eviction: EnforcedEviction;
   readonly #deps: EnforcementDependencies;
   readonly #over: AbortController;
-  /** Aborting them thaws the pod, and the other leakers. */
+  /** Aborting the first thaws the victim, and aborting the second thaws the other leakers. */
   #own: AbortController | undefined;
   #others: AbortController | undefined;
   #trend: MemoryTrend = new Map();
@@ -81,7 +81,7 @@ export class Enforcement {
     return this.#over.signal.aborted;
   }
 
-  /** From the decision to freeze the pod until its release. */
+  /** True from the decision to freeze the pod until it is thawed. */
   get isFrozen(): boolean {
     return this.#own?.signal.aborted === false;
   }
@@ -91,14 +91,14 @@ export class Enforcement {
     return this.#emptiedAtMs;
   }
 
-  /** Judges by the memory of a tick. Resolves when the pod is frozen, if it has to be. */
+  /** Freezes, kills or thaws the pod as the latest memory trend requires. Resolves once a freeze has taken effect. */
   async review(trend: MemoryTrend, isAllowed: boolean): Promise<void> {
     this.#trend = trend;
     this.#isAllowed = isAllowed;
     if (!isAllowed) this.thaw();
     else if (this.#acceptedAtMs !== undefined) this.#killIfDue();
     else if (
-      wouldNotLast(trend, this.#eviction.signal, 0, this.#eviction.isSlow) &&
+      wouldRunOut(trend, this.#eviction.signal, 0, this.#eviction.isSlow) &&
       !this.#over.signal.aborted &&
       this.#eviction.takeFreeze()
     )
@@ -108,7 +108,8 @@ export class Enforcement {
   /** The watch can show the deletion before a busy API server answers. */
   listed(pods: readonly Pod[]): void {
     const { uid } = this.#eviction.pod;
-    if (this.isFrozen && pods.some((pod) => pod.uid === uid && pod.terminating)) this.accepted();
+    if (!this.isFrozen || this.#acceptedAtMs !== undefined) return;
+    if (pods.some((pod) => pod.uid === uid && pod.terminating)) this.accepted();
   }
 
   /** The pod was seen terminating. */
@@ -122,7 +123,7 @@ export class Enforcement {
     });
   }
 
-  /** Releases whatever is frozen, within this call. */
+  /** Thaws the victim and the other leakers, synchronously. */
   thaw(): void {
     this.#own?.abort();
     this.#others?.abort();
@@ -169,7 +170,7 @@ export class Enforcement {
     return undefined;
   }
 
-  /** They are not evicted for it: whether another pod has to go shows only when this one's memory is back. */
+  /** Freezes other pods that keep growing. They are not evicted yet, since the victim's memory may be enough. */
   async #freezeOtherLeakers(release: AbortSignal): Promise<void> {
     const { next, signal } = this.#eviction;
     if (next.pods.length === 0) return;
@@ -191,14 +192,14 @@ export class Enforcement {
     if (target !== undefined) void this.#freezeUntil(target, release);
   }
 
-  /** A timer may fire a moment early by the clock, so it says how long it has waited. */
+  /** A timer passes `waitedMs`, because it may fire slightly before the clock shows that much time. */
   #killIfDue(waitedMs = 0): void {
     const { clock, freezer } = this.#deps;
     if (this.#acceptedAtMs === undefined || !this.#isAllowed) return;
     if (this.#over.signal.aborted || this.#killing !== undefined) return;
     const sinceAcceptedMs = Math.max(waitedMs, clock.nowMs() - this.#acceptedAtMs);
     const { isFrozen } = this;
-    // After a kill, whatever runs was restarted by a kubelet that had not seen the deletion yet.
+    // Kill again if the kubelet has restarted a container before it saw the deletion.
     const because =
       this.#killed?.because ?? killReason({ ...this.#eviction, sinceAcceptedMs, isFrozen }, this.#trend);
     if (because === undefined) return;
@@ -215,7 +216,7 @@ export class Enforcement {
   async #kill(killed: Kill): Promise<void> {
     const { clock, freezer } = this.#deps;
     const failure = await freezer.kill(this.#eviction);
-    // The sandbox has to run for the runtime to clean up.
+    // Thaw the sandbox, or the runtime cannot clean up.
     this.#own?.abort();
     if (failure === undefined) {
       this.#killed ??= killed;

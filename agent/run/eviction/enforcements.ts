@@ -8,11 +8,11 @@ import type { CgroupIdentity, Evictor, Freezer, NodeReader } from '#agent/ports.
 import { Enforcement, type EnforcementDependencies, type NextInLine } from './enforcement.ts';
 import type { EvictionRules } from './rules.ts';
 
-/** A shortage is over when no hard memory threshold has been crossed for this long. Freezing alone can end one for a moment. */
+/** A shortage is over when no hard memory threshold has been crossed for this long. A shorter pause may only be due to a freeze. */
 const SHORTAGE_OVER_AFTER_MS = 30_000;
 
 export interface EnforcementsDependencies extends Omit<EnforcementDependencies, 'freezer'> {
-  /** Absent: nothing is frozen or killed. */
+  /** Without a freezer, nothing is frozen or killed. */
   readonly freezer?: Freezer;
 }
 
@@ -31,7 +31,7 @@ interface Candidate {
   readonly place: CgroupIdentity | undefined;
 }
 
-/** Which evictions may freeze and kill, and which pods have had their one freeze of this shortage. */
+/** Tracks the evictions that may freeze and kill, and makes sure that a victim is frozen at most once per shortage. */
 export class Enforcements {
   readonly #deps: EnforcementsDependencies;
   readonly #running = new Set<Enforcement>();
@@ -43,7 +43,7 @@ export class Enforcements {
     this.#deps = deps;
   }
 
-  /** Judges every running one anew. */
+  /** Passes the readings of a new tick to every enforcement in progress. */
   review(tick: EnforcementTick): void {
     this.#tick = tick;
     for (const enforcement of this.#running) {
@@ -53,7 +53,7 @@ export class Enforcements {
     }
   }
 
-  /** Follows the shortage by a tick's thresholds. */
+  /** Notes whether the shortage continues. Once it is over, pods may be frozen again. */
   follow(thresholds: readonly ThresholdStatus[]): void {
     const nowMs = this.#deps.clock.nowMs();
     const isShort = thresholds.some(
@@ -64,8 +64,8 @@ export class Enforcements {
   }
 
   /**
-   * undefined for an eviction that is left to its evictor. `frozen` resolves once the pod is frozen, if it has to be. A resumed
-   * eviction has not found its pod terminating: it made it so.
+   * Starts to enforce an eviction; undefined if it may not freeze or kill. `frozen` resolves once any freeze has taken effect.
+   * The pod of a resumed eviction is terminating because of that eviction, so it has no longer grace period to cut.
    */
   begin(
     { order, evictor, place }: Candidate,
@@ -96,7 +96,7 @@ export class Enforcements {
     return { enforcement, frozen: enforcement.review(tick.trend, true) };
   }
 
-  /** Releases every frozen pod, within this call. */
+  /** Thaws every frozen pod, synchronously. */
   thaw(): void {
     for (const enforcement of this.#running) enforcement.thaw();
   }

@@ -37,7 +37,7 @@ export class EvictionNotices {
     { evictions, because }: Pick<EvictionRules, 'evictions' | 'because'>,
     isLookingAhead = false,
   ): Promise<void> {
-    // A tick between two samples decides nothing, so it does not end what would be evicted.
+    // A tick without a new sample makes no decision, so keep the last dry-run report instead of clearing and repeating it.
     const isBetweenSamples =
       decision.evictions.length === 0 &&
       (isLookingAhead ||
@@ -51,7 +51,7 @@ export class EvictionNotices {
   async overdue(failed: readonly PendingEviction[], { backOffUntilMs }: EvictionState): Promise<void> {
     for (const eviction of failed) {
       this.#overdue = podKey(eviction);
-      const message = `${podName(eviction)} was evicted and is still there after its deadline; it is skipped during a backoff`;
+      const message = `${podName(eviction)} was evicted and is still running after its deadline; it is skipped during a backoff`;
       await this.#reporter.reportFailure('eviction', message);
     }
     if (this.#overdue !== undefined && !backOffUntilMs.has(this.#overdue)) {
@@ -74,7 +74,7 @@ export class EvictionNotices {
       outage &&
         `the request to evict ${outage.pod} failed: ${withoutFullStop(outage.why)}; it is repeated while the pod still has to be evicted, and no other pod is evicted in its place`,
     );
-    // A refusal outlasts a short backoff while the shortage does: the pod may only be waiting for its next turn.
+    // Keep reporting a refusal after its backoff has expired, for as long as the shortage lasts.
     const stands = (key: string): boolean =>
       backOffUntilMs.has(key) || (key === this.#refused && pastGrace.size > 0);
     const refused = [...failures].filter(([key, { kind }]) => kind === 'refused' && stands(key));

@@ -14,7 +14,7 @@ import type { NodeReader } from '#agent/ports.ts';
 import type { EvictionRules, PodListAt } from './rules.ts';
 import type { StartedEviction } from './running.ts';
 
-/** Stands in for the original message, which like the ranking is not stored. */
+/** Replaces the original message, which is not stored. */
 const RESUMED_MESSAGE = 'started by an earlier run of nodeqos that did not finish it';
 
 const WITHDRAWN = 'the API server did not get the request of an earlier run, so this run decides again';
@@ -32,7 +32,7 @@ interface ResumeContext {
   readonly rules: EvictionRules;
 }
 
-/** Each passes two stages, once: it enters the state with the first pod list, and is resumed when evictions are enabled. */
+/** An inherited eviction is added to the state when the first pod list arrives, and is resumed once evictions are enabled. */
 export class InheritedEvictions {
   #awaitingPodList: readonly PendingEviction[];
   #awaitingResume: readonly PendingEviction[];
@@ -42,12 +42,12 @@ export class InheritedEvictions {
     this.#awaitingResume = pending;
   }
 
-  /** Those that are not in the state yet: without a pod list, no pod can be known to be gone. */
+  /** The evictions that are not in the state yet, because there is no pod list to check them against. */
   get awaitingPodList(): readonly PendingEviction[] {
     return this.#awaitingPodList;
   }
 
-  /** Whether all have passed both stages. */
+  /** Whether no inherited eviction is waiting to be resumed. */
   get areResumed(): boolean {
     return this.#awaitingResume.length === 0;
   }
@@ -72,7 +72,7 @@ export class InheritedEvictions {
   }
 }
 
-/** Undefined: it stays pending, since its pod has left, it is overdue, or nothing shows whether this is the same pod. */
+/** Returns undefined, and leaves the eviction pending, if the pod is gone, overdue, or cannot be identified as the same pod. */
 function resumeEviction(pending: PendingEviction, context: ResumeContext): ResumedEviction | undefined {
   const { atMs, pods } = context.observation;
   const { evictor } = context.rules;
@@ -98,7 +98,7 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
     startedAtMs: atMs,
     reactionMs: undefined,
   };
-  // Nothing has happened to the pod, and the cause may be over by now.
+  // The request never reached the API server, and the shortage may be over by now.
   if (evictor.name === 'api' && !pod.terminating)
     return { eviction: { ...eviction, isWithdrawn: true }, outcome: { kind: 'refused', why: WITHDRAWN } };
   const why = refusalReason(pod, context);

@@ -22,7 +22,7 @@ export interface EvictionRules {
   readonly evictions: 'on' | 'dry' | 'off';
   /** Why evictions are dry-run only or disabled. */
   readonly because?: string;
-  /** undefined: taints do not evict. */
+  /** Undefined if evictions for taints are turned off. */
   readonly taints?: TaintRules;
   /** Older samples are ignored. */
   readonly maxSampleAgeMs: number;
@@ -30,7 +30,7 @@ export interface EvictionRules {
   readonly isTraced: boolean;
   /** What the thresholds were derived from, for the trace. */
   readonly node?: NodeFacts;
-  /** Set if these rules are for a node without a kubelet: the evidence of one that has started since. No eviction begins then. */
+  /** Set on a node without a kubelet. If one has started since, it returns how that was detected, and no eviction begins. */
   newKubelet?(): string | undefined;
 }
 
@@ -39,11 +39,11 @@ export interface TickInput {
   readonly atMs: number;
   readonly signals: SignalObservation;
   readonly pods: CachedPods;
-  /** Since the tick before. */
+  /** The OOM kills since the previous tick. */
   readonly oomKills?: readonly OomKill[];
   /** The pods that took memory in the last minute. */
   readonly grownPods?: () => readonly GrownPod[];
 }
 
-/** The pod list as decisions take it. */
+/** The part of an observation that describes the pod list. */
 export type PodListAt = Pick<Observation, 'atMs' | 'pods' | 'podsAgeMs' | 'podsError'>;

@@ -21,7 +21,7 @@ export interface StartedEviction {
   /** An earlier run began it, and it never reached the pod. */
   readonly isWithdrawn?: true;
   readonly timeoutMs?: number;
-  /** From when the threshold called for it to the call of the evictor; undefined where no threshold did. */
+  /** The time from when the eviction became due until the evictor was called; undefined if no threshold caused it. */
   readonly reactionMs: number | undefined;
 }
 
@@ -29,11 +29,11 @@ export interface StartedEviction {
 export interface EndedEviction extends StartedEviction {
   readonly outcome: EvictionOutcome;
   readonly endedAtMs: number;
-  /** undefined: the pod was not asked to terminate. */
+  /** The grace period that the pod had; undefined if it was not asked to terminate. */
   readonly graceGrantedMs: number | undefined;
   readonly enforced?: Enforced;
   readonly isOomKilled?: boolean;
-  /** `takeEmptied` has returned it. */
+  /** Whether `takeEmptied` has already reported that its containers exited. */
   readonly isEmptied?: boolean;
   readonly warnings?: readonly string[];
 }
@@ -62,7 +62,7 @@ interface Run {
 /** Evictions that run in the background, since a pod may take its whole grace period to terminate. */
 export class RunningEvictions {
   readonly #deps: RunningDependencies;
-  /** By pod. */
+  /** Keyed by `podKey`. */
   readonly #runs = new Map<string, Run>();
   readonly #work = new Set<Promise<void>>();
   #ended: EndedEviction[] = [];
@@ -135,7 +135,7 @@ export class RunningEvictions {
     for (const { grace } of this.#runs.values()) grace?.update(trend);
   }
 
-  /** Marks the evictions whose pods the kernel has struck since the tick before, and those that this tick starts. */
+  /** Marks the evictions whose pods had an OOM kill since the previous tick, including any that this tick is about to start. */
   noteOomKills(kills: readonly OomKill[]): void {
     const struck = new Set(kills.flatMap(({ pod }) => (pod === undefined ? [] : podKey(pod))));
     this.#oomKilled = struck;
@@ -145,12 +145,12 @@ export class RunningEvictions {
     );
   }
 
-  /** The evictions in progress, but for those that `takeEmptied` has returned. */
+  /** The evictions in progress, except those that `takeEmptied` has returned. */
   get started(): readonly StartedEviction[] {
     return [...this.#runs.values()].flatMap(({ started, isEmptied }) => (isEmptied ? [] : started));
   }
 
-  /** Those whose containers were killed and have exited since the previous call: only the kubelet's confirmation is missing. */
+  /** The evictions whose killed containers have exited since the previous call. They only await the kubelet's confirmation. */
   takeEmptied(): readonly (StartedEviction & { readonly emptiedAtMs: number })[] {
     return [...this.#runs.values()].flatMap((run) => {
       const emptiedAtMs = run.enforcement?.emptiedAtMs;
@@ -160,7 +160,7 @@ export class RunningEvictions {
     });
   }
 
-  /** One whose peer has not answered yet, or whose failure has not been taken yet. */
+  /** An eviction whose request has no answer yet, or whose failure `take` has not returned yet. */
   get unanswered(): StartedEviction | undefined {
     const asking = [...this.#runs.values()].find(({ isAnswered }) => !isAnswered);
     return asking?.started ?? this.#ended.find(({ outcome }) => outcome.kind !== 'gone');
@@ -217,7 +217,7 @@ class GraceTimer {
     return this.#grantedMs;
   }
 
-  /** Checks the grace against the memory of a new tick. */
+  /** Cuts the grace period short if the latest memory trend requires it. */
   update(trend: MemoryTrend): void {
     this.#review(trend, this.#clock.nowMs() - this.#startedAtMs);
   }

@@ -1,7 +1,7 @@
 import { finishesWithin } from '#agent/deadline.ts';
 import { signalOf } from '#agent/decide/eviction/choose.ts';
 import { decideEviction, neededUsage } from '#agent/decide/eviction/decide.ts';
-import { isHardMemory, wouldNotLast } from '#agent/decide/eviction/grace.ts';
+import { isHardMemory, wouldRunOut } from '#agent/decide/eviction/grace.ts';
 import { isLookingAhead } from '#agent/decide/eviction/lookahead.ts';
 import { withContainerUsage } from '#agent/decide/eviction/message.ts';
 import {
@@ -80,7 +80,7 @@ const SAVE_TIMEOUT_MS = 1000;
 export class EvictionStep {
   #state: EvictionState = INITIAL_EVICTION_STATE;
   #observation: Observation | undefined;
-  /** Of the last second, and known before the tick awaits anything. The state's own trend is longer, and of counted readings. */
+  /** Memory over the last second, updated at the very start of a tick. The trend in `#state` is longer, and is updated later. */
   #trend: MemoryTrend = new Map();
   readonly #trace: DeferredTrace;
   readonly #deps: EvictionDependencies;
@@ -119,7 +119,7 @@ export class EvictionStep {
     return this.#deps.mitigations?.relief.markStuck(usage) ?? usage;
   }
 
-  /** Releases every frozen pod at once. Its eviction goes on. */
+  /** Thaws every frozen pod at once, without cancelling its eviction. */
   thaw(): void {
     this.#enforcements.thaw();
   }
@@ -199,7 +199,7 @@ export class EvictionStep {
     await this.#recordOutcomes(policy);
   }
 
-  /** Shortens grace periods and waits for the disk as memory falls. Returns whether it is running out. */
+  /** As memory falls, shortens both the grace periods and the time allowed for disk writes. Returns whether memory is running out. */
   #followMemory({ atMs, signals }: TickInput, rules: EvictionRules): boolean {
     const { maxSampleAgeMs, evictions, policy, mayKill } = rules;
     this.#trend = withSamples(this.#trend, freshReadings(signals.readings, atMs, maxSampleAgeMs), atMs);
@@ -208,7 +208,7 @@ export class EvictionStep {
     // Nothing waits for the disk before a freeze.
     const mayFreeze =
       mayKill === true &&
-      policy.thresholds.some((one) => isHardMemory(one) && wouldNotLast(this.#trend, one.signal));
+      policy.thresholds.some((one) => isHardMemory(one) && wouldRunOut(this.#trend, one.signal));
     this.#deps.reporter.hurry(mayFreeze ? 0 : budgetMs);
     return budgetMs !== undefined;
   }
@@ -233,7 +233,7 @@ export class EvictionStep {
 
   async #recordOutcomes(policy: EvictionPolicy): Promise<void> {
     const { reporter, signal } = this.#deps;
-    // Their memory is back, and must not count as coming back while the kubelet cleans up.
+    // These pods have released their memory, so stop expecting it while the kubelet cleans up.
     const emptied = this.#running.takeEmptied();
     for (const { order, startedAtMs, emptiedAtMs: atMs } of emptied) {
       const awaitsUnmount = order.pod.volumes.some(({ memoryBacked }) => memoryBacked);

@@ -103,7 +103,7 @@ export class TaintEvictionStep {
     await this.#deps.reporter.reportFailure('taints', undefined);
   }
 
-  /** A pod that is no longer due is reported again when it next is. */
+  /** Forgets the pods that are no longer due, so that they are reported again if they become due later. */
   #forgetOthers(due: readonly Pod[]): void {
     const keys = new Set(due.map(podKey));
     this.#reported = new Map([...this.#reported].filter(([key]) => keys.has(key)));

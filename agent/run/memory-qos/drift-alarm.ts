@@ -5,12 +5,12 @@ import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
 import { isUnprotected } from '#cgroup/write/resets.ts';
 
-/** After a slow pass the loop starts no other for up to a second, so a wake-up can be in vain. */
+/** How often a wake-up is repeated. The first may be ignored, because the reconciler pauses for up to a second after a slow pass. */
 const REMINDERS = 2;
 
 /**
- * Says between two passes whether the next one should come at once. The cache only notices a file that loses its desired value,
- * so this also looks at protection that did not have it: a reset may follow its write at once, or find that write held up.
+ * Detects drift between two passes of the reconciler. LimitCache notices only files that had their desired value, so this also
+ * watches protection that is still being written: the kubelet may reset it right after the write.
  */
 export class DriftAlarm {
   readonly #tree: Pick<FileTree, 'readFile'>;
@@ -28,18 +28,18 @@ export class DriftAlarm {
     return this.#isRaised;
   }
 
-  /** At the start of a pass. */
+  /** Call at the start of a pass. */
   clear(): void {
     this.#awaited = [];
     this.#isRaised = false;
   }
 
-  /** At the end of a pass, with the differing entries that nothing would keep the next one from writing. */
+  /** Call at the end of a pass, with the differing entries that the next pass could write. */
   expect(writable: readonly PlanEntry[]): void {
     const protecting = writable.filter(({ file, desired }) => isProtectionFile(file) && desired !== '0');
     this.#awaited = protecting.map(({ cgroup, file }) => targetKey({ cgroup: cgroup ?? '', file }));
     this.#reminders = 0;
-    // If this pass came too early for a change, or could not start a repair, no event will follow.
+    // Ask for another wake-up, since no file event will announce drift that this pass has left unrepaired.
     if (this.#isRaised || protecting.some(isUnprotected)) this.#watch?.remind?.();
   }
 

@@ -5,9 +5,9 @@ import type { FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
 
-/** Every file is reread within this time if the watch can miss a write. With a tick to repair it, that makes ten seconds. */
+/** If the watch can miss a write, every file is reread within this time, so that drift is repaired within ten seconds. */
 const RESYNC_MS = 8000;
-/** Otherwise, only for what is not a write, such as a mount over the tree. */
+/** If it cannot, files are reread only to catch changes that are not writes, such as a mount over the tree. */
 const LOSSLESS_RESYNC_MS = 120_000;
 const SLICE_MS = 1000;
 const MISSING: FileRead = { kind: 'missing' };
@@ -23,8 +23,8 @@ interface LimitFile {
 }
 
 /**
- * Compares the limit files with their desired values. It reads the files of values that it has not seen (by identity), those
- * of cgroups that have changed, and a slice of the rest.
+ * Compares the limit files with their desired values. To save reads, a pass reads only the files of new values, those of changed
+ * cgroups, and a rotating share of the rest.
  */
 export class LimitCache {
   readonly #tree: FileTree;
@@ -42,7 +42,7 @@ export class LimitCache {
     this.#resyncMs = watch?.isLossless === true ? LOSSLESS_RESYNC_MS : RESYNC_MS;
   }
 
-  /** The same object while nothing changes. */
+  /** Returns the same object for as long as nothing changes. */
   differences(desired: readonly DesiredValue[], atMs: number): Differences {
     if (!this.#takeChanges()) return readDifferences(this.#tree, desired);
     const known = desired === this.#desired ? this.#files : this.#adopt(desired, atMs);
@@ -58,7 +58,7 @@ export class LimitCache {
     return this.#differences;
   }
 
-  /** For nodeqos' own writes, whose results may arrive before their events. */
+  /** Call after nodeqos' own write, whose file event may not have arrived yet. */
   invalidate(cgroup: string): void {
     this.#staleCgroups.add(cgroup);
   }
@@ -71,7 +71,7 @@ export class LimitCache {
       if (!this.#staleCgroups.has(file.cgroup)) return false;
       const read = reader(file);
       const limit = limitOf(read);
-      // A write of nodeqos since the last pass, which can drift from now on.
+      // Remember a value that nodeqos has written since the last pass, so that a later change counts as drift.
       if (limit === file.value.desired) this.#remember(file, read);
       return file.isAsDesired && limit !== undefined && limit !== file.value.desired;
     });
@@ -102,7 +102,7 @@ export class LimitCache {
   #adopt(desired: readonly DesiredValue[], atMs: number): readonly LimitFile[] {
     const unseen = new Set(desired);
     const known = this.#files.filter(({ value }) => unseen.delete(value));
-    // Before reading, so that no change falls between the two.
+    // Start watching before reading, so that no change is missed in between.
     this.#watch?.watch(new Set(desired.map(({ cgroup }) => cgroup ?? '')));
     const slices = this.#resyncMs / SLICE_MS;
     const added = [...unseen].flatMap((value, index): readonly LimitFile[] => {
@@ -120,7 +120,7 @@ export class LimitCache {
   }
 
   #update(file: LimitFile, read: FileRead, atMs: number): void {
-    // Keeps the file in its slice, however late this tick is.
+    // Keep the file's place in the rotation, however late this tick is.
     if (file.resyncAtMs <= atMs)
       file.resyncAtMs = atMs + this.#resyncMs - ((atMs - file.resyncAtMs) % this.#resyncMs);
     this.#remember(file, read);

@@ -7,13 +7,13 @@ import type { Journal } from '#cgroup/write/journal.ts';
 type Values = readonly DesiredValue[];
 
 /**
- * While a sum may not be lowered, the value that nodeqos wrote last stays the desired one. The file alone cannot hold it: after a
- * reset, the smaller sum would be a raise.
+ * While the pod list is incomplete, a parent's sum must not be lowered. This keeps the last written value from the journal as the
+ * desired one. Comparing with the file would not work after the kubelet has reset it to 0.
  */
 export class PostponedSums {
   #last: { readonly values: Values; readonly journal: Journal; readonly postponed: Values } | undefined;
 
-  /** The same array while nothing changes. */
+  /** Returns the same array for as long as nothing changes. */
   applyTo(
     { values, notLowered }: { readonly values: Values; readonly notLowered?: ReadonlySet<string> },
     journal: Journal | undefined,

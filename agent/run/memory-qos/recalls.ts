@@ -7,8 +7,8 @@ import { recallsIn } from '#cgroup/write/loans.ts';
 import { requestedWrite } from './write-events.ts';
 
 /**
- * Lowers a memory.min that the node cannot spare. It has its own queue and waits for no disk, since a pod that fills the page
- * cache also stalls the journal. It keeps the files that it has had, even if the lock is lost.
+ * Lowers a memory.min that the node cannot spare. It has its own write queue and does not wait for the journal, because a pod
+ * that fills the page cache also stalls the disk. It keeps working if the lock is lost.
  */
 export class Recalls {
   readonly #tree: FileTree;

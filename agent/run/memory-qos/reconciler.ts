@@ -53,9 +53,9 @@ interface Desired {
   readonly notLowered?: ReadonlySet<string>;
   /** What an operator should know about these values; reported as one failure while it lasts. */
   readonly warnings?: readonly string[];
-  /** Asked on every pass: all values anew if one that follows the pods' usage has changed, else undefined. */
+  /** Called on every pass. Returns all values if one that depends on the pods' usage has changed, and otherwise undefined. */
   readonly followUsage?: (atMs: number, spareBytes?: bigint) => readonly DesiredValue[] | undefined;
-  /** Whether these values lend more memory.min than the node can spare by now. */
+  /** Whether memory.min now pins more page cache than the node can spare. */
   readonly isOverdrawn?: (spareBytes: bigint | undefined) => boolean;
 }
 
@@ -111,7 +111,7 @@ export class MemoryQosReconciler {
   readonly #postponed = new PostponedSums();
   readonly #shortfalls = new Shortfalls();
   readonly #alarm: DriftAlarm;
-  /** From when on pods that are not in the list are reported; at the start, at once. */
+  /** When to start reporting unlisted pods. On the first pass they are reported at once. */
   #unlistedDueMs: number | undefined = Number.NEGATIVE_INFINITY;
   readonly #dryRunWrites: DryRunWrites;
   readonly #cache: LimitCache;
@@ -158,7 +158,7 @@ export class MemoryQosReconciler {
     const read = withServiceFloors(this.#cache.differences(values, atMs), journal, tree);
     const lasting = keepTemporaryValues(endFormerThrottles(read, values, journal), journal, tree);
     const { differences, held } = postponeLowerings(lasting, wanted.notLowered);
-    // Before anything that can wait for the disk.
+    // Lower memory.min first, since the steps below can wait for the disk.
     const others = this.#recall(differences.differing, atMs);
     this.#desired = wanted;
     this.#differences = differences;
@@ -203,7 +203,7 @@ export class MemoryQosReconciler {
     return this.#alarm.check(() => this.#cache.hasDrift());
   }
 
-  /** The result of that check, until the next pass. */
+  /** The result of `checkForDrift`, until the next pass. */
   get hasDrift(): boolean {
     return this.#alarm.isRaised;
   }
@@ -306,7 +306,7 @@ export class MemoryQosReconciler {
     const seen = observeDrift(
       this.#drift,
       {
-        // A write that only ends a temporary value finds its file right.
+        // An entry that only ends a temporary value already has the desired contents, so it is not drift.
         differing: differing.filter(({ current, desired }) => current !== desired),
         records,
         inFlight,
@@ -405,7 +405,7 @@ export class MemoryQosReconciler {
   }
 }
 
-/** Only unconfirmed writes need the index, as after a restart. */
+/** Builds the index on first use, since only unconfirmed writes need it. */
 function lazyIndex(values: readonly DesiredValue[]): CachedDesired['valueAt'] {
   let byTarget: ReadonlyMap<string, string> | undefined;
   return (key) => {

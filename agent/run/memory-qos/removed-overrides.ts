@@ -18,7 +18,7 @@ export class RemovedOverrides {
     return this.#last.all;
   }
 
-  /** After a write, which may have set a value that is no longer wanted, or restored one. */
+  /** Call after a write, which may change the values that have to be restored. */
   invalidate(): void {
     this.#last = undefined;
   }

@@ -15,11 +15,14 @@ export interface Shortfall {
   readonly sinceMs: number;
 }
 
-/** Follows protection that is planned and not in force, from pass to pass. For services, the failed write is reported instead. */
+/** Tracks how long planned protection has been missing. Services are left out, since their failed writes are reported instead. */
 export class Shortfalls {
   #open = new Map<string, Shortfall>();
 
-  /** Takes what a pass found. A file that has reached the value that was desired before starts anew: it only follows a rising one. */
+  /**
+   * Takes the result of a pass. A file's timer restarts once it has reached the previously desired value, even if that has risen
+   * since.
+   */
   update(differing: readonly PlanEntry[], atMs: number): void {
     const before = this.#open;
     this.#open = new Map();
@@ -33,7 +36,10 @@ export class Shortfalls {
     }
   }
 
-  /** Between passes, ends those that have been repaired. Otherwise a file that every pass finds reset would seem never to be. */
+  /**
+   * Drops the shortfalls that were repaired between passes. Otherwise a file that is reset before every pass would look never
+   * repaired.
+   */
   recheck(tree: Pick<FileTree, 'readFile'>): void {
     for (const [key, { entry }] of this.#open) {
       const read = tree.readFile(key);
@@ -41,13 +47,13 @@ export class Shortfalls {
     }
   }
 
-  /** Those that have lasted for a minute, parents first. */
+  /** The shortfalls that have lasted for a minute, parents first. */
   overdue(atMs: number): readonly Shortfall[] {
     return [...this.#open.values()].filter(({ sinceMs }) => atMs - sinceMs >= GRACE_MS);
   }
 }
 
-/** What can keep a value from being in force; targets by `targetKey`. */
+/** The possible reasons why a value is not in force. Files are identified by `targetKey`. */
 interface Obstacles {
   /** The lock, the mount or the journal is unavailable. */
   readonly lacksAccess: boolean;
@@ -56,7 +62,7 @@ interface Obstacles {
   readonly paused: ReadonlySet<string>;
 }
 
-/** The failure's message. It has no number in it, since every change is logged. */
+/** The failure's message. It contains no amounts, because every change of the text would be logged. */
 export function shortfallText({ entry, key }: Shortfall, obstacles: Obstacles): string {
   const { file, cgroup, namespace, pod } = entry;
   const name = pod === null ? (cgroup ?? '') : `${namespace ?? ''}/${pod}`;

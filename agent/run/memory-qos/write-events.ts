@@ -1,4 +1,5 @@
 import type { FinishedWrites, RequestedWrite } from '#agent/act/memory-qos/limit-writes.ts';
+import { dryRunWriteEvent, writeEvent } from '#agent/act/memory-qos/write-event.ts';
 import { type AgentEvent, isRoutine, type LimitOwner } from '#agent/model/agent-event.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
@@ -18,13 +19,7 @@ function ownerOf({
   return { pod: pod === null ? null : `${namespace ?? ''}/${pod}`, container };
 }
 
-/** The event for a write that dry-run skipped. */
-export function dryRunWriteEvent(write: Omit<RequestedWrite, 'inode'>): AgentEvent {
-  const { pod, container, cgroup, file, from, desired: to, reason, isAdjustment } = write;
-  return { kind: 'write', pod, container, cgroup, file, from, to, reason, outcome: 'wanted', isAdjustment };
-}
-
-/** The events for finished writes, and their sum unless all of them were routine or adjustments. */
+/** The events for finished writes, followed by a summary unless all of them were routine repairs or adjustments. */
 export function writeEvents(
   results: readonly WriteResult<RequestedWrite>[],
   { written, failed }: { readonly written: number; readonly failed: number },
@@ -40,26 +35,6 @@ function isQuiet(event: AgentEvent): boolean {
   return (
     isRoutine(event) || (event.kind === 'write' && event.isAdjustment === true && event.outcome !== 'failed')
   );
-}
-
-/** The event for a finished write. */
-export function writeEvent({
-  write,
-  outcome,
-  error,
-  writer,
-  because,
-}: WriteResult<RequestedWrite>): AgentEvent {
-  const { pod, container, cgroup, file, from, desired: to, reason } = write;
-  const ended = { kind: 'write', pod, container, cgroup, file, from, to, reason, outcome } as const;
-  return {
-    ...ended,
-    isAdjustment: write.isAdjustment,
-    error: error ?? undefined,
-    writer,
-    because,
-    isRoutine: write.isRoutine === true && outcome === 'written' ? true : undefined,
-  };
 }
 
 /** The event for a value that another writer changed. Every drift matches one of the differing entries. */

@@ -14,9 +14,9 @@ export interface Headroom {
   readonly cacheInUseBytes: bigint;
   readonly toOomBytes: bigint;
   readonly toThresholdBytes: bigint;
-  /** To the kubelet's hard threshold, as the kubelet counts memory; undefined if it has none. */
+  /** The distance to the kubelet's hard threshold, as the kubelet counts memory; undefined if it has none. */
   readonly toKubeletBytes: bigint | undefined;
-  /** To where nodeqos evicts in the kubelet's place, on a host without one. */
+  /** The distance to the floor, below which nodeqos evicts in the kubelet's order if the host has no kubelet. */
   readonly toFloorBytes: bigint;
 }
 
@@ -39,7 +39,7 @@ export function headroomOf(
   };
 }
 
-/** The kubelet's threshold that one of the profile was derived from; 0 if the kubelet never reaches it. */
+/** The kubelet's threshold from which the profile derived its own; 0 if the kubelet never reaches it. */
 export function kubeletThresholdBytes({
   kubeletBytes,
   capacityBytes = 0n,

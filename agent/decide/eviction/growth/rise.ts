@@ -1,5 +1,5 @@
-// What pods have taken in the last seconds, whatever they held earlier. eviction.lookahead extrapolates this, and the safeguards
-// of the kubelet's order compare pods by it. The rule of the profile protect uses gain.ts instead.
+// Measures how much pods have grown in the last seconds, regardless of their earlier peaks. It serves eviction.lookahead and the
+// checks in ranking-checks.ts. The rule of the profile protect uses gain.ts instead.
 
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
@@ -16,7 +16,7 @@ const OUTSIDE_NOISE_BYTES = 4n * NOISE_BYTES;
 const MIN_SPAN_MS = 100;
 
 interface Rise {
-  /** Since the pod began to rise at about this pace, which may be before the window. */
+  /** The growth since the pod reached about its present rate, which may be before the window began. */
   readonly takenBytes: bigint;
   /** 0 if the rise has ended, or was a single step. */
   readonly bytesPerMs: number;
@@ -34,7 +34,7 @@ export function risesBehind(
   const risen = [...(window.at(-1)?.heldBytes ?? [])].map(([uid, nowBytes]) => {
     const firstBytes = window[0]?.heldBytes.get(uid);
     const netBytes = netRiseBytes(heldBy(uid, window));
-    // A pod that was not measured before may be new, or only new to the list.
+    // A pod without an earlier sample may have been running unlisted, so count no more than the node has lost.
     const bytes = firstBytes === undefined ? least(netBytes, fallBytes) : netBytes;
     return { uid, bytes, holdsMore: nowBytes > (firstBytes ?? 0n) };
   });
@@ -49,13 +49,13 @@ export function risesBehind(
   return { pods: new Map(pods), fallBytesPerMs: sustainedBytesPerMs(used) };
 }
 
-/** What a pod has taken in the last seconds; 0 if that is noise or not known. */
+/** How much a pod has grown in the last seconds; 0 if that is within the noise or unknown. */
 export function recentlyGrownBytes({ cgroupUid = '' }: Pod, samples: readonly GrowthSample[]): bigint {
   const bytes = netRiseBytes(heldBy(cgroupUid, lastSeconds(samples)));
   return bytes > NOISE_BYTES ? bytes : 0n;
 }
 
-/** The samples of the window, and the one that it begins with. A pace takes three samples, however far apart they are. */
+/** The samples in the window and the last one before it. There are at least three, since a sustained rate needs that many. */
 function lastSeconds(samples: readonly GrowthSample[]): readonly GrowthSample[] {
   const sinceMs = (samples.at(-1)?.atMs ?? 0) - RISE_WINDOW_MS;
   const start = samples.findLastIndex(({ atMs }) => atMs <= sinceMs);
@@ -84,12 +84,12 @@ function riseOf(points: readonly Sample[], inWindow: number): Rise {
   const keepsUp = (from: Sample): boolean =>
     Number((now.bytes - from.bytes) * MAX_SLOWER) >= bytesPerMs * (now.atMs - from.atMs);
   if (!keepsUp(before)) return { takenBytes: 0n, bytesPerMs: 0 };
-  // The rise began between the first sample that keeps up and the one before.
+  // Include the sample before the first one at that rate, since the rise began between the two.
   const takenBytes = netRiseBytes(points.slice(Math.max(0, points.findIndex(keepsUp) - 1)));
   return { takenBytes, bytesPerMs };
 }
 
-/** The highest pace that both halves of a stretch up to now have reached, so that a single step has none. */
+/** The highest rate that was kept up in both halves of some period ending now. A single jump therefore gives 0. */
 function sustainedBytesPerMs(points: readonly Sample[]): number {
   const now = points.at(-1);
   if (now === undefined) return 0;

@@ -8,14 +8,14 @@ import type { Candidate } from '../ranking/candidate.ts';
 import type { Growth } from './causes.ts';
 import type { Headroom } from './headroom.ts';
 
-/** The OOM killer is near if less than `bytes` would be left in `ms`. With less, the agent itself stalls for memory. */
+/** An eviction is due if less than 50Mi would be left in 200 ms. Below that, the agent itself stalls for lack of memory. */
 const OOM_MARGIN = { bytes: 50n * MIB, ms: 200 } as const;
 /** Acting this far above the kubelet's threshold lets a slow leaker handle SIGTERM before the kubelet evicts another pod. */
 const KUBELET_MARGIN_BYTES = 32n * MIB;
 /** The kubelet checks its thresholds every 10 s. */
 const TWO_KUBELET_CHECKS_MS = 20_000;
 
-/** When: how much more memory can be taken at this pace before an eviction is due, and what it forestalls. Negative: it is due. */
+/** When to evict: the memory left until an eviction is due (negative once it is), and who would act otherwise. */
 export function untilDue(
   { toOomBytes, toKubeletBytes, toThresholdBytes }: Headroom,
   bytesPerMs: number,
@@ -44,7 +44,7 @@ export type Ruling =
   | { readonly kind: 'bounded-growth'; readonly cause: Candidate }
   | { readonly kind: 'no-cause' };
 
-/** Who: the pod to evict once an eviction is due, or why the shortage is left to the kubelet. */
+/** Which pod to evict once an eviction is due, or why the shortage is left to the kubelet. */
 export function rulingOn(shortage: MemoryShortage): Ruling {
   const { growth, evictable, wasSpared } = shortage;
   const gains = new Map(growth.causes.map(({ pod, gainedBytes }) => [pod, gainedBytes]));

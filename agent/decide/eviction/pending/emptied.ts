@@ -1,16 +1,16 @@
-// Whether an evicted pod's memory is back. Its tasks do not tell: the sandbox stays for a while, and one that waits for a dead
-// disk for weeks.
+// Tells from its usage whether an evicted pod has released its memory. Counting its processes would not work: the sandbox stays
+// for a while, and a process that waits for a dead disk can stay for weeks.
 
 import type { PodUsage } from '#agent/model/pod.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 import { countedMemoryBytes } from '../signals/accounting.ts';
 
-/** More than the pause process and the pod's cgroups take. */
+/** An upper bound on the memory of the pause process and the pod's empty cgroups. */
 const SANDBOX_BYTES = 2n * MIB;
-/** The memory is back once one part in this many is left. */
+/** The memory counts as released once less than a tenth of it is left. */
 const REMAINDER_DIVISOR = 10n;
 
-/** Whether the pod has given back nearly all that it held. Not if either amount is unknown. */
+/** Whether the pod has released nearly all its memory; false if either amount is unknown. */
 export function isMemoryBack(before: PodUsage | undefined, now: PodUsage | undefined): boolean {
   const [beforeBytes, nowBytes] = [heldBytes(before), heldBytes(now)];
   return beforeBytes !== undefined && nowBytes !== undefined && nowBytes * REMAINDER_DIVISOR < beforeBytes;
@@ -21,7 +21,7 @@ export function isEmptied(usage: PodUsage | undefined): boolean {
   return usage?.taskCount !== undefined && (heldBytes(usage) ?? SANDBOX_BYTES) < SANDBOX_BYTES;
 }
 
-/** Page cache outlives the processes, and so says nothing about them. */
+/** A pod's memory without its page cache, which stays after the processes have exited. */
 function heldBytes(usage: PodUsage = {}): bigint | undefined {
   return countedMemoryBytes(usage, { availability: 'honest', swap: 'ignore' });
 }

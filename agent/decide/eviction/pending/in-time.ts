@@ -1,4 +1,4 @@
-// At a hard threshold, memory counts as coming back only if it comes in time.
+// Decides whether a hard threshold can wait for the memory that a terminating pod will release.
 
 import type { PendingEviction } from '#agent/model/eviction.ts';
 import type { Threshold } from '#config/signal.ts';
@@ -7,9 +7,9 @@ import { type MemoryTrend, timeLeftMs } from '../signals/memory-trend.ts';
 
 /** The longest that a hard threshold waits for the rest of a grace period. */
 const MAX_WAIT_MS = 10_000;
-/** What a kill and the release of the pages may take. */
+/** How long it may take to kill a pod and release its pages. */
 const RELEASE_MS = 2000;
-/** A pod that takes longer than that is no longer waited for once memory lasts less than this. */
+/** An overdue pod is no longer waited for once memory would run out within this time. */
 const LAST_MOMENT_MS = 5000;
 
 /** How much of its grace period is left; negative once it is over. */
@@ -17,7 +17,7 @@ export function graceLeftMs({ evictedAtMs, gracePeriodSeconds }: PendingEviction
   return gracePeriodSeconds * 1000 - (atMs - evictedAtMs);
 }
 
-/** Whether more than the grace of a hard threshold is left. */
+/** Whether the pod has more grace left than the 1 s that a hard threshold grants. */
 export function hasLongGrace(eviction: PendingEviction, atMs: number): boolean {
   return eviction.goneAtMs === undefined && graceLeftMs(eviction, atMs) > IMMEDIATE_GRACE_SECONDS * 1000;
 }

@@ -11,7 +11,7 @@ import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter, overdueF
 /** Records a started eviction: until the pod is gone, its usage counts as being freed. Not for dry-run or kubelet compat. */
 export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
   const failures = new Map(state.failures);
-  // A terminating pod that is told again has still not been ended.
+  // Evicting a terminating pod again does not clear the failure of its first eviction.
   if (!order.pod.terminating) failures.delete(podKey(order.pod));
   return { ...state, failures, pending: [...others(state, order.pod), pendingEviction(order, atMs)] };
 }
@@ -56,12 +56,9 @@ export function withResumeInfo(
 }
 
 /**
- * Records the end of an eviction attempt. The pod enters backoff even on success, since an older pod list may still
- * contain it. A dry run changes nothing, and an evictor failure costs the pod neither its rank nor a backoff.
- *
- * Usage is not freed at once: the kernel's totals lag, and page cache and tmpfs linger. So the eviction stays pending
- * until the signal recovers (pending.ts). That period starts when the pod list or the evictor first reports the pod
- * gone; a later or inconclusive report from the other neither ends nor extends it.
+ * Records the end of an eviction attempt. The pod enters backoff even on success, since an older pod list may still contain it. A
+ * dry run changes nothing, and if the evictor itself failed, the pod keeps its rank. A successful eviction stays pending until
+ * the signal recovers (pending.ts), because the kernel's totals lag. That wait starts with the first report that the pod is gone.
  */
 export function evictionEnded(
   state: EvictionState,
@@ -93,7 +90,7 @@ export function evictionWithdrawn(state: EvictionState, { pod, cause }: Eviction
   return { ...state, pending: others(state, pod), recent };
 }
 
-/** Empty for a pod evicted for its own limit: no shortage is waiting for its usage. */
+/** The eviction to keep pending until the signal recovers. There is none if the pod was evicted for its own storage limit. */
 function settlingEviction(
   state: EvictionState,
   order: EvictionOrder,
@@ -102,7 +99,7 @@ function settlingEviction(
   const key = podKey(order.pod);
   const known = state.pending.find((eviction) => podKey(eviction) === key);
   if (known?.goneAtMs !== undefined) return [known];
-  // In backoff: it timed out and is finally gone. Otherwise it already left the list and settled.
+  // If it is no longer pending, a backoff shows that it had timed out. Without one, the signal has already recovered.
   const late = state.backOffUntilMs.has(key) ? pendingEviction(order, atMs) : undefined;
   const eviction = known ?? late;
   if (outcome.kind !== 'gone' || eviction?.shortage === undefined) return [];

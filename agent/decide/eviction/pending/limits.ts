@@ -26,15 +26,15 @@ export function evictionCounted(
   };
 }
 
-/** Takes back the count of a request that did the pod no harm: an outage must not use up the limits. */
+/** Stops counting a request that did not evict the pod, so that an outage does not use up eviction.limits. */
 export function uncounted(recent: readonly RecentEviction[], pod: Pod): readonly RecentEviction[] {
   const index = recent.findLastIndex(({ key }) => key === podKey(pod));
   return index < 0 ? recent : recent.toSpliced(index, 1);
 }
 
 /**
- * Whether the pod arrived after one of these evictions. A restart loses the replica lists, so a detected loop is
- * assumed to continue.
+ * Whether the pod was created after one of these evictions. The lists of replicas are lost when the agent restarts, so an
+ * eviction loop that was detected before is assumed to continue.
  */
 export function isSuccessor(pod: Pod, earlier: readonly RecentEviction[]): boolean {
   return earlier.some((one) =>

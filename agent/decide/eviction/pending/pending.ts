@@ -97,7 +97,7 @@ export function listedKeys(pods: readonly Pod[]): ReadonlySet<string> {
   return keys;
 }
 
-/** Tracks the peak recovery of the signal: what other pods allocate meanwhile is a new shortage. */
+/** Keeps the highest recovery of the signal. If other pods then take the freed memory, that is a new shortage. */
 function withRecovery(eviction: PendingEviction, { readings }: Observation): PendingEviction {
   const { shortage } = eviction;
   const reading = shortage === undefined ? undefined : readings.get(shortage.signal);
@@ -135,7 +135,10 @@ interface Outlook {
   readonly accounting?: MemoryAccounting;
 }
 
-/** What the signal lacks of the threshold after the pending evictions, ignoring minimum reclaim. An unmeasured pod counts as 0. */
+/**
+ * How far below the threshold the signal will be after the pending evictions, ignoring minimum reclaim. An unmeasured pod frees
+ * nothing.
+ */
 export function shortfall(threshold: Threshold, { reading, pending, layout, accounting }: Outlook): bigint {
   const rules = { signal: threshold.signal, layout, compat: 'nodeqos', accounting } as const;
   const pendingAmount = pending.reduce((sum, eviction) => {
@@ -144,15 +147,15 @@ export function shortfall(threshold: Threshold, { reading, pending, layout, acco
     const lagging = expected === undefined ? owed : expected - availableInForce(reading);
     return lagging <= 0n ? sum : sum + (lagging < owed ? lagging : owed);
   }, 0n);
-  // With a reserve there is time to see what one eviction does before the next.
+  // The reserve, such as swap, gives a hard threshold time to see the effect of one eviction before it starts another.
   const left = threshold.type === 'hard' ? usableWithReserve(reading) : usable(reading);
   return amountIn(threshold.value, reading.capacity) - left - pendingAmount;
 }
 
 /**
- * Distinguishes memory not yet freed from memory freed and then taken by other pods: the signal stays low either way,
- * but per-pod counters do not lag. Only pods measured at the eviction count, and one that is no longer measured counts
- * as freed, so that a gap in the statistics errs on the side of waiting.
+ * Computes how much of the signal should recover, from each pod's change in usage since the eviction. The signal alone cannot
+ * tell memory that is not freed yet from memory that other pods have taken since. A pod that is no longer measured counts as
+ * freed, so a gap in the statistics makes the agent wait rather than evict.
  */
 function withExpected(
   eviction: PendingEviction,
@@ -169,7 +172,8 @@ function withExpected(
   let expected = shortage.available;
   for (const [uid, atEviction] of shortage.podUsage) {
     const before = countedMemoryBytes(atEviction, resident);
-    // What its cgroup holds after it was gone stays: tmpfs, or containers restarted in place. A summary, which has no tasks, may be old.
+    // Memory that is still in the cgroup of a gone pod will not be freed: it is tmpfs, or a restarted container. The kubelet's
+    // summary, which has no task count, may be too old to show that.
     const stays = eviction.goneAtMs !== undefined && usage?.get(uid)?.taskCount !== undefined;
     const isLeaving = uid === cgroupUid && (!stays || eviction.awaitsUnmount === true);
     const now = isLeaving ? undefined : countedMemoryBytes(usage?.get(uid) ?? {}, resident);

@@ -16,7 +16,10 @@ export const FALLBACK_AFTER_MS = 15_000;
 /** The retry backoff doubles from the initial value to the maximum, which also applies after a refusal. */
 const INITIAL_BACKOFF_MS = 500;
 const MAX_BACKOFF_MS = 5000;
-/** `budgetRefused: retry` asks for the grace period, and at least this long: budgets recover in seconds. */
+/**
+ * `budgetRefused: retry` keeps asking during the pod's grace period, and for at least this long, since budgets often recover in
+ * seconds.
+ */
 const MIN_BUDGET_RETRY_MS = 15_000;
 /** Used if the server sends no Retry-After. */
 const BUDGET_RETRY_DELAY_MS = 3000;
@@ -29,15 +32,15 @@ const STALE_AFTER_MS = 30_000;
 export interface Attempt {
   /** The order, marked as a retry where it is one. */
   readonly order: EvictionOrder;
-  /** The index of the fallback evictor to use; undefined: the configured evictor. */
+  /** The index of the fallback evictor to use; undefined for the configured evictor. */
   readonly fallback: number | undefined;
   /** Set if a fallback is waiting, so that a peer that hangs does not delay it. */
   readonly timeoutMs: number | undefined;
 }
 
 /**
- * Chooses between the configured evictor and its fallbacks. Every pod is requested from the configured one first; after that,
- * once the outage has lasted long enough, each fallback gets a try, and then the round begins again.
+ * Chooses the evictor for an attempt. The configured one is tried first for every pod. Once its outage has lasted long enough,
+ * each fallback is tried in turn, and then the configured one again.
  */
 export function planAttempt(
   { outage, failures }: EvictionState,
@@ -57,7 +60,7 @@ export function planAttempt(
   const isDue = outage?.key === key && leftMs <= 0 && outage.fallbacksTried < fallbackCount;
   return {
     order,
-    // A prediction is no reason to bypass disruption budgets.
+    // An early eviction is only a prediction, so it never uses a fallback, which would bypass disruption budgets.
     fallback: isDue && !isEarly(order.cause) ? outage.fallbacksTried : undefined,
     timeoutMs: Math.max(MIN_TIMEOUT_MS, leftMs),
   };
@@ -74,12 +77,12 @@ export interface AttemptEnd {
   readonly isFallback?: boolean;
 }
 
-/** Whether the pod keeps its place in line: the peer failed, or a fallback was not able to stand in for it. */
+/** Whether the evictor failed for a reason that has nothing to do with the pod, which therefore keeps its rank. */
 export function isEvictorFailure({ outcome, isFallback }: AttemptEnd): boolean {
   return outcome.kind === 'unreachable' || (isFallback === true && outcome.kind === 'refused');
 }
 
-/** The outage after an attempt. Only the peer itself ends one, not the success of a fallback. */
+/** The outage after an attempt. It ends when the API server or the runtime answers again, not when a fallback succeeds. */
 export function outageAfter(
   before: Outage | undefined,
   order: EvictionOrder,
@@ -91,7 +94,7 @@ export function outageAfter(
     return before && { ...before, retryAtMs: atMs, fallbacksTried: before.fallbacksTried + 1 };
   }
   if (outcome.kind !== 'unreachable') {
-    // The end of an eviction that was accepted before the outage does not show that requests are taken again.
+    // A request that was sent before the outage began does not prove that the outage is over.
     return before !== undefined && startedAtMs < before.sinceMs ? before : undefined;
   }
   const { sinceMs = startedAtMs, attempts = 0 } = before ?? {};
@@ -145,7 +148,7 @@ export function failuresAfter(
   return failures.set(podKey(pod), budget && hasTime ? { ...failure, retryAtMs: atMs + delayMs } : failure);
 }
 
-/** Failures and the outage as of this tick: overdue evictions have failed, and what is gone or stale is forgotten. */
+/** Adds the overdue evictions to the failures, and drops the failures and the outage that no longer apply. */
 export function currentFailures(
   { failures, outage }: EvictionState,
   { failed, pending }: PendingUpdate,

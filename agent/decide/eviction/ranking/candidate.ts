@@ -20,25 +20,25 @@ export interface RankingRules extends GroupRules {
 /** A pod with the values that determine its rank. */
 export interface Candidate {
   readonly pod: Pod;
-  /** Of the starved resource; undefined: not measured. */
+  /** The usage of the starved resource; undefined if it was not measured. */
   readonly usage: bigint | undefined;
-  /** undefined: the resource cannot be requested. */
+  /** Undefined if the resource cannot be requested. */
   readonly request: bigint | undefined;
   readonly exceeds: boolean;
   /** Its group's priority, if groups count and it has one. */
   readonly priority: number;
-  /** Its class could not be resolved, so `priority` is a guess; absent in the kubelet's mode, which takes 0. */
+  /** Its PriorityClass was not found, so `priority` is a guess. `--compat kubelet` assumes 0 instead. */
   readonly isPriorityUnknown?: true;
-  /** Absent if groups do not count, or it is in none. */
+  /** The pod's group; absent if it has none, or if eviction.groups ignores groups. */
   readonly group?: GroupPriority;
   /** The reclaimable page cache in its working set; undefined if not measured or not a memory signal. */
   readonly pageCache?: bigint;
-  /** Other parts of its working set that an eviction adds nothing of to honest availability. */
+  /** This and the huge pages are in the working set too, but evicting the pod does not add them to honest availability. */
   readonly reclaimableSlabBytes?: bigint;
   readonly hugetlbBytes?: bigint;
   /** Its memory in swap; undefined if not measured. */
   readonly swapBytes?: bigint;
-  /** How many processes the process IDs of `usage` belong to, where those include threads; null: not known. */
+  /** The number of processes, if `usage` counts threads; null if it is unknown. */
   readonly processCount?: bigint | null;
   /** Why it ranks before the other pods that exceed their requests; absent unless it exceeds its own. */
   readonly firstBecause?: string;
@@ -91,7 +91,7 @@ function promotionOf(
   };
 }
 
-/** A priority that the pod has from its group is known, whatever class the pod names. */
+/** A pod that takes its priority from its group has a known priority, even if its own PriorityClass was not found. */
 function priorityFields(pod: Pod, rules: RankingRules): Pick<Candidate, 'priority' | 'isPriorityUnknown'> {
   const priority = rankingPriority(pod, rules);
   const isUnknown = rules.compat === 'nodeqos' && priority === 0 && hasUnresolvedClass(pod);

@@ -1,4 +1,4 @@
-// A queue as people and programs read it.
+// Turns the eviction queue into the entries that commands and records show.
 
 import { isCritical } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
@@ -23,7 +23,7 @@ export interface RankedPod extends EvictionCandidate {
   readonly reason: SkipReason['kind'] | null;
 }
 
-/** Report entries, with reasons, for a queue or a prefix of one. `isBlocked`: no pod is evicted, whatever its position. */
+/** The entries for a queue or its beginning, each with its reason. `isBlocked` says that no pod can be evicted at present. */
 export function rankingEntries(
   queue: readonly QueueEntry[],
   rules: RankingRules,
@@ -152,15 +152,15 @@ function comparison(usage: bigint, request: bigint): string {
   return `, within its request of ${humanBytes(request)}`;
 }
 
-/** `bytes` as far as they are in `usage`, if that is half of it or more. */
+/** `bytes`, capped at `usage`; undefined if that is less than half of `usage`. */
 function dominantPart(bytes: bigint, usage: bigint): bigint | undefined {
   const part = bytes < usage ? bytes : usage;
   return part > 0n && part * 2n >= usage ? part : undefined;
 }
 
 /**
- * Flags usage that is mostly page cache, slab or huge pages: such a pod only looks like a memory hog. Under honest
- * availability, names what sets the usage noticeably apart from the working set that kubectl top shows.
+ * A note on usage that is mostly page cache, slab or huge pages. Under honest availability, it explains why the usage differs
+ * from the working set that kubectl top shows.
  */
 export function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: RankingRules): string {
   const { pod, pageCache = 0n, reclaimableSlabBytes = 0n, hugetlbBytes = 0n } = candidate;

@@ -41,7 +41,7 @@ export function evictionOrder(signal: Signal): Comparator<RankKeys> {
 const unmeasuredFirst = whereFirst<RankKeys>((candidate) => candidate.usage === undefined);
 const exceedingFirst = whereFirst<RankKeys>((candidate) => candidate.exceeds);
 const promotedFirst = whereFirst<RankKeys>((candidate) => candidate.firstBecause !== undefined);
-/** An unknown priority may be the highest one. */
+/** A pod of unknown priority ranks last, since its priority may be the highest. */
 const lowPriorityFirst = orderedBy<RankKeys>(
   whereFirst((candidate) => candidate.isPriorityUnknown !== true),
   byNumber((candidate) => candidate.priority),

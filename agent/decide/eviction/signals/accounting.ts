@@ -11,7 +11,7 @@ import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import type { Signal } from '#config/signal.ts';
 import { MEMORY_SIGNALS } from './memory-trend.ts';
 
-/** How memory is counted: `eviction.availability` and `eviction.swap`. Where it is absent, as the kubelet does. */
+/** How memory is counted, by `eviction.availability` and `eviction.swap`. Without it, memory is counted as the kubelet does. */
 export type MemoryAccounting = Pick<NodeQosSettings['eviction'], 'availability' | 'swap' | 'stall'>;
 
 /** The `accounting` of a policy or of ranking rules. */
@@ -42,7 +42,10 @@ export function amountsOf(reading: SignalAmounts): SignalAmounts {
   };
 }
 
-/** Marks what counts of each reading. One that lacks the numbers, as in an old trace, counts as the kubelet has it. */
+/**
+ * Marks whether each reading is judged by honest availability, and what reserve it has. A reading without those numbers, as in an
+ * old trace, is judged by the kubelet's number.
+ */
 export function countedReadings(readings: Readings, accounting: MemoryAccounting | undefined): Readings {
   if (accounting === undefined) return readings;
   let marked: Map<Signal, SignalReading> | undefined;
@@ -65,14 +68,14 @@ function counted(reading: SignalReading, { availability, swap }: MemoryAccountin
   return isHonest ? { ...reading, isHonest, reserveBytes } : { ...reading, reserveBytes };
 }
 
-/** For amounts that have to be in memory: swap neither shows in a signal once it is freed, nor can it be reclaimed. */
+/** The same accounting without swap, for amounts that must be in RAM: freeing swap does not raise a signal. */
 export function residentOnly(accounting: MemoryAccounting | undefined): MemoryAccounting | undefined {
   return accounting && { ...accounting, swap: 'ignore' };
 }
 
 /**
- * What evicting a pod would free. Honest availability includes its page cache and reclaimable slab already, and its huge pages go
- * back to their pool.
+ * How much evicting a pod would add to a signal. Under honest availability that excludes its page cache and reclaimable slab,
+ * which already count as available, and its huge pages, which return to their pool.
  */
 export function countedMemoryBytes(
   {

@@ -4,11 +4,11 @@ import { greatest } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
-import { isOthersDoing } from './host-share.ts';
+import { isCausedByOthers } from './host-share.ts';
 import { type MemoryTrend, NOISE_BYTES, timeLeftMs, URGENT_MS } from './memory-trend.ts';
 import { usable } from './own-pages.ts';
 
-/** What takes a walk through the cgroup tree, for one memory signal. */
+/** The details of a memory signal that need a scan of the cgroup tree. */
 export interface ScannedSignal extends ProtectedCache, Pick<MemoryDetails, 'newlyProtectedBytes'> {
   /** What pods could swap out, and SwapFree at that time. */
   readonly swap?: { readonly roomBytes: bigint; readonly freeBytes: bigint };
@@ -17,8 +17,8 @@ export interface ScannedSignal extends ProtectedCache, Pick<MemoryDetails, 'newl
 export type MemoryScan = ReadonlyMap<Signal, ScannedSignal>;
 
 /**
- * A scan that counts on from the one before. Protected cache rises when a pod loads more, and also when memory.min is raised: at
- * the agent's start, and each time that it repairs a kubelet's reset. Only the first is a pod's doing.
+ * Adds up how much page cache became protected because memory.min was raised, as when the agent starts or repairs a reset. That
+ * lowers honest availability, but must not be mistaken for a pod's growth.
  */
 export function withNewlyProtected(before: MemoryScan | undefined, scan: MemoryScan): MemoryScan {
   const counted = ([signal, now]: readonly [Signal, ScannedSignal]): readonly [Signal, ScannedSignal] => {
@@ -40,7 +40,10 @@ export function obtainableBytes(
   return memAvailableBytes === undefined ? undefined : memAvailableBytes + arcBytes + watermarkBytes;
 }
 
-/** Adds honest availability, swap and stalls to the scanned signals. `hostBefore` is the recent past of a nested node's host. */
+/**
+ * Adds honest availability, swap and stalls to the scanned signals. If the node is a container, `hostBefore` has recent samples
+ * of its host.
+ */
 export function withMemoryDetails(
   readings: Readings,
   totals: MemoryTotals,
@@ -53,7 +56,7 @@ export function withMemoryDetails(
     const isOfNode = signal === 'memory.available';
     const details = isOfNode ? nodeDetails(totals, scanned, hostBefore) : podsDetails(totals, scanned);
     if (reading === undefined || details === undefined) continue;
-    // With a stated capacity, the node's two numbers differ for other reasons too.
+    // Cap the gap at the active page cache, since a configured capacity can also make the two numbers differ.
     const gapBytes = details.honestBytes - reading.available;
     const activeCacheBytes = isOfNode ? within(gapBytes, totals.activeFileBytes ?? 0n) : gapBytes;
     detailed.set(signal, {
@@ -74,7 +77,7 @@ function podsDetails(totals: MemoryTotals, scanned: ScannedSignal): Details | un
     : detailsOf(podsFreeableBytes, { ...totals, slabInUseBytes }, scanned);
 }
 
-/** A node that is a container has what is left under its limit, or what its host has left if that is less. */
+/** If the node is a container, its available memory is the lower of what its limit and its host leave. */
 function nodeDetails(
   totals: MemoryTotals,
   scanned: ScannedSignal,
@@ -102,7 +105,7 @@ function nodeDetails(
     ...added,
     // Protection within the container does not hold against the host's reclaim.
     ...detailsOf(machineBytes, totals, { ...scanned, minBytes: 0n, lowBytes: 0n }),
-    ...(isOthersDoing(nested.host, hostBefore) && { honestAloneBytes: alone.honestBytes }),
+    ...(isCausedByOthers(nested.host, hostBefore) && { honestAloneBytes: alone.honestBytes }),
   };
 }
 
@@ -125,7 +128,10 @@ function detailsOf(
 }
 
 const MIN_SCAN_AGE_MS = 1000;
-/** The assumed growth of protected cache: 50 MB/s if new cache is not measured, else 2 MB/s for changed limits and deleted files. */
+/**
+ * The assumed growth of protected cache: 50 MB/s if the cache's turnover is not measured. If it is, 2 MB/s are added to allow for
+ * changed limits and deleted files.
+ */
 const ASSUMED_BYTES_PER_MS = { unmeasured: 50_000, measured: 2000 };
 /** A signal that has moved by this share of its headroom is scanned again. */
 const MOVED_SHARE = 1 / 16;
@@ -142,8 +148,8 @@ export function displacedBytesIn(
 }
 
 /**
- * Whether a scan is too old to decide on a threshold with; `then` are the readings when it was made. No threshold is crossed
- * on an old one.
+ * Whether the tree has to be scanned again before this threshold is evaluated. `then` has the readings at the time of the last
+ * scan.
  */
 export function isScanStale(
   { signal, value }: Threshold,
@@ -171,8 +177,8 @@ export function isScanOutdated(then: Readings, now: Readings, ageMs: number): bo
 }
 
 /**
- * Whether a scan that is only reported could delay an eviction: memory is running out, or has just moved by a lot. That may be the
- * start of a leak, or the end of one among several.
+ * Whether to skip a scan that only reports need, so that it cannot delay an eviction. That is so while memory is running out, or
+ * has just moved by a lot.
  */
 export function isTooUrgentToScan(trend: MemoryTrend): boolean {
   return [...trend].some(([signal, samples]) => {

@@ -1,5 +1,5 @@
-// Whose doing it is when the host of a nested node runs short. The nodes of a kind cluster share one host, and each of them sees
-// a leak on another as a shortage of its own.
+// Tells whether a node that is a container has caused its host's shortage. The nodes of a kind cluster share one host, so a leak
+// on one of them looks like a shortage on all.
 
 import type { HostUse } from '#agent/model/node.ts';
 import { least } from '#config/numbers/bytes.ts';
@@ -9,7 +9,7 @@ export interface HostSample extends HostUse {
   readonly atMs: number;
 }
 
-/** Outlasts the wait for a stall to be confirmed. */
+/** Longer than it takes to confirm a stall. */
 const WINDOW_MS = 60_000;
 const STEP_MS = 1000;
 
@@ -19,8 +19,8 @@ export function withHostSample(samples: readonly HostSample[], now: HostSample):
   return last !== undefined && now.atMs - last.atMs < STEP_MS ? samples : withSample(samples, now, WINDOW_MS);
 }
 
-/** Whether the rest of the host has grown by more than this node, or, while neither has grown, holds more. */
-export function isOthersDoing(now: HostUse, earlier: readonly HostUse[]): boolean {
+/** Whether the rest of the host has grown by more than this node. If neither has grown, whether it uses more. */
+export function isCausedByOthers(now: HostUse, earlier: readonly HostUse[]): boolean {
   const grown = (key: keyof HostUse): bigint => now[key] - least(now[key], ...earlier.map((one) => one[key]));
   const [ownBytes, othersBytes] = [grown('ownBytes'), grown('othersBytes')];
   const isAtRest = ownBytes <= NOISE_BYTES && othersBytes <= NOISE_BYTES;

@@ -5,7 +5,7 @@ import { usableWithReserve } from './own-pages.ts';
 /** A smaller fall is noise: the kernel counts pages in batches per CPU, and a process that shuts down allocates a little. */
 export const NOISE_BYTES = 8n << 20n;
 
-/** A leak shows in steps, since the kernel reclaims in bursts: one flat tick does not mean that it has stopped. */
+/** The trend covers a second, because the kernel reclaims in bursts and a leak can look flat for a single tick. */
 const WINDOW_MS = 1000;
 
 export const MEMORY_SIGNALS: readonly Signal[] = ['memory.available', 'allocatableMemory.available'];
@@ -19,7 +19,7 @@ export interface Sample {
 /** Recent samples of the usable amount of each memory signal, oldest first. */
 export type MemoryTrend = ReadonlyMap<Signal, readonly Sample[]>;
 
-/** Adds a sample. Keeps the window, and always the sample before the newest. */
+/** Adds a sample and drops those outside the window, but always keeps the previous one. */
 export function withSample<T extends Pick<Sample, 'atMs'>>(
   samples: readonly T[],
   now: T,
@@ -58,7 +58,7 @@ export function withSamples(
   return next;
 }
 
-/** What new protection has taken off is no fall, so it is taken off an earlier sample too. */
+/** Subtracts newly protected cache from an earlier sample too, so that raising memory.min does not look like a leak. */
 function asProtectedAt({ newlyProtectedBytes }: Sample, earlier: Sample): Sample {
   const stepBytes = (newlyProtectedBytes ?? 0n) - (earlier.newlyProtectedBytes ?? 0n);
   return stepBytes > 0n ? { ...earlier, bytes: earlier.bytes - stepBytes, newlyProtectedBytes } : earlier;
@@ -69,7 +69,7 @@ export function bytesLeft(trend: MemoryTrend, signal: Signal): bigint | undefine
   return trend.get(signal)?.at(-1)?.bytes;
 }
 
-/** Whether any signal has fallen by more than noise. On a calm node this spares a tick the headrooms and rates. */
+/** Whether any signal has fallen by more than noise. This cheap test lets a calm tick skip the other calculations. */
 export function isFalling(trend: MemoryTrend): boolean {
   for (const samples of trend.values()) {
     const aboveBytes = (samples.at(-1)?.bytes ?? 0n) + NOISE_BYTES;
@@ -103,7 +103,7 @@ export function timeToFallMs(trend: MemoryTrend, signal: Signal, distanceBytes: 
   return Math.max(0, Math.min(...times));
 }
 
-/** The same for all that is left of it. */
+/** How long a memory signal takes to reach 0 at its fastest recent rate. */
 export function timeLeftMs(trend: MemoryTrend, signal: Signal): number {
   return timeToFallMs(trend, signal, Number(bytesLeft(trend, signal) ?? 0n));
 }
@@ -111,10 +111,10 @@ export function timeLeftMs(trend: MemoryTrend, signal: Signal): number {
 /** With more time left than this, a tick can afford its usual work, such as waiting for the disk. */
 export const URGENT_MS = 10_000;
 const DISK_SHARE = 0.1;
-/** Enough for a healthy disk, so that records still come before the signal there. */
+/** A healthy disk writes a record within this time, so the record still precedes the eviction. */
 export const MIN_DISK_BUDGET_MS = 50;
 
-/** How long one tick may wait for the disk in all while memory with a hard threshold is running out; else undefined. */
+/** The total time that a tick may wait for the disk while memory is running out; undefined if there is no hurry. */
 export function diskBudgetMs(trend: MemoryTrend, thresholds: readonly Threshold[]): number | undefined {
   const hard = thresholds.filter(({ type }) => type === 'hard');
   const leftMs = Math.min(...hard.map(({ signal }) => timeLeftMs(trend, signal)));

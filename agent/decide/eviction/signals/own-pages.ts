@@ -18,8 +18,8 @@ export function availableInForce({ available, honestBytes, isHonest }: Availabil
 }
 
 /**
- * What thresholds are compared with: that number minus the agent's own unreclaimable pages, which the honest one lacks already,
- * and minus the growth that an early eviction expects, or the page cache that an eviction saves.
+ * The amount that thresholds are compared with. It excludes the agent's own unreclaimable pages, the growth that an early
+ * eviction expects, and the page cache that pods are reading within their requests.
  */
 export function usable(reading: Availability): bigint {
   const ownBytes = reading.isHonest === true ? 0n : (reading.ownProtectedBytes ?? 0n);
@@ -42,9 +42,9 @@ export function protectedCacheBytes({ minBytes, currentBytes, inactiveFileBytes 
 }
 
 /**
- * How much to subtract from memory.available, which counts the agent's protected page cache as free. It also counts all
- * active page cache as used, although the kernel can reclaim that. As far as MemAvailable shows that the two cancel
- * out, nothing is subtracted: a node that is merely full of hot cache must not lose a pod because the agent runs on it.
+ * How much to subtract from memory.available, which counts the agent's protected page cache as free. Nothing is subtracted while
+ * MemAvailable shows enough other reclaimable cache to make up for it. Otherwise a node that is merely full of active cache would
+ * lose a pod because the agent runs on it.
  */
 export function ownProtectedBytes(
   available: bigint,

@@ -39,8 +39,8 @@ export interface PlausiblePodUsage {
 }
 
 /**
- * The same rule for pods: one whose working set is more than twice the node's memory counts as unmeasured. So does one that a
- * summary shows without processes and memory, as it does if the runtime keeps them elsewhere.
+ * Treats a pod as unmeasured if its working set is more than twice the node's memory. The same applies if the kubelet's summary
+ * shows neither processes nor memory, as it does when the runtime keeps them in another cgroup.
  */
 export function plausiblePodUsage(
   usage: UsageByUid,

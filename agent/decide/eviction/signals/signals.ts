@@ -12,7 +12,7 @@ import type { Signal } from '#config/signal.ts';
 
 /** The fields of the root cgroup's memory.stat that make up the node's usage. */
 interface RootMemory {
-  /** Only the root of a container has a memory.current, and the kubelet then takes that. */
+  /** The root cgroup has a memory.current only if the node is a container. The kubelet then uses it. */
   readonly currentBytes?: bigint;
   readonly anonBytes?: bigint;
   readonly fileBytes?: bigint;

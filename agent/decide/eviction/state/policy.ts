@@ -15,18 +15,18 @@ import { accountingRules, type MemoryAccounting } from '../signals/accounting.ts
 /** The settings that govern evictions; constant between reloads. */
 export interface EvictionPolicy {
   readonly thresholds: readonly Threshold[];
-  /** They are not the kubelet's, so its rule for page cache was not asked for. */
+  /** The thresholds are nodeqos' own, so reclaimable page cache alone does not cause an eviction. */
   readonly hasOwnThresholds?: true;
-  /** `profile: protect`: a pod that grows beyond its request goes first, and at a derived threshold hardly any other goes. */
+  /** Set by `profile: protect`, which evicts the pod that is growing beyond its request (growth/rule.ts). */
   readonly evictsCause?: true;
-  /** With that, and no kubelet to leave a shortage to. */
+  /** Set if that profile runs without a kubelet, so that nodeqos has to handle the other shortages too. */
   readonly isLastResort?: true;
   readonly accounting?: MemoryAccounting;
-  /** Absent: no pod is evicted before a threshold is met. */
+  /** Absent if no pod is evicted before a threshold is met. */
   readonly lookaheadMs?: number;
   /** How long a node condition outlives its cause. */
   readonly pressureTransitionPeriodMs: number;
-  /** The maximum grace period of a soft eviction; negative: the pod's own. */
+  /** The maximum grace period of a soft eviction. If it is negative, the pod's own applies. */
   readonly maxPodGracePeriodSeconds: number;
   readonly unmeasured: NodeQosSettings['eviction']['unmeasured'];
   readonly withinRequests: NodeQosSettings['eviction']['withinRequests'];
@@ -63,7 +63,7 @@ export function evictionPolicy(
     isLastResort: node.hasKubelet ? undefined : evictsCause,
     thresholds:
       compat === 'kubelet' ? statedThresholds(kubelet, nodeqos) : evictionThresholds(kubelet, nodeqos, node),
-    // A margin needs the trend and the stalls, whichever number counts.
+    // The thresholds of the profile protect need the stall settings, even if memory is counted as the kubelet does.
     ...(compat === 'nodeqos' && derivesThresholds(nodeqos)
       ? { accounting: { availability, swap, stall } }
       : accountingRules(nodeqos.eviction, compat)),
@@ -88,7 +88,7 @@ export function evictionPolicy(
 
 const SIDECAR_LIMITS_SINCE_MINOR = 37;
 
-/** A release that is unknown counts as an older one here: no pod is evicted on a guess. */
+/** An unknown kubelet version is assumed not to enforce the limits of sidecars, so that no pod is evicted on a guess. */
 function enforcedStorageLimits({
   storageIsolationStatedFalse,
   version,

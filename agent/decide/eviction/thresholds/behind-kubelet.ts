@@ -5,13 +5,16 @@ import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold } from '#config/signal.ts';
 import { amountText } from '../signals/usage.ts';
 
-/** A threshold of nodeqos.yaml that gains nothing: its key, and why. */
+/** A threshold of nodeqos.yaml that has no effect, with its key and the reason. */
 export interface UselessThreshold {
   readonly path: string;
   readonly message: string;
 }
 
-/** The stated thresholds that are to act beside a kubelet, although a hard one of the kubelet is met no later. */
+/**
+ * The configured thresholds that are useless beside a kubelet, because one of its hard thresholds is met first or at the same
+ * time.
+ */
 export function thresholdsBehindKubelet(
   kubelet: KubeletSettings,
   { profile, eviction }: NodeQosSettings,
@@ -39,7 +42,10 @@ export function thresholdsBehindKubelet(
   });
 }
 
-/** An amount and a percentage can be compared for the node's memory only. */
+/**
+ * Whether the kubelet's threshold is met no later than `own`. An amount can be compared with a percentage only for
+ * memory.available.
+ */
 function covers(
   { signal, type, value }: Threshold,
   own: Threshold,

@@ -7,7 +7,7 @@ import type { MemoryAccounting } from '../signals/accounting.ts';
 import { MEMORY_SIGNALS, type MemoryTrend, timeLeftMs, withSamples } from '../signals/memory-trend.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';
 
-/** The counters at the end of the last slice, and how long a signal's memory had been stalling the node by then. */
+/** The stall counters at the end of the last time slice, and how long the stall had lasted by then. */
 interface Stall {
   readonly atMs: number;
   readonly totalUs: bigint;
@@ -15,7 +15,7 @@ interface Stall {
   readonly lastedMs: number;
 }
 
-/** What confirming a shortage needs of earlier ticks. */
+/** The data from earlier ticks that is needed to confirm a shortage. */
 export interface MemoryHistory {
   readonly trend: MemoryTrend;
   readonly stalls: ReadonlyMap<Signal, Stall>;
@@ -29,7 +29,7 @@ export const NO_MEMORY_HISTORY: MemoryHistory = { trend: new Map(), stalls: new 
 const SLICE_MS = 900;
 /** Long enough to tell a leak of 2 MB/s from noise. */
 const TREND_WINDOW_MS = 5000;
-/** Memory that runs out sooner is not left to a stall: without swap, there is none until just before the OOM kill. */
+/** If memory runs out within this time, do not wait for a stall. Without swap, the node stalls only just before the OOM kill. */
 export const RUNNING_OUT_MS = 30_000;
 
 export function withMemorySample(
@@ -54,7 +54,7 @@ export function withMemorySample(
   };
 }
 
-/** Once an eviction has freed its memory, a stall has to last for one more slice: the last one says nothing of the effect. */
+/** After an eviction has freed memory, a stall must last for one more slice before it counts again. */
 export function afterRelease(
   history: MemoryHistory,
   { readings, atMs }: { readonly readings: Readings; readonly atMs: number },
@@ -76,7 +76,10 @@ function stallSample(reading: SignalReading | undefined, atMs: number): Stall | 
     : { atMs, totalUs: reading.stallUs, reclaimCount: reading.reclaimCount, lastedMs: 0 };
 }
 
-/** A stall without reclaim for this signal is that of one cgroup at its own limit, which no eviction ends. Old traces cannot tell. */
+/**
+ * A stall counts only if the kernel was reclaiming for this signal. Otherwise one cgroup is at its own limit, and evicting would
+ * not help. Old traces lack the reclaim counter, so every stall in them counts.
+ */
 function nextStall(before: Stall | undefined, now: Stall, share: number): Stall {
   if (before === undefined) return now;
   const sliceMs = now.atMs - before.atMs;
@@ -86,14 +89,14 @@ function nextStall(before: Stall | undefined, now: Stall, share: number): Stall 
   return isStalling && hasReclaimed ? { ...now, lastedMs: before.lastedMs + sliceMs } : now;
 }
 
-/** Whether being below the threshold is not enough. A soft threshold has its grace period instead. */
+/** Whether a crossed threshold needs more evidence before a pod is evicted. A soft threshold has its grace period instead. */
 export function needsConfirmation(threshold: Threshold, reading: SignalReading): boolean {
   if (threshold.type !== 'hard') return false;
   if (threshold.basis === undefined) return reading.reserveBytes !== undefined;
   return reading.isHonest === true || usableWithReserve(reading) >= threshold.basis.restingBytes;
 }
 
-/** What shows that a signal below its threshold is a real shortage; undefined while the node copes. */
+/** The evidence that a signal below its threshold is a real shortage; undefined if there is none. */
 export function confirmation(
   threshold: Threshold,
   reading: SignalReading,

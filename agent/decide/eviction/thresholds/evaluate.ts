@@ -115,7 +115,7 @@ function statusOf(
   return { threshold, met: true, metSinceMs, inGrace: sample.atMs - metSinceMs < threshold.gracePeriodMs };
 }
 
-/** A minimum reclaim is pursued to its end, although the first eviction may have ended the stall. */
+/** Evictions continue until the minimum reclaim is reached, even if the first one has ended the stall. */
 function isReclaiming(
   { id, minReclaim }: Threshold,
   { capacity }: SignalReading,

@@ -16,11 +16,11 @@ export interface HiddenMemory {
 /** How much a pod can still allocate between its eviction and the kernel's OOM killer. */
 export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
   readonly thresholdBytes: bigint;
-  /** Of a derived threshold. Growth may go on until there, so the room is counted from it. */
+  /** The floor of a threshold of the profile protect. Pods may grow until it is reached, so the room is counted from there. */
   readonly floorBytes?: bigint;
   /** An upper bound: drivers hold memory that /proc/meminfo does not list. */
   readonly roomBytes: bigint;
-  /** The threshold is compared with a number that has the kernel's memory taken off. */
+  /** Set under honest availability, which already excludes the kernel's memory. */
   readonly isHonest?: true;
   /** How long an evicted pod can go on growing; absent if nodeqos stops it at once. */
   readonly growsForMs?: number;
@@ -28,16 +28,13 @@ export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
 
 /** The reference leak rate: 100 MB/s. */
 const LEAK_BYTES_PER_MS = 100_000;
-/** A third of a second of that leak: a tick to notice it, the records, and the kill. */
+/** About a third of a second of that leak, which is the time to notice it, record the eviction and kill the pod. */
 const MIN_HEADROOM_BYTES = 32n * MIB;
-/** A kubelet grants at least 2 s, takes a moment to see the eviction and another to end the pod. */
+/** How long the kubelet takes to stop an evicted pod: its minimum grace period of 2 s, plus its own delays. */
 const KUBELET_ENDS_POD_MS = 4000;
 const ADVISED_HEADROOM_BYTES = 200n * MIB;
 
-/**
- * The headroom below the hard memory.available threshold; null without one. The agent's own pages cost none
- * (own-pages.ts).
- */
+/** The headroom below the hard memory.available threshold; null if there is no such threshold. */
 export function memoryHeadroom(
   thresholds: readonly Threshold[],
   { capacityBytes, ...hidden }: HiddenMemory,

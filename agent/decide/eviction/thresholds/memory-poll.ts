@@ -12,13 +12,13 @@ export interface MemoryPoll {
   readonly intervalMs: number;
   /** MemAvailable at the tick, with the cache of ZFS. */
   readonly startBytes: bigint;
-  /** A larger fall from its peak since then calls for a tick. */
+  /** A tick is requested when memory has fallen by more than this from its highest value since the last tick. */
   readonly fallBytes: bigint;
-  /** After a larger one, that tick cannot wait for loop.minInterval. */
+  /** After a fall of more than this, the tick does not wait for loop.minInterval. */
   readonly urgentFallBytes: bigint;
   /**
-   * The limit of kubepods is the nearer one, so a rise of its usage counts as a fall too. MemAvailable misses what pods take while
-   * others free as much; that usage misses what they take from their own page cache.
+   * Whether to poll the usage of kubepods too, because its limit is the nearer one. MemAvailable alone would miss pods that grow
+   * while other processes shrink.
    */
   readonly watchesPods: boolean;
 }
@@ -26,7 +26,7 @@ export interface MemoryPoll {
 /** The fastest leak that is allowed for: several cores that do nothing but fault pages in. */
 const FASTEST_BYTES_PER_MS = 6_000_000;
 const SHORTEST_INTERVAL_MS = 20;
-/** A leak causes a tick for each such part of the headroom. */
+/** A leak causes a tick each time that it has used an eighth of the headroom. */
 const HEADROOM_PARTS = 8n;
 
 /** undefined without a hard memory threshold, or if no leak could reach one before the next tick. */
@@ -54,7 +54,10 @@ export function memoryPoll({
   };
 }
 
-/** A node can rest below a threshold, and its noise must not call for a tick at every poll: there, a part of what is left counts. */
+/**
+ * The distance to the threshold. Below it, a quarter of the remaining memory is used instead, so that noise does not cause a tick
+ * at every poll.
+ */
 function distanceBytes({ headroomBytes, reading }: HardMemoryThreshold): bigint {
   return headroomBytes >= 0n ? headroomBytes : usableWithReserve(reading) / 4n;
 }

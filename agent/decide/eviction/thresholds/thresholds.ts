@@ -20,7 +20,7 @@ export function isMet(threshold: Threshold, reading: SignalAmounts, withMinRecla
   return usable(reading) < quantity + reclaim;
 }
 
-/** The thresholds met by these readings, in serving order. One whose signal has no reading is not met. */
+/** The thresholds met by these readings, the most urgent first. One whose signal has no reading is not met. */
 export function thresholdsMet(
   thresholds: readonly Threshold[],
   readings: Readings,
@@ -34,7 +34,7 @@ export function thresholdsMet(
     .toSorted(urgencyOrder);
 }
 
-/** How far available is above a threshold, in bytes or counts; below 0 once it is met, and 0 just before. */
+/** How far the signal is above a threshold; negative once the threshold is met. */
 export function thresholdDistance(value: Amount, reading: SignalAmounts): bigint {
   return availableInForce(reading) - amountIn(value, reading.capacity);
 }
@@ -49,11 +49,11 @@ export function withCapacities(node: NodeFacts, readings: Readings): NodeFacts {
   };
 }
 
-/** A threshold at which a leak ends. */
+/** A hard memory threshold with the reading of its signal. */
 export interface HardMemoryThreshold {
   readonly threshold: Threshold;
   readonly reading: SignalReading;
-  /** What a leak can still take, a reserve included; below 0 once it is crossed. */
+  /** The distance to the threshold, including any reserve; negative once it is crossed. */
   readonly headroomBytes: bigint;
 }
 

@@ -9,7 +9,7 @@ import { usable, usableWithReserve } from '../signals/own-pages.ts';
 export interface TickIntervals {
   readonly intervalMs: number;
   readonly minIntervalMs: number;
-  /** Whether a fall of memory ends that time early. */
+  /** Whether memory is polled between ticks, so that a fall starts the next tick early. */
   readonly pollMemory?: boolean;
 }
 
@@ -53,12 +53,12 @@ function waitFor(status: ThresholdStatus, samples: LastTwoSamples, rules: TickIn
       metSinceMs === undefined ? 0 : metSinceMs + threshold.gracePeriodMs - samples.now.atMs;
     return graceLeftMs;
   }
-  // A node can live on its reserve for days.
+  // A node can stay below an unconfirmed threshold for days. To avoid fast ticks all that time, count its reserve and measure to
+  // the floor.
   const reserveBytes = status.isDeferred === true ? (reading.reserveBytes ?? 0n) : 0n;
-  // And within a margin.
   const headroom =
     headroomOf(status.isDeferred === true ? atRest(threshold) : threshold, reading) + Number(reserveBytes);
-  // Polling sees a fall of the honest number for less.
+  // Narrow headroom needs no faster ticks if the cheaper memory poll is watching it.
   const isPolled = rules.pollMemory === true && threshold.type === 'hard' && reading.isHonest === true;
   const narrow =
     !isPolled && headroom < NARROW_SHARE * Number(reading.capacity) ? rules.intervalMs / 4 : rules.intervalMs;

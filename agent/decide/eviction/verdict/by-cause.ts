@@ -92,7 +92,7 @@ function withVictimFirst(
   };
 }
 
-/** These already name the pod and the remedy. */
+/** These reasons already name the pod and the remedy. */
 const SELF_EXPLANATORY_REASONS: readonly SkipReason['kind'][] = [
   'refused',
   'retrying',

@@ -1,4 +1,4 @@
-// What the checks of a verdict look at.
+// The inputs of the checks in verdict.ts.
 
 import type { PendingEviction } from '#agent/model/eviction.ts';
 import type { Observation } from '#agent/model/observation.ts';
@@ -14,26 +14,26 @@ export interface Context {
   readonly state: EvictionState;
   readonly observation: Observation;
   readonly policy: EvictionPolicy;
-  /** Whether a refused pod that is due may be asked for again during its backoff. */
+  /** Whether a refused eviction may be requested again before the pod's backoff has expired. */
   readonly isRetry?: boolean;
 }
 
-/** The evictions that the kubelet is late with. */
+/** The evictions that the API server has accepted, but the kubelet has not carried out in time. */
 export interface Backlog {
   /** Their pods, by `podKey`. */
   readonly keys: ReadonlySet<string>;
-  /** The first of them that still runs. */
+  /** The first of these pods that is still running. */
   readonly running: Pod | undefined;
-  /** While one does: the pods that are taking memory, by cgroup UID. */
+  /** The cgroup UIDs of the growing pods; set only if `running` is. */
   readonly growing?: ReadonlySet<string>;
 }
 
-/** The context with what is worked out once for all pods. */
+/** The context, plus the values that are computed once for all pods. */
 export interface PodContext extends Context {
   readonly backlog: Backlog;
 }
 
-/** A signal that is low, or is taken to be. */
+/** A signal that is low. A command such as `rank` assumes that it is. */
 export interface Shortage extends Context, Outlook {
   readonly signal: Signal;
   readonly threshold: Threshold | undefined;
@@ -60,16 +60,16 @@ export interface QueueChoice {
 
 export type SkippedEntry = QueueEntry & { readonly skipReason: SkipReason };
 
-/** What the evictions under way do for a threshold. */
+/** The expected effect of the evictions in progress on a threshold. */
 export interface Outlook {
-  /** Those that it can wait for. */
+  /** The evictions that will free their resources in time. */
   readonly awaited: readonly PendingEviction[];
-  /** What it lacks after them, or less than 0; undefined without a threshold or a reading. */
+  /** How far below the threshold the signal will be after them; undefined without a threshold or a reading. */
   readonly missing: bigint | undefined;
 }
 
 /** What the checks of a pod know about the ranking. */
 export interface RankingContext extends Shortage, PodContext {
-  /** The pods before it that are spared. */
+  /** The skipped pods that rank before this one. */
   readonly skipped: readonly SkippedEntry[];
 }

@@ -1,4 +1,4 @@
-// What keeps every pod from being evicted. verdict.ts has their order.
+// The checks that block every eviction on the node. verdict.ts has their order.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
@@ -39,7 +39,10 @@ export function outlookOf(
   };
 }
 
-/** The kubelet's number counts active page cache as used. It stays after its pod, so pod after pod would go for it. */
+/**
+ * The kubelet's number counts active page cache as used. Evicting a pod does not free that cache, so one eviction would follow
+ * another.
+ */
 export function pageCache({
   signal,
   threshold,
@@ -56,7 +59,7 @@ export function pageCache({
   return isOnlyCache ? { kind: 'page-cache' } : undefined;
 }
 
-/** The node is a container, and others have taken the memory of its host. Pod after pod would go for them. */
+/** The node is a container, and other processes have filled its host. Evicting this node's pods would not end that. */
 export function hostShort({ signal, threshold, observation }: Shortage): SkipReason | undefined {
   const reading = observation.readings.get(signal);
   if (threshold === undefined || reading?.honestAloneBytes === undefined) return undefined;
@@ -82,7 +85,7 @@ export function stopFile({ observation: { stopFile: path } }: Context): SkipReas
   return path === undefined ? undefined : { kind: 'stop-file', path };
 }
 
-/** The windows slide. */
+/** Applies eviction.limits.perHour and perMinute, over sliding windows. */
 export function rateLimit({
   state,
   observation: { atMs },

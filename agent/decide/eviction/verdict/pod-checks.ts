@@ -1,4 +1,4 @@
-// What spares a pod whatever the other pods do. verdict.ts has their order.
+// The checks that skip a pod regardless of its rank. verdict.ts has their order.
 
 import { overrideOf } from '#agent/decide/overrides/resolve.ts';
 import { effectiveGroup, rankingPriority } from '#agent/decide/pods/group-priority.ts';
@@ -52,7 +52,7 @@ function protectionOf(pod: Pod, policy: EvictionPolicy): Protection | undefined 
     : undefined;
 }
 
-/** A peer that failed has said nothing about the pod, which keeps its turn. */
+/** Skips a pod whose last eviction was refused or did not stop it. An unreachable API server or runtime is no reason to skip it. */
 export function lastAttemptFailed(
   pod: Pod,
   { state, observation, policy, isRetry = false }: Context,
@@ -67,7 +67,10 @@ export function lastAttemptFailed(
   return isDue ? undefined : { kind, pod: failure.pod, why };
 }
 
-/** The backoff outlasts the pod, since an older list may still name it, but not if its containers were restarted in place. */
+/**
+ * Skips a pod that is terminating or was just evicted. Its backoff continues after it is gone, since an older pod list may still
+ * contain it. A pod whose containers were restarted can be evicted again.
+ */
 export function leaving(pod: Pod, context: Context): SkipReason | undefined {
   const { pending, failures, backOffUntilMs, recent } = context.state;
   const key = podKey(pod);
@@ -82,19 +85,19 @@ export function leaving(pod: Pod, context: Context): SkipReason | undefined {
   const wasEvicted = recent.some((one) => one.key === key);
   if (pod.terminating)
     return { kind: wasEvicted || failures.get(key)?.outlived !== undefined ? 'evicted' : 'terminating' };
-  // What is left is the sandbox, or tmpfs, which this evictor does not free.
+  // Only the sandbox or tmpfs is left, and another eviction would free neither.
   return wasEvicted && hasEnded ? { kind: 'backoff' } : undefined;
 }
 
-/** How long after the grace period a kubelet has ended a pod, its preStop hook included. */
+/** How long after the grace period the kubelet should have stopped a pod, including its preStop hook. */
 const KUBELET_LAG_MS = 5000;
 
-/** How long an eviction that has failed holds back others. A kubelet that is down is restarted or replaced by then. */
+/** How long an eviction that was not carried out blocks others. By then, a kubelet that is down has been restarted or replaced. */
 const MAX_BLOCKED_MS = 10 * MINUTE_MS;
 
 /**
- * An eviction through the API server needs a kubelet. Without one it frees nothing, and neither would the next. But it may be
- * this one pod that cannot exit, so a pod that takes the memory that is short, beyond its request, is not spared for it.
+ * While the kubelet has not carried out one eviction, it is probably down, and more evictions would free nothing. But the evicted
+ * pod may just be unable to exit, so a pod that is growing beyond its request can still be evicted.
  */
 export function notCarriedOut(
   pod: Pod,
@@ -110,12 +113,12 @@ export function notCarriedOut(
   return { kind: 'not-carried-out', pod: podName(running) };
 }
 
-/** Only an eviction that was accepted counts, and one whose memory is back was carried out. */
+/** Finds the accepted evictions that are overdue and have not released their memory. */
 export function backlogOf(context: Context): Backlog {
   const { state, observation } = context;
   if (observation.evictsThroughApi !== true) return { keys: new Set(), running: undefined };
   const { atMs } = observation;
-  // A failure goes before a later attempt on the same pod, so that asking again does not block the others for longer.
+  // A pod's earlier failure overrides its pending attempt, so that a retry does not extend the time for which others are blocked.
   const late = new Map([
     ...state.pending
       .filter((one) => one.goneAtMs === undefined && graceLeftMs(one, atMs) < -KUBELET_LAG_MS)
@@ -133,18 +136,21 @@ export function backlogOf(context: Context): Backlog {
   return { keys: new Set(late.keys()), running, growing };
 }
 
-/** Whether more than its sandbox runs, so that ending it would free memory. */
+/** Whether the pod runs more than its sandbox, so that stopping it would free memory. */
 export function isRunning(pod: Pod, context: Context): boolean {
   return hasTasks(pod, context) && !isEmptied(usageNowIn(context, pod));
 }
 
-/** Whether the statistics show it, and do not show it without tasks. A summary's count of processes can be 0 for a pod that runs. */
+/**
+ * Whether the pod is measured and not known to be empty. The kubelet's process count is ignored, since it can be 0 for a running
+ * pod.
+ */
 function hasTasks(pod: Pod, context: Context): boolean {
   const usage = usageIn(context, pod);
   return usage !== undefined && usage.taskCount !== 0n;
 }
 
-/** As measured, where `usageIn` has the peak of a pod that is being evicted. */
+/** The pod's present usage. For a pod that is being evicted, `usageIn` returns its peak instead. */
 function usageNowIn({ observation: { usage, usageNow = usage } }: Context, pod: Pod): PodUsage | undefined {
   return usageNow && usageOf(pod, usageNow);
 }
@@ -153,7 +159,10 @@ export function usageIn({ observation: { usage } }: Context, pod: Pod): PodUsage
   return usage && usageOf(pod, usage);
 }
 
-/** Replicas that were here all along never count: twenty of them leaking at once are a real shortage, not a loop. */
+/**
+ * Stops an eviction loop, in which a controller keeps sending replacements to this node. Replicas that were here before the
+ * evictions are not limited, since many of them may be leaking at once.
+ */
 export function ownerLimit(pod: Pod, { state, observation, policy }: Context): SkipReason | undefined {
   const { perOwner: count, ownerWindowMs: windowMs } = policy.limits;
   const owner = ownerOf(pod);

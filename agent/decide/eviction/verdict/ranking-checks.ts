@@ -1,4 +1,4 @@
-// What spares a pod for what it uses, and for who ranks before it. verdict.ts has their order.
+// The checks that skip a pod because of its usage, or because of the pods that rank before it. verdict.ts has their order.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { Pod } from '#agent/model/pod.ts';
@@ -16,10 +16,13 @@ import type { RankingContext, Shortage, SkippedEntry } from './context.ts';
 import { critical, isRunning, leaving, possiblyCritical, protectedPod, usageIn } from './pod-checks.ts';
 import type { SkipReason } from './reasons.ts';
 
-/** A stand-in has to put the shortage off this long: time for a budget to recover, or for a pod to finish terminating. */
+/**
+ * Evicting a pod in place of a blocked one must delay the shortage by this long, so that a budget can recover or a pod can
+ * terminate.
+ */
 const USEFUL_MS = 60_000;
 
-/** A hard memory threshold cuts a grace period that it cannot wait for, where nodeqos may end the pod itself. */
+/** Skips a terminating pod, unless a hard memory threshold cannot wait for its grace period and nodeqos is allowed to kill it. */
 export function leavingInTime(candidate: Candidate, context: RankingContext): SkipReason | undefined {
   const { pod } = candidate;
   const skipReason = leaving(pod, context);
@@ -33,7 +36,7 @@ export function leavingInTime(candidate: Candidate, context: RankingContext): Sk
   return isUrgent && isTooLong && policy.neverKills !== true && wouldHelp ? undefined : skipReason;
 }
 
-/** It ranks by what it once used, and is within its request by now. */
+/** Whether a pod that is ranked by its earlier peak is now within its request. */
 function hasGivenBack(
   { pod, exceeds, request = 0n }: Candidate,
   { observation, policy }: RankingContext,
@@ -53,7 +56,7 @@ export function withinRequest(candidate: Candidate, { policy }: RankingContext):
     : undefined;
 }
 
-/** While a pod that exceeds its request could be evicted, no pod within its request is, whatever went wrong with the first. */
+/** A pod within its request is not evicted in place of a pod over its request whose eviction is blocked. */
 export function standIn(next: Candidate, context: RankingContext): SkipReason | undefined {
   const ahead = context.skipped.find(
     (one) => unmeasured(one.candidate, context) === undefined && shields(one, next),
@@ -61,7 +64,7 @@ export function standIn(next: Candidate, context: RankingContext): SkipReason | 
   return ahead && { kind: 'stand-in', pod: podName(ahead.candidate.pod), behind: ahead.skipReason };
 }
 
-/** Pods that are never evicted shield nobody. */
+/** Whether a skipped pod also blocks the eviction of `next`. A pod that is permanently exempt blocks no other. */
 function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next: Candidate): boolean {
   const isWorse = next.over > ahead.over;
   switch (kind) {
@@ -74,7 +77,7 @@ function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next:
     case 'still-there':
     case 'too-small':
       return isWithinRequest(next);
-    // PIDs have no request, and a limit must not turn one eviction into many: there, only a worse pod may go instead.
+    // With PIDs, which have no request, and with the owner limit, only a pod that is further over may be evicted instead.
     case 'refused':
       return next.request === undefined ? !isWorse : isWithinRequest(next);
     case 'owner-limit':
@@ -84,7 +87,10 @@ function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next:
   }
 }
 
-/** Behind a pod that exceeds its request and cannot go now, a pod goes only if it leaks too, or frees enough to matter. */
+/**
+ * If the eviction of a pod over its request is blocked, a later pod is evicted only if it is leaking too, or would free enough to
+ * help.
+ */
 export function tooSmall(next: Candidate, context: RankingContext): SkipReason | undefined {
   if (starvedResource(context.signal) !== 'memory' || next.usage === undefined || isCause(next))
     return undefined;
@@ -93,9 +99,9 @@ export function tooSmall(next: Candidate, context: RankingContext): SkipReason |
     if (!one.candidate.exceeds || one.skipReason.kind === 'too-small') return false;
     const [own, its] = [grown(next.pod), grown(one.candidate.pod)];
     if (own > 0n && own * MAX_SLOWER >= its) return false;
-    // A pod that is never evicted is always there, so it has to be seen growing.
+    // An exempt pod may always be over its request, so it counts only while it is growing.
     if (isExempt(one.candidate.pod, context)) return its > 0n && isOutgrown(next, one, context);
-    return !isAwaited(one, context) && (isOutgrown(next, one, context) || isBeyondStandIns(next, context));
+    return !isAwaited(one, context) && (isOutgrown(next, one, context) || wouldFreeTooLittle(next, context));
   });
   return ahead && { kind: 'too-small', pod: podName(ahead.candidate.pod), behind: ahead.skipReason };
 }
@@ -108,7 +114,7 @@ function isAwaited({ candidate: { pod } }: SkippedEntry, { awaited }: RankingCon
   return awaited.some((one) => podKey(one) === podKey(pod));
 }
 
-/** Whether what `next` frees would be used up again too soon. Growth ends at the limit of the pod that is ahead. */
+/** Whether the blocked pod would soon use up the memory that evicting `next` frees. Its limit bounds how much it can take. */
 function isOutgrown(
   { usage = 0n }: Candidate,
   { candidate: { pod } }: SkippedEntry,
@@ -120,7 +126,7 @@ function isOutgrown(
 }
 
 /** Whether `next` and the pods that could follow it would together free less than half of what is missing. */
-function isBeyondStandIns(next: Candidate, context: RankingContext): boolean {
+function wouldFreeTooLittle(next: Candidate, context: RankingContext): boolean {
   let missing = (context.missing ?? 0n) / 2n;
   for (const { pod, usage = 0n, exceeds } of context.ranking.slice(context.ranking.indexOf(next))) {
     if (missing <= 0n || !exceeds) break;
@@ -138,15 +144,15 @@ export function unlistedPods(candidate: Candidate, context: RankingContext): Ski
 }
 
 /**
- * The memory of pods that are missing from the list while its source or the evictor's peer is down; else 0. The cause of the
- * shortage may have started after the last list, and a fallback would end one small pod after another in its place.
+ * The memory of unlisted pods during an outage of the pod source or the evictor; otherwise 0. The leaking pod may have started
+ * after the last list, and a fallback evictor must not kill one small pod after another in its place.
  */
 function unlistedBytesInOutage({ signal, ranking, state, observation }: Shortage): bigint {
   const { podsAgeMs = 0, readings, usage = new Map<string, never>() } = observation;
   const kubepods = readings.get('allocatableMemory.available');
   const isOutage = podsAgeMs > 0 || state.outage !== undefined;
   if (!isOutage || kubepods === undefined || starvedResource(signal) !== 'memory') return 0n;
-  // Working sets, like the signal, whatever the ranking counts.
+  // Subtract working sets, since that is what the usage of kubepods consists of.
   return ranking.reduce(
     (rest, { pod }) => rest - (usageOf(pod, usage)?.memoryWorkingSetBytes ?? 0n),
     kubepods.capacity - kubepods.available,

@@ -1,11 +1,11 @@
-// Each reason to spare a pod, as data and in words. A sentence stays the same from tick to tick, so that it is logged once.
+// The reasons for not evicting a pod, and their messages. A message stays the same from tick to tick, so that it is logged once.
 
 import type { Withheld } from '#agent/model/eviction.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { formatDuration } from '#config/numbers/duration.ts';
 import type { Signal } from '#config/signal.ts';
 
-/** Why a pod is spared, or every pod. A `pod` is `namespace/name`. */
+/** Why one pod, or every pod, is not evicted. Each `pod` field is `namespace/name`. */
 export type SkipReason = NodeSkipReason | PodSkipReason | LateSkipReason;
 
 type NodeSkipReason =
@@ -45,7 +45,7 @@ type PodSkipReason =
   | { readonly kind: 'critical'; readonly by: Criticality }
   | { readonly kind: 'unknown-priority' }
   | { readonly kind: 'protected'; readonly by: Protection }
-  /** The last attempt to evict it failed, as `why` says. `retrying`: a budget refused, and is being asked again. */
+  /** The last attempt to evict the pod failed. `retrying` means that a budget refused, and that the request is being repeated. */
   | { readonly kind: 'refused' | 'retrying' | 'still-there'; readonly pod: string; readonly why: string }
   | { readonly kind: 'evicted' | 'backoff' | 'terminating' | 'unmeasured' | 'within-request' }
   | {
@@ -54,15 +54,15 @@ type PodSkipReason =
       readonly count: number;
       readonly windowMs: number;
     }
-  /** It would go in place of `pod`, which ranks before it and is skipped for the reason `behind`. */
+  /** It would be evicted in place of `pod`, which ranks before it and is skipped for the reason `behind`. */
   | { readonly kind: 'stand-in'; readonly pod: string; readonly behind: SkipReason }
-  /** It would free far less than `pod`, which cannot go now, takes or holds. */
+  /** Evicting it would free far less memory than is taken by `pod`, whose own eviction is blocked. */
   | { readonly kind: 'too-small'; readonly pod: string; readonly behind: SkipReason }
-  /** The API server accepted the eviction of `pod`, and nobody has ended it. */
+  /** The API server accepted the eviction of `pod`, but the kubelet has not stopped it. */
   | { readonly kind: 'not-carried-out'; readonly pod: string }
   | { readonly kind: 'unlisted-pods' };
 
-/** Why the agent does not ask for a verdict, or does not carry one out. */
+/** The reasons that come from the loop rather than from the checks in verdict.ts. */
 type LateSkipReason =
   | { readonly kind: 'same-sample' | 'reclaiming' }
   | { readonly kind: 'recovered' | 'unreadable'; readonly signal: Signal }
@@ -73,14 +73,14 @@ type Criticality =
   | { readonly kind: 'priority'; readonly priority: number }
   | { readonly kind: 'group'; readonly group: string; readonly priority: number };
 
-/** What the operator or the pod's owner has said. `value` is the override's source, a namespace, `key=value` or a priority. */
+/** The setting that protects a pod. `value` is the override's source, a namespace, `key=value` or a priority. */
 export interface Protection {
   readonly kind: 'override' | 'namespace' | 'label' | 'priority';
   readonly value: string;
 }
 
 interface Wording extends Pick<Withheld, 'why' | 'limit' | 'waitsFor'> {
-  /** Said of the pod in a ranking, where that is not `why`. */
+  /** The text for the pod's row in a ranking, if it differs from `why`. */
   readonly ofPod?: string;
   /** As in "no pod may be evicted (2 critical, 1 protected)". */
   readonly label?: string;
@@ -230,7 +230,7 @@ function wordingOf<K extends SkipReason['kind']>(skipReason: SkipReasonOf<K>): W
   return WORDINGS[kind](skipReason);
 }
 
-/** Why no pod is evicted, with the remedy, as records carry it. */
+/** The reason for not evicting and its remedy, in the form that records store. */
 export function withheldFor(skipReason: SkipReason): Pick<Withheld, 'reason' | 'why' | 'limit' | 'waitsFor'> {
   const { why, limit, waitsFor } = wordingOf(skipReason);
   return { reason: skipReason.kind, why, limit, waitsFor };
@@ -242,7 +242,7 @@ export function skipText(skipReason: SkipReason): string {
   return ofPod ?? why;
 }
 
-/** The same in a few words. */
+/** A reason in one or two words, for counts of skipped pods. */
 export function skipLabel(skipReason: SkipReason): string {
   return wordingOf(skipReason).label ?? skipReason.kind;
 }

@@ -253,7 +253,7 @@ describe('what cannot be done', () => {
     kernel.cgroup(`${POD}/${PROXY}`, { pid: 30, diesInMs: undefined });
     expect((await evict({ kernel, place }, { graceS: 0 })).outcome).toEqual({
       kind: 'still-there',
-      why: 'it was killed and is still there after 29 s (1 process)',
+      why: 'it still has 1 process 29 s after it was killed',
     });
     expect(kernel.nowMs()).toBe(29_000);
   });

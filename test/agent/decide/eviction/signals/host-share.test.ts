@@ -1,5 +1,9 @@
 import { expect, it } from 'vitest';
-import { type HostSample, isOthersDoing, withHostSample } from '#agent/decide/eviction/signals/host-share.ts';
+import {
+  type HostSample,
+  isCausedByOthers,
+  withHostSample,
+} from '#agent/decide/eviction/signals/host-share.ts';
 
 const use = (ownMib: number, othersMib: number) => ({
   ownBytes: BigInt(ownMib) << 20n,
@@ -12,7 +16,7 @@ it.each([
   ['a small node that leaks', use(1000, 9000), use(1500, 9100), false],
   ['a large node beside one that leaks', use(9000, 1000), use(9100, 1500), true],
 ])('tells whose doing a full host is for %s', (_case, before, now, expected) => {
-  expect(isOthersDoing(now, [before])).toBe(expected);
+  expect(isCausedByOthers(now, [before])).toBe(expected);
 });
 
 it('keeps a sample a second, for a minute', () => {

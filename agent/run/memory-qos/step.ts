@@ -1,0 +1,102 @@
+import type { TickIntervals } from '#agent/decide/eviction/thresholds/tick-interval.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { MemoryQosStats } from '#agent/model/tick.ts';
+import type { Clock, NodeReader } from '#agent/ports.ts';
+import type { MemoryQosReconciler } from './reconciler.ts';
+
+/** The longest pause after a slow pass. */
+const MAX_PAUSE_MS = 1000;
+
+interface MemoryQosInput {
+  readonly atMs: number;
+  /** Without a pod list the desired state is unknown, which is not the same as empty. */
+  readonly pods: readonly Pod[] | undefined;
+  readonly spareBytes: bigint | undefined;
+}
+
+/**
+ * The part of a tick that runs the reconciler: once per interval, and at once when the pods change, a value drifts or memory.min
+ * pins too much. The faster ticks of a shortage skip it, to save CPU on a starving node.
+ */
+export class MemoryQosStep {
+  readonly #clock: Clock;
+  /** Undefined while Memory QoS is turned off. */
+  #reconciler: MemoryQosReconciler | undefined;
+  /** Kept after Memory QoS is turned off, since its writes in flight still have to be recorded. */
+  #turnedOff: MemoryQosReconciler | undefined;
+  #lastPass: MemoryQosInput | undefined;
+  #pausedUntilMs = 0;
+  #stats: MemoryQosStats | undefined;
+
+  constructor(clock: Clock, reconciler: MemoryQosReconciler | undefined) {
+    this.#clock = clock;
+    this.#reconciler = reconciler;
+  }
+
+  /** The result of the last pass; undefined while Memory QoS is turned off or there is no pod list. */
+  get stats(): MemoryQosStats | undefined {
+    return this.#stats;
+  }
+
+  /** Takes the reconciler of a new configuration, and runs it in the next tick. */
+  use(reconciler: MemoryQosReconciler | undefined): void {
+    this.#turnedOff = reconciler === undefined ? (this.#reconciler ?? this.#turnedOff) : undefined;
+    this.#turnedOff?.halt();
+    this.#reconciler = reconciler;
+    this.#lastPass = undefined;
+  }
+
+  async run(input: MemoryQosInput, intervals: TickIntervals): Promise<void> {
+    const { atMs, pods, spareBytes } = input;
+    const reconciler = this.#reconciler;
+    if (reconciler === undefined || pods === undefined) {
+      reconciler?.halt();
+      await this.#turnedOff?.settle(atMs);
+      this.#stats = undefined;
+      return;
+    }
+    if (!this.#isDue(reconciler, input, intervals)) return;
+    this.#lastPass = input;
+    const startedMs = this.#clock.nowMs();
+    this.#stats = await reconciler.reconcile(pods, atMs, spareBytes);
+    const endedMs = this.#clock.nowMs();
+    // Pause for as long as the pass took, so that the next ticks are quick, unless writes are still waiting for their turn.
+    const { write, inFlight, leftAlone } = this.#stats;
+    const hasBacklog = reconciler.hasStartedWrites && write > inFlight + leftAlone;
+    this.#pausedUntilMs = hasBacklog ? 0 : endedMs + Math.min(endedMs - startedMs, MAX_PAUSE_MS);
+  }
+
+  /** When a tick is needed for pods that arrived during a pause, so that they do not also wait for a full interval. */
+  nextAtMs(pods: readonly Pod[] | undefined): number {
+    return this.#stats !== undefined && pods !== this.#lastPass?.pods ? this.#pausedUntilMs : Infinity;
+  }
+
+  /** Resolves when all writes have finished and their outcomes are recorded. */
+  async idle(): Promise<void> {
+    await (this.#reconciler ?? this.#turnedOff)?.idle(this.#clock.nowMs());
+  }
+
+  /** Reconciles until no further write can be started. */
+  async writeAll(reader: NodeReader): Promise<void> {
+    const reconciler = this.#reconciler;
+    while (reconciler?.hasStartedWrites === true) {
+      const atMs = this.#clock.nowMs();
+      await reconciler.idle(atMs);
+      const { pods } = reader.pods(atMs);
+      if (pods === undefined) return;
+      this.#stats = await reconciler.reconcile(pods, atMs, this.#lastPass?.spareBytes);
+    }
+  }
+
+  #isDue(
+    reconciler: MemoryQosReconciler,
+    { atMs, pods, spareBytes }: MemoryQosInput,
+    { intervalMs }: TickIntervals,
+  ): boolean {
+    const last = this.#lastPass;
+    if (last === undefined || reconciler.mustRecall(spareBytes)) return true;
+    if (atMs < this.#pausedUntilMs) return false;
+    // A timer can fire a little early.
+    return atMs - last.atMs >= intervalMs * 0.9 || pods !== last.pods || reconciler.hasDrift;
+  }
+}
