@@ -313,7 +313,9 @@ it('does not report a resumed eviction as failed while it is pending', async () 
     },
   ]);
   const failures = () =>
-    shop.log.filter((line) => !line.startsWith('no eviction for') && line.includes('did not end it'));
+    shop.log.filter(
+      (line) => !line.startsWith('no eviction for') && line.includes('is still running after its eviction'),
+    );
   for (let second = 0; second < 40; second += 1) {
     await shop.run(1);
     expect(failures().length + shop.node.turn.pending.length).toBeLessThan(2);

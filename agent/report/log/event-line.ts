@@ -292,7 +292,7 @@ function outcomeLine({
     case 'still-there':
       return {
         level: 'error',
-        text: `the eviction of ${name} did not end it: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
+        text: `${name} is still running after its eviction: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
       };
     case 'unreachable':
       // The outage has its lines as the failure `evictor`.

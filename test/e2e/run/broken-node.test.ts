@@ -126,7 +126,7 @@ describe.skipIf(!canMount).concurrent('run (needs root, unshare and mount)', () 
       run.start('mount --bind "$MOUNT" "$MOUNT"; mount -o remount,ro,bind "$MOUNT"');
       await run.untilTrouble('the filesystem is read-only');
       run.node.hunger();
-      await run.agent.says(/did not end it/);
+      await run.agent.says(/is still running after its eviction/);
       await run.untilState(({ troubles }) => troubles.some((one) => one.startsWith('cgroups')), 'trouble');
       expect([run.node.killed, run.node.changed()]).toEqual([[], []]);
       expect((await run.ask('/healthz')).status).toBe(200);

@@ -173,7 +173,7 @@ describe.concurrent('run --enforce when memory runs short', () => {
       );
       expect(why?.evictable).toBe(false);
       await agent.says(
-        /error: the eviction of bakery\/flour-report-28841760-kk8dp did not end it: .* has no cgroup\.kill/,
+        /error: bakery\/flour-report-28841760-kk8dp is still running after its eviction: .* has no cgroup\.kill/,
       );
     }),
   );

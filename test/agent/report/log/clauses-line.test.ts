@@ -38,7 +38,7 @@ describe('a line that goes on after a whole sentence has no stray full stop', ()
     ],
     [
       { kind: 'still-there', why: 'It hangs.' },
-      'the eviction of shop/cache did not end it: It hangs (evictor api)',
+      'shop/cache is still running after its eviction: It hangs (evictor api)',
     ],
   ])('about why it stays', (outcome, line) => {
     const order = evictionOrder();

@@ -227,7 +227,7 @@ describe('the line of an event', () => {
       'a pod that stays',
       eviction({ outcome: { kind: 'still-there', why: 'it did not end in time' } }),
       'error',
-      'the eviction of shop/cache did not end it: it did not end in time (evictor cgroup)',
+      'shop/cache is still running after its eviction: it did not end in time (evictor cgroup)',
     ],
     [
       'a pod that must not go',
