@@ -41,11 +41,8 @@ async function nodeLeftBy(release: string) {
   return { root, mount, state, limits, originalLimits };
 }
 
-describe.each([
-  ['0.1.0-first', '345df62'],
-  ['0.1.0', '820011e'],
-  ['0.2.0', 'c45d147d'],
-])('after an upgrade from %s (commit %s)', (release) => {
+// 0.1.0-first is commit 345df62, and 0.1.0 is commit 820011e.
+describe.each(['0.1.0-first', '0.1.0', '0.2.0', '0.3.0', '0.4.0'])('after an upgrade from %s', (release) => {
   const stored = `${FIXTURES}/${release}`;
 
   it('the agent starts with the old nodeqos.yaml and continues the eviction, and reset restores the limits', async () => {
@@ -105,20 +102,24 @@ describe.each([
   });
 });
 
-describe('what only 0.2.0 stored', () => {
+describe.each([
+  ['0.2.0', 9839],
+  ['0.3.0', 9740],
+  ['0.4.0', 9725],
+])('the frozen pods and the history of %s', (release, watchedMs) => {
   it('a frozen pod is thawed', async () => {
-    const { root, mount } = await nodeLeftBy('0.2.0');
+    const { root, mount } = await nodeLeftBy(release);
     writeFileSync(`${mount}/${LEAK}/cgroup.freeze`, '1\n');
     expect((await run('reset', '--thaw-only', '--root', root)).status).toBe(0);
     expect(read(`${mount}/${LEAK}/cgroup.freeze`).trim()).toBe('0');
   });
 
   it('advise counts the history', async () => {
-    const { root, state } = await nodeLeftBy('0.2.0');
+    const { root, state } = await nodeLeftBy(release);
     const [day = ''] = readdirSync(`${state}/history`);
     renameSync(`${state}/history/${day}`, `${state}/history/${dayOf(Date.now(), 1)}.v1.jsonl`);
     const { stdout } = await run('advise', '--root', root, '-o', 'json');
-    expect(JSON.parse(stdout)).toMatchObject({ basis: { watched: 2, watchedMs: 9839 }, warnings: [] });
+    expect(JSON.parse(stdout)).toMatchObject({ basis: { watched: 2, watchedMs }, warnings: [] });
   });
 });
 
