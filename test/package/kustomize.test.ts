@@ -253,7 +253,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
     expect(container.ports).toEqual([{ name: 'metrics', containerPort: 9477 }]);
     expect(container.livenessProbe).toMatchObject({ httpGet: { path: '/healthz', port: 'metrics' } });
     expect(container.readinessProbe).toMatchObject({ httpGet: { path: '/readyz', port: 'metrics' } });
-    expect(configurationOf(of('dry-run'))['10-cluster.yaml']).toContain('\nlisten: 0.0.0.0:9477\n');
+    expect(configurationOf(of('dry-run'))['10-cluster.yaml']).toContain('\nlisten: ":9477"\n');
     const [monitor] = of('podmonitor');
     expect(monitor).toMatchObject({
       apiVersion: 'monitoring.coreos.com/v1',
@@ -286,7 +286,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
       mode,
       profile: name === 'protect' ? 'protect' : 'kubelet',
       pods: { source: 'api' },
-      listen: '0.0.0.0:9477',
+      listen: ':9477',
       page: { listen: '127.0.0.1:9478' },
       memoryQos: { onStop: 'keep' },
       api: { events: true, conditions: name === 'everything', taints: name === 'everything' },

@@ -22,7 +22,7 @@
   10-cluster.yaml: |
     pods:
       source: api
-    listen: 0.0.0.0:9477
+    listen: ":9477"
     page:
       listen: 127.0.0.1:9478
   {{- if and (not (include "nodeqos.evicts" .)) (or $enforces (eq (toString .Values.profile) "protect")) }}

@@ -5,7 +5,7 @@
 {{- fail "set profile instead of config.profile" }}
 {{- end }}
 {{- if hasKey .Values.config "listen" }}
-{{- fail "remove config.listen: the probes need 0.0.0.0:9477; networkPolicy=true closes that port to other pods" }}
+{{- fail "remove config.listen: the probes need port 9477 on every address of the pod; networkPolicy=true closes that port to other pods" }}
 {{- end }}
 {{- if not (hasPrefix "/var/lib/nodeqos/" (printf "%v/" (.Values.config.stateDir | default "/var/lib/nodeqos"))) }}
 {{- fail "remove config.stateDir: the agent can write only in /var/lib/nodeqos" }}

@@ -2,8 +2,8 @@
 pods:
   # The pods of this node, listed and watched with the service account.
   source: api
-# Probes and scrapers cannot reach the pod's loopback. The endpoints are read-only.
-listen: 0.0.0.0:9477
+# Probes and scrapers cannot reach the pod's loopback, so this is every IPv4 and IPv6 address. The endpoints are read-only.
+listen: ":9477"
 page:
   # The pod's own loopback, which kubectl port-forward reaches and other pods do not.
   listen: 127.0.0.1:9478
