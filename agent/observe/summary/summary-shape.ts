@@ -7,7 +7,15 @@ type Shape =
   | { readonly listOf: Shape }
   | { readonly keys: Readonly<Record<string, Shape>> };
 
-const MEMORY: Shape = { keys: { time: 'text', availableBytes: 'integer', workingSetBytes: 'integer' } };
+const MEMORY: Shape = {
+  keys: {
+    time: 'text',
+    availableBytes: 'integer',
+    workingSetBytes: 'integer',
+    usageBytes: 'integer',
+    rssBytes: 'integer',
+  },
+};
 const FILESYSTEM: Shape = {
   keys: {
     time: 'text',
@@ -21,7 +29,7 @@ const FILESYSTEM: Shape = {
 };
 const USED: Shape = { keys: { name: 'text', usedBytes: 'integer', inodesUsed: 'integer' } };
 
-/** As much of /stats/summary as is read here (kubelet: stats/v1alpha1). A capture keeps nothing else. */
+/** As much of /stats/summary as any command reads (kubelet: stats/v1alpha1). A capture keeps nothing else. */
 const SUMMARY: Shape = {
   keys: {
     node: {
@@ -39,6 +47,7 @@ const SUMMARY: Shape = {
         keys: {
           podRef: { keys: { uid: 'text' } },
           memory: MEMORY,
+          swap: { keys: { swapUsageBytes: 'integer' } },
           process_stats: { keys: { process_count: 'integer' } },
           'ephemeral-storage': USED,
           volume: { listOf: USED },
