@@ -31,7 +31,11 @@ export async function localPodSource(
   const { clock } = clients.options;
   switch (name.kind) {
     case 'kubelet':
-      return kubeletPods(await clients.kubelet(name.url), { everyMs: setup.nodeqos.loop.intervalMs, clock });
+      return kubeletPods(await clients.kubelet(name.url), {
+        everyMs: setup.nodeqos.loop.intervalMs,
+        clock,
+        withFinishedPods: setup.withFinishedPods,
+      });
     case 'pods-api':
       return await clients.podsApi(namedSocket(name, PODS_API_SOCKET));
     case 'cri':

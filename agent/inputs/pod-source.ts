@@ -11,12 +11,12 @@ export async function remotePodSource(
   setup: PodSetup,
   clients: RemoteClients,
 ): Promise<PodSource | undefined> {
-  const { namedSource, root } = setup;
+  const { namedSource, root, withFinishedPods } = setup;
   if (namedSource === undefined && root?.captured !== undefined) return undefined;
   const { source, clock } = clients.options;
   if (source.kind === 'api') {
     const { apiPods } = await import('../peers/api/pod-informer.ts');
-    return apiPods({ client: () => clients.api(), nodeName: clients.nodeName, clock });
+    return apiPods({ client: () => clients.api(), nodeName: clients.nodeName, clock, withFinishedPods });
   }
   const isAuto = source.kind === 'auto' && namedSource === undefined && root?.kind === 'host' && !root.isFake;
   if (!isAuto && !isRemote(source)) return undefined;

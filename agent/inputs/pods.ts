@@ -55,7 +55,10 @@ export interface PodOrigin {
 }
 
 /** Everything that is needed to get a node's pods. */
-export interface PodSetup extends PodOrigin, Configuration {}
+export interface PodSetup extends PodOrigin, Configuration {
+  /** Whether a kubelet or the API server should also list finished pods, of which there can be thousands. */
+  readonly withFinishedPods?: boolean;
+}
 
 export function podOrigin(
   { source, moreFiles, nodeName }: PodSelection,

@@ -16,11 +16,17 @@ export interface Peer {
   readonly untrusted: string;
   /** It rejects the client certificate, or misses one. */
   readonly clientCertificate: string;
+  /** The remedy if it has no certificate to present. */
+  readonly checkCertificate?: string;
 }
 
 /** What OpenSSL finds wrong with a chain of certificates (X509_V_ERR_*, as Node names them). */
 const UNTRUSTED =
   /^(?:UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|CERT_|CRL_|INVALID_(?:CA|PURPOSE)|PATH_LENGTH_|HOSTNAME_MISMATCH|ERROR_IN_CERT)/;
+
+/** TLS alerts by their numbers in RFC 8446, section 6. */
+const CLIENT_CERTIFICATE_ALERTS: readonly number[] = [42, 43, 44, 45, 46, 48, 49, 51, 116];
+const INTERNAL_ERROR_ALERT = 80;
 
 /** How a connection or a name lookup fails if its packets are dropped. */
 const UNSENT = /^(?:ETIMEDOUT|EPERM|EAI_AGAIN)$/;
@@ -30,6 +36,9 @@ export function connectionFailure(peer: Peer, error: unknown): Failure {
   const { name } = peer;
   if (error instanceof TooLong)
     return unavailable(`${name} returned ${error.message}; ${peer.checkEndpoint}`);
+  // Node.js reports an early alert as EPROTO, like a server without TLS. Only the message tells them apart.
+  const [, alert] = /SSL alert number (\d+)/.exec(String(error)) ?? [];
+  if (alert !== undefined) return alertFailure(peer, Number(alert));
   const code = codeOf(error) ?? '';
   const refusal = handshakeFault(peer, code);
   if (refusal !== undefined) return notPermitted(`${name} ${refusal}`);
@@ -38,6 +47,18 @@ export function connectionFailure(peer: Peer, error: unknown): Failure {
   if (code === 'ENOTFOUND' || code === 'EAI_AGAIN')
     return unavailable(`the host name of ${name} cannot be resolved; check the URL and DNS`);
   return unavailable(`${name} ${networkFault(peer, code)}`);
+}
+
+function alertFailure(
+  { name, clientCertificate, checkCertificate = 'check its log' }: Peer,
+  alert: number,
+): Failure {
+  if (CLIENT_CERTIFICATE_ALERTS.includes(alert)) return notPermitted(`${name} ${clientCertificate}`);
+  return unavailable(
+    alert === INTERNAL_ERROR_ALERT
+      ? `${name} ended the TLS handshake with an internal error, so it may have no serving certificate yet; ${checkCertificate}`
+      : `${name} refused the TLS handshake (alert ${alert}); check which TLS versions, ciphers, host names and client certificates it accepts`,
+  );
 }
 
 function handshakeFault(peer: Peer, code: string): string | undefined {

@@ -1,6 +1,10 @@
 // What requests to the kubelet and to the API server share.
+
+import { X509Certificate } from 'node:crypto';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest, type RequestOptions } from 'node:https';
+import { isIPv6 } from 'node:net';
+import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { childController } from '../deadline.ts';
 import type { Failure } from '../exit.ts';
 import type { Clock } from '../ports.ts';
@@ -32,6 +36,7 @@ export function send(
       ...options,
       // Explicit, since the default comes from the environment.
       rejectUnauthorized: true,
+      checkServerIdentity: checkIdentity,
       headers: {
         ...options.headers,
         accept: 'application/json',
@@ -57,17 +62,31 @@ export function send(
   });
 }
 
-/** The whole body. Rejects where it breaks off, and with TooLong. */
-export async function readBody(response: IncomingMessage, limitMb: number = MAX_LIST_MB): Promise<Buffer> {
+/** Like tls.checkServerIdentity, which matches no IPv6 address in some releases of Node.js, such as 22.23.1 and 24.18.0. */
+export function checkIdentity(host: string, certificate: PeerCertificate): Error | undefined {
+  const isAddress = isIPv6(host) && !host.includes('%');
+  if (isAddress && new X509Certificate(certificate.raw).checkIP(host) !== undefined) return undefined;
+  return checkServerIdentity(host, certificate);
+}
+
+/** Reduces a response while it arrives. */
+export type BodyFilter = (chunks: AsyncIterable<Buffer>) => AsyncIterable<Buffer>;
+
+/** The whole body, or what `filter` leaves of it. Rejects if it breaks off, and with TooLong. */
+export async function readBody(
+  response: IncomingMessage,
+  limitMb: number = MAX_LIST_MB,
+  filter?: BodyFilter,
+): Promise<Buffer> {
   const requireFits = (bytes: number): void => {
     if (bytes <= limitMb * 1024 * 1024) return;
     response.destroy();
     throw new TooLong(limitMb);
   };
-  requireFits(Number(response.headers['content-length'] ?? 0));
+  if (filter === undefined) requireFits(Number(response.headers['content-length'] ?? 0));
   const chunks: Buffer[] = [];
   let length = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
+  for await (const chunk of filter?.(response) ?? (response as AsyncIterable<Buffer>)) {
     length += chunk.length;
     requireFits(length);
     chunks.push(chunk);

@@ -10,7 +10,14 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { isRunning, type LockOwner, lockPath, ownIdentity, readLockOwner } from './lock-owner.ts';
+import {
+  type AgentOptions,
+  isRunning,
+  type LockOwner,
+  lockPath,
+  ownIdentity,
+  readLockOwner,
+} from './lock-owner.ts';
 import { makeStateDirectory, type StateFailure, stateFailure } from './state-files.ts';
 import { errorCode, isFullOrReadOnly } from './system-error.ts';
 
@@ -31,11 +38,16 @@ const ATTEMPTS = 8;
  * half-written. A stale lock is taken over. On a full or read-only filesystem a live owner still yields `busy`; `failed`
  * with such a code means that no owner is known.
  */
-export function acquireLock(stateDirectory: string, command: string, nowMs: number, listen?: string): Lock {
+export function acquireLock(
+  stateDirectory: string,
+  command: string,
+  nowMs: number,
+  options?: AgentOptions,
+): Lock {
   const failure = makeStateDirectory(stateDirectory);
   if (failure !== undefined) return { kind: 'failed', ...failure };
   const path = lockPath(stateDirectory);
-  const lock = acquireOnDisk(path, command, nowMs, listen);
+  const lock = acquireOnDisk(path, command, nowMs, options);
   if (lock.kind !== 'failed' || !isFullOrReadOnly(lock.code)) return lock;
   let other: Lock | undefined;
   const unread = stateFailure(path, () => {
@@ -44,13 +56,13 @@ export function acquireLock(stateDirectory: string, command: string, nowMs: numb
   return unread === undefined ? (other ?? lock) : { kind: 'failed', ...unread };
 }
 
-function acquireOnDisk(path: string, command: string, nowMs: number, listen?: string): Lock {
+function acquireOnDisk(path: string, command: string, nowMs: number, options?: AgentOptions): Lock {
   const owner: LockOwner = {
     ...ownIdentity(),
     command,
     since: new Date(nowMs).toISOString(),
     token: newToken(),
-    listen,
+    ...options,
   };
   const own = `${path}.${owner.token}`;
   let lock: Lock | undefined;

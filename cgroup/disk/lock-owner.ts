@@ -1,5 +1,6 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import * as z from 'zod';
+import { PROFILES } from '#config/nodeqos/profile-names.ts';
 import { lenient, parseAs } from '#config/text/json-schemas.ts';
 import { readTextFile } from './bounded-read.ts';
 import { errorCode } from './system-error.ts';
@@ -24,7 +25,12 @@ const OWNER = IDENTITY.extend({
   token: z.string(),
   /** The agent's listen address. */
   listen: lenient(z.string()),
+  /** The agent's `--profile`, if it was given. */
+  profile: lenient(z.enum(PROFILES)),
 });
+
+/** What other commands need to know about how the agent was started. */
+export type AgentOptions = Partial<Pick<LockOwner, 'listen' | 'profile'>>;
 
 /** The lock's file in a state directory. */
 export function lockPath(stateDirectory: string): string {
@@ -34,7 +40,7 @@ export function lockPath(stateDirectory: string): string {
 /** The status of a state directory's lock; `unknown` if it is unreadable. */
 export type LockStatus =
   | { readonly kind: 'free' | 'unknown' }
-  | ({ readonly kind: 'held' } & Pick<LockOwner, 'pid' | 'command' | 'since' | 'listen'>);
+  | ({ readonly kind: 'held' } & Pick<LockOwner, 'pid' | 'command' | 'since'> & AgentOptions);
 
 /** Reads the lock status without acquiring it. A stale lock counts as free. */
 export function readLockStatus(stateDirectory: string): LockStatus {
@@ -47,8 +53,8 @@ export function readLockStatus(stateDirectory: string): LockStatus {
   if (current === 'missing') return { kind: 'free' };
   if (current === 'damaged') return { kind: 'unknown' };
   if (isRunning(current) === 'gone') return { kind: 'free' };
-  const { pid, command, since, listen } = current;
-  return { kind: 'held', pid, command, since, listen };
+  const { pid, command, since, listen, profile } = current;
+  return { kind: 'held', pid, command, since, listen, profile };
 }
 
 /** Reads a lock file. Throws system errors other than ENOENT. */

@@ -11,7 +11,7 @@ export class Api {
   constructor(url: string, ca: string, token: string) {
     this.#url = url;
     this.#token = token;
-    this.#agent = new Agent({ ca, keepAlive: true, maxSockets: 16 });
+    this.#agent = new Agent({ ca, allowPartialTrustChain: true, keepAlive: true, maxSockets: 16 });
   }
 
   /** Sends a request; the caller reads the response. */

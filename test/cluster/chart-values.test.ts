@@ -1,10 +1,13 @@
 // The values that no overlay has.
-import { cpSync, readFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { PLATFORMS } from '#config/kubelet/platforms.ts';
+import { beside } from '../e2e/support/agent-on-node.ts';
 import { Workplace } from '../fakes/program/fake-nodes.ts';
+import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
 import type { DaemonSetObject } from '../package/support/daemonset.ts';
 import type { RenderedObject } from '../package/support/kubectl.ts';
 import { CHART, helm, lacksHelm } from './helm.ts';
@@ -209,5 +212,52 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     );
     const readme = readFileSync(`${CHART}/README.md`, 'utf8');
     expect(names.filter((name) => !new RegExp(`\`${name}[\`.]`).test(readme))).toEqual([]);
+  });
+});
+
+const LOOPBACK_UP = 'busybox ip link set lo up';
+const hasOwnNetwork =
+  spawnSync('unshare', ['-rn', 'sh', '-c', `${LOOPBACK_UP} && grep lo /proc/net/if_inet6`]).status === 0;
+if (!hasOwnNetwork)
+  console.log("skipped: the probes of the chart's agent need busybox, user namespaces and IPv6");
+
+describe.skipIf(lacksHelm() || !hasOwnNetwork)("the chart's agent, in a network namespace", () => {
+  it.each([
+    { disableIpv6: 0, hosts: ['127.0.0.1', '[::1]'] },
+    { disableIpv6: 1, hosts: ['127.0.0.1'] },
+  ])('answers its probes at $hosts with disable_ipv6=$disableIpv6', async ({ disableIpv6, hosts }) => {
+    const place = new Workplace();
+    const root = place.path('node');
+    await beside(['fake-tree', '--dir', root, '--pods', 'examples/pods']);
+    const [configMap] = (await rendered('profile=protect')).all('ConfigMap') as {
+      data?: Record<string, string>;
+    }[];
+    mkdirSync(`${root}/etc/nodeqos/nodeqos.yaml.d`, { recursive: true });
+    cpSync('config/nodeqos/nodeqos.yaml', `${root}/etc/nodeqos/nodeqos.yaml`);
+    for (const [name, text] of Object.entries(configMap?.data ?? {}))
+      place.write(`node/etc/nodeqos/nodeqos.yaml.d/${name}`, text);
+    const network = `echo ${disableIpv6} > /proc/sys/net/ipv6/conf/all/disable_ipv6 && ${LOOPBACK_UP} && exec "$@"`;
+    const agent = new RunningNodeqos(
+      ['run', '--root', root, '--pods', `${root}/pods.json`],
+      ['unshare', '-rn', 'sh', '-c', network, 'sh'],
+    );
+    onTestFinished(async () => {
+      await agent.kill();
+      place.remove();
+    });
+    await agent.says('listen :9477, page 127.0.0.1:9478');
+    const wget = [
+      '-Un',
+      '--preserve-credentials',
+      '-t',
+      String(agent.child.pid),
+      'busybox',
+      'wget',
+      '-Y',
+      'off',
+      '-qO-',
+    ];
+    for (const url of hosts.flatMap((host) => [`http://${host}:9477/healthz`, `http://${host}:9477/readyz`]))
+      await agent.until(() => String(spawnSync('nsenter', [...wget, url]).stdout) === 'ok\n', url);
   });
 });

@@ -1,5 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
+import type { CertificateAuthority } from '../fakes/peers/certificates.ts';
 import { ControlPlane } from './control-plane.ts';
 import { FakeKubelets } from './fake-kubelets.ts';
 
@@ -32,8 +33,8 @@ export class Cluster {
   readonly kubelets: FakeKubelets;
   #installation: Installation | undefined;
 
-  static async start(admission: readonly object[] = []): Promise<Cluster> {
-    return new Cluster(await ControlPlane.start(admission));
+  static async start(admission: readonly object[] = [], authority?: CertificateAuthority): Promise<Cluster> {
+    return new Cluster(await ControlPlane.start(admission, {}, authority));
   }
 
   /** For a real kubelet: see `ControlPlane.startWhole`. */

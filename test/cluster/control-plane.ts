@@ -49,7 +49,7 @@ export class ControlPlane {
   readonly audit = new ServerAudit(this.#path('audit.jsonl'));
   /** As the cluster's administrator. */
   readonly api: Api;
-  readonly #authority = new CertificateAuthority();
+  readonly #authority: CertificateAuthority;
   readonly #running = new Map<BinaryName, ChildProcess>();
   readonly #ports: Ports;
   readonly #extent: Extent;
@@ -57,8 +57,12 @@ export class ControlPlane {
   #tunnel: Server | undefined;
 
   /** `admission`: settings for admission plugins, as the `plugins` of an AdmissionConfiguration. */
-  static async start(admission: readonly object[] = [], serverFlags: Flags = {}): Promise<ControlPlane> {
-    return await ControlPlane.#start(admission, 'usual', serverFlags);
+  static async start(
+    admission: readonly object[] = [],
+    serverFlags: Flags = {},
+    authority?: CertificateAuthority,
+  ): Promise<ControlPlane> {
+    return await ControlPlane.#start(admission, 'usual', serverFlags, authority);
   }
 
   /** Only etcd and an API server that stores objects as they are given: no controllers, RBAC or audit log. */
@@ -78,6 +82,7 @@ export class ControlPlane {
     admission: readonly object[],
     extent: Extent,
     serverFlags: Flags = {},
+    authority = new CertificateAuthority(),
   ): Promise<ControlPlane> {
     const ports = {
       api: await freePort(),
@@ -85,7 +90,7 @@ export class ControlPlane {
       etcdPeers: await freePort(),
       kubelet: await freePort(),
     };
-    const plane = new ControlPlane(ports, admission, extent);
+    const plane = new ControlPlane(ports, admission, extent, authority);
     plane.#serverFlags = serverFlags;
     try {
       if (extent === 'whole') await plane.#startTunnel();
@@ -98,7 +103,13 @@ export class ControlPlane {
     }
   }
 
-  private constructor(ports: Ports, plugins: readonly object[], extent: Extent) {
+  private constructor(
+    ports: Ports,
+    plugins: readonly object[],
+    extent: Extent,
+    authority: CertificateAuthority,
+  ) {
+    this.#authority = authority;
     this.#extent = extent;
     this.#ports = ports;
     const token = randomUUID();
@@ -133,11 +144,11 @@ export class ControlPlane {
     return this.#ports.kubelet;
   }
 
-  /** The text of a kubeconfig for this server with the given `user`. */
-  kubeconfig(user: object): string {
+  /** The text of a kubeconfig for this server with the given `user`, which trusts `authority`. */
+  kubeconfig(user: object, authority = this.#authority): string {
     const cluster = {
       server: `https://127.0.0.1:${this.#ports.api}`,
-      'certificate-authority-data': Buffer.from(this.#authority.certificate).toString('base64'),
+      'certificate-authority-data': Buffer.from(authority.certificate).toString('base64'),
     };
     return JSON.stringify({
       apiVersion: 'v1',
@@ -147,6 +158,25 @@ export class ControlPlane {
       clusters: [{ name: 'test', cluster }],
       users: [{ name: 'test', user }],
     });
+  }
+
+  /** Writes pods straight into etcd, with their status. For thousands of them, that is much cheaper than the API. */
+  async storePods(
+    pods: readonly { readonly metadata: { namespace: string; name: string } }[],
+  ): Promise<void> {
+    const batchSize = 100;
+    for (let from = 0; from < pods.length; from += batchSize) {
+      const success = pods.slice(from, from + batchSize).map((pod) => ({
+        requestPut: {
+          key: btoa(`/registry/pods/${pod.metadata.namespace}/${pod.metadata.name}`),
+          value: btoa(JSON.stringify(pod)),
+        },
+      }));
+      const url = `http://127.0.0.1:${this.#ports.etcd}/v3/kv/txn`;
+      const response = await fetch(url, { method: 'POST', body: JSON.stringify({ success }) });
+      const answer = await response.text();
+      if (!response.ok) throw new Error(`etcd: ${answer}`);
+    }
   }
 
   /** Runs kubectl against this server and no other; throws where it fails. */

@@ -4,6 +4,7 @@ import type { Api } from './api.ts';
 import { containerId, type NodeTree, type QosClass } from './node-tree.ts';
 
 const SYNC_MS = 200;
+const PODS = '/api/v1/pods?fieldSelector=status.phase!=Failed';
 
 /** A pod of a test's workload. Its labels say what it uses when it starts, and how long it takes to end. */
 export interface ApiPod {
@@ -42,7 +43,7 @@ export class FakeKubelets {
     void this.#follow();
   }
 
-  /** The pods that the API server has for a node. */
+  /** The pods that the API server has for a node, except those that have failed. */
   podsOf(node: string): readonly ApiPod[] {
     return [...this.#pods.values()].filter(({ spec }) => spec.nodeName === node);
   }
@@ -61,12 +62,9 @@ export class FakeKubelets {
   }
 
   async #listAndWatch(): Promise<void> {
-    const { metadata, items } = await this.#api.send<PodList>('GET', '/api/v1/pods');
+    const { metadata, items } = await this.#api.send<PodList>('GET', PODS);
     this.#pods = new Map(items.map((pod) => [pod.metadata.uid, pod]));
-    const input = await this.#api.open(
-      'GET',
-      `/api/v1/pods?watch=1&resourceVersion=${metadata.resourceVersion}`,
-    );
+    const input = await this.#api.open('GET', `${PODS}&watch=1&resourceVersion=${metadata.resourceVersion}`);
     for await (const line of createInterface({ input })) {
       const { type, object } = JSON.parse(line) as { readonly type?: string; readonly object: ApiPod };
       if (type === 'DELETED') this.#pods.delete(object.metadata.uid);

@@ -3,6 +3,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { beside } from '../e2e/support/agent-on-node.ts';
+import { evictedPod } from '../fakes/cluster/evicted-pod.ts';
+import { CertificateAuthority } from '../fakes/peers/certificates.ts';
+import { sized } from '../tools/sizes.ts';
 import { Cluster } from './cluster.ts';
 import { AUDIT_LOG } from './cluster-node.ts';
 import { play, type Story } from './story.ts';
@@ -11,10 +14,12 @@ import { play, type Story } from './story.ts';
 const canTrace = spawnSync('strace', ['-Df', '-o', '/dev/null', 'true']).status === 0;
 if (!canTrace) console.log('skipped: the agent on a stalled disk; apt-get install strace to run it');
 
+const rootCa = new CertificateAuthority('root');
+const clusterCa = new CertificateAuthority('kubernetes', rootCa);
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.start();
+  cluster = await Cluster.start([], clusterCa);
   await cluster.install('enforce', ['evict']);
 });
 afterAll(() => cluster.stop());
@@ -170,6 +175,70 @@ describe('an agent beside a real API server', () => {
         await answers(story, '/healthz', 200);
       });
       await answers(story, '/readyz', 200);
+    }),
+  );
+});
+
+describe('an ordinary cluster', () => {
+  it(
+    'is trusted by its intermediate CA, but not by a sibling of that or an unrelated one',
+    onNode(async (story) => {
+      const { tree, name } = story.node;
+      await story.prepare();
+      const rankTrusting = (authority: CertificateAuthority) => {
+        tree.write('etc/nodeqos/kubeconfig', cluster.plane.kubeconfig({ tokenFile: 'token' }, authority));
+        return beside(['rank', '--root', tree.root, '--node-name', name]);
+      };
+      expect((await rankTrusting(clusterCa)).stdout).toContain(`${name}/hog-`);
+      for (const parent of [rootCa, new CertificateAuthority('root')]) {
+        const { status, stderr } = await rankTrusting(new CertificateAuthority('kubernetes', parent));
+        expect([status, stderr]).toEqual([77, expect.stringContaining('is not signed by the CA in')]);
+      }
+    }),
+  );
+
+  const finishedCount = sized(200, 12_500);
+  it(
+    `has ${finishedCount} finished pods on a node, whose agent keeps to its memory limit and sees an eviction end`,
+    onNode(async (story) => {
+      const { node } = story;
+      const { plane } = cluster;
+      const pods = `/api/v1/namespaces/${node.name}/pods`;
+      const last = `evicted-${finishedCount - 1}`;
+      await story.prepare({ eviction: { evictor: 'api' }, api: { deadline: '1m' } });
+      await plane.storePods(
+        Array.from({ length: finishedCount }, (_, index) => evictedPod(node.name, index)),
+      );
+      await story.until('the server has cached them', async () => {
+        return (await plane.api.status(`${pods}/${last}?resourceVersion=0`)) === 200;
+      });
+      // The hog's object outlives it, as that of a Job's pod does.
+      const hog = `${pods}/${node.running('hog').join()}`;
+      await plane.api.send('PATCH', hog, { metadata: { finalizers: ['example.com/keep'] } });
+      await node.startAgent(['env', 'NODE_OPTIONS=--max-old-space-size=128']);
+      await story.beginShortage();
+      await story.hogAnswered(201);
+      await plane.api.send('PATCH', `${hog}/status`, { status: { phase: 'Failed' } });
+      node.tree.endPod(story.hog);
+      await story.hogReplaced();
+      await story.until('the eviction has ended', () =>
+        node.log.includes(`evicted ${node.name}/${story.hog}`),
+      );
+
+      const peakKib = /^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${node.pid}/status`, 'utf8'))?.[1];
+      console.log(`the agent peaked at ${Math.round(Number(peakKib) / 1024)}Mi`);
+      expect(Number(peakKib)).toBeLessThan(256 * 1024);
+      for (const { uri } of node.requests('list pods', 'watch pods'))
+        expect(uri).toContain('status.phase!=Failed');
+      const explained = await beside([
+        'explain',
+        `${node.name}/${last}`,
+        '--root',
+        node.tree.root,
+        '--node-name',
+        node.name,
+      ]);
+      expect(explained.stdout, explained.stderr).toMatch(/kubelet evicted/i);
     }),
   );
 });

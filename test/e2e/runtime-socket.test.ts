@@ -6,7 +6,8 @@ import { FakeCriServer } from '../fakes/peers/cri-server.ts';
 import { nodeqos } from './support/binary.ts';
 
 const NOBODY = 65_534;
-const NAME_IT = 'set the socket path with runtime.endpoint in nodeqos.yaml or with cri:SOCKET';
+const NAME_IT =
+  'correct the path in the pod source cri:SOCKET if it comes from there, or else set runtime.endpoint';
 
 const folder = mkdtempSync(join(tmpdir(), 'cri-'));
 let server: FakeCriServer;

@@ -97,7 +97,8 @@ export class Daemon {
     this.reporter = reporter;
     this.modeReporter = new EvictionModeReporter(reporter);
     const limitWriter = () => this.inputs.settings.memoryQos.writer;
-    this.access = new NodeWriteAccess({ root, paths, clock, reporter, limitWriter, listen: settings.listen });
+    const options = { listen: settings.listen, profile: env.params.files.profile };
+    this.access = new NodeWriteAccess({ root, paths, clock, reporter, limitWriter, options });
     this.access.acquire();
 
     // Every eviction and wake source listens for shutdown, and Node.js warns of a leak above ten listeners.

@@ -230,7 +230,7 @@ function capacityWarning(capacityBytes: bigint | undefined): readonly Warning[] 
 /** The host and the main settings, for the start record. */
 async function startFacts(
   { node, settings, resolvedMode }: AgentInputs,
-  { root }: AgentEnvironment,
+  { root, params }: AgentEnvironment,
 ): Promise<Readonly<Record<string, unknown>>> {
   const { machine, layout } = node;
   const thresholds = evictionThresholds(node.kubelet, settings, resolvedMode.node);
@@ -248,6 +248,7 @@ async function startFacts(
     thresholds: thresholds.map(({ id }) => id),
     memoryQos: settings.memoryQos.enabled,
     intervalMs: settings.loop.intervalMs,
+    ...(!params.once && { listen: settings.listen, page: settings.page.listen }),
     ...(await writerFacts({ node, settings }, root)),
     ...defined({ system: await hostFactsOf(root) }),
   };

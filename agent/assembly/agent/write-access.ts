@@ -8,6 +8,7 @@ import type { EventReporter } from '#agent/run/event-reporter.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
 import type { JournalFile } from '#cgroup/disk/journal-file.ts';
 import { acquireLock, type Lock } from '#cgroup/disk/lock-file.ts';
+import type { AgentOptions } from '#cgroup/disk/lock-owner.ts';
 import { closeMount, type Mount } from '#cgroup/disk/mount.ts';
 import { isPermission } from '#cgroup/disk/system-error.ts';
 import type { ControlFiles } from '#cgroup/tree/control-port.ts';
@@ -25,8 +26,8 @@ interface LockedLimits extends WritableLimits {
 export interface WriteAccessDependencies {
   readonly root: NodeRoot;
   readonly paths: WritablePaths;
-  /** The agent's HTTP address, which `status` reads from the lock. */
-  readonly listen?: string;
+  /** Recorded in the lock, where `status` reads them. */
+  readonly options?: AgentOptions;
   readonly clock: Clock;
   readonly reporter: EventReporter;
   /** `memoryQos.writer` as it is in force. */
@@ -130,8 +131,8 @@ export class NodeWriteAccess {
   }
 
   #acquireLock(): Lock {
-    const { paths, clock, listen } = this.#deps;
-    return acquireLock(paths.stateDirectory, 'run', clock.wallMs(), listen);
+    const { paths, clock, options } = this.#deps;
+    return acquireLock(paths.stateDirectory, 'run', clock.wallMs(), options);
   }
 
   async #retryLock(): Promise<void> {

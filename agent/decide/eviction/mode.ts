@@ -39,15 +39,16 @@ export function evictionMode({ eviction, mode, kubelet, evictor }: EvictionModeI
 
 function kubeletConflict(
   kubelet: string,
-  { alongsideKubelet, actsByProfile }: NodeQosSettings['eviction'],
+  { alongsideKubelet, actsByProfile, evictor: setting }: NodeQosSettings['eviction'],
   evictor: ChosenEvictor,
 ): string | undefined {
   if (alongsideKubelet === 'observe' || actsByProfile === true) {
     return undefined;
   }
   const asked = `${kubelet}, and eviction.alongsideKubelet is act`;
+  const remedy = setting === 'cgroup' ? 'set eviction.evictor: api' : 'set pods.source: api';
   return evictor.name === 'cgroup'
-    ? `${asked}: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back; set pods.source: api`
+    ? `${asked}: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back; ${remedy}`
     : undefined;
 }
 

@@ -11,6 +11,8 @@ export interface ApiAccount {
   readonly server: string;
   /** For messages: the path of the kubeconfig or of the service account. */
   readonly from: string;
+  /** It is the pod's service account, which has no settings. */
+  readonly isInCluster?: true;
   /** PEM. Absent: the authorities that the system or Node.js trusts. */
   readonly ca?: FileOrText;
   /** The name in the server's certificate, if it is not the host. */
@@ -46,6 +48,7 @@ export function inClusterAccount(
   return {
     server,
     from: directory,
+    isInCluster: true,
     ca: { file: `${directory}/ca.crt` },
     token: { file: `${directory}/token` },
   };

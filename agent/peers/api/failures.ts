@@ -31,7 +31,7 @@ export function answerFailure(answer: ApiAnswer, { client, verb, resource, needs
   switch (status) {
     case 401:
       return notPermitted(
-        `${who} does not accept ${client.identity}; run nodeqos with a service account, or set api.kubeconfig to credentials for this cluster`,
+        `${who} does not accept ${client.identity}; replace it with a current one that this cluster has issued`,
       );
     case 403: {
       const remedy = `grant it the verb "${verb}" on ${resource} in a ClusterRole${needs === undefined ? '' : ` (${needs})`}`;
@@ -85,7 +85,8 @@ export function timeoutFailure(name: string, deadlineMs: number, { account }: Ap
 
 /** For a request that got no response, or a broken one. */
 export function requestFailure({ name, credentials: { account } }: RequestContext, error: unknown): Failure {
-  const { server: url, ca, client, from } = account;
+  const { server: url, ca, client } = account;
+  const from = account.isInCluster === true ? 'a kubeconfig, and name that in api.kubeconfig' : account.from;
   const peer = {
     name,
     url,

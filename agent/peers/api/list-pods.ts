@@ -9,7 +9,7 @@ import { type PodStore, storeOf } from './pod-store.ts';
 export const PODS_PATH = '/api/v1/pods';
 /** The page size of kubectl. */
 const PAGE = '500';
-/** A node has a few hundred pods: more pages mean a pagination loop. */
+/** Four times the finished pods that a cluster keeps by default. More pages mean a pagination loop. */
 const MAX_PAGES = 100;
 
 /** An error response, with its Retry-After. */
@@ -29,24 +29,19 @@ export function refusalOf(client: ApiClient, verb: 'list' | 'watch', answer: Api
   return new ApiRefusal(status, message, answer.retryAfterMs ?? 0);
 }
 
-/** Selects the pods of a node in all phases. */
-export function podsOn(nodeName: string): Readonly<Record<string, string>> {
-  return { fieldSelector: `spec.nodeName=${nodeName}` };
-}
-
 /**
- * Lists a node's pods, not older than `version`: '0' is served cheaply from the watch cache, '' is a consistent read. Pages
+ * Lists the selected pods, not older than `version`: '0' is served cheaply from the watch cache, '' is a consistent read. Pages
  * belong to one snapshot. Falls back to a consistent read if the version has expired or is too new. Throws Failure.
  */
 export async function listPods(
   client: ApiClient,
-  nodeName: string,
+  fieldSelector: string,
   version: string,
   signal: AbortSignal,
 ): Promise<PodStore> {
   const kept = version === '' ? [] : [{ resourceVersion: version }];
   for (const query of [...kept, NOW, WHOLE]) {
-    const store = await readPages(client, { ...podsOn(nodeName), ...query }, signal);
+    const store = await readPages(client, { fieldSelector, ...query }, signal);
     if (store !== undefined) return store;
   }
   throw unavailable(`${client.name} expires every pod list before it is read; check its load`);

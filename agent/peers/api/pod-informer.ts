@@ -5,8 +5,9 @@ import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '#agent/ports.
 import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { ApiClient, WatchEvent } from './api-port.ts';
-import { isVersionUnavailable, listPods, PODS_PATH, podsOn, refusalOf } from './list-pods.ts';
+import { isVersionUnavailable, listPods, PODS_PATH, refusalOf } from './list-pods.ts';
 import { type ReadEvent, readPodEvent } from './pod-responses.ts';
+import { podSelector } from './pod-selector.ts';
 import { afterChange, type PodStore, podsInOrder } from './pod-store.ts';
 import { WatchBackoff, WatchThrottle } from './watch-backoff.ts';
 
@@ -26,6 +27,8 @@ export interface InformerOptions {
   /** The node's name in the cluster. */
   readonly nodeName: string;
   readonly clock: Clock;
+  /** Applies to `list`. A watch never has finished pods. */
+  readonly withFinishedPods?: boolean;
 }
 
 /**
@@ -41,10 +44,11 @@ export function apiPods(options: InformerOptions): PodSource<SourcedSnapshot> {
       `${name} is not a valid node name (lower-case letters, digits, "-" and "."); ${remedy}`,
     );
   }
+  const selector = podSelector(options.nodeName, options);
   return {
     name: 'api',
     list: async (signal: AbortSignal): Promise<SourcedSnapshot> =>
-      snapshotOf(await listPods(await options.client(), options.nodeName, '', signal), options.nodeName),
+      snapshotOf(await listPods(await options.client(), selector, '', signal), options.nodeName),
     watch: async (onUpdate: (update: PodUpdate) => void, signal: AbortSignal): Promise<void> => {
       await new PodInformer(options, onUpdate).run(signal);
     },
@@ -62,7 +66,7 @@ interface WatchResult {
 }
 
 /**
- * Follows the pods of a node: one list, then watches that continue from its resourceVersion.
+ * Follows the unfinished pods of a node: one list, then watches that continue from its resourceVersion.
  *
  * It relists only if that version is unavailable (410, 504), after an error event or an unreadable one, or after three
  * watches in a row without an event. Failures are reported and retried with backoff (watch-backoff.ts), which a successful
@@ -126,7 +130,7 @@ class PodInformer {
 
   async #list(client: ApiClient, from: string, signal: AbortSignal): Promise<void> {
     const known = this.#store;
-    const listed = await listPods(client, this.#options.nodeName, from, signal);
+    const listed = await listPods(client, podSelector(this.#options.nodeName), from, signal);
     const isSame = known !== undefined && isDeepStrictEqual(known.pods, listed.pods);
     this.#store = isSame ? { ...listed, pods: known.pods } : listed;
     this.#relistFrom = undefined;
@@ -138,7 +142,7 @@ class PodInformer {
   async #watch(client: ApiClient, signal: AbortSignal): Promise<WatchResult> {
     const { nodeName, clock } = this.#options;
     const query = {
-      ...podsOn(nodeName),
+      fieldSelector: podSelector(nodeName),
       resourceVersion: this.#store?.resourceVersion ?? '',
       allowWatchBookmarks: 'true',
       timeoutSeconds: String(WATCH_SECONDS),

@@ -44,7 +44,8 @@ export function contextTrusting(
   if (cached === undefined || !isDeepStrictEqual(cached.inputs, inputs)) {
     const all = [...rootCertificates, ...(authorities.match(PEM_CERTIFICATE) ?? [])];
     const distinct = new Map(all.map((pem) => [pem.replace(/\s/g, ''), pem]));
-    cached = { inputs, context: createSecureContext({ ca: [...distinct.values()], cert, key }) };
+    const ca = [...distinct.values()];
+    cached = { inputs, context: createSecureContext({ ca, cert, key, allowPartialTrustChain: true }) };
   }
   return cached.context;
 }

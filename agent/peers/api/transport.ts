@@ -31,6 +31,8 @@ export async function sendToApi(
   };
   const options = {
     ...tls,
+    // As in kubectl, the cluster's CA is trusted even if it is an intermediate. Its issuer is not.
+    allowPartialTrustChain: true,
     secureContext: systemAuthorities === undefined ? undefined : contextTrusting(systemAuthorities, tls),
     method,
     host: hostname.replace(/^\[(.*)\]$/, '$1'),

@@ -4,7 +4,8 @@ import { MAX_RESPONSE_MIB, STATUS, socketFault, statusOf } from '../grpc/status.
 import { notPermitted, unavailable } from '../https.ts';
 import type { CriCall } from './wire.ts';
 
-const SOCKET_HINT = 'set the socket path with runtime.endpoint in nodeqos.yaml or with cri:SOCKET';
+const SOCKET_HINT =
+  'correct the path in the pod source cri:SOCKET if it comes from there, or else set runtime.endpoint';
 
 /** The runtime is down, hangs or refuses nodeqos, as opposed to failing with one container. */
 export class RuntimeUnreachable extends Failure {}

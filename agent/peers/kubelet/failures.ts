@@ -1,6 +1,7 @@
 import type { Failure } from '#agent/exit.ts';
 import { connectionFailure } from '../connection-failure.ts';
 import { notPermitted, unavailable } from '../https.ts';
+import { TooLong } from '../transport.ts';
 import type { KubeletAddress } from './address.ts';
 import type { Credentials } from './credentials.ts';
 import type { Reply } from './transport.ts';
@@ -72,16 +73,16 @@ function notAuthenticated({ address, path, credentials }: RequestContext): Failu
   }
   if (client !== undefined) {
     const remedy =
-      "set kubelet.clientCertificateFile to one that is signed by the CA in the kubelet's clientCAFile";
+      "set kubelet.clientCertificateFile and clientKeyFile to a pair that is signed by the CA in the kubelet's clientCAFile";
     return notPermitted(`${who} does not accept the client certificate in ${client.file}; ${remedy}`);
   }
   return notPermitted(
-    `${who} requires authentication for ${path}; set kubelet.tokenFile or kubelet.clientCertificateFile`,
+    `${who} requires authentication for ${path}; set kubelet.tokenFile, or kubelet.clientCertificateFile and clientKeyFile`,
   );
 }
 
 /** For a request that got no response, or a broken one. */
-export function requestFailure({ address, credentials }: RequestContext, error: unknown): Failure {
+export function requestFailure({ address, path, credentials }: RequestContext, error: unknown): Failure {
   const { client, trustedFiles = [] } = credentials ?? {};
   const peer = {
     name: nameOf(address),
@@ -90,11 +91,17 @@ export function requestFailure({ address, credentials }: RequestContext, error: 
     noTls: 'does not speak TLS; check the URL, and whether it expects http',
     otherName: `has a certificate for a different host name${namesOf(error)}; set kubelet.serverName to the expected name`,
     untrusted: `has a certificate that is not signed by the CA in ${trustedFiles.join(' or ')}; set kubelet.caFile to the cluster's CA, or to the node's /var/lib/kubelet/pki/kubelet.crt if the certificate is self-signed`,
+    checkCertificate:
+      'with serverTLSBootstrap, find its pending request with kubectl get csr, and approve it with kubectl certificate approve NAME',
     clientCertificate:
       client === undefined
-        ? 'requires a client certificate; set kubelet.clientCertificateFile'
-        : `does not accept the client certificate in ${client.file}; set kubelet.clientCertificateFile to one that is signed by the CA in the kubelet's clientCAFile`,
+        ? 'requires a client certificate; set kubelet.clientCertificateFile and clientKeyFile'
+        : `does not accept the client certificate in ${client.file}; set kubelet.clientCertificateFile and clientKeyFile to a pair that is signed by the CA in the kubelet's clientCAFile`,
   };
+  if (error instanceof TooLong && path === '/pods') {
+    const remedy = `if the node has thousands of finished pods, delete them or give --pods api; otherwise ${CHECK_ENDPOINT}`;
+    return connectionFailure({ ...peer, checkEndpoint: remedy }, error);
+  }
   return connectionFailure(peer, error);
 }
 

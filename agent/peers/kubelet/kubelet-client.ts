@@ -3,7 +3,7 @@ import { childController } from '#agent/deadline.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { Clock } from '#agent/ports.ts';
 import type { KubeletAccess } from '#config/nodeqos/settings.ts';
-import { withTimeout } from '../transport.ts';
+import { type BodyFilter, withTimeout } from '../transport.ts';
 import { blockedByUnit } from '../unit-network.ts';
 import { type KubeletAddress, kubeletAddress } from './address.ts';
 import { type Credentials, HOST_FILES, type KubeletFiles, readCredentials } from './credentials.ts';
@@ -21,7 +21,7 @@ export interface KubeletClient {
    * Returns the response body. Throws Failure: 69 if unreachable, timed out or not a kubelet; 77 if not permitted or the
    * certificate is untrusted; 65 and 66 for credential files.
    */
-  get(path: KubeletPath, signal: AbortSignal): Promise<Buffer>;
+  get(path: KubeletPath, signal: AbortSignal, filter?: BodyFilter): Promise<Buffer>;
   /** Closes its connections. */
   close(): void;
 }
@@ -51,19 +51,19 @@ export function kubeletClient({
     address.scheme === 'https' ? readCredentials(access, address, files) : undefined;
   const { deadlineMs } = access;
 
-  async function ask(path: KubeletPath, signal: AbortSignal): Promise<Buffer> {
+  async function ask(path: KubeletPath, signal: AbortSignal, filter?: BodyFilter): Promise<Buffer> {
     const context: RequestContext = { address, path, credentials: credentials() };
-    const first = await reply(context, signal);
+    const first = await reply(context, signal, filter);
     if (first.status !== 401) return bodyOf(context, first);
     // The token may have been replaced after it was read.
     const again: RequestContext = { ...context, credentials: credentials() };
     const isNew = again.credentials?.token?.token !== context.credentials?.token?.token;
-    return bodyOf(again, isNew ? await reply(again, signal) : first);
+    return bodyOf(again, isNew ? await reply(again, signal, filter) : first);
   }
 
-  async function reply(context: RequestContext, signal: AbortSignal): Promise<Reply> {
+  async function reply(context: RequestContext, signal: AbortSignal, filter?: BodyFilter): Promise<Reply> {
     try {
-      return await get({ ...context, connections }, signal);
+      return await get({ ...context, connections, filter }, signal);
     } catch (error) {
       throw error instanceof Failure ? error : requestFailure(context, error);
     }
@@ -73,11 +73,11 @@ export function kubeletClient({
     address,
     name: nameOf(address),
     deadlineMs,
-    get: async (path, signal) => {
+    get: async (path, signal, filter) => {
       const request = childController(signal);
       const timeout = { clock, ms: deadlineMs, timedOut: () => timedOut(address, path, deadlineMs) };
       try {
-        return await withTimeout(request, timeout, () => ask(path, request.signal));
+        return await withTimeout(request, timeout, () => ask(path, request.signal, filter));
       } finally {
         request.abort();
       }

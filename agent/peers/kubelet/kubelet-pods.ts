@@ -11,10 +11,12 @@ import { asRecord, asString, isList, type PlainValue, valueAt } from '#config/te
 import { polledSource } from '../polling.ts';
 import { CHECK_ENDPOINT } from './failures.ts';
 import type { KubeletClient } from './kubelet-client.ts';
+import { withoutFinishedPods } from './unfinished-pods.ts';
 
 export interface PodPollingOptions {
   readonly everyMs: number;
   readonly clock: Clock;
+  readonly withFinishedPods?: boolean;
 }
 
 /** The client's own timeout has the better message and fires first; this one is a backstop. */
@@ -25,13 +27,14 @@ const SYNC_TIMEOUT_MS = 5 * 60_000;
 /** A kubelet's /pods as a pod source. */
 export function kubeletPods(
   client: KubeletClient,
-  { everyMs, clock }: PodPollingOptions,
+  { everyMs, clock, withFinishedPods = false }: PodPollingOptions,
 ): PodSource<SourcedSnapshot> {
   const source = `kubelet:${client.address.text}`;
   const responses = new PodResponses(client.name, source, clock);
+  const filter = withFinishedPods ? undefined : withoutFinishedPods;
   const list = async (signal: AbortSignal): Promise<SourcedSnapshot> => {
     try {
-      return responses.read(await client.get('/pods', signal));
+      return responses.read(await client.get('/pods', signal, filter));
     } catch (error) {
       responses.failed();
       throw error;
@@ -99,8 +102,7 @@ function hasPodsOfApi({ pods }: PodSnapshot): boolean {
 
 /**
  * Parses /pods and sorts it by namespace, name and UID, since the kubelet's order is random. The list has static pods
- * without their mirrors, and finished pods as long as the kubelet knows them. Throws Failure 65 if it is not a pod list;
- * `name` is for messages.
+ * without their mirrors. Throws Failure 65 if it is not a pod list; `name` is for messages.
  */
 function parsePodList(body: Buffer, name: string): PodSnapshot {
   const value = parseJson(body.toString('utf8'));

@@ -1,9 +1,16 @@
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { isIP } from 'node:net';
-import { checkServerIdentity, createSecureContext, type PeerCertificate, type SecureContext } from 'node:tls';
+import { createSecureContext, type PeerCertificate, type SecureContext } from 'node:tls';
 import { EXIT, Failure } from '#agent/exit.ts';
-import { readBody, StaleConnection, send } from '../transport.ts';
+import {
+  type BodyFilter,
+  checkIdentity,
+  MAX_LIST_MB,
+  readBody,
+  StaleConnection,
+  send,
+} from '../transport.ts';
 import type { KubeletAddress } from './address.ts';
 import type { Credentials } from './credentials.ts';
 
@@ -14,6 +21,7 @@ export interface KubeletRequest {
   readonly connections: KubeletConnections;
   /** Absent over http, where they could be intercepted. */
   readonly credentials: Credentials | undefined;
+  readonly filter?: BodyFilter;
 }
 
 /** The response. */
@@ -41,7 +49,7 @@ export async function get(request: KubeletRequest, signal: AbortSignal): Promise
 }
 
 async function getOnce(
-  { address: { host, port }, path, connections, credentials }: KubeletRequest,
+  { address: { host, port }, path, connections, credentials, filter }: KubeletRequest,
   signal: AbortSignal,
 ): Promise<Reply> {
   const token = credentials?.token?.token;
@@ -55,7 +63,8 @@ async function getOnce(
   });
   const { statusCode: status = 0, headers } = response;
   const { 'content-type': contentType = '', 'content-encoding': contentEncoding = '' } = headers;
-  if (status === 200) return { status, contentType, contentEncoding, body: await readBody(response) };
+  if (status === 200)
+    return { status, contentType, contentEncoding, body: await readBody(response, MAX_LIST_MB, filter) };
   response.destroy();
   return { status, contentType, contentEncoding, body: Buffer.alloc(0) };
 }
@@ -101,7 +110,7 @@ export class KubeletConnections {
   }
 
   #identityFault(certificate: PeerCertificate): Error | undefined {
-    const faults = this.#names.map((name) => checkServerIdentity(name, certificate));
+    const faults = this.#names.map((name) => checkIdentity(name, certificate));
     return faults.includes(undefined) ? undefined : faults[0];
   }
 }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { childController } from '#agent/deadline.ts';
-import { comparePods } from '#agent/decide/pods/pod.ts';
+import { comparePods, isFinished } from '#agent/decide/pods/pod.ts';
 import { Failure } from '#agent/exit.ts';
 import type { Clock, PodSource, PodUpdate, SourcedSnapshot } from '#agent/ports.ts';
 import { GrpcConnection } from '../grpc/connection.ts';
@@ -144,7 +144,7 @@ export class PodsApi implements PodSource<SourcedSnapshot> {
   }
 }
 
-/** The pods that the events of one watch add up to. */
+/** The unfinished pods that the events of one watch add up to. */
 class WatchedPods {
   isComplete = false;
   readonly #server: string;
@@ -165,7 +165,7 @@ class WatchedPods {
       return undefined;
     const decoded = decodedPod(pod, this.#server);
     if (decoded instanceof Failure) return decoded;
-    if (type === EVENT_TYPE.deleted) this.#byUid.delete(decoded.pod.uid);
+    if (type === EVENT_TYPE.deleted || isFinished(decoded.pod)) this.#byUid.delete(decoded.pod.uid);
     else this.#byUid.set(decoded.pod.uid, decoded);
     return undefined;
   }

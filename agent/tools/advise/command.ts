@@ -160,7 +160,7 @@ async function fromNode(
     );
   const node = await loadNode(
     nodeParams(args),
-    { pods: 'required', cgroups: 'unless-summary', statistics: 'optional' },
+    { pods: 'required', cgroups: 'unless-summary', statistics: 'optional', withFinishedPods: true },
     io,
   );
   const { histories, peaksBytes, warnings } = loadHistory(node, Date.now());

@@ -1,5 +1,7 @@
 import { stringify } from 'lossless-json';
 import { protectedServices } from '#agent/decide/memory-qos/service-plan.ts';
+import { isFinished } from '#agent/decide/pods/pod.ts';
+import { oldestFirst } from '#agent/decide/sizing/listed-pods.ts';
 import { isCordonTaint } from '#agent/decide/taints/taint.ts';
 import type { WithRoot } from '#agent/inputs/node-setup.ts';
 import type { OnNodeParams } from '#agent/inputs/params.ts';
@@ -26,6 +28,7 @@ import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { servicesIn } from '#cgroup/tree/service-cgroups.ts';
+import { warning } from '#cgroup/warning.ts';
 import type { TextFile } from '#config/finding.ts';
 import type { KubeletFlags } from '#config/kubelet/flags.ts';
 import { unwrappedConfiguration } from '#config/kubelet/wrappers.ts';
@@ -45,6 +48,9 @@ import {
   withoutSecretMetadata,
   withoutUrlSecrets,
 } from './secret-fields.ts';
+
+/** In the agent's pod, a capture shares the agent's memory limit, which thousands of pods would exceed. */
+const MAX_FINISHED_PODS = 500;
 
 /**
  * Collects the contents of an archive, including its manifest. Files are read one by one, since tar would trust the size
@@ -151,9 +157,13 @@ function addPods(
   source = nodeqos.pods.source,
 ): Pick<CapturedInputs, 'pods' | 'podWarnings'> {
   if (podSnapshot === undefined) return { podWarnings: [] };
-  const text = podListText(podSnapshot.pods.map((pod) => withoutSecretMetadata(pod, nodeqos)));
+  const omitted = new Set(oldestFirst(podSnapshot.pods.filter(isFinished)).slice(0, -MAX_FINISHED_PODS));
+  const kept = podSnapshot.pods.filter((pod) => !omitted.has(pod));
+  const text = podListText(kept.map((pod) => withoutSecretMetadata(pod, nodeqos)));
   const pods = addInput(captured, 'pods.json', { file: withoutUrlSecrets(source), text });
-  return { pods, podWarnings: podSnapshot.warnings };
+  const message = `only the newest ${MAX_FINISHED_PODS} of ${MAX_FINISHED_PODS + omitted.size} finished pods were captured`;
+  const ofOmitted = omitted.size === 0 ? [] : [warning('finished-pods-omitted', message)];
+  return { pods, podWarnings: [...podSnapshot.warnings, ...ofOmitted] };
 }
 
 function overridesOf(

@@ -54,7 +54,11 @@ interface CaptureParams extends OnNodeParams {
 
 /** `nodeqos capture`: writes the archive, and warns about what is missing from it. Throws Failure. */
 async function writeCapture(params: CaptureParams, io: Io): Promise<void> {
-  const node = await loadNode(params, { pods: 'if-known', cgroups: 'required', statistics: 'optional' }, io);
+  const node = await loadNode(
+    params,
+    { pods: 'if-known', cgroups: 'required', statistics: 'optional', withFinishedPods: true },
+    io,
+  );
   const captured = await captureNode(node, params, summaryOf(params, node, io));
   if (!captured.ok) throw new Failure(EXIT.badData, captured.message);
   const { packed, unpackedBytes, contentBytes } = await archiveBytes(captured.value);

@@ -147,7 +147,8 @@ async function podsOf(
   if (named !== undefined && (files.kubelet ?? files.kubeletDropIns ?? files.nodeqos) === undefined)
     return named;
   const configuration = loadConfiguration(files, root, context);
-  const read = named ?? (await listPodsOnce({ ...configuration, ...origin }, context));
+  const read =
+    named ?? (await listPodsOnce({ ...configuration, ...origin, withFinishedPods: true }, context));
   if (read === undefined) throw podsNotKnown();
   return read;
 }

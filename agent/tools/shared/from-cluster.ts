@@ -6,9 +6,17 @@ import {
   type LoadContext,
   type NodeParams,
 } from '#agent/inputs/params.ts';
+import { podSelector } from '#agent/peers/api/pod-selector.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { TextFile } from '#config/finding.ts';
-import { type KubectlError, type KubectlOptions, kubectlGet, subjectOf, withServerPath } from './kubectl.ts';
+import {
+  type KubectlError,
+  type KubectlOptions,
+  kubectlGet,
+  ResponseTooLarge,
+  subjectOf,
+  withServerPath,
+} from './kubectl.ts';
 
 /** Parameters, completed with what was fetched for them. */
 export interface FetchedInputs {
@@ -39,11 +47,18 @@ interface Request {
   readonly isOptional?: boolean;
 }
 
-type NodeInput = 'node' | 'pods' | 'configz' | 'summary';
+type NodeInput = 'node' | 'pods' | 'unfinishedPods' | 'configz' | 'summary';
 
 function requestsFor(name: string): Readonly<Record<NodeInput, Request>> {
   const node = `/api/v1/nodes/${name}`;
   const permission = 'get nodes --subresource=proxy';
+  const pods = (selector: string): Request => ({
+    what: `the pods of ${name}`,
+    words: ['--raw', `/api/v1/pods?fieldSelector=${selector}`],
+    permission: 'list pods -A',
+    option: '--pods FILE',
+    check: CHECK_CLUSTER,
+  });
   return {
     node: {
       what: `the Node ${name}`,
@@ -53,13 +68,8 @@ function requestsFor(name: string): Readonly<Record<NodeInput, Request>> {
       check: CHECK_CLUSTER,
       ifNotFound: `the cluster has no node ${name}; kubectl get nodes lists them`,
     },
-    pods: {
-      what: `the pods of ${name}`,
-      words: ['--raw', `/api/v1/pods?fieldSelector=spec.nodeName=${name}`],
-      permission: 'list pods -A',
-      option: '--pods FILE',
-      check: CHECK_CLUSTER,
-    },
+    pods: pods(podSelector(name, { withFinishedPods: true })),
+    unfinishedPods: pods(podSelector(name)),
     configz: {
       what: `the kubelet configuration of ${name}`,
       words: ['--raw', `${node}/proxy/configz`],
@@ -113,7 +123,7 @@ export async function withNodeAndPods(
 ): Promise<NodeParams> {
   const { pods } = params;
   const fetched = await withNode(params, target, context);
-  const text = pods.source === undefined ? await required('pods', params, target, context) : undefined;
+  const text = pods.source === undefined ? await fetchPods(params, target, context) : undefined;
   return { ...fetched, pods: { ...pods, text } };
 }
 
@@ -127,6 +137,16 @@ export async function withNodeAndConfigz(
   const fetched = await withNode(params, target, context);
   if ((files.kubelet ?? files.kubeletText) !== undefined) return fetched;
   return { ...fetched, files: { ...files, kubeletText: await required('configz', params, target, context) } };
+}
+
+async function fetchPods(params: NodeParams, target: ClusterTarget, context: LoadContext): Promise<TextFile> {
+  try {
+    return await required('pods', params, target, context);
+  } catch (error) {
+    if (!(error instanceof ResponseTooLarge)) throw error;
+    context.warn(`the pod list of ${target.nodeName} is too large, so its finished pods are left out`);
+    return await required('unfinishedPods', params, target, context);
+  }
 }
 
 async function withNode(

@@ -20,6 +20,8 @@ export interface KubectlOptions {
 export type KubectlResult = { readonly body: string } | { readonly error: KubectlError };
 export type KubectlError = 'forbidden' | 'unauthorized' | 'not-found' | 'not-served' | 'other';
 
+export class ResponseTooLarge extends Failure {}
+
 const MAX_BODY_BYTES = 64 * 1024 * 1024;
 const KEPT_STDERR_CHARACTERS = 4096;
 
@@ -93,7 +95,10 @@ async function kubectl(
     if (bodyBytes <= MAX_BODY_BYTES) chunks.push(chunk);
     else
       stopped.abort(
-        new Failure(EXIT.badData, `${what}: the response is larger than 64 MB; save it and give the file`),
+        new ResponseTooLarge(
+          EXIT.badData,
+          `${what}: the response is larger than 64 MB; save it and give the file`,
+        ),
       );
   });
   child.stderr.setEncoding('utf8').on('data', (text: string) => {

@@ -16,10 +16,11 @@ import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
 import type { Pod, PodSnapshot, UsageByUid } from '#agent/model/pod.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
 import { requireCgroup2 } from '#agent/observe/node/root.ts';
-import { podsInTree } from '#agent/observe/pods/pods-in-tree.ts';
+import { podCgroups, podsInTree } from '#agent/observe/pods/pods-in-tree.ts';
 import { kubeletSummaryText } from '#agent/peers/kubelet/kubelet-summary.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { TextFile } from '#config/finding.ts';
+import { agentProfileWarnings, differingAgentProfile } from './agent-profile.ts';
 import { listPodsOnce, podsNotKnown, withClients } from './list-pods.ts';
 
 /** What a command needs besides the configuration. */
@@ -30,6 +31,10 @@ export interface NodeNeeds {
   readonly cgroups: 'required' | 'unless-summary';
   /** Absent: no summary is read. `optional`: a source that only the configuration names may be unavailable. */
   readonly statistics?: 'required' | 'optional';
+  /** Whether the command reads finished pods in `podSnapshot`. */
+  readonly withFinishedPods?: boolean;
+  /** Whether the running agent's `--profile` is the default of that option. */
+  readonly usesAgentProfile?: boolean;
 }
 
 /** The answer to NodeParams: everything that a one-shot command starts from. */
@@ -93,6 +98,9 @@ async function readNode(
   const read = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
   if (root !== undefined && needs.cgroups === 'unless-summary' && read.stats.kind === 'cgroup')
     requireCgroups(root, params);
+  const profile = params.files.profile === undefined ? differingAgentProfile(read) : undefined;
+  if (profile !== undefined && needs.usesAgentProfile === true)
+    return await readNode({ ...params, files: { ...params.files, profile } }, needs, context);
 
   const [setup, listed] = await Promise.all([
     heldAgainstNode(read, params, context),
@@ -113,6 +121,7 @@ async function readNode(
     warnings: [
       ...(setup.kubeletWarning === undefined ? [] : [setup.kubeletWarning]),
       ...profileWarnings(setup, params.policy),
+      ...agentProfileWarnings(profile),
       ...setup.machineWarnings,
       ...warnings,
       ...annotationWarnings(pods, setup.policy),
@@ -155,7 +164,11 @@ async function listPods(
   context: LoadContext,
 ): Promise<PodSnapshot | Failure | undefined> {
   if (text !== undefined) return podsInText(text);
-  return await listPodsOnce(setup, context).catch((error: unknown) => {
+  const { root, layout } = setup;
+  // Without pod cgroups, `coverageOf` compares the list with a summary, which can still have finished pods.
+  const withFinishedPods =
+    needs.withFinishedPods ?? (root === undefined || podCgroups({ tree: root.cgroups, layout }).length === 0);
+  return await listPodsOnce({ ...setup, withFinishedPods }, context).catch((error: unknown) => {
     if (error instanceof Failure && needs.pods === 'optional' && source === undefined) return error;
     throw error;
   });

@@ -10,7 +10,11 @@ import { type LoadedNode, loadNode } from '../shared/load-node.ts';
 
 /** Throws Failure. */
 export function loadForOverview(params: NodeParams, context: LoadContext): Promise<LoadedNode> {
-  return loadNode(params, { pods: 'optional', cgroups: 'unless-summary', statistics: 'required' }, context);
+  return loadNode(
+    params,
+    { pods: 'optional', cgroups: 'unless-summary', statistics: 'required', usesAgentProfile: true },
+    context,
+  );
 }
 
 /** The next overview of a node from its own files, without asking an agent. Throws Failure. */

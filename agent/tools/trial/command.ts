@@ -51,7 +51,7 @@ export const trialCommand = defineCommand({
       ...about(
         having('off'),
         'evictions-off',
-        'have evictions turned off, so they report none; set profile: protect for them',
+        'have evictions turned off, so they report none; set eviction.enabled: true for them',
       ),
       ...about(
         answers.blind,

@@ -22,6 +22,17 @@ async function run(...argv: readonly string[]): Promise<RecordingIo & { readonly
 }
 
 describe('--from-cluster', () => {
+  it('leaves out finished pods if the list is too large with them', async () => {
+    kubectl(`case "$*" in
+      */n1) echo '{kind: Node, metadata: {name: n1}, status: {capacity: {memory: 8G}}}';;
+      *nodeName=n1) exec /bin/cat /dev/zero;;
+      *phase!=Failed) /bin/cat ${place.write('pods', SECRETIVE_PODS)};;
+    esac`);
+    const { stdout, warnings } = await run('qos', '--from-cluster', 'n1');
+    expect(stdout).toContain('shop/web');
+    expect(warnings).toContainEqual(expect.stringContaining('its finished pods are left out'));
+  });
+
   it('fetches only what no option names, and warns of a Windows node', async () => {
     kubectl(
       `[ "$1" = '--context=a b' ] && echo '{kind: Node, metadata: {name: n1}, status: {capacity: {memory: 8G}, nodeInfo: {operatingSystem: windows}}}'`,

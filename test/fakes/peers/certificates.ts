@@ -20,10 +20,14 @@ export class CertificateAuthority implements KeyPair {
   readonly key: string;
   readonly #commonName: string;
 
-  constructor(commonName = 'test-authority') {
-    const { certificate, key } = made(commonName, [
-      extension(BASIC_CONSTRAINTS, der(TAG.boolean, hex('ff'))),
-    ]);
+  /** With a `parent`, it is an intermediate. */
+  constructor(commonName = 'test-authority', parent?: CertificateAuthority) {
+    const issuer = parent && { commonName: parent.#commonName, key: parent.key };
+    const { certificate, key } = made(
+      commonName,
+      [extension(BASIC_CONSTRAINTS, der(TAG.boolean, hex('ff')))],
+      issuer,
+    );
     this.certificate = certificate;
     this.key = key;
     this.#commonName = commonName;

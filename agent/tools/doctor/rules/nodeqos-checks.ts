@@ -53,7 +53,7 @@ function sourceCheck(subject: Subject, facts: SourceFacts, consequence: string):
     case 'none':
       return problem(subject, 'warning', facts.found, {
         consequence,
-        remedy: 'give --pods to each command, or set pods.source in nodeqos.yaml',
+        remedy: 'set pods.source in nodeqos.yaml, or give --pods to the commands that read pods',
       });
   }
 }

@@ -50,8 +50,7 @@ function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
       `the tree is laid out by ${found}, KubeletConfiguration says ${configured}`,
       {
         consequence: `nodeqos uses ${used}; pods of the other one are not seen`,
-        remedy:
-          'set cgroupDriver of the kubelet and of the runtime to the same value, or give --cgroup-driver',
+        remedy: 'set cgroupDriver of the kubelet and of the runtime to the same value',
       },
     );
   }
@@ -62,7 +61,7 @@ function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
       `${used} by ${isStated ? 'KubeletConfiguration' : 'default'}; the tree has no pods to confirm it`,
       {
         consequence: 'under another driver the pod cgroups have other names, and none would be found',
-        remedy: 'start the kubelet, or give --cgroup-driver',
+        remedy: 'start the kubelet, and run nodeqos doctor again',
       },
     );
   }
@@ -90,6 +89,9 @@ function busCheck({ systemd, own, cgroup, root }: DoctorFacts): DoctorCheck {
     return ok(BUS, `not needed: limits are written to the files in ${cgroup.mountPoint}`);
   return problem(BUS, writer === 'systemd' ? 'missing' : 'warning', bus?.error ?? 'it was not asked', {
     consequence: withoutSystemd(writer),
-    remedy: 'let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
+    remedy:
+      bus === undefined
+        ? 'set memoryQos.writer: auto'
+        : 'let nodeqos reach /run/dbus/system_bus_socket, or set memoryQos.writer: cgroupfs',
   });
 }

@@ -108,7 +108,11 @@ async function explainEviction(
 /** undefined if it cannot be loaded, as on a laptop with only a copy of the audit log. */
 async function listedNode(params: NodeParams, context: LoadContext): Promise<LoadedNode | undefined> {
   try {
-    return await loadNode(params, { pods: 'optional', cgroups: 'unless-summary' }, context);
+    return await loadNode(
+      params,
+      { pods: 'optional', cgroups: 'unless-summary', withFinishedPods: true },
+      context,
+    );
   } catch (error) {
     if (error instanceof Failure && params.cluster === undefined) return undefined;
     throw error;

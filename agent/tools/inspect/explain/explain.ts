@@ -70,7 +70,11 @@ export async function explainPod(
 ): Promise<PodExplanation | PodHistory> {
   // Many users may not read a cluster's statistics, and what happened to a pod needs none.
   const statistics = params.cluster === undefined ? 'required' : 'optional';
-  const node = await loadNode(params, { pods: 'required', cgroups: 'required', statistics }, context);
+  const node = await loadNode(
+    params,
+    { pods: 'required', cgroups: 'required', statistics, withFinishedPods: true },
+    context,
+  );
   const pod = node.pods.find((one) => podName(one) === name);
   if (pod !== undefined) return await explainActive(pod, node, params, context);
   const history = await podHistory(name, { node, params }, context);

@@ -35,7 +35,7 @@ export interface NodeStatusReport {
 export async function readNodeStatus(params: StatusParams, context: LoadContext): Promise<NodeStatusReport> {
   const node = await loadNode(
     params,
-    { pods: 'optional', cgroups: 'unless-summary', statistics: 'required' },
+    { pods: 'optional', cgroups: 'unless-summary', statistics: 'required', usesAgentProfile: true },
     context,
   );
   const tick = firstTickOf(node, context);

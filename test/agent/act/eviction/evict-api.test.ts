@@ -190,7 +190,7 @@ describe('a server that fails', () => {
     [
       'it is not known',
       refusal(401),
-      'the API server at https://10.0.0.1:443 does not accept a token; run nodeqos with a service account, or set api.kubeconfig to credentials for this cluster',
+      'the API server at https://10.0.0.1:443 does not accept a token; replace it with a current one that this cluster has issued',
     ],
     ['a timeout of a proxy', { status: 408, body: undefined }, 'the server returned status 408'],
     ['an error', refusal(503, { message: 'etcdserver: leader changed' }), 'etcdserver: leader changed'],

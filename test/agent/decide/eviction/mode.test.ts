@@ -190,3 +190,13 @@ describe('the evictor', () => {
     );
   }
 });
+
+it('does not suggest another pod source if the evictor cgroup is set explicitly', () => {
+  const { refusal } = standing({
+    eviction: { alongsideKubelet: 'act', evictor: 'cgroup' },
+    kubelet: KUBELET,
+  });
+  expect(refusal).toMatch(/set eviction.evictor: api$/);
+  const eviction = { alongsideKubelet: 'act', evictor: 'api' } as const;
+  expect(standing({ eviction, kubelet: KUBELET, evictor: { name: 'api' } })).toEqual({ evictions: 'on' });
+});

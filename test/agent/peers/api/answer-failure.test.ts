@@ -8,7 +8,7 @@ it.each([
     401,
     {},
     77,
-    'does not accept the token in /t; run nodeqos with a service account, or set api.kubeconfig to credentials for this cluster',
+    'does not accept the token in /t; replace it with a current one that this cluster has issued',
   ],
   [403, {}, 77, 'does not let nodeqos list pods; grant it the verb "list" on pods in a ClusterRole'],
   [

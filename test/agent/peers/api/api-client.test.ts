@@ -142,7 +142,7 @@ describe('a token that rotates', () => {
     const asked = { client, verb: 'list', resource: 'pods' };
     const sentence = answerFailure(answer, asked).message;
     expect(sentence).toBe(
-      `the API server at ${server.url} does not accept the token in ${pod.folder}/token; run nodeqos with a service account, or set api.kubeconfig to credentials for this cluster`,
+      `the API server at ${server.url} does not accept the token in ${pod.folder}/token; replace it with a current one that this cluster has issued`,
     );
   });
 });
@@ -247,7 +247,7 @@ describe('what there is no answer to', () => {
     expect(await asked()).toEqual(
       failure(
         77,
-        `the API server at ${server.url} has a certificate for a different host name; use a name from the certificate, or set tls-server-name in ${pod.folder}`,
+        `the API server at ${server.url} has a certificate for a different host name; use a name from the certificate, or set tls-server-name in a kubeconfig, and name that in api.kubeconfig`,
       ),
     );
     expect(server.requests).toEqual([]);

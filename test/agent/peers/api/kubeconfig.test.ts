@@ -180,6 +180,7 @@ describe('the account of a pod', () => {
     ).toEqual({
       server,
       from: '/sa',
+      isInCluster: true,
       ca: { file: '/sa/ca.crt' },
       token: { file: '/sa/token' },
     });

@@ -69,7 +69,7 @@ async function watched(count = 1): Promise<void> {
   await expect.poll(() => begun() >= count && server.watches.length > 0, { timeout: 30_000 }).toBe(true);
 }
 
-const SELECTOR = { fieldSelector: 'spec.nodeName=node-1' };
+const SELECTOR = { fieldSelector: 'spec.nodeName=node-1,status.phase!=Succeeded,status.phase!=Failed' };
 
 describe('as it should be', () => {
   it('a list, then a watch from its version: pods appear, change and go at once', async () => {
@@ -102,6 +102,20 @@ describe('as it should be', () => {
         },
       },
     ]);
+  });
+
+  it('leaves out finished pods, unless a list asks for them', async () => {
+    put('done', 'Succeeded');
+    put('x', 'Running');
+    put('y', 'Unknown');
+    follow();
+    await watched();
+    put('x', 'Failed');
+    await until('y:Unknown');
+    expect(told).toEqual(['x:Running y:Unknown', 'y:Unknown']);
+    expect((await source().list(end.signal)).pods).toHaveLength(1);
+    const options = { client: () => pod.client(), nodeName: 'node-1', clock: scaledClock(1) };
+    expect((await apiPods({ ...options, withFinishedPods: true }).list(end.signal)).pods).toHaveLength(3);
   });
 
   it('a pod that is recreated under its name is another one', async () => {

@@ -225,7 +225,8 @@ describe('a runtime that does not answer as it should', () => {
 });
 
 describe("a runtime's socket that leads nowhere", () => {
-  const named = 'set the socket path with runtime.endpoint in nodeqos.yaml or with cri:SOCKET';
+  const named =
+    'correct the path in the pod source cri:SOCKET if it comes from there, or else set runtime.endpoint';
   const cases: readonly (readonly [string, (path: string) => void, number, (path: string) => string])[] = [
     [
       'is not there',

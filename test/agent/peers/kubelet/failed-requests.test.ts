@@ -48,7 +48,7 @@ describe('an answer that says no', () => {
     const client = scene.bareClient(server.url, { caFile: scene.path('ca.crt') });
     expect(await refusalOf(client.get('/pods', never()))).toEqual([
       77,
-      `${who} requires authentication for /pods; set kubelet.tokenFile or kubelet.clientCertificateFile`,
+      `${who} requires authentication for /pods; set kubelet.tokenFile, or kubelet.clientCertificateFile and clientKeyFile`,
     ]);
   });
 
@@ -164,7 +164,10 @@ describe('an answer that is none', () => {
       response.writeHead(200, { 'content-type': 'application/json', 'content-length': String(2 ** 40) });
       response.flushHeaders();
     };
-    expect(await ask()).toEqual([69, `${who} returned more than 64 MB; ${CHECK_WHO}`]);
+    expect(await ask()).toEqual([
+      69,
+      `${who} returned more than 64 MB; if the node has thousands of finished pods, delete them or give --pods api; otherwise ${CHECK_WHO}`,
+    ]);
   });
 
   it('exit status 69: a body that does not end', async () => {
@@ -177,7 +180,10 @@ describe('an answer that is none', () => {
       response.on('drain', more);
       more();
     };
-    expect(await ask()).toEqual([69, `${who} returned more than 64 MB; ${CHECK_WHO}`]);
+    expect(await ask()).toEqual([
+      69,
+      `${who} returned more than 64 MB; if the node has thousands of finished pods, delete them or give --pods api; otherwise ${CHECK_WHO}`,
+    ]);
   });
 
   it.each([
@@ -288,7 +294,7 @@ describe('a place where no kubelet answers', () => {
     [
       'ERR_SSL_TLSV1_ALERT_UNKNOWN_CA',
       77,
-      "does not accept the client certificate in /c.pem; set kubelet.clientCertificateFile to one that is signed by the CA in the kubelet's clientCAFile",
+      "does not accept the client certificate in /c.pem; set kubelet.clientCertificateFile and clientKeyFile to a pair that is signed by the CA in the kubelet's clientCAFile",
     ],
     ['ERR_OTHER', 69, 'closed the connection before completing its response; check that it is running'],
   ])('%s: %i', (code, status, sentence) => {

@@ -37,7 +37,7 @@ afterAll(() => {
 });
 
 function source() {
-  return kubeletPods(scene.client(server.url), { everyMs: 10, clock: systemClock });
+  return kubeletPods(scene.client(server.url), { everyMs: 10, clock: systemClock, withFinishedPods: true });
 }
 
 /** A pod as the kubelet lists it: without kind and version. */

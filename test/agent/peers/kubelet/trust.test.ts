@@ -118,7 +118,7 @@ describe('a kubelet whose certificate is trusted', () => {
     const client = scene.bareClient(server.url, access);
     expect(await refusalOf(client.get('/pods', never()))).toEqual([
       77,
-      `the kubelet at ${server.url} does not accept the client certificate in ${file}; set kubelet.clientCertificateFile to one that is signed by the CA in the kubelet's clientCAFile`,
+      `the kubelet at ${server.url} does not accept the client certificate in ${file}; set kubelet.clientCertificateFile and clientKeyFile to a pair that is signed by the CA in the kubelet's clientCAFile`,
     ]);
     scene.write('renewed.pem', `${renewed?.certificate}${renewed?.key}`);
     expect(await answered(client)).toEqual(EMPTY_LIST);
@@ -212,7 +212,7 @@ describe('a kubelet that requires a client certificate', () => {
     const server = await kubelet({ serving: scene.serving, clientCa, requiresClient: true });
     expect(await refusalOf(scene.client(server.url).get('/pods', never()))).toEqual([
       77,
-      `the kubelet at ${server.url} requires a client certificate; set kubelet.clientCertificateFile`,
+      `the kubelet at ${server.url} requires a client certificate; set kubelet.clientCertificateFile and clientKeyFile`,
     ]);
   });
 });

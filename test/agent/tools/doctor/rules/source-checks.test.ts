@@ -24,7 +24,7 @@ describe('sources and the evictor', () => {
       'auto that finds nothing',
       'pods-source',
       { own: { podsProbe: { kind: 'none', found: 'auto: nothing' } } },
-      'warning: auto: nothing | without pods nothing can be planned, written or evicted | give --pods to each command, or set pods.source in nodeqos.yaml',
+      'warning: auto: nothing | without pods nothing can be planned, written or evicted | set pods.source in nodeqos.yaml, or give --pods to the commands that read pods',
     ],
     ['usage that is there', 'stats-source', {}, 'ok: the cgroup tree'],
     [

@@ -19,19 +19,19 @@ describe('the driver and systemd', () => {
       'two drivers',
       'cgroup-driver',
       { systemd: { driver: { found: 'cgroupfs', configured: 'systemd', isStated: true, used: 'cgroupfs' } } },
-      'warning: the tree is laid out by cgroupfs, KubeletConfiguration says systemd | nodeqos uses cgroupfs; pods of the other one are not seen | set cgroupDriver of the kubelet and of the runtime to the same value, or give --cgroup-driver',
+      'warning: the tree is laid out by cgroupfs, KubeletConfiguration says systemd | nodeqos uses cgroupfs; pods of the other one are not seen | set cgroupDriver of the kubelet and of the runtime to the same value',
     ],
     [
       'no pods, and a configuration',
       'cgroup-driver',
       { systemd: { driver: { configured: 'systemd', isStated: true, used: 'systemd' } } },
-      'not-known: systemd by KubeletConfiguration; the tree has no pods to confirm it | under another driver the pod cgroups have other names, and none would be found | start the kubelet, or give --cgroup-driver',
+      'not-known: systemd by KubeletConfiguration; the tree has no pods to confirm it | under another driver the pod cgroups have other names, and none would be found | start the kubelet, and run nodeqos doctor again',
     ],
     [
       'no pods, and nothing stated',
       'cgroup-driver',
       { systemd: { driver: { configured: 'cgroupfs', isStated: false, used: 'cgroupfs' } } },
-      'not-known: cgroupfs by default; the tree has no pods to confirm it | under another driver the pod cgroups have other names, and none would be found | start the kubelet, or give --cgroup-driver',
+      'not-known: cgroupfs by default; the tree has no pods to confirm it | under another driver the pod cgroups have other names, and none would be found | start the kubelet, and run nodeqos doctor again',
     ],
     ['systemd answers', 'systemd-bus', {}, 'ok: systemd 252.39 answers'],
     [
