@@ -247,7 +247,8 @@ describe.skipIf(lacksHelm() || !hasOwnNetwork)("the chart's agent, in a network 
     });
     await agent.says('listen :9477, page 127.0.0.1:9478');
     const wget = [
-      '-Un',
+      '--user',
+      '--net',
       '--preserve-credentials',
       '-t',
       String(agent.child.pid),
