@@ -1,7 +1,7 @@
 import type { CgroupDriver, MemoryReservationPolicy } from '#config/kubelet/settings.ts';
 import { NEWEST_MINOR, OLDEST_MINOR, parseMinor } from '#config/kubelet/version.ts';
 import type { Profile } from '#config/nodeqos/profile-names.ts';
-import { parseDuration } from '#config/numbers/duration.ts';
+import { HOUR_MS, parseDuration } from '#config/numbers/duration.ts';
 import { parseQuantity, quantityToInteger } from '#config/numbers/quantity.ts';
 import type { Parsed } from '#config/result.ts';
 import { defined } from '#config/text/defined.ts';
@@ -118,8 +118,6 @@ export function optionValue<T>(option: string, result: Parsed<T>): T {
   if (result.ok) return result.value;
   throw new Failure(EXIT.usage, `--${option}: ${result.message}`);
 }
-
-const HOUR_MS = 3_600_000;
 
 /** `--interval` in milliseconds, from `minMs` to one hour. Throws Failure 64. */
 export function intervalOf(text: string, minMs: number): number {

@@ -116,7 +116,8 @@ function openSource(
   }
   const { source } = reading;
   sink.warnings.push(...reading.warnings);
-  for (const { path, line, column } of source.document.duplicates) {
+  for (const { path, line, column, overridesMerge } of source.document.duplicates) {
+    if (overridesMerge === true) continue;
     const message = 'appears twice; remove one';
     sink.errors.push({ file: source.file, line, column, path: formatPath(path), message });
   }

@@ -3,7 +3,7 @@ import { isJsonTooDeep, jsonMapBounds } from './json-list.ts';
 import { type JsonScan, scanJson } from './json-scan.ts';
 import { MAX_YAML_BYTES, startsLikeJson } from './limits.ts';
 import { codePoint } from './odd-spaces.ts';
-import { explainSyntaxError, oddSpaceInSyntax, strayLine } from './paste-errors.ts';
+import { explainSyntaxError, oddSpaceInSyntax, strayLine, withoutPullReport } from './paste-errors.ts';
 import type { PlainValue } from './plain-value.ts';
 import {
   DEEPEST_LEVEL,
@@ -68,7 +68,7 @@ export function readDocuments(input: TextFile): DocumentsReading {
  * Their readers ignore unknown fields, so a key that an odd space has moved to another level is rejected here.
  */
 export function readObjectDocuments(raw: TextFile): DocumentsReading {
-  const input = { ...raw, text: withoutByteOrderMark(raw.text) };
+  const input = { ...raw, text: withoutPullReport(withoutByteOrderMark(raw.text)) };
   const stream = readJsonStream(input);
   if (stream !== undefined) return stream;
   const reading = readDocuments(input);

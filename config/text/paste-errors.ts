@@ -28,6 +28,13 @@ const TEXT_BEFORE_DOCUMENT = /^(?![\w./-]+:|[\s"'#%&!{[-]).+\r?\n(?:.*\r?\n){0,5
 const HEAD_CHARACTERS = 4096;
 const QUOTE_CHARACTERS = 72;
 
+/** Blanks the lines that Helm prints before each chart that it pulls from an OCI registry. Line numbers stay the same. */
+export function withoutPullReport(text: string): string {
+  return text.includes('Pulled: ')
+    ? text.replaceAll(/^(?:Pulled: \S+|Digest: sha\d+:[\da-f]+)(?=[ \t]*(?:#|$))/gm, '')
+    : text;
+}
+
 /** The likely cause of a syntax error; the error itself if there is no better explanation. */
 export function explainSyntaxError(input: TextFile, error: Finding): Finding {
   if (error.line === undefined) return error;

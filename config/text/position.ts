@@ -17,6 +17,8 @@ export interface PositionNode {
 /** A key that a map contains more than once; the position is that of the later one. */
 export interface DuplicateKey extends Position {
   readonly path: KeyPath;
+  /** The earlier one came from a merge (`<<`). That is valid YAML, which only the kubelet's strict decoder objects to. */
+  readonly overridesMerge?: true;
 }
 
 /** One document of a file. */

@@ -26,9 +26,12 @@ interface Anchored {
 
 /** Converts the nodes of one document into plain values. */
 export class YamlWalk {
-  readonly duplicates: { readonly path: KeyPath; readonly offset: number }[] = [];
+  readonly duplicates: { readonly path: KeyPath; readonly offset: number; readonly overridesMerge?: true }[] =
+    [];
   readonly #anchors = new Map<string, Anchored>();
   readonly #targets = new Map<Alias, Node>();
+  /** For each map with a merge, the keys that only the merge has set so far. */
+  readonly #mergedKeys = new Map<object, Set<string>>();
   #size = 0;
   #aliased = 0;
 
@@ -105,7 +108,8 @@ export class YamlWalk {
     { path, offset }: { path: KeyPath; offset: number },
   ): void {
     if (Object.hasOwn(record, key)) {
-      this.duplicates.push({ path: [...path, key], offset });
+      const overridesMerge = this.#mergedKeys.get(record)?.delete(key) === true;
+      this.duplicates.push({ path: [...path, key], offset, ...(overridesMerge && { overridesMerge }) });
     }
     record[key] = value;
   }
@@ -121,11 +125,15 @@ export class YamlWalk {
     if (source instanceof YamlFault) return source;
     const maps = isList(source) ? [...source].reverse() : [source];
     const keysBefore = new Set(Object.keys(record));
+    const mergedKeys = this.#mergedKeys.get(record) ?? new Set();
+    this.#mergedKeys.set(record, mergedKeys);
     for (const map of maps) {
       if (!isRecord(map)) return new YamlFault('the merge key << needs a map, or a list of maps', key);
       for (const [name, value] of Object.entries(map)) {
         if (keysBefore.has(name)) {
           this.duplicates.push({ path: [...path, name], offset: key.range?.[0] ?? 0 });
+        } else {
+          mergedKeys.add(name);
         }
         record[name] = value;
       }

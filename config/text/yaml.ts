@@ -156,7 +156,7 @@ function yamlDocument(contents: Node | null, text: string): StructuredDocument |
       const offset = offsetOf(contents, path, walk);
       return offset === undefined ? undefined : positionAt(text, offset);
     },
-    duplicates: walk.duplicates.map(({ path, offset }) => ({ path, ...positionAt(text, offset) })),
+    duplicates: walk.duplicates.map(({ offset, ...key }) => ({ ...key, ...positionAt(text, offset) })),
   };
 }
 

@@ -52,15 +52,6 @@ export function areSamePods(a: readonly Pod[], b: readonly Pod[]): boolean {
   return a.length === b.length && a.every((pod, index) => pod === b[index]);
 }
 
-/** Whether a pod is in the namespace of a workload's template, and has all its labels. A template without labels matches none. */
-export function isReplicaOf(pod: Pod, { namespace, labels }: Pod): boolean {
-  return (
-    labels.size > 0 &&
-    pod.namespace === namespace &&
-    [...labels].every(([key, value]) => pod.labels.get(key) === value)
-  );
-}
-
 /** The last run in which there was an OOM kill, by its status, which tells of two. */
 export function oomExit({ past }: Container): ContainerExit | undefined {
   return [past?.exit, past?.exitBefore].find(

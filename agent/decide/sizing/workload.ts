@@ -27,7 +27,7 @@ function bounded(name: string, length = NAME_LENGTH): string {
 /** The groups of Kubernetes' own controllers. Others have kinds of the same names. */
 const BUILT_IN_GROUPS: readonly string[] = ['', 'apps', 'batch'];
 /** A container runtime reports no controller, but controllers leave these on their pods. */
-const CONTROLLER_LABELS: readonly string[] = [
+export const CONTROLLER_LABELS: readonly string[] = [
   'controller-revision-hash',
   'job-name',
   'pod-template-hash',

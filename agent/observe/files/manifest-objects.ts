@@ -1,56 +1,73 @@
 import type { Fault, Finding } from '#config/finding.ts';
 import type { KeyPath, StructuredDocument } from '#config/text/document.ts';
-import type { PlainValue } from '#config/text/plain-value.ts';
+import { asRecord, asString, type PlainValue, valueAt } from '#config/text/plain-value.ts';
 import { FieldFault, Fields } from './fields.ts';
 
 /** One Kubernetes object of a file: its kind, and where it is. */
 export interface ManifestObject {
   readonly kind: string;
+  /** The object's own, or that of its typed list. */
+  readonly apiVersion?: string;
   readonly value: PlainValue;
   /** Below the document: empty for a document that is the object, `items`, 3 for one in a list. */
   readonly path: KeyPath;
 }
 
-/** What one document of a file holds. */
-export interface DocumentObjects {
-  readonly objects: Iterable<ManifestObject>;
-  /** Whether the document is an empty list, which validly means no pods. */
-  readonly isEmptyList: boolean;
-}
-
-/** What a pod file should contain, and how to get one: the hint in every error here. */
-export const POD_FILE_HINT =
-  'expected a Pod, a PodList or a List with pods, as printed by: kubectl get pods --all-namespaces -o yaml';
-
 /**
- * The objects of one document: itself, or the items of a List or PodList (which need no kind in a PodList). An empty
- * document holds none. `streamed` are the items of a List that is read item by item. Throws FieldFault, also during
- * iteration, where something is not a Kubernetes object.
+ * The objects of one document: itself, or the items of a list, which may be lists in turn. Items of a typed list such as a
+ * DeploymentList need no kind. `hint` tells in an error what was expected, and `streamed` are the items of a list that is read
+ * item by item. Throws FieldFault during iteration, where something is not a Kubernetes object.
  */
-export function objectsOf(document: StructuredDocument, streamed?: Iterable<PlainValue>): DocumentObjects {
-  if (document.value === null) {
-    return { objects: [], isEmptyList: false };
+export function objectsOf(
+  document: PlainValue,
+  hint: string,
+  streamed?: Iterable<PlainValue>,
+): Iterable<ManifestObject> {
+  function* walk(
+    value: PlainValue,
+    path: KeyPath,
+    implied: Partial<ManifestObject>,
+  ): Generator<ManifestObject> {
+    const fields = new Fields(value, path);
+    const kind = fields.text('kind') ?? implied.kind;
+    if (kind === undefined) throw new FieldFault([...path, 'kind'], `the object has no kind; ${hint}`);
+    const stated = fields.text('apiVersion');
+    const list = listType(value);
+    if (list === undefined) {
+      yield {
+        kind,
+        apiVersion: stated ?? (kind === implied.kind ? implied.apiVersion : undefined),
+        value,
+        path,
+      };
+      return;
+    }
+    let at = 0;
+    for (const item of (path.length === 0 ? streamed : undefined) ?? fields.items('items')) {
+      yield* walk(item, [...path, 'items', at], { kind: list.itemKind, apiVersion: stated });
+      at += 1;
+    }
   }
-  const root = new Fields(document.value);
-  const kind = kindOf(root);
-  if (kind !== 'List' && kind !== 'PodList') {
-    return { objects: [{ kind, value: document.value, path: [] }], isEmptyList: false };
-  }
-  requireV1(root, kind);
-  const items = root.items('items');
-  return {
-    objects: itemObjects(streamed ?? items, kind),
-    isEmptyList: streamed === undefined && items.length === 0,
-  };
+  return document === null ? [] : walk(document, [], {});
 }
 
-function* itemObjects(items: Iterable<PlainValue>, listKind: string): Generator<ManifestObject> {
-  let at = 0;
-  for (const value of items) {
-    const path = ['items', at];
-    const item = new Fields(value, path);
-    yield { kind: listKind === 'PodList' && !item.has('kind') ? 'Pod' : kindOf(item), value, path };
-    at += 1;
+/** Undefined unless the value is a list. A custom resource's kind may end in List too, but it has no `items`. */
+export function listType(value: PlainValue): { readonly itemKind?: string } | undefined {
+  const record = asRecord(value) ?? {};
+  const kind = asString(valueAt(record, 'kind')) ?? '';
+  if (kind === 'List') return {};
+  const isTyped =
+    kind.endsWith('List') && (Object.hasOwn(record, 'items') || kind === 'PodList' || kind === 'NodeList');
+  return isTyped ? { itemKind: kind.slice(0, -'List'.length) } : undefined;
+}
+
+/** For fields that only a warning depends on, so that a mistake in them does not end the command. */
+export function unlessMalformed<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof FieldFault) return undefined;
+    throw error;
   }
 }
 
@@ -90,14 +107,6 @@ function nearestPlace(
 ): { line: number; column: number } | undefined {
   const place = document.positionOf(path);
   return place !== undefined || path.length === 0 ? place : nearestPlace(document, path.slice(0, -1));
-}
-
-function kindOf(object: Fields): string {
-  const kind = object.text('kind');
-  if (kind === undefined) {
-    throw new FieldFault([...object.path, 'kind'], `the object has no kind; ${POD_FILE_HINT}`);
-  }
-  return kind;
 }
 
 /** The name of an object; `kind` is for the message. Throws FieldFault where it has none. */

@@ -81,15 +81,17 @@ function mistakesOf({ document, object }: PlacedObject): readonly Mistake[] {
     const misspelt = caught(() => mistakesIn(new Fields(value, path), shape)).filter(isMisspeltResource);
     return [...misspelt, ...caught(() => timelessMistakes(podSpecOf(object)))];
   }
-  if ((valueAt(asRecord(value), 'apiVersion') ?? apiVersion) !== apiVersion)
+  if ((valueAt(asRecord(value), 'apiVersion') ?? object.apiVersion ?? apiVersion) !== apiVersion)
     return caught(() => timelessMistakes(podSpecOf(object)));
-  const twice = (isAlone ? document.duplicates : []).map(
-    (one): Mistake => ({
-      path: one.path,
-      message: 'this key is defined twice, and only the last counts; remove one',
-      isAccepted: true,
-    }),
-  );
+  const twice = (isAlone ? document.duplicates : [])
+    .filter((one) => one.overridesMerge !== true)
+    .map(
+      (one): Mistake => ({
+        path: one.path,
+        message: 'this key is defined twice, and only the last counts; remove one',
+        isAccepted: true,
+      }),
+    );
   return [...caught(() => mistakesIn(new Fields(value, path), shape)), ...twice];
 }
 

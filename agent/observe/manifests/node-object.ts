@@ -15,7 +15,7 @@ import { readObjectDocuments } from '#config/text/document.ts';
 import { asList, asRecord, asString, type PlainValue, valueAt } from '#config/text/plain-value.ts';
 import { FieldFault, Fields } from '../files/fields.ts';
 import { readInputFile } from '../files/input-file.ts';
-import { requiredName } from '../files/manifest-objects.ts';
+import { listType, requiredName } from '../files/manifest-objects.ts';
 
 /** Reads a file given as --node. Throws Failure 65, 66 or 77 that names it. */
 export function readNodeFile(path: string, name?: string): NodeObject {
@@ -90,10 +90,10 @@ function selectNode(value: PlainValue, name: string | undefined): Parsed<PlainVa
 
 /** The items of a list, or the value itself. Those of a NodeList need not state their kind. */
 function itemsOf(value: PlainValue): readonly PlainValue[] {
-  const kind = kindOf(value);
+  const list = listType(value);
+  if (list === undefined) return [value];
   const items = asList(valueAt(asRecord(value), 'items')) ?? [];
-  if (kind === 'NodeList') return items.map((item) => ({ kind: 'Node', ...asRecord(item) }));
-  return kind === 'List' ? items : [value];
+  return items.flatMap((item) => itemsOf({ kind: list.itemKind ?? null, ...asRecord(item) }));
 }
 
 function kindOf(value: PlainValue): string | undefined {

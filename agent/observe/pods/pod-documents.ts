@@ -15,18 +15,18 @@ import { asRecord, asString, type PlainValue, valueAt } from '#config/text/plain
 import { withoutPositions } from '#config/text/position.ts';
 import { FieldFault, Fields, SharedAmounts } from '../files/fields.ts';
 import type { ListFile } from '../files/list-file.ts';
-import {
-  findingOf,
-  type ManifestObject,
-  objectsOf,
-  POD_FILE_HINT,
-  requireV1,
-} from '../files/manifest-objects.ts';
+import { findingOf, listType, type ManifestObject, objectsOf, requireV1 } from '../files/manifest-objects.ts';
 import { ManifestCheck } from '../manifests/manifest-check.ts';
+import { countWorkloads } from './counted-workloads.ts';
+import { limitRangeWarnings } from './limit-ranges.ts';
 import { PodGroupCollector } from './pod-groups.ts';
 import { readPod } from './podspec.ts';
 import { readPriorityClass } from './priority-classes.ts';
-import { isRepresented, templatePod, type Workload, workloadOf } from './workloads.ts';
+import { isPodOrWorkload, leftOutLabel, templatePod, type Workload, workloadOf } from './workloads.ts';
+
+/** What a pod file should contain, and how to get one. */
+const POD_FILE_HINT =
+  'expected a Pod, a PodList or a List with pods, as printed by: kubectl get pods --all-namespaces -o yaml';
 
 /** Pods, or the first thing that is wrong: `message` is the finding as a message. Assignable to Parsed<PodSnapshot>. */
 export type PodDocumentsReading =
@@ -51,7 +51,7 @@ interface Collected {
 }
 
 /**
- * Reads the pods of a file: a Pod, a PodList, a List, or several such documents. A workload counts as one pod, unless its
+ * Reads the pods of a file: objects and lists of them, in any number of documents. A workload counts as one pod, unless its
  * own pods are there. PriorityClasses resolve priorities, and PodGroups and CompositePodGroups provide those of groups. Nodes
  * are skipped. Other kinds cause a warning, or an error if there are no pods. One malformed pod invalidates the file; other
  * mistakes in a manifest cause a warning. The files in `more` are read as further documents.
@@ -85,20 +85,18 @@ function snapshotOf(
   file: string,
   { pods, workloads, priorityClasses, groups, others, manifests }: Collected,
 ): PodSnapshot {
-  const podsWithout = (some: readonly Workload[]): readonly Pod[] => {
-    const templates = new Set(some.map(({ template }) => template));
-    return pods.filter((pod) => !templates.has(pod));
-  };
-  const actual = podsWithout(workloads);
-  const represented = workloads.filter((workload) => isRepresented(workload, actual, workloads));
+  const counted = countWorkloads(file, pods, workloads);
+  const unused = others.map(({ object }) => object);
   const classes = knownClasses([...priorityClasses.values()]);
   const tree = groups.tree(classes);
-  const resolved = podsWithout(represented).map((pod) => resolvedPod(pod, classes));
+  const resolved = counted.pods.map((pod) => resolvedPod(pod, classes));
   return {
     pods: resolved.map(({ value }) => withGroupPriority(value, tree.value)),
     warnings: [
       ...manifests.warnings,
-      ...skipped(file, [...others, ...represented]),
+      ...skipped(file, unused),
+      ...counted.warnings,
+      ...limitRangeWarnings(unused, counted.pods),
       ...defaultClassWarnings(classes),
       // An unknown class is warned of later, and only for the pods of the node.
       ...resolved.flatMap(({ value, warnings }) => (hasUnresolvedClass(value) ? [] : warnings)),
@@ -141,9 +139,15 @@ function collect(
   collected: Collected,
 ): Finding | undefined {
   try {
-    const { objects, isEmptyList } = objectsOf(document, items);
-    collected.holdsEmptyList ||= isEmptyList;
-    for (const stated of objects) {
+    const list = listType(document.value);
+    if (list !== undefined) {
+      const root = new Fields(document.value);
+      const { itemKind = 'Pod' } = list;
+      if (itemKind === 'Pod') requireV1(root, `${list.itemKind ?? ''}List`);
+      collected.holdsEmptyList ||=
+        isPodOrWorkload(itemKind) && items === undefined && root.items('items').length === 0;
+    }
+    for (const stated of objectsOf(document.value, POD_FILE_HINT, items)) {
       const object = collected.manifests.named(stated);
       collectObject(object, file, document, collected);
       collected.manifests.check({ file, document, object });
@@ -230,8 +234,8 @@ function noPods(file: string, collected: Collected): Finding {
 }
 
 /** One warning for all objects of a file that nodeqos has no use for. */
-function skipped(file: string, others: readonly { readonly object: ManifestObject }[]): readonly Warning[] {
-  const kinds = others.map(({ object }) => object.kind).filter((kind) => kind !== 'Node');
+function skipped(file: string, others: readonly ManifestObject[]): readonly Warning[] {
+  const kinds = others.filter(({ kind }) => kind !== 'Node').map(leftOutLabel);
   if (kinds.length === 0) {
     return [];
   }

@@ -1,8 +1,8 @@
-import { isReplicaOf } from '#agent/decide/pods/pod.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { asRecord } from '#config/text/plain-value.ts';
 import { Fields } from '../files/fields.ts';
-import { type ManifestObject, namespacedName } from '../files/manifest-objects.ts';
+import { type ManifestObject, namespacedName, unlessMalformed } from '../files/manifest-objects.ts';
 
 /** Where each kind of workload keeps its pod template. */
 const TEMPLATE_PATHS: ReadonlyMap<string, readonly string[]> = new Map<string, readonly string[]>([
@@ -41,34 +41,41 @@ export function replicasOf({ kind, value, path }: ManifestObject): number | unde
     : count('replicas', 1);
 }
 
-/**
- * Whether counting a workload's template would count its pods twice, as in the output of `kubectl get all`: `pods` are
- * from the same cluster or have its labels, or its owner is among the `workloads`.
- */
-export function isRepresented(
-  workload: Workload,
-  pods: readonly Pod[],
-  workloads: readonly Workload[],
-): boolean {
-  const { namespace } = workload.template;
-  const metadata = new Fields(workload.object.value).map('metadata');
-  if (metadata.has('uid') && pods.some(({ uid }) => uid !== undefined)) return true;
-  const isOwner = ({ object, template }: Workload): boolean =>
-    template.namespace === namespace && workload.owners.includes(`${object.kind}/${template.name}`);
-  return pods.some((pod) => isReplicaOf(pod, workload.template)) || workloads.some(isOwner);
+/** What a warning calls an object that is left out: its kind, and also its name if it looks like a workload. */
+export function leftOutLabel({ kind, value }: ManifestObject): string {
+  const label = unlessMalformed(() => {
+    const object = new Fields(value);
+    const isWorkload =
+      TEMPLATE_PATHS.has(kind) || object.map('spec').map('template').map('spec').has('containers');
+    return isWorkload ? `${kind} ${podName(namespacedName(object, kind))}` : kind;
+  });
+  return label ?? kind;
+}
+
+/** Whether objects of this kind are pods or create them. */
+export function isPodOrWorkload(kind: string): boolean {
+  return kind === 'Pod' || TEMPLATE_PATHS.has(kind);
 }
 
 /** A workload of an input, with the pod that its template makes. */
 export interface Workload {
-  readonly object: ManifestObject;
   readonly template: Pod;
-  /** Each as `Kind/name`. */
+  /** Each as `Kind namespace/name`. */
   readonly owners: readonly string[];
+  readonly hasUid: boolean;
+  readonly replicas: number | undefined;
 }
 
 /** Throws FieldFault. */
 export function workloadOf(object: ManifestObject, template: Pod): Workload {
-  const references = new Fields(object.value, object.path).map('metadata').maps('ownerReferences');
-  const owners = references.map((owner) => `${owner.text('kind') ?? ''}/${owner.text('name') ?? ''}`);
-  return { object, template, owners };
+  const metadata = new Fields(object.value, object.path).map('metadata');
+  const owners = metadata
+    .maps('ownerReferences')
+    .map((owner) => `${owner.text('kind') ?? ''} ${template.namespace}/${owner.text('name') ?? ''}`);
+  return {
+    template,
+    owners,
+    hasUid: metadata.has('uid'),
+    replicas: unlessMalformed(() => replicasOf(object)),
+  };
 }

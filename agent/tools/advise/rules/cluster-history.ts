@@ -1,4 +1,5 @@
 // The history of all replicas, from the series that the agents export.
+
 import { impliedTemplate } from '#agent/decide/sizing/template.ts';
 import { workloadKey } from '#agent/decide/sizing/workload.ts';
 import type { ContainerHistory, WorkloadContainer } from '#agent/model/sizing.ts';
@@ -6,13 +7,12 @@ import type { PEAKS, Sighting, SizeName } from '#agent/model/workload-series.ts'
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { type NodeOf, oncePerNode } from '#agent/tools/shared/prometheus/nodes.rules.ts';
 import { containerOf, type Row, targetOf } from '#agent/tools/shared/prometheus/queries.rules.ts';
+import { HOUR_MS } from '#config/numbers/duration.ts';
 import { acrossNodes } from './advice.ts';
 import { coverageFinder, type Scrape } from './coverage.ts';
 import type { CoverageAnswers } from './coverage-queries.ts';
 import type { HistoryAnswers } from './history-queries.ts';
 import { isInjected } from './paste.ts';
-
-const HOUR_MS = 3_600_000;
 
 export interface ClusterHistory {
   /** Of the workloads that have a pod now, and of CronJobs. */

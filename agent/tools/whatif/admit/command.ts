@@ -3,6 +3,7 @@ import { POD_OPTIONS } from '#agent/cli/options.ts';
 import { configurationFiles } from '#agent/cli/parse-params.ts';
 import { isFinished, podName } from '#agent/decide/pods/pod.ts';
 import { creationRefusal } from '#agent/decide/pods/priority.ts';
+import { isReplicaOf, workloadLabel } from '#agent/decide/pods/templates.ts';
 import { taintText } from '#agent/decide/taints/taint.ts';
 import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
@@ -11,6 +12,7 @@ import { reportWarnings, type Screen } from '#agent/io.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { Taint } from '#agent/model/node.ts';
 import { readNodeFile } from '#agent/observe/manifests/node-object.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
 import { podsOnNode } from '#agent/tools/shared/list-pods.ts';
 import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, singleValue } from '#agent/tools/shared/options.ts';
 import { drawTable, paragraph, printDocument } from '#agent/tools/shared/print.ts';
@@ -157,14 +159,7 @@ function incomingPod(args: AdmitArguments): {
   readonly warnings: readonly Warning[];
 } {
   const { snapshot, templates, warnings } = readSnapshot([args.pod], POD_HINT);
-  const pods = snapshot.pods.length > 0 ? snapshot.pods : templates;
-  const [pod] = pods;
-  if (pod === undefined || pods.length > 1) {
-    throw new Failure(
-      EXIT.badData,
-      `${args.pod}: the file contains ${pods.length} pods, but admit needs exactly one`,
-    );
-  }
+  const pod = onlyPod(args.pod, snapshot.pods, templates);
   if (isFinished(pod)) {
     throw new Failure(
       EXIT.badData,
@@ -178,10 +173,30 @@ function incomingPod(args: AdmitArguments): {
   return {
     pod: args.static ? { ...pod, isStatic: true } : pod,
     warnings: [
-      ...(pods === templates ? [ONE_REPLICA] : []),
+      ...(templates.includes(pod) ? [ONE_REPLICA] : []),
       ...warnings.filter((one) => !isAboutTheNode(one)),
     ],
   };
+}
+
+/** A pod stands for the workload that it is a replica of. Throws Failure 65 unless that leaves exactly one. */
+function onlyPod(
+  file: string,
+  pods: readonly SchedulingPod[],
+  templates: readonly SchedulingPod[],
+): SchedulingPod {
+  const workloads = templates.filter((template) => !pods.some((pod) => isReplicaOf(pod, template)));
+  const [only, second] = [...workloads, ...pods];
+  if (only !== undefined && second === undefined) return only;
+  const names = [...workloads.map(workloadLabel), ...pods.map((pod) => `Pod ${podName(pod)}`)];
+  const remedy =
+    only === undefined
+      ? 'check its apiVersion and kind'
+      : `save the one that you mean to a file of its own (${truncatedList(names)})`;
+  throw new Failure(
+    EXIT.badData,
+    `${file}: the file contains ${names.length} pods, but admit needs exactly one; ${remedy}`,
+  );
 }
 
 /** Features of the pod that the kubelet would check too. */

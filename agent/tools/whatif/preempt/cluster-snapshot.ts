@@ -1,5 +1,6 @@
 // What the scheduler would look at, from a live cluster.
 
+import { qualifiedName } from '#agent/decide/pods/templates.ts';
 import { Failure } from '#agent/exit.ts';
 import type { ClusterAccess, LoadContext } from '#agent/inputs/params.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
@@ -59,7 +60,10 @@ export async function clusterSnapshot(
     ...(await optional(WORKLOADS, preemptor.namespace)),
   ];
   const first = readMergedSnapshot(inputs);
-  const pods = [...first.snapshot.pods, ...first.templates.filter(({ name }) => name === preemptor.name)];
+  const pods = [
+    ...first.snapshot.pods,
+    ...first.templates.filter((one) => [one.name, qualifiedName(one)].includes(preemptor.name)),
+  ];
   const more: ListFile[] = [];
   for (const kinds of FOR_PODS.filter(({ isNeeded }) => pods.some(isNeeded)).flatMap(({ lists }) => lists))
     more.push(...(await optional(kinds)));

@@ -11,7 +11,8 @@ import { API_VERSION } from '#config/api-version.ts';
 import { readSnapshotTexts, type SnapshotRead, snapshotFiles } from '../read/read-snapshot.ts';
 import { parsePlacement } from '../rules/group/given-placement.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
-import { type PreemptionParams, preemptorIn, simulatePreemption } from './preempt.ts';
+import { type PreemptionParams, simulatePreemption } from './preempt.ts';
+import { preemptorIn } from './preemptor.ts';
 import { preemptionText } from './text.ts';
 
 const OPTIONS = {

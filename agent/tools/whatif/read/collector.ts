@@ -9,7 +9,7 @@ import type {
 } from '#agent/model/cluster.ts';
 import { isEmptySelector, type Labels, NAMESPACE_NAME_LABEL } from '#agent/model/selector.ts';
 import { FieldFault, Fields } from '#agent/observe/files/fields.ts';
-import { namespacedName, requiredName } from '#agent/observe/files/manifest-objects.ts';
+import { type ManifestObject, namespacedName, requiredName } from '#agent/observe/files/manifest-objects.ts';
 import { readClusterNode } from '#agent/observe/manifests/node-object.ts';
 import { readCompositePodGroup, readPodGroup } from '#agent/observe/pods/pod-groups.ts';
 import { readPriorityClass } from '#agent/observe/pods/priority-classes.ts';
@@ -18,7 +18,6 @@ import { withAutomaticTolerations } from '../rules/taints/automatic-tolerations.
 import { DEVICE_KINDS, DeviceCollector } from './device-collector.ts';
 import { SchedulingPodReader } from './scheduling-pod.ts';
 import { readLabelSelector } from './selectors.ts';
-import type { SnapshotObject } from './snapshot-documents.ts';
 import { STORAGE_KINDS, StorageCollector } from './storage-collector.ts';
 
 /** Collects the objects of a snapshot's files, rejecting duplicate names within a kind. */
@@ -35,6 +34,8 @@ export class SnapshotCollector {
   readonly namespaces = new Map<string, Labels>();
   readonly podSelectors: PodSelector[] = [];
   readonly images = new Map<string, { readonly sizeBytes: number; readonly nodeNames: string[] }>();
+  /** They are not applied, only warned of. */
+  readonly limitRanges: ManifestObject[] = [];
   readonly storage = new StorageCollector();
   readonly devices = new DeviceCollector();
   /** Names by kind and namespace. */
@@ -43,8 +44,9 @@ export class SnapshotCollector {
   readonly #podReader = new SchedulingPodReader();
 
   /** Adds an object; returns false for a kind that plans do not use. Throws FieldFault. */
-  add(object: SnapshotObject): boolean {
+  add(object: ManifestObject): boolean {
     const { kind, apiVersion } = object;
+    if (kind === 'LimitRange') this.limitRanges.push(object);
     const group = API_GROUPS.get(kind);
     if (group === undefined) return this.#addWorkload(object);
     if (apiVersion !== undefined && !isOfGroup(apiVersion, group)) return false;
@@ -52,7 +54,7 @@ export class SnapshotCollector {
     return true;
   }
 
-  #addKnown(object: SnapshotObject): void {
+  #addKnown(object: ManifestObject): void {
     const { kind, value, path } = object;
     const fields = new Fields(value, path);
     switch (kind) {
@@ -109,7 +111,7 @@ export class SnapshotCollector {
     }
   }
 
-  #addWorkload(object: SnapshotObject): boolean {
+  #addWorkload(object: ManifestObject): boolean {
     const template = templatePod(object);
     if (template === undefined) return false;
     const pod = this.#podReader.read(template.value, template.path);

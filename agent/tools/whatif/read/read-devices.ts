@@ -2,7 +2,7 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import type { DeviceSnapshot, DeviceTaintRule, ResourceClaim } from '#agent/model/device.ts';
 import { FieldFault, Fields } from '#agent/observe/files/fields.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
-import { findingOf } from '#agent/observe/files/manifest-objects.ts';
+import { findingOf, type ManifestObject, objectsOf } from '#agent/observe/files/manifest-objects.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { formatFinding, type TextFile } from '#config/finding.ts';
 import {
@@ -11,7 +11,9 @@ import {
   readResourceSlice,
   type SliceDevices,
 } from './device-objects.ts';
-import { documentsOf, type SnapshotObject, snapshotObjects } from './snapshot-documents.ts';
+import { documentsOf } from './snapshot-documents.ts';
+
+const DEVICES_HINT = 'get them with: kubectl get resourceslices,resourceclaims,devicetaintrules -A -o yaml';
 
 /** Devices and claims, with the warnings from reading them. */
 export interface DevicesRead {
@@ -52,11 +54,11 @@ export function readDeviceTexts(inputs: readonly TextFile[]): DevicesRead {
 }
 
 /** Turns a FieldFault into a Failure with its position. */
-function forEachObject(inputs: readonly TextFile[], visit: (object: SnapshotObject) => void): void {
+function forEachObject(inputs: readonly TextFile[], visit: (object: ManifestObject) => void): void {
   for (const input of inputs) {
     for (const document of documentsOf(input)) {
       try {
-        for (const object of snapshotObjects(document.value)) visit(object);
+        for (const object of objectsOf(document.value, DEVICES_HINT)) visit(object);
       } catch (error) {
         if (!(error instanceof FieldFault)) throw error;
         throw new Failure(EXIT.badData, formatFinding(findingOf(input.file, document, error)));
@@ -86,6 +88,6 @@ function unknownSelector({ name }: DeviceTaintRule): Warning {
 
 function nothingFound(inputs: readonly TextFile[]): Warning {
   const files = inputs.map(({ file }) => file).join(', ');
-  const message = `${files}: no ResourceSlice, ResourceClaim or DeviceTaintRule found; get them with: kubectl get resourceslices,resourceclaims,devicetaintrules -A -o yaml`;
+  const message = `${files}: no ResourceSlice, ResourceClaim or DeviceTaintRule found; ${DEVICES_HINT}`;
   return warning('no-devices', message);
 }

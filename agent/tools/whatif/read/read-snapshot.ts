@@ -6,7 +6,9 @@ import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '#agent/model/c
 import type { Pod, Resources } from '#agent/model/pod.ts';
 import { FieldFault } from '#agent/observe/files/fields.ts';
 import { type ListFile, readListFile } from '#agent/observe/files/list-file.ts';
-import { findingOf } from '#agent/observe/files/manifest-objects.ts';
+import { findingOf, type ManifestObject, objectsOf } from '#agent/observe/files/manifest-objects.ts';
+import { limitRangeWarnings } from '#agent/observe/pods/limit-ranges.ts';
+import { leftOutLabel } from '#agent/observe/pods/workloads.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { progressOfFiles } from '#agent/tools/shared/progress.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
@@ -16,13 +18,7 @@ import type { StructuredDocument } from '#config/text/document.ts';
 import { asRecord, asString, valueAt } from '#config/text/plain-value.ts';
 import { SnapshotCollector } from './collector.ts';
 import { RefusedPods } from './refused-pods.ts';
-import {
-  InvalidListItem,
-  SNAPSHOT_HINT,
-  type SnapshotObject,
-  snapshotDocuments,
-  snapshotObjects,
-} from './snapshot-documents.ts';
+import { InvalidListItem, SNAPSHOT_HINT, snapshotDocuments } from './snapshot-documents.ts';
 
 /** A snapshot with the warnings from reading it. */
 export interface SnapshotRead {
@@ -103,6 +99,7 @@ function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
     warnings: [
       ...refused.manifests.warnings,
       ...warnings,
+      ...limitRangeWarnings(collected.limitRanges, [...collected.pods, ...collected.templates]),
       ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
       ...defaultClassWarnings(classes),
       ...budgetWarnings(collected),
@@ -112,7 +109,7 @@ function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
   };
 }
 
-function firstOfItsName(): (object: SnapshotObject) => boolean {
+function firstOfItsName(): (object: ManifestObject) => boolean {
   const seen = new Set<string>();
   return (object) => {
     const key = `${object.kind} ${displayName(object)?.replace(/^default\//, '')}`;
@@ -124,7 +121,7 @@ function firstOfItsName(): (object: SnapshotObject) => boolean {
 
 function collectFile(
   input: ListFile,
-  { how, wanted, isNew }: Reading & { readonly isNew: (object: SnapshotObject) => boolean },
+  { how, wanted, isNew }: Reading & { readonly isNew: (object: ManifestObject) => boolean },
   collected: SnapshotCollector,
   refused: RefusedPods,
 ): readonly Warning[] {
@@ -135,12 +132,12 @@ function collectFile(
   }
   for (const { document, items } of documents) {
     placed({ input, document, wanted }, () => {
-      for (const stated of snapshotObjects(document.value, items, wanted)) {
+      for (const stated of objectsOf(document.value, wanted, items)) {
         const object = refused.manifests.named(stated);
         if (!isNew(object)) continue;
         const pods = object.kind === 'Pod' ? collected.pods : collected.templates;
         const next = pods.length;
-        if (!addNamed(collected, object)) skipped.push(object.kind);
+        if (!addNamed(collected, object)) skipped.push(leftOutLabel(object));
         refused.check({ file: input.file, document, object }, pods[next]);
       }
     });
@@ -168,7 +165,7 @@ function placed(
 }
 
 /** Prefixes errors with the object's name, if it has one. */
-function addNamed(collected: SnapshotCollector, object: SnapshotObject): boolean {
+function addNamed(collected: SnapshotCollector, object: ManifestObject): boolean {
   try {
     return collected.add(object);
   } catch (error) {
@@ -178,7 +175,7 @@ function addNamed(collected: SnapshotCollector, object: SnapshotObject): boolean
   }
 }
 
-function displayName({ value }: SnapshotObject): string | undefined {
+function displayName({ value }: ManifestObject): string | undefined {
   const metadata = asRecord(valueAt(asRecord(value), 'metadata'));
   const namespace = asString(valueAt(metadata, 'namespace'));
   const name = asString(valueAt(metadata, 'name'));

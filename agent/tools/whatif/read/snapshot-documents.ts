@@ -1,14 +1,7 @@
 import { EXIT, Failure } from '#agent/exit.ts';
-import { FieldFault, Fields } from '#agent/observe/files/fields.ts';
 import type { ListFile } from '#agent/observe/files/list-file.ts';
 import { formatFinding, type TextFile } from '#config/finding.ts';
-import { defined } from '#config/text/defined.ts';
-import {
-  type KeyPath,
-  parseJson,
-  readObjectDocuments,
-  type StructuredDocument,
-} from '#config/text/document.ts';
+import { parseJson, readObjectDocuments, type StructuredDocument } from '#config/text/document.ts';
 import { splitJsonList } from '#config/text/json-list.ts';
 import type { PlainValue } from '#config/text/plain-value.ts';
 import { withoutPositions } from '#config/text/position.ts';
@@ -69,52 +62,5 @@ export function documentsOf(input: TextFile): readonly StructuredDocument[] {
   return reading.documents;
 }
 
-/** One Kubernetes object of a snapshot. */
-export interface SnapshotObject {
-  readonly kind: string;
-  /** Items of a typed list may omit it. */
-  readonly apiVersion?: string;
-  readonly value: PlainValue;
-  /** Below the document: empty for a document that is the object. */
-  readonly path: KeyPath;
-}
-
-/** How to get a snapshot: the hint in every error here. */
+/** How to get a snapshot: the usual hint in errors. */
 export const SNAPSHOT_HINT = 'create a snapshot with: kubectl get nodes,pods,pdb,priorityclasses -A -o json';
-
-/**
- * The objects of one document: itself, or the items of a List or typed list (PodList), where `kind` is optional. An empty
- * document has none. `wanted` is the hint for errors; `items` are the list's items if they are streamed. Throws FieldFault,
- * also during iteration, for anything that is not a Kubernetes object.
- */
-export function* snapshotObjects(
-  value: PlainValue,
-  items?: Iterable<PlainValue>,
-  wanted = SNAPSHOT_HINT,
-): Generator<SnapshotObject> {
-  if (value === null) return;
-  const root = new Fields(value);
-  const kind = kindOf(root, undefined, wanted);
-  const [, itemKind] = /^(.*)List$/.exec(kind) ?? [];
-  if (itemKind === undefined || !root.has('items')) {
-    yield objectOf(value, [], kind);
-    return;
-  }
-  let at = 0;
-  for (const item of items ?? root.items('items')) {
-    const path = ['items', at];
-    yield objectOf(item, path, kindOf(new Fields(item, path), itemKind, wanted));
-    at += 1;
-  }
-}
-
-function objectOf(value: PlainValue, path: KeyPath, kind: string): SnapshotObject {
-  const apiVersion = new Fields(value, path).text('apiVersion');
-  return { kind, ...defined({ apiVersion }), value, path };
-}
-
-function kindOf(object: Fields, fallback: string | undefined, wanted: string): string {
-  const kind = object.text('kind') ?? (fallback === '' ? undefined : fallback);
-  if (kind === undefined) throw new FieldFault([...object.path, 'kind'], `the object has no kind; ${wanted}`);
-  return kind;
-}

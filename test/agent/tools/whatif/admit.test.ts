@@ -140,8 +140,16 @@ describe('admit', () => {
     ]);
   });
   it.each<[string, string, string]>([
-    ['two pods', 'two.json', 'NODE/two.json: the file contains 2 pods, but admit needs exactly one'],
-    ['no pod', 'none.json', 'NODE/none.json: the file contains 0 pods, but admit needs exactly one'],
+    [
+      'two pods',
+      'two.json',
+      'NODE/two.json: the file contains 2 pods, but admit needs exactly one; save the one that you mean to a file of its own (Pod shop/x, Pod shop/y)',
+    ],
+    [
+      'no pod',
+      'none.json',
+      'NODE/none.json: the file contains 0 pods, but admit needs exactly one; check its apiVersion and kind',
+    ],
     [
       'a pod that has ended',
       'ended.json',

@@ -120,8 +120,11 @@ describe('a workload where a pod is expected', () => {
 
   it.each([
     [
-      'a pod with its labels',
-      [pod('web-1', {}, { labels: { app: 'web' } }), workload('Deployment')],
+      'its replica',
+      [
+        pod('web-1', {}, { ownerReferences: [{ kind: 'ReplicaSet', name: 'web-5d', controller: true }] }),
+        workload('Deployment'),
+      ],
       'web-1',
     ],
     [

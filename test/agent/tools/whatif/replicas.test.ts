@@ -70,10 +70,15 @@ describe('preempt --pod FILE', () => {
   });
 
   it('counts the replicas that run, and answers for one more pod if all do', async () => {
-    const pods = [running('api-a', '700Mi', { labels })];
+    const pods = [running('api-5d-a', '700Mi', { labels: { ...labels, 'pod-template-hash': '5d' } })];
     expect((await ask(deployment(2, '700Mi'), pods)).plan().replica).toEqual({ number: 1, of: 1 });
     const { replica, warnings } = (await ask(deployment(1, '700Mi'), pods)).plan();
     expect([replica, warnings.map(({ code }) => code)]).toEqual([undefined, ['one-replica']]);
+  });
+
+  it('does not count a pod that only has its labels', async () => {
+    const pods = [running('api-test', '1Mi', { labels })];
+    expect((await ask(deployment(2, '700Mi'), pods)).plan().replica).toEqual({ number: 2, of: 2 });
   });
 
   it('takes the parallelism of a Job, up to its completions', async () => {

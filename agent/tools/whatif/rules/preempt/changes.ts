@@ -14,6 +14,7 @@ import { amountText, fromAmount, roundedDown } from '../fit/node-resources.ts';
 import { PodFilters } from '../fit/pod-filters.ts';
 import { Budgets } from './budgets.ts';
 import { type Cycle, type PreemptingCycle, unitsBelow, victimsOf } from './cycle.ts';
+import { isPinnedDaemon } from './daemon-set.ts';
 import { VictimSearch } from './node-victims.ts';
 import type { Advice } from './preemption-plan.ts';
 import { queueOf, runQueue } from './queue.ts';
@@ -138,6 +139,7 @@ export function constraintChanges(pod: SchedulingPod, nodes: readonly BlockedNod
     ['port', 'use another host port, or none', { ...pod, hostPorts: [] }],
   ];
   return relaxed
+    .filter(([kind]) => kind !== 'node-affinity' || !isPinnedDaemon(pod))
     .filter(([kind]) => blockedOnlyBy(kind, nodes).length > 0)
     .map(([, change, changed]) => ({ kind: 'constraint', change, pod: changed }));
 }

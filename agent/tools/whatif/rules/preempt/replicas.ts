@@ -1,6 +1,7 @@
 // Whether all the replicas of a manifest fit. They are queued one after another.
 
-import { isFinished, isReplicaOf } from '#agent/decide/pods/pod.ts';
+import { isFinished } from '#agent/decide/pods/pod.ts';
+import { isReplicaOf } from '#agent/decide/pods/templates.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { warning } from '#cgroup/warning.ts';
 import type { Parsed } from '#config/result.ts';
@@ -13,7 +14,7 @@ export const ONE_REPLICA = warning(
 
 const MAX_REPLICAS = 1000;
 /** After every pod that exists, and before one that has no time of creation. */
-const JUST_CREATED = 1n << 100n;
+export const JUST_CREATED: bigint = 1n << 100n;
 
 /** How many replicas a workload lacks; undefined if it lacks none, or if that cannot be told or tried. */
 export function missingReplicas(template: SchedulingPod, { pods }: ClusterSnapshot): number | undefined {

@@ -1,0 +1,57 @@
+import { podName } from '#agent/decide/pods/pod.ts';
+import { computeQosClass } from '#agent/decide/pods/qos-class.ts';
+import type { Pod, ResourceRequirements } from '#agent/model/pod.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { Fields } from '../files/fields.ts';
+import { type ManifestObject, namespacedName, unlessMalformed } from '../files/manifest-objects.ts';
+
+/** A warning for each LimitRange among `objects` that would change the class of a pod that has not been admitted yet. */
+export function limitRangeWarnings(
+  objects: readonly ManifestObject[],
+  pods: readonly Pod[],
+): readonly Warning[] {
+  return objects
+    .filter(({ kind }) => kind === 'LimitRange')
+    .flatMap(({ value }) => unlessMalformed(() => warningOf(new Fields(value), pods)) ?? []);
+}
+
+function warningOf(range: Fields, pods: readonly Pod[]): Warning | undefined {
+  const identity = namespacedName(range, 'LimitRange');
+  const item = range
+    .map('spec')
+    .maps('limits')
+    .find((one) => one.text('type') === 'Container');
+  if (item === undefined) return undefined;
+  const defaults = defaultsOf(item);
+  const changes = pods
+    .filter(({ namespace, phase }) => namespace === identity.namespace && phase === undefined)
+    .flatMap((pod) => {
+      const [stated, admitted] = [
+        computeQosClass(pod),
+        computeQosClass(withContainerDefaults(pod, defaults)),
+      ];
+      return stated === admitted ? [] : `${podName(pod)} ${admitted} instead of ${stated}`;
+    });
+  if (changes.length === 0) return undefined;
+  const message = `LimitRange ${podName(identity)} was not applied, and would make ${truncatedList(changes)}; to count its defaults, copy them to the containers' resources`;
+  return warning('limit-range-not-applied', message);
+}
+
+/** The default limit falls back to `max`, and the default request to that limit, then to `min` (API: SetDefaults_LimitRangeItem). */
+function defaultsOf(item: Fields): ResourceRequirements {
+  const limits = new Map([...item.quantities('max'), ...item.quantities('default')]);
+  return {
+    limits,
+    requests: new Map([...item.quantities('min'), ...limits, ...item.quantities('defaultRequest')]),
+  };
+}
+
+function withContainerDefaults(pod: Pod, { requests, limits }: ResourceRequirements): Pod {
+  const containers = pod.containers.map((container) => ({
+    ...container,
+    requests: new Map([...requests, ...container.requests]),
+    limits: new Map([...limits, ...container.limits]),
+  }));
+  return { ...pod, containers };
+}

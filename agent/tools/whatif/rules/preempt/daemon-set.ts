@@ -1,0 +1,121 @@
+// A DaemonSet needs a pod on every eligible node, so room on another node is no answer.
+
+import { isFinished, podName } from '#agent/decide/pods/pod.ts';
+import { isReplicaOf } from '#agent/decide/pods/templates.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { type Parsed, parsed } from '#config/result.ts';
+import { nodeFailures } from '../fit/node-fit.ts';
+import type { PreemptionOutcome, PreemptionPlan } from './preemption-plan.ts';
+import { JUST_CREATED } from './replicas.ts';
+
+/** Worst first, with the words for the nodes that have the outcome. */
+const SETBACKS: readonly (readonly [PreemptionOutcome, string])[] = [
+  ['no-candidate', 'stays pending on'],
+  ['not-eligible', 'has to wait on'],
+  ['not-known', 'may not fit on'],
+  ['planned', 'preempts on'],
+];
+
+type Planner = (newPods: readonly SchedulingPod[]) => Parsed<PreemptionPlan>;
+
+/**
+ * Tries a pod on each eligible node that has none. If all have one, each is replaced, as in a rollout. The plan is that of the
+ * node with the worst outcome, and its queue has the pods of the other nodes that lack room.
+ */
+export function planDaemonSet(
+  template: SchedulingPod,
+  snapshot: ClusterSnapshot,
+  planOn: (cluster: ClusterSnapshot) => Parsed<PreemptionPlan>,
+): Parsed<PreemptionPlan> {
+  const eligible = snapshot.nodes
+    .filter((node) => nodeFailures(template, node).length === 0)
+    .map(({ name }) => name)
+    .sort();
+  const own = snapshot.pods.filter((pod) => isReplicaOf(pod, template));
+  const served = new Set(
+    own.filter((pod) => !pod.terminating && !isFinished(pod)).map(({ nodeName }) => nodeName),
+  );
+  const unserved = eligible.filter((node) => !served.has(node));
+  const targets = unserved.length > 0 ? unserved : eligible;
+  const replaced = new Set(
+    own.filter(({ nodeName }) => nodeName === undefined || targets.includes(nodeName)),
+  );
+  const others = snapshot.pods.filter((pod) => !replaced.has(pod));
+  const planWith: Planner = (newPods) => planOn({ ...snapshot, pods: [...others, ...newPods] });
+
+  // One cycle finds all the nodes with room. Without an eligible node, it also says what excludes each.
+  const anywhere = planWith([template]);
+  if (
+    !anywhere.ok ||
+    targets.length === 0 ||
+    (template.schedulingGates ?? template.podGroupName) !== undefined
+  )
+    return anywhere;
+  const roomy = new Set(mayCompete(template) ? [] : anywhere.value.scores?.map(({ node }) => node));
+  const doubtful = targets.filter((node) => !roomy.has(node));
+  const count = targets.length === 1 ? '1 node' : `${targets.length} nodes`;
+  const need = `the DaemonSet ${unserved.length > 0 ? 'needs a new pod' : 'replaces its pod'} on ${count}`;
+  return planWorstNode(template, doubtful.length > 0 ? doubtful : targets.slice(0, 1), need, planWith);
+}
+
+/** Whether its pod on one node can keep its pod off another. */
+function mayCompete({
+  podAffinity,
+  spreadConstraints,
+  volumeClaims,
+  resourceClaims,
+}: SchedulingPod): boolean {
+  return (podAffinity ?? spreadConstraints ?? volumeClaims ?? resourceClaims) !== undefined;
+}
+
+function planWorstNode(
+  template: SchedulingPod,
+  nodes: readonly string[],
+  need: string,
+  planWith: Planner,
+): Parsed<PreemptionPlan> {
+  const sibling = (node: string): SchedulingPod => ({
+    ...pinnedTo(node, template),
+    name: `${template.name}#${node}`,
+    createdAt: JUST_CREATED,
+  });
+  const planFor = (node: string): Parsed<PreemptionPlan> =>
+    planWith([...nodes.filter((other) => other !== node).map(sibling), pinnedTo(node, template)]);
+  const last = nodes.at(-1) ?? '';
+  const survey = planFor(last);
+  if (!survey.ok) return survey;
+  const outcomes = new Map(survey.value.queue?.map((pod) => [podName(pod), pod.outcome]));
+  outcomes.set(podName(sibling(last)), survey.value.outcome);
+  const setbacks = SETBACKS.map(([outcome, words]) => ({
+    words,
+    where: nodes.filter((node) => (outcomes.get(podName(sibling(node))) ?? 'not-known') === outcome),
+  })).filter(({ where }) => where.length > 0);
+  const worst = setbacks[0]?.where.at(-1) ?? last;
+  const plan = worst === last ? survey : planFor(worst);
+  if (!plan.ok) return plan;
+  const summary = setbacks.map(({ words, where }) => `${words} ${truncatedList(where)}`).join(' and ');
+  const { outcome, reason } = plan.value;
+  // The reasons for the other outcomes compare nodes, and this pod has no choice of node.
+  const cause = outcome === 'not-known' || outcome === 'not-eligible' ? `; ${reason}` : '';
+  return parsed({
+    ...plan.value,
+    reason: `${need}, and ${summary || 'finds room there'}${cause}`,
+    candidates: plan.value.candidates.filter(({ node }) => node === worst),
+    rejectedNodes: plan.value.rejectedNodes?.filter(({ node }) => node === worst),
+  });
+}
+
+/** The controller replaces the required node affinity with the node's name. */
+function pinnedTo(node: string, template: SchedulingPod): SchedulingPod {
+  const matchFields = [{ key: 'metadata.name', operator: 'In', values: [node] }];
+  return { ...template, requiredNodeTerms: [{ matchExpressions: [], matchFields }] };
+}
+
+/** Whether the pod's node affinity is the one that the DaemonSet controller sets, which nobody can loosen. */
+export function isPinnedDaemon({ controllerKind, requiredNodeTerms = [] }: SchedulingPod): boolean {
+  return (
+    controllerKind === 'DaemonSet' &&
+    requiredNodeTerms.some(({ matchFields }) => matchFields.some(({ operator }) => operator === 'In'))
+  );
+}
