@@ -105,7 +105,7 @@ function unsupported(signal: string): { readonly ok: false; readonly message: st
 function readGrace(text: string): Parsed<number> {
   const grace = parseDuration(text);
   return grace.ok && grace.value < 0
-    ? refused(`the grace period ${text} is negative; write 0s or more`)
+    ? refused(`the grace period ${text} is negative; write one such as 30s`)
     : grace;
 }
 

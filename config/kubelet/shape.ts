@@ -64,7 +64,10 @@ function checkEntries(
   sink: Sink,
 ): void {
   if (!isRecord(value)) {
-    sink.errors.push({ path, message: expected('a map', value) });
+    sink.errors.push({
+      path,
+      message: expected('a map', value, type.kind === 'map' ? type.item : undefined),
+    });
     return;
   }
   for (const [key, child] of Object.entries(value)) {
@@ -161,18 +164,18 @@ function durationFault(
 }
 
 /** A type error: the expected type, the actual value, and the remedy. */
-function expected(wanted: string, value: PlainValue): string {
-  return `expected ${wanted}, got ${shownValue(value)}; ${flagSyntaxRemedy(wanted, value) ?? remedy(wanted, value)}`;
+function expected(wanted: string, value: PlainValue, item?: FieldType): string {
+  return `expected ${wanted}, got ${shownValue(value)}; ${flagSyntaxRemedy(wanted, value, item) ?? remedy(wanted, value)}`;
 }
 
 /** Shows a value that is written as for a flag, such as `memory.available<1Gi`, in YAML. */
-function flagSyntaxRemedy(wanted: string, value: PlainValue): string | undefined {
+function flagSyntaxRemedy(wanted: string, value: PlainValue, item?: FieldType): string | undefined {
   if (typeof value !== 'string') return undefined;
   if (wanted === 'a list' && value.includes(',')) return `write [${value.split(/, */).join(', ')}]`;
   if (wanted !== 'a map' || !/[<=]/.test(value)) return undefined;
-  const entries = flagPairs(value).map(
-    ([key, text]) => `${key}: ${Number.isNaN(Number(text)) ? text : `"${text}"`}`,
-  );
+  const needsQuotes = (text: string): boolean =>
+    !Number.isNaN(Number(text)) || (item?.kind === 'string' && isUnquoted(text, 'a boolean'));
+  const entries = flagPairs(value).map(([key, text]) => `${key}: ${needsQuotes(text) ? `"${text}"` : text}`);
   return `write {${entries.join(', ')}}`;
 }
 

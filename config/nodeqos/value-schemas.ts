@@ -73,7 +73,7 @@ export function pageAddress(): z.ZodType<string, string> {
 /** A taint that evicts, the way `kubectl taint` adds one: key=value:NoExecute or key:NoExecute. */
 export function noExecuteTaint(): z.ZodType<Taint, string> {
   return z.string().transform((text, context): Taint => {
-    const taint = parseTaintAddition(text);
+    const taint = parseTaintAddition(text, 'NoExecute');
     if (!taint.ok) return refuse(context, taint.message);
     return taint.value.effect === 'NoExecute'
       ? taint.value

@@ -81,7 +81,7 @@ interface TaintSpec {
 }
 
 /** Parses `key[=value]:Effect`, as `kubectl taint` adds one. Rejects anything else, including a removal. */
-export function parseTaintAddition(text: string): Parsed<Taint> {
+export function parseTaintAddition(text: string, exampleEffect = 'NoSchedule'): Parsed<Taint> {
   if (text.endsWith('-')) {
     return refused(`${shown(text)} ends in a dash, which removes a taint; leave out the dash to add it`);
   }
@@ -89,7 +89,9 @@ export function parseTaintAddition(text: string): Parsed<Taint> {
   if (!spec.ok) return spec;
   const { key, value, effect } = spec.value;
   return effect === undefined
-    ? refused(`${shown(text)} is missing the taint effect; write key=value:NoSchedule or key:NoSchedule`)
+    ? refused(
+        `${shown(text)} is missing the taint effect; write key=value:${exampleEffect} or key:${exampleEffect}`,
+      )
     : parsed({ key, value, effect });
 }
 

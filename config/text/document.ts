@@ -75,8 +75,26 @@ export function readObjectDocuments(raw: TextFile): DocumentsReading {
   if ('finding' in reading) return reading;
   // Valid JSON has odd spaces in strings only, and may be too large for the YAML lexer.
   const isJson = startsLikeJson(input.text) && !/^ *[^\S \t\r\n]/m.test(input.text);
-  const finding = isJson ? undefined : oddSpaceInSyntax(input, 'keys');
+  const finding = isJson
+    ? undefined
+    : (oddSpaceInSyntax(input, 'keys') ?? missingSeparator(input.file, reading.documents));
   return finding === undefined ? reading : { finding };
+}
+
+/** YAML that was joined with `cat` or `>>` is one map, in which the last object would replace the others. */
+function missingSeparator(file: string, documents: readonly StructuredDocument[]): Finding | undefined {
+  for (const { duplicates } of documents) {
+    const repeated = duplicates.filter(
+      ({ path, overridesMerge }) => path.length === 1 && overridesMerge !== true,
+    );
+    const isRepeated = (key: string): boolean => repeated.some(({ path }) => path[0] === key);
+    if (isRepeated('kind') && (isRepeated('metadata') || isRepeated('items'))) {
+      const message =
+        'a second object starts here, and would replace the first; put a line with --- between them';
+      return { file, line: repeated[0]?.line, column: repeated[0]?.column, path: '', message };
+    }
+  }
+  return undefined;
 }
 
 function secondJsonDocument({ file, text }: TextFile): Finding | undefined {

@@ -1,3 +1,4 @@
+import { lstatSync } from 'node:fs';
 import { stringify } from 'yaml';
 import { defineCommand } from '#agent/cli/console/command.ts';
 import { ON_NODE_OPTIONS } from '#agent/cli/options.ts';
@@ -17,6 +18,8 @@ import { captureNode } from './capture-node.ts';
 import { outputFailure } from './write-failure.ts';
 
 const STANDARD_OUTPUT = '-';
+
+const EXAMPLE_NAME = 'node.tar.gz';
 
 export const captureCommand = defineCommand({
   signature: 'capture <archive>',
@@ -66,6 +69,8 @@ async function writeCapture(params: CaptureParams, io: Io): Promise<void> {
   io.signals?.catch();
   if (params.archive === STANDARD_OUTPUT) io.outBytes?.(packed);
   else if (!writeArchive(params, packed)) {
+    if (lstatSync(params.archive, { throwIfNoEntry: false })?.isDirectory() === true)
+      throw outputFailure(params.archive, 'EISDIR', EXAMPLE_NAME);
     throw new Failure(EXIT.usage, `${params.archive} already exists; --force replaces it`);
   }
   if (unpackedBytes > ARCHIVE_LIMITS.unpackedBytes || contentBytes > ARCHIVE_LIMITS.contentBytes) {
@@ -79,7 +84,7 @@ async function writeCapture(params: CaptureParams, io: Io): Promise<void> {
     io.warn(`${failures.length} files could not be read and are captured as such, the first is ${first}`);
   }
   if (node.pods.length === 0) {
-    io.warn('no pods are in this capture; give --pods FILE (kubectl get pods -o yaml) to include them');
+    io.warn('no pods are in this capture; give --pods FILE (kubectl get pods -A -o yaml) to include them');
   }
 }
 
@@ -108,6 +113,6 @@ function writeArchive({ archive, force }: CaptureParams, bytes: Uint8Array): boo
   try {
     return writeAtomically(archive, bytes, force);
   } catch (error) {
-    throw outputFailure(archive, codeOf(error) ?? 'EIO', 'node.tar.gz');
+    throw outputFailure(archive, codeOf(error) ?? 'EIO', EXAMPLE_NAME);
   }
 }

@@ -126,8 +126,10 @@ function checkFiles(
   const useless =
     kubelet.settings === undefined ? [] : thresholdsBehindKubelet(kubelet.settings, nodeqos, facts);
   // Only a live node can show that it has no kubelet.
-  const hasKubelet = facts.hasKubelet || node?.kind !== 'host';
-  const soft = kubelet.settings && softThresholdWarning(kubelet.settings, nodeqos, { ...facts, hasKubelet });
+  const mayHaveKubelet = facts.hasKubelet || node?.kind !== 'host';
+  const soft = mayHaveKubelet
+    ? kubelet.settings && softThresholdWarning(kubelet.settings, nodeqos, facts)
+    : undefined;
   const report = configReport(
     {
       ...kubelet,

@@ -18,7 +18,7 @@ export function softThresholdWarning(
   nodeqos: NodeQosSettings,
   { hasKubelet, capacityBytes }: NodeFacts,
 ): string | undefined {
-  if (!hasKubelet || !nodeqos.eviction.enabled || !derivesThresholds(nodeqos)) return undefined;
+  if (!nodeqos.eviction.enabled || !derivesThresholds(nodeqos)) return undefined;
   const ofMemory = evictionThresholds.filter(({ signal }) => signal === 'memory.available');
   const soft = ofMemory.find(({ type }) => type === 'soft');
   if (soft === undefined) return undefined;
@@ -31,7 +31,8 @@ export function softThresholdWarning(
         )
       : leaksByNodeSize(soft.value, hard);
   if (leaks === undefined) return undefined;
-  return `the kubelet's soft threshold (memory.available below ${statedText(soft)} for ${humanDuration(soft.gracePeriodMs)}) comes first for ${leaks}, and the kubelet may then evict a pod that is not growing; to leave these leaks to nodeqos, remove memory.available from both evictionSoft and evictionSoftGracePeriod`;
+  const whose = hasKubelet ? "the kubelet's" : 'once a kubelet runs with this file, its';
+  return `${whose} soft threshold (memory.available below ${statedText(soft)} for ${humanDuration(soft.gracePeriodMs)}) comes first for ${leaks}, and the kubelet may then evict a pod that is not growing; to leave these leaks to nodeqos, remove memory.available from both evictionSoft and evictionSoftGracePeriod`;
 }
 
 function leaksByRate(gapBytes: bigint, gracePeriodMs: number): string | undefined {

@@ -34,7 +34,11 @@ export async function loadPlan(
 ): Promise<{ readonly plan: MemoryQosPlan; readonly node: LoadedNode }> {
   const { cluster, stats } = params;
   const statistics = stats === undefined ? {} : ({ statistics: 'required' } as const);
-  const loaded = await loadNode(params, { pods: 'required', cgroups: 'required', ...statistics }, context);
+  const loaded = await loadNode(
+    params,
+    { pods: 'required', cgroups: 'required', cgroupPaths: true, ...statistics },
+    context,
+  );
   const node = { ...loaded, hasAgent: await hasEnforcingAgent(loaded) };
   checkSummary(node, context);
   let { plan } = planOfNode(node);

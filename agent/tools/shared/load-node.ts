@@ -31,6 +31,8 @@ export interface NodeNeeds {
   readonly cgroups: 'required' | 'unless-summary';
   /** Absent: no summary is read. `optional`: a source that only the configuration names may be unavailable. */
   readonly statistics?: 'required' | 'optional';
+  /** The answer has cgroup paths even offline, so a pod without a UID always deserves a warning. */
+  readonly cgroupPaths?: true;
   /** Whether the command reads finished pods in `podSnapshot`. */
   readonly withFinishedPods?: boolean;
   /** Whether the running agent's `--profile` is the default of that option. */
@@ -112,6 +114,7 @@ async function readNode(
 
   const isOptional = needs.statistics === 'optional' && params.stats === undefined;
   const summary = fetchedSummary ?? (needs.statistics && (await loadSummary(setup, isOptional, context)));
+  const needsUids = (needs.cgroupPaths ?? root ?? summary) !== undefined;
   return {
     ...setup,
     podSnapshot,
@@ -123,7 +126,7 @@ async function readNode(
       ...profileWarnings(setup, params.policy),
       ...agentProfileWarnings(profile),
       ...setup.machineWarnings,
-      ...warnings,
+      ...warnings.filter(({ code }) => needsUids || code !== 'pod-without-uid'),
       ...annotationWarnings(pods, setup.policy),
       ...setup.driverWarnings,
     ],

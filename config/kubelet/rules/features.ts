@@ -55,7 +55,7 @@ export function featureFaults(configuration: PlainRecord, minor: number): readon
     ...GATED_CHOICES.flatMap(([field, always, added, gate]) => {
       if (!added.some((choice) => choice === textAt(configuration, field)))
         return choiceFaults(configuration, { [field]: minor < 38 ? always : [...always, ...added] });
-      const message = `${textAt(configuration, field)} is new in 1.38; write ${always.join(' or ')}, or upgrade the kubelet`;
+      const message = `${textAt(configuration, field)} is new in 1.38; write ${always.join(' or ')}, or upgrade the kubelet and turn on the feature gate ${gate}`;
       return minor < 38 ? faultIf(true, field, message) : needsGate(configuration, minor, field, gate);
     }),
     ...(isGateOn(configuration, 'MemoryQoS', minor) ? [] : memoryQosFaults(configuration, minor)),

@@ -59,7 +59,11 @@ function unitWarnings(configuration: PlainRecord): readonly Fault[] {
 /** The systemd driver appends `.slice` to every part of cgroupRoot, also to one that has it. */
 function rootWarnings(configuration: PlainRecord): readonly Fault[] {
   const root = textAt(configuration, 'cgroupRoot');
-  const bare = root.replace(/\.slice(?=\/|$)/g, '');
+  // A slice's name repeats its parents: /a.slice/a-b.slice is the kubelet's /a/b.
+  const bare = root.replace(
+    /^(?:.*\/)?([^/]+)\.slice(?=\/|$)/,
+    (_path, slice: string) => `/${slice.replaceAll('-', '/')}`,
+  );
   return faultIf(
     configuration['cgroupDriver'] === 'systemd' && bare !== root,
     'cgroupRoot',

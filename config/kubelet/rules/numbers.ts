@@ -100,6 +100,6 @@ function quotaFaults(configuration: PlainRecord): readonly Fault[] {
 
 function factorFaults(configuration: PlainRecord): readonly Fault[] {
   const factor = numberAt(configuration, 'memoryThrottlingFactor') ?? 1;
-  const message = `${factor} must be above 0 and at most 1; remove it to disable throttling`;
+  const message = `${factor} must be above 0 and at most 1; write one such as 0.9, or remove it`;
   return faultIf(factor <= 0 || factor > 1, 'memoryThrottlingFactor', message);
 }

@@ -173,7 +173,7 @@ describe('capture', () => {
     const captured = await run('capture', bare, '--root', bareNode);
     expect(captured.status).toBe(0);
     expect(captured.warnings.at(-1)).toBe(
-      'no pods are in this capture; give --pods FILE (kubectl get pods -o yaml) to include them',
+      'no pods are in this capture; give --pods FILE (kubectl get pods -A -o yaml) to include them',
     );
     expect(await run('plan', '--root', bare)).toEqual(await run('plan', '--root', bareNode));
     expect((await run('plan', '--root', bare)).status).toBe(64);

@@ -187,7 +187,7 @@ describe('readThresholds', () => {
     [
       'a negative grace, told once',
       { soft: { 'memory.available': '300Mi' }, softGracePeriod: { 'memory.available': '-30s' } },
-      ['grace.memory.available: the grace period -30s is negative; write 0s or more'],
+      ['grace.memory.available: the grace period -30s is negative; write one such as 30s'],
     ],
     [
       'a negative reclaim',

@@ -130,17 +130,21 @@ export const RULES: Readonly<Record<string, readonly [string, readonly string[],
   'quota period at its other end': ['cpuCFSQuotaPeriod: 1ms', [], []],
   'a factor of 0': [
     'memoryThrottlingFactor: 0',
-    ['f:3:1: memoryThrottlingFactor: 0 must be above 0 and at most 1; remove it to disable throttling'],
+    ['f:3:1: memoryThrottlingFactor: 0 must be above 0 and at most 1; write one such as 0.9, or remove it'],
     [],
   ],
   'a factor above 1': [
     'memoryThrottlingFactor: 1.01',
-    ['f:3:1: memoryThrottlingFactor: 1.01 must be above 0 and at most 1; remove it to disable throttling'],
+    [
+      'f:3:1: memoryThrottlingFactor: 1.01 must be above 0 and at most 1; write one such as 0.9, or remove it',
+    ],
     [],
   ],
   'a negative factor': [
     'memoryThrottlingFactor: -0.5',
-    ['f:3:1: memoryThrottlingFactor: -0.5 must be above 0 and at most 1; remove it to disable throttling'],
+    [
+      'f:3:1: memoryThrottlingFactor: -0.5 must be above 0 and at most 1; write one such as 0.9, or remove it',
+    ],
     [],
   ],
   'a factor of 1': ['memoryThrottlingFactor: 1.0', [], []],

@@ -82,7 +82,8 @@ function cacheNotes(history: ContainerHistory): readonly string[] {
 /** A Guaranteed pod stays one, and no request is above its limit. */
 function raised(history: ContainerHistory, finding: Finding): Resize {
   const neededBytes = greatest(
-    history.neededBytes + presumedCacheBytes(history),
+    // Prometheus may have the series of what it held, and lack that of what it needed.
+    greatest(history.neededBytes, history.heldBytes) + presumedCacheBytes(history),
     history.oomLimitBytes ?? 0n,
   );
   const wantedBytes = roundedUp(percentOf(neededBytes, MARGINS.request));

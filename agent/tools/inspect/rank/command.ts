@@ -118,7 +118,7 @@ function rankingTable(signal: Signal, ranking: Ranking, screen: Screen): string 
   });
   if (isUnknown) {
     const answer = verdicts === undefined ? '' : paragraph(verdictSentence(verdicts.verdict), screen);
-    return `${table}\n${notMeasured(signal)}${answer}`;
+    return `${table}\n${notMeasured(signal, order)}${answer}`;
   }
   return `${table}\n${caveat}${ranking.isWithoutCache ? NON_CACHE : ''}${legend(order, hasRequests)}\n${outcome(signal, ranking, screen)}`;
 }
@@ -134,11 +134,17 @@ function legend(order: readonly RankedPod[], hasRequests: boolean): string {
     : 'Order: pods over their request first, then low PRIORITY, then high OVER. CLASS does not count.';
 }
 
-function notMeasured(signal: Signal): string {
+function notMeasured(signal: Signal, order: readonly RankedPod[]): string {
   return [
     `No pod's usage was measured for ${signal}, so the eviction order is not known.`,
     "The kubelet's statistics come with --from-cluster NODE, or --stats summary:FILE from:",
-    '  kubectl get --raw /api/v1/nodes/NODE/proxy/stats/summary\n',
+    '  kubectl get --raw /api/v1/nodes/NODE/proxy/stats/summary',
+    ...(order.every(({ uid }) => uid === null)
+      ? [
+          'They are matched by UID, which manifests lack. To rank manifests, build a node with nodeqos fake-tree.',
+        ]
+      : []),
+    '',
   ].join('\n');
 }
 

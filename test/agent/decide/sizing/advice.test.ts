@@ -42,6 +42,7 @@ describe('the advice for a container', () => {
   it.each([
     ['is sized well', {}, undefined],
     ['holds more than its request', { heldBytes: mi(600) }, 'medium request-too-low 704/-'],
+    ['has no figure for its need', { heldBytes: mi(600), neededBytes: 0n }, 'medium request-too-low 704/-'],
     ['has no request', { requestBytes: 0n, heldBytes: mi(5) }, 'medium request-too-low 16/-'],
     [
       'would need more than its limit with the margin',
