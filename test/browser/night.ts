@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { DEMO_MEMORY, demoFiles } from '#agent/tools/demo/demo-node.ts';
+import type { TempFolder } from '../fakes/files/temp-folder.ts';
 import { MI } from '../fakes/node/built-node.ts';
-import { run, type Workplace } from '../fakes/program/fake-nodes.ts';
+import { run } from '../fakes/program/run-command.ts';
 
 interface TraceLine {
   readonly signals: Readonly<Record<string, { readonly available: number; readonly capacity: number }>>;
@@ -24,7 +25,7 @@ const GROWTH: Readonly<Record<string, (minute: number) => number>> = {
  * Writes kubelet.yaml and a trace of the demo's node, whose path it returns. A notebook leaks until it is evicted; then batch
  * jobs grow, and the trace ends shortly before the next eviction.
  */
-export async function demoNight(place: Workplace): Promise<string> {
+export async function demoNight(place: TempFolder): Promise<string> {
   const calm = await calmLine(place);
   const lines: string[] = [];
   let { pods } = calm;
@@ -41,7 +42,7 @@ export async function demoNight(place: Workplace): Promise<string> {
   }
 }
 
-async function calmLine(place: Workplace): Promise<TraceLine> {
+async function calmLine(place: TempFolder): Promise<TraceLine> {
   for (const [name, text] of demoFiles()) place.write(name, text);
   await run(
     ...[

@@ -6,8 +6,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { visible } from '#agent/text/visible.ts';
 import { type AgentOnNode, FLOUR, onCalmNode } from '../e2e/support/agent-on-node.ts';
 import { container, podDocument } from '../fakes/cluster/pods.ts';
+import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { BuiltNode } from '../fakes/node/built-node.ts';
-import { Workplace } from '../fakes/program/fake-nodes.ts';
 import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../fakes/program/hostile-names.ts';
 import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
 import { CHROMIUM, DESKTOP, expectUsable, launch, openTab, shows, tabTo } from './browser.ts';
@@ -109,13 +109,13 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       usage: Object.fromEntries(names.map((name, index) => [`${name}/app`, `${900 - index}Mi`])),
       kubelet: { evictionHard: { 'memory.available': '15Gi' }, memoryThrottlingFactor: 0.9 },
     });
-    const socket = node.path('page.sock');
+    const socket = node.scratch.path('page.sock');
     started('run', '--root', node.root, '--listen', 'none', '--page', `unix:${socket}`);
     const live = await forwarded(socket);
     await expect.poll(async () => (await fetch(`${live}snapshot`)).ok, { timeout: 120_000 }).toBe(true);
-    await node.run('capture', node.path('node.tar.gz'));
+    await node.run('capture', node.scratch.path('node.tar.gz'));
 
-    for (const url of [live, await viewed(node.path('node.tar.gz'))]) {
+    for (const url of [live, await viewed(node.scratch.path('node.tar.gz'))]) {
       const { page, faults } = await openTab(browser, url);
       for (const panel of ['#ranking', '#outcome', '#plan']) {
         const text = await page.locator(panel).textContent();
@@ -133,7 +133,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
   });
 
   it("moves through a trace; UPDATE=1 takes the documentation's picture", async () => {
-    const place = new Workplace();
+    const place = new TempFolder();
     onTestFinished(() => {
       place.remove();
     });

@@ -9,7 +9,7 @@ import { adviceReport, MIN_WATCHED_MS } from '#agent/tools/advise/rules/advice.t
 import { patchesOf } from '#agent/tools/advise/rules/patch.ts';
 import { patchText } from '#agent/tools/advise/text.ts';
 import { holding, type PodSpec, workloadPod } from '../fakes/cluster/workload-pods.ts';
-import { Workplace } from '../fakes/program/fake-nodes.ts';
+import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { sized } from '../tools/sizes.ts';
 import { binary } from './binaries.ts';
 
@@ -84,7 +84,7 @@ it('changes the advised resources and nothing else', () => {
       undefined,
     );
   });
-  const place = new Workplace();
+  const place = new TempFolder();
   onTestFinished(() => {
     place.remove();
   });

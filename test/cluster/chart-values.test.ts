@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { PLATFORMS } from '#config/kubelet/platforms.ts';
 import { beside } from '../e2e/support/agent-on-node.ts';
-import { Workplace } from '../fakes/program/fake-nodes.ts';
+import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
 import type { DaemonSetObject } from '../package/support/daemonset.ts';
 import type { RenderedObject } from '../package/support/kubectl.ts';
@@ -160,7 +160,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
   });
 
   it("is a conditional dependency that takes its parent's global values", async () => {
-    const parent = new Workplace();
+    const parent = new TempFolder();
     onTestFinished(() => {
       parent.remove();
     });
@@ -226,7 +226,7 @@ describe.skipIf(lacksHelm() || !hasOwnNetwork)("the chart's agent, in a network 
     { disableIpv6: 0, hosts: ['127.0.0.1', '[::1]'] },
     { disableIpv6: 1, hosts: ['127.0.0.1'] },
   ])('answers its probes at $hosts with disable_ipv6=$disableIpv6', async ({ disableIpv6, hosts }) => {
-    const place = new Workplace();
+    const place = new TempFolder();
     const root = place.path('node');
     await beside(['fake-tree', '--dir', root, '--pods', 'examples/pods']);
     const [configMap] = (await rendered('profile=protect')).all('ConfigMap') as {

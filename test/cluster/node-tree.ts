@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { BOOT_ID } from '../fakes/node/living-node.ts';
+import { BOOT_ID } from '../fakes/node/churning-node.ts';
 
 const MIB = 2 ** 20;
 const CAPACITY_MIB = 16_384;

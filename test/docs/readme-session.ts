@@ -2,14 +2,14 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { Workplace } from '../fakes/program/fake-nodes.ts';
+import { TempFolder } from '../fakes/files/temp-folder.ts';
 
 /**
  * Types the README's console session into bash, in a clone or an installed package at `directory`. Each command must succeed
  * and print the lines that the README shows, in that order. Returns the distinct warnings.
  */
 export function expectReadmeSession(directory: string): readonly string[] {
-  const place = new Workplace();
+  const place = new TempFolder();
   onTestFinished(() => {
     place.remove();
   });

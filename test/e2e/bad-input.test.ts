@@ -1,6 +1,7 @@
 import { existsSync, renameSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { fixtureNode } from '../fakes/node/fixture-node.ts';
+import type { NodeFolder } from '../fakes/node/node-folder.ts';
 import { IS_FULL, sized } from '../tools/sizes.ts';
 import { BadFiles, type BadKind } from './support/bad-input.ts';
 import { type BinaryRun, nodeqos } from './support/binary.ts';
@@ -11,12 +12,12 @@ const isRoot = process.getuid?.() === 0;
 if (!isRoot) console.warn('skipped: what another user may not read (only root can become another user)');
 
 let bad: BadFiles;
-let node: FixtureNode;
+let node: NodeFolder;
 let traces: Record<string, string>;
 
 beforeAll(() => {
   bad = new BadFiles();
-  node = new FixtureNode();
+  node = fixtureNode();
   // Under its own name a fake node's list of pods would be found without being given.
   renameSync(node.path('pods.json'), node.path('given-pods.json'));
   traces = node.traces();

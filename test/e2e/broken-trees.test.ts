@@ -2,7 +2,8 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { BURSTABLE, FixtureNode, KUBEPODS, ORDERS_POD, RECIPES_POD } from '../fakes/node/fixture-node.ts';
+import { BURSTABLE, fixtureNode, KUBEPODS, ORDERS_POD, RECIPES_POD } from '../fakes/node/fixture-node.ts';
+import type { NodeFolder } from '../fakes/node/node-folder.ts';
 import { type BinaryRun, nodeqos } from './support/binary.ts';
 import { runCommand } from './support/command.ts';
 import { canMount } from './support/mounts.ts';
@@ -11,7 +12,7 @@ const NOBODY = 65534;
 const isRoot = process.getuid?.() === 0;
 if (!canMount) console.warn('skipped in part: other users need root, read-only trees need unshare and mount');
 
-let node: FixtureNode;
+let node: NodeFolder;
 afterEach(() => {
   node.remove();
 });
@@ -165,7 +166,7 @@ function journalled(): readonly string[] {
 
 describe.each(Object.entries(TREES))('a tree with %s', (name, { breaks, options = [], faults = {} }) => {
   it('is answered for by everything that only looks, and stays as it is', async () => {
-    node = new FixtureNode(...options);
+    node = fixtureNode(...options);
     breaks();
     const traces = node.traces();
     // Three files of the tiers are planned only where they hold something.
@@ -191,7 +192,7 @@ describe.each(Object.entries(TREES))('a tree with %s', (name, { breaks, options 
   });
 
   it('is written to as far as it goes, never what is not journalled, and put back', async () => {
-    node = new FixtureNode(...options);
+    node = fixtureNode(...options);
     breaks();
     const before = node.cgroups();
     const result = answer(await runCommand(['apply', ...pods()]), faults.plan, statusOf(name));
@@ -221,7 +222,7 @@ describe('a node that is none of cgroup v2', () => {
   it.each(['plan', 'apply', 'rank', 'status'])(
     'hybrid: %s ends with 69 and one sentence',
     async (command) => {
-      node = new FixtureNode();
+      node = fixtureNode();
       rmSync(join(node.mount, 'cgroup.controllers'));
       node.writeCgroup('unified/cgroup.controllers', 'cpu\n');
       node.write(
@@ -247,7 +248,7 @@ describe('a node that is none of cgroup v2', () => {
 
 describe.skipIf(!isRoot)('files that an unprivileged user may not read (needs root to become one)', () => {
   it('are named once each, and all else is answered', () => {
-    node = new FixtureNode();
+    node = fixtureNode();
     const secret = [`${ORDERS_POD}/memory.min`, `${RECIPES_POD}/memory.current`];
     for (const path of secret) chmodSync(join(node.mount, path), 0);
     const traces = node.traces();
@@ -264,7 +265,7 @@ describe.skipIf(!isRoot)('files that an unprivileged user may not read (needs ro
 
 describe.skipIf(!canMount)('a node that is read-only (needs unshare and mount)', () => {
   it('is looked at as ever', async () => {
-    node = new FixtureNode();
+    node = fixtureNode();
     const script = 'mount --bind "$0" "$0"; mount -o remount,ro,bind "$0"; exec "$@"';
     for (const args of [
       ['plan', ...pods()],

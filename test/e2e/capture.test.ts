@@ -1,11 +1,13 @@
 import { chmodSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { run, SECRETIVE_PODS, Workplace } from '../fakes/program/fake-nodes.ts';
+import { TempFolder } from '../fakes/files/temp-folder.ts';
+import { run } from '../fakes/program/run-command.ts';
+import { SECRETIVE_PODS } from '../fakes/program/secret-inputs.ts';
 import { nodeqos } from './support/binary.ts';
 
 const NOBODY = 65534;
-const work = new Workplace();
+const work = new TempFolder();
 afterAll(() => {
   work.remove();
 });

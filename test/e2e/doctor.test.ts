@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { fixtureNode } from '../fakes/node/fixture-node.ts';
+import type { NodeFolder } from '../fakes/node/node-folder.ts';
 import { type BinaryRun, nodeqos } from './support/binary.ts';
 
 const IS_ROOT = process.getuid?.() === 0;
@@ -18,10 +19,10 @@ function told({ stdout }: BinaryRun, id: string): string {
 }
 
 describe('doctor of the shipped binary', () => {
-  let node: FixtureNode;
+  let node: NodeFolder;
 
   beforeEach(() => {
-    node = new FixtureNode();
+    node = fixtureNode();
   });
   afterEach(() => {
     node.remove();

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { fixtureNode } from '../fakes/node/fixture-node.ts';
+import type { NodeFolder } from '../fakes/node/node-folder.ts';
 import { nodeqos } from './support/binary.ts';
 import { runCommand } from './support/command.ts';
 import { expectCommandGolden, expectGolden } from './support/golden-file.ts';
@@ -36,7 +37,7 @@ function report(args: readonly string[], root: string): string {
 
 describe('a report on a node', () => {
   it('sound, under a broken configuration, and on a hybrid host', () => {
-    const node = new FixtureNode();
+    const node = fixtureNode();
     const args = ['doctor', '--root', node.root, '--node', node.path('node.yaml')];
     expectCommandGolden('doctor.txt', report(args, node.root));
     expectCommandGolden('doctor.json', report([...args, '-o', 'json'], node.root));
@@ -52,7 +53,7 @@ describe('a report on a node', () => {
 });
 
 describe('output that is printed of a node', () => {
-  let node: FixtureNode;
+  let node: NodeFolder;
   let pods: readonly string[];
 
   /** The node's pods, and one that was just bound and has no cgroup yet. */
@@ -69,7 +70,7 @@ describe('output that is printed of a node', () => {
   }
 
   beforeAll(() => {
-    node = new FixtureNode();
+    node = fixtureNode();
     pods = ['--root', node.root, '--pods', podsWithNewcomer()];
   });
   afterAll(() => {

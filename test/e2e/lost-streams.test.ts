@@ -1,12 +1,13 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { fixtureNode } from '../fakes/node/fixture-node.ts';
+import type { NodeFolder } from '../fakes/node/node-folder.ts';
 import { BINARY, nodeqos } from './support/binary.ts';
 
-let node: FixtureNode;
+let node: NodeFolder;
 beforeEach(() => {
-  node = new FixtureNode();
+  node = fixtureNode();
 });
 afterEach(() => {
   node.remove();

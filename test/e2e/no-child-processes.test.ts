@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { fixtureNode } from '../fakes/node/fixture-node.ts';
 import { lacking } from '../package/support/tools.ts';
 import { BINARY } from './support/binary.ts';
 
-const node = new FixtureNode();
+const node = fixtureNode();
 afterAll(() => {
   node.remove();
 });

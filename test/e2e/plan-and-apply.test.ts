@@ -4,13 +4,14 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { fixtureNode } from '../fakes/node/fixture-node.ts';
+import type { NodeFolder } from '../fakes/node/node-folder.ts';
 import { BINARY, nodeqos } from './support/binary.ts';
 
-let node: FixtureNode;
+let node: NodeFolder;
 let inputs: readonly string[];
 beforeEach(() => {
-  node = new FixtureNode();
+  node = fixtureNode();
   inputs = ['--root', node.root, '--pods', node.path('pods.json')];
 });
 afterEach(() => {

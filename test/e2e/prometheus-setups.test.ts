@@ -10,8 +10,9 @@ import {
   type Setup,
   scrapedHistory,
 } from '../fakes/cluster/scraped-history.ts';
+import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { RealPrometheus } from '../fakes/peers/real-prometheus.ts';
-import { run, Workplace } from '../fakes/program/fake-nodes.ts';
+import { run } from '../fakes/program/run-command.ts';
 import { lacking } from '../package/support/tools.ts';
 import { sized } from '../tools/sizes.ts';
 
@@ -107,7 +108,7 @@ const EXAMPLES: readonly Life[] = [
 describe.skipIf(lacking('setups of Prometheus', { prometheus: 'prometheus' }))(
   'from a real Prometheus',
   () => {
-    let place: Workplace;
+    let place: TempFolder;
     let prometheus: RealPrometheus;
     const ask = (command: string, story: string, ...args: string[]) =>
       run(
@@ -127,7 +128,7 @@ describe.skipIf(lacking('setups of Prometheus', { prometheus: 'prometheus' }))(
       JSON.parse((await ask('trial', story, '-o', 'json')).stdout) as { evictions: { times: number }[] };
 
     beforeAll(async () => {
-      place = new Workplace();
+      place = new TempFolder();
       const samples = await Promise.all([
         scrapedHistory(GENERATED.flat(), { story: 'plain' }),
         ...Object.entries(SETUPS).map(([story, setup]) => scrapedHistory(GENERATED.flat(), { story }, setup)),

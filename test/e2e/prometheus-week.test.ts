@@ -7,8 +7,9 @@ import type { ContainerHistory } from '#agent/model/sizing.ts';
 import { createMetrics, type Metrics } from '#agent/report/metrics/metrics.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
 import { exported, mi } from '../fakes/cluster/sizes.ts';
+import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { RealPrometheus } from '../fakes/peers/real-prometheus.ts';
-import { run, Workplace } from '../fakes/program/fake-nodes.ts';
+import { run } from '../fakes/program/run-command.ts';
 import { lacking } from '../package/support/tools.ts';
 
 const HOUR_MS = 3_600_000;
@@ -128,12 +129,12 @@ const OF_CLUSTER = [
 describe.skipIf(lacking('a week in Prometheus', { prometheus: 'prometheus' }))(
   'from a real Prometheus',
   () => {
-    let place: Workplace;
+    let place: TempFolder;
     let prometheus: RealPrometheus;
     const ask = (command: string, ...args: string[]) => run(command, '--prometheus', prometheus.url, ...args);
 
     beforeAll(async () => {
-      place = new Workplace();
+      place = new TempFolder();
       const samples = await Promise.all(Object.keys(NODES).map(samplesOf));
       const file = place.write('samples', `${samples.join('')}# EOF\n`);
       const backfill = ['tsdb', 'create-blocks-from', '--max-block-duration=500h', 'openmetrics'];

@@ -3,7 +3,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { FixtureNode } from '../fakes/node/fixture-node.ts';
+import { fixtureNode } from '../fakes/node/fixture-node.ts';
+import type { NodeFolder } from '../fakes/node/node-folder.ts';
 import { BINARY, nodeqos } from './support/binary.ts';
 import { expectCommandGolden } from './support/golden-file.ts';
 import { canMount } from './support/mounts.ts';
@@ -47,12 +48,12 @@ describe('a replay of one trace', () => {
 });
 
 describe('a trace that the binary records', () => {
-  let node: FixtureNode;
+  let node: NodeFolder;
   let folder: string;
   let args: readonly string[];
 
   beforeAll(() => {
-    node = new FixtureNode();
+    node = fixtureNode();
     folder = mkdtempSync(join(tmpdir(), 'nodeqos-record-'));
     args = ['record', '--root', node.root, '--pods', node.path('pods.json')];
   });

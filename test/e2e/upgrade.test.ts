@@ -3,7 +3,8 @@ import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { dayOf } from '#agent/decide/sizing/history.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
-import { run, Workplace } from '../fakes/program/fake-nodes.ts';
+import { TempFolder } from '../fakes/files/temp-folder.ts';
+import { run } from '../fakes/program/run-command.ts';
 import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
 
 const FIXTURES = 'test/fixtures/releases';
@@ -14,7 +15,7 @@ const linesOf = (path: string): readonly string[] => read(path).trim().split('\n
 
 /** Rebuilds the node. In the stored files only inodes and monotonic times are replaced, which no copy can keep. */
 async function nodeLeftBy(release: string) {
-  const place = new Workplace();
+  const place = new TempFolder();
   onTestFinished(() => {
     place.remove();
   });

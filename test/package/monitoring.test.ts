@@ -4,7 +4,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { captures } from '../docs/markdown.ts';
 import { registeredMetrics } from '../docs/reference-tables.ts';
-import { Workplace } from '../fakes/program/fake-nodes.ts';
+import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { lacking } from './support/tools.ts';
 
 const shipped = (path: string): string => readFileSync(`systemd/kustomize/overlays/${path}`, 'utf8');
@@ -42,7 +42,7 @@ const SERIES: Readonly<Record<string, readonly [series: string, firing: string, 
   NodeqosOomKills: ['nodeqos_oom_kills_total{qos_class="Burstable"}', '0x85 2x4', '2x90'],
 };
 
-const place = new Workplace();
+const place = new TempFolder();
 afterAll(() => {
   place.remove();
 });

@@ -5,8 +5,9 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { EXIT } from '#agent/exit.ts';
 import type { VerdictEntry } from '#agent/model/verdict.ts';
+import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { buildNode, type RandomNode, randomNode } from '../fakes/node/random-node.ts';
-import { run, Workplace } from '../fakes/program/fake-nodes.ts';
+import { run } from '../fakes/program/run-command.ts';
 import { sized } from '../tools/sizes.ts';
 
 const NODES = Number(process.env['NODEQOS_VERDICT_NODES'] ?? sized(60, 400));
@@ -105,7 +106,7 @@ async function firstTick(root: string, log: string): Promise<Answer | 'refused'>
   return none === undefined ? null : { signal: none.signal, reason: none.reason, why: none.why };
 }
 
-async function agreedAnswer(node: RandomNode, place: Workplace): Promise<Answer> {
+async function agreedAnswer(node: RandomNode, place: TempFolder): Promise<Answer> {
   const { root, names } = await buildNode(node, place);
   const agent = await firstTick(root, place.path('audit.jsonl'));
   if (agent === 'refused') {
@@ -141,7 +142,7 @@ it('rank, explain, fleet and status answer as the first tick of run', { timeout:
   const seen = new Set<string>();
   await fc.assert(
     fc.asyncProperty(randomNode, async (node) => {
-      const place = new Workplace();
+      const place = new TempFolder();
       try {
         const answer = await agreedAnswer(node, place);
         seen.add(answer === null ? 'nothing due' : (answer.reason ?? `a victim for ${answer.signal}`));

@@ -6,8 +6,8 @@ import { runProgram } from '#agent/program.ts';
 import type { ReadNode } from '#agent/tools/inspect/fleet/fleet.rules.ts';
 import { container } from '../fakes/cluster/pods.ts';
 import { type Answer, answerOf, BuiltNode, codesOf, MI, runningPod } from '../fakes/node/built-node.ts';
-import { run } from '../fakes/program/fake-nodes.ts';
 import { RecordingIo } from '../fakes/program/recording-io.ts';
+import { run } from '../fakes/program/run-command.ts';
 
 /** Gives every container a memory.high of 1000Mi. */
 const FACTOR = ['--throttling-factor', '0.5'];
@@ -133,7 +133,7 @@ Under nodeqos run none of them stalls: it gives such a container a higher memory
 
   it('promises no relief that is turned off', async () => {
     const node = await busyNode();
-    const config = node.write(
+    const config = node.scratch.write(
       'nodeqos.yaml',
       'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nstuckContainers: {mode: disabled}\n',
     );
@@ -221,10 +221,15 @@ describe("from the kubelet's statistics", () => {
     ['gets something else', 'echo "<html>"', undefined],
   ])('plan --from-cluster %s', async (_, script, expected) => {
     const node = await BuiltNode.of({ pods: [] });
-    chmodSync(node.write('kubectl', `#!/bin/sh\n${script}\n`), 0o755);
+    chmodSync(node.scratch.write('kubectl', `#!/bin/sh\n${script}\n`), 0o755);
     const document = { kind: 'Node', metadata: { name: 'n1' }, status: { capacity: { memory: '16Gi' } } };
-    const files = ['--node', node.json('node.json', document), '--kubelet-config', node.path('kubelet.json')];
-    const io = Object.assign(new RecordingIo(), { env: { PATH: node.folder } });
+    const files = [
+      '--node',
+      node.json('node.json', document),
+      '--kubelet-config',
+      node.scratch.path('kubelet.json'),
+    ];
+    const io = Object.assign(new RecordingIo(), { env: { PATH: node.scratch.folder } });
     const argv = ['plan', '--from-cluster', 'n1', '--pods', node.list(PODS), ...files, ...FACTOR];
     expect(await runProgram([...argv, '-o', 'json'], io)).toBe(0);
     const plan = JSON.parse(io.stdout) as Answer;

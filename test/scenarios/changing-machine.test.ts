@@ -2,7 +2,7 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
 import { BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
-import { nestedNode, putFiles, setMemory } from '../fakes/node/nested-node.ts';
+import { nestedNode, setMemory } from '../fakes/node/nested-node.ts';
 import { RecordingIo } from '../fakes/program/recording-io.ts';
 
 const PATIENT = { timeout: 20_000, interval: 20 };
@@ -85,9 +85,9 @@ describe('a running agent', () => {
 
   it('finds the pods of a kubelet that starts later with another driver than expected', async () => {
     const node = await built();
-    const [kubepods, away] = [`${node.root}/sys/fs/cgroup/kubepods`, node.path('kubepods')];
+    const [kubepods, away] = [`${node.root}/sys/fs/cgroup/kubepods`, node.scratch.path('kubepods')];
     const kubelet = node.json('systemd.json', {
-      ...(JSON.parse(readFileSync(node.path('kubelet.json'), 'utf8')) as object),
+      ...(JSON.parse(readFileSync(node.scratch.path('kubelet.json'), 'utf8')) as object),
       cgroupDriver: 'systemd',
     });
     renameSync(kubepods, away);
@@ -100,8 +100,8 @@ describe('a running agent', () => {
 
   it('leaves the empty tree of the former driver once pods run in the other', async () => {
     const node = await built();
-    const [kubepods, away] = [`${node.root}/sys/fs/cgroup/kubepods`, node.path('kubepods')];
-    putFiles(node, { 'sys/fs/cgroup/kubepods.slice/cgroup.events': 'populated 0\nfrozen 0\n' });
+    const [kubepods, away] = [`${node.root}/sys/fs/cgroup/kubepods`, node.scratch.path('kubepods')];
+    node.write({ 'sys/fs/cgroup/kubepods.slice/cgroup.events': 'populated 0\nfrozen 0\n' });
     renameSync(kubepods, away);
     await besideAgent(node, ['--enforce'], async () => {
       renameSync(away, kubepods);

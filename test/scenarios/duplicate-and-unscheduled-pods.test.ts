@@ -12,11 +12,11 @@ describe('a copy of a manifest', () => {
     const node = await BuiltNode.of({ pods: [] });
     const manifest = (memory: string, own = metadata) =>
       podDocument({ name: 'etcd', metadata: own, spec: { containers: [container('app', { memory })] } });
-    mkdirSync(node.path('manifests'));
+    mkdirSync(node.scratch.path('manifests'));
     node.json('manifests/etcd.yaml.bak', manifest('300Mi'));
     node.json('manifests/etcd.yaml', manifest('100Mi'));
     node.json('manifests/other.yaml', manifest('10Mi', { namespace: 'lab' }));
-    const ranking = await answerOf('rank', '--offline', '--pods', `dir:${node.path('manifests')}`);
+    const ranking = await answerOf('rank', '--offline', '--pods', `dir:${node.scratch.path('manifests')}`);
     expect(ranking.order).toMatchObject([{ request: 100 * MI }, { request: 10 * MI }]);
     expect(ranking.warnings[0]?.message).toContain(
       'etcd.yaml.bak defines pod default/etcd again, after etcd.yaml;',

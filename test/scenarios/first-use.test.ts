@@ -4,7 +4,7 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { container } from '../fakes/cluster/pods.ts';
 import { BuiltNode, MI, runningPod } from '../fakes/node/built-node.ts';
-import { run } from '../fakes/program/fake-nodes.ts';
+import { run } from '../fakes/program/run-command.ts';
 
 const PROTECT = ['--profile', 'protect'];
 
@@ -129,7 +129,7 @@ describe('a near miss on the command line', () => {
 
   it('--stats takes a path as --pods does, and no misspelt source', async () => {
     const node = await webNode();
-    expect((await node.run('rank', '--stats', node.path('summary.json'))).stderr).toContain(
+    expect((await node.run('rank', '--stats', node.scratch.path('summary.json'))).stderr).toContain(
       'summary.json: there is no such file',
     );
     expect((await node.run('rank', '--stats', 'cgroups')).status).toBe(64);
@@ -138,8 +138,8 @@ describe('a near miss on the command line', () => {
   it.each(['replay', 'view'])('%s says that a trace is compressed', async (command) => {
     const node = await webNode();
     await node.replayed();
-    writeFileSync(node.path('trace.gz'), gzipSync(readFileSync(node.path('trace.jsonl'))));
-    const { status, stderr } = await run(command, node.path('trace.gz'));
+    writeFileSync(node.scratch.path('trace.gz'), gzipSync(readFileSync(node.scratch.path('trace.jsonl'))));
+    const { status, stderr } = await run(command, node.scratch.path('trace.gz'));
     expect([status, stderr]).toEqual([65, expect.stringMatching(/compressed.* gunzip/)]);
   });
 });

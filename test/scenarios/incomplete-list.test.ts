@@ -98,7 +98,7 @@ describe('an incomplete list', () => {
 
   it('is reported by record, and by a replay of its trace', async () => {
     const node = await protectedNode();
-    const trace = node.path('trace.jsonl');
+    const trace = node.scratch.path('trace.jsonl');
     const recorded = await node.run('record', '--out', trace, '--duration', '0s', '--pods', node.list([WEB]));
     for (const { warnings } of [recorded, await node.replay(trace)]) {
       expect(warnings.join()).toContain('1 pod runs here that is not in the list');

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { type Answer, BuiltNode, GI, MI, runningPod } from '../fakes/node/built-node.ts';
-import { putFiles } from '../fakes/node/nested-node.ts';
 
 const PODS = 'sys/fs/cgroup/kubepods';
 const POD = `${PODS}/burstable/poddb`;
@@ -23,7 +22,7 @@ async function largeNode(files: Record<string, string>): Promise<BuiltNode> {
     usage: { 'db/app': '2Gi' },
     kubelet: { evictionHard: { 'memory.available': '1Gi' } },
   });
-  putFiles(node, { 'proc/sys/vm/min_free_kbytes': `${(2 * GI) / 1024}\n`, ...files });
+  node.write({ 'proc/sys/vm/min_free_kbytes': `${(2 * GI) / 1024}\n`, ...files });
   return node;
 }
 

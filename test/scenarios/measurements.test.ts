@@ -110,7 +110,7 @@ describe('process IDs', () => {
       { name: 'jvm', usage: processes },
     ]);
     await node.replayed();
-    expect(readFileSync(node.path('trace.jsonl'), 'utf8')).toContain(
+    expect(readFileSync(node.scratch.path('trace.jsonl'), 'utf8')).toContain(
       `"processCount":${processes},"taskCount":500`,
     );
   });

@@ -3,7 +3,7 @@ import { resolvePriority } from '#agent/decide/pods/priority.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, podDocument } from '../fakes/cluster/pods.ts';
 import { type Answer, BuiltNode, codesOf, runningPod } from '../fakes/node/built-node.ts';
-import { type ProgramRun, run } from '../fakes/program/fake-nodes.ts';
+import { type ProgramRun, run } from '../fakes/program/run-command.ts';
 
 const SHORT = { evictionHard: { 'memory.available': '15Gi' } };
 const NODE = {

@@ -46,15 +46,15 @@ class RuntimeNode {
   nest(name: string): string {
     write(this.container, { 'memory.swap.max': '0', 'memory.oom.group': '1' });
     const inner = `${this.container}/${name}`;
-    cpSync(this.container, this.node.path('inner'), { recursive: true });
-    renameSync(this.node.path('inner'), inner);
+    cpSync(this.container, this.node.scratch.path('inner'), { recursive: true });
+    renameSync(this.node.scratch.path('inner'), inner);
     writeFileSync(`${this.container}/cgroup.procs`, '');
     return inner;
   }
 
   /** Leaves one child of this name with all processes and memory of the pod. */
   keepOnly(name: string): string {
-    const kept = this.node.path('kept');
+    const kept = this.node.scratch.path('kept');
     renameSync(this.container, kept);
     for (const entry of readdirSync(this.pod, { withFileTypes: true }))
       if (entry.isDirectory()) rmSync(`${this.pod}/${entry.name}`, { recursive: true });

@@ -22,9 +22,9 @@ function stats(node: BuiltNode, ofPod: object | undefined, ofNode: object = {}):
   const pods = ofPod === undefined ? [] : [{ podRef: { uid: 'build' }, ...ofPod }];
   renameSync(
     node.json('new.json', { node: { nodeName: 'n1', memory, ...ofNode }, pods }),
-    node.path('summary.json'),
+    node.scratch.path('summary.json'),
   );
-  return `--stats=summary:${node.path('summary.json')}`;
+  return `--stats=summary:${node.scratch.path('summary.json')}`;
 }
 
 const built = (kubelet: PlainRecord = {}) => BuiltNode.of({ pods: [BUILD], kubelet });

@@ -4,7 +4,7 @@ import { parse } from 'yaml';
 import type { Advice } from '#agent/model/sizing.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { BuiltNode, GI, runningPod } from '#test/fakes/node/built-node.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 async function nodeOf(kubelet: PlainRecord, usedGib = 3): Promise<BuiltNode> {
   const node = await BuiltNode.of({ pods: [runningPod('db', '8Gi')], usage: { 'db/app': '100Mi' }, kubelet });
@@ -47,8 +47,8 @@ it.each<PlainRecord>([
     status: 0,
   });
   expect(await reservationAdvice(node.root, '--kubelet-config', file)).toBeUndefined();
-  await node.run('capture', node.path('node.tar.gz'));
-  expect((await reservationAdvice(node.path('node.tar.gz')))?.suggested?.paste).toBe(paste);
+  await node.run('capture', node.scratch.path('node.tar.gz'));
+  expect((await reservationAdvice(node.scratch.path('node.tar.gz')))?.suggested?.paste).toBe(paste);
 });
 
 it.each<[string, PlainRecord, number, boolean]>([

@@ -5,7 +5,7 @@ import { dayOf } from '#agent/decide/sizing/history.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, podDocument } from '#test/fakes/cluster/pods.ts';
 import { BuiltNode, GI, MI } from '#test/fakes/node/built-node.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const DAY_MS = 86_400_000;
 const POD = 'sys/fs/cgroup/kubepods/burstable/poddb-0';
@@ -111,8 +111,8 @@ describe('a request is not lowered below', () => {
     expect(await advised(node)).toMatch(/^request-too-high/);
     mkdirSync(`${node.root}/sys/kernel/mm/lru_gen`);
     writeFileSync(`${node.root}/sys/kernel/mm/lru_gen/enabled`, '0x0007\n');
-    await node.run('capture', node.path('node.tar.gz'));
-    for (const root of [node.root, node.path('node.tar.gz')])
+    await node.run('capture', node.scratch.path('node.tar.gz'));
+    for (const root of [node.root, node.scratch.path('node.tar.gz')])
       expect(await entryOf('advise', '--root', root)).toMatch(
         /^request-unproven: .*5Gi more of page cache.*No number/,
       );
@@ -121,8 +121,8 @@ describe('a request is not lowered below', () => {
   it('the peak of a start that was not watched, also in a capture', async () => {
     const node = await watchedNode();
     node.edit(`${CONTAINER}/memory.peak`, () => `${2600 * MI}\n`);
-    await node.run('capture', node.path('node.tar.gz'));
-    for (const root of [node.root, node.path('node.tar.gz')])
+    await node.run('capture', node.scratch.path('node.tar.gz'));
+    for (const root of [node.root, node.scratch.path('node.tar.gz')])
       expect(await entryOf('advise', '--root', root)).toMatch(/requests: \{memory: 3Gi/);
   });
 
@@ -166,8 +166,8 @@ describe('an OOM kill in the status', () => {
     const node = await nodeOf('400Mi', parts);
     const expected = isRaised ? /^oom-killed: .*--limits=memory=12Gi$/ : /^none$/;
     expect(await advised(node)).toMatch(expected);
-    await node.run('capture', node.path('node.tar.gz'));
-    expect(await entryOf('advise', '--root', node.path('node.tar.gz')), name).toMatch(expected);
+    await node.run('capture', node.scratch.path('node.tar.gz'));
+    expect(await entryOf('advise', '--root', node.scratch.path('node.tar.gz')), name).toMatch(expected);
   });
 
   it.each([
@@ -225,8 +225,8 @@ it('knows an injected container by its managedFields, also in a capture', async 
     status: { phase: 'Running' },
   });
   const node = await BuiltNode.of({ pods: [pod], usage: { 'web/app': '200Mi', 'web/tracer': '200Mi' } });
-  await node.run('capture', node.path('node.tar.gz'));
-  for (const root of [node.root, node.path('node.tar.gz')]) {
+  await node.run('capture', node.scratch.path('node.tar.gz'));
+  for (const root of [node.root, node.scratch.path('node.tar.gz')]) {
     const { stdout } = await run('advise', '--root', root, '-o', 'patch');
     expect(stdout.match(/- name: .*/g)).toEqual(['- name: app']);
     expect(stdout).toMatch(/container tracer: .*is injected/);

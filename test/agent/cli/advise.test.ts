@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { dayOf } from '#agent/decide/sizing/history.ts';
 import { container } from '#test/fakes/cluster/pods.ts';
 import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
 import { CONTROL_CHARACTER, HOSTILE_NAMES } from '#test/fakes/program/hostile-names.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const STORED = 'test/fixtures/state/history/2026-03-01.v1.jsonl';
 
@@ -51,8 +51,8 @@ describe('advise', () => {
   it('opens version 1 of the history, on the node and in its capture, also for a job that has ended', async () => {
     const node = await smallNode();
     copyFileSync(STORED, dayFile(node, 2));
-    await node.run('capture', node.path('node.tar.gz'));
-    for (const root of [node.root, node.path('node.tar.gz')])
+    await node.run('capture', node.scratch.path('node.tar.gz'));
+    for (const root of [node.root, node.scratch.path('node.tar.gz')])
       expect(ofPods(await report('advise', '--root', root))).toEqual([
         'backup-29538720-k2j4x oom-killed',
         'hungry request-too-low',
@@ -136,7 +136,7 @@ describe('advise', () => {
     });
     const pods = node.list([runningPod('hungry', '256Mi'), runningPod('cached', '256Mi'), agent]);
     const argv = ['advise', '--offline', '--pods', pods, '--stats', `summary:${summary}`];
-    const answer = await report(...argv, '--kubelet-config', node.path('kubelet.json'));
+    const answer = await report(...argv, '--kubelet-config', node.scratch.path('kubelet.json'));
     expect(ofPods(answer)).toEqual(['hungry request-too-low', 'cached cache-not-covered']);
     expect(answer.advice.find(({ code }) => code === 'reservation-too-low')?.suggested?.paste).toBe(
       'systemReserved: {memory: 1Gi}',
@@ -192,8 +192,10 @@ describe('advise', () => {
 
   it('gives no age to a capture without a history in fleet', async () => {
     const [captured, live] = [await smallNode(), await BuiltNode.of({ pods: [runningPod('other', '1Gi')] })];
-    await captured.run('capture', captured.path('node.tar.gz'));
-    expect((await run('fleet', captured.path('node.tar.gz'), live.root)).stdout).toContain('(one reading)');
+    await captured.run('capture', captured.scratch.path('node.tar.gz'));
+    expect((await run('fleet', captured.scratch.path('node.tar.gz'), live.root)).stdout).toContain(
+      '(one reading)',
+    );
   });
 
   it('is summed by workload in fleet', async () => {

@@ -3,9 +3,11 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openRoot } from '#agent/observe/node/root.ts';
-import { run, SECRETIVE_PODS, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+import { run } from '#test/fakes/program/run-command.ts';
+import { SECRETIVE_PODS } from '#test/fakes/program/secret-inputs.ts';
 
-const work = new Workplace();
+const work = new TempFolder();
 const node = work.path('node');
 const pods = ['--pods', join(node, 'pods.json')];
 const HEAD = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';

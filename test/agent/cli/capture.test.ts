@@ -14,9 +14,11 @@ import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openRoot } from '#agent/observe/node/root.ts';
 import { CAPTURED_CGROUP_FILES } from '#agent/tools/capture/captured-files.ts';
-import { run, SECRETIVE_KUBELET, SECRETIVE_PODS, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+import { run } from '#test/fakes/program/run-command.ts';
+import { SECRETIVE_KUBELET, SECRETIVE_PODS } from '#test/fakes/program/secret-inputs.ts';
 
-const work = new Workplace();
+const work = new TempFolder();
 const node = work.path('node');
 const pods = join(node, 'pods.json');
 const archive = work.path('node.tar.gz');

@@ -19,7 +19,7 @@ async function check(soft: string | undefined, hard: string, ...argv: readonly s
   });
   const root = argv.at(-1) === '--root' ? [node.root] : [];
   const io = new RecordingIo();
-  await runProgram(['check', node.path('kubelet.json'), '-o', 'json', ...argv, ...root], io);
+  await runProgram(['check', node.scratch.path('kubelet.json'), '-o', 'json', ...argv, ...root], io);
   return JSON.parse(io.stdout) as { warnings: unknown[] };
 }
 

@@ -7,8 +7,9 @@ import { runProgram } from '#agent/program.ts';
 import { demoCommand } from '#agent/tools/demo/command.ts';
 import { traceSource } from '#agent/tools/page/trace-source.ts';
 import { nodeParams } from '#agent/tools/shared/options.ts';
-import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const nothing = {} as never;
 
@@ -32,7 +33,7 @@ describe('the demo', () => {
   });
 
   it('keeps its node on request, also a second time, and ends with a command that shows it', async () => {
-    const place = new Workplace();
+    const place = new TempFolder();
     onTestFinished(() => {
       place.remove();
     });

@@ -1,9 +1,11 @@
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { run, SECRETIVE_KUBELET, SECRETIVE_PODS, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+import { run } from '#test/fakes/program/run-command.ts';
+import { SECRETIVE_KUBELET, SECRETIVE_PODS } from '#test/fakes/program/secret-inputs.ts';
 
-const work = new Workplace();
+const work = new TempFolder();
 const pods = work.write('pods.yaml', SECRETIVE_PODS);
 const kubelet = work.write('kubelet.yaml', SECRETIVE_KUBELET);
 const node = work.path('node');

@@ -2,11 +2,12 @@ import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 import { BuiltNode, GI, runningPod } from '#test/fakes/node/built-node.ts';
-import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
-const place = new Workplace();
+const place = new TempFolder();
 afterAll(() => {
   place.remove();
 });

@@ -5,8 +5,8 @@ import { parseArguments } from '#agent/cli/parser.ts';
 import { allCommands, runProgram } from '#agent/program.ts';
 import { memoryGapNote } from '#agent/tools/inspect/status/memory-gap.rules.ts';
 import { CommandInputs } from '#test/fakes/program/command-inputs.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const inputs = new CommandInputs();
 afterAll(() => {

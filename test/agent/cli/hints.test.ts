@@ -1,7 +1,8 @@
 // Each case provokes a hint and follows it. The hint must be gone, and the configuration must be valid.
 import { mkdirSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 /** The two configurations, and further options. */
 interface Inputs {
@@ -172,7 +173,7 @@ const HINTS: readonly (readonly [string, string, Inputs, ...Inputs[]])[] = [
 ];
 
 describe('following a hint', () => {
-  const place = new Workplace();
+  const place = new TempFolder();
   const root = place.path('node');
   beforeAll(async () => {
     await run('fake-tree', '--dir', root, '--pods', 'examples/pods');

@@ -1,9 +1,10 @@
 /** Input files as shells, editors and web pages leave them. */
 import { truncateSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
-const place = new Workplace();
+const place = new TempFolder();
 afterAll(() => {
   place.remove();
 });

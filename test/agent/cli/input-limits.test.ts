@@ -2,10 +2,10 @@ import { mkdirSync, rmSync, symlinkSync, truncateSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
-import { FixtureNode } from '#test/fakes/node/fixture-node.ts';
+import { fixtureNode } from '#test/fakes/node/fixture-node.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
-const node = new FixtureNode();
+const node = fixtureNode();
 afterAll(() => {
   node.remove();
 });

@@ -4,11 +4,12 @@ import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
 import { ApiServer } from '#test/fakes/api-server/api-server.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 import { CertificateAuthority } from '#test/fakes/peers/certificates.ts';
 import { FakeCriServer } from '#test/fakes/peers/cri-server.ts';
 import { KubeletServer, sendJson } from '#test/fakes/peers/kubelet-server.ts';
-import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 /** Changes to a setup that works. A way to follow a hint replaces the fields that it has. */
 interface Inputs {
@@ -28,7 +29,7 @@ interface Inputs {
 }
 type Hint = readonly [hint: string, provoking: Inputs, ...ways: Inputs[]];
 
-const place = new Workplace();
+const place = new TempFolder();
 const root = place.path('node');
 await run('fake-tree', '--dir', root, '--pods', 'examples/pods');
 

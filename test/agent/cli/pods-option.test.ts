@@ -1,10 +1,11 @@
 import { cpSync, mkdirSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const DB = 'examples/pods/db.yaml';
 const WEB = 'examples/pods/web.yaml';
-const place = new Workplace();
+const place = new TempFolder();
 afterAll(() => {
   place.remove();
 });

@@ -83,7 +83,7 @@ describe('the derived threshold', () => {
     const node = await bigKernel();
     node.edit('proc/meminfo', (text) => text.replace(/MemAvailable:.*/, 'MemAvailable: 51200 kB'));
     expect(JSON.stringify(await node.eviction(...PROTECT))).toContain(`"quantity":${840 * MI}`);
-    const trace = node.path('trace.jsonl');
+    const trace = node.scratch.path('trace.jsonl');
     await node.run('record', '--out', trace, '--duration', '0s');
     expect(JSON.parse((await node.replay(trace, ...PROTECT)).stdout)).toMatchObject({
       thresholdsMet: [{ signal: 'memory.available', value: { quantity: 840 * MI } }],

@@ -4,7 +4,7 @@ import { allCommands } from '#agent/program.ts';
 import type { ConfigReport } from '#agent/tools/check/check.ts';
 import { container } from '#test/fakes/cluster/pods.ts';
 import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const PROTECT = ['--profile', 'protect'];
 const FACTOR = ['--throttling-factor', '0.9'];
@@ -68,7 +68,7 @@ describe('--profile', () => {
 
   it('is kept in a capture, and can be replaced there', async () => {
     const node = await webNode();
-    const archive = node.path('node.tar.gz');
+    const archive = node.scratch.path('node.tar.gz');
     await node.run('capture', archive, ...PROTECT);
     expect((await run('plan', '--root', archive)).stdout).toContain('protection safe');
     expect((await run('fleet', archive, '-o', 'json')).stdout).toContain('"protection": "safe"');
@@ -86,7 +86,7 @@ describe('--profile', () => {
       usage: { 'db/app': '14Gi' },
       kubelet: { evictionHard: { 'memory.available': '4Gi' } },
     });
-    const trace = node.path('trace.jsonl');
+    const trace = node.scratch.path('trace.jsonl');
     await node.run('record', '--out', trace, '--duration', '0s');
     expect(await node.eviction()).toBeDefined();
     expect(await node.eviction(...PROTECT)).toBeUndefined();
@@ -97,7 +97,7 @@ describe('--profile', () => {
 
   it('is shown by check, also for a file', async () => {
     const node = await webNode();
-    const file = node.write(
+    const file = node.scratch.write(
       'nodeqos.yaml',
       'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\neviction: {withinRequests: last}\n',
     );
@@ -150,7 +150,7 @@ describe('the nodeqos.yaml that was shipped before profiles, with protect added'
   it('has run write nothing, and check and run name the lines to delete', async () => {
     const node = await webNode();
     const released = readFileSync('test/fixtures/config/nodeqos-before-profiles.yaml', 'utf8');
-    const config = ['--config', node.write('nodeqos.yaml', `${released}profile: protect\n`)];
+    const config = ['--config', node.scratch.write('nodeqos.yaml', `${released}profile: protect\n`)];
     const agent = await node.run(...ENFORCE_ONCE, ...config);
     const check = await node.run('check', ...config);
     expect([agent.status, check.status]).toEqual([0, 0]);

@@ -4,8 +4,8 @@ import type { PageSnapshot } from '#agent/model/page.ts';
 import { runProgram } from '#agent/program.ts';
 import { answerOf } from '#test/e2e/support/http-answer.ts';
 import { BuiltNode, GI, MI, runningPod } from '#test/fakes/node/built-node.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const PODS = [runningPod('db', '2Gi'), runningPod('hog', '100Mi')];
 
@@ -26,7 +26,7 @@ async function serving(
   ...argv: readonly string[]
 ): Promise<(path: string) => Promise<string>> {
   const io = new RecordingIo();
-  const socketPath = node.path('page.sock');
+  const socketPath = node.scratch.path('page.sock');
   const ended = runProgram([...argv, `unix:${socketPath}`], io);
   onTestFinished(async () => {
     io.stop.abort('SIGINT');
@@ -47,14 +47,14 @@ function trace(node: BuiltNode, availableMib: (second: number) => number, startM
       ...(second === 1500 ? { pods: PODS.slice(0, 1) } : {}),
     }),
   );
-  return node.write('night', `${lines.join('\n')}\n`);
+  return node.scratch.write('night', `${lines.join('\n')}\n`);
 }
 
 describe('nodeqos view', () => {
   it('recognises a capture by its content, and shows its victim, plan and what-if', async () => {
     const node = await builtNode();
-    await node.run('capture', node.path('saved'));
-    const get = await serving(node, 'view', node.path('saved'), '--listen');
+    await node.run('capture', node.scratch.path('saved'));
+    const get = await serving(node, 'view', node.scratch.path('saved'), '--listen');
     const { overview, plan } = JSON.parse(await get('/snapshot')) as PageSnapshot;
     expect(overview.next.pod).toBe('default/hog');
     expect('writes' in plan && plan.writes).toContainEqual(
@@ -68,7 +68,14 @@ describe('nodeqos view', () => {
   it('opens a trace at its first eviction, and answers for other moments', async () => {
     const node = await builtNode();
     const file = trace(node, (second) => ({ 1001: 400, 1002: 300 })[second] ?? 900);
-    const get = await serving(node, 'view', file, '--kubelet-config', node.path('kubelet.json'), '--listen');
+    const get = await serving(
+      node,
+      'view',
+      file,
+      '--kubelet-config',
+      node.scratch.path('kubelet.json'),
+      '--listen',
+    );
     const { overview, decisions } = JSON.parse(await get('/snapshot')) as PageSnapshot;
     expect(overview).toMatchObject({
       atMs: 1_001_000,
@@ -113,7 +120,7 @@ describe('nodeqos view', () => {
     const node = await builtNode();
     const ran = await run(
       command,
-      node.write('audit', '{"time":"2026-01-01T03:00:00.000Z","kind":"start"}\n'),
+      node.scratch.write('audit', '{"time":"2026-01-01T03:00:00.000Z","kind":"start"}\n'),
     );
     expect([ran.status, ran.stderr]).toEqual([
       65,
@@ -147,7 +154,7 @@ describe('nodeqos run --page', () => {
   it('keeps running where it cannot listen', async () => {
     const node = await builtNode('15Gi');
     const io = new RecordingIo();
-    const taken = node.write('taken', 'a file');
+    const taken = node.scratch.write('taken', 'a file');
     const ended = runProgram(['run', '--root', node.root, '--listen', 'none', '--page', `unix:${taken}`], io);
     await expect.poll(() => io.stdout).toContain('would evict default/hog');
     io.stop.abort('SIGINT');

@@ -3,10 +3,11 @@ import { chmodSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
 import { kubectlGet } from '#agent/tools/shared/kubectl.ts';
-import { SECRETIVE_KUBELET, SECRETIVE_PODS, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
+import { SECRETIVE_KUBELET, SECRETIVE_PODS } from '#test/fakes/program/secret-inputs.ts';
 
-const place = new Workplace();
+const place = new TempFolder();
 const env = { PATH: place.folder };
 afterAll(() => {
   place.remove();

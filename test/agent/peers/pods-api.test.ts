@@ -9,7 +9,7 @@ import type { PlainRecord } from '#config/text/plain-value.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import { podOf } from '#test/fakes/memory-qos/planning.ts';
 import { encodedPod, FakePodsApi, field } from '#test/fakes/peers/pods-api-server.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 /** Pods as an API server of 1.34 gave them in both encodings; test/cluster/protobuf.test.ts writes it. */
 const SAMPLE = JSON.parse(

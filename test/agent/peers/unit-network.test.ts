@@ -2,13 +2,13 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { blockedByUnit } from '#agent/peers/unit-network.ts';
-import { Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 
 const NETWORK = readFileSync('systemd/drop-ins/network.conf', 'utf8');
 
 /** The verdict in the shipped unit with these drop-ins. */
 function verdict(host: string, dropIns: readonly string[], unit = 'nodeqos.service'): string | undefined {
-  const place = new Workplace();
+  const place = new TempFolder();
   onTestFinished(() => {
     place.remove();
   });

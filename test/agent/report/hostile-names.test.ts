@@ -7,8 +7,8 @@ import { jsonText } from '#agent/text/json-text.ts';
 import { visible, visibleAscii } from '#agent/text/visible.ts';
 import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
 import { watchedContainer } from '#test/fakes/node/watched-container.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
 import { CONTROL_CHARACTER, HOSTILE_NAMES } from '#test/fakes/program/hostile-names.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 import { evictionOrder, tickRecord } from '#test/fakes/program/tick-records.ts';
 
 const NAME = Object.values(HOSTILE_NAMES).join('');

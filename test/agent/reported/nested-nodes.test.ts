@@ -2,7 +2,7 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { type Answer, BuiltNode, codesOf, GI, MI, runningPod } from '#test/fakes/node/built-node.ts';
-import { nestedNode, putFiles, setMemory } from '#test/fakes/node/nested-node.ts';
+import { nestedNode, setMemory } from '#test/fakes/node/nested-node.ts';
 
 const PROTECT = ['--profile', 'protect'];
 const CGROUPS = 'sys/fs/cgroup';
@@ -117,27 +117,27 @@ describe('the limit or /proc/meminfo is not what it seems', () => {
   it("a pod has the host's meminfo, and its kubelet one with the limit in kB of 1000", async () => {
     const node = await nestedNode({ limit: 2000, anon: 1000 }, { kubeReserved: { memory: '100Mi' } });
     expect((await memoryOf(node.ask('status'))).capacity).toBe(16_384);
-    putFiles(node, { [`${CGROUPS}/kubepods/memory.max`]: `${1948 * MI}\n` });
+    node.write({ [`${CGROUPS}/kubepods/memory.max`]: `${1948 * MI}\n` });
     expect(await memoryOf(node.ask('status'))).toEqual({ available: 1048, capacity: 2048, honest: 1000 });
     expect((await memoryOf(node.ask('status', '--memory-capacity', '3Gi'))).capacity).toBe(3072);
   });
 
   it("lxcfs counts page cache as used, and the host's ZFS cache is not the node's", async () => {
     const node = await nestedNode({ anon: 500, cache: 1500 });
-    putFiles(node, {
+    node.write({
       'proc/meminfo': 'MemTotal: 2097152 kB\nMemAvailable: 10240 kB\n',
       'proc/mounts': 'lxcfs /proc/meminfo fuse.lxcfs rw 0 0\n',
       'proc/spl/kstat/zfs/arcstats': `c_min 4 0\nsize 4 ${8 * GI}\n`,
     });
     expect(await memoryOf(node.ask('status'))).toEqual({ available: 1548, capacity: 2048, honest: 1548 });
-    putFiles(node, { 'proc/spl/kstat/zfs/arcstats': 'c_min 4 0\nsize 4 0\n' });
+    node.write({ 'proc/spl/kstat/zfs/arcstats': 'c_min 4 0\nsize 4 0\n' });
     expect((await memoryOf(node.askCapture('status'))).honest).toBe(1548);
     expect(await node.eviction(...PROTECT)).toBeUndefined();
   });
 
   it('a container stalls at a memory.high below its memory.max', async () => {
     const node = await nestedNode({ limit: 2048, anon: 1800 });
-    putFiles(node, { [`${CGROUPS}/memory.high`]: `${1843 * MI}\n` });
+    node.write({ [`${CGROUPS}/memory.high`]: `${1843 * MI}\n` });
     expect((await memoryOf(node.ask('status'))).honest).toBe(43);
   });
 
@@ -148,14 +148,14 @@ describe('the limit or /proc/meminfo is not what it seems', () => {
     node.edit('proc/meminfo', (text) =>
       text.replace('SwapTotal: 0 kB', 'SwapTotal: 4194304 kB\nSwapFree: 4194304 kB'),
     );
-    putFiles(node, {
+    node.write({
       'proc/pressure/memory': stalled(900),
       'proc/vmstat': 'pgscan_kswapd 100\n',
       [`${CGROUPS}/memory.pressure`]: stalled(7),
       [`${CGROUPS}/memory.events.local`]: 'high 2\nmax 30\n',
       [`${CGROUPS}/memory.swap.max`]: '0\n',
     });
-    const trace = node.path('trace.jsonl');
+    const trace = node.scratch.path('trace.jsonl');
     await node.run('record', '--out', trace, '--duration', '0s');
     const { signals } = JSON.parse(readFileSync(trace, 'utf8')) as { signals: Record<string, object> };
     expect(signals['memory.available']).toMatchObject({ stallUs: 7, reclaimCount: 132, limitBytes: 2 * GI });
@@ -164,9 +164,9 @@ describe('the limit or /proc/meminfo is not what it seems', () => {
 
   it('a rootless container lacks the memory controller, and no boot option helps', async () => {
     const node = await BuiltNode.of({ pods: [] });
-    putFiles(node, { [`${CGROUPS}/cgroup.controllers`]: 'pids\n' });
+    node.write({ [`${CGROUPS}/cgroup.controllers`]: 'pids\n' });
     expect((await node.run('plan')).stderr).toContain('cgroup_enable=memory');
-    putFiles(node, { [`${CGROUPS}/cgroup.events`]: LIVE });
+    node.write({ [`${CGROUPS}/cgroup.events`]: LIVE });
     expect((await node.run('plan')).stderr).toContain('Delegate=yes');
     expect(await checkOf(node, 'memory-controller')).toContain('Delegate=yes');
   });
@@ -208,11 +208,11 @@ describe('the pods are not where they are looked for', () => {
 
   it('the tree of the former driver stays beside the live one', async () => {
     const node = await BuiltNode.of({ pods, usage, kubelet: { cgroupDriver: 'systemd' } });
-    putFiles(node, { [`${CGROUPS}/kubepods.slice/cgroup.events`]: EMPTY });
+    node.write({ [`${CGROUPS}/kubepods.slice/cgroup.events`]: EMPTY });
     expect((await node.ask('rank')).order).toMatchObject([
       { name: 'web', usage: expect.closeTo(600 * MI, -7) as number },
     ]);
-    putFiles(node, { [`${CGROUPS}/kubepods.slice/cgroup.events`]: LIVE });
+    node.write({ [`${CGROUPS}/kubepods.slice/cgroup.events`]: LIVE });
     expect(messageOf(await node.ask('rank'), 'pods-misplaced')).toContain(
       'only those under systemd are seen',
     );
@@ -223,7 +223,7 @@ describe('the pods are not where they are looked for', () => {
     const tier = `${CGROUPS}/kubepods/burstable`;
     cpSync(`${node.root}/${tier}/podweb`, `${node.root}/${tier}/podgone`, { recursive: true });
     expect(codesOf(await node.ask('rank'))).toContain('pods-not-listed');
-    putFiles(node, { [`${tier}/podgone/cgroup.events`]: EMPTY });
+    node.write({ [`${tier}/podgone/cgroup.events`]: EMPTY });
     expect(codesOf(await node.ask('rank'))).toEqual([]);
     expect(codesOf(await node.ask('plan'))).not.toContain('pods-not-listed');
     node.edit(`${tier}/memory.low`, () => `${10 * GI}\n`);
@@ -233,7 +233,7 @@ describe('the pods are not where they are looked for', () => {
 
   it('a runtime that replaced Docker was left on the other driver', async () => {
     const node = await BuiltNode.of({ pods, usage });
-    putFiles(node, { [`${CGROUPS}/kubepods-burstable-podweb.slice:cri-containerd:c1/cgroup.events`]: LIVE });
+    node.write({ [`${CGROUPS}/kubepods-burstable-podweb.slice:cri-containerd:c1/cgroup.events`]: LIVE });
     expect(await checkOf(node, 'cgroup-driver')).toMatch(/^warning: .*SystemdCgroup/);
   });
 });

@@ -12,7 +12,6 @@ import { PodFileCache } from '#agent/observe/pods/pod-cache.ts';
 import { readPods } from '#agent/observe/pods/pod-files.ts';
 import { Agent } from '#agent/run/agent.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
-import { EvictionStep } from '#agent/run/eviction/step.ts';
 import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
 import { openJournalFile } from '#cgroup/disk/journal-file.ts';
@@ -21,18 +20,18 @@ import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
 import { SYSTEM_CALLS } from '#cgroup/disk/system-calls.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { evictionStep, processStatus } from '#test/fakes/eviction/agent-wiring.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
 import { policyOf } from '#test/fakes/eviction/policy.ts';
-import { BOOT_ID, LivingNode, type LivingPod } from '#test/fakes/node/living-node.ts';
+import { BOOT_ID, ChurningNode, type ChurningPod } from '#test/fakes/node/churning-node.ts';
 import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 
 const INTERVAL_MS = 50;
 
-let node: LivingNode;
+let node: ChurningNode;
 let mounts: Mount[] = [];
 beforeEach(() => {
-  node = new LivingNode({ pods: 4, random: new SimRandom(3), diesInMs: () => 30 });
-  node.start();
+  node = new ChurningNode({ pods: 4, random: new SimRandom(3), diesInMs: () => 30 });
 });
 afterEach(() => {
   mounts.forEach(closeMount);
@@ -70,7 +69,7 @@ function opened(calls = SYSTEM_CALLS): Mount {
   return mount.value;
 }
 
-function throttled({ container, name }: LivingPod): DesiredValue {
+function throttled({ container, name }: ChurningPod): DesiredValue {
   const who = { level: 'container', namespace: 'shop', pod: name, uid: null, container: 'c' } as const;
   const what = { qosClass: 'Burstable', cgroup: container, file: 'memory.high', desired: 4096n } as const;
   return { ...who, ...what, reason: 'as little as can be' };
@@ -86,14 +85,7 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
   const reporter = new EventReporter([sink], clock, 'enforce');
   const signal = new AbortController().signal;
   const pending = new PendingFile(node.state, BOOT_ID);
-  const evictions = new EvictionStep({
-    clock,
-    reporter,
-    pending,
-    signal,
-    wake: () => undefined,
-    trace: () => undefined,
-  });
+  const evictions = evictionStep({ clock, reporter, pending, signal });
   const opening = openJournalFile(node.state, BOOT_ID, (cgroup) => root.cgroups.inodeOf(cgroup));
   if (opening.kind !== 'open') throw new Error(opening.message);
   const writable = { files: limitFiles(limits.mount()), journal: opening.journal };
@@ -119,14 +111,7 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
       clock,
       reporter,
       evictions,
-      processStatus: () => ({
-        pid: 1,
-        version: '0',
-        startedAtMs: 0,
-        configurationValid: true,
-        configurationLoadedAtMs: 0,
-        psiTrigger: false,
-      }),
+      processStatus,
     },
     {
       mode: 'enforce',
@@ -152,7 +137,7 @@ it('ticks and evicts while writes of limits block in the kernel, of which there 
   const events: AgentEvent[] = [];
   const agent = await slowAgent(limits, events);
   const ticks: TickRecord[] = [await agent.tick()];
-  const hog = node.hunger();
+  const hog = node.causeShortage();
   // A tick or an eviction that waited for a write would never end.
   while (node.isShort || limits.atOnce < 2) {
     ticks.push(await agent.tick());

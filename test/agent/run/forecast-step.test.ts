@@ -14,7 +14,7 @@ import { policyOf } from '#test/fakes/eviction/policy.ts';
 import { MI } from '#test/fakes/eviction/ranking.ts';
 import { pod, TaintedNode } from '#test/fakes/eviction/tainted-node.ts';
 import { NodeFolder } from '#test/fakes/node/node-folder.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const WARNING =
   /memory.available will reach its hard threshold of 100Mi in about 1\d min,\s+falling\s+by\s+60Mi\/min;\s+default\/cart grows by 60Mi\/min/;

@@ -4,9 +4,9 @@ import type { NodeReader } from '#agent/ports.ts';
 import { auditRecord } from '#agent/report/audit/audit-record.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
-import { EvictionStep } from '#agent/run/eviction/step.ts';
 import type { Threshold } from '#config/signal.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { evictionStep } from '#test/fakes/eviction/agent-wiring.ts';
 import { hard, readingsOf, soft } from '#test/fakes/eviction/eviction.ts';
 import { policyOf } from '#test/fakes/eviction/policy.ts';
 import { MI, used } from '#test/fakes/eviction/ranking.ts';
@@ -78,12 +78,11 @@ async function run(leak: Leak) {
     clock,
     'enforce',
   );
-  const evictions = new EvictionStep({
+  const evictions = evictionStep({
     clock,
     reporter,
     signal,
     pending: { save: disk },
-    wake: () => undefined,
     trace: ({ atMs }) => {
       traced.push({ ofMs: atMs, writtenMs: clock.nowMs() });
       return undefined;

@@ -4,7 +4,8 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { Prometheus } from '#agent/tools/shared/prometheus/client.ts';
-import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 type Answer = (response: ServerResponse, query: string, request: IncomingMessage) => unknown;
 
@@ -112,7 +113,7 @@ it("sends the token below the prefix, and asks for one cluster and namespace at 
     asked.push({ url: new URL(request.url ?? '', 'http://localhost'), token: request.headers.authorization });
     response.end(vector(/agent_info|omitted/.test(query) ? [{ cluster: 'a' }, { cluster: 'b' }] : []));
   });
-  const place = new Workplace();
+  const place = new TempFolder();
   onTestFinished(() => {
     place.remove();
   });
@@ -140,7 +141,7 @@ it("sends the token below the prefix, and asks for one cluster and namespace at 
 });
 
 function headerFile(text: string): string[] {
-  const place = new Workplace();
+  const place = new TempFolder();
   onTestFinished(() => {
     place.remove();
   });

@@ -7,8 +7,11 @@ import { canMount } from '../support/mounts.ts';
 
 if (!canMount) console.warn('skipped in part: mount namespaces need root, unshare and mount');
 
-const FULL_STATE =
-  'mkdir -p "$STATE"; mount -t tmpfs -o size=64k none "$STATE"; head -c 65536 /dev/zero > "$STATE/filler" || :';
+/** The usage history gets a filesystem of its own: it is first stored after 10 s, so only a slow run would see it fail. */
+const FULL_STATE = `
+  mkdir -p "$STATE"; mount -t tmpfs -o size=64k none "$STATE"
+  mkdir -m 700 "$STATE/history"; mount -t tmpfs -o mode=700 none "$STATE/history"
+  head -c 65536 /dev/zero > "$STATE/filler" || :`;
 
 /** Without `protection`, which is added once values have been missing for a minute. */
 function partsOf(troubles: readonly string[]): readonly string[] {
@@ -125,7 +128,7 @@ describe.skipIf(!canMount).concurrent('run (needs root, unshare and mount)', () 
     withRun(async (run) => {
       run.start('mount --bind "$MOUNT" "$MOUNT"; mount -o remount,ro,bind "$MOUNT"');
       await run.untilTrouble('the filesystem is read-only');
-      run.node.hunger();
+      run.node.causeShortage();
       await run.agent.says(/is still running after its eviction/);
       await run.untilState(({ troubles }) => troubles.some((one) => one.startsWith('cgroups')), 'trouble');
       expect([run.node.killed, run.node.changed()]).toEqual([[], []]);
@@ -198,7 +201,7 @@ describe.concurrent('run on a node of which something goes away', () => {
       ]) {
         run.agent.whileStopped(change);
         await run.untilTrouble('pods:');
-        const hog = run.node.hunger();
+        const hog = run.node.causeShortage();
         await run.agent.until(() => !run.node.isShort, 'the pod is evicted');
         expect(run.node.killed.at(-1)).toBe(hog.name);
         rmSync(file, { recursive: true, force: true });
@@ -219,7 +222,7 @@ describe.concurrent('run on a node of which something goes away', () => {
       await run.untilWritten();
       const stat = join(run.node.mount, 'memory.stat');
       run.agent.whileStopped(() => {
-        rmSync(stat);
+        renameSync(stat, `${stat}.aside`);
         mkdirSync(stat);
       });
       await run.untilState(({ agent }) => agent.blindTicks >= 5, 'it is blind');
@@ -229,6 +232,7 @@ describe.concurrent('run on a node of which something goes away', () => {
       expect(run.node.killed).toEqual([]);
       expect(run.lines('memory.available is not observed')).toBe(1);
       rmSync(stat, { recursive: true });
+      renameSync(`${stat}.aside`, stat);
       await run.evicts();
       await run.untilState(({ agent }) => agent.blindTicks === 0, 'it sees again');
       expect((await run.ask('/healthz')).status).toBe(200);

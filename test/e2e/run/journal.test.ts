@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { PendingFile } from '#agent/act/eviction/pending-file.ts';
-import { BOOT_ID, type LivingNode } from '#test/fakes/node/living-node.ts';
+import { BOOT_ID, type ChurningNode } from '#test/fakes/node/churning-node.ts';
 import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 import { type BrokenRun, withRun } from '../support/broken-run.ts';
 
@@ -13,7 +13,7 @@ async function command(...args: readonly string[]): Promise<{ code: number | nul
   return { code, stderr: running.stderr };
 }
 
-function journalPath({ state }: LivingNode): string {
+function journalPath({ state }: ChurningNode): string {
   return join(state, 'journal.jsonl');
 }
 
@@ -125,7 +125,7 @@ describe.concurrent('run with pending evictions', () => {
     'of this boot sees the eviction through and takes nobody else; those of another boot are none',
     withRun(async (run) => {
       const { node } = run;
-      const hog = node.hunger();
+      const hog = node.causeShortage();
       const file = join(node.state, 'pending.json');
       const pending = () => new PendingFile(node.state, BOOT_ID).read().pending.map(({ name }) => name);
       run.start();

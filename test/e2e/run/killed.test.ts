@@ -1,11 +1,11 @@
-import { existsSync, type FSWatcher, mkdirSync, readFileSync, watch } from 'node:fs';
+import { existsSync, type FSWatcher, mkdirSync, readdirSync, readFileSync, watch } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { PendingFile } from '#agent/act/eviction/pending-file.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
 import type { JournalRecord } from '#cgroup/write/journal.ts';
-import { BOOT_ID, LivingNode, type LivingPod, namesIn } from '#test/fakes/node/living-node.ts';
+import { BOOT_ID, ChurningNode, type ChurningPod } from '#test/fakes/node/churning-node.ts';
 import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 import { sized } from '#test/tools/sizes.ts';
@@ -21,20 +21,19 @@ const BUSY = 'memoryQos: {maxWritesPerTick: 16}\nloop: {interval: 50ms, minInter
 const RESETTING =
   'memoryQos: {maxWritesPerTick: 256, onStop: reset}\nloop: {interval: 50ms, minInterval: 20ms}\n';
 
-function livingNode(random: SimRandom): LivingNode {
-  const node = new LivingNode({ pods: 20, random, diesInMs: () => random.whole(20, 400) });
+function busyNode(random: SimRandom): ChurningNode {
+  const node = new ChurningNode({ pods: 20, random, diesInMs: () => random.whole(20, 400) });
   node.configure(BUSY);
   // So that it can be watched from the start.
   mkdirSync(node.state, { recursive: true });
-  node.start();
   return node;
 }
 
-function inputs(node: LivingNode): readonly string[] {
+function inputs(node: ChurningNode): readonly string[] {
   return ['--root', node.root, '--pods', node.path('pods.json')];
 }
 
-function start(node: LivingNode): RunningNodeqos {
+function start(node: ChurningNode): RunningNodeqos {
   return new RunningNodeqos(['run', '--enforce', ...inputs(node)]);
 }
 
@@ -74,7 +73,7 @@ interface Left {
  * Each value that is not as it was must be in the journal with what it was. An agent writes the journal and then the tree, so
  * they are read in the opposite order: otherwise a batch that a live agent writes between the two reads would look lost.
  */
-function expectNothingLost(node: LivingNode): Left {
+function expectNothingLost(node: ChurningNode): Left {
   const changed = node.changed();
   const read = readJournalFile(node.state);
   const records: ReadonlyMap<string, JournalRecord> =
@@ -95,7 +94,7 @@ function isWritten({ changed, onlyJournalled }: Left): boolean {
   return changed > 40 && onlyJournalled === 0;
 }
 
-async function killed(agent: RunningNodeqos, node: LivingNode): Promise<void> {
+async function killed(agent: RunningNodeqos, node: ChurningNode): Promise<void> {
   const ended = await agent.kill();
   node.finishWrites();
   expect(ended, agent.stderr).toEqual({ code: null, signal: 'SIGKILL' });
@@ -103,14 +102,14 @@ async function killed(agent: RunningNodeqos, node: LivingNode): Promise<void> {
 }
 
 /** In the end a last run does what is left, and reset brings back every byte of every cgroup that is still the same. */
-async function expectRestored(node: LivingNode): Promise<void> {
+async function expectRestored(node: ChurningNode): Promise<void> {
   await endsWell(['run', '--once', '--enforce', ...inputs(node)]);
   expect(expectNothingLost(node).changed).toBeGreaterThan(40);
   await endsWell(['reset', '--root', node.root]);
   expect(node.changed()).toEqual([]);
   const journal = readJournalFile(node.state);
   expect(journal.kind === 'read' ? journal.reading.journal.records.size : -1).toBe(0);
-  expect(namesIn(node.state).filter((name) => name.startsWith('lock'))).toEqual([]);
+  expect(readdirSync(node.state).filter((name) => name.startsWith('lock'))).toEqual([]);
 }
 
 /** Not waited for in a way that would stop the node's kernel. */
@@ -121,12 +120,12 @@ async function endsWell(args: readonly string[]): Promise<void> {
 }
 
 /** Who was killed since the first `victims` and should not have been. */
-function others(node: LivingNode, victims: number, hog: LivingPod): readonly string[] {
+function others(node: ChurningNode, victims: number, hog: ChurningPod): readonly string[] {
   return node.killed.slice(victims).filter((name) => name !== hog.name);
 }
 
 /** What the audit log tells of evictions, for whoever has to find out what went wrong. */
-function story(node: LivingNode): string {
+function story(node: ChurningNode): string {
   const path = join(node.state, 'audit.jsonl');
   const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : [];
   return lines
@@ -136,7 +135,7 @@ function story(node: LivingNode): string {
 }
 
 /** When to kill a run that writes limits. */
-async function whileWriting(agent: RunningNodeqos, node: LivingNode, random: SimRandom): Promise<void> {
+async function whileWriting(agent: RunningNodeqos, node: ChurningNode, random: SimRandom): Promise<void> {
   const pod = random.pick(node.pods);
   const folders = [pod?.cgroup ?? '', pod?.container ?? ''].map((cgroup) => join(node.mount, cgroup));
   const wait = random.weighted<() => Promise<void>>(
@@ -155,8 +154,8 @@ async function whileWriting(agent: RunningNodeqos, node: LivingNode, random: Sim
 /** When to kill a run that evicts. */
 async function whileEvicting(
   agent: RunningNodeqos,
-  node: LivingNode,
-  hog: LivingPod,
+  node: ChurningNode,
+  hog: ChurningPod,
   random: SimRandom,
 ): Promise<void> {
   const folders = [hog.cgroup, hog.container].map((cgroup) => join(node.mount, cgroup));
@@ -173,7 +172,7 @@ async function whileEvicting(
 }
 
 /** When to kill a run that was told to stop and puts the values back. */
-async function whileStopping(agent: RunningNodeqos, node: LivingNode, random: SimRandom): Promise<void> {
+async function whileStopping(agent: RunningNodeqos, node: ChurningNode, random: SimRandom): Promise<void> {
   const pod = random.pick(node.pods);
   const folders = [pod?.cgroup ?? '', pod?.container ?? ''].map((cgroup) => join(node.mount, cgroup));
   const wait = random.weighted<() => Promise<void>>(
@@ -190,7 +189,7 @@ async function whileStopping(agent: RunningNodeqos, node: LivingNode, random: Si
 describe.concurrent('run that is killed again and again', { timeout: 600_000 + 10_000 * KILLS }, () => {
   it('while it writes limits loses no old value, and takes over what it had begun', async () => {
     const random = new SimRandom(SEED);
-    const node = livingNode(random);
+    const node = busyNode(random);
     try {
       const left: Left[] = [];
       for (let round = 0; round < KILLS * 0.4; round += 1) {
@@ -212,21 +211,21 @@ describe.concurrent('run that is killed again and again', { timeout: 600_000 + 1
 
   it('while it evicts takes one victim a shortage, the right one, and sees it through', async () => {
     const random = new SimRandom(SEED + 1);
-    const node = livingNode(random);
+    const node = busyNode(random);
     try {
-      let hog = node.hunger();
+      let hog = node.causeShortage();
       let victims = 0;
       let hits = 0;
       for (let round = 0; round < KILLS * 0.4 || node.isShort; round += 1) {
         if (!node.isShort) {
           node.replace(hog);
-          hog = node.hunger();
+          hog = node.causeShortage();
         }
         const agent = start(node);
         if (round < KILLS * 0.4) await whileEvicting(agent, node, hog, random);
         else await agent.until(() => !node.isShort, 'the last shortage is over');
         await killed(agent, node);
-        node.look();
+        node.kernel.handleKills();
         expectNothingLost(node);
         expect(others(node, victims, hog), story(node)).toEqual([]);
         if (new PendingFile(node.state, BOOT_ID).read().pending.length > 0) hits += 1;
@@ -245,7 +244,7 @@ describe.concurrent('run that is killed again and again', { timeout: 600_000 + 1
 
   it('while it stops with onStop: reset leaves what it did not put back to the next run, or to reset', async () => {
     const random = new SimRandom(SEED + 2);
-    const node = livingNode(random);
+    const node = busyNode(random);
     node.configure(RESETTING);
     try {
       const left: Left[] = [];

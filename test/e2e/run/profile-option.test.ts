@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { run } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 import { onCalmNode } from '../support/agent-on-node.ts';
 
 it(

@@ -1,7 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 
 const MIB = 2 ** 20;
@@ -9,7 +10,7 @@ const SLICE = 'system.slice';
 
 /** A node of 4Gi under `protect`. Its services hold 200Mi of anonymous memory and map 100Mi of their 500Mi of page cache. */
 async function protectedNode(kubelet = 'cgroupDriver: systemd') {
-  const place = new Workplace();
+  const place = new TempFolder();
   onTestFinished(() => {
     place.remove();
   });

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LiveKernel } from '#test/fakes/kernel/live-kernel.ts';
-import { FixtureNode } from '#test/fakes/node/fixture-node.ts';
+import { fixtureNode } from '#test/fakes/node/fixture-node.ts';
 import { PATIENCE_MS, RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 import type { BinaryRun } from './binary.ts';
 import { type Answer, answerOf } from './http-answer.ts';
@@ -44,8 +44,8 @@ export function isWritten({ memoryQos }: Pick<State, 'memoryQos'>): boolean {
 
 /** The fixture's node with a kernel, and an agent on it that is asked at a socket. */
 export class AgentOnNode {
-  readonly node = new FixtureNode();
-  readonly kernel = new LiveKernel(this.node.mount);
+  readonly node = fixtureNode();
+  readonly kernel = new LiveKernel(this.node);
   readonly socket = this.node.path('agent.sock');
   readonly #agents: RunningNodeqos[] = [];
 

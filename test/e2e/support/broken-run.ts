@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
-import { LivingNode, type LivingPod } from '#test/fakes/node/living-node.ts';
+import { ChurningNode, type ChurningPod } from '#test/fakes/node/churning-node.ts';
 import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 import { isWritten, type State as NodeState } from './agent-on-node.ts';
@@ -23,14 +23,13 @@ interface State extends Pick<NodeState, 'troubles' | 'memoryQos'> {
 
 /** An enforcing `run` on a fake node of which something is broken, in a mount namespace of its own where that is needed. */
 export class BrokenRun {
-  readonly node: LivingNode;
+  readonly node: ChurningNode;
   #agent: RunningNodeqos | undefined;
 
   constructor(yaml = '', pods = 10) {
     const random = new SimRandom(7);
-    this.node = new LivingNode({ pods, random, diesInMs: () => 30 });
+    this.node = new ChurningNode({ pods, random, diesInMs: () => 30 });
     this.node.configure(`${QUICK}${yaml}`);
-    this.node.start();
   }
 
   get agent(): RunningNodeqos {
@@ -84,9 +83,9 @@ export class BrokenRun {
   }
 
   /** Lets memory run short and waits until the right pod, and only that one, was killed. */
-  async evicts(): Promise<LivingPod> {
+  async evicts(): Promise<ChurningPod> {
     const before = this.node.killed.length;
-    const hog = this.node.hunger();
+    const hog = this.node.causeShortage();
     await this.agent.until(() => !this.node.isShort, `${hog.name} is evicted`);
     expect(this.node.killed.slice(before)).toEqual([hog.name]);
     this.node.replace(hog);

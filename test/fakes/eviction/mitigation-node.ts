@@ -13,7 +13,7 @@ import { readCgroupUsage } from '#agent/observe/node/cgroup-usage.ts';
 import type { Evictor, NodeReader } from '#agent/ports.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
-import { EvictionStep } from '#agent/run/eviction/step.ts';
+import type { EvictionStep } from '#agent/run/eviction/step.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { openJournalFile } from '#cgroup/disk/journal-file.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
@@ -22,6 +22,7 @@ import type { ReclaimResult } from '#cgroup/disk/reclaim-file.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { MITIGATION_SECTIONS, mitigationSettings } from '#config/nodeqos/mitigation-settings.ts';
 import { FakeClock, settled } from '../clocks/fake-clock.ts';
+import { evictionStep } from './agent-wiring.ts';
 import { hard, readingsOf } from './eviction.ts';
 import { policyOf } from './policy.ts';
 import { type RankedParts, used } from './ranking.ts';
@@ -126,15 +127,11 @@ export class MitigationNode {
   }
 
   #evictionStep(): EvictionStep {
-    return new EvictionStep({
+    return evictionStep({
       clock: this.clock,
       reporter: this.reporter,
       mitigations: this.mitigations,
-      pending: { save: () => Promise.resolve(undefined) },
       stopFile: () => this.stopFile,
-      trace: () => undefined,
-      wake: () => undefined,
-      signal: new AbortController().signal,
     });
   }
 

@@ -7,12 +7,13 @@ import type { CgroupIdentity, NodeReader } from '#agent/ports.ts';
 import { auditRecord } from '#agent/report/audit/audit-record.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
-import { EvictionStep } from '#agent/run/eviction/step.ts';
+import type { EvictionStep } from '#agent/run/eviction/step.ts';
 import { answered, noAnswer, podNotFound } from '../api-server/scripted-api.ts';
 import { BUDGET, TOLD } from '../api-server/scripted-eviction.ts';
 import { FakeClock } from '../clocks/fake-clock.ts';
 import { container, podOf } from '../cluster/pods.ts';
 import { FakeKernel, type KernelLimits } from '../kernel/fake-kernel.ts';
+import { evictionStep } from './agent-wiring.ts';
 import { hard, readingsOf } from './eviction.ts';
 import { policyOf } from './policy.ts';
 
@@ -103,13 +104,11 @@ export class RacingNode {
       },
       onThawFailure: (why) => this.lines.push(why),
     });
-    this.step = new EvictionStep({
+    this.step = evictionStep({
       ...{ clock, freezer, signal: stopping.signal },
       reporter: new EventReporter([{ name: 'audit', event }], clock, 'enforce'),
       pending: { save: () => (this.diskMs > 0 ? disk() : Promise.resolve(undefined)) },
       stopFile: () => this.stopFile,
-      trace: () => undefined,
-      wake: () => undefined,
     });
   }
 

@@ -3,8 +3,9 @@ import type { PendingEviction } from '#agent/model/eviction.ts';
 import type { Pod, PodUsage } from '#agent/model/pod.ts';
 import type { CgroupIdentity, Evictor, NodeReader } from '#agent/ports.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
-import { EvictionStep } from '#agent/run/eviction/step.ts';
+import type { EvictionStep } from '#agent/run/eviction/step.ts';
 import { FakeClock, settled } from '../clocks/fake-clock.ts';
+import { evictionStep } from './agent-wiring.ts';
 import { hard, readingsOf } from './eviction.ts';
 import { policyOf } from './policy.ts';
 
@@ -32,7 +33,7 @@ export class ShortNode {
     this.evictor = evictor(clock);
     const event = ({ event: told }: { readonly event: AgentEvent }) => void this.events.push(told);
     const reporter = new EventReporter([{ name: 'test', event }], clock, 'enforce');
-    this.turn = new EvictionStep({
+    this.turn = evictionStep({
       ...{ clock, reporter },
       pending: {
         save: (pending) => {
@@ -41,9 +42,6 @@ export class ShortNode {
         },
       },
       stopFile: () => this.stopFile,
-      trace: () => undefined,
-      wake: () => undefined,
-      signal: new AbortController().signal,
     });
   }
 

@@ -9,9 +9,10 @@ import type { EvictionTarget, Evictor, NodeReader, TaintReading } from '#agent/p
 import { type ActiveConfiguration, Agent } from '#agent/run/agent.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
 import type { EvictionRules } from '#agent/run/eviction/rules.ts';
-import { EvictionStep } from '#agent/run/eviction/step.ts';
+import type { EvictionStep } from '#agent/run/eviction/step.ts';
 import { FakeClock, settled } from '../clocks/fake-clock.ts';
 import { podOf } from '../cluster/pods.ts';
+import { evictionStep, processStatus } from './agent-wiring.ts';
 import { policyOf } from './policy.ts';
 
 export const GONE: Taint = { key: 'gone', value: '', effect: 'NoExecute' };
@@ -66,7 +67,7 @@ export class TaintedNode {
       if (event.kind !== 'trouble' || event.part !== 'blindness') this.events.push(event);
     };
     const reporter = new EventReporter([{ name: 'test', event }], clock, 'enforce');
-    this.#turn = new EvictionStep({
+    this.#turn = evictionStep({
       clock,
       reporter,
       pending: {
@@ -75,17 +76,6 @@ export class TaintedNode {
           return Promise.resolve(undefined);
         },
       },
-      trace: () => undefined,
-      wake: () => undefined,
-      signal: new AbortController().signal,
-    });
-    const processStatus = () => ({
-      pid: 1,
-      version: '0',
-      startedAtMs: 0,
-      configurationValid: true,
-      configurationLoadedAtMs: 0,
-      psiTrigger: false,
     });
     this.#agent = new Agent({ clock, reporter, evictions: this.#turn, processStatus }, this.config());
   }

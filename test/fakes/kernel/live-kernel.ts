@@ -5,21 +5,25 @@ import {
   openSync,
   readdirSync,
   readFileSync,
+  rmSync,
+  statSync,
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { memoryStatText } from '#agent/tools/demo/cgroup-files.ts';
 import { addUsage, type MemoryUsage, NO_USAGE } from '#agent/tools/demo/memory-usage.ts';
 import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
 import { greatest } from '#config/numbers/bytes.ts';
+import type { NodeFolder } from '../node/node-folder.ts';
 
 const MIB = 1024n * 1024n;
 const LOOK_EVERY_MS = 10;
-/** Texts are padded with empty lines to so many bytes, so that a file is replaced by one write and never seen cut off. */
+/** Counters are padded with newlines to a fixed size, so that one write replaces the whole file. */
 const PADDED_BYTES = { 'memory.current': 32, 'memory.stat': 2048 } as const;
 
-/** How a pod takes it to be killed: it is gone after so many milliseconds, or never. */
-export type Dying = number | 'never';
+/** When killed processes exit: after this many milliseconds, never, or when the function resolves. */
+type Dying = number | 'never' | (() => Promise<void>);
 
 interface Leaf {
   usage: MemoryUsage;
@@ -27,27 +31,30 @@ interface Leaf {
 }
 
 /**
- * The kernel of a fake node on disk: ends the processes of a cgroup that `cgroup.kill` was written to, takes what they used
- * out of every counter above, and lets a test say what a container uses. Files are changed in place, as a kernel does, so
- * nobody is woken by it. The memory comes back before the cgroup says that it is empty.
+ * The kernel of a fake node on disk. It ends the processes of a cgroup whose `cgroup.kill` was written, and keeps the memory
+ * counters of all ancestors in step with the leaves. Like a real one, it frees the memory before it reports the cgroup empty.
  */
 export class LiveKernel {
   /** The cgroups that `cgroup.kill` was written to, in order. */
   readonly killed: string[] = [];
+  /** Whether a killed cgroup is removed, as a runtime would do, or stays behind empty. */
+  removesKilled = false;
   readonly #mount: string;
+  readonly #meminfo: string;
   readonly #leaves = new Map<string, Leaf>();
   readonly #dying = new Map<string, Dying>();
-  #timer: NodeJS.Timeout | undefined;
+  readonly #timer: NodeJS.Timeout;
 
-  constructor(mount: string) {
-    this.#mount = mount;
+  constructor(node: NodeFolder) {
+    this.#mount = node.mount;
+    this.#meminfo = node.path('proc/meminfo');
     this.look();
     this.#timer = setInterval(() => {
-      this.#watch();
+      this.handleKills();
     }, LOOK_EVERY_MS);
   }
 
-  /** Takes in cgroups that were made, and forgets those that were removed. */
+  /** Call this after creating or removing cgroups. */
   look(): void {
     for (const cgroup of this.#leaves.keys()) {
       if (!existsSync(join(this.#mount, cgroup))) this.#leaves.delete(cgroup);
@@ -60,16 +67,20 @@ export class LiveKernel {
     this.#countAll();
   }
 
-  /** Lets a leaf use so many MiB of anonymous memory, and nothing else. */
+  /** Sets the usage of a leaf, all of it anonymous memory. */
   use(leaf: string, mebibytes: number): void {
     const known = this.#leaves.get(leaf);
     if (known === undefined) throw new Error(`${leaf} is no cgroup with processes`);
     const bytes = BigInt(mebibytes) * MIB;
-    known.usage = { currentBytes: bytes, anonBytes: bytes, fileBytes: 0n, inactiveFileBytes: 0n };
-    this.#count(leaf);
+    this.#charge(leaf, known, { ...NO_USAGE, currentBytes: bytes, anonBytes: bytes });
   }
 
-  /** How a pod's processes will take it to be killed; at once unless it is said. */
+  /** The usage of a cgroup and all below it; by default, of the node. */
+  usedMib(cgroup = ''): number {
+    return Number(this.#sum(cgroup).currentBytes / MIB);
+  }
+
+  /** Delays the exit of a pod's processes after a kill. By default they exit at once. */
   dies(pod: string, dying: Dying): void {
     this.#dying.set(pod, dying);
   }
@@ -83,10 +94,12 @@ export class LiveKernel {
     clearInterval(this.#timer);
   }
 
-  #watch(): void {
+  /** Acts on every `cgroup.kill` that was written. A timer calls this, and so may a test that cannot wait for it. */
+  handleKills(): void {
     const pathOf = (cgroup: string): string => join(this.#mount, cgroup, 'cgroup.kill');
     const isKilled = (cgroup: string): boolean =>
-      existsSync(pathOf(cgroup)) && readFileSync(pathOf(cgroup), 'latin1').startsWith('1');
+      (statSync(pathOf(cgroup), { throwIfNoEntry: false })?.size ?? 0) > 0 &&
+      readFileSync(pathOf(cgroup), 'latin1').startsWith('1');
     // Pods are read first, so that a container that was killed before its pod is never seen after it.
     const pods = [...this.#parents()].filter(isKilled);
     for (const cgroup of [...[...this.#leaves.keys()].filter(isKilled), ...pods]) {
@@ -95,37 +108,42 @@ export class LiveKernel {
       const dying = this.#dying.get(cgroup) ?? this.#dying.get(parentOf(cgroup)) ?? 0;
       if (dying === 0) this.#end(cgroup);
       else if (dying !== 'never')
-        setTimeout(() => {
+        void (typeof dying === 'number' ? sleep(dying, undefined, { ref: false }) : dying()).then(() => {
           this.#end(cgroup);
-        }, dying).unref();
+        });
     }
   }
 
   #end(cgroup: string): void {
-    for (const [path, leaf] of this.#leaves) {
-      if (path !== cgroup && !path.startsWith(`${cgroup}/`)) continue;
-      leaf.usage = NO_USAGE;
+    const ended = this.#leavesIn(cgroup);
+    for (const [path, leaf] of ended) {
       leaf.isAlive = false;
-      this.#count(path);
+      this.#charge(path, leaf, NO_USAGE);
       replace(join(this.#mount, path, 'cgroup.procs'), '');
-      this.#empty(path);
     }
-    if ([...this.#leaves].every(([path, { isAlive }]) => !path.startsWith(`${cgroup}/`) || !isAlive)) {
-      this.#empty(cgroup);
+    for (const path of new Set(ended.flatMap(([leaf]) => [leaf, parentOf(leaf)]))) {
+      if (this.#leavesIn(path).every(([, { isAlive }]) => !isAlive))
+        replace(join(this.#mount, path, 'cgroup.events'), 'populated 0\nfrozen 0\n');
     }
+    if (this.removesKilled) rmSync(join(this.#mount, cgroup), { recursive: true, force: true });
   }
 
-  #empty(cgroup: string): void {
-    replace(join(this.#mount, cgroup, 'cgroup.events'), 'populated 0\nfrozen 0\n');
+  /** Growth shows in the leaf first, and a release in the node first, so that a shortage never shows without its cause. */
+  #charge(path: string, leaf: Leaf, usage: MemoryUsage): void {
+    const grows = usage.currentBytes > leaf.usage.currentBytes;
+    leaf.usage = usage;
+    const downwards = [...path.split('/').map((_, depth, parts) => parts.slice(0, depth).join('/')), path];
+    for (const cgroup of grows ? downwards.toReversed() : downwards) this.#write(cgroup);
   }
 
-  /**
-   * The counters of a leaf and of everything above it. The node's come first: memory that a pod does not use any more is
-   * never missing in both.
-   */
-  #count(leaf: string): void {
-    const parts = leaf.split('/');
-    for (let depth = 0; depth <= parts.length; depth += 1) this.#write(parts.slice(0, depth).join('/'));
+  #leavesIn(cgroup: string): readonly (readonly [string, Leaf])[] {
+    return [...this.#leaves].filter(([path]) => cgroup === '' || `${path}/`.startsWith(`${cgroup}/`));
+  }
+
+  #sum(cgroup: string): MemoryUsage {
+    return this.#leavesIn(cgroup)
+      .map(([, leaf]) => leaf.usage)
+      .reduce(addUsage, NO_USAGE);
   }
 
   #countAll(): void {
@@ -133,21 +151,18 @@ export class LiveKernel {
   }
 
   #write(cgroup: string): void {
-    const usage = [...this.#leaves]
-      .filter(([path]) => cgroup === '' || path === cgroup || path.startsWith(`${cgroup}/`))
-      .map(([, leaf]) => leaf.usage)
-      .reduce(addUsage, NO_USAGE);
+    const usage = this.#sum(cgroup);
     if (cgroup === '') this.#writeAvailable(usage);
     const texts = { 'memory.current': `${usage.currentBytes}\n`, 'memory.stat': memoryStatText(usage) };
     for (const file of ['memory.current', 'memory.stat'] as const) {
       const path = join(this.#mount, cgroup, file);
-      if (existsSync(path)) replace(path, texts[file].padEnd(PADDED_BYTES[file], '\n'));
+      replace(path, texts[file].padEnd(PADDED_BYTES[file], '\n'));
     }
   }
 
   /** The whole working set counts as needed, so a shortage is one by the kernel's number as by the kubelet's. */
   #writeAvailable({ currentBytes, inactiveFileBytes }: MemoryUsage): void {
-    const path = join(this.#mount, '../../../proc/meminfo');
+    const path = this.#meminfo;
     if (!existsSync(path)) return;
     const text = readFileSync(path, 'latin1');
     const totalKib = BigInt(/^MemTotal: +(\d+)/m.exec(text)?.[1] ?? 0);
@@ -188,8 +203,9 @@ function parentOf(cgroup: string): string {
   return cgroup.slice(0, Math.max(0, cgroup.lastIndexOf('/')));
 }
 
-/** One write over what is there; what was longer is cut off afterwards. */
+/** Overwrites a file in place, unless a test has removed it. */
 function replace(path: string, text: string): void {
+  if (!existsSync(path)) return;
   const descriptor = openSync(path, 'r+');
   writeSync(descriptor, text, 0, 'latin1');
   ftruncateSync(descriptor, text.length);

@@ -1,8 +1,9 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { onTestFinished } from 'vitest';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, type PodParts, podDocument } from '../cluster/pods.ts';
-import { type ProgramRun, run, Workplace } from '../program/fake-nodes.ts';
+import { type ProgramRun, run } from '../program/run-command.ts';
+import { NodeFolder } from './node-folder.ts';
 
 export const MI: number = 2 ** 20;
 export const GI: number = 2 ** 30;
@@ -34,12 +35,10 @@ export interface Answer {
   readonly order: readonly { readonly name: string; readonly usage: number | null; readonly why: string }[];
 }
 
-/** A node of 16Gi, by default under the cgroupfs driver, made by `fake-tree` and removed when the test ends. */
-export class BuiltNode extends Workplace {
-  readonly root: string = this.path('node');
-
+/** A node of 16Gi that `fake-tree` builds from pods, with shortcuts for running commands on it. Removed when the test ends. */
+export class BuiltNode extends NodeFolder {
   static async of({ pods, usage = {}, kubelet = {}, driver = 'cgroupfs' }: NodeRecipe): Promise<BuiltNode> {
-    const node = new BuiltNode();
+    const node = new BuiltNode('empty');
     onTestFinished(() => {
       node.remove();
     });
@@ -62,21 +61,16 @@ export class BuiltNode extends Workplace {
 
   /** Writes a file beside the node and returns its path. */
   json(name: string, document: unknown): string {
-    return this.write(name, `${JSON.stringify(document)}\n`);
+    return this.scratch.write(name, `${JSON.stringify(document)}\n`);
   }
 
   list(items: readonly PlainRecord[]): string {
     return this.json('list.json', { apiVersion: 'v1', kind: 'List', items });
   }
 
-  edit(path: string, change: (text: string) => string): void {
-    const file = `${this.root}/${path}`;
-    writeFileSync(file, change(readFileSync(file, 'utf8')));
-  }
-
   /** The number in a file below kubepods. */
   cgroupValue(path: string): number {
-    return Number(readFileSync(`${this.root}/sys/fs/cgroup/kubepods/${path}`, 'utf8'));
+    return Number(this.read(`sys/fs/cgroup/kubepods/${path}`));
   }
 
   run(...argv: readonly string[]): Promise<ProgramRun> {
@@ -89,7 +83,7 @@ export class BuiltNode extends Workplace {
 
   /** The audit records of one tick of the agent. */
   async tick(...argv: readonly string[]): Promise<readonly PlainRecord[]> {
-    const log = this.write('audit.jsonl', '');
+    const log = this.scratch.write('audit.jsonl', '');
     await this.run('run', '--once', '--listen', 'none', '--audit-log', log, ...argv);
     return readFileSync(log, 'utf8')
       .trim()
@@ -104,18 +98,26 @@ export class BuiltNode extends Workplace {
 
   /** Records one observation and replays it. */
   async replayed(...argv: readonly string[]): Promise<unknown> {
-    const trace = this.path('trace.jsonl');
+    const trace = this.scratch.path('trace.jsonl');
     await this.run('record', '--out', trace, '--duration', '0s', '--force', ...argv);
     return JSON.parse((await this.replay(trace)).stdout);
   }
 
   replay(trace: string, ...argv: readonly string[]): Promise<ProgramRun> {
-    return run('replay', trace, '--kubelet-config', this.path('kubelet.json'), '-o', 'jsonl', ...argv);
+    return run(
+      'replay',
+      trace,
+      '--kubelet-config',
+      this.scratch.path('kubelet.json'),
+      '-o',
+      'jsonl',
+      ...argv,
+    );
   }
 
   /** What a command answers on a capture of the node. */
   async askCapture(...argv: readonly string[]): Promise<Answer> {
-    const archive = this.path('capture.tar.gz');
+    const archive = this.scratch.path('capture.tar.gz');
     await this.run('capture', archive, '--force');
     return await answerOf(...argv, '--root', archive);
   }

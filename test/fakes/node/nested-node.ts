@@ -1,5 +1,3 @@
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { BuiltNode, MI, runningPod } from './built-node.ts';
 
@@ -14,22 +12,12 @@ export interface ContainerMemory {
   readonly host?: number;
 }
 
-/** Replaces files below the node's root, each at once, since an agent may be reading. */
-export function putFiles({ root }: BuiltNode, files: Readonly<Record<string, string>>): void {
-  for (const [path, text] of Object.entries(files)) {
-    const file = `${root}/${path}`;
-    mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(`${file}.new`, text);
-    renameSync(`${file}.new`, file);
-  }
-}
-
 /** Gives the root cgroup the files that it has in a container. The host's kernel holds 1Gi. */
 export function setMemory(
   node: BuiltNode,
   { limit, anon, cache = 0, kernel = 0, host = 10_000 }: ContainerMemory,
 ): void {
-  putFiles(node, {
+  node.write({
     'proc/meminfo': `MemTotal: 16777216 kB\nMemAvailable: ${host * 1024} kB\nSUnreclaim: 1048576 kB\nSwapTotal: 0 kB\n`,
     'sys/fs/cgroup/memory.current': `${(anon + cache + kernel) * MI}\n`,
     'sys/fs/cgroup/memory.stat': `anon ${anon * MI}\nfile ${cache * MI}\ninactive_file ${cache * MI}\nactive_file 0\n`,

@@ -1,7 +1,8 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { container, podDocument } from '../cluster/pods.ts';
-import { run, type Workplace } from '../program/fake-nodes.ts';
+import type { TempFolder } from '../files/temp-folder.ts';
+import { run } from '../program/run-command.ts';
 
 const MI = 2 ** 20;
 const CAPACITY_MI = 16 * 1024;
@@ -71,7 +72,7 @@ export type RandomNode = typeof randomNode extends fc.Arbitrary<infer T> ? T : n
 /** Builds it in `place`, and returns its root and the names of its listed, active pods. */
 export async function buildNode(
   node: RandomNode,
-  place: Workplace,
+  place: TempFolder,
 ): Promise<{ root: string; names: string[] }> {
   const root = place.path('node');
   const json = (name: string, document: unknown): string => place.write(name, JSON.stringify(document));

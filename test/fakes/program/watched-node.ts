@@ -13,7 +13,7 @@ import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { container, podOf } from '../cluster/pods.ts';
-import { Workplace } from './fake-nodes.ts';
+import { TempFolder } from '../files/temp-folder.ts';
 
 export const MI = 2 ** 20;
 export const DAY_MS = 86_400_000;
@@ -38,7 +38,7 @@ export function podNamed(name: string, kind = 'StatefulSet', owner = name, resou
 }
 
 export class WatchedNode {
-  readonly #place = new Workplace();
+  readonly #place = new TempFolder();
   readonly directory = this.#place.path('history');
   readonly #uses = new Map<string, Use>();
   readonly troubles: string[] = [];

@@ -13,13 +13,13 @@ import { ENDS_AFTER_MS, type SimCgroup, type SimNode } from './sim-node.ts';
 import type { Lifeline, SimTime } from './sim-time.ts';
 
 /** Told of everything that is done to a pod's cgroup or processes. */
-type TouchWitness = (cgroup: SimCgroup, what: string) => void;
+type TouchListener = (cgroup: SimCgroup, what: string) => void;
 
 interface ControlParts {
   readonly node: SimNode;
   readonly time: SimTime;
   readonly lifeline: Lifeline;
-  readonly touched: TouchWitness;
+  readonly touched: TouchListener;
 }
 
 const DIES_AFTER_MS = 40;

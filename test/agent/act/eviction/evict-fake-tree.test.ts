@@ -1,5 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
@@ -8,12 +7,12 @@ import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { withIdentities } from '#agent/observe/pods/fake-identities.ts';
 import { cgroupFiles } from '#agent/tools/demo/cgroup-files.ts';
 import { fakeCgroups } from '#agent/tools/demo/fake-cgroups.ts';
-import { writeFakeNode } from '#agent/tools/demo/fake-node.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
 import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
-import { TreeKernel } from '#test/fakes/kernel/tree-kernel.ts';
+import { LiveKernel } from '#test/fakes/kernel/live-kernel.ts';
+import { NodeFolder } from '#test/fakes/node/node-folder.ts';
 
 const LAYOUT = cgroupLayout('systemd', '/');
 const PODS = withIdentities([
@@ -29,12 +28,11 @@ const PODS = withIdentities([
   }),
 ]);
 
-let folder: string;
+let node: NodeFolder;
 let mount: Mount;
-let kernel: TreeKernel | undefined;
+let kernel: LiveKernel | undefined;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'nodeqos-tree-'));
   const cgroups = fakeCgroups({
     pods: PODS,
     layout: LAYOUT,
@@ -45,8 +43,8 @@ beforeEach(() => {
   const files = cgroups.flatMap((one) =>
     [...cgroupFiles(one)].map(([file, text]) => [`${one.cgroup}/${file}`, text] as const),
   );
-  writeFakeNode(folder, new Map(files), 'free');
-  const opened = openMount(folder, true);
+  node = new NodeFolder(Object.fromEntries(files));
+  const opened = openMount(node.mount, true);
   if (!opened.ok) throw new Error(opened.message);
   mount = opened.value;
   kernel = undefined;
@@ -55,7 +53,7 @@ beforeEach(() => {
 afterEach(() => {
   kernel?.stop();
   closeMount(mount);
-  rmSync(folder, { recursive: true });
+  node.remove();
 });
 
 function web(): { pod: (typeof PODS)[number]; cgroup: string } {
@@ -67,7 +65,7 @@ function web(): { pod: (typeof PODS)[number]; cgroup: string } {
 
 function evictWeb(): Promise<EvictionOutcome> {
   const { pod, cgroup } = web();
-  const { ino: inode } = statSync(join(folder, cgroup), { bigint: true });
+  const { ino: inode } = statSync(join(node.mount, cgroup), { bigint: true });
   return createCgroupEvictor({
     control: controlFiles(mount),
     processes: undefined,
@@ -76,21 +74,14 @@ function evictWeb(): Promise<EvictionOutcome> {
   }).evict({ pod, place: { cgroup, inode }, gracePeriodSeconds: 3600 }, new AbortController().signal);
 }
 
-/** Every file of the tree with its text. */
-function contents(): Map<string, string> {
-  const names = readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name));
-  return new Map(names.map((name) => [name.slice(folder.length + 1), readFileSync(name, 'utf8')]));
-}
-
 function bytes(cgroup: string): bigint {
-  return BigInt(readFileSync(join(folder, cgroup, 'memory.current'), 'utf8').trim());
+  return BigInt(readFileSync(join(node.mount, cgroup, 'memory.current'), 'utf8').trim());
 }
 
 describe('a pod of a fake tree', () => {
-  it.each(['empties', 'removes'] as const)('goes when its kernel %s what is killed', async (after) => {
-    kernel = new TreeKernel(folder, after);
+  it.each(['empties', 'removes'] as const)('is evicted when its kernel %s what is killed', async (after) => {
+    kernel = new LiveKernel(node);
+    kernel.removesKilled = after === 'removes';
     const { cgroup } = web();
     const before = { pod: bytes(cgroup), tier: bytes(LAYOUT.burstable), all: bytes(LAYOUT.kubepods) };
     expect(await evictWeb()).toEqual({ kind: 'gone' });
@@ -102,12 +93,12 @@ describe('a pod of a fake tree', () => {
   });
 
   it('is still there without a kernel, and only its own cgroup.kill was written', async () => {
-    const before = contents();
+    const before = new Map(Object.entries(node.cgroups()));
     expect(await evictWeb()).toEqual({
       kind: 'still-there',
       why: 'cgroup.kill was written, but a fake node has no kernel to act on it',
     });
-    const after = contents();
+    const after = new Map(Object.entries(node.cgroups()));
     const changed = [...after].filter(([name, text]) => before.get(name) !== text);
     const { cgroup } = web();
     expect([...after.keys()]).toEqual([...before.keys()]);

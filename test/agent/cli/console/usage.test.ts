@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { run } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 describe('a command line that is invalid', () => {
   it.each<[string, string[], string]>([

@@ -13,7 +13,7 @@ import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
 import { MI, used } from '#test/fakes/eviction/ranking.ts';
 import { type Files, NodeFolder } from '#test/fakes/node/node-folder.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const HONEST: MemoryAccounting = {
   availability: 'honest',

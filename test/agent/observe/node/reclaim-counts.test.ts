@@ -18,7 +18,7 @@ it("counts the reclaim for the node and for kubepods, and none for a container's
   );
   node.edit('sys/fs/cgroup/kubepods/memory.events', (text) => text.replace('max 0', 'max 900'));
   node.edit('sys/fs/cgroup/kubepods/memory.events.local', (text) => text.replace('max 0', 'max 7'));
-  const trace = node.path('trace.jsonl');
+  const trace = node.scratch.path('trace.jsonl');
   await node.run('record', '--out', trace, '--duration', '0s');
   expect(JSON.parse(readFileSync(trace, 'utf8'))).toMatchObject({
     signals: {

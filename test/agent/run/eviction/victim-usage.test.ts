@@ -2,9 +2,9 @@ import { expect, it } from 'vitest';
 import { dryEvictor } from '#agent/assembly/agent/evictors.ts';
 import type { NodeReader } from '#agent/ports.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
-import { EvictionStep } from '#agent/run/eviction/step.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import { container } from '#test/fakes/cluster/pods.ts';
+import { evictionStep } from '#test/fakes/eviction/agent-wiring.ts';
 import { hard, readingsOf } from '#test/fakes/eviction/eviction.ts';
 import { policyOf } from '#test/fakes/eviction/policy.ts';
 import { MI, used } from '#test/fakes/eviction/ranking.ts';
@@ -40,14 +40,7 @@ async function tick(isTraced: boolean) {
     placeOf: () => undefined,
   };
   const clock = new FakeClock();
-  const step = new EvictionStep({
-    clock,
-    reporter: new EventReporter([], clock, 'dry-run'),
-    pending: { save: () => Promise.resolve(undefined) },
-    trace: () => undefined,
-    wake: () => undefined,
-    signal: new AbortController().signal,
-  });
+  const step = evictionStep({ clock, reporter: new EventReporter([], clock, 'dry-run') });
   const policy = policyOf([hard('memory.available', '100Mi')]);
   const rules = {
     policy,

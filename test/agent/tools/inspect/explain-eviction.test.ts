@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 import { BuiltNode, runningPod } from '#test/fakes/node/built-node.ts';
-import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const RELEASED = 'test/fixtures/audit/eviction-0.1.0.jsonl';
 const [BEGAN = {}, ENDED = {}] = readFileSync(RELEASED, 'utf8')
@@ -9,7 +10,7 @@ const [BEGAN = {}, ENDED = {}] = readFileSync(RELEASED, 'utf8')
   .split('\n')
   .map((line) => JSON.parse(line) as object);
 const POD = 'bakery/flour-report-28841760-kk8dp';
-const place = new Workplace();
+const place = new TempFolder();
 afterAll(() => {
   place.remove();
 });

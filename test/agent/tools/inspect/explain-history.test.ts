@@ -2,8 +2,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { container } from '#test/fakes/cluster/pods.ts';
 import { BuiltNode, GI, MI, runningPod } from '#test/fakes/node/built-node.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
 import { CONTROL_CHARACTER, HOSTILE_NAMES } from '#test/fakes/program/hostile-names.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const OOM = {
   exitCode: 137,

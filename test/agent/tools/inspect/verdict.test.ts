@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { BuiltNode, runningPod } from '#test/fakes/node/built-node.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const WITHIN = [runningPod('db', '2Gi'), runningPod('web', '1Gi')];
 const OVER = ['a', 'b', 'c'].map((name) => runningPod(name, '256Mi'));
@@ -45,9 +45,9 @@ describe('on a node whose listed pods are all within their requests', () => {
     });
     const table = await run(
       'replay',
-      node.path('trace.jsonl'),
+      node.scratch.path('trace.jsonl'),
       '--kubelet-config',
-      node.path('kubelet.json'),
+      node.scratch.path('kubelet.json'),
     );
     expect(unwrapped(table.stdout).replace(/at 20\S+Z:/, 'at TIME:')).toContain(
       `No eviction for memory.available, first at TIME: ${why}\n`,
@@ -59,8 +59,8 @@ it('fleet gives the reason for no victim, such as the stop file of a captured no
   const node = await shortNode();
   mkdirSync(`${node.root}/var/lib/nodeqos`, { recursive: true });
   writeFileSync(`${node.root}/var/lib/nodeqos/stop-evictions`, '');
-  await node.run('capture', node.path('node.tar.gz'));
-  const text = unwrapped((await run('fleet', node.path('node.tar.gz'))).stdout);
+  await node.run('capture', node.scratch.path('node.tar.gz'));
+  const text = unwrapped((await run('fleet', node.scratch.path('node.tar.gz'))).stdout);
   expect(text).toContain('none (stop-file)\n');
   expect(text).toMatch(/n1: Now that memory.available .*, no pod is evicted: \S+stop-evictions exists/);
   expect(text).toContain(ASSUMED);

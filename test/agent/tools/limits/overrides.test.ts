@@ -9,7 +9,7 @@ import {
   GUARANTEED_POD,
   nodeWithPods,
 } from '#test/fakes/node/node-with-pods.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const SWAP = `${BURSTABLE_CONTAINER}/memory.swap.max`;
 const GROUP = `${BURSTABLE_CONTAINER}/memory.oom.group`;

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import { CommandInputs } from '#test/fakes/program/command-inputs.ts';
-import { run } from '#test/fakes/program/fake-nodes.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
 const MI = 2 ** 20;
 const TIERED = ['--reservation-policy', 'TieredReservation'];

@@ -1,10 +1,10 @@
 import { afterAll, describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
 import type { PreemptionPlan } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
-import { Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
-const place = new Workplace();
+const place = new TempFolder();
 afterAll(() => {
   place.remove();
 });

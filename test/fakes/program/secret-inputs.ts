@@ -1,43 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { runProgram } from '#agent/program.ts';
-import { RecordingIo } from './recording-io.ts';
-
-/** What one command line gave. */
-export interface ProgramRun {
-  readonly status: number;
-  readonly stdout: string;
-  readonly stderr: string;
-  readonly warnings: readonly string[];
-}
-
-/** Runs one command line in this process. */
-export async function run(...argv: readonly string[]): Promise<ProgramRun> {
-  const io = new RecordingIo();
-  const status = await runProgram(argv, io);
-  return { status, stdout: io.stdout, stderr: io.stderr, warnings: io.warnings };
-}
-
-/** A folder of a test's own, gone at its end. */
-export class Workplace {
-  readonly folder = mkdtempSync(join(tmpdir(), 'nodeqos-work-'));
-
-  path(name: string): string {
-    return join(this.folder, name);
-  }
-
-  write(name: string, text: string): string {
-    writeFileSync(this.path(name), text);
-    return this.path(name);
-  }
-
-  remove(): void {
-    rmSync(this.folder, { recursive: true, force: true });
-  }
-}
-
-/** Pods of every class, with things in them that nobody may see elsewhere: each is the word `hunter2`. */
+/** Pods of every class, with `hunter2` in each field that must be redacted. */
 export const SECRETIVE_PODS = `apiVersion: v1
 kind: List
 items:
