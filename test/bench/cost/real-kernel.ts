@@ -24,7 +24,7 @@ export async function onRealKernel(entries: readonly string[], seconds: number):
     for (const name of ['nodeqos.mjs', 'nodeqos-chunks'])
       cpSync(join(dirname(entry), name), `${builds}/${index}/${name}`, { recursive: true });
   await makeAppDisk(app, [await buildGuest('test/bench/cost/guest/main.ts', folder), builds]);
-  const machine = new BenchMachine<KernelRun, readonly Cost[]>(folder, async (_, bootFolder) => {
+  const machine = new BenchMachine<KernelRun, readonly Cost[]>(folder, async (bootFolder) => {
     const [kernel, root] = [await psiKernelFolder(), await debianRoot()];
     const hardware = { kernel, root, app, memoryMib: MEMORY_MIB, kernelArgs: KERNEL_ARGS };
     return umlCommand({ ...hardware, folder: bootFolder }, process.pid);

@@ -1,17 +1,14 @@
 // The workloads of a race, and its observers. They are in C because they must cost the node next to nothing themselves.
 //
-//   loads pod CGROUP OOM_SCORE_ADJ KIND HELD_MIB MIB_PER_SECOND GOAL_MIB [FILE FILE_MIB]
+//   loads container KIND HELD_MIB MIB_PER_SECOND GOAL_MIB [FILE FILE_MIB]
 //       Takes HELD_MIB, prints "ready" and waits for a line. Then works in steps of 2 MiB, and prints "started" after the
-//       first and "done" at the goal. KIND is hold, leak, deaf, fork, read or write. A leak stops at its goal, if it has one.
+//       first and "done" at the goal. KIND is hold, leak, deaf, read or swing. A leak stops at its goal, if it has one.
 //       The kind swing waits for no line: it grows to its goal, frees all of that, and starts over.
-//   loads container KIND HELD_MIB ...
-//       The same as the first process of a real container. All but the deaf print "SIGTERM" when it comes, and exit.
+//       All kinds but deaf print "SIGTERM" when it comes, and exit.
 //   loads trace GO_FIFO PODS_CGROUP TIMEOUT_MS [CGROUP...]
 //       Writes a line into the FIFO for each container. Then prints "MS left MIB" whenever that changes, and "MS frozen|thawed|ended
 //       INDEX", until just after the last has ended. What is left is MemAvailable, or the room in the pods' cgroup if less.
-//   loads watch PID...   Samples the node until it reads a line, then prints what it saw as JSON.
 //   loads pipes MIB      Holds kernel memory, which the kubelet counts as available.
-//   loads pin FILE...    Keeps files in memory.
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <poll.h>
@@ -22,7 +19,6 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/sendfile.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -43,18 +39,10 @@ static double now_ms(void) {
   return time.tv_sec * 1e3 + time.tv_nsec / 1e6;
 }
 
-static void write_file(const char *path, const char *text) {
-  int file = checked(open(path, O_WRONLY), path);
-  checked(write(file, text, strlen(text)), path);
-  close(file);
-}
-
 // One call for many pages: a fault for each is ten times as slow in these machines.
 static void *take(long bytes) {
   int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE;
-  void *memory = (void *)checked((long)mmap(NULL, bytes, PROT_READ | PROT_WRITE, flags, -1, 0), "mmap");
-  madvise(memory, bytes, MADV_DONTFORK);
-  return memory;
+  return (void *)checked((long)mmap(NULL, bytes, PROT_READ | PROT_WRITE, flags, -1, 0), "mmap");
 }
 
 static void hold(void) {
@@ -62,20 +50,13 @@ static void hold(void) {
 }
 
 static void step(const char *kind, int file, off_t offset) {
-  static char block[STEP_MIB * MIB];
   static int sink;
   if (strcmp(kind, "read") == 0) {
     if (sink == 0) sink = checked(open("/dev/null", O_WRONLY), "/dev/null");
-    checked(sendfile(sink, file, &offset, sizeof block), "sendfile");
-  } else if (strcmp(kind, "write") == 0) {
-    checked(pwrite(file, block, sizeof block, offset), "pwrite");
-  } else if (strcmp(kind, "fork") == 0) {
-    if (fork() != 0) return;
-    take(sizeof block);
-    hold();
+    checked(sendfile(sink, file, &offset, STEP_MIB * MIB), "sendfile");
   } else {
     // In small parts, because memory.high throttles when a system call returns.
-    for (int part = 0; part < 8; part++) take(sizeof block / 8);
+    for (int part = 0; part < 8; part++) take(STEP_MIB * MIB / 8);
   }
 }
 
@@ -118,13 +99,6 @@ static void work(int count, char **args) {
   }
 }
 
-static void pod(int count, char **args) {
-  checked(chdir(args[0]), args[0]);
-  write_file("cgroup.procs", "0");
-  write_file("/proc/self/oom_score_adj", args[1]);
-  work(count - 2, args + 2);
-}
-
 static void terminate(int number) {
   checked(write(STDOUT_FILENO, "SIGTERM\n", 8), "write");
   _exit(128 + number);
@@ -139,42 +113,6 @@ static long available_kib(int meminfo) {
   char text[256] = "";
   checked(pread(meminfo, text, sizeof text - 1, 0), "/proc/meminfo");
   return atol(strstr(text, "MemAvailable:") + strlen("MemAvailable:"));
-}
-
-static void watch(int count, char **pids) {
-  struct pollfd waits[count + 1];
-  double ended_ms[count];
-  for (int i = 0; i < count; i++) {
-    waits[i] = (struct pollfd){.fd = syscall(SYS_pidfd_open, atoi(pids[i]), 0), .events = POLLIN};
-    ended_ms[i] = 0;
-  }
-  waits[count] = (struct pollfd){.fd = STDIN_FILENO, .events = POLLIN};
-  int meminfo = checked(open("/proc/meminfo", O_RDONLY), "/proc/meminfo");
-  checked(setpriority(PRIO_PROCESS, 0, -20), "setpriority");
-  puts("ready");
-
-  long lowest_kib = available_kib(meminfo);
-  double start_ms = now_ms(), last_ms = 0, longest_gap_ms = 0;
-  while (waits[count].revents == 0) {
-    poll(waits, count + 1, SAMPLE_MS);
-    double at_ms = now_ms() - start_ms;
-    long kib = available_kib(meminfo);
-    if (kib < lowest_kib) lowest_kib = kib;
-    if (at_ms - last_ms > longest_gap_ms) longest_gap_ms = at_ms - last_ms;
-    last_ms = at_ms;
-    for (int i = 0; i < count; i++) {
-      if (waits[i].revents == 0) continue;
-      ended_ms[i] = at_ms;
-      waits[i].fd = -1;
-    }
-  }
-  printf("{\"lowestMib\":%ld,\"longestGapMs\":%.0f,\"endedMs\":[", lowest_kib / 1024, longest_gap_ms);
-  for (int i = 0; i < count; i++) {
-    if (i > 0) printf(",");
-    if (waits[i].fd == -1) printf("%.0f", ended_ms[i]);
-    else printf("null");
-  }
-  puts("]}");
 }
 
 static int open_in(const char *cgroup, const char *name) {
@@ -224,15 +162,6 @@ static void trace(int count, char **args) {
   }
 }
 
-static void pin(int count, char **paths) {
-  for (int i = 0; i < count; i++) {
-    int file = checked(open(paths[i], O_RDONLY), paths[i]);
-    checked((long)mmap(NULL, lseek(file, 0, SEEK_END), PROT_READ, MAP_SHARED | MAP_LOCKED, file, 0), paths[i]);
-  }
-  puts("ready");
-  hold();
-}
-
 static void pipes(long mib) {
   static char block[MIB];
   for (int ends[2]; mib > 0; mib--) {
@@ -246,11 +175,8 @@ static void pipes(long mib) {
 
 int main(int count, char **args) {
   setlinebuf(stdout);
-  if ((count == 8 || count == 10) && strcmp(args[1], "pod") == 0) pod(count - 2, args + 2);
-  else if ((count == 6 || count == 8) && strcmp(args[1], "container") == 0) container(count - 2, args + 2);
+  if ((count == 6 || count == 8) && strcmp(args[1], "container") == 0) container(count - 2, args + 2);
   else if (count > 4 && strcmp(args[1], "trace") == 0) trace(count - 2, args + 2);
-  else if (count > 2 && strcmp(args[1], "watch") == 0) watch(count - 2, args + 2);
-  else if (count > 2 && strcmp(args[1], "pin") == 0) pin(count - 2, args + 2);
   else if (count == 3 && strcmp(args[1], "pipes") == 0) pipes(atol(args[2]));
   else return 64;
 }

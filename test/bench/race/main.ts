@@ -1,7 +1,65 @@
-import { raceBesideKubelet } from './kubelet/main.ts';
-import { raceStandalone } from './standalone/main.ts';
+import { loadavg } from 'node:os';
+import yargs from 'yargs';
+import { EXIT } from '#agent/exit.ts';
+import { appendResult, readResults } from '../support/results-file.ts';
+import type { Result } from './evidence.ts';
+import { holdsAlso, remainingEntries, resultTable, type Selection, verdict } from './judge.ts';
+import { RaceNode } from './race-node.ts';
+import { CONTESTANTS, STORIES, type StoryName } from './stories.ts';
+import { interruption, lackOfStoryNode } from './story-node.ts';
 
-/** `npm run bench:race -- [standalone] [options]`; gives the exit status. */
+const STORY_NAMES = Object.keys(STORIES) as StoryName[];
+
+const OPTIONS = {
+  stories: { array: true, choices: STORY_NAMES, describe: '[default: all]' },
+  contestants: { array: true, choices: CONTESTANTS, describe: '[default: all]' },
+  runs: {
+    type: 'number',
+    describe: 'Runs of each story; 0 only prints the table [default: 1 to 20, by story]',
+  },
+  results: {
+    type: 'string',
+    default: 'reports/race-kubelet.jsonl',
+    describe: 'Results are appended here, and not run again',
+  },
+} as const;
+
+/** `npm run bench:race -- [options]`; gives the exit status. */
 export async function main(args: readonly string[]): Promise<number> {
-  return await (args[0] === 'standalone' ? raceStandalone(args.slice(1)) : raceBesideKubelet(args));
+  const options = yargs([...args])
+    .scriptName('npm run bench:race --')
+    .version(false)
+    .options(OPTIONS)
+    .check(({ runs = 0 }) => (Number.isInteger(runs) && runs >= 0) || '--runs takes a whole number')
+    .strict()
+    .parseSync();
+  const { stories = STORY_NAMES, contestants = CONTESTANTS, runs, results } = options;
+  const selections = contestants
+    .map((contestant) => ({ contestant, stories, runs }))
+    .filter((selection) => remainingEntries(selection, readResults(results)).length > 0);
+  if (selections.length > 0) {
+    const lack = lackOfStoryNode();
+    if (lack !== undefined) {
+      console.error(`the race cannot run here: ${lack}`);
+      return EXIT.unavailable;
+    }
+    const interrupt = interruption();
+    for (const selection of selections) if (!interrupt.aborted) await race(selection, results, interrupt);
+  }
+  console.log(resultTable(readResults(results)));
+  return EXIT.ok;
+}
+
+/** Each contestant has a cluster and a machine of its own. */
+async function race(selection: Selection, file: string, interrupt: AbortSignal): Promise<void> {
+  await RaceNode.use(selection.contestant, selection.stories, async (node) => {
+    const entries = remainingEntries(selection, readResults(file));
+    for (const [index, entry] of entries.entries()) {
+      if (interrupt.aborted) return;
+      const result: Result = { ...entry, ...(await node.run(entry)), hostLoad: loadavg()[0] ?? 0 };
+      appendResult(file, result);
+      const outcome = `${verdict(result)}${holdsAlso(result) ? '' : ', without what else it asks for'}`;
+      console.error(`${index + 1}/${entries.length} ${Object.values(entry).join(' ')}: ${outcome}`);
+    }
+  });
 }

@@ -7,7 +7,7 @@ export interface PodPlan {
   readonly class: TestPodOptions['class'];
   readonly requestMib?: number;
   readonly limitMib?: number;
-  readonly kind: 'hold' | 'leak' | 'deaf' | 'fork' | 'read' | 'write' | 'swing';
+  readonly kind: 'hold' | 'leak' | 'deaf' | 'read' | 'swing';
   readonly heldMib?: number;
   readonly mibPerSecond?: number;
   readonly goalMib?: number;
@@ -21,7 +21,7 @@ export function loadArguments(plan: PodPlan): readonly (string | number)[] {
 }
 
 /** A number from 0 to 1 that depends on its arguments alone. */
-export function seeded(...keys: readonly (string | number)[]): number {
+function seeded(...keys: readonly (string | number)[]): number {
   return createHash('sha256').update(keys.join('/')).digest().readUInt32BE() / 2 ** 32;
 }
 

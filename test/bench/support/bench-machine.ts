@@ -23,17 +23,17 @@ export async function buildGuest(entryPoint: string, folder: string): Promise<st
 /** Runs entries one after the other. It boots for the first, and anew only after it was stopped or its kernel has failed. */
 export class BenchMachine<Entry, Measurement> {
   readonly #folder: string;
-  readonly #command: (entry: Entry, bootFolder: string) => Promise<BootCommand>;
+  readonly #command: (bootFolder: string) => Promise<BootCommand>;
   #booted: { readonly guest: GuestProcess; readonly folder: string } | undefined;
 
-  constructor(folder: string, command: (entry: Entry, bootFolder: string) => Promise<BootCommand>) {
+  constructor(folder: string, command: (bootFolder: string) => Promise<BootCommand>) {
     this.#folder = folder;
     this.#command = command;
   }
 
   async run(entry: Entry): Promise<Measurement> {
     return await retryingKernelFailures(async () => {
-      const guest = await this.#guest(entry);
+      const guest = await this.#guest();
       return JSON.parse(await guest.ask(JSON.stringify(entry), 'result', RUN_TIMEOUT_MS)) as Measurement;
     });
   }
@@ -45,12 +45,12 @@ export class BenchMachine<Entry, Measurement> {
     this.#booted = undefined;
   }
 
-  async #guest(entry: Entry): Promise<GuestProcess> {
+  async #guest(): Promise<GuestProcess> {
     if (this.#booted !== undefined && !(this.#booted.guest.end instanceof KernelFailure))
       return this.#booted.guest;
     await this.stop();
     const folder = mkdtempSync(join(this.#folder, 'boot-'));
-    const guest = await GuestProcess.boot(await this.#command(entry, folder), join(folder, 'console.log'));
+    const guest = await GuestProcess.boot(await this.#command(folder), join(folder, 'console.log'));
     this.#booted = { guest, folder };
     return guest;
   }

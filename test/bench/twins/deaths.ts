@@ -5,7 +5,7 @@ import {
   type Measurement,
   measure,
   type RacePod,
-} from '../race/kubelet/evidence.ts';
+} from '../race/evidence.ts';
 import type { Entry } from './stories.ts';
 import type { Story } from './story.ts';
 

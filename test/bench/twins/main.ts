@@ -2,7 +2,7 @@ import { loadavg } from 'node:os';
 import yargs from 'yargs';
 import { EXIT } from '#agent/exit.ts';
 import { PSI_KERNEL_TOOLS } from '#test/kernel/machine/psi-kernel.ts';
-import { interruption, lackOfStoryNode, StoryNode } from '../race/kubelet/story-node.ts';
+import { interruption, lackOfStoryNode, StoryNode } from '../race/story-node.ts';
 import { appendResult, readResults } from '../support/results-file.ts';
 import type { Result } from './deaths.ts';
 import { deathList, isValid, remainingEntries, resultTable, type Selection } from './judge.ts';

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PODS } from '#test/kubelet/kubelet-node.ts';
-import { containerId, isEnded, isRunning, type RacePod } from '../race/kubelet/evidence.ts';
-import { NODE_MIB } from '../race/kubelet/stories.ts';
-import { isPodOf, type StoryNode } from '../race/kubelet/story-node.ts';
-import { DEPLOYMENTS, type Workload } from '../race/kubelet/workloads.ts';
+import { containerId, isEnded, isRunning, type RacePod } from '../race/evidence.ts';
 import { seededStory } from '../race/plans.ts';
+import { NODE_MIB } from '../race/stories.ts';
+import { isPodOf, type StoryNode } from '../race/story-node.ts';
+import { DEPLOYMENTS, type Workload } from '../race/workloads.ts';
 import { outcomeOf, type Result } from './deaths.ts';
 import { type Entry, NEIGHBOURS, storyOf } from './stories.ts';
 import type { Step, Story } from './story.ts';

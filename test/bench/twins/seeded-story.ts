@@ -7,7 +7,7 @@ import {
   lifeOf,
   REREAD_SECONDS,
 } from '#test/simulation/twins/short-stories.ts';
-import { NOTES, type Workload } from '../race/kubelet/workloads.ts';
+import { NOTES, type Workload } from '../race/workloads.ts';
 import { RESERVED_MIB, type Step, type Story } from './story.ts';
 
 /** The stories leave room for the request of the chart's pod, so that both twins admit the same pods. */

@@ -1,5 +1,5 @@
-import type { StoryNodeOptions } from '../race/kubelet/story-node.ts';
-import type { Workload } from '../race/kubelet/workloads.ts';
+import type { StoryNodeOptions } from '../race/story-node.ts';
+import type { Workload } from '../race/workloads.ts';
 import { lifeStory } from './seeded-story.ts';
 import type { Story } from './story.ts';
 

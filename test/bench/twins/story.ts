@@ -1,4 +1,4 @@
-import type { Workload } from '../race/kubelet/workloads.ts';
+import type { Workload } from '../race/workloads.ts';
 
 export const RESERVED_MIB = 300;
 

@@ -29,7 +29,7 @@ export async function workloadMachine<Asked = Entry, Answer = Measurement>(
     programsDisk(sets),
     makeAppDisk(app, [guest, `${HERE}/guest/scripts`, ...SERVICE]),
   ]);
-  return new BenchMachine(folder, async (_, bootFolder) => {
+  return new BenchMachine(folder, async (bootFolder) => {
     // A copy-on-write disk would split each request into parts of 32 KiB, which io.max counts one by one.
     const copy = join(bootFolder, 'programs.img');
     await runTool('cp', ['--sparse=always', programs, copy]);

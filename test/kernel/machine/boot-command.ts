@@ -68,7 +68,7 @@ const EMULATED_CPU = 'qemu64,-cx16';
 const QEMU_ARGS = ['psi=1', 'panic=-1', 'mitigations=off', 'norandmaps', 'cryptomgr.notests'];
 
 /** Boots a kernel on emulated CPUs. KVM is not used, because /dev/kvm can exist and hang. */
-export function qemuCommand({ kernel, root, app, memoryMib, kernelArgs }: Hardware, cpus = 1): BootCommand {
+export function qemuCommand({ kernel, root, app, memoryMib, kernelArgs }: Hardware): BootCommand {
   // No machine writes to these files, but qemu would take the read lock of a User-mode Linux for a conflict.
   const disk = (id: number, file: string, how: string): readonly string[] => [
     ...['-drive', `file=${file},if=none,id=d${id},format=raw,cache=unsafe,file.locking=off,${how}`],
@@ -77,7 +77,7 @@ export function qemuCommand({ kernel, root, app, memoryMib, kernelArgs }: Hardwa
   return {
     argv: [
       ...['qemu-system-x86_64', '-accel', 'tcg,tb-size=512', '-cpu', EMULATED_CPU, '-m', String(memoryMib)],
-      ...['-smp', String(cpus), '-display', 'none', '-nodefaults', '-no-reboot', '-monitor', 'none'],
+      ...['-smp', '1', '-display', 'none', '-nodefaults', '-no-reboot', '-monitor', 'none'],
       ...['-serial', 'stdio', '-chardev', 'socket,id=host,fd=3', '-serial', 'chardev:host'],
       ...[
         '-kernel',

@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { seededStory } from '../plans.ts';
 import {
   containerId,
   endedActors,
@@ -9,6 +8,7 @@ import {
   type RacePod,
   type Result,
 } from './evidence.ts';
+import { seededStory } from './plans.ts';
 import {
   type ContestantName,
   type Entry,

@@ -1,6 +1,6 @@
 import { WHOLE_CLUSTER_NODE } from '#test/cluster/control-plane.ts';
 import { PODS } from '#test/kubelet/kubelet-node.ts';
-import { loadArguments, type PodPlan } from '../plans.ts';
+import { loadArguments, type PodPlan } from './plans.ts';
 
 /** The node's folder with the start signal, and with a file for each pod of what it has printed. */
 export const NOTES = '/run/race';

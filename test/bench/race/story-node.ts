@@ -7,9 +7,9 @@ import type { AuditedRequest } from '#test/cluster/server-audit.ts';
 import { lackOf } from '#test/kernel/machine/run-tool.ts';
 import { KubeletNode, PODS } from '#test/kubelet/kubelet-node.ts';
 import { builtImage } from '#test/package/support/built.ts';
-import { racePrograms } from '../programs.ts';
 import { isEnded, isRunning, type RacePod } from './evidence.ts';
 import { javaFiles } from './jvm.ts';
+import { racePrograms } from './programs.ts';
 import { type ContestantName, NODE_MIB } from './stories.ts';
 import {
   BUDGETS,
@@ -79,7 +79,7 @@ export class StoryNode {
         runtime: 'runc',
         configuration: { kubeReserved: { memory: `${reservedMib}Mi` } },
         files: [
-          'test/bench/race/kubelet/race-node.sh',
+          'test/bench/race/race-node.sh',
           ...(await racePrograms(plane.folder)),
           ...(hasJava === true ? await javaFiles(plane.folder) : []),
           ...images,

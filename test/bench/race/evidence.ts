@@ -1,5 +1,5 @@
-import { briefRecords } from '#test/bench/support/guest.ts';
 import type { AuditedRequest } from '#test/cluster/server-audit.ts';
+import { briefRecords } from '../support/guest.ts';
 import { type ContestantName, type Entry, THRESHOLD_MIB } from './stories.ts';
 
 /** The parts of a pod that tell what became of it. */

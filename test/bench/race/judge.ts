@@ -1,4 +1,4 @@
-import { markdownTable, spread } from '#test/bench/support/figures.ts';
+import { markdownTable, spread } from '../support/figures.ts';
 import type { Ender, PodFate, Result } from './evidence.ts';
 import { CONTESTANTS, type Entry, STORIES, type Story, type StoryName, THRESHOLD_MIB } from './stories.ts';
 
