@@ -1,9 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
 import { makeDirectories } from '#cgroup/disk/directories.ts';
 import { type Architecture, NODE_ARCHITECTURE } from './architecture.ts';
+import { createOnce } from './create-once.ts';
 import { dataFile, type PackagedFile, programFile } from './packaged-file.ts';
 import pinned from './runtime.json' with { type: 'json' };
 
@@ -23,17 +24,15 @@ export function nodeRuntime(architecture: Architecture): NodeRuntime {
   const directory = unpackedArchive({ ...pinned.packages[architecture], version: pinned.version });
   const binary = join(directory, 'bin/node');
   const stripped = `${binary}.stripped`;
-  if (!existsSync(stripped)) {
-    const unfinished = `${stripped}.${process.pid}`;
+  createOnce(stripped, (staged) => {
     execFileSync(STRIP[architecture], [
       '--strip-unneeded',
       '--remove-section=.comment',
       '-o',
-      unfinished,
+      staged,
       binary,
     ]);
-    execFileSync('mv', [unfinished, stripped]);
-  }
+  });
   return {
     version: pinned.version,
     binary: stripped,
@@ -85,21 +84,12 @@ const CACHE = 'node_modules/.cache/nodeqos-package';
 export function unpackedArchive(pinned: PinnedArchive): string {
   const label = `${pinned.name.replace('@', '').replace('/', '-')}-${pinned.version}`;
   const archive = resolve(CACHE, `${label}.tgz`);
-  makeDirectories(CACHE);
-  if (!existsSync(archive)) {
-    execFileSync(
-      'npm',
-      [
-        'pack',
-        '--silent',
-        '--ignore-scripts',
-        '--pack-destination',
-        CACHE,
-        `${pinned.name}@${pinned.version}`,
-      ],
-      { stdio: ['ignore', 'ignore', 'inherit'] },
-    );
-  }
+  createOnce(archive, (staged) => {
+    const options = ['--silent', '--ignore-scripts', '--pack-destination', dirname(staged)];
+    execFileSync('npm', ['pack', ...options, `${pinned.name}@${pinned.version}`], {
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
+  });
   const found = `sha512-${createHash('sha512').update(readFileSync(archive)).digest('base64')}`;
   if (found !== pinned.integrity) {
     throw new Error(
@@ -112,12 +102,9 @@ export function unpackedArchive(pinned: PinnedArchive): string {
     directory,
     found.slice('sha512-'.length, 'sha512-'.length + 12).replaceAll(/\W/g, '_'),
   );
-  if (!existsSync(unpacked)) {
-    rmSync(directory, { recursive: true, force: true });
-    const unfinished = `${unpacked}.unfinished`;
-    makeDirectories(unfinished);
-    execFileSync('tar', ['-xzf', archive, '--no-same-owner', '--strip-components=1', '-C', unfinished]);
-    execFileSync('mv', [unfinished, unpacked]);
-  }
+  createOnce(unpacked, (staged) => {
+    makeDirectories(staged);
+    execFileSync('tar', ['-xzf', archive, '--no-same-owner', '--strip-components=1', '-C', staged]);
+  });
   return unpacked;
 }

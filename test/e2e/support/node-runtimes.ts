@@ -1,6 +1,7 @@
-import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { createOnce } from '#systemd/deb/create-once.ts';
 
 /** The Node lines that the bundle promises to run on. */
 export const NODE_LINES = ['20.19', '22', '24'] as const;
@@ -14,16 +15,13 @@ export function nodeRuntime(line: string): { readonly path: string } | { readonl
   const folder = resolve('node_modules/.cache/nodeqos', `node-${line}`);
   const name = `node-${process.platform}-${process.arch}`;
   const path = `${folder}/node_modules/${name}/bin/node`;
-  if (!existsSync(path)) {
-    mkdirSync(folder, { recursive: true });
-    const install = spawnSync(
-      'npm',
-      ['install', '--prefix', folder, '--no-save', '--no-progress', `${name}@${line}`],
-      {
-        encoding: 'utf8',
-      },
-    );
-    if (install.status !== 0) return { missing: `npm could not fetch ${name}@${line}` };
+  try {
+    createOnce(folder, (staged) => {
+      mkdirSync(staged);
+      execFileSync('npm', ['install', '--prefix', staged, '--no-save', '--no-progress', `${name}@${line}`]);
+    });
+  } catch {
+    return { missing: `npm could not fetch ${name}@${line}` };
   }
   return execFileSync(path, ['--version'], { encoding: 'utf8' }).startsWith(`v${line}.`)
     ? { path }
