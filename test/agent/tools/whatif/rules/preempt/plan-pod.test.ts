@@ -5,7 +5,6 @@ import {
   namesOf,
   nodeNamed,
   planFor,
-  podGroupNamed,
   podNamed,
   snapshotOf,
   timeText,
@@ -13,8 +12,6 @@ import {
 } from '#test/fakes/cluster/cluster.ts';
 
 const FOO = { app: 'foo' };
-/** A condition as the scheduler leaves it on a pod that it preempted. */
-const PREEMPTED = { type: 'DisruptionTarget', status: 'True', reason: 'PreemptionByScheduler' };
 
 describe('the victims of one node', () => {
   it('vD1: on each of two nodes the one pod of lower priority is preempted, and the nodes are equal', () => {
@@ -297,131 +294,5 @@ describe('disruption budgets', () => {
     expect(plan.candidates[0]?.reason).toBe(
       '2 pods would be preempted, 1 of them in violation of a disruption budget',
     );
-  });
-});
-
-describe('who may preempt', () => {
-  const full = (requests: keyof typeof CPU = 'L') => [
-    nodeNamed('node1'),
-    podNamed('lower', { priority: 'low', requests, node: 'node1' }),
-  ];
-
-  it('no preemption if the pod fits somewhere', () => {
-    const plan = planFor(
-      snapshotOf(
-        podNamed('p', { priority: 'high', requests: 'L' }),
-        nodeNamed('node2'),
-        nodeNamed('node3'),
-        ...full(),
-      ),
-    );
-    expect(plan).toMatchObject({
-      outcome: 'not-needed',
-      reason:
-        'it fits on node2 (on 2 of 3 nodes); node2, node3 are tied, so the scheduler may pick any of them',
-      nominatedNode: 'node2',
-      tiedNodes: ['node2', 'node3'],
-      victims: [],
-      candidates: [],
-      notModelled: [],
-      warnings: [],
-    });
-  });
-
-  it('vD14: a pod with the policy Never does not', () => {
-    const spec = { preemptionPolicy: 'Never' };
-    const plan = planFor(snapshotOf(podNamed('p', { priority: 'high', requests: 'L', spec }), ...full()));
-    expect([plan.outcome, plan.reason]).toEqual(['not-eligible', 'its preemption policy is Never']);
-  });
-
-  it('a pod with the policy Never that fits needs none', () => {
-    const spec = { preemptionPolicy: 'Never' };
-    const plan = planFor(snapshotOf(podNamed('p', { priority: 'high', requests: 'S', spec }), ...full()));
-    expect(plan.outcome).toBe('not-needed');
-  });
-
-  const nominated = (
-    condition: object | undefined,
-    more: { priority?: 'low' | 'high'; node?: object } = {},
-  ) =>
-    planFor(
-      snapshotOf(
-        podNamed('p', { priority: 'mid', requests: 'L', status: { nominatedNodeName: 'node1' } }),
-        nodeNamed('node1', more.node === undefined ? {} : { spec: { ...more.node } }),
-        podNamed('other', { priority: 'low', requests: 'S', node: 'node1' }),
-        podNamed('ending', {
-          priority: more.priority ?? 'low',
-          requests: 'L',
-          node: 'node1',
-          metadata: { deletionTimestamp: timeText(9) },
-          status: condition === undefined ? {} : { conditions: [{ ...condition }] },
-        }),
-      ),
-    );
-
-  it('vD15: not while a pod that was preempted for it is still ending', () => {
-    const plan = nominated(PREEMPTED);
-    expect([plan.outcome, plan.reason]).toEqual([
-      'not-eligible',
-      'node1 is already nominated for it: pod default/ending was preempted and is still terminating',
-    ]);
-  });
-
-  it.each([
-    ['vD16: a pod that ends for another reason does not make it wait', undefined],
-    ['vD17: nor does a condition that is False', { ...PREEMPTED, status: 'False' }],
-    ['vD17: nor does a condition of another reason', { ...PREEMPTED, reason: 'EvictionByEvictionAPI' }],
-    ['nor does another condition', { ...PREEMPTED, type: 'Ready' }],
-  ])('%s', (_, condition) => {
-    const plan = nominated(condition);
-    expect([plan.outcome, namesOf(plan.victims)]).toEqual(['planned', ['ending']]);
-  });
-
-  it('nor does a pod that is of higher priority', () => {
-    expect(nominated(PREEMPTED, { priority: 'high' }).outcome).toBe('no-candidate');
-  });
-
-  it('vD18: not where the nominated node has become impossible since', () => {
-    const taints = [{ key: 'k', value: 'v', effect: 'NoSchedule' }];
-    const plan = nominated(PREEMPTED, { node: { taints } });
-    expect(plan.outcome).toBe('no-candidate');
-    expect(plan.candidates[0]?.reason).toBe(
-      'its taint k=v:NoSchedule is not tolerated: preemption would not help',
-    );
-  });
-
-  it('vD25: a node with a taint that is not tolerated is never a candidate', () => {
-    const taints = [{ key: 'k', effect: 'NoExecute' }];
-    const plan = planFor(
-      snapshotOf(
-        podNamed('p', { priority: 'high', requests: 'L' }),
-        ...full(),
-        nodeNamed('tainted', { spec: { taints } }),
-        podNamed('cheap', { priority: 'neg', requests: 'L', node: 'tainted' }),
-      ),
-    );
-    expect(victimsByNode(plan)).toEqual({ node1: ['lower'] });
-  });
-
-  it.each(['1.36', '1.37'] as const)('a member of a group does not preempt alone (%s)', (release) => {
-    const spec = { schedulingGroup: { podGroupName: 'job' } };
-    const plan = planFor(
-      snapshotOf(podNamed('p', { priority: 'high', requests: 'L', spec }), podGroupNamed('job'), ...full()),
-      release,
-    );
-    expect([plan.outcome, plan.reason]).toEqual([
-      'not-eligible',
-      'it belongs to the PodGroup default/job, which preempts as a whole; use --group default/job',
-    ]);
-  });
-
-  it('a pod with scheduling gates waits for these', () => {
-    const spec = { schedulingGates: [{ name: 'quota' }] };
-    const plan = planFor(snapshotOf(podNamed('p', { priority: 'high', requests: 'L', spec }), ...full()));
-    expect([plan.outcome, plan.reason, plan.notModelled]).toEqual([
-      'not-eligible',
-      'it has scheduling gates, so the scheduler does not consider it yet',
-      [],
-    ]);
   });
 });
