@@ -9,7 +9,8 @@ import {
   podSpec,
   workloadManifest,
 } from '#test/fakes/cluster/manifests.ts';
-import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 import { hintTable } from '#test/tools/hint-table.ts';
 
 const OFFLINE = '--offline --memory-capacity 4Gi --pods @web.yaml';
@@ -160,7 +161,7 @@ const SUMMARY = {
   pods: [{ podRef: { namespace: 'shop', name: 'web', uid: 'u1' }, memory: { workingSetBytes: 2 ** 30 } }],
 };
 
-const place = new Workplace();
+const place = new TempFolder();
 
 async function ask(line: string) {
   const argv = line

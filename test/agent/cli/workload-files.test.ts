@@ -12,9 +12,10 @@ import {
   typedListOf,
   workloadManifest,
 } from '#test/fakes/cluster/manifests.ts';
-import { run, Workplace } from '#test/fakes/program/fake-nodes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+import { run } from '#test/fakes/program/run-command.ts';
 
-const place = new Workplace();
+const place = new TempFolder();
 afterAll(() => {
   place.remove();
 });
