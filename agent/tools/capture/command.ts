@@ -1,5 +1,5 @@
 import { lstatSync } from 'node:fs';
-import { stringify } from 'yaml';
+import { stringify } from 'lossless-json';
 import { defineCommand } from '#agent/cli/console/command.ts';
 import { ON_NODE_OPTIONS } from '#agent/cli/options.ts';
 import { onNodeParams } from '#agent/cli/parse-params.ts';
@@ -106,7 +106,7 @@ function reduced(summary: TextFile | undefined): TextFile | undefined {
   const reading = readDocuments(summary);
   if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
   const known = knownFieldsOf(reading.documents[0]?.value ?? null);
-  return { file: summary.file, text: `${stringify(known, undefined, 2)}\n` };
+  return { file: summary.file, text: `${stringify(known, undefined, 2) ?? ''}\n` };
 }
 
 function writeArchive({ archive, force }: CaptureParams, bytes: Uint8Array): boolean {

@@ -3,6 +3,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openRoot } from '#agent/observe/node/root.ts';
+import { evictedPod } from '#test/fakes/cluster/evicted-pod.ts';
 import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 import { run } from '#test/fakes/program/run-command.ts';
 import { SECRETIVE_PODS } from '#test/fakes/program/secret-inputs.ts';
@@ -92,6 +93,40 @@ describe('a capture keeps', () => {
       ['status', '-o', 'json'],
       ['rank', '--signal', 'nodefs.available'],
     ]);
+  });
+
+  it("a summary's swap and anonymous memory", async () => {
+    const memory = { workingSetBytes: 9e8, usageBytes: 10e8, rssBytes: 8e8 };
+    const pod = {
+      podRef: { uid: '0b0b0b0b-1111-4222-8333-444444444444' },
+      memory,
+      swap: { swapUsageBytes: 2e9 },
+      containers: [{ name: 'app', memory }],
+    };
+    const summary = { node: { memory: { ...memory, availableBytes: 5e9 } }, pods: [pod] };
+    const stats = work.write('swap.json', JSON.stringify(summary));
+    const own = work.write(
+      'swap.yaml',
+      'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\neviction: {swap: count}\n',
+    );
+    const options = ['--root', node, ...pods, '--stats', stats, '--config', own];
+    await expectSameAnswers('swap', options, [['rank', '-o', 'json']]);
+    const captured = execFileSync('tar', ['-xzOf', work.path('swap.tar.gz'), '--wildcards', '*summary.json']);
+    expect(JSON.parse(String(captured))).toEqual(summary);
+  });
+
+  it('the newest 500 finished pods', async () => {
+    const items = Array.from({ length: 501 }, (_, index) => ({
+      ...evictedPod('n1', index),
+      spec: { containers: [{ name: 'main' }] },
+      status: { phase: 'Failed', startTime: index === 7 ? '2026-01-01T00:00:00Z' : '2026-01-02T00:00:00Z' },
+    }));
+    const list = work.write('finished.json', JSON.stringify({ apiVersion: 'v1', kind: 'PodList', items }));
+    await run('capture', work.path('finished.tar.gz'), '--root', node, '--pods', list);
+    const { stdout, warnings } = await run('qos', '--root', work.path('finished.tar.gz'), '-o', 'json');
+    expect(warnings).toContain('only the newest 500 of 501 finished pods were captured');
+    expect(stdout).toContain('"evicted-0"');
+    expect(stdout).not.toContain('"evicted-7"');
   });
 
   it('which node was meant, and the cgroups of a mount elsewhere under the names they had', async () => {

@@ -49,6 +49,8 @@ const kubelet = await KubeletServer.start({ serving, clientCa });
 kubelet.tokens.add('valid');
 const strict = await KubeletServer.start({ serving, clientCa, requiresClient: true });
 const readOnly = await KubeletServer.start({});
+const slow = await KubeletServer.start({});
+slow.instead = (response) => setTimeout(sendJson, 300, response, slow.pods);
 const runtime = await FakeCriServer.started();
 const prometheus = await KubeletServer.start({ serving });
 const plainPrometheus = await KubeletServer.start({});
@@ -69,7 +71,8 @@ await once(unapproved, 'listening');
 const taken = `127.0.0.1:${(unapproved.address() as AddressInfo).port}`;
 
 afterAll(async () => {
-  for (const server of [api, kubelet, strict, readOnly, prometheus, plainPrometheus]) await server.stop();
+  for (const server of [api, kubelet, strict, readOnly, slow, prometheus, plainPrometheus])
+    await server.stop();
   unapproved.close();
   runtime.remove();
   place.remove();
@@ -187,6 +190,7 @@ const KUBELET_HINTS: readonly Hint[] = [
 ];
 
 const SOURCE_HINTS: readonly Hint[] = [
+  ['or raise kubelet.deadline', { ...at(slow.url), kubelet: { deadline: '100ms' } }, { kubelet: {} }],
   ['set kubelet.clientCertificateFile and clientKeyFile', at(strict.url), PAIR],
   ['kubectl certificate approve', at(`https://${taken}`), at(kubelet.url)],
   ['whether it expects http', at(readOnly.url.replace('http', 'https')), at(readOnly.url)],
@@ -260,6 +264,18 @@ const AGENT_HINTS: readonly Hint[] = [
 ];
 
 const DOCTOR_HINTS: readonly Hint[] = [
+  [
+    'or in eviction.thresholds.hard',
+    kubeletHas('evictionHard: {nodefs.available: 5%}'),
+    kubeletHas('evictionHard: {memory.available: 1Gi}'),
+    { settings: { eviction: { thresholds: { hard: { 'memory.available': '1Gi' } } } } },
+  ],
+  [
+    'or kubeletConfiguration.file',
+    { settings: { kubeletConfiguration: {} } },
+    { settings: {} },
+    { options: `--kubelet-config ${root}/kubelet.yaml` },
+  ],
   ['name a kubeconfig that can be read', source('api', { api: {} }), source('api')],
   ['correct the kubeconfig', { ...source('api'), user: {} }, TOKEN],
   ['name a valid kubeconfig in api.kubeconfig', source('api', { api: {} }), source('api')],

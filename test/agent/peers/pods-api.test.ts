@@ -126,6 +126,16 @@ describe('a watch of the Pods API', () => {
     await clock.advance(1000);
   }
 
+  it('keeps no finished pods', async () => {
+    const failed = field(3, field(1, 'Failed'));
+    kubelet.pods = [...kubelet.pods, encodedPod('c', failed)];
+    watch();
+    await until(() => updates.length === 1);
+    kubelet.send('modified', encodedPod('a', failed));
+    await until(() => updates.length === 2);
+    expect(updates).toEqual(['a,b', 'b']);
+  });
+
   it('reports the whole list once, then each change, and closes when it is over', async () => {
     watch();
     await until(() => updates.length === 1);
