@@ -1,4 +1,5 @@
-import { configDefaults, defineConfig } from 'vitest/config';
+import { build } from 'esbuild';
+import { configDefaults, defineConfig, type Plugin } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { OWN_RUN, OWN_RUNS, PART, REPORT } from './test/tools/reports.js';
 
@@ -25,6 +26,27 @@ class SlowFirst extends BaseSequencer {
   }
 }
 
+/** Vitest turns each use of an import into a getter call. The simulations make so many that they run faster as one module. */
+const bundleSimulations: Plugin = {
+  name: 'bundle-simulations',
+  enforce: 'pre',
+  async load(id) {
+    if (!/\/test\/simulation\/(?:simulation|many-seeds|twins\/twins)\.test\.ts$/.test(id)) return undefined;
+    const { outputFiles } = await build({
+      entryPoints: [id],
+      outfile: `${id}.js`,
+      write: false,
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      packages: 'external',
+      sourcemap: 'external',
+    });
+    const [map, code] = outputFiles.map(({ text }) => text);
+    return { code: code ?? '', map };
+  },
+};
+
 const ordinaryRun = {
   sequence: { sequencer: SlowFirst },
   include: NOT_QUICK[PART ?? ''] ?? ['test/**/*.test.ts'],
@@ -40,6 +62,8 @@ const ordinaryRun = {
 };
 
 export default defineConfig({
+  // Not in a plain `vitest`, whose watch mode and cache would miss a change to a bundled file.
+  plugins: PART === undefined ? [] : [bundleSimulations],
   test: {
     ...(OWN_RUN === undefined ? ordinaryRun : { include: [`test/${OWN_RUN}/**/*.test.ts`], maxWorkers: 2 }),
     globalSetup: [

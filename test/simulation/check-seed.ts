@@ -1,6 +1,6 @@
 import { type SimOptions, type SimResult, simulate } from './simulation.ts';
 
-/** Lives a seed through; fails with the story of the first broken guarantee, and with how to see it again. */
+/** Runs a seed. If a guarantee breaks, throws with the log and the command that reproduces it. */
 export async function checkSeed(options: SimOptions): Promise<SimResult> {
   const result = await simulate(options);
   if (result.broken !== undefined) {

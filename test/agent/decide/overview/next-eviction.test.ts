@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { nodeOverview } from '#agent/decide/overview/overview.ts';
-import { changePerMinute } from '#agent/decide/overview/rates.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { derivedThresholds } from '#config/eviction/derived.ts';
 import { hard, Story } from '#test/fakes/eviction/eviction.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
-  CPU,
+  type CPU,
   namesOf,
   nodeNamed,
   planFor,
