@@ -13,7 +13,7 @@ const pureCore = [
 /** The adapters inside those folders: the only files there that may touch the machine. */
 const adapters = ['config/watch.ts', 'cgroup/disk/**/*.ts'];
 
-/** With NODEQOS_LINT=quick: type information is most of the linter's time, and tests are most of the code. */
+/** Type information takes most of the linter's time, and tests are most of the code, so they get it only with NODEQOS_FULL=1. */
 const testsWithoutTypes = {
   ...tseslint.configs.disableTypeChecked,
   files: ['test/**/*.ts'],
@@ -103,5 +103,5 @@ export default tseslint.config(
     },
   },
   { files: ['**/*.js'], ...tseslint.configs.disableTypeChecked },
-  ...(process.env.NODEQOS_LINT === 'quick' ? [testsWithoutTypes] : []),
+  ...(process.env.NODEQOS_FULL === '1' ? [] : [testsWithoutTypes]),
 );
