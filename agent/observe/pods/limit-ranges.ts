@@ -1,12 +1,14 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import { computeQosClass } from '#agent/decide/pods/qos-class.ts';
+import { podRequest } from '#agent/decide/pods/resources.ts';
 import type { Pod, ResourceRequirements } from '#agent/model/pod.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import { compareQuantities } from '#config/numbers/quantity.ts';
 import { Fields } from '../files/fields.ts';
 import { type ManifestObject, namespacedName, unlessMalformed } from '../files/manifest-objects.ts';
 
-/** A warning for each LimitRange among `objects` that would change the class of a pod that has not been admitted yet. */
+/** A warning for each LimitRange among `objects` that would change the class or the requests of a pod that has not been admitted yet. */
 export function limitRangeWarnings(
   objects: readonly ManifestObject[],
   pods: readonly Pod[],
@@ -26,16 +28,19 @@ function warningOf(range: Fields, pods: readonly Pod[]): Warning | undefined {
   const defaults = defaultsOf(item);
   const changes = pods
     .filter(({ namespace, phase }) => namespace === identity.namespace && phase === undefined)
-    .flatMap((pod) => {
-      const [stated, admitted] = [
-        computeQosClass(pod),
-        computeQosClass(withContainerDefaults(pod, defaults)),
-      ];
-      return stated === admitted ? [] : `${podName(pod)} ${admitted} instead of ${stated}`;
-    });
+    .flatMap((pod) => changeOf(pod, withContainerDefaults(pod, defaults)) ?? []);
   if (changes.length === 0) return undefined;
   const message = `LimitRange ${podName(identity)} was not applied, and would make ${truncatedList(changes)}; to count its defaults, copy them to the containers' resources`;
   return warning('limit-range-not-applied', message);
+}
+
+function changeOf(stated: Pod, admitted: Pod): string | undefined {
+  const [before, after] = [computeQosClass(stated), computeQosClass(admitted)];
+  if (before !== after) return `${podName(stated)} ${after} instead of ${before}`;
+  const raised = ['cpu', 'memory', 'ephemeral-storage'].filter(
+    (resource) => compareQuantities(podRequest(admitted, resource), podRequest(stated, resource)) > 0,
+  );
+  return raised.length === 0 ? undefined : `${podName(stated)} request more ${raised.join(' and ')}`;
 }
 
 /** The default limit falls back to `max`, and the default request to that limit, then to `min` (API: SetDefaults_LimitRangeItem). */

@@ -11,14 +11,17 @@ const THROTTLING = 'Throttling (memory.high)';
 
 /** The last lines of a plan: whom its memory.high would throttle. */
 export function planVerdict(
-  { throttling }: MemoryQosPlan,
+  { throttling, entries }: MemoryQosPlan,
   { location, cluster, stats }: NodeParams,
 ): readonly string[] {
   const lines = verdictLines(throttling).map(visible);
   const hasNoSource = (location ?? cluster) === undefined && (stats?.kind ?? 'cgroup') === 'cgroup';
-  return hasNoSource && lines.length > 0
-    ? [...lines, 'To compare usage with memory.high, run plan with --stats summary:FILE.']
-    : lines;
+  if (!hasNoSource || lines.length === 0) return lines;
+  // A summary is matched by UID, which manifests lack.
+  const how = entries.some(({ uid }) => uid !== null)
+    ? 'run plan with --stats summary:FILE'
+    : 'run plan with --from-cluster NODE, or on a node built by nodeqos fake-tree';
+  return [...lines, `To compare usage with memory.high, ${how}.`];
 }
 
 /** The lines below a plan's table that say what to try next. */

@@ -233,6 +233,12 @@ describe('a LimitRange', () => {
     );
   });
 
+  it('is named if it would raise a request without changing the class', async () => {
+    const pod = podManifest('db', podSpec({ requests: { cpu: '1' } }));
+    const { said } = await ask(ADMIT, [pod, range({ defaultRequest: { memory: '5Gi' } })]);
+    expect(said).toContain('was not applied, and would make shop/db request more memory;');
+  });
+
   it.each([
     ['is in another namespace', TEST_POD, range({ default: amounts }, 'lab')],
     ['is malformed', TEST_POD, range({ default: 'much' })],

@@ -22,6 +22,9 @@ interface Preemptor {
   readonly warnings: readonly Warning[];
 }
 
+const ALL_REPLICAS =
+  '. That tries one replica; to try them all, save the workload to a file of its own, as helm template --show-only does';
+
 /** The one pod or workload of a manifest. Throws Failure 65. */
 export function preemptorIn(manifest: ListFile): PreemptorReference {
   const { snapshot, templates } = readSnapshotTexts([manifest], 'pass the manifest of a pod or a workload');
@@ -38,7 +41,7 @@ export function preemptorIn(manifest: ListFile): PreemptorReference {
   const remedy =
     pod === undefined
       ? 'the file contains no pod or workload; check its apiVersion and kind'
-      : `the file contains ${truncatedList(choices.map(podName))}; pass it with --snapshot, and choose one of them with --pod`;
+      : `the file contains ${truncatedList(choices.map(podName))}; pass it with --snapshot, and choose one of them with --pod${templates.length === 0 ? '' : ALL_REPLICAS}`;
   throw new Failure(EXIT.badData, `${manifest.file}: ${remedy}`);
 }
 
