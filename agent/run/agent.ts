@@ -34,7 +34,7 @@ export interface ActiveConfiguration {
   readonly intervals: TickIntervals;
   /** Absent if forecasts are turned off. */
   readonly forecast?: ForecastSettings;
-  /** Which inputs come over a connection. If one is missing, that is the peer's outage and not the agent's. */
+  /** Which inputs come from another service, such as the API server. If one is missing, the agent itself still counts as healthy. */
   readonly remoteInputs: PerInput;
   /** Undefined if Memory QoS is turned off. */
   readonly memoryQos: MemoryQosReconciler | undefined;

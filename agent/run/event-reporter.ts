@@ -57,7 +57,7 @@ export class EventReporter implements EventRecorder {
     await this.events([event]);
   }
 
-  /** Like `event`, but the audit log writes the whole batch at once. */
+  /** Records several events, which the audit log writes in batches. */
   async events(events: readonly AgentEvent[]): Promise<void> {
     for (let from = 0; from < events.length; from += BATCH_SIZE) {
       const delivered = Promise.all(

@@ -10,8 +10,8 @@ import type { Clock, HistoryStore } from '../ports.ts';
 import type { EventReporter } from './event-reporter.ts';
 
 /**
- * Today's history is saved at intervals of a quarter of the agent's uptime, within these bounds. An important change uses the
- * lower bound.
+ * Today's history is saved at intervals of a quarter of the agent's uptime, within these bounds. An OOM kill or a new peak uses
+ * the lower bound.
  */
 const STORE_EVERY_MS = { least: 10_000, most: 900_000 } as const;
 const LAST_WRITE_MS = 500;
@@ -21,7 +21,7 @@ export interface HistoryDependencies {
   readonly reporter: Pick<EventReporter, 'reportFailure'>;
   readonly store: HistoryStore;
   readonly containers: { readonly all: readonly WatchedContainer[] };
-  /** The kernel's LRU, which can be switched while the node runs. */
+  /** Whether the kernel uses the classic or the multi-generational LRU, which can be switched at run time. */
   lru(): Lru | undefined;
 }
 

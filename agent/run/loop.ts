@@ -23,9 +23,9 @@ export interface LoopDependencies {
 const KEEP_ALIVES_PER_TIMEOUT = 60;
 
 /**
- * Runs one tick at a time until the signal aborts. Sends the service manager READY after the first tick and after the first
- * tick that follows a reload, STATUS whenever it changes, and WATCHDOG after healthy ticks. The watchdog has no timer
- * of its own, which would keep a hung or blind loop alive.
+ * Runs one tick at a time until the signal aborts. Sends the service manager READY after the first tick and after the first tick
+ * that follows a reload, STATUS whenever it changes, and WATCHDOG after healthy ticks. The watchdog has no timer of its own,
+ * which would keep the agent alive even if it hangs or cannot read the node.
  */
 export async function runLoop(deps: LoopDependencies): Promise<void> {
   const { agent, manager, wakeup, signal } = deps;
@@ -56,7 +56,7 @@ export async function runLoop(deps: LoopDependencies): Promise<void> {
   }
 }
 
-/** Polls memory between ticks, and wakes the loop when it has fallen. Stops after an urgent fall, or when it is aborted. */
+/** Polls available memory between ticks, and wakes the loop when it drops. Stops after a large drop, or when aborted. */
 function pollMemory(poll: MemoryPoll, { agent, clock, wakeup, signal }: LoopDependencies): AbortController {
   const { reader } = agent.config;
   const polling = childController(signal);

@@ -1,6 +1,9 @@
 import { incompleteList } from '../decide/pods/list-coverage.ts';
 
-/** The list and the tree are never read at the same instant: a pod that comes or goes is in only one of them for a moment. */
+/**
+ * How long a running pod may be missing from the pod list before it is reported. The list and the cgroups are read at different
+ * times.
+ */
 export const UNLISTED_GRACE_MS = 3000;
 
 /** How often the tree is listed while no watch reports a change, since inotify can drop events. */

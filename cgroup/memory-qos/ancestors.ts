@@ -66,7 +66,7 @@ export function shortfalls(
   );
 }
 
-/** The claims that a cgroup's files hold now. */
+/** A cgroup's current memory.min and memory.low. An unreadable value or `max` counts as 0. */
 export function currentClaims(cgroup: string, tree: Pick<FileTree, 'readFile'>): readonly ProtectionClaim[] {
   return FILES.map((file) => ({ cgroup, file, bytes: finiteLimit(tree, `${cgroup}/${file}`) ?? 0n }));
 }

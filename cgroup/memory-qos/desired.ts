@@ -59,8 +59,8 @@ type Owner = Pick<DesiredValue, 'level' | 'namespace' | 'pod' | 'uid' | 'contain
 export const NO_POD = { namespace: null, pod: null, uid: null, container: null, qosClass: null } as const;
 
 /**
- * Clears a tier's file that the rules do not use, if it holds a value. Under memory_recursiveprot that would protect every pod
- * of the tier, and it lasts until the node reboots.
+ * Clears a leftover memory.min or memory.low of a QoS tier that should have none. Under memory_recursiveprot that would protect
+ * every pod of the tier, and it lasts until the node reboots.
  */
 function pushLeftover(
   values: DesiredValue[],
@@ -134,7 +134,7 @@ export function containerValues(
 
 /**
  * crun runs a container in a sub-cgroup, so the outer cgroup needs the same protection and swap values for them to take effect.
- * Its memory.high stays at max, so that relief has only one value to raise.
+ * Its memory.high stays at max, so that only one value has to be raised if the container stalls.
  */
 function outerValue(value: DesiredValue, cgroup: string): readonly DesiredValue[] {
   const outer = { ...value, cgroup, isOuter: true } as const;

@@ -52,7 +52,7 @@ export function effectiveOfChildren(
 }
 
 export interface EffectiveRequest {
-  /** The mount option; unknown counts as off. */
+  /** The mount option memory_recursiveprot; unknown counts as off. */
   readonly recursive: boolean | undefined;
   readonly pageSizeBytes: number;
   /** What a file will have after the plan; undefined if the plan does not touch it. */

@@ -20,15 +20,15 @@ export interface ProtectedPod {
   /** The file that protects this pod. */
   readonly file: 'memory.min' | 'memory.low';
   readonly plannedBytes: bigint;
-  /** Whether its value leaves out idle page cache. */
+  /** Whether the pod's protection is lowered to exclude page cache that it is not using. */
   readonly yieldsIdleCache: boolean;
 }
 
 /** A protected pod with its current usage. */
 export interface PodReading extends ProtectedPod {
-  /** Its usage, up to the planned value. */
+  /** The pod's usage, capped at its planned protection. */
   readonly heldBytes: bigint;
-  /** Only for a pod with a memory.min. */
+  /** The pod's page cache statistics; read only if it has a memory.min. */
   readonly use: CacheUse | undefined;
 }
 
@@ -47,10 +47,10 @@ export interface WrittenProtection {
 
 export interface FollowedPod {
   readonly need: Need;
-  /** The planned value, less idle page cache. */
+  /** The pod's planned protection, less the page cache that it is not using. */
   readonly value: Followed;
   readonly plannedBytes: bigint;
-  /** Its memory.min, capped by what the node can spare. */
+  /** The pod's memory.min, capped by what the node can spare. */
   readonly minBytes: bigint;
 }
 
@@ -77,10 +77,10 @@ export interface FollowedNode {
   readonly isBounded: boolean;
 }
 
-/** A sum includes room for growth for this long after a pod has started, or its pods have grown by more than TRICKLE_BYTES. */
+/** A QoS class's protection includes room to grow for this long after a pod starts or its pods grow by over TRICKLE_BYTES. */
 const SPARE_MS = 60_000;
 const TRICKLE_BYTES = MIB;
-/** Memory is running out if it falls by more than noise, and would last no longer than this. */
+/** Available memory is running out if it falls by more than noise, and would last no longer than this. */
 const RUNNING_OUT_MS = 5000;
 const NOISE_BYTES = 8n * MIB;
 
@@ -145,7 +145,7 @@ export function followNode(
   return { reading, pods, min: sums('min'), low: sums('low'), lentBytes: lent, isBounded };
 }
 
-/** A pod's contribution to the sum of its class. */
+/** A pod's contribution to the total protection of its QoS class. */
 type Share = Pick<FollowedSum, 'claimedBytes' | 'mostBytes' | 'plannedBytes'>;
 
 function shareOf(
@@ -178,7 +178,7 @@ function nextSum(last: FollowedSum | undefined, shares: readonly Share[], moment
   return { sum: next, claimedBytes, mostBytes, plannedBytes, spareUntilMs };
 }
 
-/** When a value may next have to change even if no usage does. */
+/** When a memory.min or memory.low may next have to change even if no usage does. */
 export function nextChangeMs({ reading, pods, min, low }: FollowedNode): number {
   const all = [...pods.values()];
   if (all.some(({ need, plannedBytes }) => doubtfulBytes(need) > plannedBytes / STEPS)) return reading.atMs;

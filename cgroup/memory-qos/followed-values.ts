@@ -28,7 +28,7 @@ export function protectedPod(pod: QosPod, inputs: QosInputs): readonly Protected
   ];
 }
 
-/** The values that take the place of planned ones. */
+/** The usage-based memory.min and memory.low values that replace the ones planned from requests. */
 export function followedValues(node: FollowedNode, inputs: QosInputs): FollowedValues {
   const values = new Map(sumValues(node, inputs));
   for (const [cgroup, pod] of node.pods) {
@@ -38,7 +38,7 @@ export function followedValues(node: FollowedNode, inputs: QosInputs): FollowedV
   return values;
 }
 
-/** Undefined while the planned value holds. */
+/** A pod's lowered memory.min; undefined while the value planned from its request applies. */
 function podMin(
   { need, value, plannedBytes, minBytes }: FollowedPod,
   pageSizeBytes: number,

@@ -1,24 +1,24 @@
 // How the agent adjusts protection to usage under `protection: safe`. A cgroup claims min(usage, protection) from its parent. If
 // the parent has less, the kernel cuts every claim in proportion. If it has more, memory_recursiveprot gives the surplus to other
-// pods. So each pod's value excludes its idle cache, and kubepods gets exactly the sum of the claims.
+// pods. So each pod's value excludes its idle cache, and kubepods gets the sum of the claims plus a little room to grow.
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { inUseBytes, type Need } from './need.ts';
 
-/** A step is 2.5%. A value is written one step above what is needed, and is kept while it is at most two steps above. */
+/** A step is 2.5%. Protection is written one step above what is needed, and is kept while it is at most two steps above. */
 export const STEPS = 40n;
 export const TOLERATED_STEPS = 2n;
 /**
- * The higher a value is, the sooner it is lowered: after this time divided by its excess steps squared. That is 5 minutes for 5%,
- * and 3 s for 50%.
+ * Excess protection is lowered after this time divided by the square of the excess, counted in steps of 2.5%. That is 5 minutes
+ * for just over 5%, and 3 s for 50%.
  */
 const PATIENCE_MS = 1_200_000;
-/** The extra room in a sum whose pods are growing, for what they load before the next reading. */
+/** The extra protection for a parent cgroup whose pods are growing. It covers what they load before the next reading. */
 export const SPARE_BYTES = 64n * MIB;
 
-/** A value that is raised at once and lowered lazily. */
+/** A memory.min or memory.low that follows usage. It is raised at once, but lowered only after a delay. */
 export interface Followed {
   readonly bytes: bigint;
-  /** What was wanted at the last reading. */
+  /** The memory that needed protection at the last reading. */
   readonly wantedBytes: bigint;
   /** Set while the value is too high. It will be lowered at `untilMs` if nothing changes. */
   readonly excess?: { readonly sinceMs: number; readonly untilMs: number };
@@ -36,7 +36,7 @@ interface Aim {
   readonly grownBytes: bigint;
   readonly stepBytes: bigint;
   readonly mostBytes: bigint;
-  /** How much of the present value protects something that is not wanted. */
+  /** How far the current protection exceeds what is needed. */
   readonly excessBytes: bigint;
 }
 
@@ -81,7 +81,7 @@ export function claimOf(value: Followed, need: Need, plannedBytes: bigint): bigi
   );
 }
 
-/** The protection of a parent. */
+/** The next protection of a parent cgroup, which follows the sum of what its pods need. */
 export function followSum(
   before: Followed | undefined,
   aim: Pick<Aim, 'wantedBytes' | 'grownBytes' | 'mostBytes'>,

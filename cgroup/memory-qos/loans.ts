@@ -6,31 +6,31 @@ import { greatest, least } from '#config/numbers/bytes.ts';
 
 /** A pod that asks for a memory.min. */
 export interface Borrower {
-  /** The value that it would have on a node with room. */
+  /** The memory.min that the pod would have if the node had plenty of memory. */
   readonly wantedBytes: bigint;
-  /** Its memory that reclaim cannot take anyway. */
+  /** The pod's memory that reclaim cannot take anyway. */
   readonly unreclaimableBytes: bigint;
-  /** The page cache that it has and is known to need. */
+  /** The page cache that the pod has and is known to need. */
   readonly provenBytes: bigint;
-  /** The page cache that it may need, including what it is about to read. */
+  /** The page cache that the pod may need, including what it is about to read. */
   readonly likelyBytes: bigint;
-  /** Its present memory.min. */
+  /** The pod's current memory.min. */
   readonly grantedBytes: bigint;
 }
 
-/** Half of the spare memory may be lent. The other half covers growth during the time that it takes to lower memory.min. */
+/** memory.min may pin page cache up to half of the spare memory. The other half covers growth while memory.min is being lowered. */
 export function mostLentBytes(spareBytes: bigint): bigint {
   return greatest(spareBytes, 0n) / 2n;
 }
 
-/** How much a value lends to a pod. */
+/** How much page cache a memory.min can pin: the part above the pod's unreclaimable memory. */
 export function lentBytes(minBytes: bigint, unreclaimableBytes: bigint): bigint {
   return greatest(minBytes - unreclaimableBytes, 0n);
 }
 
 /**
- * The memory.min of each borrower. Proven cache is served first, then likely cache, then the rest of the requests, each in
- * proportion. A value close to its share is kept, so that small changes in usage cause no writes.
+ * Divides the spare memory into a memory.min for each pod. Page cache that pods are known to need comes first, then cache that
+ * they may need, then the rest of their requests, each in proportion. A value close to its share is kept, to avoid writes.
  */
 export function grantedMins(borrowers: readonly Borrower[], spareBytes: bigint): readonly bigint[] {
   let leftBytes = (mostLentBytes(spareBytes) * 4n) / 5n;

@@ -9,7 +9,10 @@ export interface QosContainer {
   readonly requestBytes: bigint;
   /** The container's own limit; null if it has none, or if it is 0. */
   readonly limitBytes: bigint | null;
-  /** The cgroup that holds its processes, relative to the mount; null if it is unknown, or if the pod runs in a sandbox. */
+  /**
+   * The cgroup that holds the container's processes, relative to the mount; null if it is unknown, or if the pod runs in a
+   * sandbox.
+   */
   readonly cgroup: string | null;
   /** The parent of `cgroup`, if that is a sub-cgroup created by crun. */
   readonly outerCgroup?: string;
@@ -37,7 +40,7 @@ export interface QosPod {
   /** The cgroup in which gVisor or Kata runs all containers; it may be the pod's own. */
   readonly sandbox?: string;
   readonly workingSetBytes?: bigint;
-  /** Static, mirror or of a system priority. */
+  /** The pod is a static or mirror pod, or has a system-critical priority. */
   readonly isCritical?: true;
   /** The kubelet has accepted a resize, but has not applied it yet. */
   readonly isResizing?: true;
@@ -52,9 +55,9 @@ export interface ReservedCgroup {
 }
 
 interface QosNode {
-  /** The kubelet's absolute allocatable; undefined if the capacity is unknown. */
+  /** The node's capacity less kubeReserved and systemReserved; undefined if the capacity is unknown. */
   readonly allocatableBytes: bigint | undefined;
-  /** The two inputs of LimitedSwap; undefined if unknown. */
+  /** LimitedSwap is computed from this and `swapTotalBytes`; each is undefined if unknown. */
   readonly capacityBytes?: bigint;
   readonly swapTotalBytes?: bigint;
   readonly pageSizeBytes: number;
@@ -92,7 +95,7 @@ export interface DesiredValue {
   readonly needsCapacity?: true;
   /** The value is for the parent of crun's sub-cgroup, not for the cgroup that holds the processes. */
   readonly isOuter?: true;
-  /** The agent adjusts it whenever usage moves. */
+  /** The agent adjusts this value as usage changes. */
   readonly followsUsage?: true;
   /** A memory.min that is cut to what the node can spare. */
   readonly loan?: 'bounded';

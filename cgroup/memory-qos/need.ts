@@ -17,7 +17,7 @@ export interface CacheUse {
   readonly reclaimedBytes: bigint;
 }
 
-/** What a pod has shown that it needs, up to its last reading. */
+/** An estimate of the page cache that a pod needs, as of its last reading. */
 export interface Need {
   readonly use: CacheUse;
   readonly atMs: number;
@@ -44,7 +44,7 @@ const SLAB_PARTS = 16n;
 /** An inode and its dentry take about four times as much slab as page cache. */
 const SLAB_PER_METADATA = 4n;
 
-/** From memory.current and memory.stat; undefined if they do not tell the working set. */
+/** Parses memory.current and memory.stat; undefined if the usage or inactive_file is missing. */
 export function parseCacheUse(current: string, stat: string, pageSizeBytes: number): CacheUse | undefined {
   const currentBytes = parseCounter(current);
   const inactive = flatKeyedValue(stat, 'inactive_file');
@@ -64,7 +64,10 @@ export function parseCacheUse(current: string, stat: string, pageSizeBytes: numb
   };
 }
 
-/** The need of a pod without a history. Whatever is protected already counts as needed, so a restart of the agent takes nothing. */
+/**
+ * The first estimate for a pod that was already running. Protected memory counts as needed, so restarting the agent lowers
+ * nothing.
+ */
 export function firstNeed(use: CacheUse, protectedBytes: bigint, atMs: number): Need {
   const need = newPodsNeed(use, atMs);
   return {
@@ -74,14 +77,14 @@ export function firstNeed(use: CacheUse, protectedBytes: bigint, atMs: number): 
   };
 }
 
-/** The need of a pod that has started since the last reading. */
+/** The first estimate of the page cache needed by a pod that has started since the last reading. */
 export function newPodsNeed(use: CacheUse, atMs: number): Need {
   const metadataBytes = least(use.activeBytes, use.slabBytes / SLAB_PER_METADATA);
   const provenBytes = use.activeBytes - metadataBytes;
   return { use, atMs, provenBytes, freshBytes: use.cacheBytes * FRESH.weight, metadataBytes };
 }
 
-/** Updates the need from a new reading. It decays unless the pod keeps reading. `mostBytes` is the pod's planned protection. */
+/** Updates the estimate of needed page cache. It decays unless the pod keeps reading. `mostBytes` is the pod's planned protection. */
 export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: number): Need {
   const faded = (bytes: bigint, { halfLifeMs }: { readonly halfLifeMs: number }): bigint =>
     BigInt(Math.round(Number(bytes) * 2 ** ((before.atMs - atMs) / halfLifeMs)));

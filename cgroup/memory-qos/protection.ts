@@ -24,7 +24,7 @@ export interface Claimant {
   /** The label used in the reason. */
   readonly what: 'request' | 'pod request';
   readonly requestBytes: bigint;
-  /** The base of the `safe` headroom; null without a limit. */
+  /** The memory limit, below which `protection: safe` keeps memory.min; null without a limit. */
   readonly limitBytes: bigint | null;
 }
 
@@ -118,7 +118,7 @@ export function containerClaimant(pod: QosPod, { requestBytes, limitBytes }: Qos
   return { what: 'request', requestBytes, limitBytes: limitBytes ?? pod.podLevelLimitBytes };
 }
 
-/** The protection of a pod's own cgroup by the formulas; one of the two is 0. */
+/** The memory.min and memory.low of a pod's own cgroup, before any adjustment to usage. At least one of them is 0. */
 export function plannedProtection(
   pod: QosPod,
   inputs: QosInputs,

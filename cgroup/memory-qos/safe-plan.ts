@@ -37,7 +37,7 @@ export function safeRootMin(
   return keptBetween(planned, current, target, mostBytes, isOurs && node.hasAgent);
 }
 
-/** The memory.low of kubepods and the Burstable tier under Soft. */
+/** The memory.low of kubepods and the Burstable tier under `memoryReservationPolicy: Soft`. */
 export function safeSoftParents(pods: readonly QosPod[], inputs: QosInputs): ReturnType<typeof softParents> {
   const { layout, node } = inputs;
   const [rootLow, burstableLow] = [layout.kubepods, layout.burstable].map(

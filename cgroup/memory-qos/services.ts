@@ -16,14 +16,14 @@ const GROUP_ROOM_BYTES = 32n * MIB;
 const SERVICE_ROOM_BYTES = 8n * MIB;
 /**
  * A growing service gets room for three more readings' worth of growth, since its code is reclaimed as soon as it outgrows its
- * value.
+ * memory.low.
  */
 const READINGS_AHEAD = 3n;
-/** A service that maps less than this gets no value of its own. */
+/** A service with less than this in mapped files gets no memory.low of its own. */
 const MIN_MAPPED_BYTES = MIB;
 /**
- * The cap applies only to page cache. Protecting unreclaimable memory costs the pods nothing, and capping it would let one
- * leaking service use up the protection of all.
+ * Caps how much page cache of system services is protected. Protecting unreclaimable memory costs the pods nothing, and capping
+ * it would let one leaking service use up the protection of all.
  */
 const CACHE_CAP = { minBytes: 256n * MIB, capacityDivisor: 10n } as const;
 
@@ -72,7 +72,7 @@ export function serviceOwner(cgroup: string): Omit<DesiredValue, 'desired' | 're
 interface CgroupPlan {
   readonly cgroup: string;
   readonly usage: ServiceUsage;
-  /** What it takes of its parent's protection. */
+  /** How much of its parent's memory.low this cgroup uses. */
   readonly claimedBytes: bigint;
   readonly value: DesiredValue;
   readonly children: readonly CgroupPlan[];
@@ -91,7 +91,7 @@ function planCgroup(cgroup: string, inputs: ServiceInputs): CgroupPlan | readonl
   const current = known?.desired ?? parseCounter(textOf(tree, `${cgroup}/memory.low`));
   const lowBytes = typeof current === 'bigint' ? current : 0n;
   if (cgroup.includes('/') && lowBytes === 0n && mappedBytes < MIN_MAPPED_BYTES) return [];
-  // Give each service its own value. memory_recursiveprot alone would give most of the parent's to a service that streams files.
+  // Give each service its own memory.low, or memory_recursiveprot would give most of the parent's to one that streams files.
   const children = servicesIn(tree, cgroup).flatMap((child) => planCgroup(child, inputs));
   const demand = demandOf({ cgroup, usage, children }, inputs);
   const isLeftToAgent = node.hasAgent === true && lowBytes > 0n;

@@ -1,6 +1,6 @@
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 
-/** On a large node, both margins are at least this share of what is needed: 2.5%. */
+/** The room to grow and the tolerated excess of a memory.low are each at least 1/40 of the memory that it has to cover. */
 const MARGIN_DIVISOR = 40n;
 const TOLERATED_EXCESS_BYTES = 64n * MIB;
 
@@ -12,7 +12,10 @@ export interface Demand {
   readonly maxBytes?: bigint;
 }
 
-/** The need plus room to grow. To keep writes rare, the current value stays until half of the room is used up, or it is far too high. */
+/**
+ * A memory.low that covers the needed memory plus room to grow. To keep writes rare, the current value stays until half of the
+ * room is used up, or it is far too high.
+ */
 export function withSlack({ neededBytes, roomBytes, maxBytes }: Demand, currentBytes: bigint): bigint {
   const marginBytes = neededBytes / MARGIN_DIVISOR;
   const bounded = (bytes: bigint): bigint => least(bytes, maxBytes ?? bytes);

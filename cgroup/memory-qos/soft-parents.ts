@@ -1,5 +1,6 @@
-// The memory.low of kubepods and of the Burstable tier under `protect`. A pod claims min(usage, request) from its parent. If the
-// parent has less, the kernel cuts every claim; if it has more, memory_recursiveprot hands the surplus to pods beyond their requests.
+// The memory.low of kubepods and of the Burstable tier under Soft with `protection: safe`, as in `profile: protect`. A pod claims
+// min(usage, request) from its parent. If the parent has less, the kernel cuts every claim; if it has more, memory_recursiveprot
+// hands the surplus to pods beyond their requests.
 import { greatest, humanLimit, least, MIB } from '#config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';

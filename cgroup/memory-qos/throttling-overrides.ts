@@ -4,7 +4,7 @@ import { compareLimits, type Limit, toKernelLimit } from '../tree/memory-files.t
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
 import { containerThrottling, type ExplainedLimit, podThrottling } from './throttling.ts';
 
-/** memory.high of one cgroup by the formula. */
+/** Computes one cgroup's memory.high as request + factor × (limit − request). */
 type Formula = (inputs: QosInputs) => ExplainedLimit;
 
 /** The host cannot reclaim the page cache inside a gVisor or Kata sandbox, so throttling would only stall it. */

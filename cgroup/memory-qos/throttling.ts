@@ -7,7 +7,7 @@ import { releaseRules } from './releases.ts';
 export interface ExplainedLimit {
   readonly limit: Limit;
   readonly reason: string;
-  /** It depends on a node capacity that is not known, so its `max` must not be written. */
+  /** The limit depends on a node capacity that is not known, so its `max` must not be written. */
   readonly needsCapacity?: true;
 }
 
@@ -50,7 +50,7 @@ export function containerThrottling(pod: QosPod, container: QosContainer, inputs
   return { limit: 'max', reason: `${GUARANTEED.reason} (${departure})` };
 }
 
-/** The formula over the container's own limit, else over absolute allocatable (kubelet: generateLinuxContainerResources). */
+/** The kubelet's memory.high, from the container's limit or else from node allocatable (generateLinuxContainerResources). */
 function kubeletThrottling(
   pod: QosPod,
   container: QosContainer,

@@ -13,15 +13,16 @@ const BOTH_CLASSES = ['Guaranteed', 'Burstable'] as const;
 export interface TierProtection {
   readonly rootMin: ExplainedLimit;
   readonly rootLow: ExplainedLimit;
-  /** Absent where the rules do not use that file. */
+  /** Absent if the reservation policy does not use the Burstable tier's memory.min. */
   readonly burstableMin?: ExplainedLimit;
   readonly burstableLow: ExplainedLimit;
 }
 
 /**
  * The parents' values are sums over their pods (kubelet: qos_container_manager_linux.go). The memory.min of kubepods covers
- * Guaranteed and Burstable pods, and the other values cover Burstable ones. With `protection: safe`, kubepods gets only what the
- * pods use, because memory_recursiveprot would give the surplus to other pods.
+ * Guaranteed and Burstable pods, and the other values cover Burstable ones. Under Soft, the memory.low of kubepods covers both.
+ * With `protection: safe`, kubepods gets only what the pods use, because memory_recursiveprot would give the surplus to other
+ * pods.
  */
 export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierProtection {
   if (!protectsRequests(inputs.policy)) {

@@ -30,7 +30,7 @@ const below = (parent: string): PlainRecord => ({ parentCompositePodGroupName: p
 
 /** What is commonly said of workload-aware preemption, by the number of the statement. */
 describe('groups that preempt', () => {
-  it('1.36 and 1.37 both preempt for groups, and only 1.37 knows groups of groups', () => {
+  it('1.36 and 1.37 both preempt for groups, but only 1.37 supports composite groups', () => {
     const cluster = snapshotOf(...job(1, 'high'), roomy('n', 1), run('a', 'n'));
     expect([groupPlanFor(cluster, { release: '1.36' }).outcome, groupPlanFor(cluster).outcome]).toEqual([
       'planned',
@@ -40,13 +40,13 @@ describe('groups that preempt', () => {
     expect(() => groupPlanFor(composite, { release: '1.36' })).toThrow('1.36 does not support');
   });
 
-  it('a pod of a group does not preempt for itself, and a group does only where it does not fit', () => {
+  it('a group member never preempts on its own, and a group preempts only if it does not fit', () => {
     const member = podNamed('p', { priority: 'high', spec: { schedulingGroup: { podGroupName: 'job' } } });
     expect(planFor(snapshotOf(member, podGroupNamed('job'), roomy('n', 1))).outcome).toBe('not-eligible');
     expect(outline(...job(1, 'high'), roomy('n', 2), run('a', 'n'))).toEqual(['not-needed', ['m1=n'], []]);
   });
 
-  it('a group is one preemptor, and its victims are anywhere in the cluster', () => {
+  it('a group preempts as a unit, and its victims can be on any node', () => {
     const nodes = [roomy('n1', 1), roomy('n2', 1)];
     expect(outline(...job(2, 'high'), ...nodes, run('a', 'n1'), run('b', 'n2'))).toEqual([
       'planned',
@@ -57,7 +57,7 @@ describe('groups that preempt', () => {
     expect(outline(...job(2, 'high'), ...nodes, run('a', 'n1'), stays)).toEqual(['no-candidate', [], []]);
   });
 
-  it('groups are objects of scheduling.k8s.io; others of that name are none', () => {
+  it('only PodGroups of scheduling.k8s.io count as groups', () => {
     const foreign = { ...podGroupNamed('job'), apiVersion: 'scheduling.volcano.sh/v1beta1' };
     expect(snapshotOf(foreign).podGroups).toEqual([]);
     for (const version of ['v1alpha2', 'v1beta1']) {
@@ -66,7 +66,7 @@ describe('groups that preempt', () => {
     }
   });
 
-  it('priority counts first, then groups before pods, then how many pods, then who started first', () => {
+  it('importance is ordered by priority, then groups before pods, then size, then start time', () => {
     const [member] = snapshotOf(run('a', 'n')).pods;
     if (member === undefined) throw new Error('no pod was read');
     const unit = (name: string, parts: Partial<PreemptionUnit>, size = 1): PreemptionUnit => {
@@ -89,7 +89,7 @@ describe('groups that preempt', () => {
     ).toEqual(['higher', 'composite', 'large-group', 'old-group', 'young-group', 'pod']);
   });
 
-  it('a placement that would cost less is not looked for', () => {
+  it('the first placement that fits is used, even if another has fewer victims', () => {
     // Both members would fit on the large node if only its one pod went; first fit takes the nodes by name.
     const cluster = [
       ...job(2, 'high'),
@@ -103,7 +103,7 @@ describe('groups that preempt', () => {
     expect(outline(...cluster)).toEqual(['planned', ['m1=a', 'm2=b'], ['on-a', 'on-b']]);
   });
 
-  it('who breaks a budget is given back first, then the more important, where all that were placed still fit', () => {
+  it('pods under a disruption budget are spared first, then pods of higher priority', () => {
     const guarded = counted('guarded', { node: 'n', priority: 0, labels: { app: 'a' } });
     const better = counted('better', { node: 'n', priority: 50 });
     const cluster = [...job(1, 'high'), roomy('n', 2), guarded, better];
@@ -111,7 +111,7 @@ describe('groups that preempt', () => {
     expect(outline(...cluster, budgetFor('a', { app: 'a' }, 0))).toEqual(['planned', ['m1=n'], ['better']]);
   });
 
-  it('of a hierarchy the root preempts, for all that is in it', () => {
+  it('only the root of a composite group preempts, on behalf of all its members', () => {
     const tree = [
       compositeNamed('job', { ...gangOfGroups(2), priority: 1000 }),
       podGroupNamed('x', { ...gang(1), ...below('job') }),
@@ -127,18 +127,18 @@ describe('groups that preempt', () => {
 });
 
 /** What is said of groups that are in the way. */
-describe('groups that have to go', () => {
+describe('groups that are preempted', () => {
   const two = [roomy('n1', 1), roomy('n2', 1)];
   const pods = [run('a', 'n1', 'g'), run('b', 'n2', 'g')];
 
-  it('a group goes whole or pod by pod, as its mode says, and by its own priority', () => {
+  it('a group is preempted by its own priority, whole or pod by pod according to its disruption mode', () => {
     expect(outline(...job(1, 'high'), ...two, podGroupNamed('g', ALL), ...pods)[2]).toEqual(['a', 'b']);
     expect(outline(...job(1, 'high'), ...two, podGroupNamed('g', SINGLE), ...pods)[2]).toHaveLength(1);
     const high = podGroupNamed('g', { ...ALL, priority: 1000 });
     expect(outline(...job(1, 'high'), ...two, high, ...pods)[0]).toBe('no-candidate');
   });
 
-  it('single pods honour groups from 1.37 on', () => {
+  it('from 1.37, a single preempting pod respects the disruption mode of a group', () => {
     const plan = (release: '1.36' | '1.37') =>
       namesOf(
         planFor(
@@ -149,7 +149,7 @@ describe('groups that have to go', () => {
     expect([plan('1.36'), plan('1.37')]).toEqual([['a'], ['a', 'b']]);
   });
 
-  it('a group of groups stays before a group of as high a priority, however large; of two of them the larger', () => {
+  it('at equal priority, a composite group is spared before any plain group or a smaller composite', () => {
     const composite = (name: string, leaf: string) => [
       compositeNamed(name, { ...ALL, priority: 0 }),
       podGroupNamed(leaf, below(name)),
@@ -161,7 +161,7 @@ describe('groups that have to go', () => {
     expect(outline(...job(1, 'high'), roomy('n', 3), ...larger, ...small)[2]).toEqual(['z']);
   });
 
-  it('a group of groups goes whole with all that is below it where it says so', () => {
+  it('a composite group with disruption mode all is preempted with all its child groups', () => {
     const tree = (mode: PlainRecord) => [
       compositeNamed('c', { ...mode, priority: 0 }),
       podGroupNamed('x', { ...SINGLE, ...below('c') }),

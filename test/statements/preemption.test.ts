@@ -26,12 +26,12 @@ describe('pod priority and preemption', () => {
     expect(planFor(snapshotOf(equal, nodeNamed('n'), old)).outcome).toBe('no-candidate');
   });
 
-  it('a pod that preempts nobody can be preempted', () => {
+  it('a pod with preemptionPolicy Never can still be preempted', () => {
     const patient = podNamed('patient', { requests: 'L', node: 'n', spec: { preemptionPolicy: 'Never' } });
     expect(victimsByNode(planFor(snapshotOf(incoming, nodeNamed('n'), patient)))).toEqual({ n: ['patient'] });
   });
 
-  it('budgets are kept where that is possible, and broken where it is not', () => {
+  it('a disruption budget is violated only if there is no alternative', () => {
     const guarded = podNamed('guarded', { requests: 'L', node: 'n', labels: { app: 'a' } });
     const budget = budgetFor('a', { app: 'a' }, 0);
     const only = planFor(snapshotOf(incoming, nodeNamed('n'), guarded, budget));
@@ -41,7 +41,7 @@ describe('pod priority and preemption', () => {
     expect(both.nominatedNode).toBe('m');
   });
 
-  it('pods of two nodes are never victims of one', () => {
+  it('a pod never preempts victims on more than one node', () => {
     const half = (name: string, node: string, priority: 'low' | 'high') =>
       podNamed(name, { node, priority, requests: 'L' });
     const big = podNamed('p', { priority: 'mid', requests: 'XL' });
@@ -77,7 +77,7 @@ describe('pod priority and preemption', () => {
     expect([outcome(true), outcome(false)]).toEqual(['planned', 'no-candidate']);
   });
 
-  it('the QoS class of a pod counts for nothing', () => {
+  it('the QoS class does not affect preemption', () => {
     const guaranteed = podNamed('guaranteed', {
       priority: 1,
       node: 'n',
@@ -92,7 +92,7 @@ describe('pod priority and preemption', () => {
     expect(victimsByNode(plan)).toEqual({ n: ['guaranteed'] });
   });
 
-  it('nobody goes where the pod fits, and a node helps only if it would without all lower pods', () => {
+  it('nothing is preempted if the pod already fits, or if removing all lower-priority pods would not help', () => {
     const lower = podNamed('lower', { requests: 'L', node: 'n' });
     const free = planFor(snapshotOf(incoming, nodeNamed('n'), lower, nodeNamed('m')));
     expect([free.outcome, free.victims]).toEqual(['not-needed', []]);
@@ -104,39 +104,39 @@ describe('pod priority and preemption', () => {
     });
   });
 
-  it('not all that could go do go', () => {
+  it('only as many pods as necessary are preempted', () => {
     const pods = ['a', 'b'].map((name) => podNamed(name, { requests: 'M', node: 'n' }));
     const plan = planFor(snapshotOf(incoming, nodeNamed('n'), ...pods));
     expect(plan.victims.map(({ name }) => name)).toEqual(['b']);
   });
 
-  it('only pods of lower priority go, none of equal or higher', () => {
+  it('only pods of strictly lower priority are preempted', () => {
     const outcome = (priority: number) =>
       planFor(snapshotOf(incoming, nodeNamed('n'), podNamed('a', { priority, requests: 'L', node: 'n' })))
         .outcome;
     expect([99, 100, 101].map(outcome)).toEqual(['planned', 'no-candidate', 'no-candidate']);
   });
 
-  it('the node that is made free is named', () => {
+  it('the node of the victims becomes the nominated node', () => {
     const plan = planFor(snapshotOf(incoming, nodeNamed('n'), podNamed('a', { requests: 'L', node: 'n' })));
     expect(plan.nominatedNode).toBe('n');
   });
 
-  it('a pod that a node is nominated for goes to another one that is free', () => {
+  it('a pod with a nominated node can be scheduled on another node that has room', () => {
     const pending = podNamed('p', { priority: 'mid', requests: 'L', status: { nominatedNodeName: 'n' } });
     const full = podNamed('a', { requests: 'L', node: 'n' });
     const plan = planFor(snapshotOf(pending, nodeNamed('n'), full, nodeNamed('m')));
     expect([plan.outcome, plan.reason]).toEqual(['not-needed', 'it fits on m (on 1 of 2 nodes)']);
   });
 
-  it('a pod of higher priority may have the node that is nominated for another', () => {
+  it('a pod can take a node that is nominated for a pod of lower priority', () => {
     const waiting = podNamed('w', { priority: 'low', requests: 'L', status: { nominatedNodeName: 'n' } });
     expect(planFor(snapshotOf(incoming, nodeNamed('n'), waiting)).outcome).toBe('not-needed');
     const higher = podNamed('w', { priority: 'high', requests: 'L', status: { nominatedNodeName: 'n' } });
     expect(planFor(snapshotOf(incoming, nodeNamed('n'), higher)).outcome).toBe('no-candidate');
   });
 
-  it('nobody is preempted on a node where the pod needs a pod of lower priority', () => {
+  it('a pod does not preempt a lower-priority pod that its affinity requires', () => {
     const term = { labelSelector: { matchLabels: { app: 'a' } }, topologyKey: 'kubernetes.io/hostname' };
     const affinity = { podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } };
     const near = podNamed('p', { priority: 'mid', requests: 'L', spec: { affinity } });
@@ -145,7 +145,7 @@ describe('pod priority and preemption', () => {
     expect(planFor(snapshotOf(near, node, lower)).outcome).toBe('no-candidate');
   });
 
-  it('nobody goes for a pod that runs', () => {
+  it('preemption is not planned for a running pod', () => {
     const running = podNamed('p', { priority: 'mid', requests: 'L', node: 'n' });
     const plan = planPodPreemption(
       snapshotOf(running, nodeNamed('n')),
@@ -155,7 +155,7 @@ describe('pod priority and preemption', () => {
     expect(plan.ok).toBe(false);
   });
 
-  it('vR1 (alpha, doubtful, not modelled): nobody goes for a pod that waits for more than it has, which is refused in a sentence', () => {
+  it('preemption for a deferred resize is not modelled, and is refused with a message', () => {
     const sized = (name: string, cpu: string, allocated: string, priority: number): PlainRecord =>
       podNamed(name, {
         priority,
@@ -178,7 +178,7 @@ describe('pod priority and preemption', () => {
     });
   });
 
-  it('the node of the least important victims is taken, unless budgets or a lack of room say otherwise', () => {
+  it('the node with the lowest-priority victims is chosen, unless a budget or lack of room rules it out', () => {
     const on = (node: string, priority: number, labels = {}): readonly PlainRecord[] => [
       nodeNamed(node),
       podNamed(`on-${node}`, { priority, requests: 'L', node, labels }),
@@ -192,14 +192,14 @@ describe('pod priority and preemption', () => {
     expect(planFor(snapshotOf(incoming, nodeNamed('m'), stays, ...high)).nominatedNode).toBe('n');
   });
 
-  it('a pod is tried although one ahead of it finds no node', () => {
+  it('an unschedulable pod of higher priority does not block preemption for another pod', () => {
     const first = podNamed('first', { priority: 'vhigh', requests: { cpu: '9' } });
     const lower = podNamed('lower', { requests: 'L', node: 'n' });
     expect(planFor(snapshotOf(incoming, first, nodeNamed('n'), lower)).outcome).toBe('planned');
   });
 });
 
-describe('groups that are in the way of one pod', () => {
+describe('groups that a single pod preempts', () => {
   const member = (name: string, group: string, node: string, priority: number): PlainRecord =>
     podNamed(name, { priority, requests: 'L', node, spec: { schedulingGroup: { podGroupName: group } } });
   const cluster = (parent: PlainRecord): readonly PlainRecord[] => [
@@ -217,7 +217,7 @@ describe('groups that are in the way of one pod', () => {
     expect(planFor(snapshotOf(...high), '1.36').victims.map(({ name }) => name)).toEqual(['a']);
   });
 
-  it('a composite group goes as its mode says', () => {
+  it('a composite group is preempted according to its disruption mode', () => {
     const plan = (mode: PlainRecord) =>
       planFor(snapshotOf(...cluster({ priority: 7, disruptionMode: mode })));
     expect(plan({ all: {} }).victims.map(({ name }) => name)).toEqual(['a', 'b']);

@@ -27,7 +27,7 @@ const admitted = (classes: readonly PriorityClass[], stated: Parameters<typeof a
 
 /** Common claims about priority classes. Back-off and events are left out, since nodeqos answers for one moment. */
 describe('priority classes', () => {
-  it('there are two of the system, which count without being listed beside others', () => {
+  it('the two system classes exist even if the input does not list them', () => {
     expect(SYSTEM_CLASSES.map(({ name, value }) => [name, value])).toEqual([
       ['system-cluster-critical', 2_000_000_000],
       ['system-node-critical', 2_000_001_000],
@@ -48,12 +48,12 @@ describe('priority classes', () => {
     ]);
   });
 
-  it('its name is a DNS subdomain that does not begin with system-', () => {
+  it('a class name is a DNS subdomain that does not begin with system-', () => {
     const field = (name: string) => priorityClassRefusal(classOf({ name }))?.field;
     expect(['a.b-c', 'A', 'system-a'].map(field)).toEqual([undefined, 'metadata.name', 'metadata.name']);
   });
 
-  it('its value is one of 32 bits, of at most a billion', () => {
+  it('a class value is a 32-bit integer of at most one billion', () => {
     const field = (value: number) => priorityClassRefusal(classOf({ value }))?.field;
     expect([-2_147_483_648, 1_000_000_000, 1_000_000_001].map(field)).toEqual([
       undefined,
@@ -62,7 +62,7 @@ describe('priority classes', () => {
     ]);
   });
 
-  it('one is the global default, and of two that a race made the smaller value counts', () => {
+  it('a second global default is refused, and if two exist, the lower value applies', () => {
     const usual = classOf({ name: 'usual', value: 10, globalDefault: true });
     const second = classOf({ name: 'second', value: 4, globalDefault: true });
     expect(globalDefaultRefusal(second, [usual])?.reason).toBe('Forbidden');
@@ -71,7 +71,7 @@ describe('priority classes', () => {
     ]);
   });
 
-  it('pods that are there keep their priority, whatever becomes of the classes', () => {
+  it('existing pods keep their priority when classes are added or deleted', () => {
     const usual = classOf({ name: 'usual', value: 10, globalDefault: true });
     const holder = { priority: 3, priorityClassName: 'gone' };
     const called = () => 'pod a';
@@ -80,11 +80,11 @@ describe('priority classes', () => {
     expect([value, warnings]).toEqual([{}, []]);
   });
 
-  it('a new pod of a class that is not there is refused', () => {
+  it('a new pod that names a missing class is refused', () => {
     expect(admitted([classOf()], { priorityClassName: 'gone' })).toBe('there is no PriorityClass gone');
   });
 
-  it('the classes of the examples are good, and their pods have their values', () => {
+  it('preempting and non-preempting classes are valid, and give their value to their pods', () => {
     const high = classOf({ name: 'high-priority', value: 1_000_000 });
     const patient = classOf({
       name: 'high-priority-nonpreempting',
@@ -98,7 +98,7 @@ describe('priority classes', () => {
     expect(priorities).toEqual([1_000_000, 1_000_000]);
   });
 
-  it('a pod of a class that never preempts waits', () => {
+  it('a pod whose class has preemptionPolicy Never does not preempt', () => {
     const pending: PlainRecord = {
       kind: 'Pod',
       metadata: { name: 'p' },
@@ -125,12 +125,12 @@ describe('priority classes', () => {
 });
 
 /** What is said of pods that go. */
-describe('the end of a pod', () => {
-  it('takes 30 s where the pod states no grace', () => {
+describe('pod termination and eviction', () => {
+  it('the grace period defaults to 30 s', () => {
     expect(deletionGraceSeconds(podOf())).toBe(30);
   });
 
-  it('under pressure goes by usage above the request, then priority, then by how far above', () => {
+  it('pods over their requests are evicted first, by priority and then by how far over they are', () => {
     const pods = [
       memoryPod('within', 90, { memory: '100Mi', priority: -1 }),
       memoryPod('high-over', 900, { memory: '100Mi', priority: 9 }),
@@ -141,7 +141,7 @@ describe('the end of a pod', () => {
     expect(namesOf(rankOf(pods, 'memory.available'))).toEqual(order);
   });
 
-  it('comes last to pods within their requests, and comes', () => {
+  it('a pod within its request can still be evicted', () => {
     const ranking = rankOf([memoryPod('within', 90, { memory: '100Mi' })], 'memory.available');
     expect(ranking.map(({ exceedsRequest, evictable }) => [exceedsRequest, evictable])).toEqual([
       [false, true],

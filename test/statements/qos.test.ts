@@ -39,7 +39,7 @@ function wanted(pods: readonly ReturnType<typeof podOf>[], policy: 'None' | 'Tie
 }
 
 /** What is commonly said of QoS classes and of Memory QoS, by the number of the statement. */
-describe('classes', () => {
+describe('QoS classes', () => {
   it('Guaranteed has cpu and memory limits that equal the requests in each container, Burstable anything less, BestEffort nothing', () => {
     expect(classOf(container('c', BOTH, BOTH))).toBe('Guaranteed');
     expect(classOf(container('c', {}, BOTH))).toBe('Guaranteed');
@@ -50,7 +50,7 @@ describe('classes', () => {
     );
   });
 
-  it('the class is no order of eviction: who uses more than it requests goes first', () => {
+  it('eviction order depends on usage above the request, not on the QoS class', () => {
     const pods = [
       memoryPod('guaranteed', 900, { memory: '1Gi' }),
       memoryPod('burstable-over', 200, { memory: '100Mi' }),
@@ -63,11 +63,11 @@ describe('classes', () => {
     ]);
   });
 
-  it('a pod without a limit has none', () => {
+  it('a pod with only a memory request has no memory limit', () => {
     expect(podEntry(podWith('p', { memory: '1Mi' }), 1n << 34n).memoryLimitBytes).toBeNull();
   });
 
-  it('init containers count in the request of a pod where they ask for more, and overhead counts always', () => {
+  it('a pod requests the larger of its init and regular container requests, plus overhead', () => {
     const spec: PlainRecord = {
       containers: [container('c', { memory: '10Mi' }), container('d', { memory: '20Mi' })],
       initContainers: [container('i', { memory: '50Mi' })],
@@ -81,7 +81,7 @@ describe('Memory QoS', () => {
   const burstable = podWith('burstable', { memory: '256Mi' }, { memory: '1Gi' });
   const guaranteed = podWith('guaranteed', BOTH, BOTH);
 
-  it('a kubelet whose configuration says nothing neither throttles nor protects', () => {
+  it('the default kubelet configuration neither throttles nor protects memory', () => {
     const kubelet = readKubeletConfiguration(undefined, []).settings;
     const nodeqos = readNodeQosConfiguration(undefined, []).settings;
     if (kubelet === undefined || nodeqos === undefined) throw new Error('the defaults are refused');
@@ -99,7 +99,7 @@ describe('Memory QoS', () => {
     expect(plan.get('container guaranteed memory.high')).toBe('max');
   });
 
-  it('TieredReservation keeps the requests of Guaranteed pods for certain, of Burstable ones while it can', () => {
+  it('TieredReservation sets memory.min for Guaranteed pods and memory.low for Burstable pods', () => {
     const plan = wanted([burstable, guaranteed], 'TieredReservation');
     expect(['min', 'low'].map((file) => plan.get(`pod guaranteed memory.${file}`))).toEqual([
       '1073741824',
@@ -111,14 +111,14 @@ describe('Memory QoS', () => {
     ]);
   });
 
-  it('the tiers above keep the sums, without which nothing below would be kept', () => {
+  it('kubepods and the Burstable tier are protected by the sum of the requests below them', () => {
     const plan = wanted([burstable, guaranteed], 'TieredReservation');
     expect([plan.get('node  memory.min'), plan.get('node  memory.low'), plan.get('qos  memory.low')]).toEqual(
       [`${1280n * MI}`, `${256n * MI}`, `${256n * MI}`],
     );
   });
 
-  it('without a policy all of that is 0', () => {
+  it('memory.min and memory.low are 0 when memoryReservationPolicy is None', () => {
     const plan = wanted([burstable, guaranteed], 'None');
     for (const entry of [
       'node  memory.min',
@@ -130,7 +130,7 @@ describe('Memory QoS', () => {
     }
   });
 
-  it('both fields are read, and either may be there without the other', () => {
+  it('memoryThrottlingFactor and memoryReservationPolicy can be set independently', () => {
     const read = (fields: string) => {
       const text = `apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n${fields}`;
       const { settings } = readKubeletConfiguration({ file: 'f', text }, []);

@@ -45,7 +45,7 @@ describe('taints and tolerations', () => {
   ];
   const TAINTED = { taints: [{ key: 'a', value: 'x', effect: 'NoSchedule' }] };
 
-  it('labels that a pod asks for draw it to nodes, and taints keep it off them', () => {
+  it('a node selector restricts a pod to matching nodes, and a taint keeps it off a node', () => {
     const outcome = (spec: PlainRecord, nodeSpec: PlainRecord) =>
       planFor(snapshotOf(...cluster(spec, nodeSpec))).outcome;
     expect(outcome({ nodeSelector: { disk: 'ssd' } }, {})).toBe('not-needed');
@@ -53,7 +53,7 @@ describe('taints and tolerations', () => {
     expect(outcome({}, TAINTED)).toBe('no-candidate');
   });
 
-  it('nodes have taints; a toleration lets a pod on such a node, and takes it nowhere', () => {
+  it('a toleration allows a pod on a tainted node, but does not attract it there', () => {
     const tolerations = [{ key: 'a', operator: 'Exists' }];
     const free = planFor(snapshotOf(...cluster({ tolerations }, TAINTED), nodeNamed('m')));
     expect(free.reason).toBe(
@@ -61,12 +61,12 @@ describe('taints and tolerations', () => {
     );
   });
 
-  it('a node may have several taints, of which each has to be tolerated', () => {
+  it('a pod must tolerate every NoSchedule taint of a node', () => {
     const two = ['a=x:NoSchedule', 'b=y:NoSchedule'];
     expect(entry(two, tol({ key: 'a', operator: 'Exists' })).firstUntolerated?.key).toBe('b');
   });
 
-  it('kubectl adds key=value:Effect, and takes it away with a dash at the end', () => {
+  it('key=value:Effect adds a taint and a trailing dash removes it, as in kubectl', () => {
     const added = taint('key1=value1:NoSchedule');
     expect(added).toEqual({ key: 'key1', value: 'value1', effect: 'NoSchedule' });
     const removal = parseTaintRemoval('key1=value1:NoSchedule-');
@@ -76,7 +76,7 @@ describe('taints and tolerations', () => {
     });
   });
 
-  it('both Equal with the value and Exists tolerate it', () => {
+  it('a taint is tolerated by Equal with its value, and by Exists', () => {
     const parts = { key: 'key1', effect: 'NoSchedule' };
     const both = [
       tol({ ...parts, operator: 'Equal', value: 'value1' }),
@@ -85,7 +85,7 @@ describe('taints and tolerations', () => {
     expect(both.map((one) => tolerates(one, taint('key1=value1:NoSchedule')))).toEqual([true, true]);
   });
 
-  it('past the scheduler NoSchedule counts for nothing, and NoExecute has the kubelet refuse all but static pods', () => {
+  it('kubelet admission ignores NoSchedule, and rejects all but static pods for NoExecute', () => {
     const answer = (effect: string, isStatic: boolean) => {
       const node = readNodeObject({
         kind: 'Node',
@@ -101,7 +101,7 @@ describe('taints and tolerations', () => {
     expect([answer('NoExecute', false), answer('NoExecute', true)]).toEqual(['TaintToleration', null]);
   });
 
-  it('without an operator values must be equal; without a key or an effect every one is meant', () => {
+  it('the operator defaults to Equal, and an empty key or effect matches any', () => {
     const matches = (parts: Partial<Toleration>, text = 'k=v:NoSchedule') =>
       tolerates(tol(parts), taint(text));
     expect([matches({ key: 'k', value: 'v' }), matches({ key: 'k', value: 'w' })]).toEqual([true, false]);
@@ -116,7 +116,7 @@ describe('taints and tolerations', () => {
     ]).toEqual([true, false]);
   });
 
-  it('NoExecute ends who does not tolerate it at once, who does for a time after it, and nobody else', () => {
+  it('NoExecute evicts a pod at once, after tolerationSeconds, or never, depending on its toleration', () => {
     const outcome = (...tolerations: readonly Toleration[]) => {
       const { noExecute, evictAfterSeconds } = entry(['k:NoExecute'], ...tolerations);
       return [noExecute, evictAfterSeconds];
@@ -129,11 +129,11 @@ describe('taints and tolerations', () => {
     expect(outcome(tol({ key: 'k', operator: 'Exists' }))).toEqual(['stay', null]);
   });
 
-  it('NoSchedule keeps new pods away and lets those that run be', () => {
+  it('NoSchedule keeps new pods away and leaves running pods alone', () => {
     expect(entry(['k:NoSchedule'])).toMatchObject({ schedulable: false, noExecute: 'stay' });
   });
 
-  it('PreferNoSchedule is only avoided, and NoScheduler and PreferNoScheduler are no effects', () => {
+  it('PreferNoSchedule does not block scheduling, and misspelled effects are rejected', () => {
     expect(entry(['k:PreferNoSchedule'])).toMatchObject({ schedulable: true, preferNoScheduleCount: 1 });
     for (const effect of ['NoScheduler', 'PreferNoScheduler']) {
       expect(parseTaintAddition(`k:${effect}`).ok).toBe(false);
@@ -154,7 +154,7 @@ describe('taints and tolerations', () => {
     ).toBe(1);
   });
 
-  it('dedicated nodes and special hardware are taints like others', () => {
+  it('dedicated nodes and special hardware use ordinary taints', () => {
     const dedicated = taint('dedicated=groupName:NoSchedule');
     expect(tolerates(tol({ key: 'dedicated', value: 'groupName', effect: 'NoSchedule' }), dedicated)).toBe(
       true,
@@ -164,7 +164,7 @@ describe('taints and tolerations', () => {
 });
 
 /** What is said of taints that the control plane puts on nodes. */
-describe('taints of the state of a node', () => {
+describe('taints for node conditions', () => {
   const expected = (conditions: Readonly<Record<string, string>>, isUnschedulable = false) =>
     expectedTaints({
       conditions: Object.entries(conditions).map(([type, status]) => ({ type, status })),
@@ -178,28 +178,28 @@ describe('taints of the state of a node', () => {
     ['DiskPressure', 'True', ['disk-pressure:NoSchedule']],
     ['PIDPressure', 'True', ['pid-pressure:NoSchedule']],
     ['NetworkUnavailable', 'True', ['network-unavailable:NoSchedule']],
-  ])('%s %s', (type, status, taints) => {
+  ])('the condition %s=%s adds its taints', (type, status, taints) => {
     expect(expected({ [type]: status })).toEqual(taints);
   });
 
-  it('a node that is cordoned, as for draining it, gets NoSchedule and no NoExecute', () => {
+  it('a cordoned node gets NoSchedule but not NoExecute', () => {
     expect(expected({ Ready: 'True' }, true)).toEqual(['unschedulable:NoSchedule']);
   });
 
-  it('who tolerates an unreachable node for 6000 s stays that long', () => {
+  it('a pod that tolerates an unreachable node for 6000 s is evicted after that time', () => {
     const parts = { key: 'node.kubernetes.io/unreachable', operator: 'Exists', effect: 'NoExecute' };
     const patient = tol({ ...parts, tolerationSeconds: 6000n });
     expect(entry(['node.kubernetes.io/unreachable:NoExecute'], patient).evictAfterSeconds).toBe(6000n);
     expect(withDefaultSeconds([patient])).toHaveLength(2);
   });
 
-  it('who says nothing of it stays 300 s, as admission adds', () => {
+  it('admission adds 300 s tolerations for not-ready and unreachable by default', () => {
     const added = withDefaultSeconds([]);
     expect(keysOf(added)).toEqual(['not-ready:NoExecute', 'unreachable:NoExecute']);
     expect(added.map(({ tolerationSeconds }) => tolerationSeconds)).toEqual([300n, 300n]);
   });
 
-  it('pods of a DaemonSet tolerate not-ready and unreachable for ever, pressure and cordon, and a missing network with the host’s', () => {
+  it('DaemonSet pods tolerate node condition taints forever, but network-unavailable only with hostNetwork', () => {
     const daemon = (hostNetwork: boolean) =>
       withAutomaticTolerations({ ...pod(), controllerKind: 'DaemonSet', hostNetwork }).tolerations;
     const always = [
@@ -215,7 +215,7 @@ describe('taints of the state of a node', () => {
     expect(daemon(true).every(({ tolerationSeconds }) => tolerationSeconds === undefined)).toBe(true);
   });
 
-  it('a pod with requests does not tolerate memory pressure by that alone, since the plugin for it is off', () => {
+  it('a Burstable pod does not tolerate memory pressure by default', () => {
     const burstable = podOf({
       spec: { containers: [{ name: 'c', resources: { requests: { memory: '1Mi' } } }] },
     });
@@ -225,8 +225,8 @@ describe('taints of the state of a node', () => {
   });
 });
 
-describe('taints of devices', () => {
-  it('are of one device, and met by tolerations of the request, for all pods that share it', () => {
+describe('device taints', () => {
+  it('evict every pod that shares the device, unless its claim tolerates them', () => {
     const name = { driver: 'gpu', pool: 'p', device: 'a' };
     const hot = { key: 'hot', value: '', effect: 'NoExecute', timeAddedMs: 0 } as const;
     const users = ['a', 'b'].map((called) => ({

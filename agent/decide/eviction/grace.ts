@@ -12,7 +12,7 @@ import {
 /** The grace period for a hard threshold or a local storage limit (kubelet: immediateEvictionGracePeriodSeconds). */
 export const IMMEDIATE_GRACE_SECONDS = 1;
 
-/** For a pod that specifies none (API: DefaultTerminationGracePeriodSeconds). */
+/** The grace period of a pod that specifies none (API: DefaultTerminationGracePeriodSeconds). */
 const DEFAULT_GRACE_SECONDS = 30;
 
 /**
@@ -26,20 +26,20 @@ export function graceSeconds(threshold: Threshold, pod: Pod, maxPodGracePeriodSe
   return Math.min(maxPodGracePeriodSeconds, own ?? maxPodGracePeriodSeconds);
 }
 
-/** How long memory must last after the grace period, until the kill takes effect and pages are freed. */
+/** Available memory must outlast the grace period by this long, since a kill takes time to free pages. */
 const KILL_MARGIN_MS = 500;
 
 /** A grace period that is running or about to start. */
 export interface RunningGrace {
   readonly cause: EvictionCause;
   readonly remainingMs: number;
-  /** The memory trend when the grace period started. */
+  /** The recent samples of available memory when the grace period started. */
   readonly atStart: MemoryTrend;
 }
 
 /**
- * Whether to end a grace period now, ahead of the kernel's OOM killer: at a hard memory threshold, if memory has fallen
- * further since it started or would not last until its end. Other grace periods are user settings and are never cut.
+ * Whether to end a grace period now, ahead of the OOM killer. At a hard memory threshold, it ends if available memory has dropped
+ * since it began, or would run out too soon. Other grace periods are never cut here.
  */
 export function mustCutGrace({ cause, remainingMs, atStart }: RunningGrace, trend: MemoryTrend): boolean {
   if (cause.kind !== 'threshold' || cause.threshold.type !== 'hard') return false;
@@ -61,24 +61,27 @@ export function isHardMemory({ type, signal }: Pick<Threshold, 'type' | 'signal'
 /** The kubelet gives every container at least this grace period (minimumGracePeriodInSeconds). */
 const KUBELET_MIN_GRACE_SECONDS = 2;
 
-/** The grace period that a pod evicted through the API really had; undefined if it was already terminating. */
+/**
+ * The grace period that a pod evicted through the API really had; undefined if it was already terminating and nodeqos did not
+ * kill it.
+ */
 export function apiGraceMs(pod: Pod, askedSeconds: number, killed: Kill | undefined): number | undefined {
   if (killed !== undefined) return killed.graceMs;
   return pod.terminating ? undefined : Math.max(askedSeconds, KUBELET_MIN_GRACE_SECONDS) * 1000;
 }
 
-/** How long the kubelet may take to stop a pod whose grace period is 1 s, counting a preStop hook and the minimum above. */
+/** How long the kubelet may take to stop a pod whose grace period is 1 s, counting a preStop hook and the kubelet's 2 s minimum. */
 const KUBELET_ENDS_WITHIN_MS = 5000;
 /**
  * While memory is not running out, nodeqos waits this long for the kubelet, so that the pod still gets its preStop hook and
  * SIGTERM.
  */
 const OVERDUE_AFTER_MS = 8000;
-/** Memory must always last at least this long, which covers the next tick and the time that a kill takes to free it. */
+/** nodeqos stops waiting for the kubelet if memory would run out within this time, which covers one more tick and a kill. */
 const MIN_LASTING_MS = 1500;
 /**
- * A fall in memory is averaged over at least this time, because the signal moves in steps and starting a hook causes a small
- * spike.
+ * A drop in available memory is averaged over at least this time, because the kernel's counters move in steps and starting a
+ * preStop hook briefly uses memory.
  */
 const FALL_SPAN_MS = 1000;
 
@@ -88,8 +91,8 @@ export function isSlowLeak(bytesPerMs: number, leftBytes: bigint): boolean {
 }
 
 /**
- * Whether memory would run out before the kubelet has stopped the pod. If the leak is slow, a quick fall usually comes from
- * another pod's short spike, so it counts only if memory would not last for MIN_LASTING_MS.
+ * Whether memory would run out before the kubelet has stopped the pod. If the leak is slow, a quick drop in available memory
+ * usually comes from another pod's short spike, so it counts only if memory would not last for MIN_LASTING_MS.
  */
 export function wouldRunOut(
   trend: MemoryTrend,
@@ -112,7 +115,7 @@ export function wouldRunOut(
 export interface AcceptedEviction {
   readonly signal: Signal;
   readonly sinceAcceptedMs: number;
-  /** It is frozen, so that memory has stopped falling and the pod cannot act on SIGTERM. */
+  /** The pod's cgroup is frozen, so the pod can neither grow nor handle SIGTERM. */
   readonly isFrozen: boolean;
   /** The pod was already terminating, so the kubelet keeps to its earlier, longer grace period. */
   readonly cutsGrace: boolean;
@@ -132,7 +135,7 @@ export function killDueAfterMs(cutsGrace: boolean): number {
   return cutsGrace ? IMMEDIATE_GRACE_SECONDS * 1000 : OVERDUE_AFTER_MS;
 }
 
-/** The share of the remaining memory that a pod may take while another is frozen. */
+/** While the evicted pod is frozen, another pod may take 1/8 of the remaining memory before it is frozen too. */
 const ALONGSIDE_SHARE = 8n;
 
 /** Whether another pod has grown so much since the victim was frozen that it has to be frozen too. */

@@ -24,15 +24,18 @@ import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds/thr
 import type { Context } from './verdict/context.ts';
 import { verdict } from './verdict/verdict.ts';
 
-/** Pods are sampled once a threshold is this many lookaheads away, so that their growth is known in time. */
+/**
+ * Pods are sampled once a threshold would be crossed within this multiple of eviction.lookahead, so that their growth is known in
+ * time.
+ */
 const SAMPLED_LOOKAHEADS = 2;
 /**
- * Sampling also starts when an eighth of the headroom is lost at once, since the rate of that fall is not known until the next
- * tick.
+ * Pods are also sampled when available memory suddenly drops an eighth of the way to a threshold, since the rate of that drop is
+ * not known until the next tick.
  */
 const SUDDEN_PARTS = 8n;
 const SAMPLES_PER_LOOKAHEAD = 8;
-/** A leak that starts within a lookahead of the threshold is sampled faster, so that it shows before the crossing. */
+/** Pods are sampled at least this many times before a threshold is expected to be crossed, so that a leak shows in time. */
 const SAMPLES_BEFORE_CROSSING = 4;
 
 /** The time until the lookahead needs the next sample of the pods; Infinity while no threshold is near. */
@@ -80,8 +83,8 @@ function sampleIntervalMs(
 }
 
 /**
- * The hard memory thresholds that are not crossed yet. Only honest availability is extrapolated, since the kubelet's number also
- * falls when reclaimable page cache grows.
+ * The hard memory thresholds that are not crossed yet. Only signals that count reclaimable page cache as available are included,
+ * since the kubelet's memory.available also falls when that cache grows.
  */
 function thresholdsAhead(
   thresholds: readonly Threshold[],
@@ -149,7 +152,10 @@ function leakOfFirstInLine(
   return { pod: next.pod, expectedGrowthBytes: least(ofPodsBytes, withinLookahead(fallBytesPerMs)) };
 }
 
-/** The eviction that the threshold would cause at this predicted reading; undefined if it would replace that of a blocked pod. */
+/**
+ * The eviction that the threshold would cause at this predicted reading; undefined if its pod would be evicted in place of one
+ * whose eviction is blocked.
+ */
 function evictionAt(
   threshold: Threshold,
   reading: SignalReading,

@@ -14,7 +14,7 @@ import { type Compatibility, rankingRequest } from '../pods/resources.ts';
 import { availableInForce } from './signals/own-pages.ts';
 import { type StarvedResource, starvedResource } from './signals/usage.ts';
 
-/** The victim of a threshold, as the message needs it. */
+/** The pod to evict, with the usage that its eviction message reports. */
 export interface Victim {
   readonly pod: Pod;
   /** Undefined if the pod has no statistics. */

@@ -5,13 +5,12 @@ import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 /** Whether evictions are enforced, and if not, why. */
 export interface EvictionMode {
   readonly evictions: 'on' | 'dry' | 'off';
-  /** Absent when they are on. */
+  /** Why evictions are dry-run only or off; absent when they are on. */
   readonly because?: string;
   /** Set if the configuration is unsafe: `run` refuses to start (status 78). */
   readonly refusal?: string;
 }
 
-/** The inputs of `evictionMode`. */
 export interface EvictionModeInputs {
   readonly eviction: NodeQosSettings['eviction'];
   readonly mode: AgentMode;
@@ -87,7 +86,7 @@ export function evictorSetting(
 /** The evictor that a configuration resolves to. */
 export interface ChosenEvictor {
   readonly name: 'dry' | 'cgroup' | 'cri' | 'api';
-  /** Why it cannot be used; evictions are then dry-run only. */
+  /** Why the evictor cannot be used; evictions are then dry-run only. */
   readonly unavailable?: string;
 }
 
@@ -121,8 +120,8 @@ export function chooseEvictor(
 }
 
 /**
- * The fallbacks for an evictor whose peer is unreachable, in order. An explicitly configured evictor has none, and
- * cgroup is ruled out alongside a kubelet, which restarts what is killed behind its back.
+ * The fallback evictors to try, in order, if the API server or the runtime is unreachable. An explicitly configured evictor has
+ * none, and cgroup is ruled out alongside a kubelet, which restarts what is killed behind its back.
  */
 export function fallbackEvictors(
   setting: NodeQosSettings['eviction']['evictor'],
@@ -136,7 +135,7 @@ export function fallbackEvictors(
   ];
 }
 
-/** What `auto` means for a pod source. */
+/** What `eviction.evictor: auto` means for a pod source. */
 export function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
   if (isClusterSource(podSource)) {
     return 'api';

@@ -208,7 +208,7 @@ function containerBreach(
       };
 }
 
-/** The writable layer counts where images have no filesystem of their own. */
+/** A container's logs, plus its writable layer if the node has no separate image filesystem. */
 function containerBytes(storage: ContainerStorage | undefined, layout: FilesystemLayout): bigint {
   const rootfs = layout === 'single' ? (storage?.rootfsBytes ?? 0n) : 0n;
   return (storage?.logsBytes ?? 0n) + rootfs;

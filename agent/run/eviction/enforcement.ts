@@ -6,11 +6,11 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { Clock, Freezer, PlacedPod } from '#agent/ports.ts';
 import type { Signal } from '#config/signal.ts';
 
-/** The longest freeze of the victim and of other leakers. Both are well below leases and the default liveness probe. */
+/** How long the evicted pod and other leaking pods may stay frozen. Both are well below usual lease and liveness timeouts. */
 const MAX_FREEZE_MS = { victim: 5000, others: 3000 } as const;
 /** How long the eviction request waits for the freeze, which is first recorded on disk. A slower freeze still takes effect. */
 const RECORD_WITHIN_MS = 100;
-/** How often other leakers and killed containers are looked at. */
+/** How often to check whether other pods are growing, and whether killed containers have exited. */
 const WATCH_INTERVAL_MS = 20;
 /** How long killed containers may take to exit before other leakers are thawed regardless. */
 const EXIT_WITHIN_MS = 1000;
@@ -26,11 +26,11 @@ export interface EnforcementDependencies {
 /** The pods that could be evicted next. */
 export interface NextInLine {
   readonly pods: readonly Pod[];
-  /** Those of them that were already known to be causes when the eviction was decided. */
+  /** The pods in `pods` that were already growing beyond their requests when the eviction was decided. */
   readonly growing: readonly Pod[];
   /** The pod with its cgroup; undefined if it has none. */
   placed(pod: Pod): PlacedPod | undefined;
-  /** What each of them uses now. */
+  /** The current memory usage of each pod in `pods`. */
   usedBytes(): ReadonlyMap<Pod, bigint>;
 }
 
@@ -59,7 +59,7 @@ export class Enforcement {
   readonly #eviction: EnforcedEviction;
   readonly #deps: EnforcementDependencies;
   readonly #over: AbortController;
-  /** Aborting the first thaws the victim, and aborting the second thaws the other leakers. */
+  /** Aborting `#own` thaws the evicted pod, and aborting `#others` thaws the other leaking pods. */
   #own: AbortController | undefined;
   #others: AbortController | undefined;
   #trend: MemoryTrend = new Map();
@@ -105,14 +105,14 @@ export class Enforcement {
       await finishesWithin(this.#freeze(), RECORD_WITHIN_MS, this.#deps.clock);
   }
 
-  /** The watch can show the deletion before a busy API server answers. */
+  /** Checks the pod list for the pod's deletion, which can show there before a busy API server answers the eviction request. */
   listed(pods: readonly Pod[]): void {
     const { uid } = this.#eviction.pod;
     if (!this.isFrozen || this.#acceptedAtMs !== undefined) return;
     if (pods.some((pod) => pod.uid === uid && pod.terminating)) this.accepted();
   }
 
-  /** The pod was seen terminating. */
+  /** Call once the API server shows the pod as terminating. From then on its containers may be killed. */
   accepted(): void {
     const { clock } = this.#deps;
     this.#acceptedAtMs ??= clock.nowMs();
@@ -129,7 +129,7 @@ export class Enforcement {
     this.#others?.abort();
   }
 
-  /** Thaws, and returns what was done. */
+  /** Thaws all pods, and returns what was frozen and killed. */
   async end(): Promise<Enforced> {
     this.#over.abort();
     await this.#killing;

@@ -65,7 +65,7 @@ export class Enforcements {
 
   /**
    * Starts to enforce an eviction; undefined if it may not freeze or kill. `frozen` resolves once any freeze has taken effect.
-   * The pod of a resumed eviction is terminating because of that eviction, so it has no longer grace period to cut.
+   * The pod of a resumed eviction is terminating because of that eviction, so there is no earlier grace period to cut short.
    */
   begin(
     { order, evictor, place }: Candidate,

@@ -23,7 +23,7 @@ export class EvictionNotices {
   readonly #withheld = new Map<string, Withheld>();
   /** The pod that each signal's last eviction was for. */
   readonly #victims = new Map<Withheld['signal'], string>();
-  /** The pods that the failures `eviction` and `refusals` are about, by `podKey`. */
+  /** The pods that are currently reported as overdue and as refused, by `podKey`. */
   #overdue: string | undefined;
   #refused: string | undefined;
 

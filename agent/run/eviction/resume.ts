@@ -32,7 +32,10 @@ interface ResumeContext {
   readonly rules: EvictionRules;
 }
 
-/** An inherited eviction is added to the state when the first pod list arrives, and is resumed once evictions are enabled. */
+/**
+ * Holds the evictions that an earlier run left unfinished. They join the state with the first pod list, and resume once evictions
+ * are on.
+ */
 export class InheritedEvictions {
   #awaitingPodList: readonly PendingEviction[];
   #awaitingResume: readonly PendingEviction[];
@@ -117,7 +120,7 @@ function refusalReason(
   pod: Pod,
   { rules: { evictor, policy }, state, observation }: ResumeContext,
 ): string | undefined {
-  // The API server is deleting it already, so resuming only means waiting.
+  // The API server is deleting the pod already, so resuming only means waiting.
   if (evictor.name === 'api' && pod.terminating && pod.uid !== undefined) return undefined;
   const skipReason = skipReasonOf(pod, 'resumed', { state, observation, policy });
   return skipReason && withheldFor(skipReason).why;

@@ -15,7 +15,7 @@ export interface TaintRules extends TaintEvictionMode {
 export interface EvictionRules {
   readonly policy: EvictionPolicy;
   readonly evictor: Evictor;
-  /** Tried in this order while the evictor's peer is unreachable at a hard memory threshold. */
+  /** The evictors to try, in order, while the API server or the runtime is unreachable at a hard memory threshold. */
   readonly fallbacks?: readonly Evictor[];
   /** Whether an eviction through the API server may freeze and kill at a hard memory threshold. */
   readonly mayKill?: boolean;
@@ -28,7 +28,7 @@ export interface EvictionRules {
   readonly maxSampleAgeMs: number;
   /** Whether observations are traced, in which case pod usage is read on every tick. */
   readonly isTraced: boolean;
-  /** What the thresholds were derived from, for the trace. */
+  /** The node properties from which the thresholds were computed. They are recorded in the trace. */
   readonly node?: NodeFacts;
   /** Set on a node without a kubelet. If one has started since, it returns how that was detected, and no eviction begins. */
   newKubelet?(): string | undefined;

@@ -18,7 +18,7 @@ export interface StartedEviction {
   /** Earlier than `startedAtMs` for a resumed eviction. */
   readonly evictedAtMs: number;
   readonly isFallback?: boolean;
-  /** An earlier run began it, and it never reached the pod. */
+  /** An earlier run of the agent began the eviction, but its request never reached the API server. */
   readonly isWithdrawn?: true;
   readonly timeoutMs?: number;
   /** The time from when the eviction became due until the evictor was called; undefined if no threshold caused it. */
@@ -33,7 +33,7 @@ export interface EndedEviction extends StartedEviction {
   readonly graceGrantedMs: number | undefined;
   readonly enforced?: Enforced;
   readonly isOomKilled?: boolean;
-  /** Whether `takeEmptied` has already reported that its containers exited. */
+  /** Whether `takeEmptied` has already reported that the pod's containers exited. */
   readonly isEmptied?: boolean;
   readonly warnings?: readonly string[];
 }

@@ -58,14 +58,14 @@ import { TaintEvictionStep } from './taint-step.ts';
 
 /** Persists started evictions, so that a restarted agent does not evict more pods for the same shortage. */
 interface PendingStore {
-  /** Resolves once they are durable, or with an error message. */
+  /** Resolves once the evictions are on disk, or with an error message. */
   save(pending: readonly PendingEviction[], recent: readonly RecentEviction[]): Promise<string | undefined>;
 }
 
 export interface EvictionDependencies extends RunningDependencies, EnforcementsDependencies {
   readonly reporter: EventReporter;
   readonly pending: PendingStore;
-  /** The reclaim ladder and the stuck detector, if they are in use. */
+  /** Reclaims memory before an eviction, and detects pods that are stuck at memory.high, if those features are on. */
   readonly mitigations?: Mitigations;
   /** The path of the operator's stop file while it exists. */
   stopFile?(): string | undefined;
@@ -80,7 +80,7 @@ const SAVE_TIMEOUT_MS = 1000;
 export class EvictionStep {
   #state: EvictionState = INITIAL_EVICTION_STATE;
   #observation: Observation | undefined;
-  /** Memory over the last second, updated at the very start of a tick. The trend in `#state` is longer, and is updated later. */
+  /** Available memory over the last second, updated first in a tick. The trend in `#state` is longer, and is updated later. */
   #trend: MemoryTrend = new Map();
   readonly #trace: DeferredTrace;
   readonly #deps: EvictionDependencies;
@@ -161,7 +161,7 @@ export class EvictionStep {
     if (failed.length > 0) await this.#save();
     await this.#notices.conditions(decision);
 
-    // 5. Recheck and evict, unless the ladder reclaims first.
+    // 5. Recheck and evict, unless reclaiming memory is tried first.
     const { memAvailableBytes } = input.signals;
     const tick = { state, observation, policy, decision, reader, memAvailableBytes };
     const withheld = mitigations?.reclaimInstead(tick) ?? decision.withheld;
@@ -199,13 +199,13 @@ export class EvictionStep {
     await this.#recordOutcomes(policy);
   }
 
-  /** As memory falls, shortens both the grace periods and the time allowed for disk writes. Returns whether memory is running out. */
+  /** Shortens grace periods and waits for the disk as available memory drops. Returns whether memory is running out. */
   #followMemory({ atMs, signals }: TickInput, rules: EvictionRules): boolean {
     const { maxSampleAgeMs, evictions, policy, mayKill } = rules;
     this.#trend = withSamples(this.#trend, freshReadings(signals.readings, atMs, maxSampleAgeMs), atMs);
     this.#running.reviewGraces(this.#trend);
     const budgetMs = evictions === 'on' ? diskBudgetMs(this.#trend, policy.thresholds) : undefined;
-    // Nothing waits for the disk before a freeze.
+    // If a pod may have to be frozen, do not wait for disk writes at all.
     const mayFreeze =
       mayKill === true &&
       policy.thresholds.some((one) => isHardMemory(one) && wouldRunOut(this.#trend, one.signal));
@@ -294,7 +294,7 @@ export class EvictionStep {
     };
   }
 
-  /** While an evictor is still working on a pod, its outcome is reported instead of the delay. */
+  /** Leaves out the overdue evictions whose evictor is still running, since their outcome will be reported instead. */
   #withoutRunning(overdue: readonly PendingEviction[]): readonly PendingEviction[] {
     const running = new Set(this.#running.started.map(({ order }) => podKey(order.pod)));
     return overdue.filter((pending) => !running.has(podKey(pending)));
@@ -392,7 +392,7 @@ export class EvictionStep {
   }
 }
 
-/** Reads the containers of the chosen pods, and of no others. */
+/** Reads per-container usage for the eviction message, only for the pods that are about to be evicted. */
 function withVictimsInFull(
   decision: EvictionDecision,
   reader: NodeReader,

@@ -32,7 +32,7 @@ export interface TaintStepInput extends TickInput {
   readonly reader: NodeReader;
   readonly rules: EvictionRules;
   readonly context: Context;
-  /** An eviction has started in this tick or is waiting for its peer, so no other may start. */
+  /** An eviction has started in this tick or is waiting for the API server or the runtime, so no other may start. */
   readonly isSlotTaken: boolean;
 }
 
@@ -55,7 +55,7 @@ export class TaintEvictionStep {
     this.#deps = deps;
   }
 
-  /** Undefined where taints do not evict. */
+  /** Undefined if evictions for taints are off, or have not been evaluated yet. */
   get status(): TaintEvictionStatus | undefined {
     return this.#status;
   }
@@ -199,7 +199,7 @@ function statusOf(
   };
 }
 
-/** Now if another pod is due already, else the next deadline. Pods that are due but not eligible do not count. */
+/** When to tick next: now if another pod is due for eviction, or else when the next toleration expires. */
 function nextAt({ deadlinesMs }: TaintEvictionState, nowMs: number, isAnotherDue: boolean): number {
   return isAnotherDue
     ? nowMs

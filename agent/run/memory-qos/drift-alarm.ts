@@ -5,12 +5,12 @@ import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
 import { isUnprotected } from '#cgroup/write/resets.ts';
 
-/** How often a wake-up is repeated. The first may be ignored, because the reconciler pauses for up to a second after a slow pass. */
+/** How many times a wake-up is repeated. The first may be ignored, because the reconciler pauses for up to 1 s after a slow run. */
 const REMINDERS = 2;
 
 /**
- * Detects drift between two passes of the reconciler. LimitCache notices only files that had their desired value, so this also
- * watches protection that is still being written: the kubelet may reset it right after the write.
+ * Detects another writer's changes between two runs of the reconciler. LimitCache notices only files that had their desired
+ * value, so this also watches protection that is still being written: the kubelet may reset it right after the write.
  */
 export class DriftAlarm {
   readonly #tree: Pick<FileTree, 'readFile'>;
@@ -28,18 +28,18 @@ export class DriftAlarm {
     return this.#isRaised;
   }
 
-  /** Call at the start of a pass. */
+  /** Call when a reconciliation starts. */
   clear(): void {
     this.#awaited = [];
     this.#isRaised = false;
   }
 
-  /** Call at the end of a pass, with the differing entries that the next pass could write. */
+  /** Call when a reconciliation ends, with the values that still differ and that the next one could write. */
   expect(writable: readonly PlanEntry[]): void {
     const protecting = writable.filter(({ file, desired }) => isProtectionFile(file) && desired !== '0');
     this.#awaited = protecting.map(({ cgroup, file }) => targetKey({ cgroup: cgroup ?? '', file }));
     this.#reminders = 0;
-    // Ask for another wake-up, since no file event will announce drift that this pass has left unrepaired.
+    // Ask for another wake-up, since no file event will announce drift that this reconciliation has left unrepaired.
     if (this.#isRaised || protecting.some(isUnprotected)) this.#watch?.remind?.();
   }
 

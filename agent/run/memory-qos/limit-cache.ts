@@ -5,9 +5,9 @@ import type { FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
 
-/** If the watch can miss a write, every file is reread within this time, so that drift is repaired within ten seconds. */
+/** If the file watch can miss a write, every file is reread within this time, so that drift is repaired within ten seconds. */
 const RESYNC_MS = 8000;
-/** If it cannot, files are reread only to catch changes that are not writes, such as a mount over the tree. */
+/** If the file watch sees every write, files are reread only to catch changes that are not writes, such as a mount over the tree. */
 const LOSSLESS_RESYNC_MS = 120_000;
 const SLICE_MS = 1000;
 const MISSING: FileRead = { kind: 'missing' };
@@ -23,8 +23,8 @@ interface LimitFile {
 }
 
 /**
- * Compares the limit files with their desired values. To save reads, a pass reads only the files of new values, those of changed
- * cgroups, and a rotating share of the rest.
+ * Compares the limit files with their desired values. To save reads, each comparison reads only the files of new values, those of
+ * changed cgroups, and a rotating share of the rest.
  */
 export class LimitCache {
   readonly #tree: FileTree;
@@ -71,13 +71,13 @@ export class LimitCache {
       if (!this.#staleCgroups.has(file.cgroup)) return false;
       const read = reader(file);
       const limit = limitOf(read);
-      // Remember a value that nodeqos has written since the last pass, so that a later change counts as drift.
+      // Remember a value that nodeqos has written since the last comparison, so that a later change counts as drift.
       if (limit === file.value.desired) this.#remember(file, read);
       return file.isAsDesired && limit !== undefined && limit !== file.value.desired;
     });
   }
 
-  /** Rereads files within one pass. Opening a missing file costs an exception, so those of a removed cgroup are skipped. */
+  /** Returns a file reader for one comparison. Opening a missing file costs an exception, so those of a removed cgroup are skipped. */
   #reader(): (file: LimitFile) => FileRead {
     let removed: string | undefined;
     return ({ cgroup, path, read: before }) => {
@@ -90,7 +90,7 @@ export class LimitCache {
     };
   }
 
-  /** Returns whether the watch works. */
+  /** Marks the cgroups in which the file watch saw a change as stale. Returns whether the watch works. */
   #takeChanges(): boolean {
     const changed = this.#watch?.takeChanged();
     if (changed === undefined) this.#staleCgroups.clear();

@@ -7,8 +7,9 @@ import type { Journal } from '#cgroup/write/journal.ts';
 type Values = readonly DesiredValue[];
 
 /**
- * While the pod list is incomplete, a parent's sum must not be lowered. This keeps the last written value from the journal as the
- * desired one. Comparing with the file would not work after the kubelet has reset it to 0.
+ * While the pod list is incomplete, a parent cgroup's protection, which is a sum over its pods, must not be lowered. This keeps
+ * the last written value from the journal as the desired one. Comparing with the file would not work after the kubelet has reset
+ * it to 0.
  */
 export class PostponedSums {
   #last: { readonly values: Values; readonly journal: Journal; readonly postponed: Values } | undefined;

@@ -7,15 +7,15 @@ import { recallsIn } from '#cgroup/write/loans.ts';
 import { requestedWrite } from './write-events.ts';
 
 /**
- * Lowers a memory.min that the node cannot spare. It has its own write queue and does not wait for the journal, because a pod
- * that fills the page cache also stalls the disk. It keeps working if the lock is lost.
+ * Lowers a memory.min that pins more page cache than the node can spare. These writes have their own queue and do not wait for
+ * the journal, because a pod that fills the page cache also stalls the disk. They continue even if the agent loses its lock.
  */
 export class Recalls {
   readonly #tree: FileTree;
   #limits: WritableLimits | undefined;
   #writes: LimitWrites | undefined;
   #journalled: Promise<unknown> = Promise.resolve();
-  /** Whether the last pass could not start its lowerings. */
+  /** Whether the last call to `start` could not begin its writes. */
   isOwed = false;
 
   constructor(tree: FileTree) {
@@ -31,7 +31,10 @@ export class Recalls {
     this.#writes = new LimitWrites({ files: limits.files, journal: { record } });
   }
 
-  /** Starts the lowerings among these entries, except of files in backoff, and returns the other entries. */
+  /**
+   * Starts the writes that take back memory.min from pods, except to files in backoff. Returns the entries that need an ordinary
+   * write.
+   */
   start(differing: readonly PlanEntry[], inBackoff: () => ReadonlySet<string>): readonly PlanEntry[] {
     const recalls = this.#limits && recallsIn(differing, this.#limits.journal.journal, this.#tree);
     this.isOwed = false;

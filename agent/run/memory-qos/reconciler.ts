@@ -53,7 +53,7 @@ interface Desired {
   readonly notLowered?: ReadonlySet<string>;
   /** What an operator should know about these values; reported as one failure while it lasts. */
   readonly warnings?: readonly string[];
-  /** Called on every pass. Returns all values if one that depends on the pods' usage has changed, and otherwise undefined. */
+  /** Returns all desired values if one that depends on pod usage has changed since the last call; otherwise undefined. */
   readonly followUsage?: (atMs: number, spareBytes?: bigint) => readonly DesiredValue[] | undefined;
   /** Whether memory.min now pins more page cache than the node can spare. */
   readonly isOverdrawn?: (spareBytes: bigint | undefined) => boolean;
@@ -75,9 +75,9 @@ export interface ReconcilerDependencies {
   /** undefined while the lock, the mount or the journal is unavailable. */
   limits(): WritableLimits | undefined;
   readonly reporter: EventReporter;
-  /** Asked before each write of a memory.high. True means that relief writes a temporary value instead. */
+  /** Called before writing a memory.high. True means that it would stall the container, so a higher one is set for now. */
   startsRelieved?(entry: PlanEntry): boolean;
-  /** Its counterpart for dry-run. */
+  /** For dry-run: the temporary memory.high that would replace a planned one that stalls its container. */
   readonly wouldStartRelieved?: RelievedEntry;
 }
 
@@ -111,12 +111,12 @@ export class MemoryQosReconciler {
   readonly #postponed = new PostponedSums();
   readonly #shortfalls = new Shortfalls();
   readonly #alarm: DriftAlarm;
-  /** When to start reporting unlisted pods. On the first pass they are reported at once. */
+  /** When to start reporting running pods that the pod list lacks. At startup they are reported at once. */
   #unlistedDueMs: number | undefined = Number.NEGATIVE_INFINITY;
   readonly #dryRunWrites: DryRunWrites;
   readonly #cache: LimitCache;
   readonly #recalls: Recalls;
-  /** Whether an enforcing pass has been made since the last halt. */
+  /** Whether `reconcile` has run in enforce mode since the last `halt`. */
   #isEnforcing = false;
 
   constructor(deps: ReconcilerDependencies, rules: MemoryQosRules) {
@@ -139,12 +139,12 @@ export class MemoryQosReconciler {
     return this.#totals;
   }
 
-  /** What the last pass found. */
+  /** How the files differed from their desired values at the last reconciliation. */
   get differences(): Differences | undefined {
     return this.#differences;
   }
 
-  /** One pass over all managed files. Resolves once the writes have been started. */
+  /** Reconciles all managed files once. Resolves once the writes have been started. */
   async reconcile(pods: readonly Pod[], atMs: number, spareBytes?: bigint): Promise<MemoryQosStats> {
     this.#hasStartedWrites = false;
     this.#alarm.clear();
@@ -191,24 +191,24 @@ export class MemoryQosReconciler {
     };
   }
 
-  /** Whether a pass has to come at once, to take back memory.min that the node cannot spare. */
+  /** Whether to reconcile at once, to lower a memory.min that pins more page cache than the node can spare. */
   mustRecall(spareBytes: bigint | undefined): boolean {
     if (!this.#isEnforcing) return false;
     return this.#recalls.isOwed || this.#desired?.isOverdrawn?.(spareBytes) === true;
   }
 
-  /** Whether another writer has changed a value since the last pass. */
+  /** Whether another writer has changed a value since the last reconciliation. */
   checkForDrift(): boolean {
     this.#shortfalls.recheck(this.#deps.tree);
     return this.#alarm.check(() => this.#cache.hasDrift());
   }
 
-  /** The result of `checkForDrift`, until the next pass. */
+  /** The result of `checkForDrift`, until the next reconciliation. */
   get hasDrift(): boolean {
     return this.#alarm.isRaised;
   }
 
-  /** Whether the last pass started writes: only then can another pass find more to do. */
+  /** Whether the last reconciliation started writes. Only then can another one find more to do. */
   get hasStartedWrites(): boolean {
     return this.#hasStartedWrites;
   }
@@ -228,7 +228,7 @@ export class MemoryQosReconciler {
     await this.#reportWarnings([]);
   }
 
-  /** Starts no further write until the next pass. */
+  /** Starts no further write until the next reconciliation. */
   halt(): void {
     this.#writes?.stop();
     this.#recalls.stop();
@@ -324,7 +324,7 @@ export class MemoryQosReconciler {
     return seen;
   }
 
-  /** Returns how many values have not been in force for a minute. */
+  /** Reports memory.min and memory.low values that have been too low for a minute, and returns their number. */
   async #reportShortfalls(
     differing: readonly PlanEntry[],
     paused: ReadonlySet<string>,

@@ -5,7 +5,7 @@ import { withRestoredValues } from '#cgroup/write/restored-values.ts';
 
 type Values = readonly DesiredValue[];
 
-/** Caches `withRestoredValues`, so that an idle tick neither scans the journal nor reads a file for it. */
+/** Adds the values to restore after an override was removed. They are cached, so that an idle tick reads no file for them. */
 export class RemovedOverrides {
   #last:
     | { readonly desired: Values; readonly journal: Journal | undefined; readonly all: Values }

@@ -10,7 +10,7 @@ const GRACE_MS = 60_000;
 /** A memory.min or memory.low that is below its desired value. */
 export interface Shortfall {
   readonly entry: PlanEntry;
-  /** Its `targetKey`. */
+  /** The file's path, as `targetKey` gives it. */
   readonly key: string;
   readonly sinceMs: number;
 }
@@ -20,8 +20,8 @@ export class Shortfalls {
   #open = new Map<string, Shortfall>();
 
   /**
-   * Takes the result of a pass. A file's timer restarts once it has reached the previously desired value, even if that has risen
-   * since.
+   * Takes the files that differ from their desired values. A file's timer restarts once it has reached the previously desired
+   * value, even if that has risen since.
    */
   update(differing: readonly PlanEntry[], atMs: number): void {
     const before = this.#open;
@@ -37,8 +37,8 @@ export class Shortfalls {
   }
 
   /**
-   * Drops the shortfalls that were repaired between passes. Otherwise a file that is reset before every pass would look never
-   * repaired.
+   * Forgets the files that have reached their desired value. Otherwise one that is reset before every reconciliation would seem
+   * never to be repaired.
    */
   recheck(tree: Pick<FileTree, 'readFile'>): void {
     for (const [key, { entry }] of this.#open) {

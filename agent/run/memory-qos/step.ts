@@ -4,7 +4,7 @@ import type { MemoryQosStats } from '#agent/model/tick.ts';
 import type { Clock, NodeReader } from '#agent/ports.ts';
 import type { MemoryQosReconciler } from './reconciler.ts';
 
-/** The longest pause after a slow pass. */
+/** The longest pause after a slow reconciliation. */
 const MAX_PAUSE_MS = 1000;
 
 interface MemoryQosInput {
@@ -33,7 +33,7 @@ export class MemoryQosStep {
     this.#reconciler = reconciler;
   }
 
-  /** The result of the last pass; undefined while Memory QoS is turned off or there is no pod list. */
+  /** The result of the last reconciliation; undefined while Memory QoS is turned off or there is no pod list. */
   get stats(): MemoryQosStats | undefined {
     return this.#stats;
   }
@@ -60,7 +60,7 @@ export class MemoryQosStep {
     const startedMs = this.#clock.nowMs();
     this.#stats = await reconciler.reconcile(pods, atMs, spareBytes);
     const endedMs = this.#clock.nowMs();
-    // Pause for as long as the pass took, so that the next ticks are quick, unless writes are still waiting for their turn.
+    // Pause for as long as reconciling took, so that the next ticks are quick, unless writes are still waiting for their turn.
     const { write, inFlight, leftAlone } = this.#stats;
     const hasBacklog = reconciler.hasStartedWrites && write > inFlight + leftAlone;
     this.#pausedUntilMs = hasBacklog ? 0 : endedMs + Math.min(endedMs - startedMs, MAX_PAUSE_MS);

@@ -30,7 +30,7 @@ export function writeEvents(
   return [...events, { kind: 'plan-applied', written: written - routine, failed, wanted: 0 }];
 }
 
-/** Whether the log leaves it out at its default level. */
+/** Whether the log omits the event at its default level. */
 function isQuiet(event: AgentEvent): boolean {
   return (
     isRoutine(event) || (event.kind === 'write' && event.isAdjustment === true && event.outcome !== 'failed')
@@ -67,7 +67,7 @@ export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly Re
       ];
 }
 
-/** What relief would write in place of an entry; undefined if it would leave it as it is. */
+/** The temporary memory.high that would replace a planned one that stalls its container; undefined if none is needed. */
 export type RelievedEntry = (entry: PlanEntry) => Pick<PlanEntry, 'desired' | 'reason'> | undefined;
 
 /** Reports what dry-run would write: each file once, and again when its current or desired value changes. */
@@ -109,7 +109,7 @@ export class DryRunWrites {
 export class WriteTotals {
   #hasWritten = false;
   readonly #failures = new Set<string | undefined>();
-  /** Whether the last pass had values to write, but the lock, the mount or the journal was unavailable. */
+  /** Whether the last reconciliation had values to write, but the lock, the mount or the journal was unavailable. */
   lacksAccess = false;
 
   get hasWritten(): boolean {

@@ -1,4 +1,4 @@
-// How far a memory signal is from each level that matters to the rule of the profile protect.
+// Computes how far available memory is from each level at which the kernel, the kubelet or `profile: protect` acts.
 
 import type { SignalReading } from '#agent/model/node.ts';
 import { atRest } from '#config/eviction/derived.ts';
@@ -8,15 +8,18 @@ import { usableWithReserve } from '../signals/own-pages.ts';
 import type { GrowthSample } from '../state/state.ts';
 import { cacheInUseBytes } from './samples.ts';
 
-/** A distance is negative once the signal is below that level. */
+/** The distances from available memory to several levels. Each is negative once memory is below that level. */
 export interface Headroom {
-  /** The page cache that pods are using within their requests. It counts as taken in the next two distances. */
+  /** The page cache that pods are using within their requests. `toOomBytes` and `toThresholdBytes` count it as used. */
   readonly cacheInUseBytes: bigint;
   readonly toOomBytes: bigint;
   readonly toThresholdBytes: bigint;
   /** The distance to the kubelet's hard threshold, as the kubelet counts memory; undefined if it has none. */
   readonly toKubeletBytes: bigint | undefined;
-  /** The distance to the floor, below which nodeqos evicts in the kubelet's order if the host has no kubelet. */
+  /**
+   * The distance to the threshold without its margin for fast leaks. Below that, on a host with no kubelet, nodeqos evicts a pod
+   * even if none is growing.
+   */
   readonly toFloorBytes: bigint;
 }
 
@@ -39,7 +42,7 @@ export function headroomOf(
   };
 }
 
-/** The kubelet's threshold from which the profile derived its own; 0 if the kubelet never reaches it. */
+/** The kubelet's hard memory threshold, on which `profile: protect` bases its own; 0 if the kubelet never reaches it. */
 export function kubeletThresholdBytes({
   kubeletBytes,
   capacityBytes = 0n,

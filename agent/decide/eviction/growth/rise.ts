@@ -1,5 +1,5 @@
 // Measures how much pods have grown in the last seconds, regardless of their earlier peaks. It serves eviction.lookahead and the
-// checks in ranking-checks.ts. The rule of the profile protect uses gain.ts instead.
+// checks in verdict/. `profile: protect` uses gain.ts instead.
 
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
@@ -8,21 +8,21 @@ import { NOISE_BYTES, type Sample } from '../signals/memory-trend.ts';
 import type { GrowthSample } from '../state/state.ts';
 
 export const RISE_WINDOW_MS = 5000;
-/** A rise that is more than this many times slower than the fastest one is ignored. */
+/** A pod's growth is ignored if it is more than this many times slower than the fastest growth. */
 export const MAX_SLOWER = 4n;
 /** The kernel's estimate of available memory wanders by this much on its own. */
 const OUTSIDE_NOISE_BYTES = 4n * NOISE_BYTES;
-/** Without a minimum span, any small step between two quick ticks would be a high pace. */
+/** Rates are averaged over at least this time, so that a small jump between two quick ticks does not look like a fast leak. */
 const MIN_SPAN_MS = 100;
 
 interface Rise {
   /** The growth since the pod reached about its present rate, which may be before the window began. */
   readonly takenBytes: bigint;
-  /** 0 if the rise has ended, or was a single step. */
+  /** 0 if the pod has stopped growing, or grew in a single jump. */
   readonly bytesPerMs: number;
 }
 
-/** The pods that make up a substantial part of a signal's fall, by cgroup UID, and the pace of that fall. */
+/** The pods whose growth explains much of a drop in available memory, by cgroup UID, and the rate of that drop. */
 export function risesBehind(
   all: readonly GrowthSample[],
   signal: Signal,
@@ -34,7 +34,7 @@ export function risesBehind(
   const risen = [...(window.at(-1)?.heldBytes ?? [])].map(([uid, nowBytes]) => {
     const firstBytes = window[0]?.heldBytes.get(uid);
     const netBytes = netRiseBytes(heldBy(uid, window));
-    // A pod without an earlier sample may have been running unlisted, so count no more than the node has lost.
+    // A pod without an earlier sample may have been running before it was listed, so count no more than the node has lost.
     const bytes = firstBytes === undefined ? least(netBytes, fallBytes) : netBytes;
     return { uid, bytes, holdsMore: nowBytes > (firstBytes ?? 0n) };
   });
@@ -62,7 +62,7 @@ function lastSeconds(samples: readonly GrowthSample[]): readonly GrowthSample[] 
   return samples.slice(Math.max(0, Math.min(start, samples.length - 3)));
 }
 
-/** A new pod starts from 0. Where its statistics have a gap, the last known value stands. */
+/** A pod's usage at each sample. A new pod starts from 0, and gaps in its statistics repeat the last known value. */
 function heldBy(uid: string, samples: readonly GrowthSample[]): readonly Sample[] {
   if (samples.at(-1)?.heldBytes.has(uid) !== true) return [];
   let bytes = 0n;

@@ -1,4 +1,4 @@
-// The eviction rule of the profile protect. nodeqos waits until the kernel or the kubelet is about to take a pod anyway. It then
+// The eviction rule of the profile protect. nodeqos waits until the kernel or the kubelet is about to kill a pod anyway. It then
 // evicts the pod over its request that has gained the most memory, and leaves every other shortage to the kubelet.
 
 import type { Pod } from '#agent/model/pod.ts';
@@ -38,7 +38,10 @@ export interface MemoryShortage {
 }
 
 export type Ruling =
-  /** `spared` are the pods that rank before the cause, and are further over their requests. */
+  /**
+   * `cause` is the growing pod to evict. `spared` are the pods that the kubelet ranks before it and that are further over their
+   * requests.
+   */
   | { readonly kind: 'evict'; readonly cause: Candidate; readonly spared: readonly Pod[] }
   | { readonly kind: 'spared-before'; readonly cause: Candidate; readonly spared: Pod }
   | { readonly kind: 'bounded-growth'; readonly cause: Candidate }
@@ -58,7 +61,7 @@ export function rulingOn(shortage: MemoryShortage): Ruling {
     );
   if (cause === undefined) return { kind: 'no-cause' };
   if (isBounded(cause, shortage)) return { kind: 'bounded-growth', cause };
-  // A pod is spared only once. Otherwise one job after another would be evicted for an old leak.
+  // Pass over a pod in only one shortage. Otherwise one job after another would be evicted because of that pod's old leak.
   const spared = evictable
     .slice(0, evictable.indexOf(cause))
     .flatMap(({ pod, over }) => (over > cause.over ? pod : []));
@@ -68,7 +71,10 @@ export function rulingOn(shortage: MemoryShortage): Ruling {
     : { kind: 'spared-before', cause, spared: again };
 }
 
-/** Whether limits end all growth in time. If the growth is slow, the kubelet can make room by evicting pods of lower priority. */
+/**
+ * Whether the growing pods will reach their memory limits before the node runs short. If the growth is slow, the kubelet can make
+ * room by evicting pods of lower priority.
+ */
 function isBounded(cause: Candidate, { growth, headroom, evictable }: MemoryShortage): boolean {
   if (growth.untilLimitsBytes === undefined) return false;
   const { toOomBytes, toKubeletBytes = toOomBytes } = headroom;

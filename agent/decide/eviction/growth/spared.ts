@@ -1,4 +1,5 @@
-// Remembers the pods that kept running because the cause of a shortage was evicted ahead of them.
+// Remembers the spared pods: those that the kubelet would have evicted first, but that kept running because a growing pod was
+// evicted.
 
 import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
@@ -9,7 +10,7 @@ import { type EvictionState, podKey } from '../state/state.ts';
 const SAME_SHORTAGE_MS = 2 * MINUTE_MS;
 const REMEMBERED_MS = 24 * HOUR_MS;
 
-/** Adds the pods that a successful eviction has spared. A pod keeps the time when it was first spared. */
+/** Records the pods that kept running because a growing pod was evicted ahead of them. Each keeps its earliest timestamp. */
 export function withSpared(
   { sparedAtMs }: EvictionState,
   { spared = [] }: EvictionOrder,

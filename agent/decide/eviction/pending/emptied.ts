@@ -7,7 +7,7 @@ import { countedMemoryBytes } from '../signals/accounting.ts';
 
 /** An upper bound on the memory of the pause process and the pod's empty cgroups. */
 const SANDBOX_BYTES = 2n * MIB;
-/** The memory counts as released once less than a tenth of it is left. */
+/** An evicted pod's memory counts as released once less than a tenth of it is left. */
 const REMAINDER_DIVISOR = 10n;
 
 /** Whether the pod has released nearly all its memory; false if either amount is unknown. */

@@ -99,7 +99,7 @@ function settlingEviction(
   const key = podKey(order.pod);
   const known = state.pending.find((eviction) => podKey(eviction) === key);
   if (known?.goneAtMs !== undefined) return [known];
-  // If it is no longer pending, a backoff shows that it had timed out. Without one, the signal has already recovered.
+  // If the eviction is no longer pending, a backoff shows that it had timed out. Without one, the signal has already recovered.
   const late = state.backOffUntilMs.has(key) ? pendingEviction(order, atMs) : undefined;
   const eviction = known ?? late;
   if (outcome.kind !== 'gone' || eviction?.shortage === undefined) return [];
@@ -110,7 +110,7 @@ function settlingEviction(
 interface RunningEviction {
   readonly order: EvictionOrder;
   readonly place: UnfinishedEviction['place'] | undefined;
-  /** When it was started, by this or a previous run of the agent. */
+  /** When the eviction was started, by this or a previous run of the agent. */
   readonly evictedAtMs: number;
 }
 

@@ -97,7 +97,7 @@ export function listedKeys(pods: readonly Pod[]): ReadonlySet<string> {
   return keys;
 }
 
-/** Keeps the highest recovery of the signal. If other pods then take the freed memory, that is a new shortage. */
+/** Records the most that the signal has risen since the eviction. If other pods then take the freed memory, that is a new shortage. */
 function withRecovery(eviction: PendingEviction, { readings }: Observation): PendingEviction {
   const { shortage } = eviction;
   const reading = shortage === undefined ? undefined : readings.get(shortage.signal);
@@ -106,7 +106,7 @@ function withRecovery(eviction: PendingEviction, { readings }: Observation): Pen
   return back <= shortage.back ? eviction : { ...eviction, shortage: { ...shortage, back } };
 }
 
-/** Whether the signal has recovered by the usage of a pod that is gone, or the wait for that has timed out. */
+/** Whether the signal has risen by as much as the evicted pod used, or the wait for that has timed out. */
 function hasSettled(
   { usage, shortage, goneAtMs }: PendingEviction,
   { atMs, layout }: Observation,
@@ -147,7 +147,7 @@ export function shortfall(threshold: Threshold, { reading, pending, layout, acco
     const lagging = expected === undefined ? owed : expected - availableInForce(reading);
     return lagging <= 0n ? sum : sum + (lagging < owed ? lagging : owed);
   }, 0n);
-  // The reserve, such as swap, gives a hard threshold time to see the effect of one eviction before it starts another.
+  // A hard threshold also counts usable swap and cache under memory.low, which buy time to see the effect of one eviction.
   const left = threshold.type === 'hard' ? usableWithReserve(reading) : usable(reading);
   return amountIn(threshold.value, reading.capacity) - left - pendingAmount;
 }

@@ -11,14 +11,14 @@ import { starvedResource } from '../signals/usage.ts';
 import { type EvictionFailure, type EvictionState, type Outage, podKey } from '../state/state.ts';
 import { listedKeys, type PendingUpdate } from './pending.ts';
 
-/** How long a peer may stay unreachable at a hard memory threshold before a local evictor takes over. */
+/** How long the API server or the runtime may stay unreachable at a hard memory threshold before a local evictor takes over. */
 export const FALLBACK_AFTER_MS = 15_000;
 /** The retry backoff doubles from the initial value to the maximum, which also applies after a refusal. */
 const INITIAL_BACKOFF_MS = 500;
 const MAX_BACKOFF_MS = 5000;
 /**
- * `budgetRefused: retry` keeps asking during the pod's grace period, and for at least this long, since budgets often recover in
- * seconds.
+ * `budgetRefused: retry` keeps asking during the pod's grace period, and for at least this long, since disruption budgets often
+ * recover in seconds.
  */
 const MIN_BUDGET_RETRY_MS = 15_000;
 /** Used if the server sends no Retry-After. */
@@ -30,11 +30,11 @@ const STALE_AFTER_MS = 30_000;
 
 /** How an eviction is to be tried. */
 export interface Attempt {
-  /** The order, marked as a retry where it is one. */
+  /** The eviction to carry out, marked as a retry if an attempt has recently failed. */
   readonly order: EvictionOrder;
   /** The index of the fallback evictor to use; undefined for the configured evictor. */
   readonly fallback: number | undefined;
-  /** Set if a fallback is waiting, so that a peer that hangs does not delay it. */
+  /** The request timeout. It is set if there is a fallback evictor, so that a hung API server or runtime does not delay that. */
   readonly timeoutMs: number | undefined;
 }
 
@@ -60,7 +60,8 @@ export function planAttempt(
   const isDue = outage?.key === key && leftMs <= 0 && outage.fallbacksTried < fallbackCount;
   return {
     order,
-    // An early eviction is only a prediction, so it never uses a fallback, which would bypass disruption budgets.
+    // An eviction by eviction.lookahead rests on a prediction, so it never uses a fallback, which would bypass disruption
+    // budgets.
     fallback: isDue && !isEarly(order.cause) ? outage.fallbacksTried : undefined,
     timeoutMs: Math.max(MIN_TIMEOUT_MS, leftMs),
   };
@@ -68,11 +69,11 @@ export function planAttempt(
 
 /** How and when an attempt ended. */
 export interface AttemptEnd {
-  /** Its containers were killed, and the kubelet has yet to unmount its memory volumes. */
+  /** The pod's containers were killed, and the kubelet has yet to unmount its memory volumes. */
   readonly awaitsUnmount?: boolean;
   readonly outcome: EvictionOutcome;
   readonly atMs: number;
-  /** Default: when it ended. */
+  /** Defaults to `atMs`. */
   readonly startedAtMs?: number;
   readonly isFallback?: boolean;
 }
@@ -177,7 +178,7 @@ export function overdueFailure(
   return { kind: 'still-there', pod: podName(eviction), why, atMs, attempts: 1, outlived };
 }
 
-/** Whether a refused eviction may be requested again before its backoff is over: a budget can recover at any time. */
+/** Whether a refused eviction may be requested again before its backoff is over: a disruption budget can recover at any time. */
 export function isRefusalOld(failure: EvictionFailure | undefined, atMs: number): boolean {
   return failure?.kind === 'refused' && atMs - failure.atMs >= MAX_BACKOFF_MS;
 }

@@ -25,25 +25,28 @@ export interface Candidate {
   /** Undefined if the resource cannot be requested. */
   readonly request: bigint | undefined;
   readonly exceeds: boolean;
-  /** Its group's priority, if groups count and it has one. */
+  /** The priority of the pod's PodGroup if it has one and eviction.groups uses it; otherwise the pod's own. */
   readonly priority: number;
-  /** Its PriorityClass was not found, so `priority` is a guess. `--compat kubelet` assumes 0 instead. */
+  /** The pod's PriorityClass was not found, so `priority` is a guess. `--compat kubelet` assumes 0 instead. */
   readonly isPriorityUnknown?: true;
   /** The pod's group; absent if it has none, or if eviction.groups ignores groups. */
   readonly group?: GroupPriority;
-  /** The reclaimable page cache in its working set; undefined if not measured or not a memory signal. */
+  /** The reclaimable page cache in the pod's working set; undefined if not measured or not a memory signal. */
   readonly pageCache?: bigint;
-  /** This and the huge pages are in the working set too, but evicting the pod does not add them to honest availability. */
+  /**
+   * Reclaimable slab and huge pages are in the working set too, but evicting the pod does not turn them into extra available
+   * memory.
+   */
   readonly reclaimableSlabBytes?: bigint;
   readonly hugetlbBytes?: bigint;
-  /** Its memory in swap; undefined if not measured. */
+  /** The pod's memory in swap; undefined if not measured. */
   readonly swapBytes?: bigint;
   /** The number of processes, if `usage` counts threads; null if it is unknown. */
   readonly processCount?: bigint | null;
-  /** Why it ranks before the other pods that exceed their requests; absent unless it exceeds its own. */
+  /** Why the pod ranks before the other pods that exceed their requests; absent unless it exceeds its own. */
   readonly firstBecause?: string;
   readonly firstBy?: Promoter;
-  /** Usage above the request, the last comparator's key; 0 if unmeasured. */
+  /** Usage minus the request, which orders pods of equal priority; 0 if unmeasured. */
   readonly over: bigint;
 }
 
@@ -71,7 +74,7 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
   };
 }
 
-/** Whether it is known to use no more than its request; never true for PIDs, which have no request. */
+/** Whether the pod is known to use no more than its request; never true for PIDs, which have no request. */
 export function isWithinRequest({ usage, request, exceeds }: Candidate): boolean {
   return usage !== undefined && request !== undefined && !exceeds;
 }

@@ -43,7 +43,7 @@ export function rankingEntries(
   });
 }
 
-/** An entry's `why` without the pod's position. */
+/** Explains why a pod has its rank or is skipped, without stating its position. */
 export function groundsOf({ candidate, skipReason }: QueueEntry, rules: RankingRules): string {
   return skipReason === undefined ? rankReason(candidate, rules) : skippedText(candidate, rules, skipReason);
 }
@@ -159,8 +159,8 @@ function dominantPart(bytes: bigint, usage: bigint): bigint | undefined {
 }
 
 /**
- * A note on usage that is mostly page cache, slab or huge pages. Under honest availability, it explains why the usage differs
- * from the working set that kubectl top shows.
+ * A note on usage that is mostly page cache, slab or huge pages. If these are not counted (`eviction.availability: honest`), it
+ * explains why the usage differs from the working set that kubectl top shows.
  */
 export function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: RankingRules): string {
   const { pod, pageCache = 0n, reclaimableSlabBytes = 0n, hugetlbBytes = 0n } = candidate;

@@ -27,10 +27,13 @@ export function rankCandidates(
     .toSorted(evictionOrder(rules.signal));
 }
 
-/** What the order depends on. An audit record has all of it, so a past ranking can be tried with other values. */
+/** The fields that determine a pod's rank. An audit record has all of them, so a past ranking can be replayed with other values. */
 export type RankKeys = Omit<Candidate, 'pod'> & { readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'> };
 
-/** The order of candidates for a signal: memory and disk by excess, priority and amount, process IDs by priority and count. */
+/**
+ * The eviction order for a signal. Memory and disk rank pods over their requests first, then by priority, then by how far over
+ * they are. Process IDs rank by priority, then by count.
+ */
 export function evictionOrder(signal: Signal): Comparator<RankKeys> {
   const amount = orderedBy(unmeasuredFirst, mostFirst);
   return starvedResource(signal) === 'pids'

@@ -14,7 +14,7 @@ import { MEMORY_SIGNALS } from './memory-trend.ts';
 /** How memory is counted, by `eviction.availability` and `eviction.swap`. Without it, memory is counted as the kubelet does. */
 export type MemoryAccounting = Pick<NodeQosSettings['eviction'], 'availability' | 'swap' | 'stall'>;
 
-/** The `accounting` of a policy or of ranking rules. */
+/** The settings for counting memory; empty if memory is counted as the kubelet does. */
 export function accountingRules(
   { availability, swap, stall }: MemoryAccounting,
   compat: Compatibility,
@@ -23,7 +23,7 @@ export function accountingRules(
   return isKubelets ? {} : { accounting: { availability, swap, stall } };
 }
 
-/** The measured details of a reading, for documents. */
+/** The optional memory fields that a reading has, for JSON output. */
 export function memoryDetails(reading: MemoryDetails): MemoryDetails {
   return Object.fromEntries(
     MEMORY_DETAILS.flatMap((key) => (reading[key] === undefined ? [] : [[key, reading[key]]])),
@@ -43,8 +43,8 @@ export function amountsOf(reading: SignalAmounts): SignalAmounts {
 }
 
 /**
- * Marks whether each reading is judged by honest availability, and what reserve it has. A reading without those numbers, as in an
- * old trace, is judged by the kubelet's number.
+ * Applies eviction.availability and eviction.swap: marks whether each reading counts reclaimable cache as available, and how much
+ * more the kernel could swap out or take from memory.low. A reading without those numbers, as in an old trace, is unchanged.
  */
 export function countedReadings(readings: Readings, accounting: MemoryAccounting | undefined): Readings {
   if (accounting === undefined) return readings;
@@ -63,7 +63,7 @@ function counted(reading: SignalReading, { availability, swap }: MemoryAccountin
   const swapBytes = swap === 'count' ? swappableBytes : 0n;
   const isHonest = availability === 'honest';
   const reserveBytes = swapBytes + (isHonest ? lowProtectedBytes : 0n);
-  // The agent's reader has marked its readings already; a trace's are unmarked.
+  // Live readings already have these fields; those from a recorded trace do not.
   if (reading.reserveBytes === reserveBytes && (reading.isHonest === true) === isHonest) return reading;
   return isHonest ? { ...reading, isHonest, reserveBytes } : { ...reading, reserveBytes };
 }
@@ -74,8 +74,8 @@ export function residentOnly(accounting: MemoryAccounting | undefined): MemoryAc
 }
 
 /**
- * How much evicting a pod would add to a signal. Under honest availability that excludes its page cache and reclaimable slab,
- * which already count as available, and its huge pages, which return to their pool.
+ * How much evicting a pod would add to a signal. With `eviction.availability: honest`, that excludes its page cache and
+ * reclaimable slab, which already count as available, and its huge pages, which return to their pool.
  */
 export function countedMemoryBytes(
   {

@@ -18,7 +18,7 @@ export type MemoryScan = ReadonlyMap<Signal, ScannedSignal>;
 
 /**
  * Adds up how much page cache became protected because memory.min was raised, as when the agent starts or repairs a reset. That
- * lowers honest availability, but must not be mistaken for a pod's growth.
+ * lowers available memory, but must not be mistaken for a pod's growth.
  */
 export function withNewlyProtected(before: MemoryScan | undefined, scan: MemoryScan): MemoryScan {
   const counted = ([signal, now]: readonly [Signal, ScannedSignal]): readonly [Signal, ScannedSignal] => {
@@ -41,8 +41,8 @@ export function obtainableBytes(
 }
 
 /**
- * Adds honest availability, swap and stalls to the scanned signals. If the node is a container, `hostBefore` has recent samples
- * of its host.
+ * Adds details to each scanned signal: its free plus unprotected reclaimable memory (`honestBytes`), usable swap, and PSI stall
+ * time. If the node is a container, `hostBefore` has recent samples of its host.
  */
 export function withMemoryDetails(
   readings: Readings,
@@ -133,7 +133,7 @@ const MIN_SCAN_AGE_MS = 1000;
  * changed limits and deleted files.
  */
 const ASSUMED_BYTES_PER_MS = { unmeasured: 50_000, measured: 2000 };
-/** A signal that has moved by this share of its headroom is scanned again. */
+/** The cgroup tree is scanned again once available memory has changed by this share of its distance to the threshold. */
 const MOVED_SHARE = 1 / 16;
 
 /** The most that protected cache may have grown by between two ticks. It can displace other cache without moving a signal. */
@@ -148,8 +148,8 @@ export function displacedBytesIn(
 }
 
 /**
- * Whether the tree has to be scanned again before this threshold is evaluated. `then` has the readings at the time of the last
- * scan.
+ * Whether the cgroup tree has to be scanned again before this threshold is evaluated. `then` has the readings at the time of the
+ * last scan.
  */
 export function isScanStale(
   { signal, value }: Threshold,
@@ -168,7 +168,7 @@ export function isScanStale(
 
 const REPORTED_SCAN_AGE_MS = 60_000;
 
-/** Whether a scan is too old even to report: the node's memory has changed a lot since. */
+/** Whether the last scan of the cgroup tree is too old even to report: the node's memory has changed a lot since. */
 export function isScanOutdated(then: Readings, now: Readings, ageMs: number): boolean {
   const before = then.get('memory.available')?.honestBytes;
   const current = now.get('memory.available')?.honestBytes;
@@ -177,8 +177,8 @@ export function isScanOutdated(then: Readings, now: Readings, ageMs: number): bo
 }
 
 /**
- * Whether to skip a scan that only reports need, so that it cannot delay an eviction. That is so while memory is running out, or
- * has just moved by a lot.
+ * Whether to skip a cgroup scan that only reports need, so that it cannot delay an eviction. That is so while memory is running
+ * out, or has just moved by a lot.
  */
 export function isTooUrgentToScan(trend: MemoryTrend): boolean {
   return [...trend].some(([signal, samples]) => {

@@ -9,7 +9,7 @@ export interface HostSample extends HostUse {
   readonly atMs: number;
 }
 
-/** Longer than it takes to confirm a stall. */
+/** How long samples of the host are kept. It exceeds the time needed to confirm a memory stall. */
 const WINDOW_MS = 60_000;
 const STEP_MS = 1000;
 

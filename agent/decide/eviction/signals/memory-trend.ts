@@ -2,7 +2,10 @@ import type { Readings } from '#agent/model/node.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 import { usableWithReserve } from './own-pages.ts';
 
-/** A smaller fall is noise: the kernel counts pages in batches per CPU, and a process that shuts down allocates a little. */
+/**
+ * A smaller change in memory is noise: the kernel counts pages in batches per CPU, and a process that shuts down allocates a
+ * little.
+ */
 export const NOISE_BYTES = 8n << 20n;
 
 /** The trend covers a second, because the kernel reclaims in bursts and a leak can look flat for a single tick. */
@@ -16,7 +19,7 @@ export interface Sample {
   readonly newlyProtectedBytes?: bigint;
 }
 
-/** Recent samples of the usable amount of each memory signal, oldest first. */
+/** Recent samples of how much each memory signal had left before an OOM kill, oldest first. */
 export type MemoryTrend = ReadonlyMap<Signal, readonly Sample[]>;
 
 /** Adds a sample and drops those outside the window, but always keeps the previous one. */
@@ -64,7 +67,7 @@ function asProtectedAt({ newlyProtectedBytes }: Sample, earlier: Sample): Sample
   return stepBytes > 0n ? { ...earlier, bytes: earlier.bytes - stepBytes, newlyProtectedBytes } : earlier;
 }
 
-/** The newest usable amount of a memory signal; undefined if it is not observed. */
+/** How much a memory signal had left before an OOM kill at its latest sample; undefined if it is not observed. */
 export function bytesLeft(trend: MemoryTrend, signal: Signal): bigint | undefined {
   return trend.get(signal)?.at(-1)?.bytes;
 }
@@ -108,10 +111,10 @@ export function timeLeftMs(trend: MemoryTrend, signal: Signal): number {
   return timeToFallMs(trend, signal, Number(bytesLeft(trend, signal) ?? 0n));
 }
 
-/** With more time left than this, a tick can afford its usual work, such as waiting for the disk. */
+/** If memory will last longer than this, a tick can afford its usual work, such as waiting for the disk. */
 export const URGENT_MS = 10_000;
 const DISK_SHARE = 0.1;
-/** A healthy disk writes a record within this time, so the record still precedes the eviction. */
+/** A healthy disk writes an audit record within this time, so the record still precedes the eviction. */
 export const MIN_DISK_BUDGET_MS = 50;
 
 /** The total time that a tick may wait for the disk while memory is running out; undefined if there is no hurry. */

@@ -3,7 +3,7 @@ import { within } from '#cgroup/tree/reclaimable.ts';
 
 /** The memory of the cgroup that the agent runs in. */
 export interface OwnMemory {
-  /** The lowest memory.min of that cgroup and its ancestors. */
+  /** The lowest memory.min of the agent's cgroup and its ancestors. */
   readonly minBytes: bigint;
   readonly currentBytes: bigint;
   readonly inactiveFileBytes: bigint;
@@ -12,14 +12,14 @@ export interface OwnMemory {
 
 type Availability = Omit<SignalAmounts, 'capacity'>;
 
-/** The kubelet's number or the honest one, whichever is in force. */
+/** The available amount as eviction.availability defines it: the kubelet's figure, or free plus unprotected reclaimable memory. */
 export function availableInForce({ available, honestBytes, isHonest }: Availability): bigint {
   return isHonest === true ? (honestBytes ?? available) : available;
 }
 
 /**
- * The amount that thresholds are compared with. It excludes the agent's own unreclaimable pages, the growth that an early
- * eviction expects, and the page cache that pods are reading within their requests.
+ * The amount that thresholds are compared with. It excludes the agent's own unreclaimable pages, the growth that
+ * eviction.lookahead predicts, and the page cache that pods are reading within their requests.
  */
 export function usable(reading: Availability): bigint {
   const ownBytes = reading.isHonest === true ? 0n : (reading.ownProtectedBytes ?? 0n);
@@ -31,7 +31,10 @@ export function usable(reading: Availability): bigint {
   );
 }
 
-/** What is left before the OOM killer. */
+/**
+ * The memory left before an OOM kill: available memory plus the reserve, which is what the kernel can still swap out or reclaim
+ * from under memory.low.
+ */
 export function usableWithReserve(reading: SignalReading): bigint {
   return usable(reading) + (reading.reserveBytes ?? 0n);
 }

@@ -19,12 +19,12 @@ export interface EvictionPolicy {
   readonly hasOwnThresholds?: true;
   /** Set by `profile: protect`, which evicts the pod that is growing beyond its request (growth/rule.ts). */
   readonly evictsCause?: true;
-  /** Set if that profile runs without a kubelet, so that nodeqos has to handle the other shortages too. */
+  /** Set if `profile: protect` runs without a kubelet, so that nodeqos must also handle shortages that no growing pod explains. */
   readonly isLastResort?: true;
   readonly accounting?: MemoryAccounting;
-  /** Absent if no pod is evicted before a threshold is met. */
+  /** How long before a hard memory threshold is crossed a leaking pod may be evicted; absent if that is turned off. */
   readonly lookaheadMs?: number;
-  /** How long a node condition outlives its cause. */
+  /** How long a node condition stays true after its thresholds are no longer met. */
   readonly pressureTransitionPeriodMs: number;
   /** The maximum grace period of a soft eviction. If it is negative, the pod's own applies. */
   readonly maxPodGracePeriodSeconds: number;
@@ -35,7 +35,7 @@ export interface EvictionPolicy {
   readonly overrides?: NodeQosSettings['overrides'];
   /** Whether a pod in a group counts with the priority of its group. */
   readonly groups: NodeQosSettings['eviction']['groups'];
-  /** `eviction.budgetRefused: retry`. */
+  /** Whether an eviction that a PodDisruptionBudget refused is retried (`eviction.budgetRefused: retry`). */
   readonly retriesBudgets?: true;
   /** `eviction.evictor: api`: only the kubelet ends pods, and it does not cut a grace period that has begun. */
   readonly neverKills?: true;

@@ -7,7 +7,7 @@ import type { MemoryAccounting } from '../signals/accounting.ts';
 import { MEMORY_SIGNALS, type MemoryTrend, timeLeftMs, withSamples } from '../signals/memory-trend.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';
 
-/** The stall counters at the end of the last time slice, and how long the stall had lasted by then. */
+/** The PSI and reclaim counters at the end of the last time slice, and how long the stall had lasted by then. */
 interface Stall {
   readonly atMs: number;
   readonly totalUs: bigint;
@@ -19,17 +19,23 @@ interface Stall {
 export interface MemoryHistory {
   readonly trend: MemoryTrend;
   readonly stalls: ReadonlyMap<Signal, Stall>;
-  /** The signals whose stall has lasted long enough. */
+  /** The signals whose PSI memory stall has lasted as long as eviction.stall requires. */
   readonly stalled: readonly Signal[];
 }
 
 export const NO_MEMORY_HISTORY: MemoryHistory = { trend: new Map(), stalls: new Map(), stalled: [] };
 
-/** Stalls come in bursts, so they are judged in slices. The kernel's avg10 would outlast a stall by many seconds. */
+/**
+ * PSI stalls come in bursts, so they are measured over periods of this length. The kernel's avg10 would outlast a stall by many
+ * seconds.
+ */
 const SLICE_MS = 900;
-/** Long enough to tell a leak of 2 MB/s from noise. */
+/** Available memory is tracked for this long, which is enough to tell a leak of 2 MB/s from noise. */
 const TREND_WINDOW_MS = 5000;
-/** If memory runs out within this time, do not wait for a stall. Without swap, the node stalls only just before the OOM kill. */
+/**
+ * If memory runs out within this time, evict without waiting for a PSI stall. Without swap, the node stalls only just before the
+ * OOM kill.
+ */
 export const RUNNING_OUT_MS = 30_000;
 
 export function withMemorySample(
@@ -54,7 +60,7 @@ export function withMemorySample(
   };
 }
 
-/** After an eviction has freed memory, a stall must last for one more slice before it counts again. */
+/** After an eviction has freed memory, a PSI stall must last for another SLICE_MS before it counts again. */
 export function afterRelease(
   history: MemoryHistory,
   { readings, atMs }: { readonly readings: Readings; readonly atMs: number },
@@ -105,7 +111,7 @@ export function confirmation(
   if (stalled.includes(threshold.signal)) return 'stall';
   const leftBytes = usableWithReserve(reading);
   const restingBytes = amountIn(atRest(threshold).value, reading.capacity);
-  // Above the floor of a derived threshold, growth decides: see growth/rule.ts.
+  // Within the margin that `profile: protect` adds to a threshold, pod growth decides instead: see growth/rule.ts.
   if (leftBytes >= restingBytes) return undefined;
   if (reading.isHonest !== true) return 'no-swap';
   if (reading.stallUs === undefined) return 'no-psi';

@@ -9,9 +9,9 @@ import { isMet } from './thresholds.ts';
 
 /** One tick's evaluation of all thresholds, and the state to carry forward. */
 export interface ThresholdEvaluation {
-  /** In the policy's order. */
+  /** One status for each threshold, in the order of `policy.thresholds`. */
   readonly statuses: readonly ThresholdStatus[];
-  /** Past their grace period, or still short of their minimum reclaim; in policy order. */
+  /** The met thresholds that are past their grace period, or still short of their minimum reclaim; in policy order. */
   readonly past: readonly Threshold[];
   readonly conditions: readonly NodeCondition[];
   readonly firstSeenMs: ReadonlyMap<string, number>;

@@ -7,7 +7,7 @@ import type { Threshold } from '#config/signal.ts';
 /** What memory.available counts as free on a node although no pod can have it. */
 export interface HiddenMemory {
   readonly capacityBytes: bigint;
-  /** Unreclaimable kernel memory and the kernel's reserve; absent if the node does not say. */
+  /** Unreclaimable kernel memory and the free pages that the kernel keeps for itself; absent if the node does not say. */
   readonly kernelBytes?: bigint;
   /** The agent's protected page cache; absent if no protected agent runs. */
   readonly ownProtectedBytes?: bigint;
@@ -16,11 +16,14 @@ export interface HiddenMemory {
 /** How much a pod can still allocate between its eviction and the kernel's OOM killer. */
 export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
   readonly thresholdBytes: bigint;
-  /** The floor of a threshold of the profile protect. Pods may grow until it is reached, so the room is counted from there. */
+  /**
+   * The threshold of `profile: protect` without its margin for fast leaks. Pods may grow until then, so `roomBytes` is counted
+   * from there.
+   */
   readonly floorBytes?: bigint;
-  /** An upper bound: drivers hold memory that /proc/meminfo does not list. */
+  /** The memory left between an eviction and an OOM kill. It is an upper bound, since drivers hold memory that /proc/meminfo omits. */
   readonly roomBytes: bigint;
-  /** Set under honest availability, which already excludes the kernel's memory. */
+  /** Set with `eviction.availability: honest`, under which available memory already excludes the kernel's own. */
   readonly isHonest?: true;
   /** How long an evicted pod can go on growing; absent if nodeqos stops it at once. */
   readonly growsForMs?: number;
@@ -28,7 +31,7 @@ export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
 
 /** The reference leak rate: 100 MB/s. */
 const LEAK_BYTES_PER_MS = 100_000;
-/** About a third of a second of that leak, which is the time to notice it, record the eviction and kill the pod. */
+/** About a third of a second of a 100 MB/s leak, which is the time to notice it, record the eviction and kill the pod. */
 const MIN_HEADROOM_BYTES = 32n * MIB;
 /** How long the kubelet takes to stop an evicted pod: its minimum grace period of 2 s, plus its own delays. */
 const KUBELET_ENDS_POD_MS = 4000;

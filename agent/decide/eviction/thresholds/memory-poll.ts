@@ -12,9 +12,9 @@ export interface MemoryPoll {
   readonly intervalMs: number;
   /** MemAvailable at the tick, with the cache of ZFS. */
   readonly startBytes: bigint;
-  /** A tick is requested when memory has fallen by more than this from its highest value since the last tick. */
+  /** A tick is requested when available memory has fallen by more than this from its highest value since the last tick. */
   readonly fallBytes: bigint;
-  /** After a fall of more than this, the tick does not wait for loop.minInterval. */
+  /** If available memory drops by more than this, the tick does not wait for loop.minInterval. */
   readonly urgentFallBytes: bigint;
   /**
    * Whether to poll the usage of kubepods too, because its limit is the nearer one. MemAvailable alone would miss pods that grow
@@ -26,10 +26,10 @@ export interface MemoryPoll {
 /** The fastest leak that is allowed for: several cores that do nothing but fault pages in. */
 const FASTEST_BYTES_PER_MS = 6_000_000;
 const SHORTEST_INTERVAL_MS = 20;
-/** A leak causes a tick each time that it has used an eighth of the headroom. */
+/** A leak causes a tick each time that it has used an eighth of the memory left above the threshold. */
 const HEADROOM_PARTS = 8n;
 
-/** undefined without a hard memory threshold, or if no leak could reach one before the next tick. */
+/** Plans the polling of memory; undefined without a hard memory threshold, or if no leak could reach one before the next tick. */
 export function memoryPoll({
   readings,
   decision,

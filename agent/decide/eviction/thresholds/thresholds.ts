@@ -34,12 +34,12 @@ export function thresholdsMet(
     .toSorted(urgencyOrder);
 }
 
-/** How far the signal is above a threshold; negative once the threshold is met. */
+/** The available amount minus the threshold. Unlike `isMet`, this makes no deduction, such as for the agent's own pages. */
 export function thresholdDistance(value: Amount, reading: SignalAmounts): bigint {
   return availableInForce(reading) - amountIn(value, reading.capacity);
 }
 
-/** The facts with the capacities of these readings, where they have any. */
+/** Updates the node's memory capacity and limits from these readings, where they have any. */
 export function withCapacities(node: NodeFacts, readings: Readings): NodeFacts {
   const { capacity: capacityBytes, limitBytes } = readings.get('memory.available') ?? {};
   const podsLimitBytes = readings.get('allocatableMemory.available')?.capacity;
@@ -53,7 +53,7 @@ export function withCapacities(node: NodeFacts, readings: Readings): NodeFacts {
 export interface HardMemoryThreshold {
   readonly threshold: Threshold;
   readonly reading: SignalReading;
-  /** The distance to the threshold, including any reserve; negative once it is crossed. */
+  /** The distance to the threshold, counting usable swap and cache under memory.low as available; negative below it. */
   readonly headroomBytes: bigint;
 }
 

@@ -27,7 +27,7 @@ export interface LastTwoSamples {
 
 /** The minimum number of ticks before a steadily falling signal reaches its threshold. */
 const TICKS_BEFORE_CROSSING = 4;
-/** Headroom below this fraction of the capacity can be used up within one interval. */
+/** Ticks speed up once a signal is within this fraction of its capacity from a threshold, which it could cross in one interval. */
 const NARROW_SHARE = 0.02;
 
 /**
@@ -53,12 +53,12 @@ function waitFor(status: ThresholdStatus, samples: LastTwoSamples, rules: TickIn
       metSinceMs === undefined ? 0 : metSinceMs + threshold.gracePeriodMs - samples.now.atMs;
     return graceLeftMs;
   }
-  // A node can stay below an unconfirmed threshold for days. To avoid fast ticks all that time, count its reserve and measure to
-  // the floor.
+  // A node can stay below a threshold for days without a real shortage. To avoid fast ticks all that time, count usable swap and
+  // cache under memory.low as available, and ignore the threshold's margin for fast leaks.
   const reserveBytes = status.isDeferred === true ? (reading.reserveBytes ?? 0n) : 0n;
   const headroom =
     headroomOf(status.isDeferred === true ? atRest(threshold) : threshold, reading) + Number(reserveBytes);
-  // Narrow headroom needs no faster ticks if the cheaper memory poll is watching it.
+  // A signal near its threshold needs no faster ticks if the cheaper memory poll is watching it.
   const isPolled = rules.pollMemory === true && threshold.type === 'hard' && reading.isHonest === true;
   const narrow =
     !isPolled && headroom < NARROW_SHARE * Number(reading.capacity) ? rules.intervalMs / 4 : rules.intervalMs;

@@ -15,7 +15,7 @@ import { usableWithReserve } from '../signals/own-pages.ts';
 import type { QueueChoice, QueueEntry, Shortage } from './context.ts';
 import type { SkipReason } from './reasons.ts';
 
-/** The kubelet's order, with the causes moved to the front. */
+/** The kubelet's order, with the pods whose growth caused the shortage moved to the front. */
 export function causesFirst(ranking: readonly Candidate[], { causes }: Growth): readonly Candidate[] {
   const marked = ranking.map((candidate): Candidate => {
     const cause = candidate.exceeds ? causes.find(({ pod }) => pod === candidate.pod) : undefined;
@@ -30,7 +30,7 @@ export function isCause({ firstBy }: Candidate): boolean {
   return firstBy === 'growth';
 }
 
-/** The rule's choice at a derived threshold. `byKubelet` is the ranking before the causes were moved up. */
+/** Chooses the pod to evict at a threshold set by `profile: protect`. `byKubelet` is the ranking before growing pods were moved up. */
 export function chooseByRule(
   queue: readonly QueueEntry[],
   byKubelet: readonly Candidate[],

@@ -20,9 +20,9 @@ export interface Context {
 
 /** The evictions that the API server has accepted, but the kubelet has not carried out in time. */
 export interface Backlog {
-  /** Their pods, by `podKey`. */
+  /** The evicted pods, by `podKey`. */
   readonly keys: ReadonlySet<string>;
-  /** The first of these pods that is still running. */
+  /** The first evicted pod that is still running. */
   readonly running: Pod | undefined;
   /** The cgroup UIDs of the growing pods; set only if `running` is. */
   readonly growing?: ReadonlySet<string>;
@@ -50,11 +50,11 @@ export interface QueueEntry {
 export interface QueueChoice {
   /** Every pod in eviction order, each with the reason to skip it, if any. */
   readonly queue: readonly QueueEntry[];
-  /** The first evictable pod, unless the rule of the profile protect evicts nobody. */
+  /** The pod to evict next; undefined if none is evictable, or if `profile: protect` chooses none. */
   readonly next: Candidate | undefined;
-  /** The pods that this rule spares by evicting `next`. */
+  /** The pods that the kubelet would evict before `next`, and that are further over their requests. */
   readonly spared?: readonly Pod[];
-  /** Why no pod is evicted; undefined if `next` is. */
+  /** Why no pod is evicted; undefined if `next` is evicted. */
   readonly skipReason: SkipReason | undefined;
 }
 
@@ -64,7 +64,7 @@ export type SkippedEntry = QueueEntry & { readonly skipReason: SkipReason };
 export interface Outlook {
   /** The evictions that will free their resources in time. */
   readonly awaited: readonly PendingEviction[];
-  /** How far below the threshold the signal will be after them; undefined without a threshold or a reading. */
+  /** How far below the threshold the signal will be after the `awaited` evictions; undefined without a threshold or a reading. */
   readonly missing: bigint | undefined;
 }
 

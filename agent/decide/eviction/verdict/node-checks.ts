@@ -10,7 +10,7 @@ import { isMet } from '../thresholds/thresholds.ts';
 import type { Context, Outlook, Shortage } from './context.ts';
 import type { SkipReason } from './reasons.ts';
 
-/** A request is in flight, or the backoff after a failed one has not expired. */
+/** Blocks evictions while an eviction request is in flight, or the backoff after a failed one has not expired. */
 export function unanswered({ state: { outage }, observation }: Context): SkipReason | undefined {
   const isBackingOff = outage !== undefined && observation.atMs < outage.retryAtMs;
   const pod = observation.unanswered ?? (isBackingOff ? outage.pod : undefined);
@@ -40,8 +40,8 @@ export function outlookOf(
 }
 
 /**
- * The kubelet's number counts active page cache as used. Evicting a pod does not free that cache, so one eviction would follow
- * another.
+ * Blocks evictions if a threshold is met only because the kubelet's formula counts active page cache as used. Evicting a pod does
+ * not free that cache, so one eviction would follow another.
  */
 export function pageCache({
   signal,

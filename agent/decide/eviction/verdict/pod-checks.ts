@@ -20,7 +20,7 @@ import { isCause } from './by-cause.ts';
 import type { Backlog, Context, PodContext, Shortage } from './context.ts';
 import type { Protection, SkipReason } from './reasons.ts';
 
-/** If groups count, a group's priority protects a pod just as its own does. */
+/** Skips static, mirror and critical pods. A PodGroup's critical priority counts too, unless eviction.groups ignores groups. */
 export function critical(pod: Pod, { policy }: Context): SkipReason | undefined {
   if (pod.isMirror) return { kind: 'critical', by: { kind: 'mirror' } };
   if (pod.isStatic) return { kind: 'critical', by: { kind: 'static' } };

@@ -17,8 +17,8 @@ import { critical, isRunning, leaving, possiblyCritical, protectedPod, usageIn }
 import type { SkipReason } from './reasons.ts';
 
 /**
- * Evicting a pod in place of a blocked one must delay the shortage by this long, so that a budget can recover or a pod can
- * terminate.
+ * Evicting a pod in place of a blocked one must delay the shortage by this long, so that a disruption budget can recover or a pod
+ * can terminate.
  */
 const USEFUL_MS = 60_000;
 
@@ -77,7 +77,8 @@ function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next:
     case 'still-there':
     case 'too-small':
       return isWithinRequest(next);
-    // With PIDs, which have no request, and with the owner limit, only a pod that is further over may be evicted instead.
+    // With PIDs, which have no request, and with eviction.limits.perOwner, only a pod with a larger excess may be evicted
+    // instead.
     case 'refused':
       return next.request === undefined ? !isWorse : isWithinRequest(next);
     case 'owner-limit':
@@ -99,7 +100,7 @@ export function tooSmall(next: Candidate, context: RankingContext): SkipReason |
     if (!one.candidate.exceeds || one.skipReason.kind === 'too-small') return false;
     const [own, its] = [grown(next.pod), grown(one.candidate.pod)];
     if (own > 0n && own * MAX_SLOWER >= its) return false;
-    // An exempt pod may always be over its request, so it counts only while it is growing.
+    // A critical or protected pod may always be over its request, so it counts only while it is growing.
     if (isExempt(one.candidate.pod, context)) return its > 0n && isOutgrown(next, one, context);
     return !isAwaited(one, context) && (isOutgrown(next, one, context) || wouldFreeTooLittle(next, context));
   });
@@ -125,7 +126,7 @@ function isOutgrown(
   return roomBytes === undefined || roomBytes > usage;
 }
 
-/** Whether `next` and the pods that could follow it would together free less than half of what is missing. */
+/** Whether `next` and the pods that could follow it would together free less than half of what is needed to clear the threshold. */
 function wouldFreeTooLittle(next: Candidate, context: RankingContext): boolean {
   let missing = (context.missing ?? 0n) / 2n;
   for (const { pod, usage = 0n, exceeds } of context.ranking.slice(context.ranking.indexOf(next))) {
@@ -135,7 +136,7 @@ function wouldFreeTooLittle(next: Candidate, context: RankingContext): boolean {
   return missing > 0n;
 }
 
-/** The cause of the shortage may be a pod that the list lacks. */
+/** Skips a pod that is within its request or too small to blame, while the shortage may come from a pod that the pod list lacks. */
 export function unlistedPods(candidate: Candidate, context: RankingContext): SkipReason | undefined {
   if ((context.observation.unlistedPods ?? 0) === 0) return undefined;
   return isWithinRequest(candidate) || (candidate.usage ?? 0n) < unlistedBytesInOutage(context)

@@ -25,7 +25,7 @@ type NodeSkipReason =
   | (UnhandledShortage & { readonly isLastResort?: boolean })
   /** `pod` is taking the memory, and is skipped for the reason `behind`. */
   | { readonly kind: 'cause-stays'; readonly pod: string; readonly behind: SkipReason }
-  /** Each pod has a reason of its own. */
+  /** Every pod is skipped, each for its own reason. */
   | {
       readonly kind: 'all-spared';
       readonly skipReasons: readonly SkipReason[];
@@ -34,18 +34,18 @@ type NodeSkipReason =
 
 /** Why the rule of the profile protect evicts nobody. */
 type UnhandledShortage =
-  /** No pod over its request has a substantial gain. `withinRequest` has one, and `furthestOver` exceeds its request the most. */
+  /** No pod over its request has grown much. `withinRequest` has grown within its request; `furthestOver` exceeds its own the most. */
   | { readonly kind: 'no-cause'; readonly withinRequest?: string; readonly furthestOver?: string }
   /** `pod` is taking the memory, but may stop in time, or will be stopped by its limit. */
   | { readonly kind: 'may-fit' | 'bounded-growth'; readonly pod: string }
-  /** `pod` is taking the memory, but evicting it would spare `spared` a second time. */
+  /** `pod` is taking the memory, but `spared` ranks before it and was already passed over in an earlier shortage. */
   | { readonly kind: 'spared-before'; readonly pod: string; readonly spared: string };
 
 type PodSkipReason =
   | { readonly kind: 'critical'; readonly by: Criticality }
   | { readonly kind: 'unknown-priority' }
   | { readonly kind: 'protected'; readonly by: Protection }
-  /** The last attempt to evict the pod failed. `retrying` means that a budget refused, and that the request is being repeated. */
+  /** The last attempt to evict the pod failed. `retrying` means that a disruption budget refused and nodeqos is asking again. */
   | { readonly kind: 'refused' | 'retrying' | 'still-there'; readonly pod: string; readonly why: string }
   | { readonly kind: 'evicted' | 'backoff' | 'terminating' | 'unmeasured' | 'within-request' }
   | {
@@ -54,9 +54,9 @@ type PodSkipReason =
       readonly count: number;
       readonly windowMs: number;
     }
-  /** It would be evicted in place of `pod`, which ranks before it and is skipped for the reason `behind`. */
+  /** The skipped pod would be evicted in place of `pod`, which ranks before it and is skipped for the reason `behind`. */
   | { readonly kind: 'stand-in'; readonly pod: string; readonly behind: SkipReason }
-  /** Evicting it would free far less memory than is taken by `pod`, whose own eviction is blocked. */
+  /** Evicting the skipped pod would free far less memory than is taken by `pod`, whose own eviction is blocked. */
   | { readonly kind: 'too-small'; readonly pod: string; readonly behind: SkipReason }
   /** The API server accepted the eviction of `pod`, but the kubelet has not stopped it. */
   | { readonly kind: 'not-carried-out'; readonly pod: string }
@@ -82,7 +82,7 @@ export interface Protection {
 interface Wording extends Pick<Withheld, 'why' | 'limit' | 'waitsFor'> {
   /** The text for the pod's row in a ranking, if it differs from `why`. */
   readonly ofPod?: string;
-  /** As in "no pod may be evicted (2 critical, 1 protected)". */
+  /** A short name for counts, as in "no pod may be evicted (2 critical, 1 protected)". */
   readonly label?: string;
 }
 
