@@ -3,6 +3,7 @@
 import { type Fault, faultIf } from '../finding.ts';
 import { MIB } from '../numbers/bytes.ts';
 import type { KeyPath } from '../text/position.ts';
+import { parseListen } from './listen-address.ts';
 import { hasLadder } from './mitigation-settings.ts';
 import type { NodeQosDocument } from './schema.ts';
 
@@ -12,6 +13,7 @@ export function conflictingSettings(document: NodeQosDocument): readonly Fault[]
 
 export function ineffectiveSettings({
   eviction,
+  listen,
   loop,
   overrides,
   reclaim,
@@ -38,7 +40,15 @@ export function ineffectiveSettings({
       'is less than 1Mi, too little to avoid any eviction; write a size such as 500Mi',
     ),
     ...(polling === undefined ? [] : [{ path: ['loop', 'pollMemory'], message: polling }]),
+    ...unusableAddress(listen),
   ];
+}
+
+/** This is no error, because the agent runs without its HTTP server. */
+function unusableAddress(listen: string): readonly Fault[] {
+  const address = parseListen(listen);
+  if (address.ok) return [];
+  return [{ path: ['listen'], message: `serves no metrics or health checks, because ${address.message}` }];
 }
 
 /** Why `loop.pollMemory` would have no effect; undefined if it would have one. */

@@ -167,6 +167,8 @@ write key=value:NoExecute or key:NoExecute => taints: {extra: [«a|a=b:NoExecute
 leave out the dash => taints: {extra: [a:NoExecute«-|»]}
 write ADDR:PORT, unix:PATH or none => listen: «here|127.0.0.1:9000|unix:/run/a.sock|none»
 write 127.0.0.1:PORT or unix:PATH => page: {listen: «0.0.0.0:9000|127.0.0.1:9000|unix:/run/a.sock»}
+followed by an absolute path => listen: unix:«|/run/»a.sock
+is not a listen address => listen: 127.0.0.1:«65536|65535»
 followed by an absolute path => page: {listen: unix:«|/run/»a.sock}
 OOM-killed; delete this line => profile: protect ¶ memoryQos: ¶ «  protection: kubelet|»
 from raising memory.high, so a throttled container can hang; delete this line => profile: protect ¶ stuckContainers: ¶ «  mode: disabled|»

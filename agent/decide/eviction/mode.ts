@@ -115,7 +115,7 @@ export function chooseEvictor(
   const from = setting === 'auto' && podSource !== undefined ? ` for pods from ${podSource}` : '';
   return {
     name,
-    unavailable: `the evictor ${name}${from} is unavailable (${reason}), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone`,
+    unavailable: `the evictor ${name}${from} is unavailable (${reason}), so evictions are dry-run only; a host without a kubelet can use eviction.evictor: cgroup`,
   };
 }
 

@@ -27,6 +27,6 @@ export function lruRemedy(areServicesProtected: boolean): string {
 
 /** Only where memory.low is all the protection that pods have. */
 export function lruWarnings(kernel: Kernel, policy: MemoryQosPolicy): readonly Warning[] {
-  const message = `under the multi-generational LRU, ${lruConsequence(kernel)}; nodeqos doctor says what you can do`;
+  const message = `under the multi-generational LRU, ${lruConsequence(kernel)}; with the profile set in nodeqos.yaml, nodeqos doctor says what you can do`;
   return policy.memoryReservationPolicy === 'Soft' && leaksLow(kernel) ? [warning('lru-leaks', message)] : [];
 }

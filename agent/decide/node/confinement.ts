@@ -18,13 +18,13 @@ export function parseConfinement(label: string): Confinement | undefined {
 /** The likely cause of EACCES on a PSI trigger, with its remedy. The runtimes' default AppArmor profile denies it. */
 export function triggerDenial(confinement: Confinement | undefined): string | undefined {
   return confinement?.module === 'AppArmor'
-    ? `the AppArmor profile ${confinement.name} confines nodeqos: add components/apparmor (Helm: appArmorProfile), or allow the write in that profile`
+    ? `the AppArmor profile ${confinement.name} confines nodeqos: add components/apparmor (Helm: appArmorProfile.type=Unconfined), or allow the write in that profile`
     : writeDenial(confinement);
 }
 
 /** The same for the state directory and cgroups, which that profile allows and SELinux' container_t does not. */
 export function writeDenial(confinement: Confinement | undefined): string | undefined {
   return confinement?.module === 'SELinux'
-    ? `SELinux confines nodeqos as ${confinement.name}: add components/selinux (Helm: seLinuxOptions), which runs it as spc_t`
+    ? `SELinux confines nodeqos as ${confinement.name}: add components/selinux (Helm: seLinuxOptions.type=spc_t)`
     : undefined;
 }

@@ -156,7 +156,7 @@ function warningsOf(name: string, pods: readonly RunningCriPod[]): readonly Warn
     warnings.push(
       warning(
         'requests-not-known',
-        `${name} does not report memory requests, so they count as 0 unless a pod is Guaranteed or has a manifest; to get them, set pods.source to a kubelet, the API server or a file`,
+        `${name} does not report memory requests, so they count as 0 unless a pod is Guaranteed or has a manifest; to get them, set --pods or pods.source to a kubelet, the API server or a file`,
       ),
     );
   }

@@ -19,7 +19,7 @@ export type KubeletPath = '/pods' | '/stats/summary';
 /** The RBAC permission for each path. nodes/pods needs the gate KubeletFineGrainedAuthz, on by default from 1.33. */
 const RIGHTS = {
   '/pods': '"get" on nodes/pods, or on nodes/proxy before Kubernetes 1.33',
-  '/stats/summary': '"get" on nodes/stats',
+  '/stats/summary': '"get" on nodes/stats, as components/kubelet or the Helm value kubeletStats=true does',
 } as const;
 
 /** Maps any response other than 200 with JSON to a Failure. */

@@ -22,7 +22,7 @@ export function decodedPod(message: object, name: string): DecodedPod | Failure 
   const claims = asList(valueAt(asRecord(document['status']), 'extraNodeAllocatableResources')) ?? [];
   if (claims.length === 0) return { pod };
   // Its request is higher than it seems, so it would be evicted for memory that is its own.
-  const text = `pod ${podName(pod)}: its resources from DRA cannot be read from the Pods API, so it is not evicted; set pods.source to api or kubelet:URL`;
+  const text = `pod ${podName(pod)}: its resources from DRA cannot be read from the Pods API, so it is not evicted; set --pods or pods.source to api or kubelet:URL`;
   return { pod: { ...pod, mayBeCritical: true }, warning: podWarning('pods-source', podName(pod), text) };
 }
 

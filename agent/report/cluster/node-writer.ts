@@ -114,5 +114,5 @@ function neededVerbs({ conditions, taints }: NodeWriterDependencies): string {
     ...(conditions ? ['patch nodes/status'] : []),
     ...(taints ? ['patch nodes'] : []),
   ];
-  return `marking the Node needs ${verbs.join(', ')}, which components/conditions grants`;
+  return `marking the Node needs ${verbs.join(', ')}, which components/conditions or the Helm value conditions=true grants`;
 }

@@ -245,7 +245,7 @@ describe('a report for people', () => {
       inColour: false,
     });
     expect(table).toContain(
-      '\n  not-known Lock                          it cannot be read\n            why: whether an agent runs is not known\n            do:  run nodeqos doctor as root\n',
+      '\n  not-known Lock                          it cannot be read\n            why: whether an agent runs is not known\n            do:  run as root; if root cannot read it and no nodeqos runs, remove lock from stateDir\n',
     );
   });
   it('has colour on a terminal', () => {

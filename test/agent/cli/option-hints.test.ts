@@ -91,6 +91,9 @@ waiting for admission => ${PREEMPT} @pending.yaml --kubelet a --pod shop/«db|we
 kubectl get priorityclasses -o yaml => ${PREEMPT} «|@class.yaml» --pod @urgent.yaml
 add --scheduler-name own => ${PREEMPT} --pod @own.yaml «|--scheduler-name own»
 use --group shop/gang => ${GROUP} «--pod shop/member|--group shop/gang»
+use --group shop/top => ${PREEMPT} @member.yaml @nested.yaml «--pod shop/member|--group shop/top»
+use --group shop/gang => ${PREEMPT} @member.yaml @nested.yaml --compat 1.36 «--pod shop/member|--group shop/gang»
+use --compat 1.37 => ${PREEMPT} @member.yaml @nested.yaml --group shop/top --compat «1.36|1.37»
 kubectl get podgroups -A -o yaml => ${PREEMPT} @member.yaml «|@group.yaml» --group shop/gang
 write POD=NODE => ${GROUP} --group shop/gang --placement member«|=a»
 give each pod one node => ${GROUP} --group shop/gang --placement member=a«,member=a|»
@@ -133,6 +136,18 @@ const FILES: Readonly<Record<string, readonly object[]>> = {
       kind: 'PodGroup',
       metadata: { name: 'gang', namespace: 'shop' },
       spec: { schedulingPolicy: { gang: { minCount: 1 } } },
+    },
+  ],
+  nested: [
+    {
+      kind: 'CompositePodGroup',
+      metadata: { name: 'top', namespace: 'shop' },
+      spec: { schedulingPolicy: { basic: {} } },
+    },
+    {
+      kind: 'PodGroup',
+      metadata: { name: 'gang', namespace: 'shop' },
+      spec: { schedulingPolicy: { basic: {} }, parentCompositePodGroupName: 'top' },
     },
   ],
   class: [{ kind: 'PriorityClass', metadata: { name: 'high' }, value: 9 }],

@@ -245,6 +245,15 @@ const PROMETHEUS_HINTS: readonly Hint[] = [
 
 const AGENT_HINTS: readonly Hint[] = [
   [
+    'leave out any --stats',
+    {
+      settings: { pods: { source: '/pods.json' }, reclaim: { bestEffort: 'enforce' } },
+      files: { summary: '{"node": {}, "pods": []}' },
+      options: `--stats summary:${root}/summary`,
+    },
+    { options: '' },
+  ],
+  [
     'give another address as listen or --listen',
     { settings: { listen: taken } },
     { settings: { listen: '127.0.0.1:0' } },
@@ -284,6 +293,11 @@ const DOCTOR_HINTS: readonly Hint[] = [
   ['name a directory in pods.source', source('dir:/token'), source('dir:/proc')],
   ['fix the path in the kubelet section', { kubelet: { tokenFile: '/none' } }, { kubelet: {} }],
   ['or set stateDir in nodeqos.yaml', { settings: { stateDir: '/token' } }, { settings: { stateDir: '/a' } }],
+  [
+    'correct listen in',
+    { settings: { listen: 'unix:a.sock' } },
+    { settings: { listen: `unix:${root}/a.sock` } },
+  ],
   ['set readOnlyPort: 0', kubeletHas('readOnlyPort: 10255'), kubeletHas('readOnlyPort: 0')],
   [
     'set cgroupDriver of the kubelet',

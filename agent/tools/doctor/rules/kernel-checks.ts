@@ -58,7 +58,8 @@ function releaseCheck({ release }: KernelFacts): DoctorCheck {
   if (!isAtLeast(version, WITHOUT_LIVELOCK)) {
     return problem(RELEASE, 'warning', `${release} is older than 5.9`, {
       consequence: 'a process over memory.high can be throttled forever without being killed',
-      remedy: 'use kernel 5.9 or newer, or leave memoryThrottlingFactor unset',
+      remedy:
+        'use kernel 5.9 or newer; until then, set no throttling factor for the kubelet or in nodeqos.yaml',
     });
   }
   const isTested = TESTED.some(([major, minor]) => major === version[0] && minor === version[1]);

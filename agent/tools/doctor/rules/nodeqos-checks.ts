@@ -1,4 +1,5 @@
 import { writeDenial } from '#agent/decide/node/confinement.ts';
+import { parseListen } from '#config/nodeqos/listen-address.ts';
 import { configurationCheck, type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import { chosenEvictor, enforcedMode } from './eviction-features.ts';
 import type { DoctorFacts, NodeqosFacts, SourceFacts } from './facts.ts';
@@ -116,7 +117,7 @@ function lockCheck({ lock }: NodeqosFacts): DoctorCheck {
     case 'unknown':
       return problem(LOCK, 'not-known', 'it cannot be read', {
         consequence: 'whether an agent runs is not known',
-        remedy: 'run nodeqos doctor as root',
+        remedy: 'run as root; if root cannot read it and no nodeqos runs, remove lock from stateDir',
       });
   }
 }
@@ -167,6 +168,13 @@ function nodeCheck({ node }: NodeqosFacts): DoctorCheck {
 function listenCheck({ settings, listen, lock }: NodeqosFacts, isHost: boolean): DoctorCheck {
   const address = settings.listen;
   if (address === 'none') return ok(LISTEN, 'none, as configured');
+  const consequence = 'the agent runs, but serves no metrics or health checks';
+  const parsed = parseListen(address);
+  if (!parsed.ok)
+    return problem(LISTEN, 'warning', parsed.message, {
+      consequence,
+      remedy: 'correct listen in nodeqos.yaml',
+    });
   if (listen === undefined) {
     return onlyOnNode(
       LISTEN,
@@ -177,7 +185,7 @@ function listenCheck({ settings, listen, lock }: NodeqosFacts, isHost: boolean):
   const isAgent = lock?.kind === 'held' && lock.command === 'run';
   if (listen.isTaken && !isAgent) {
     return problem(LISTEN, 'warning', `another process listens at ${address} already`, {
-      consequence: 'the agent runs, but serves no metrics or health checks',
+      consequence,
       remedy: 'set listen in nodeqos.yaml to another port, or to unix:PATH',
     });
   }

@@ -33,16 +33,14 @@ function psiCheck({ memory, file, bootOption, built }: PressureFacts): DoctorChe
       remedy: 'run nodeqos doctor as a user who can read it',
     });
   }
-  if (built === 'no') {
-    return problem(PSI, 'missing', 'this kernel is built without CONFIG_PSI', {
-      consequence,
-      remedy: 'use a kernel that is built with CONFIG_PSI',
-    });
-  }
   return problem(PSI, 'missing', whyOff(memory, bootOption, built), {
     consequence,
-    remedy: 'boot with psi=1',
+    remedy: psiRemedy(built),
   });
+}
+
+function psiRemedy(built: PressureFacts['built']): string {
+  return built === 'no' ? 'use a kernel that is built with CONFIG_PSI' : 'boot with psi=1';
 }
 
 /** With PSI disabled, the file is either missing or fails on read. */
@@ -51,6 +49,7 @@ function whyOff(
   bootOption: string | undefined,
   built: PressureFacts['built'],
 ): string {
+  if (built === 'no') return 'this kernel is built without CONFIG_PSI';
   if (bootOption !== undefined && /^(?:0|n|f|of)/i.test(bootOption)) {
     return `switched off at boot (psi=${bootOption})`;
   }
@@ -59,7 +58,7 @@ function whyOff(
 }
 
 function triggerCheck(
-  { trigger, memory }: PressureFacts,
+  { trigger, memory, built }: PressureFacts,
   { nativeError, confinement }: NodeqosFacts,
   isHost: boolean,
 ): DoctorCheck {
@@ -72,7 +71,7 @@ function triggerCheck(
   if (memory === 'missing' || (typeof memory !== 'string' && memory.code === 'EOPNOTSUPP')) {
     return problem(TRIGGER, 'missing', 'triggers need PSI, which is unavailable', {
       consequence: NO_WAKEUP,
-      remedy: 'boot with psi=1',
+      remedy: psiRemedy(built),
     });
   }
   if (trigger !== undefined) {

@@ -138,7 +138,7 @@ function lastEviction(
       otherTimes === '' ? `; ${othersHint(pod, otherPods)}` : ` by that time, only at ${otherTimes}`;
     throw new Failure(EXIT.badData, `${HOST_PATHS.nameOf(log)} has no eviction of ${pod}${hint}`);
   }
-  if (otherTimes !== '')
+  if (otherTimes !== '' && params.untilMs === undefined)
     context.warn(`${pod} also has evictions at ${otherTimes}; choose one with --at TIME`);
   return { ...evictionReport(eviction, params.pods.nodeName), eviction };
 }

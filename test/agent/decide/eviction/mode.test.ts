@@ -186,7 +186,7 @@ describe('the evictor', () => {
   function missing(name: string, from: string, why: string): string {
     return (
       `the evictor ${name}${from} is unavailable (${why}), so evictions are dry-run only; ` +
-      'eviction.evictor: cgroup works on cgroups alone'
+      'a host without a kubelet can use eviction.evictor: cgroup'
     );
   }
 });

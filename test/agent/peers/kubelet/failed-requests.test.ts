@@ -65,7 +65,10 @@ describe('an answer that says no', () => {
 
   it.each([
     ['/pods', '"get" on nodes/pods, or on nodes/proxy before Kubernetes 1.33'],
-    ['/stats/summary', '"get" on nodes/stats'],
+    [
+      '/stats/summary',
+      '"get" on nodes/stats, as components/kubelet or the Helm value kubeletStats=true does',
+    ],
   ] as const)('77: %s is not allowed', async (path, right) => {
     server.instead = (response) => response.writeHead(403).end('Forbidden (user=secret)');
     expect(await ask({}, path)).toEqual([77, `${who} does not let nodeqos read ${path}; grant it ${right}`]);

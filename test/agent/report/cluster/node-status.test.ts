@@ -403,7 +403,7 @@ describe('a Node that cannot be kept', () => {
     server.forbidden.add(forbidden);
     await tick(['MemoryPressure']);
     expect(troubles).toEqual([
-      `${client.name} does not let nodeqos (as ${AGENT}) ${verb} ${resource}; grant it the verb "${verb}" on ${resource} in a ClusterRole (marking the Node needs get nodes, patch nodes/status, patch nodes, which components/conditions grants)`,
+      `${client.name} does not let nodeqos (as ${AGENT}) ${verb} ${resource}; grant it the verb "${verb}" on ${resource} in a ClusterRole (marking the Node needs get nodes, patch nodes/status, patch nodes, which components/conditions or the Helm value conditions=true grants)`,
     ]);
     expect(JSON.stringify(troubles)).not.toContain(SECRET_TOKEN);
   });

@@ -117,9 +117,9 @@ describe('explain --evicted', () => {
     const { stdout, warnings } = await run('explain', POD, '--audit-log', file);
     expect(stdout).toContain('no outcome is recorded');
     expect(warnings).toEqual([expect.stringContaining(`${file}:3`), expect.stringContaining(time)]);
-    expect((await run('explain', POD, '--audit-log', file, '--at', '2020-01-01T00:00:00Z')).stdout).toContain(
-      'would have been evicted',
-    );
+    const chosen = await run('explain', POD, '--audit-log', file, '--at', '2020-01-01T00:00:00Z');
+    expect(chosen.stdout).toContain('would have been evicted');
+    expect(chosen.warnings).toEqual([expect.stringContaining(`${file}:3`)]);
   });
 
   it.each([

@@ -1,3 +1,4 @@
+import type { GroupTree } from '#agent/decide/pods/group-tree.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { creationRefusal } from '#agent/decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
@@ -41,9 +42,11 @@ export function notPending(
 }
 
 /** Why the scheduler would not try this pod on its own at all; undefined if it would. */
-export function whyNotAttempted(pod: SchedulingPod): string | undefined {
+export function whyNotAttempted(pod: SchedulingPod, groups: GroupTree): string | undefined {
   if (pod.podGroupName !== undefined) {
-    return `it belongs to the PodGroup ${pod.namespace}/${pod.podGroupName}, which preempts as a whole; use --group ${pod.namespace}/${pod.podGroupName}`;
+    const root = groups.groupsOf(pod).at(-1);
+    const name = `${pod.namespace}/${root?.name ?? pod.podGroupName}`;
+    return `it belongs to the ${root?.kind ?? 'PodGroup'} ${name}, which preempts as a whole; use --group ${name}`;
   }
   return pod.schedulingGates !== undefined
     ? 'it has scheduling gates, so the scheduler does not consider it yet'

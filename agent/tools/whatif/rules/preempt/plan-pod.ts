@@ -1,3 +1,4 @@
+import { GroupTree } from '#agent/decide/pods/group-tree.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '#agent/model/cluster.ts';
@@ -35,6 +36,13 @@ export function planPodPreemption(
     ...(release === '1.37' ? resizeWarnings(snapshot.pods) : []),
   ];
   const start = clusterOf(snapshot, pod.schedulerName);
+  // 1.36 has no composite groups.
+  const groups = new GroupTree(release === '1.36' ? { ...snapshot, compositePodGroups: [] } : snapshot);
+  const skipReason = whyNotAttempted(pod, groups);
+  if (skipReason !== undefined) {
+    const advice = gateAdvice(pod, start, release);
+    return parsed({ ...emptyPlan('not-eligible', skipReason), advice, notModelled: [], warnings });
+  }
   return parsed({ ...planFor({ pod, start, release }, schedulerName), warnings });
 }
 
@@ -62,13 +70,6 @@ type Uncertainty = Pick<Unknown, 'subject' | 'detail'>;
 
 function planFor(params: Params, schedulerName: string): Omit<PreemptionPlan, 'warnings'> {
   const { pod, start, release } = params;
-  const skipReason = whyNotAttempted(pod);
-  if (skipReason !== undefined)
-    return {
-      ...emptyPlan('not-eligible', skipReason),
-      advice: gateAdvice(pod, start, release),
-      notModelled: [],
-    };
   const { ahead, level } = queueOf(pod, start);
   const queue = runQueue(ahead, start, release);
   const cycle = cycleAfter(queue, params);

@@ -208,7 +208,7 @@ describe('what of evictions will work', () => {
       'beside a kubelet, acting, with no evictor available',
       'beside-kubelet',
       { kubelet: { alive: ALIVE }, own: { settings: settings(ACT) }, runtime: { sockets: [] } },
-      'partly: Memory QoS runs and evictions are dry-run only: the evictor cri is unavailable (no runtime socket was found), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone',
+      'partly: Memory QoS runs and evictions are dry-run only: the evictor cri is unavailable (no runtime socket was found), so evictions are dry-run only; a host without a kubelet can use eviction.evictor: cgroup',
     ],
     [
       'beside a kubelet, acting behind its back',
@@ -223,7 +223,7 @@ describe('what of evictions will work', () => {
       'alone with pods of an API without credentials',
       'beside-kubelet',
       { own: { podsSource: 'api' } },
-      'partly: Memory QoS runs and evictions are dry-run only: the evictor api for pods from api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone',
+      'partly: Memory QoS runs and evictions are dry-run only: the evictor api for pods from api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only; a host without a kubelet can use eviction.evictor: cgroup',
     ],
     [
       'without evictions',

@@ -31,13 +31,13 @@ describe('the kernel and the machine', () => {
       'one with the livelock',
       'kernel-release',
       { kernel: { release: '5.8.18' } },
-      'warning: 5.8.18 is older than 5.9 | a process over memory.high can be throttled forever without being killed | use kernel 5.9 or newer, or leave memoryThrottlingFactor unset',
+      'warning: 5.8.18 is older than 5.9 | a process over memory.high can be throttled forever without being killed | use kernel 5.9 or newer; until then, set no throttling factor for the kubelet or in nodeqos.yaml',
     ],
     [
       'the oldest that will do',
       'kernel-release',
       { kernel: { release: '5.2.0' } },
-      'warning: 5.2.0 is older than 5.9 | a process over memory.high can be throttled forever without being killed | use kernel 5.9 or newer, or leave memoryThrottlingFactor unset',
+      'warning: 5.2.0 is older than 5.9 | a process over memory.high can be throttled forever without being killed | use kernel 5.9 or newer; until then, set no throttling factor for the kubelet or in nodeqos.yaml',
     ],
     [
       'one that is too old',

@@ -65,7 +65,7 @@ describe('nodeqos itself', () => {
       'a hidden lock',
       'lock',
       { own: { lock: { kind: 'unknown' } } },
-      'not-known: it cannot be read | whether an agent runs is not known | run nodeqos doctor as root',
+      'not-known: it cannot be read | whether an agent runs is not known | run as root; if root cannot read it and no nodeqos runs, remove lock from stateDir',
     ],
     [
       'the lock of a capture',

@@ -78,6 +78,12 @@ describe('memory pressure', () => {
       'missing: triggers need PSI, which is unavailable | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | boot with psi=1',
     ],
     [
+      'a trigger on a kernel that is built without PSI',
+      'psi-trigger',
+      { pressure: { memory: 'missing', built: 'no', trigger: undefined } },
+      'missing: triggers need PSI, which is unavailable | without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart | use a kernel that is built with CONFIG_PSI',
+    ],
+    [
       'a trigger on PSI that is off',
       'psi-trigger',
       { pressure: { memory: { code: 'EOPNOTSUPP' }, trigger: undefined } },

@@ -5,7 +5,7 @@ import { doctorFacts, type FactsChange, settings, toldOf } from '#test/fakes/pro
 const LACKING = { kind: 'lacking', found: '/p is not there', remedy: 'put it there' } as const;
 const API: FactsChange = { own: { podsSource: 'api' } };
 const NO_API =
-  'the evictor api for pods from api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone';
+  'the evictor api for pods from api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only; a host without a kubelet can use eviction.evictor: cgroup';
 
 function whyUnavailable(change: FactsChange): string | undefined {
   return firstBlocker(doctorReport(doctorFacts(change)).checks)?.id;
@@ -61,7 +61,7 @@ describe('sources and the evictor', () => {
           runtimeError: 'no runtime socket was found',
         },
       },
-      'missing: the evictor cri is unavailable (no runtime socket was found), so evictions are dry-run only; eviction.evictor: cgroup works on cgroups alone | no pod is evicted, however low memory is | name the socket of the runtime in runtime.endpoint, or set eviction.evictor: cgroup',
+      'missing: the evictor cri is unavailable (no runtime socket was found), so evictions are dry-run only; a host without a kubelet can use eviction.evictor: cgroup | no pod is evicted, however low memory is | name the socket of the runtime in runtime.endpoint, or set eviction.evictor: cgroup',
     ],
   ])('%s', (_, id, change, expected) => {
     expect(toldOf(id, change)).toBe(expected);
