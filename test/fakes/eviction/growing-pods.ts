@@ -78,7 +78,8 @@ const parsed = new Map<string, Pod>();
 
 function podAt(name: string, tenant: Tenant, second: number) {
   const { request, limit, priority, activeCache = 0, restartsAt = Infinity, isEvictedFirst = false } = tenant;
-  const memory = (count?: number) => (count === undefined ? {} : { memory: `${count}Mi` });
+  const memory = (count?: number): Record<string, string> =>
+    count === undefined ? {} : { memory: `${count}Mi` };
   const restartCount = second >= restartsAt ? 1 : 0;
   const key = [name, request, limit, priority, restartCount, isEvictedFirst].join();
   const pod =
