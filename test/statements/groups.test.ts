@@ -28,7 +28,7 @@ import {
 
 const below = (parent: string): PlainRecord => ({ parentCompositePodGroupName: parent });
 
-/** What is commonly said of workload-aware preemption, by the number of the statement. */
+/** What is commonly said of workload-aware preemption. */
 describe('groups that preempt', () => {
   it('1.36 and 1.37 both preempt for groups, but only 1.37 supports composite groups', () => {
     const cluster = snapshotOf(...job(1, 'high'), roomy('n', 1), run('a', 'n'));

@@ -12,7 +12,7 @@ import {
   victimsByNode,
 } from '../fakes/cluster/cluster.ts';
 
-/** What is commonly said of preemption, by the number of the statement. */
+/** What is commonly said of preemption. */
 describe('pod priority and preemption', () => {
   const incoming = podNamed('p', { priority: 'mid', requests: 'L' });
 

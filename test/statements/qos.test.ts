@@ -38,7 +38,7 @@ function wanted(pods: readonly ReturnType<typeof podOf>[], policy: 'None' | 'Tie
   return new Map(entries.map(({ level, pod, file, desired }) => [`${level} ${pod ?? ''} ${file}`, desired]));
 }
 
-/** What is commonly said of QoS classes and of Memory QoS, by the number of the statement. */
+/** What is commonly said of QoS classes and of Memory QoS. */
 describe('QoS classes', () => {
   it('Guaranteed has cpu and memory limits that equal the requests in each container, Burstable anything less, BestEffort nothing', () => {
     expect(classOf(container('c', BOTH, BOTH))).toBe('Guaranteed');

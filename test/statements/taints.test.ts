@@ -37,7 +37,7 @@ const entry = (taints: readonly string[], ...tolerations: readonly Toleration[])
 const keysOf = (tolerations: readonly Toleration[]): readonly string[] =>
   tolerations.map(({ key, effect }) => `${key.replace('node.kubernetes.io/', '')}:${effect}`);
 
-/** What is commonly said of taints and tolerations, by the number of the statement. */
+/** What is commonly said of taints and tolerations. */
 describe('taints and tolerations', () => {
   const cluster = (spec: PlainRecord, nodeSpec: PlainRecord) => [
     podNamed('p', { spec }),

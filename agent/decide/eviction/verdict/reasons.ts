@@ -137,7 +137,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     why: `${pod} is growing, but there is room for it to reach its limit, or pods of lower priority can make room, ${consequence(isLastResort)}; raise the memory request of ${pod}`,
   }),
   'spared-before': ({ pod, spared, isLastResort }) => ({
-    why: `${pod} is growing, but ${spared} is further over its request and was already spared in an earlier shortage, ${consequence(isLastResort)}; raise the memory request of ${spared}`,
+    why: `${pod} is growing, but ${spared} is further over its request and was already spared in an earlier shortage, ${consequence(isLastResort)}; if ${spared} has leaked, restart it, and otherwise raise its memory request`,
   }),
   'may-fit': ({ pod }) => ({
     why: `${pod} is using up the memory, but may stop in time, so no pod is evicted yet`,
