@@ -96,7 +96,7 @@ describe('over hours and days, the profile protect', () => {
     });
     expect(dead).toEqual(['job-1']);
     expect(reasons).toContain(
-      'default/leaker is further over its request and was already spared in an earlier shortage, so the shortage is left to the kubelet; raise the memory request of default/leaker',
+      'default/leaker is further over its request and was already spared in an earlier shortage, so the shortage is left to the kubelet; if default/leaker has leaked, restart it, and otherwise raise its memory request',
     );
   });
 
