@@ -91,6 +91,18 @@ describe('under the profile protect', () => {
       },
     ]),
     [
+      'a finished start after a long image pull, when a service takes the node to its floor',
+      {
+        left: 960,
+        seconds: 170,
+        outside: (second) => rising(3, 0, 45)(second - 150),
+        pods: {
+          ...IDLE,
+          web: { holds: (second) => rising(200, 1, 800)(second - 120), request: 560, pendingUntil: 123 },
+        },
+      },
+    ],
+    [
       'a pod that takes back what it had released',
       { left: 110, pods: { ...IDLE, web: { holds: restarting(600, 600, 600) } } },
     ],
@@ -189,6 +201,11 @@ describe('under the profile protect', () => {
           leaker: { holds: rising(1) },
         },
       },
+      ['leaker'],
+    ],
+    [
+      'a leak in a pod that is still Pending',
+      { left: 900, pods: { ...LARGE, leaker: { holds: rising(100, 1), pendingUntil: Infinity } } },
       ['leaker'],
     ],
     [

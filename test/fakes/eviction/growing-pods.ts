@@ -37,6 +37,7 @@ interface Tenant {
   readonly activeCache?: number;
   readonly hasBudget?: boolean;
   readonly restartsAt?: number;
+  readonly pendingUntil?: number;
   readonly isEvictedFirst?: boolean;
   /** It runs before this second, but the agent does not know of it. */
   readonly listedFrom?: number;
@@ -81,13 +82,14 @@ function podAt(name: string, tenant: Tenant, second: number) {
   const memory = (count?: number): Record<string, string> =>
     count === undefined ? {} : { memory: `${count}Mi` };
   const restartCount = second >= restartsAt ? 1 : 0;
-  const key = [name, request, limit, priority, restartCount, isEvictedFirst].join();
+  const phase = second < (tenant.pendingUntil ?? 0) ? 'Pending' : 'Running';
+  const key = [phase, name, request, limit, priority, restartCount, isEvictedFirst].join();
   const pod =
     parsed.get(key) ??
     used(name, {
       priority,
       annotations: isEvictedFirst ? { 'nodeqos.dev/evict': 'first' } : {},
-      status: { containerStatuses: [{ name: 'main', restartCount }] },
+      status: { phase, containerStatuses: [{ name: 'main', restartCount }] },
       spec: { containers: [container('main', memory(request), memory(limit))] },
     }).pod;
   parsed.set(key, pod);
