@@ -26,7 +26,7 @@ const pods = z.strictObject({
   )
     .default('auto')
     .describe(
-      'Where pods come from: auto (under profile protect the API server if there are credentials for it; else the local kubelet if it is reachable, else the container runtime, else the Pods API or the static pod manifests), api, kubelet:URL, pods-api:SOCKET, cri:SOCKET, file:PATH (kubectl get pods -o json) or dir:PATH (manifests)',
+      'Where pods come from: auto (under profile protect the API server if there are credentials for it; else the local kubelet if it is reachable, else the container runtime, else the Pods API or the static pod manifests), api, kubelet:URL, pods-api:SOCKET, cri:SOCKET, file:PATH (a file or directory of pods) or dir:PATH (static pods, which are never evicted)',
     ),
   maxAge: duration('above-zero')
     .prefault('5m')

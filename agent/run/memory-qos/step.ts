@@ -60,7 +60,7 @@ export class MemoryQosStep {
     const startedMs = this.#clock.nowMs();
     this.#stats = await reconciler.reconcile(pods, atMs, spareBytes);
     const endedMs = this.#clock.nowMs();
-    // Pause for as long as reconciling took, so that the next ticks are quick, unless writes are still waiting for their turn.
+    // Leave the next ticks free by skipping the reconciler for as long as it just took, unless writes are waiting.
     const { write, inFlight, leftAlone } = this.#stats;
     const hasBacklog = reconciler.hasStartedWrites && write > inFlight + leftAlone;
     this.#pausedUntilMs = hasBacklog ? 0 : endedMs + Math.min(endedMs - startedMs, MAX_PAUSE_MS);

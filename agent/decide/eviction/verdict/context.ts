@@ -22,7 +22,7 @@ export interface Context {
 export interface Backlog {
   /** The evicted pods, by `podKey`. */
   readonly keys: ReadonlySet<string>;
-  /** The first evicted pod that is still running. */
+  /** One of the overdue pods that is still running, and so blocks other evictions. */
   readonly running: Pod | undefined;
   /** The cgroup UIDs of the growing pods; set only if `running` is. */
   readonly growing?: ReadonlySet<string>;
