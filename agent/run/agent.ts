@@ -34,7 +34,7 @@ export interface ActiveConfiguration {
   readonly intervals: TickIntervals;
   /** Absent if forecasts are turned off. */
   readonly forecast?: ForecastSettings;
-  /** Which inputs come from another service, such as the API server. If one is missing, the agent itself still counts as healthy. */
+  /** Which inputs come from another service, such as the API server. The agent still counts as healthy if one is missing. */
   readonly remoteInputs: PerInput;
   /** Undefined if Memory QoS is turned off. */
   readonly memoryQos: MemoryQosReconciler | undefined;
@@ -59,7 +59,10 @@ export interface AgentDependencies {
   readonly reporter: EventReporter;
   readonly evictions: EvictionStep;
   processStatus(): ProcessStatus;
-  /** Follows the memory of each container. Returns whether any of them has changed. */
+  /**
+   * Updates the memory readings of the containers, and returns whether any has changed. `hasRoom` means that the node is far from
+   * its memory thresholds, so containers can be read less often.
+   */
   watchContainers?(pods: readonly Pod[], atMs: number, hasRoom: boolean): boolean;
   /** Absent with `--once`. */
   readonly history?: HistoryStep;
@@ -156,7 +159,7 @@ export class Agent {
   async #evict(observed: Observed): Promise<EvictionDecision> {
     const { evictions, reporter } = this.#deps;
     const decision = await evictions.run(observed, this.#config.reader, this.#config.eviction);
-    // OOM kills are recorded second, so that an eviction does not wait for their records to reach the disk.
+    // Record OOM kills after the eviction step, so that an eviction does not wait for their records to reach the disk.
     await reporter.events(observed.oomKills.map((kill) => ({ kind: 'oom-kill', ...kill })));
     return decision;
   }
@@ -212,7 +215,10 @@ export class Agent {
     return this.#last;
   }
 
-  /** The time until the next tick. It is shorter while memory is falling, or if a sample, a taint or a write is due. */
+  /**
+   * The time until the next tick. It is shorter while available memory is falling, or if a sample of pod usage, an eviction for a
+   * taint or a reconciliation is due sooner.
+   */
   #nextWakeMs({ atMs, signals, pods }: Observed, { thresholds }: EvictionDecision): number {
     const { eviction, intervals } = this.#config;
     const { state, taints } = this.#deps.evictions;

@@ -37,12 +37,12 @@ export class EventReporter implements EventRecorder {
     this.#mode = mode;
   }
 
-  /** Limits the total time spent waiting for the disk to `budgetMs`, while memory is running out. Undefined lifts the limit. */
+  /** Sets a deadline, `budgetMs` from now, for all waits for the disk. Used while memory is running out; undefined clears it. */
   hurry(budgetMs: number | undefined): void {
     this.#deadlineMs = this.#clock.nowMs() + (budgetMs ?? Infinity);
   }
 
-  /** Waits for a disk write as long as `hurry` allows. The write itself is never cancelled. */
+  /** Waits for a disk write, at most until the deadline set by `hurry`. The write itself is never cancelled. */
   async withinBudget(write: Promise<unknown>): Promise<void> {
     const leftMs = this.#deadlineMs - this.#clock.nowMs();
     if (leftMs === Infinity) await write;

@@ -14,7 +14,9 @@ interface ForecastConfiguration {
   readonly forecast?: ForecastSettings;
 }
 
-/** The part of a tick that makes forecasts. Their history is kept across a reload, unless the way of measuring it changes. */
+/**
+ * The part of a tick that makes forecasts. Its samples survive a reload, unless the window, horizon or memory accounting changes.
+ */
 export class ForecastStep {
   readonly #reporter: EventReporter;
   readonly #announcer = new Announcer();

@@ -10,8 +10,8 @@ import type { Clock, HistoryStore } from '../ports.ts';
 import type { EventReporter } from './event-reporter.ts';
 
 /**
- * Today's history is saved at intervals of a quarter of the agent's uptime, within these bounds. An OOM kill or a new peak uses
- * the lower bound.
+ * The bounds of the interval at which today's history is saved. The interval is a quarter of the agent's uptime, or the lower
+ * bound while an OOM kill or a new usage peak is unsaved.
  */
 const STORE_EVERY_MS = { least: 10_000, most: 900_000 } as const;
 const LAST_WRITE_MS = 500;
@@ -25,7 +25,9 @@ export interface HistoryDependencies {
   lru(): Lru | undefined;
 }
 
-/** The part of a tick that remembers what each container needed. It never waits for the disk. */
+/**
+ * The part of a tick that records each container's memory needs, for sizing requests and limits. It never waits for a disk write.
+ */
 export class HistoryStep {
   readonly #deps: HistoryDependencies;
   readonly #today: Today;

@@ -19,13 +19,13 @@ export interface LoopDependencies {
   betweenTicks(): Promise<boolean>;
 }
 
-/** Each keep-alive wakes the service manager, so fast ticks send no more than this many per timeout. */
+/** The most keep-alives to send per watchdog timeout. Each one wakes the service manager, so fast ticks do not all send one. */
 const KEEP_ALIVES_PER_TIMEOUT = 60;
 
 /**
  * Runs one tick at a time until the signal aborts. Sends the service manager READY after the first tick and after the first tick
- * that follows a reload, STATUS whenever it changes, and WATCHDOG after healthy ticks. The watchdog has no timer of its own,
- * which would keep the agent alive even if it hangs or cannot read the node.
+ * that follows a reload, STATUS whenever it changes, and WATCHDOG after healthy ticks. WATCHDOG is not sent from a separate
+ * timer, because that would keep firing even if ticks hang or cannot read the node.
  */
 export async function runLoop(deps: LoopDependencies): Promise<void> {
   const { agent, manager, wakeup, signal } = deps;
@@ -46,7 +46,7 @@ export async function runLoop(deps: LoopDependencies): Promise<void> {
     const { intervals } = agent.config;
     const spentMs = nowMs - record.atMs;
     const recoveryMs = recoveryAfter(spentMs, record.nextInMs);
-    // At most half the watchdog timeout, whatever the configured interval is.
+    // Sleep for at most half the watchdog timeout, so that a long tick interval cannot make a keep-alive late.
     const maxSleepMs = (manager.watchdogMs ?? Number.POSITIVE_INFINITY) / 2;
     const sleepMs = Math.min(Math.max(record.nextInMs - spentMs, recoveryMs), maxSleepMs);
     const poll = intervals.pollMemory === true ? memoryPoll(record) : undefined;
@@ -82,8 +82,8 @@ function pollMemory(poll: MemoryPoll, { agent, clock, wakeup, signal }: LoopDepe
 }
 
 /**
- * The pause that follows every tick, however late the next one is. Watches, limit writes and evictions make progress only
- * between ticks. It shrinks with the tick interval, so it is short while memory runs out.
+ * The minimum pause after a tick, even if the next one is overdue, because watches, limit writes and evictions make progress only
+ * between ticks. The pause is at most half the tick interval, so it is short while memory is running out.
  */
 function recoveryAfter(spentMs: number, nextInMs: number): number {
   return Math.min(spentMs, nextInMs) / 2;
@@ -92,7 +92,7 @@ function recoveryAfter(spentMs: number, nextInMs: number): number {
 /** A tick takes milliseconds. One that takes this long means that the machine is barely responsive. */
 const SLOW_MS = 1000;
 
-/** The one-line status that `systemctl status` shows. It does not change from tick to tick without a reason. */
+/** The one-line status that `systemctl status` shows. It omits values that change on every tick, since each change is sent. */
 export function statusLine({ agent, decision, memoryQos, podCount, tookMs }: TickRecord): string {
   const mode = agent.evictions === 'on' ? agent.mode : `${agent.mode}, evictions ${agent.evictions}`;
   const conditions = decision.conditions.length === 0 ? 'no pressure' : decision.conditions.join(', ');

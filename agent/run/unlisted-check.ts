@@ -1,22 +1,24 @@
 import { incompleteList } from '../decide/pods/list-coverage.ts';
 
 /**
- * How long a running pod may be missing from the pod list before it is reported. The list and the cgroups are read at different
- * times.
+ * How long a running pod may be missing from the pod list before it is reported. A brief mismatch is normal, because the list and
+ * the cgroups are read at different times.
  */
 export const UNLISTED_GRACE_MS = 3000;
 
-/** How often the tree is listed while no watch reports a change, since inotify can drop events. */
+/** How often to list the pod cgroups even though no watch has reported a change, in case inotify dropped an event. */
 const LISTING_RESYNC_MS = 30_000;
 
 /**
- * Detects running pods that the pod list lacks. It is used only while Memory QoS is turned off, since the reconciler does the
- * same.
+ * Detects running pods that are missing from the pod list. It is used only while Memory QoS is turned off; otherwise the
+ * reconciler makes this check.
  */
 export class UnlistedCheck {
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #changedAtMs = Number.NEGATIVE_INFINITY;
-  /** True at the start, so that a single tick reports what it finds. */
+  /**
+   * Whether the previous check found unlisted pods. It starts as true, so that the first check warns at once, as `--once` needs.
+   */
   #wasIncomplete = true;
   #message: string | undefined;
 
@@ -25,7 +27,10 @@ export class UnlistedCheck {
     this.#changedAtMs = atMs;
   }
 
-  /** The warning while two checks in a row have found unlisted pods. `count` walks the tree, so not every tick calls it. */
+  /**
+   * Returns a warning if the last two checks both found unlisted pods. Checks are rate-limited, since `count` walks
+   * the cgroup tree.
+   */
   message(atMs: number, count: () => number): string | undefined {
     const isAtRest = !this.#wasIncomplete && atMs - this.#changedAtMs >= LISTING_RESYNC_MS;
     if (atMs - this.#checkedAtMs < (isAtRest ? LISTING_RESYNC_MS : UNLISTED_GRACE_MS)) return this.#message;

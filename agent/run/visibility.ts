@@ -13,12 +13,17 @@ export interface PerInput {
   readonly statistics: boolean;
 }
 
-/** Reports missing and stale inputs, each once, and counts the ticks at which the agent could not see the node. */
+/**
+ * Reports missing and stale inputs, each once. Also counts consecutive "blind" ticks, which lacked a current reading of
+ * memory.available or a usable pod list.
+ */
 export class Visibility {
   readonly #reporter: EventReporter;
   readonly #clock: Clock;
   #status = { blindTicks: 0, ownBlindTicks: 0 };
-  /** The pod source's latest status: a reload does not end an outage. */
+  /**
+   * The pod source's last known status. It is kept while a new source connects, so that a reload does not seem to end an outage.
+   */
   #source: Pick<CachedPods, 'whyUnavailable' | 'notice'> = {};
   /** The first message about a stale signal. It is reused, since a new timestamp in every message would flood the log. */
   #stale: { readonly signal: Signal; readonly message: string } | undefined;

@@ -14,7 +14,7 @@ export class Wakeup {
     this.#clock = clock;
   }
 
-  /** Ends the current sleep, or shortens the next one. */
+  /** Ends the current sleep as soon as its first `minMs` have passed. If called during a tick, it applies to the next sleep. */
   readonly wake = (): void => {
     this.#isRequested = true;
     this.#isUrgent = true;
@@ -27,7 +27,7 @@ export class Wakeup {
     this.#end?.();
   }
 
-  /** Like `wake`, but waits for the pause after a slow tick. It is for routine changes, such as pods that come and go. */
+  /** Like `wake`, but also lets the sleep's first `recoveryMs` pass. It is for routine changes, such as pods that come and go. */
   readonly wakeSoon = (): void => {
     this.#isRequested = true;
     if (!this.#isRecovering) this.#end?.();
@@ -58,7 +58,7 @@ export class Wakeup {
       woken.abort();
     };
     this.#end = end;
-    // Not AbortSignal.any: the long-lived signal would leak a little memory on every tick.
+    // Use a listener instead of AbortSignal.any, which would leak a little memory into the long-lived `signal` on every tick.
     signal.addEventListener('abort', end, { once: true });
     try {
       await this.#clock.sleep(ms, woken.signal);

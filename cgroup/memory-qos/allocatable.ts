@@ -11,9 +11,9 @@ export interface Reservations {
 }
 
 /**
- * The kubelet's absolute allocatable in bytes: capacity less both reservations, exact, then rounded up, never below 0. No
- * eviction threshold and no huge pages are taken off, so it is not the Node's own allocatable (kubelet:
- * GetNodeAllocatableAbsolute). It stands in for a limit in the formula of memory.high.
+ * Capacity minus kubeReserved and systemReserved, rounded up to whole bytes and never below 0 (kubelet:
+ * GetNodeAllocatableAbsolute). Unlike the Node's status.allocatable, it does not subtract the eviction threshold or huge pages.
+ * The formula for memory.high uses it for a container without a limit.
  */
 export function absoluteAllocatableBytes(capacityBytes: bigint, reservations: Reservations): bigint {
   const { kubeReserved, systemReserved } = reservations;
@@ -55,7 +55,7 @@ export interface ReservationSettings extends Reservations {
 
 /**
  * The reserved cgroups that get their memory reservation as memory.min, under any reservation policy. They are the ones named in
- * enforceNodeAllocatable, where the `-compressible` keys concern only CPU (kubelet: enforceExistingCgroup).
+ * enforceNodeAllocatable. Its `-compressible` entries do not count, since they enforce only CPU (kubelet: enforceExistingCgroup).
  */
 export function reservedCgroups(
   settings: ReservationSettings,

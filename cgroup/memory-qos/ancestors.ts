@@ -21,8 +21,8 @@ export interface Shortfall extends ProtectionClaim {
 }
 
 /**
- * The protection that a plan needs from ancestors. The value of kubepods can rise with usage, so the sum of its pods' values is
- * counted.
+ * The memory.min and memory.low that kubepods and the reserved cgroups need their ancestors to cover. The value of kubepods can
+ * rise with usage up to the sum of its pods' values, so that sum is counted if it is higher than the planned value.
  */
 export function protectionClaims(
   values: readonly DesiredValue[],
@@ -38,7 +38,7 @@ export function protectionClaims(
     .filter(({ level, isService }) => level === 'node' && isService !== true)
     .flatMap(({ cgroup, file, desired }) => {
       if (cgroup === null || desired === 'max' || (file !== 'memory.min' && file !== 'memory.low')) return [];
-      // Older kubelets give kubepods no memory.low, whatever its pods have.
+      // A planned memory.low of 0 will not grow: before 1.37, the kubelet gives kubepods none, whatever its pods have.
       const canGrow = cgroup === kubepods && cgroup.includes('/') && (file === 'memory.min' || desired > 0n);
       const mostBytes = canGrow ? ofPods(file) : 0n;
       return [{ cgroup, file, bytes: mostBytes > desired ? mostBytes : desired }];

@@ -9,8 +9,9 @@ import { containerHigh, podHigh } from './throttling-overrides.ts';
 import { tierProtection } from './tier-protection.ts';
 
 /**
- * All desired Memory QoS values (KEP-2570) by the rules of the policy's release, in whole pages. 0 and `max` are explicit,
- * or stale values would remain. Ordered node, tier, then pods as given; plan/write-order.ts decides the write order.
+ * All desired Memory QoS values (KEP-2570), in whole pages, by the rules of the kubelet release that the policy follows. The
+ * defaults 0 and `max` are included, so that stale values get overwritten. Node-level values come first, then the QoS tiers, then
+ * the pods in the given order; plan/write-order.ts decides the write order.
  */
 export function desiredMemoryQos(pods: readonly QosPod[], inputs: QosInputs): readonly DesiredValue[] {
   const values = [...nodeValues(pods, inputs)];
@@ -59,8 +60,8 @@ type Owner = Pick<DesiredValue, 'level' | 'namespace' | 'pod' | 'uid' | 'contain
 export const NO_POD = { namespace: null, pod: null, uid: null, container: null, qosClass: null } as const;
 
 /**
- * Clears a leftover memory.min or memory.low of a QoS tier that should have none. Under memory_recursiveprot that would protect
- * every pod of the tier, and it lasts until the node reboots.
+ * Clears a leftover memory.min or memory.low of a QoS tier that should have none. Otherwise the value would stay until the node
+ * reboots, and under memory_recursiveprot it would protect every pod of the tier.
  */
 function pushLeftover(
   values: DesiredValue[],
@@ -142,7 +143,7 @@ function outerValue(value: DesiredValue, cgroup: string): readonly DesiredValue[
     return [
       { ...outer, desired: 'max', reason: "throttling is in crun's sub-cgroup", needsCapacity: undefined },
     ];
-  // systemd resets memory.oom.group of the outer cgroup to 0 whenever it writes another value.
+  // Do not set memory.oom.group to 1 on the outer cgroup: systemd resets it to 0 whenever it writes any other file there.
   if (value.file === 'memory.oom.group' && value.desired !== 0n) return [];
   return [{ ...outer, reason: `as in crun's sub-cgroup: ${value.reason}` }];
 }

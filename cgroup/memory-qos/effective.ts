@@ -122,7 +122,7 @@ function descend(
   }
 }
 
-/** min and low are computed independently. */
+/** Divides a parent's effective protection among its children, separately for memory.min and memory.low. */
 function shares(
   parent: Node,
   effective: EffectiveProtection,

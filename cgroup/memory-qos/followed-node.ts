@@ -1,5 +1,5 @@
-// Adjusts protection to usage for `protection: safe` under TieredReservation or Hard. It maps the last state and a reading to the
-// next state.
+// Adjusts protection to usage for `protection: safe` when memoryReservationPolicy is TieredReservation or Hard. `followNode`
+// computes the next state from the previous one and a new reading of the pods.
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { claimOf, type Followed, followPod, followSum, type Moment, SPARE_BYTES, STEPS } from './followed.ts';
 import { grantedMins, lentBytes } from './loans.ts';
@@ -35,7 +35,7 @@ export interface PodReading extends ProtectedPod {
 export interface NodeReading {
   readonly atMs: number;
   readonly pods: readonly PodReading[];
-  /** The memory available above the nearest threshold. If it is unknown, memory.min is not capped. */
+  /** How far available memory is above the nearest eviction threshold. If it is unknown, memory.min is not capped. */
   readonly spareBytes: bigint | undefined;
 }
 
@@ -67,11 +67,11 @@ export type ClassSums = Readonly<Record<'guaranteed' | 'burstable', FollowedSum>
 
 export interface FollowedNode {
   readonly reading: NodeReading;
-  /** By cgroup. */
+  /** The pods that have a memory.min, by cgroup. */
   readonly pods: ReadonlyMap<string, FollowedPod>;
   readonly min: ClassSums;
   readonly low: ClassSums;
-  /** What the pods' memory.min covers beyond their unreclaimable memory. */
+  /** The total page cache that the pods' memory.min can pin: the part of each value above the pod's unreclaimable memory. */
   readonly lentBytes: bigint;
   /** Whether any pod's memory.min is capped because the node cannot spare more. */
   readonly isBounded: boolean;
@@ -80,7 +80,9 @@ export interface FollowedNode {
 /** A QoS class's protection includes room to grow for this long after a pod starts or its pods grow by over TRICKLE_BYTES. */
 const SPARE_MS = 60_000;
 const TRICKLE_BYTES = MIB;
-/** Available memory is running out if it falls by more than noise, and would last no longer than this. */
+/**
+ * Memory counts as running out if it fell by over NOISE_BYTES since the last reading, and at that rate would not last this long.
+ */
 const RUNNING_OUT_MS = 5000;
 const NOISE_BYTES = 8n * MIB;
 
@@ -102,7 +104,7 @@ export function followNode(
     if (use === undefined) return [];
     const known = before?.pods.get(cgroup);
     const shown = needOf(known, { use, plannedBytes, inForceBytes: inForce?.(cgroup) }, atMs);
-    // Protect newly read cache only while the node has room, so that it cannot displace a system service.
+    // Protect newly read page cache only while memory is plentiful, or reclaim would take the pages of system services instead.
     const need = hasRoom && !moment.isRunningOut ? shown : { ...shown, freshBytes: 0n };
     const from =
       known?.plannedBytes === plannedBytes
@@ -199,7 +201,9 @@ function needOf(
     : firstNeed(pod.use, pod.inForceBytes, atMs);
 }
 
-/** Starts from the value in the file, so that restarting the agent does not raise a value that it had lowered. */
+/**
+ * A pod's initial protection. It is taken from the file if set, so that a restarted agent does not raise a value it had lowered.
+ */
 function startingValue(writtenBytes: bigint, plannedBytes: bigint): bigint {
   return writtenBytes === 0n ? plannedBytes : least(writtenBytes, plannedBytes);
 }
@@ -219,8 +223,9 @@ function protectionInForce(
 }
 
 /**
- * Whether unprotected growth, such as a system service's, will soon leave only protected page cache to reclaim. The service would
- * then lose its own code, so cache that is not known to be needed loses its protection first.
+ * Whether growth of unprotected memory, such as a system service's, will soon use up all spare memory except the pods' protected
+ * page cache (`cacheBytes`). The kernel would then reclaim the service's own code. To prevent that, the caller stops protecting
+ * page cache that pods are not known to need.
  */
 function isRunningOut(then: NodeReading, now: NodeReading, cacheBytes: bigint): boolean {
   const elapsedMs = now.atMs - then.atMs;

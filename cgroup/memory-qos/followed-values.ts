@@ -1,4 +1,4 @@
-// Turns the state of followed-node.ts into the values to write, each with its reason.
+// Turns the usage-based protection computed in followed-node.ts into the values to write, each with its reason.
 import { humanLimit } from '#config/numbers/bytes.ts';
 import { floorToPage, type MemoryFile } from '../tree/memory-files.ts';
 import type { ClassSums, FollowedNode, FollowedPod, ProtectedPod } from './followed-node.ts';
@@ -8,10 +8,10 @@ import { releaseRules } from './releases.ts';
 
 type FollowedValue = Pick<DesiredValue, 'desired' | 'reason' | 'followsUsage' | 'loan'>;
 type Files = Readonly<Partial<Record<MemoryFile, FollowedValue>>>;
-/** By cgroup and file. */
+/** The usage-based values, by cgroup and then by file. */
 export type FollowedValues = ReadonlyMap<string, Files>;
 
-/** Empty for a pod without protection. */
+/** The pod's planned protection as a one-element array; empty if the pod has no protection or no cgroup. */
 export function protectedPod(pod: QosPod, inputs: QosInputs): readonly ProtectedPod[] {
   const { minBytes, lowBytes } = plannedProtection(pod, inputs);
   const { cgroup, qosClass, overrides } = pod;

@@ -4,12 +4,15 @@
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { inUseBytes, type Need } from './need.ts';
 
-/** A step is 2.5%. Protection is written one step above what is needed, and is kept while it is at most two steps above. */
+/**
+ * Margins are counted in steps of 1/STEPS (2.5%). Protection is written one step above what is needed, and is not lowered while
+ * it is at most TOLERATED_STEPS above.
+ */
 export const STEPS = 40n;
 export const TOLERATED_STEPS = 2n;
 /**
- * Excess protection is lowered after this time divided by the square of the excess, counted in steps of 2.5%. That is 5 minutes
- * for just over 5%, and 3 s for 50%.
+ * Sets the delay before protection that is too high is lowered: PATIENCE_MS / n², where n is the excess in steps of 2.5%. An
+ * excess of just over 5% stays for 5 minutes, and one of 50% for 3 s.
  */
 const PATIENCE_MS = 1_200_000;
 /** The extra protection for a parent cgroup whose pods are growing. It covers what they load before the next reading. */
@@ -64,7 +67,8 @@ export function followPod(before: Followed, need: Need, plannedBytes: bigint, mo
   const aim = {
     wantedBytes,
     grownBytes,
-    // While memory is running out, base the step on usage, since 2.5% of a large request is a lot of idle cache.
+    // While memory is running out, the margin is 2.5% of the memory in use, since 2.5% of a large request would
+    // protect a lot of idle page cache.
     stepBytes: (moment.isRunningOut ? wantedBytes : plannedBytes) / STEPS,
     mostBytes: plannedBytes,
     excessBytes,
@@ -72,7 +76,10 @@ export function followPod(before: Followed, need: Need, plannedBytes: bigint, mo
   return follow(before, aim, moment);
 }
 
-/** What a pod adds to its parent's sum: min(usage, protection), less any idle cache that its value still covers. */
+/**
+ * What a pod adds to its parent's protection: min(usage, the pod's protection). The pod's value is lowered only after a delay and
+ * may still cover idle page cache, so the result is also capped at what the pod needs plus the tolerated margin.
+ */
 export function claimOf(value: Followed, need: Need, plannedBytes: bigint): bigint {
   return least(
     need.use.currentBytes,

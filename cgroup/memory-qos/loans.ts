@@ -1,7 +1,7 @@
 // Caps the pods' memory.min under TieredReservation or Hard with `protection: safe`. The part of a value above the pod's
 // unreclaimable memory is called a loan: it pins page cache, and the kernel would rather OOM-kill than reclaim it. All loans
-// together stay below half of what the node can spare. Each pod is capped, since reclaim at the limit of kubepods ignores the
-// value of kubepods itself.
+// together stay within half of the spare memory, which is what is available above the eviction thresholds. Capping only kubepods
+// would not be enough: when kubepods reaches its memory.max, reclaim ignores its memory.min and honours those of its children.
 import { greatest, least } from '#config/numbers/bytes.ts';
 
 /** A pod that asks for a memory.min. */
@@ -18,7 +18,7 @@ export interface Borrower {
   readonly grantedBytes: bigint;
 }
 
-/** memory.min may pin page cache up to half of the spare memory. The other half covers growth while memory.min is being lowered. */
+/** memory.min may pin page cache up to half of the spare memory. The rest covers growth while memory.min is being lowered. */
 export function mostLentBytes(spareBytes: bigint): bigint {
   return greatest(spareBytes, 0n) / 2n;
 }
@@ -29,8 +29,9 @@ export function lentBytes(minBytes: bigint, unreclaimableBytes: bigint): bigint 
 }
 
 /**
- * Divides the spare memory into a memory.min for each pod. Page cache that pods are known to need comes first, then cache that
- * they may need, then the rest of their requests, each in proportion. A value close to its share is kept, to avoid writes.
+ * Returns each pod's memory.min: its unreclaimable memory plus a share of the node's spare memory. Shares are given out in three
+ * rounds: for page cache that pods are known to need, for cache that they may need, and for the rest of `wantedBytes`. If a round
+ * cannot be met in full, all pods are cut in proportion. A current memory.min close to the result is kept, to avoid writes.
  */
 export function grantedMins(borrowers: readonly Borrower[], spareBytes: bigint): readonly bigint[] {
   let leftBytes = (mostLentBytes(spareBytes) * 4n) / 5n;

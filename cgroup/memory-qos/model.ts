@@ -57,16 +57,16 @@ export interface ReservedCgroup {
 interface QosNode {
   /** The node's capacity less kubeReserved and systemReserved; undefined if the capacity is unknown. */
   readonly allocatableBytes: bigint | undefined;
-  /** LimitedSwap is computed from this and `swapTotalBytes`; each is undefined if unknown. */
+  /** The node's memory capacity. LimitedSwap is computed from it and `swapTotalBytes`; each is undefined if unknown. */
   readonly capacityBytes?: bigint;
   readonly swapTotalBytes?: bigint;
   readonly pageSizeBytes: number;
   readonly reserved: readonly ReservedCgroup[];
   /** The values now in the tree, by cgroup. They show what another writer has left, and what a running agent has set. */
   readonly current?: ReadonlyMap<string, CurrentValues>;
-  /** The agent's own container, whose values it cannot write. */
+  /** The cgroup of the agent's own container, if the agent cannot write to it because it is the root of its cgroup namespace. */
   readonly unwritable?: string;
-  /** An enforcing agent is running, so a command leaves the values that depend on usage to it. */
+  /** An agent is running in enforce mode, so commands such as `apply` keep the usage-based values that the agent has set. */
   readonly hasAgent?: boolean;
 }
 
@@ -97,9 +97,12 @@ export interface DesiredValue {
   readonly isOuter?: true;
   /** The agent adjusts this value as usage changes. */
   readonly followsUsage?: true;
-  /** A memory.min that is cut to what the node can spare. */
+  /** Marks a memory.min that is capped because it would pin more page cache than the node can spare (see loans.ts). */
   readonly loan?: 'bounded';
-  /** The memory.low of system services. It is written directly, and never below a value that someone else has set. */
+  /**
+   * Marks the memory.low of system services. It is written to cgroupfs instead of through systemd, and never below a value that
+   * someone else has set.
+   */
   readonly isService?: true;
 }
 

@@ -32,16 +32,19 @@ export interface Need {
 /** Each refaulted page counts as 32 needed pages, so a pod that lost its cache is fully protected once it has reread 3% of it. */
 const PROVEN = { weight: 32n, halfLifeMs: 300_000 } as const;
 /**
- * Each new or newly active page briefly counts as 8 needed pages. That protects data for 30 s after it was loaded, while a server
- * waits for its readiness probe.
+ * Each new or newly active page briefly counts as 8 needed pages. That takes three half-lives to decay to 1, so data stays fully
+ * protected for 30 s after it was loaded, for example while a server sits idle until its readiness probe passes.
  */
 const FRESH = { weight: 8n, halfLifeMs: 10_000 } as const;
 
-/** A cached page that becomes active was read a second time. It counts half as much as a refault, since it caused no disk read. */
+/** A cached page that becomes active was read a second time. It counts as half a refault, since it caused no disk read. */
 const ACTIVATED_WEIGHT = PROVEN.weight / 2n;
-/** Slab of up to 1/16 of the needed page cache is needed too, for its inodes and index. */
+/** Reclaimable slab counts as needed up to 1/16 of the needed page cache, to cover the cached files' inodes and page index. */
 const SLAB_PARTS = 16n;
-/** An inode and its dentry take about four times as much slab as page cache. */
+/**
+ * An inode and its dentry take about four times as much slab as their on-disk metadata takes page cache. This ratio is used to
+ * estimate from slab how much of the cache is filesystem metadata.
+ */
 const SLAB_PER_METADATA = 4n;
 
 /** Parses memory.current and memory.stat; undefined if the usage or inactive_file is missing. */
@@ -65,8 +68,8 @@ export function parseCacheUse(current: string, stat: string, pageSizeBytes: numb
 }
 
 /**
- * The first estimate for a pod that was already running. Protected memory counts as needed, so restarting the agent lowers
- * nothing.
+ * The first estimate for a pod that was running before the agent started. The memory that is already protected counts as needed,
+ * so that restarting the agent does not lower the pod's protection.
  */
 export function firstNeed(use: CacheUse, protectedBytes: bigint, atMs: number): Need {
   const need = newPodsNeed(use, atMs);
@@ -84,7 +87,9 @@ export function newPodsNeed(use: CacheUse, atMs: number): Need {
   return { use, atMs, provenBytes, freshBytes: use.cacheBytes * FRESH.weight, metadataBytes };
 }
 
-/** Updates the estimate of needed page cache. It decays unless the pod keeps reading. `mostBytes` is the pod's planned protection. */
+/**
+ * Updates the estimate of needed page cache, which decays unless the pod keeps reading. `mostBytes` is the planned protection.
+ */
 export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: number): Need {
   const faded = (bytes: bigint, { halfLifeMs }: { readonly halfLifeMs: number }): bigint =>
     BigInt(Math.round(Number(bytes) * 2 ** ((before.atMs - atMs) / halfLifeMs)));

@@ -36,8 +36,8 @@ export function swapMax(pod: QosPod, container: QosContainer, inputs: QosInputs)
 export function podSwapMax(pod: QosPod, inputs: QosInputs): ExplainedLimit | undefined {
   if (!hasPodSwap(pod, inputs)) return undefined;
   const stated = pod.overrides?.['swap-max'];
-  // Lift the pod's limit, which would cap the containers' override. A sandboxed pod has no container cgroups, so it keeps its
-  // limit.
+  // A swap-max override applies to each container, so lift the pod's swap limit, which would cap it. A gVisor or Kata pod has no
+  // container cgroups, so it keeps its limit.
   if (stated !== undefined && pod.sandbox === undefined)
     return { limit: 'max', reason: `${stated.source} limits each container` };
   const { swap } = inputs.policy;
@@ -57,7 +57,10 @@ function podLevelOf({ requestBytes, overheadBytes = 0n, podLevelLimitBytes }: Qo
   return { requestBytes: requestBytes - overheadBytes, limitBytes: podLevelLimitBytes };
 }
 
-/** request / capacity × total swap, in float64 like the kubelet (KEP-2400); undefined if either total is unknown. */
+/**
+ * The swap limit under LimitedSwap (KEP-2400): request / capacity × total swap, in float64 like the kubelet. Undefined if the
+ * node's capacity or total swap is unknown.
+ */
 function limitedSwap(
   pod: QosPod,
   { requestBytes, limitBytes }: Amounts,

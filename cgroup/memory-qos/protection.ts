@@ -21,7 +21,7 @@ const MIN_OF_BURSTABLE: ExplainedLimit = {
 
 /** The request and limit of a pod or container. */
 export interface Claimant {
-  /** The label used in the reason. */
+  /** What the request is called in the explanation shown to users, as in "pod request 1Gi". */
   readonly what: 'request' | 'pod request';
   readonly requestBytes: bigint;
   /** The memory limit, below which `protection: safe` keeps memory.min; null without a limit. */
@@ -93,8 +93,9 @@ function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): Explai
   if (pod.overrides?.protection?.value === 'none') {
     return { limit: 0n, reason: `${pod.overrides.protection.source} says none` };
   }
-  // The kubelet writes a BestEffort pod's overhead as its protection. That has no effect under an unprotected tier, so it is
-  // only planned to match an older release.
+  // A BestEffort pod's request is nonzero if it has RuntimeClass overhead, and the kubelet writes that as its
+  // protection. The value has no effect, because the BestEffort tier is unprotected, so nodeqos plans it only when
+  // matching an older kubelet release.
   const matchesOverhead =
     claimant.requestBytes > 0n && (inputs.policy.kubeletMinor ?? DEFAULT_MINOR) < DEFAULT_MINOR;
   if (pod.qosClass === 'BestEffort' && !matchesOverhead) {
@@ -108,12 +109,11 @@ export function floored(what: string, bytes: bigint, inputs: QosInputs): Explain
   return { limit, reason: `${what} ${humanLimit(bytes)}` };
 }
 
-/** The request and limit of a whole pod. */
 export function podClaimant({ requestBytes, limitBytes }: QosPod): Claimant {
   return { what: 'pod request', requestBytes, limitBytes };
 }
 
-/** The request and limit of a container, which inherits a pod-level limit. */
+/** The request and limit of a container. One without a limit of its own inherits the pod-level limit. */
 export function containerClaimant(pod: QosPod, { requestBytes, limitBytes }: QosContainer): Claimant {
   return { what: 'request', requestBytes, limitBytes: limitBytes ?? pod.podLevelLimitBytes };
 }

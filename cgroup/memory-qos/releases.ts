@@ -3,7 +3,7 @@ import { FIRST_TIERED_MINOR, type MemoryQosPolicy } from '#config/policy.ts';
 
 /** What differs between the Memory QoS of kubelet releases. */
 export interface ReleaseRules {
-  /** The name used in reasons, such as `kubelet 1.34`. */
+  /** The release's name in the explanations shown to users, such as `kubelet 1.34`. */
   readonly name: string;
   /** Whether Burstable pods get memory.low. Before 1.36 and under Hard they get memory.min instead. */
   readonly isTiered: boolean;
@@ -11,7 +11,7 @@ export interface ReleaseRules {
   readonly hasRootLow: boolean;
   /** Whether a container without a memory request or limit is throttled. Older releases treat that as request = limit. */
   readonly throttlesWithoutResources: boolean;
-  /** A pod-level limit throttles the pod's cgroup, in place of the containers that have no limit. */
+  /** Whether a pod-level limit sets memory.high on the pod's cgroup, instead of on its containers that have no limit. */
   readonly throttlesPods: boolean;
   /** A pod with pod-level resources has a swap limit of its own, which its containers without a request share. */
   readonly limitsSwapOfPods: boolean;

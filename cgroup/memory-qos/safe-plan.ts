@@ -10,8 +10,9 @@ import { softParents } from './soft-parents.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 /**
- * The memory.min of kubepods for the pods of these classes. An unknown working set counts in full, so an unmeasured pod loses
- * no protection.
+ * The memory.min of kubepods: the sum of min(working set, planned protection) over the pods of these classes, or
+ * the current value if an agent could have set it. A pod with an unknown working set counts with all of its planned
+ * protection, so that it loses none.
  */
 export function safeRootMin(
   pods: readonly QosPod[],
@@ -60,7 +61,10 @@ function leftToAgent({ reason }: ExplainedLimit, current: Limit): ExplainedLimit
   return { limit: current, reason: `${reason}; the running agent makes it follow usage` };
 }
 
-/** The sum of the Burstable requests, or the lower value in the file if that covers what they use. */
+/**
+ * The protection that a parent cgroup needs for the Burstable pods: `planned`, the sum of their requests. Under
+ * `protection: safe`, a lower current value is kept if it matches their usage, or if a running agent maintains it.
+ */
 export function keptBurstableSum(
   all: readonly QosPod[],
   planned: ExplainedLimit,
@@ -74,7 +78,10 @@ export function keptBurstableSum(
   return keptBetween(planned, current, neededBytes, mostBytes, inputs.node.hasAgent);
 }
 
-/** The memory.min of a pod, or the lower value in the file if that leaves out only inactive page cache. */
+/**
+ * The memory.min of a pod: normally `planned`. Under `protection: safe`, a lower current value is kept if it lies roughly between
+ * the pod's working set and its memory.current, or if a running agent maintains it.
+ */
 export function keptPodMin(pod: QosPod, planned: ExplainedLimit, inputs: QosInputs): ExplainedLimit {
   const { min: current, currentBytes } = inputs.node.current?.get(pod.cgroup ?? '') ?? {};
   const { workingSetBytes, overrides } = pod;
@@ -109,7 +116,10 @@ function isApplied(pod: QosPod, inputs: QosInputs): boolean {
   });
 }
 
-/** How much of their protection these pods use by their working sets, and the most that an agent would give them. */
+/**
+ * Sums up the pods' protection. `allBytes` is all that is planned, `neededBytes` is the part that their working sets use, and
+ * `mostBytes` is the highest value that an agent would keep on their parent cgroup at this usage.
+ */
 function usedProtection(
   pods: readonly QosPod[],
   inputs: QosInputs,

@@ -1,5 +1,6 @@
-// The memory.low of the system's services. Once the pods are protected, reclaim turns to whatever is not, and would take the code
-// of the kubelet and the runtime. Unmapped page cache is left out, or an image pull would be protected against the databases.
+// Plans the memory.low of system services. Once the pods are protected, reclaim turns to unprotected cgroups, and would take the
+// code of the kubelet and the runtime. Only mapped page cache is protected, because otherwise the cache filled by an image pull
+// would compete with that of the pods.
 
 import { greatest, humanLimit, least, MIB } from '#config/numbers/bytes.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
@@ -22,8 +23,9 @@ const READINGS_AHEAD = 3n;
 /** A service with less than this in mapped files gets no memory.low of its own. */
 const MIN_MAPPED_BYTES = MIB;
 /**
- * Caps how much page cache of system services is protected. Protecting unreclaimable memory costs the pods nothing, and capping
- * it would let one leaking service use up the protection of all.
+ * The protected page cache of a service cgroup is capped at 256Mi or a tenth of the node's memory, whichever is larger.
+ * Unreclaimable memory does not count towards the cap: protecting it costs the pods nothing, and counting it would let one
+ * leaking service use up the protection of all services.
  */
 const CACHE_CAP = { minBytes: 256n * MIB, capacityDivisor: 10n } as const;
 
@@ -46,7 +48,9 @@ interface ServiceUsage {
   readonly mappedBytes: bigint;
 }
 
-/** The values for these top-level cgroups and the services in them. One whose usage cannot be read gets none. */
+/**
+ * Plans memory.low for these top-level cgroups, such as system.slice, and their services. Skips any whose usage is unreadable.
+ */
 export function planServices(groups: readonly string[], inputs: ServiceInputs): ServicePlan {
   const plans = groups.flatMap((cgroup) => planCgroup(cgroup, inputs));
   const capBytes = cacheCapBytes(inputs);
@@ -126,7 +130,7 @@ function readUsage(cgroup: string, { tree, node }: ServiceInputs): ServiceUsage 
   const stat = textOf(tree, `${cgroup}/memory.stat`);
   const use = parseCacheUse(textOf(tree, `${cgroup}/memory.current`), stat, node.pageSizeBytes);
   if (use === undefined) return undefined;
-  // file_mapped includes mapped tmpfs, which is unreclaimable.
+  // Cap file_mapped at the reclaimable page cache, since it includes mapped tmpfs, which already counts as unreclaimable.
   const mappedBytes = least(flatKeyedValue(stat, 'file_mapped') ?? 0n, use.cacheBytes);
   return { currentBytes: use.currentBytes, unreclaimableBytes: unreclaimableBytes(use), mappedBytes };
 }

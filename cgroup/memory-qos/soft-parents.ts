@@ -9,15 +9,18 @@ import { withSlack } from './slack.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 /**
- * Each pod adds room to grow until the next reading. The total is capped, since unused room would protect pods beyond their
- * requests.
+ * How much each pod adds to its parent's memory.low as room to grow until the next reading. The total per QoS class is capped at
+ * MAX_ROOM_BYTES, since memory_recursiveprot gives unused protection to pods that exceed their requests.
  */
 const ROOM_PER_POD_BYTES = 16n * MIB;
 const MAX_ROOM_BYTES = 64n * MIB;
 
 type Parents<T> = Readonly<Record<'rootLow' | 'burstableLow', T>>;
 
-/** `usageOf` gives a pod's memory.current. If that is unknown, the whole request counts. */
+/**
+ * The memory.low of kubepods and of the Burstable tier: what their pods use of their requests, plus room to grow. `usageOf` gives
+ * a pod's memory.current; if that is unknown, the pod's whole request counts.
+ */
 export function softParents(
   pods: readonly QosPod[],
   usageOf: (pod: QosPod) => bigint | undefined,
@@ -43,7 +46,7 @@ export function softParents(
   });
   const tierBytes = finite(current.burstableLow);
   const burstable = share('Burstable', tierBytes);
-  // The tier can claim all of its value, so kubepods has that on top of what the Guaranteed pods need.
+  // The Burstable tier can claim its whole memory.low from kubepods, so only the rest of kubepods' value covers Guaranteed pods.
   const guaranteed = share('Guaranteed', greatest(finite(current.rootLow) - tierBytes, 0n));
   return {
     rootLow: explained(

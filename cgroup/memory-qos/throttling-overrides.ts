@@ -13,7 +13,10 @@ const SANDBOXED: ExplainedLimit = {
   reason: 'a sandbox would only stall, so it is not throttled',
 };
 
-/** memory.high of a container with its pod's overrides. If an overriding size is unusable for this container, the formula applies. */
+/**
+ * memory.high of a container, with its pod's overrides applied. A `memory-high` override that is at or below the container's
+ * request, or above its limit, is ignored, and the value is computed from the throttling factor instead.
+ */
 export function containerHigh(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
   if (pod.overrides === undefined || pod.qosClass === 'Guaranteed')
     return containerThrottling(pod, container, inputs);
@@ -30,7 +33,10 @@ export function containerHigh(pod: QosPod, container: QosContainer, inputs: QosI
       );
 }
 
-/** memory.high of a pod's own cgroup with its overrides. An overriding size applies only to containers, but `max` applies here too. */
+/**
+ * memory.high of a pod's own cgroup, with its overrides applied. A `memory-high` override affects this cgroup only if it is
+ * `max`; a size applies only to the containers.
+ */
 export function podHigh(pod: QosPod, inputs: QosInputs): ExplainedLimit {
   if (pod.sandbox !== undefined) return SANDBOXED;
   if (pod.overrides === undefined || pod.qosClass === 'Guaranteed' || !pod.podLevel)
@@ -42,7 +48,7 @@ export function podHigh(pod: QosPod, inputs: QosInputs): ExplainedLimit {
     : byFactor(pod, formula, inputs);
 }
 
-/** A memory.high is usable only if it is above the request and not above the limit. */
+/** Why a memory.high cannot be used for a container; undefined if it is `max`, or above the request and not above the limit. */
 export function whyUnusableHigh(
   high: Limit,
   { requestBytes, limitBytes }: Pick<QosContainer, 'requestBytes' | 'limitBytes'>,
@@ -65,7 +71,10 @@ function byFactor(pod: QosPod, formula: Formula, inputs: QosInputs): ExplainedLi
   return withinBounds(value, factor, formula, inputs);
 }
 
-/** Applies the operator's bounds to the resulting value, not to the factor, since a tiny factor results in `max`. */
+/**
+ * Clamps an overridden memory.high to the bounds that the operator has set for annotations. Clamping the factor would not be
+ * enough: with a tiny factor the value rounds down to the request, which results in `max` and so turns throttling off.
+ */
 function withinBounds(
   value: ExplainedLimit,
   { bounds, source }: Override<unknown>,

@@ -7,7 +7,7 @@ import { releaseRules } from './releases.ts';
 export interface ExplainedLimit {
   readonly limit: Limit;
   readonly reason: string;
-  /** The limit depends on a node capacity that is not known, so its `max` must not be written. */
+  /** `limit` is `max` only as a placeholder, because the node's capacity is unknown. It must not be written. */
   readonly needsCapacity?: true;
 }
 
@@ -32,7 +32,7 @@ const NO_CAPACITY: ExplainedLimit = {
 
 /**
  * memory.high of a container. It is the kubelet's value, except that a Guaranteed pod is never throttled. The kubelet does
- * throttle some containers of a pod that is Guaranteed by pod-level resources; the reason then mentions its value.
+ * throttle some containers of a pod that is Guaranteed by pod-level resources; `reason` then says what the kubelet would write.
  */
 export function containerThrottling(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
   const { memoryThrottlingFactor: factor } = inputs.policy;
@@ -79,8 +79,8 @@ function kubeletThrottling(
 }
 
 /**
- * memory.high of a pod's own cgroup: only with pod-level resources and a declared memory limit, overhead included on both
- * sides. Node allocatable never stands in for a limit here.
+ * memory.high of a pod's own cgroup. It is `max` unless the pod has pod-level resources and a memory limit: unlike for a
+ * container, node allocatable is not used in place of a missing limit. Both the request and the limit include the pod's overhead.
  */
 export function podThrottling(pod: QosPod, inputs: QosInputs): ExplainedLimit {
   const { memoryThrottlingFactor: factor } = inputs.policy;
@@ -129,7 +129,10 @@ function throttlingBytes(
   return floorToPage(BigInt(high), pageSizeBytes);
 }
 
-/** The formula of memory.high as a limit, with its numbers as the reason; `basis` names what stands in for a limit. */
+/**
+ * Computes memory.high, with the filled-in formula as its reason. `basis` is appended to the reason, to say where `limitBytes`
+ * comes from if it is not a declared limit.
+ */
 function throttlingLimit(
   requestBytes: bigint,
   limitBytes: bigint,

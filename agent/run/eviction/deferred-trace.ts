@@ -1,6 +1,6 @@
 import type { Observation } from '#agent/model/observation.ts';
 
-/** The most observations to buffer, which bounds the agent's memory. It is ten seconds of ticks at the default minimum interval. */
+/** The most observations to buffer, to bound the agent's memory: ten seconds of ticks at the default minimum interval. */
 const MAX_DEFERRED = 100;
 
 /** Holds observations back while memory is running out: the trace is written synchronously, and its disk may be stalled. */

@@ -8,7 +8,10 @@ import type { Signal } from '#config/signal.ts';
 
 /** How long the evicted pod and other leaking pods may stay frozen. Both are well below usual lease and liveness timeouts. */
 const MAX_FREEZE_MS = { victim: 5000, others: 3000 } as const;
-/** How long the eviction request waits for the freeze, which is first recorded on disk. A slower freeze still takes effect. */
+/**
+ * How long the eviction request waits for the pod to be frozen. Freezing can be slow, because it is recorded on disk first. After
+ * this time the request is sent, and the freeze takes effect later.
+ */
 const RECORD_WITHIN_MS = 100;
 /** How often to check whether other pods are growing, and whether killed containers have exited. */
 const WATCH_INTERVAL_MS = 20;
@@ -37,11 +40,11 @@ export interface NextInLine {
 /** An eviction through the API server at a hard memory threshold. */
 export interface EnforcedEviction extends PlacedPod {
   readonly signal: Signal;
-  /** The pod was terminating before, with a longer grace period. */
+  /** The pod was already terminating with a longer grace period, which this eviction cuts short. */
   readonly cutsGrace: boolean;
   readonly isSlow?: boolean;
   readonly next: NextInLine;
-  /** Whether the pod may be frozen. It returns true only once per shortage. */
+  /** Asks for permission to freeze the pod. Returns true at most once per pod and memory shortage. */
   takeFreeze(): boolean;
 }
 
@@ -86,12 +89,12 @@ export class Enforcement {
     return this.#own?.signal.aborted === false;
   }
 
-  /** When the killed containers had exited. */
+  /** When the containers that nodeqos killed were first seen to have exited; undefined until then. */
   get emptiedAtMs(): number | undefined {
     return this.#emptiedAtMs;
   }
 
-  /** Freezes, kills or thaws the pod as the latest memory trend requires. Resolves once a freeze has taken effect. */
+  /** Freezes, kills or thaws the pod as the latest memory trend requires. Waits up to RECORD_WITHIN_MS for a freeze. */
   async review(trend: MemoryTrend, isAllowed: boolean): Promise<void> {
     this.#trend = trend;
     this.#isAllowed = isAllowed;
@@ -192,7 +195,10 @@ export class Enforcement {
     if (target !== undefined) void this.#freezeUntil(target, release);
   }
 
-  /** A timer passes `waitedMs`, because it may fire slightly before the clock shows that much time. */
+  /**
+   * Kills the pod's containers if there is no more time to wait for the kubelet. A timer passes its delay as `waitedMs`, because
+   * it may fire slightly before the clock shows that much time.
+   */
   #killIfDue(waitedMs = 0): void {
     const { clock, freezer } = this.#deps;
     if (this.#acceptedAtMs === undefined || !this.#isAllowed) return;
@@ -216,7 +222,7 @@ export class Enforcement {
   async #kill(killed: Kill): Promise<void> {
     const { clock, freezer } = this.#deps;
     const failure = await freezer.kill(this.#eviction);
-    // Thaw the sandbox, or the runtime cannot clean up.
+    // Thaw the pod even though its containers were killed: the runtime cannot clean up a frozen sandbox.
     this.#own?.abort();
     if (failure === undefined) {
       this.#killed ??= killed;

@@ -8,7 +8,10 @@ import type { CgroupIdentity, Evictor, Freezer, NodeReader } from '#agent/ports.
 import { Enforcement, type EnforcementDependencies, type NextInLine } from './enforcement.ts';
 import type { EvictionRules } from './rules.ts';
 
-/** A shortage is over when no hard memory threshold has been crossed for this long. A shorter pause may only be due to a freeze. */
+/**
+ * A shortage is over when no hard memory threshold has been crossed for this long. A shorter recovery may only mean that the
+ * leaking pod was frozen.
+ */
 const SHORTAGE_OVER_AFTER_MS = 30_000;
 
 export interface EnforcementsDependencies extends Omit<EnforcementDependencies, 'freezer'> {
@@ -64,8 +67,9 @@ export class Enforcements {
   }
 
   /**
-   * Starts to enforce an eviction; undefined if it may not freeze or kill. `frozen` resolves once any freeze has taken effect.
-   * The pod of a resumed eviction is terminating because of that eviction, so there is no earlier grace period to cut short.
+   * Starts the Enforcement that may freeze and kill the evicted pod; undefined if that is not allowed for this eviction. `frozen`
+   * resolves once any freeze has taken effect, or after a short timeout. `isResumed` marks an eviction begun by an earlier run of
+   * the agent: its pod is terminating because of that same eviction, so there is no earlier grace period to cut short.
    */
   begin(
     { order, evictor, place }: Candidate,
@@ -101,7 +105,7 @@ export class Enforcements {
     for (const enforcement of this.#running) enforcement.thaw();
   }
 
-  /** The other pods of the ranking that exceed their requests and may be evicted. */
+  /** The pods that could be evicted after the victim: those in the ranking that are evictable and exceed their requests. */
   #nextInLine(
     { pod: victim, candidates, alsoGrowing = [] }: EvictionOrder,
     tick: EnforcementTick,

@@ -19,11 +19,16 @@ export class EvictionNotices {
   readonly #reporter: EventReporter;
   #conditions: readonly NodeCondition[] = [];
   #dryRun: string | undefined;
-  /** What was logged in the present shortages, by signal and topic. */
+  /**
+   * The reasons for not evicting that were logged during the current shortages. The key is the signal, plus what the agent is
+   * waiting for or the pod concerned.
+   */
   readonly #withheld = new Map<string, Withheld>();
-  /** The pod that each signal's last eviction was for. */
+  /** The pod that was last chosen for eviction for each signal, by `podKey`. */
   readonly #victims = new Map<Withheld['signal'], string>();
-  /** The pods that are currently reported as overdue and as refused, by `podKey`. */
+  /**
+   * The `podKey` of the pod reported as running past its eviction deadline, and of the pod whose eviction is reported as refused.
+   */
   #overdue: string | undefined;
   #refused: string | undefined;
 
@@ -37,7 +42,8 @@ export class EvictionNotices {
     { evictions, because }: Pick<EvictionRules, 'evictions' | 'because'>,
     isLookingAhead = false,
   ): Promise<void> {
-    // A tick without a new sample makes no decision, so keep the last dry-run report instead of clearing and repeating it.
+    // Near a threshold, a tick may choose no pod only because it has no new usage sample. Keep the last dry-run report in that
+    // case, or the same eviction would be reported again with the next sample.
     const isBetweenSamples =
       decision.evictions.length === 0 &&
       (isLookingAhead ||
@@ -122,7 +128,10 @@ export class EvictionNotices {
     await this.#reporter.event(event);
   }
 
-  /** A reason is logged when it changes. Routine waiting, which comes and goes all the time, is logged once in a shortage. */
+  /**
+   * Logs why no pod is evicted, whenever the reason changes. Routine waits, such as for the next sample, start and end all the
+   * time, so each is logged only once per shortage.
+   */
   async #reportWithheld({ withheld, thresholds, thresholdsMet, evictions }: EvictionDecision): Promise<void> {
     const deferred = thresholds.flatMap(({ threshold, isDeferred }) =>
       isDeferred === true ? threshold : [],

@@ -1,5 +1,5 @@
-// Evictions that an earlier run of the agent started and did not finish. Their pods were asked to terminate, and unless the API
-// server knows of it, nothing else will kill them. Only the original pod is touched, never a successor with the same name.
+// Resumes evictions that an earlier run of the agent started and did not finish. Their pods were asked to terminate, but unless
+// the API server is deleting them, nothing else will kill them. A newer pod with the same name is never touched.
 import { graceLeftMs } from '#agent/decide/eviction/pending/in-time.ts';
 import { adoptPending } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { isOverdue } from '#agent/decide/eviction/pending/pending.ts';
@@ -14,7 +14,7 @@ import type { NodeReader } from '#agent/ports.ts';
 import type { EvictionRules, PodListAt } from './rules.ts';
 import type { StartedEviction } from './running.ts';
 
-/** Replaces the original message, which is not stored. */
+/** The message of a resumed eviction. The original message is not stored across restarts. */
 const RESUMED_MESSAGE = 'started by an earlier run of nodeqos that did not finish it';
 
 const WITHDRAWN = 'the API server did not get the request of an earlier run, so this run decides again';
@@ -33,8 +33,8 @@ interface ResumeContext {
 }
 
 /**
- * Holds the evictions that an earlier run left unfinished. They join the state with the first pod list, and resume once evictions
- * are on.
+ * Holds the evictions that an earlier run of the agent left unfinished. They are added to the EvictionState when the first pod
+ * list arrives, and are resumed once evictions are enabled and not in dry-run.
  */
 export class InheritedEvictions {
   #awaitingPodList: readonly PendingEviction[];
@@ -61,9 +61,9 @@ export class InheritedEvictions {
     return merged;
   }
 
-  /** Yields one at a time, so that each pod's cgroup is looked up right before its eviction continues. */
+  /** Yields the evictions to resume one at a time, so that each pod's cgroup is looked up right before its eviction continues. */
   *resume(context: ResumeContext): Generator<ResumedEviction> {
-    // Evictions may have been dry-run only until now: one that has ended meanwhile is not started again.
+    // Skip evictions that have ended while they waited to be resumed. The wait can be long if the agent started in dry-run.
     const stillPending = this.#awaitingResume.filter((inherited) =>
       context.state.pending.some((pending) => podKey(pending) === podKey(inherited)),
     );
@@ -75,7 +75,10 @@ export class InheritedEvictions {
   }
 }
 
-/** Returns undefined, and leaves the eviction pending, if the pod is gone, overdue, or cannot be identified as the same pod. */
+/**
+ * Decides how to continue an eviction begun by an earlier run of the agent. Returns undefined, which leaves the eviction pending,
+ * if the pod is gone, is past its deadline, or cannot be identified as the same pod.
+ */
 function resumeEviction(pending: PendingEviction, context: ResumeContext): ResumedEviction | undefined {
   const { atMs, pods } = context.observation;
   const { evictor } = context.rules;
@@ -101,13 +104,13 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
     startedAtMs: atMs,
     reactionMs: undefined,
   };
-  // The request never reached the API server, and the shortage may be over by now.
+  // If the pod is not terminating, the request never reached the API server. Do not resend it: the shortage may be over by now.
   if (evictor.name === 'api' && !pod.terminating)
     return { eviction: { ...eviction, isWithdrawn: true }, outcome: { kind: 'refused', why: WITHDRAWN } };
   const why = refusalReason(pod, context);
   if (why !== undefined) return { eviction, outcome: { kind: 'refused', why } };
 
-  // The API server and the runtime find a pod by its UID, wherever its cgroup is.
+  // The API server and the runtime identify a pod by its UID, so there is no need to check that its cgroup is still the same.
   if ((evictor.name === 'api' || evictor.name === 'cri') && pod.uid !== undefined) return { eviction };
   const before = unfinished.place;
   if (before === undefined) return undefined;
@@ -115,7 +118,10 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
   return isSame ? { eviction } : { eviction, outcome: { kind: 'gone' } };
 }
 
-/** Why the pod may no longer be evicted: an operator may have stopped the agent in order to protect it. */
+/**
+ * Why the pod may no longer be evicted; undefined if it still may. This is checked again on resuming, because an operator may
+ * have stopped the agent in order to exempt the pod.
+ */
 function refusalReason(
   pod: Pod,
   { rules: { evictor, policy }, state, observation }: ResumeContext,

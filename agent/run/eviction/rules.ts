@@ -24,13 +24,16 @@ export interface EvictionRules {
   readonly because?: string;
   /** Undefined if evictions for taints are turned off. */
   readonly taints?: TaintRules;
-  /** Older samples are ignored. */
+  /** Signal readings older than this are ignored. */
   readonly maxSampleAgeMs: number;
   /** Whether observations are traced, in which case pod usage is read on every tick. */
   readonly isTraced: boolean;
   /** The node properties from which the thresholds were computed. They are recorded in the trace. */
   readonly node?: NodeFacts;
-  /** Set on a node without a kubelet. If one has started since, it returns how that was detected, and no eviction begins. */
+  /**
+   * Checks whether a kubelet has started on a node that had none, and returns how it was detected. In that case the agent begins
+   * no eviction. Absent if the node had a kubelet when the configuration was loaded.
+   */
   newKubelet?(): string | undefined;
 }
 
@@ -41,7 +44,7 @@ export interface TickInput {
   readonly pods: CachedPods;
   /** The OOM kills since the previous tick. */
   readonly oomKills?: readonly OomKill[];
-  /** The pods that took memory in the last minute. */
+  /** The pods whose memory usage grew in the last minute. */
   readonly grownPods?: () => readonly GrownPod[];
 }
 

@@ -15,7 +15,7 @@ export interface StartedEviction {
   /** The remaining grace period. */
   readonly gracePeriodSeconds: number;
   readonly startedAtMs: number;
-  /** Earlier than `startedAtMs` for a resumed eviction. */
+  /** When the eviction first began. It is before `startedAtMs` if an earlier run of the agent began it. */
   readonly evictedAtMs: number;
   readonly isFallback?: boolean;
   /** An earlier run of the agent began the eviction, but its request never reached the API server. */
@@ -82,7 +82,8 @@ export class RunningEvictions {
       started,
       enforcement,
       over: childController(this.#deps.signal),
-      // Through the API the kubelet terminates the pod, and it accepts no grace period below one second.
+      // The API evictor needs no timer to cut the grace period short: the kubelet terminates the pod, and accepts no grace period
+      // below one second.
       grace:
         evictor.name === 'api'
           ? undefined
@@ -130,7 +131,7 @@ export class RunningEvictions {
     this.#deps.wake();
   }
 
-  /** Cuts short each grace period that memory no longer allows. */
+  /** Cuts grace periods short where available memory is falling, or would run out before they end. */
   reviewGraces(trend: MemoryTrend): void {
     for (const { grace } of this.#runs.values()) grace?.update(trend);
   }
@@ -145,7 +146,7 @@ export class RunningEvictions {
     );
   }
 
-  /** The evictions in progress, except those that `takeEmptied` has returned. */
+  /** The evictions in progress, except those whose containers `takeEmptied` has reported as exited. */
   get started(): readonly StartedEviction[] {
     return [...this.#runs.values()].flatMap(({ started, isEmptied }) => (isEmptied ? [] : started));
   }

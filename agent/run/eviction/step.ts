@@ -80,7 +80,10 @@ const SAVE_TIMEOUT_MS = 1000;
 export class EvictionStep {
   #state: EvictionState = INITIAL_EVICTION_STATE;
   #observation: Observation | undefined;
-  /** Available memory over the last second, updated first in a tick. The trend in `#state` is longer, and is updated later. */
+  /**
+   * Available memory over the last second, updated at the start of a tick. `#state` has a separate trend, which covers a longer
+   * time and is not updated until the tick makes its decision.
+   */
   #trend: MemoryTrend = new Map();
   readonly #trace: DeferredTrace;
   readonly #deps: EvictionDependencies;
@@ -181,7 +184,7 @@ export class EvictionStep {
     );
     await this.#notices.obstacles(this.#state, stopFile);
 
-    // 7. Evict for a taint, unless node pressure has used this tick's eviction.
+    // 7. Evict for a taint, unless this tick has started a node-pressure eviction or an earlier request is still unanswered.
     const context = { state: this.#state, observation, policy };
     const isSlotTaken =
       rules.evictions === 'on' && (result.evictions.length > 0 || unanswered(context) !== undefined);
@@ -199,7 +202,10 @@ export class EvictionStep {
     await this.#recordOutcomes(policy);
   }
 
-  /** Shortens grace periods and waits for the disk as available memory drops. Returns whether memory is running out. */
+  /**
+   * Updates the trend of available memory. If memory is falling, cuts grace periods short and limits how long this tick may wait
+   * for disk writes. Returns whether memory is running out.
+   */
   #followMemory({ atMs, signals }: TickInput, rules: EvictionRules): boolean {
     const { maxSampleAgeMs, evictions, policy, mayKill } = rules;
     this.#trend = withSamples(this.#trend, freshReadings(signals.readings, atMs, maxSampleAgeMs), atMs);
@@ -233,7 +239,8 @@ export class EvictionStep {
 
   async #recordOutcomes(policy: EvictionPolicy): Promise<void> {
     const { reporter, signal } = this.#deps;
-    // These pods have released their memory, so stop expecting it while the kubelet cleans up.
+    // A pod whose killed containers have exited has released its memory. Treat it as gone without waiting for the kubelet to
+    // clean up, so that its memory no longer counts as about to be freed.
     const emptied = this.#running.takeEmptied();
     for (const { order, startedAtMs, emptiedAtMs: atMs } of emptied) {
       const awaitsUnmount = order.pod.volumes.some(({ memoryBacked }) => memoryBacked);
@@ -355,14 +362,15 @@ export class EvictionStep {
       const isFrozen = enforcement?.isFrozen === true;
       reporter.hurry(isFrozen ? MIN_DISK_BUDGET_MS : diskBudgetMs(this.#trend, policy.thresholds));
     }
-    // The audit record comes first: the next run resumes whatever is pending on disk, but no longer has the ranking.
+    // Write the audit record before saving the pending eviction. A restarted agent resumes every saved eviction, but could not
+    // write this record, because the ranking is not saved.
     await reporter.event({
       kind: 'evicting',
       order,
       evictor: evictor.name,
       insteadOf: isFallback ? configured.name : undefined,
     });
-    // Persist before any signal is sent, so that the next run knows of it if the agent is killed right after.
+    // Save the eviction before the pod is told to stop, so that it can be resumed if the agent is killed right afterwards.
     await this.#save();
     const { gracePeriodSeconds } = order;
     this.#running.start(
@@ -376,7 +384,9 @@ export class EvictionStep {
     );
   }
 
-  /** Waits for the disk with a timeout: an urgent eviction cannot wait for a disk that is stalled on memory. */
+  /**
+   * Saves the pending evictions. The wait is limited, because a memory shortage can stall the disk when an eviction is urgent.
+   */
   async #save(): Promise<void> {
     await this.#deps.reporter.withinBudget(this.#saveOrWarn());
   }
@@ -406,7 +416,9 @@ function withVictimsInFull(
   return { ...decision, evictions };
 }
 
-/** A list that has never been received counts as infinitely old, so that no pod is taken to be gone. */
+/**
+ * The tick's pod list and its age. A list that was never received counts as infinitely old, so that no pod is taken to be gone.
+ */
 function podList({ atMs, pods: { pods, ageMs, whyUnavailable } }: TickInput): PodListAt {
   const list = { atMs, pods: pods ?? [], podsAgeMs: pods === undefined ? Number.POSITIVE_INFINITY : ageMs };
   return whyUnavailable === undefined ? list : { ...list, podsError: whyUnavailable };

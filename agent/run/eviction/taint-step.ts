@@ -47,7 +47,7 @@ export class TaintEvictionStep {
   #state: TaintEvictionState = NO_TAINT_EVICTIONS;
   #status: TaintEvictionStatus | undefined;
   #nextAtMs = Number.POSITIVE_INFINITY;
-  /** What dry-run has reported already. */
+  /** The evictions that dry-run has already reported: the taint's text by `podKey`. */
   #reported: ReadonlyMap<string, string> = new Map();
   #withheld: ReadonlyMap<string, string> = new Map();
 
@@ -75,7 +75,8 @@ export class TaintEvictionStep {
     const { pods } = input.pods;
     const { taints, ageMs, whyUnavailable } = taintsHere(rules.read(input.atMs), pods, input.rules);
     await this.#deps.reporter.reportFailure('taints', whyUnavailable);
-    // While pods or taints are unknown, no pod counts as gone or as tolerating: keep the deadlines.
+    // Without the pod list or the taints, there is no telling whether a pod still has to be evicted, so keep all toleration
+    // deadlines as they are.
     if (pods === undefined || taints === undefined) {
       this.#nextAtMs = Number.POSITIVE_INFINITY;
       return undefined;
@@ -165,7 +166,7 @@ export class TaintEvictionStep {
     });
   }
 
-  /** Reports each pod once per change of the reason. */
+  /** Reports why a pod is not evicted for a taint, once per pod and again when the reason changes. */
   async #reportWithheld(withheld: readonly WithheldForTaint[]): Promise<void> {
     const before = this.#withheld;
     this.#withheld = new Map(withheld.map((one) => [withheldKey(one), one.why]));

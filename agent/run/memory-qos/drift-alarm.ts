@@ -5,12 +5,16 @@ import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
 import { isUnprotected } from '#cgroup/write/resets.ts';
 
-/** How many times a wake-up is repeated. The first may be ignored, because the reconciler pauses for up to 1 s after a slow run. */
+/**
+ * How many extra wake-ups to request after drift is detected. A single wake-up may be ignored, because the reconciler pauses for
+ * up to 1 s after a slow run.
+ */
 const REMINDERS = 2;
 
 /**
- * Detects another writer's changes between two runs of the reconciler. LimitCache notices only files that had their desired
- * value, so this also watches protection that is still being written: the kubelet may reset it right after the write.
+ * Detects drift, a change by another writer, between two runs of the reconciler. LimitCache detects it only in files that it has
+ * seen with their desired value. The kubelet may reset a memory.min or memory.low right after nodeqos writes it, before
+ * LimitCache has seen it, so this class also checks the files being written for a value of 0.
  */
 export class DriftAlarm {
   readonly #tree: Pick<FileTree, 'readFile'>;

@@ -7,7 +7,7 @@ import { type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
 
 /** If the file watch can miss a write, every file is reread within this time, so that drift is repaired within ten seconds. */
 const RESYNC_MS = 8000;
-/** If the file watch sees every write, files are reread only to catch changes that are not writes, such as a mount over the tree. */
+/** The reread interval if the file watch sees every write. Rereading catches other changes, such as a mount over the tree. */
 const LOSSLESS_RESYNC_MS = 120_000;
 const SLICE_MS = 1000;
 const MISSING: FileRead = { kind: 'missing' };
@@ -42,7 +42,7 @@ export class LimitCache {
     this.#resyncMs = watch?.isLossless === true ? LOSSLESS_RESYNC_MS : RESYNC_MS;
   }
 
-  /** Returns the same object for as long as nothing changes. */
+  /** How the files differ from `desired`. Returns the same object for as long as nothing changes. */
   differences(desired: readonly DesiredValue[], atMs: number): Differences {
     if (!this.#takeChanges()) return readDifferences(this.#tree, desired);
     const known = desired === this.#desired ? this.#files : this.#adopt(desired, atMs);
@@ -53,7 +53,7 @@ export class LimitCache {
     for (const file of due) this.#update(file, reader(file), atMs);
     stale.clear();
     this.#differences ??= this.#compare();
-    // No event announces that a file has become readable again.
+    // Retry unreadable files in the next comparison, since no file event announces that they have become readable again.
     for (const { cgroup } of this.#differences.warnings) if (cgroup !== null) stale.add(cgroup);
     return this.#differences;
   }
@@ -77,7 +77,7 @@ export class LimitCache {
     });
   }
 
-  /** Returns a file reader for one comparison. Opening a missing file costs an exception, so those of a removed cgroup are skipped. */
+  /** Returns a file reader for one comparison. It skips removed cgroups, since opening a missing file costs an exception. */
   #reader(): (file: LimitFile) => FileRead {
     let removed: string | undefined;
     return ({ cgroup, path, read: before }) => {
@@ -98,7 +98,10 @@ export class LimitCache {
     return changed !== undefined;
   }
 
-  /** Reads the files of new values, and returns the other files. */
+  /**
+   * Switches to a new list of desired values and reads the files of those that are new. Returns the files that were
+   * already cached.
+   */
   #adopt(desired: readonly DesiredValue[], atMs: number): readonly LimitFile[] {
     const unseen = new Set(desired);
     const known = this.#files.filter(({ value }) => unseen.delete(value));
@@ -120,7 +123,7 @@ export class LimitCache {
   }
 
   #update(file: LimitFile, read: FileRead, atMs: number): void {
-    // Keep the file's place in the rotation, however late this tick is.
+    // Schedule the next reread from when this one was due, so that rereads stay spread out even after a late tick.
     if (file.resyncAtMs <= atMs)
       file.resyncAtMs = atMs + this.#resyncMs - ((atMs - file.resyncAtMs) % this.#resyncMs);
     this.#remember(file, read);

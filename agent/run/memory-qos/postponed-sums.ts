@@ -7,14 +7,16 @@ import type { Journal } from '#cgroup/write/journal.ts';
 type Values = readonly DesiredValue[];
 
 /**
- * While the pod list is incomplete, a parent cgroup's protection, which is a sum over its pods, must not be lowered. This keeps
- * the last written value from the journal as the desired one. Comparing with the file would not work after the kubelet has reset
- * it to 0.
+ * Keeps a parent cgroup's protection from being lowered while the pod list is incomplete, since the sum over its pods is then too
+ * low. If the journal shows that nodeqos last wrote a higher value, that stays the desired one. The journal is used instead of
+ * the cgroup file because the kubelet may have reset the file to 0.
  */
 export class PostponedSums {
   #last: { readonly values: Values; readonly journal: Journal; readonly postponed: Values } | undefined;
 
-  /** Returns the same array for as long as nothing changes. */
+  /**
+   * Raises each value in `notLowered` to at least the one last written. Returns the same array for as long as nothing changes.
+   */
   applyTo(
     { values, notLowered }: { readonly values: Values; readonly notLowered?: ReadonlySet<string> },
     journal: Journal | undefined,

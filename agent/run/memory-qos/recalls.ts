@@ -7,8 +7,9 @@ import { recallsIn } from '#cgroup/write/loans.ts';
 import { requestedWrite } from './write-events.ts';
 
 /**
- * Lowers a memory.min that pins more page cache than the node can spare. These writes have their own queue and do not wait for
- * the journal, because a pod that fills the page cache also stalls the disk. They continue even if the agent loses its lock.
+ * A recall is an urgent write that lowers a memory.min which pins more page cache than the node can spare. Recalls have their own
+ * queue and do not wait for the journal to reach the disk, because a pod that fills the page cache also stalls the disk. They
+ * continue even if the agent loses its lock.
  */
 export class Recalls {
   readonly #tree: FileTree;
@@ -32,8 +33,8 @@ export class Recalls {
   }
 
   /**
-   * Starts the writes that take back memory.min from pods, except to files in backoff. Returns the entries that need an ordinary
-   * write.
+   * Starts the urgent writes that lower a memory.min, skipping files that are in backoff after a failed write. Returns the
+   * entries of `differing` that are not urgent, for the caller to write.
    */
   start(differing: readonly PlanEntry[], inBackoff: () => ReadonlySet<string>): readonly PlanEntry[] {
     const recalls = this.#limits && recallsIn(differing, this.#limits.journal.journal, this.#tree);

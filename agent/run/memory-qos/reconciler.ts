@@ -72,10 +72,15 @@ export interface MemoryQosRules {
 export interface ReconcilerDependencies {
   readonly tree: FileTree;
   readonly watch?: LimitWatch;
-  /** undefined while the lock, the mount or the journal is unavailable. */
+  /**
+   * Write access to the cgroup files; undefined while the agent's lock, a writable cgroup mount or the journal is unavailable.
+   */
   limits(): WritableLimits | undefined;
   readonly reporter: EventReporter;
-  /** Called before writing a memory.high. True means that it would stall the container, so a higher one is set for now. */
+  /**
+   * Called before writing a memory.high. Returns true if the value would stall the container. The callback then sets a temporary
+   * higher value itself, and the reconciler skips the write.
+   */
   startsRelieved?(entry: PlanEntry): boolean;
   /** For dry-run: the temporary memory.high that would replace a planned one that stalls its container. */
   readonly wouldStartRelieved?: RelievedEntry;
@@ -93,8 +98,9 @@ interface CachedDesired extends Desired {
 }
 
 /**
- * Reconciles Memory QoS tick by tick: reads the managed files, reports drift, and starts the writes that bring them to
- * their desired values. It waits for no write. A file with a write in flight is neither drift nor written again.
+ * Reconciles Memory QoS tick by tick: reads the managed files, reports drift (changes by other writers), and starts the writes
+ * that bring the files to their desired values. It does not wait for the writes. A file with a write in flight is not reported as
+ * drift, and is not written again.
  */
 export class MemoryQosReconciler {
   readonly #deps: ReconcilerDependencies;
@@ -158,7 +164,7 @@ export class MemoryQosReconciler {
     const read = withServiceFloors(this.#cache.differences(values, atMs), journal, tree);
     const lasting = keepTemporaryValues(endFormerThrottles(read, values, journal), journal, tree);
     const { differences, held } = postponeLowerings(lasting, wanted.notLowered);
-    // Lower memory.min first, since the steps below can wait for the disk.
+    // Start lowering any memory.min that the node cannot spare before the first await, since reporting can block on the disk.
     const others = this.#recall(differences.differing, atMs);
     this.#desired = wanted;
     this.#differences = differences;
@@ -208,7 +214,7 @@ export class MemoryQosReconciler {
     return this.#alarm.isRaised;
   }
 
-  /** Whether the last reconciliation started writes. Only then can another one find more to do. */
+  /** Whether the last reconciliation started writes. If it did not, reconciling again at once would make no progress. */
   get hasStartedWrites(): boolean {
     return this.#hasStartedWrites;
   }
@@ -260,7 +266,8 @@ export class MemoryQosReconciler {
     const limits = this.#rules.mode === 'enforce' ? this.#deps.limits() : undefined;
     if (limits === this.#limits) return this.#writes;
     this.#writes?.stop();
-    // Writes that block in the kernel still count against the concurrency limit, and still have to be recorded.
+    // Replace the write queue only once it has drained. Its writes may be blocked in the kernel, where they still count against
+    // the concurrency limit, and their results still have to be recorded.
     if (limits === undefined || (this.#writes?.inFlight().size ?? 0) > 0) return undefined;
     this.#limits = limits;
     this.#writes = new LimitWrites(limits);
@@ -274,7 +281,7 @@ export class MemoryQosReconciler {
     const isValid =
       known?.pods === pods &&
       known.rules === this.#rules &&
-      // Until unlisted pods are reported, the tree is read again to confirm them.
+      // While a warning about pods missing from the pod list is waiting to be reported, recompute to confirm that it still holds.
       known.atMs >= (this.#unlistedDueMs ?? known.atMs) &&
       atMs - known.atMs < DESIRED_TTL_MS;
     if (isValid) {
@@ -306,7 +313,8 @@ export class MemoryQosReconciler {
     const seen = observeDrift(
       this.#drift,
       {
-        // An entry that only ends a temporary value already has the desired contents, so it is not drift.
+        // An entry whose file already has the desired value is not drift. It is written only to clear the journal's record of a
+        // temporary memory.high.
         differing: differing.filter(({ current, desired }) => current !== desired),
         records,
         inFlight,
@@ -405,7 +413,10 @@ export class MemoryQosReconciler {
   }
 }
 
-/** Builds the index on first use, since only unconfirmed writes need it. */
+/**
+ * Returns a lookup of desired values by `targetKey`. Its index is built on first use, since it is needed only to check writes
+ * that failed or that an earlier run of the agent journalled.
+ */
 function lazyIndex(values: readonly DesiredValue[]): CachedDesired['valueAt'] {
   let byTarget: ReadonlyMap<string, string> | undefined;
   return (key) => {

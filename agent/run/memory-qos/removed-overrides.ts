@@ -5,7 +5,10 @@ import { withRestoredValues } from '#cgroup/write/restored-values.ts';
 
 type Values = readonly DesiredValue[];
 
-/** Adds the values to restore after an override was removed. They are cached, so that an idle tick reads no file for them. */
+/**
+ * Extends the desired values with the original value of each file that nodeqos no longer manages, for example after a pod's
+ * annotation was removed. The result is cached, so that an idle tick does not read those files.
+ */
 export class RemovedOverrides {
   #last:
     | { readonly desired: Values; readonly journal: Journal | undefined; readonly all: Values }

@@ -20,8 +20,8 @@ export class Shortfalls {
   #open = new Map<string, Shortfall>();
 
   /**
-   * Takes the files that differ from their desired values. A file's timer restarts once it has reached the previously desired
-   * value, even if that has risen since.
+   * Updates the shortfalls from the files that differ from their desired values. A file's timer restarts if it has reached the
+   * value desired at the previous call, so that a file that keeps up with a rising target never becomes overdue.
    */
   update(differing: readonly PlanEntry[], atMs: number): void {
     const before = this.#open;
@@ -37,8 +37,8 @@ export class Shortfalls {
   }
 
   /**
-   * Forgets the files that have reached their desired value. Otherwise one that is reset before every reconciliation would seem
-   * never to be repaired.
+   * Rereads the files between reconciliations, and forgets those that have reached their desired value. Otherwise a file that
+   * another writer resets before every reconciliation would seem never to have been repaired.
    */
   recheck(tree: Pick<FileTree, 'readFile'>): void {
     for (const [key, { entry }] of this.#open) {
@@ -62,7 +62,7 @@ interface Obstacles {
   readonly paused: ReadonlySet<string>;
 }
 
-/** The failure's message. It contains no amounts, because every change of the text would be logged. */
+/** The failure message for protection that has stayed too low. It has no amounts, because every change of the text is logged. */
 export function shortfallText({ entry, key }: Shortfall, obstacles: Obstacles): string {
   const { file, cgroup, namespace, pod } = entry;
   const name = pod === null ? (cgroup ?? '') : `${namespace ?? ''}/${pod}`;

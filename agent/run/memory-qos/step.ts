@@ -9,20 +9,21 @@ const MAX_PAUSE_MS = 1000;
 
 interface MemoryQosInput {
   readonly atMs: number;
-  /** Without a pod list the desired state is unknown, which is not the same as empty. */
+  /** Undefined if there is no pod list. Nothing is reconciled then, whereas an empty list means that the node has no pods. */
   readonly pods: readonly Pod[] | undefined;
   readonly spareBytes: bigint | undefined;
 }
 
 /**
- * The part of a tick that runs the reconciler: once per interval, and at once when the pods change, a value drifts or memory.min
- * pins too much. The faster ticks of a shortage skip it, to save CPU on a starving node.
+ * The part of a tick that runs the reconciler: once per interval, and sooner if the pods change, another writer
+ * changes a value, or memory.min pins more page cache than the node can spare. The extra ticks during a memory
+ * shortage otherwise skip it, to save CPU.
  */
 export class MemoryQosStep {
   readonly #clock: Clock;
   /** Undefined while Memory QoS is turned off. */
   #reconciler: MemoryQosReconciler | undefined;
-  /** Kept after Memory QoS is turned off, since its writes in flight still have to be recorded. */
+  /** The last reconciler, kept after Memory QoS is turned off because its writes in flight still have to be recorded. */
   #turnedOff: MemoryQosReconciler | undefined;
   #lastPass: MemoryQosInput | undefined;
   #pausedUntilMs = 0;
@@ -60,13 +61,17 @@ export class MemoryQosStep {
     const startedMs = this.#clock.nowMs();
     this.#stats = await reconciler.reconcile(pods, atMs, spareBytes);
     const endedMs = this.#clock.nowMs();
-    // Leave the next ticks free by skipping the reconciler for as long as it just took, unless writes are waiting.
+    // Pause the reconciler for as long as it just took, so that it cannot slow down every tick. Do not pause if
+    // writes are waiting.
     const { write, inFlight, leftAlone } = this.#stats;
     const hasBacklog = reconciler.hasStartedWrites && write > inFlight + leftAlone;
     this.#pausedUntilMs = hasBacklog ? 0 : endedMs + Math.min(endedMs - startedMs, MAX_PAUSE_MS);
   }
 
-  /** When a tick is needed for pods that arrived during a pause, so that they do not also wait for a full interval. */
+  /**
+   * When this step next needs a tick. If the pod list changed while the reconciler was paused, that is the end of the pause, so
+   * that new pods do not wait for a full interval on top. Otherwise it is Infinity.
+   */
   nextAtMs(pods: readonly Pod[] | undefined): number {
     return this.#stats !== undefined && pods !== this.#lastPass?.pods ? this.#pausedUntilMs : Infinity;
   }
@@ -96,7 +101,7 @@ export class MemoryQosStep {
     const last = this.#lastPass;
     if (last === undefined || reconciler.mustRecall(spareBytes)) return true;
     if (atMs < this.#pausedUntilMs) return false;
-    // A timer can fire a little early.
+    // Accept 90% of the interval, because a timer can fire a little early.
     return atMs - last.atMs >= intervalMs * 0.9 || pods !== last.pods || reconciler.hasDrift;
   }
 }

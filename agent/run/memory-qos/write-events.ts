@@ -44,7 +44,10 @@ export function driftEvent(drift: Drift, differing: readonly PlanEntry[]): Agent
   return { kind: 'drift', ...owner, ...drift };
 }
 
-/** Pins a write to the cgroup's current inode, so that it cannot hit a successor with the same name. */
+/**
+ * The write for a plan entry; empty if its cgroup is gone. It carries the cgroup's current inode, so that it cannot be applied to
+ * a later cgroup with the same name.
+ */
 export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly RequestedWrite[] {
   const { cgroup, file, current, desired, reason } = entry;
   const inode = tree.inodeOf(cgroup);
