@@ -16,8 +16,9 @@ export const IMMEDIATE_GRACE_SECONDS = 1;
 const DEFAULT_GRACE_SECONDS = 30;
 
 /**
- * The grace period of a threshold eviction, as in the kubelet's eviction manager. Hard: 1 s. Soft: the pod's own,
- * capped at the configured maximum, which is also the default. A negative maximum means no cap.
+ * The grace period of a threshold eviction, as in the kubelet's eviction manager. A hard threshold grants 1 s. A soft threshold
+ * grants the pod's own grace period up to the configured maximum, or the maximum if the pod specifies none. A negative maximum
+ * means no cap.
  */
 export function graceSeconds(threshold: Threshold, pod: Pod, maxPodGracePeriodSeconds: number): number {
   if (threshold.type === 'hard') return IMMEDIATE_GRACE_SECONDS;
@@ -38,8 +39,8 @@ export interface RunningGrace {
 }
 
 /**
- * Whether to end a grace period now, ahead of the OOM killer. At a hard memory threshold, it ends if available memory has dropped
- * since it began, or would run out too soon. Other grace periods are never cut here.
+ * Whether to end a grace period now, ahead of the OOM killer. This applies only to evictions for a hard memory threshold, and
+ * only if available memory has dropped since the grace period began, or would run out before the pod is killed.
  */
 export function mustCutGrace({ cause, remainingMs, atStart }: RunningGrace, trend: MemoryTrend): boolean {
   if (cause.kind !== 'threshold' || cause.threshold.type !== 'hard') return false;
@@ -70,7 +71,9 @@ export function apiGraceMs(pod: Pod, askedSeconds: number, killed: Kill | undefi
   return pod.terminating ? undefined : Math.max(askedSeconds, KUBELET_MIN_GRACE_SECONDS) * 1000;
 }
 
-/** How long the kubelet may take to stop a pod whose grace period is 1 s, counting a preStop hook and the kubelet's 2 s minimum. */
+/**
+ * How long the kubelet may take to stop a pod whose grace period is 1 s, counting a preStop hook and the kubelet's 2 s minimum.
+ */
 const KUBELET_ENDS_WITHIN_MS = 5000;
 /**
  * While memory is not running out, nodeqos waits this long for the kubelet, so that the pod still gets its preStop hook and
@@ -91,8 +94,9 @@ export function isSlowLeak(bytesPerMs: number, leftBytes: bigint): boolean {
 }
 
 /**
- * Whether memory would run out before the kubelet has stopped the pod. If the leak is slow, a quick drop in available memory
- * usually comes from another pod's short spike, so it counts only if memory would not last for MIN_LASTING_MS.
+ * Whether memory would run out before the kubelet has stopped the evicted pod. `isSlow` means that this pod leaks slowly. A quick
+ * drop in available memory is then usually another pod's short spike, and is ignored unless memory would run out within
+ * MIN_LASTING_MS.
  */
 export function wouldRunOut(
   trend: MemoryTrend,
@@ -111,13 +115,16 @@ export function wouldRunOut(
   });
 }
 
-/** A pod whose deletion the API server has accepted, at a hard memory threshold. */
+/** An eviction for a hard memory threshold that the API server has accepted. */
 export interface AcceptedEviction {
   readonly signal: Signal;
   readonly sinceAcceptedMs: number;
   /** The pod's cgroup is frozen, so the pod can neither grow nor handle SIGTERM. */
   readonly isFrozen: boolean;
-  /** The pod was already terminating, so the kubelet keeps to its earlier, longer grace period. */
+  /**
+   * Set if the pod was already terminating. The kubelet keeps to the earlier, longer grace period, so nodeqos has to kill the pod
+   * to shorten it.
+   */
   readonly cutsGrace: boolean;
   readonly isSlow?: boolean;
 }
@@ -148,7 +155,7 @@ export function deletionGraceSeconds(pod: Pod): number {
   return ownGraceSeconds(pod) ?? DEFAULT_GRACE_SECONDS;
 }
 
-/** The API treats a negative value as 1. */
+/** The pod's terminationGracePeriodSeconds. A negative value counts as 1, as in the API server. */
 function ownGraceSeconds({ terminationGracePeriodSeconds }: Pod): number | undefined {
   return terminationGracePeriodSeconds !== undefined && terminationGracePeriodSeconds < 0
     ? 1

@@ -30,8 +30,8 @@ import { verdict } from './verdict/verdict.ts';
  */
 const SAMPLED_LOOKAHEADS = 2;
 /**
- * Pods are also sampled when available memory suddenly drops an eighth of the way to a threshold, since the rate of that drop is
- * not known until the next tick.
+ * Pod usage is sampled when available memory suddenly drops by more than 1/8 of its distance to a threshold. The drop may have
+ * only just begun, so its true rate is not known until the next tick.
  */
 const SUDDEN_PARTS = 8n;
 const SAMPLES_PER_LOOKAHEAD = 8;
@@ -127,8 +127,9 @@ export function earlyEviction(context: Context): PressureOrder | undefined {
 }
 
 /**
- * The first pod of the ranking, if it is growing, and the expected growth of all pods over their requests within the lookahead.
- * Each pod's estimate is capped by its growth so far and by its limit. The total is capped by the rate at which the signal falls.
+ * Returns the next pod to evict, if it is growing beyond its request, and how much all pods over their requests are expected to
+ * grow within eviction.lookahead. No pod is expected to grow by more than it already has, or beyond its limit. The total is at
+ * most what the signal would lose in that time at its current rate.
  */
 function leakOfFirstInLine(
   threshold: Threshold,
@@ -153,8 +154,8 @@ function leakOfFirstInLine(
 }
 
 /**
- * The eviction that the threshold would cause at this predicted reading; undefined if its pod would be evicted in place of one
- * whose eviction is blocked.
+ * The eviction that the threshold would cause at this predicted reading. Returns undefined if a pod that ranks before the victim
+ * was skipped because of a failed eviction or eviction.limits.perOwner.
  */
 function evictionAt(
   threshold: Threshold,

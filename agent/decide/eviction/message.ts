@@ -79,7 +79,7 @@ const RESOURCE_NAMES: Readonly<Record<StarvedResource, string>> = {
   pids: 'pids',
 };
 
-/** Bytes in units of 1024, counts in units of 1000. */
+/** Formats bytes with binary suffixes (Ki, Mi), and counts with decimal ones (k, M). */
 function printed(amount: bigint, signal: Signal): string {
   const resource = starvedResource(signal);
   const isCount = resource === 'pids' || resource === 'inodes';
@@ -87,8 +87,9 @@ function printed(amount: bigint, signal: Signal): string {
 }
 
 /**
- * The line for a pod-level memory request. The kubelet says "larger" even for a pod within its request. The request is
- * printed as specified, without the overhead that counts in the ranking.
+ * The sentence of the eviction message for a pod that exceeds its pod-level memory request. The kubelet, and so
+ * `--compat kubelet`, adds it even for a pod within its request. The request is printed without the pod overhead, although the
+ * ranking includes that.
  */
 function podConsumption({ pod, usage }: Victim, compat: Compatibility): readonly string[] {
   const used = usage?.memoryWorkingSetBytes;
@@ -99,7 +100,7 @@ function podConsumption({ pod, usage }: Victim, compat: Compatibility): readonly
     : [];
 }
 
-/** The lines of regular and init containers over their own requests, in the order of the statistics. */
+/** One sentence for each regular or init container that exceeds its request, in the order of the usage statistics. */
 function containerConsumption({ pod, usage }: Victim, resource: StarvedResource): readonly string[] {
   const name = RESOURCE_NAMES[resource];
   const containers = new Map(
@@ -118,7 +119,7 @@ function requestOf(container: Container | undefined, resource: string): Quantity
   return container?.requests.get(resource) ?? ZERO;
 }
 
-/** Disk usage is reported only if both rootfs and logs were measured. */
+/** Each container's usage of the resource. For disk, a container is left out unless both its rootfs and logs were measured. */
 function containerUsage(
   usage: PodUsage | undefined,
   resource: StarvedResource,

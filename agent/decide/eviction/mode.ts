@@ -20,9 +20,9 @@ export interface EvictionModeInputs {
 }
 
 /**
- * Decides whether evictions are enforced. Two agents on the same thresholds evict two pods, and a kubelet restarts what
- * is killed behind its back. So alongside a kubelet, evictions require an explicit opt-in, separate thresholds, and an
- * evictor whose evictions the kubelet learns of.
+ * Decides whether evictions are enforced. Alongside a kubelet they require an opt-in, because nodeqos and the kubelet would each
+ * evict a pod if they acted on the same threshold. They also require an evictor other than `cgroup`, because the kubelet restarts
+ * containers that are killed through their cgroup.
  */
 export function evictionMode({ eviction, mode, kubelet, evictor }: EvictionModeInputs): EvictionMode {
   if (!eviction.enabled) {
@@ -75,7 +75,7 @@ function apiRemedy(
   return actsByProfile === true ? `delete eviction.evictor: ${setting}` : undefined;
 }
 
-/** The effective evictor setting. Under the profile protect and beside a kubelet, `auto` always means the API server. */
+/** The effective eviction.evictor. With `profile: protect` on a node that has a kubelet, `auto` always means `api`. */
 export function evictorSetting(
   { actsByProfile, evictor }: NodeQosSettings['eviction'],
   hasKubelet: boolean,
@@ -97,9 +97,9 @@ export interface UnavailableEvictors {
 }
 
 /**
- * Resolves the evictor setting for a pod source such as `file:PATH`; an undefined source is not known yet. `auto` picks
- * the evictor that can keep the pod from restarting: the API or the runtime for the pods they own, and cgroups for pods
- * from files.
+ * Resolves eviction.evictor for a pod source such as `file:PATH`; `podSource` is undefined until the source is known. `auto`
+ * picks the evictor that can keep the pod from restarting: `api` for pods from the cluster, `cri` for pods from the container
+ * runtime, and `cgroup` for pods from files.
  */
 export function chooseEvictor(
   setting: NodeQosSettings['eviction']['evictor'],

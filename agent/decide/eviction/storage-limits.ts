@@ -110,8 +110,8 @@ const ifLimited = oncePerPod((pod): readonly LimitedPod[] => {
 });
 
 /**
- * The first local storage limit that a pod exceeds: of an emptyDir, of the pod, of a container (kubelet eviction:
- * localStorageEviction). What was not measured exceeds nothing.
+ * The first local storage limit that a pod exceeds, checking emptyDir volumes, then the pod's total, then each container
+ * (kubelet: localStorageEviction). Usage that was not measured counts as 0.
  */
 function storageBreach(
   limited: LimitedPod,
@@ -136,8 +136,8 @@ function emptyDirLimits({ volumes }: Pod): readonly NamedByteLimit[] {
 }
 
 /**
- * The aggregate of the containers' limits, plus overhead if it is above 0. A container without a limit adds 0, so a
- * single limit bounds the whole pod.
+ * The pod's ephemeral-storage limit: the aggregate of its containers' limits, plus the pod overhead unless that aggregate is 0. A
+ * container without a limit adds 0, so if only one container has a limit, that limit applies to the whole pod.
  */
 function totalLimit(pod: Pod): ByteLimit | undefined {
   const counted = pod.containers.filter(({ type }) => type !== 'ephemeral');
@@ -183,7 +183,10 @@ function totalBreach(
       };
 }
 
-/** The kubelet uses only the total. Without one, the sum of the known parts is a safe lower bound. */
+/**
+ * The pod's total ephemeral storage usage. If the statistics have no total, nodeqos adds up the parts that were measured, which
+ * is a safe lower bound. The kubelet does not.
+ */
 function totalBytes(usage: PodUsage, compat: Compatibility): bigint | undefined {
   if (usage.ephemeralStorageBytes !== undefined || compat === 'kubelet') return usage.ephemeralStorageBytes;
   const known = [usage.rootfsBytes, usage.logsBytes, usage.localVolumesBytes].filter(

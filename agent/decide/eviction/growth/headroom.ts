@@ -17,13 +17,13 @@ export interface Headroom {
   /** The distance to the kubelet's hard threshold, as the kubelet counts memory; undefined if it has none. */
   readonly toKubeletBytes: bigint | undefined;
   /**
-   * The distance to the threshold without its margin for fast leaks. Below that, on a host with no kubelet, nodeqos evicts a pod
-   * even if none is growing.
+   * The distance to the floor, which is the threshold of `profile: protect` without its margin for fast leaks. Below the floor,
+   * on a host with no kubelet, nodeqos evicts a pod even if none is growing.
    */
   readonly toFloorBytes: bigint;
 }
 
-/** `freedBytes` is what the evictions under way will give back. */
+/** Computes the headroom that will be left once the evictions in progress have released `freedBytes`. */
 export function headroomOf(
   threshold: Threshold,
   reading: SignalReading,
@@ -42,7 +42,11 @@ export function headroomOf(
   };
 }
 
-/** The kubelet's hard memory threshold, on which `profile: protect` bases its own; 0 if the kubelet never reaches it. */
+/**
+ * The kubelet's hard memory threshold, on which `profile: protect` bases its own. Returns 0 if the kubelet has none, or if the
+ * node is a container that would hit its memory limit first. For such a node, `kubeletBytes` has had the host's memory beyond the
+ * limit subtracted, which is added back here.
+ */
 export function kubeletThresholdBytes({
   kubeletBytes,
   capacityBytes = 0n,

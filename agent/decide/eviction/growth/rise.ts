@@ -16,9 +16,11 @@ const OUTSIDE_NOISE_BYTES = 4n * NOISE_BYTES;
 const MIN_SPAN_MS = 100;
 
 interface Rise {
-  /** The growth since the pod reached about its present rate, which may be before the window began. */
+  /**
+   * How much the pod has grown since it began to grow at about its present rate, even if that was more than RISE_WINDOW_MS ago.
+   */
   readonly takenBytes: bigint;
-  /** 0 if the pod has stopped growing, or grew in a single jump. */
+  /** The pod's sustained growth rate; 0 if it has stopped growing, or grew in a single jump. */
   readonly bytesPerMs: number;
 }
 
@@ -34,7 +36,8 @@ export function risesBehind(
   const risen = [...(window.at(-1)?.heldBytes ?? [])].map(([uid, nowBytes]) => {
     const firstBytes = window[0]?.heldBytes.get(uid);
     const netBytes = netRiseBytes(heldBy(uid, window));
-    // A pod without an earlier sample may have been running before it was listed, so count no more than the node has lost.
+    // A pod that is missing from the first sample seems to have grown from 0, but may have been running before it appeared in the
+    // pod list. So cap its growth at the drop in available memory.
     const bytes = firstBytes === undefined ? least(netBytes, fallBytes) : netBytes;
     return { uid, bytes, holdsMore: nowBytes > (firstBytes ?? 0n) };
   });
@@ -55,7 +58,10 @@ export function recentlyGrownBytes({ cgroupUid = '' }: Pod, samples: readonly Gr
   return bytes > NOISE_BYTES ? bytes : 0n;
 }
 
-/** The samples in the window and the last one before it. There are at least three, since a sustained rate needs that many. */
+/**
+ * The samples of the last RISE_WINDOW_MS, and the one before them. Older samples are added if that makes fewer than the three
+ * that are needed to measure a sustained rate.
+ */
 function lastSeconds(samples: readonly GrowthSample[]): readonly GrowthSample[] {
   const sinceMs = (samples.at(-1)?.atMs ?? 0) - RISE_WINDOW_MS;
   const start = samples.findLastIndex(({ atMs }) => atMs <= sinceMs);
@@ -84,7 +90,8 @@ function riseOf(points: readonly Sample[], inWindow: number): Rise {
   const keepsUp = (from: Sample): boolean =>
     Number((now.bytes - from.bytes) * MAX_SLOWER) >= bytesPerMs * (now.atMs - from.atMs);
   if (!keepsUp(before)) return { takenBytes: 0n, bytesPerMs: 0 };
-  // Include the sample before the first one at that rate, since the rise began between the two.
+  // Find the earliest sample since which the pod has grown at about its present rate. Measure from one sample before that,
+  // because the growth began between the two.
   const takenBytes = netRiseBytes(points.slice(Math.max(0, points.findIndex(keepsUp) - 1)));
   return { takenBytes, bytesPerMs };
 }

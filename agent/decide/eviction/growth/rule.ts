@@ -1,5 +1,5 @@
-// The eviction rule of the profile protect. nodeqos waits until the kernel or the kubelet is about to kill a pod anyway. It then
-// evicts the pod over its request that has gained the most memory, and leaves every other shortage to the kubelet.
+// The eviction rule of `profile: protect`. nodeqos waits until the kernel or the kubelet is about to kill a pod anyway. Of the
+// pods over their requests, it then evicts the one that has grown the most. Every other shortage is left to the kubelet.
 
 import type { Pod } from '#agent/model/pod.ts';
 import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
@@ -10,12 +10,18 @@ import type { Headroom } from './headroom.ts';
 
 /** An eviction is due if less than 50Mi would be left in 200 ms. Below that, the agent itself stalls for lack of memory. */
 const OOM_MARGIN = { bytes: 50n * MIB, ms: 200 } as const;
-/** Acting this far above the kubelet's threshold lets a slow leaker handle SIGTERM before the kubelet evicts another pod. */
+/**
+ * nodeqos evicts this far above the kubelet's threshold, so that a slowly leaking pod has time to handle SIGTERM before the
+ * kubelet evicts another pod.
+ */
 const KUBELET_MARGIN_BYTES = 32n * MIB;
 /** The kubelet checks its thresholds every 10 s. */
 const TWO_KUBELET_CHECKS_MS = 20_000;
 
-/** When to evict: the memory left until an eviction is due (negative once it is), and who would act otherwise. */
+/**
+ * How much further available memory may fall before an eviction is due (negative once it is), and whether the OOM killer or the
+ * kubelet would act first if nodeqos did not.
+ */
 export function untilDue(
   { toOomBytes, toKubeletBytes, toThresholdBytes }: Headroom,
   bytesPerMs: number,
@@ -33,14 +39,14 @@ export interface MemoryShortage {
   readonly headroom: Headroom;
   /** The pods that may be evicted, in the kubelet's order. */
   readonly evictable: readonly Candidate[];
-  /** Whether another pod was evicted ahead of this one in an earlier shortage. */
+  /** Whether this pod kept running in an earlier shortage because a growing pod was evicted in its place. */
   readonly wasSpared: (pod: Pod) => boolean;
 }
 
 export type Ruling =
   /**
-   * `cause` is the growing pod to evict. `spared` are the pods that the kubelet ranks before it and that are further over their
-   * requests.
+   * `cause` is the growing pod to evict. `spared` are the pods that keep running although the kubelet would evict them first and
+   * they exceed their requests by more than `cause` does.
    */
   | { readonly kind: 'evict'; readonly cause: Candidate; readonly spared: readonly Pod[] }
   | { readonly kind: 'spared-before'; readonly cause: Candidate; readonly spared: Pod }
@@ -61,7 +67,8 @@ export function rulingOn(shortage: MemoryShortage): Ruling {
     );
   if (cause === undefined) return { kind: 'no-cause' };
   if (isBounded(cause, shortage)) return { kind: 'bounded-growth', cause };
-  // Pass over a pod in only one shortage. Otherwise one job after another would be evicted because of that pod's old leak.
+  // A pod that the kubelet would evict first, and that is further over its request than the growing pod, is spared in only one
+  // shortage. Otherwise a pod that once leaked could keep the node nearly full, and one new job after another would be evicted.
   const spared = evictable
     .slice(0, evictable.indexOf(cause))
     .flatMap(({ pod, over }) => (over > cause.over ? pod : []));
@@ -72,8 +79,8 @@ export function rulingOn(shortage: MemoryShortage): Ruling {
 }
 
 /**
- * Whether the growing pods will reach their memory limits before the node runs short. If the growth is slow, the kubelet can make
- * room by evicting pods of lower priority.
+ * Whether the growing pods will reach their memory limits before the OOM killer or the kubelet has to act. If the growth is slow,
+ * the kubelet has time to evict pods of lower priority, so what those use above their requests counts as available too.
  */
 function isBounded(cause: Candidate, { growth, headroom, evictable }: MemoryShortage): boolean {
   if (growth.untilLimitsBytes === undefined) return false;

@@ -56,9 +56,11 @@ export function withResumeInfo(
 }
 
 /**
- * Records the end of an eviction attempt. The pod enters backoff even on success, since an older pod list may still contain it. A
- * dry run changes nothing, and if the evictor itself failed, the pod keeps its rank. A successful eviction stays pending until
- * the signal recovers (pending.ts), because the kernel's totals lag. That wait starts with the first report that the pod is gone.
+ * Records the end of an eviction attempt; a dry run changes nothing. The pod enters backoff even on success, since an older pod
+ * list may still contain it. If the evictor itself failed, there is no backoff, so that the same pod is tried again.
+ *
+ * A successful eviction stays pending until the signal recovers (pending.ts), because the kernel's node-wide counters lag. The
+ * timeout for that recovery runs from the first report that the pod is gone.
  */
 export function evictionEnded(
   state: EvictionState,
@@ -84,7 +86,7 @@ export function evictionEnded(
   };
 }
 
-/** Takes back an eviction that never reached its pod, as if it had not been decided. */
+/** Removes an eviction that was cancelled before it affected the pod, and stops counting it towards eviction.limits. */
 export function evictionWithdrawn(state: EvictionState, { pod, cause }: EvictionOrder): EvictionState {
   const recent = cause.kind === 'taint' ? state.recent : uncounted(state.recent, pod);
   return { ...state, pending: others(state, pod), recent };
@@ -99,7 +101,8 @@ function settlingEviction(
   const key = podKey(order.pod);
   const known = state.pending.find((eviction) => podKey(eviction) === key);
   if (known?.goneAtMs !== undefined) return [known];
-  // If the eviction is no longer pending, a backoff shows that it had timed out. Without one, the signal has already recovered.
+  // The eviction may have left `pending` before its evictor returned. If the pod is in backoff, the eviction had timed out, so
+  // make it pending again. Otherwise the signal has already recovered, and there is nothing to wait for.
   const late = state.backOffUntilMs.has(key) ? pendingEviction(order, atMs) : undefined;
   const eviction = known ?? late;
   if (outcome.kind !== 'gone' || eviction?.shortage === undefined) return [];
@@ -115,9 +118,9 @@ interface RunningEviction {
 }
 
 /**
- * Reconciles the pending list with the evictions still running. A pod that left the pod list and reappears (its source
- * was briefly incomplete) is pending again. One that has timed out, as after a machine suspend, is kept in backoff: no
- * pod is evicted a second time before the first outcome is known.
+ * Reconciles `state.pending` with the evictions whose evictor has not returned yet. If a pod vanished from a briefly incomplete
+ * pod list and is back, its eviction becomes pending again. If an eviction has timed out, as after a machine suspend, its pod is
+ * kept in backoff, so that it is not evicted a second time before the first outcome is known.
  */
 export function syncRunningEvictions(
   state: EvictionState,
@@ -156,9 +159,9 @@ function syncRunning(
 }
 
 /**
- * Adopts a previous run's pending evictions, so that one shortage does not cost a second pod. Timestamps in the future
- * are clamped to now. A pod that left the list while no agent ran is dropped: its exit time is unknown, and a
- * crash-looping agent would wait for it forever.
+ * Takes over the pending evictions of the agent's previous run, so that a second pod is not evicted for the same shortage.
+ * Timestamps in the future are clamped to now. An eviction is dropped if its pod left the pod list while no agent ran: the pod's
+ * exit time is unknown, so a crash-looping agent would start waiting for its memory anew after every restart.
  */
 export function adoptPending(
   state: EvictionState,

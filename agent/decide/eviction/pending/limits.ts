@@ -33,8 +33,8 @@ export function uncounted(recent: readonly RecentEviction[], pod: Pod): readonly
 }
 
 /**
- * Whether the pod was created after one of these evictions. The lists of replicas are lost when the agent restarts, so an
- * eviction loop that was detected before is assumed to continue.
+ * Whether the pod is a replacement, that is, it was not yet on the node at one of its owner's `earlier` evictions. `replicas` is
+ * lost when the agent restarts. Without it, the pod is assumed to be a replacement if the evicted pod was one.
  */
 export function isSuccessor(pod: Pod, earlier: readonly RecentEviction[]): boolean {
   return earlier.some((one) =>

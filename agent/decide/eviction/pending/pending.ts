@@ -26,10 +26,10 @@ export interface PendingUpdate {
 }
 
 /**
- * Updates pending evictions from the pod list. A pod that is unlisted or finished is gone as of this tick, whether or
- * not its evictor has noticed, and its usage counts until it is freed. A pod that outlives its grace and cleanup
- * periods has failed and enters backoff. Backoffs of unlisted pods are dropped, since a pod that reappears is a new
- * one. The kubelet tracks none of this.
+ * Updates the pending evictions from the pod list. A pod that has finished or left the list is marked gone, even if its evictor
+ * has not noticed, but its eviction stays pending until the signal recovers. If a pod is still there CLEAN_UP_MS after its grace
+ * period, the eviction has failed and the pod enters backoff. A backoff is dropped when its pod leaves the list, since a pod that
+ * reappears is a new one. The kubelet tracks none of this.
  */
 export function updatePending(
   state: EvictionState,
@@ -60,8 +60,8 @@ export function updatePending(
 }
 
 /**
- * Drops the pending evictions of unlisted pods, for replay: in a trace such a pod is gone with all its usage, since the
- * signal was recorded at the same time as the list.
+ * Drops the pending evictions of pods that have left the pod list, when replaying a trace. A trace records signals and pods at
+ * the same time, so the signal already includes what such a pod has freed.
  */
 export function withoutUnlisted(
   state: EvictionState,
@@ -73,7 +73,10 @@ export function withoutUnlisted(
   return pending.length === state.pending.length ? state : { ...state, pending };
 }
 
-/** Marks the pod gone now, or at its deadline if that is earlier: no agent may have been running in between. */
+/**
+ * Marks the pod as gone now, or at the eviction's timeout if that has passed. The pod may have exited long ago, while no agent
+ * was running.
+ */
 function gone(eviction: PendingEviction, atMs: number): PendingEviction {
   return { ...eviction, goneAtMs: eviction.goneAtMs ?? Math.min(atMs, overdueAtMs(eviction)) };
 }
@@ -97,7 +100,10 @@ export function listedKeys(pods: readonly Pod[]): ReadonlySet<string> {
   return keys;
 }
 
-/** Records the most that the signal has risen since the eviction. If other pods then take the freed memory, that is a new shortage. */
+/**
+ * Records in `shortage.back` the most that the signal has risen since the eviction. The maximum is kept so that memory which was
+ * freed and then taken by other pods still counts as freed; that is a new shortage.
+ */
 function withRecovery(eviction: PendingEviction, { readings }: Observation): PendingEviction {
   const { shortage } = eviction;
   const reading = shortage === undefined ? undefined : readings.get(shortage.signal);
@@ -117,7 +123,7 @@ function hasSettled(
   return shortage.back >= used;
 }
 
-/** Whether the grace and cleanup periods have passed, so that the eviction no longer counts. */
+/** Whether the eviction has timed out: the pod is still not gone CLEAN_UP_MS after the end of its grace period. */
 export function isOverdue(eviction: PendingEviction, atMs: number): boolean {
   if (eviction.goneAtMs !== undefined) return false;
   return atMs >= overdueAtMs(eviction);
@@ -147,15 +153,17 @@ export function shortfall(threshold: Threshold, { reading, pending, layout, acco
     const lagging = expected === undefined ? owed : expected - availableInForce(reading);
     return lagging <= 0n ? sum : sum + (lagging < owed ? lagging : owed);
   }, 0n);
-  // A hard threshold also counts usable swap and cache under memory.low, which buy time to see the effect of one eviction.
+  // For a hard threshold, usable swap and cache under memory.low count as available. The kernel can draw on them while nodeqos
+  // waits to see the effect of one eviction.
   const left = threshold.type === 'hard' ? usableWithReserve(reading) : usable(reading);
   return amountIn(threshold.value, reading.capacity) - left - pendingAmount;
 }
 
 /**
- * Computes how much of the signal should recover, from each pod's change in usage since the eviction. The signal alone cannot
- * tell memory that is not freed yet from memory that other pods have taken since. A pod that is no longer measured counts as
- * freed, so a gap in the statistics makes the agent wait rather than evict.
+ * Once the evicted pod has released its memory, sets `shortage.expected` to the value that the signal should reach when the
+ * kernel's counters catch up: its value at the eviction, plus the net drop in all pods' usage since. The signal alone cannot tell
+ * memory that is not freed yet from memory that other pods have taken. A pod that is no longer measured counts as using nothing,
+ * so a gap in the statistics makes the agent wait rather than evict.
  */
 function withExpected(
   eviction: PendingEviction,
@@ -172,8 +180,9 @@ function withExpected(
   let expected = shortage.available;
   for (const [uid, atEviction] of shortage.podUsage) {
     const before = countedMemoryBytes(atEviction, resident);
-    // Memory that is still in the cgroup of a gone pod will not be freed: it is tmpfs, or a restarted container. The kubelet's
-    // summary, which has no task count, may be too old to show that.
+    // Memory that is still in the pod's cgroup after the pod is gone will not be freed: it is tmpfs, or a restarted container.
+    // Rely on that only if the usage was read from the cgroup, and so has a `taskCount`. The kubelet's summary may predate the
+    // exit.
     const stays = eviction.goneAtMs !== undefined && usage?.get(uid)?.taskCount !== undefined;
     const isLeaving = uid === cgroupUid && (!stays || eviction.awaitsUnmount === true);
     const now = isLeaving ? undefined : countedMemoryBytes(usage?.get(uid) ?? {}, resident);
@@ -182,7 +191,10 @@ function withExpected(
   return { ...eviction, shortage: { ...shortage, expected: isEmpty ? expected : undefined } };
 }
 
-/** A pod's usage, minus what has been freed once it is gone. */
+/**
+ * How much of an evicted pod's usage has yet to show up in the signal: all of it until the pod is gone, and then its usage minus
+ * the signal's rise since the eviction.
+ */
 function unfreedUsage({ goneAtMs, shortage }: PendingEviction, used: bigint, signal: Signal): bigint {
   if (goneAtMs === undefined || shortage?.signal !== signal) return used;
   return shortage.back < used ? used - shortage.back : 0n;
@@ -198,14 +210,15 @@ function withLatestUsage(eviction: PendingEviction, usage: UsageByUid | undefine
 }
 
 /**
- * Raises the usage of pods being evicted to at least its earlier value: their cgroup charge drops as soon as they exit,
- * but the root total behind the signal follows seconds later.
+ * Returns `usage` with each pod that is being evicted held at its peak since the eviction. A pod's cgroup charge drops as soon as
+ * its processes exit, but the root cgroup's counters, from which the signal is computed, follow seconds later. In between, the
+ * eviction would seem to free nothing.
  */
 export function usageWithPending(usage: UsageByUid, pending: readonly PendingEviction[]): UsageByUid {
   if (pending.length === 0) return usage;
   const raised = new Map(usage);
   for (const { cgroupUid, usage: before, goneAtMs } of pending) {
-    // A pod that appears after this one is gone is a new pod, and counts with its own usage.
+    // Once the evicted pod is gone, any usage under its UID belongs to a new pod and is left as it is.
     if (goneAtMs !== undefined) continue;
     const now = cgroupUid === undefined ? undefined : usage.get(cgroupUid);
     if (cgroupUid !== undefined && now !== undefined) raised.set(cgroupUid, larger(before, now));
@@ -219,7 +232,8 @@ function larger(before: PodUsage | undefined, now: PodUsage): PodUsage {
     const earlier = before?.[field];
     if (earlier !== undefined && earlier > (raised[field] ?? 0n)) raised[field] = earlier;
   }
-  // Memory moves between cache, heap and swap, so the peaks of these fields do not add up to the peak of what is counted.
+  // Memory moves between cache, heap and swap, so the fields may have peaked at different times. Adjust cache and swap so that
+  // "working set - active cache" and "working set + swap" each equal the larger of their values in `before` and `now`.
   const { memoryWorkingSetBytes: peakBytes, activeFileBytes, swapBytes } = raised;
   if (before === undefined || peakBytes === undefined) return raised;
   const peakWith = (extraBytes: (usage: PodUsage) => bigint): bigint =>

@@ -13,7 +13,10 @@ import { listedKeys, type PendingUpdate } from './pending.ts';
 
 /** How long the API server or the runtime may stay unreachable at a hard memory threshold before a local evictor takes over. */
 export const FALLBACK_AFTER_MS = 15_000;
-/** The retry backoff doubles from the initial value to the maximum, which also applies after a refusal. */
+/**
+ * The delay between requests during an outage doubles from the initial value to the maximum. The maximum is also the wait before
+ * a refused eviction may be retried early (`isRefusalOld`).
+ */
 const INITIAL_BACKOFF_MS = 500;
 const MAX_BACKOFF_MS = 5000;
 /**
@@ -21,11 +24,14 @@ const MAX_BACKOFF_MS = 5000;
  * recover in seconds.
  */
 const MIN_BUDGET_RETRY_MS = 15_000;
-/** Used if the server sends no Retry-After. */
+/** The delay before a retry after a disruption budget has refused an eviction, if the API server sends no Retry-After. */
 const BUDGET_RETRY_DELAY_MS = 3000;
 /** The minimum request timeout, however long the outage has lasted. */
 const MIN_TIMEOUT_MS = 2000;
-/** A failure that is older than this says nothing about the next request. */
+/**
+ * An attempt made this long after a failure no longer counts as a retry, and an outage with no attempt for this long is
+ * forgotten.
+ */
 const STALE_AFTER_MS = 30_000;
 
 /** How an eviction is to be tried. */
@@ -34,7 +40,7 @@ export interface Attempt {
   readonly order: EvictionOrder;
   /** The index of the fallback evictor to use; undefined for the configured evictor. */
   readonly fallback: number | undefined;
-  /** The request timeout. It is set if there is a fallback evictor, so that a hung API server or runtime does not delay that. */
+  /** The request timeout. Set only if a fallback evictor could take over, so that a hung request does not delay the fallback. */
   readonly timeoutMs: number | undefined;
 }
 
@@ -78,7 +84,7 @@ export interface AttemptEnd {
   readonly isFallback?: boolean;
 }
 
-/** Whether the evictor failed for a reason that has nothing to do with the pod, which therefore keeps its rank. */
+/** Whether the evictor failed for a reason that has nothing to do with the pod. The pod is then not put in backoff. */
 export function isEvictorFailure({ outcome, isFallback }: AttemptEnd): boolean {
   return outcome.kind === 'unreachable' || (isFallback === true && outcome.kind === 'refused');
 }

@@ -34,7 +34,7 @@ export interface Candidate {
   /** The reclaimable page cache in the pod's working set; undefined if not measured or not a memory signal. */
   readonly pageCache?: bigint;
   /**
-   * Reclaimable slab and huge pages are in the working set too, but evicting the pod does not turn them into extra available
+   * The reclaimable slab and the huge pages in the pod's working set. Evicting the pod does not turn them into extra available
    * memory.
    */
   readonly reclaimableSlabBytes?: bigint;
@@ -43,7 +43,7 @@ export interface Candidate {
   readonly swapBytes?: bigint;
   /** The number of processes, if `usage` counts threads; null if it is unknown. */
   readonly processCount?: bigint | null;
-  /** Why the pod ranks before the other pods that exceed their requests; absent unless it exceeds its own. */
+  /** Why the pod was moved to the front of the ranking, as by `evict: first`; absent if it was not. */
   readonly firstBecause?: string;
   readonly firstBy?: Promoter;
   /** Usage minus the request, which orders pods of equal priority; 0 if unmeasured. */
@@ -94,7 +94,10 @@ function promotionOf(
   };
 }
 
-/** A pod that takes its priority from its group has a known priority, even if its own PriorityClass was not found. */
+/**
+ * The priority to rank the pod by. It is marked unknown if the pod's PriorityClass was not found, unless the pod takes a nonzero
+ * priority from its PodGroup.
+ */
 function priorityFields(pod: Pod, rules: RankingRules): Pick<Candidate, 'priority' | 'isPriorityUnknown'> {
   const priority = rankingPriority(pod, rules);
   const isUnknown = rules.compat === 'nodeqos' && priority === 0 && hasUnresolvedClass(pod);
@@ -110,7 +113,7 @@ function processesOf(
   return countsTasks ? { processCount: podUsage.processCount ?? null } : {};
 }
 
-/** Active page cache is part of the kubelet's working set, although the kernel can reclaim it. */
+/** The pod's active page cache, for memory signals only. It is part of the working set, although the kernel can reclaim it. */
 function pageCacheOf(usage: PodUsage | undefined, { signal }: RankingRules): { readonly pageCache?: bigint } {
   const activeFileBytes = usage?.activeFileBytes;
   return activeFileBytes === undefined || starvedResource(signal) !== 'memory'
@@ -118,7 +121,10 @@ function pageCacheOf(usage: PodUsage | undefined, { signal }: RankingRules): { r
     : { pageCache: activeFileBytes };
 }
 
-/** A kubelet bug: it subtracts a request in bytes from an inode count. */
+/**
+ * Reproduces a kubelet bug under `--compat kubelet`: when ranking by inodes, the kubelet subtracts the pod's ephemeral-storage
+ * request, in bytes, from its inode count. Returns that request, or undefined where the bug does not apply.
+ */
 function subtracted(pod: Pod, rules: RankingRules): bigint | undefined {
   const isKubeletBug = rules.compat === 'kubelet' && starvedResource(rules.signal) === 'inodes';
   return isKubeletBug ? storageRequest(pod, rules.compat) : undefined;

@@ -23,7 +23,10 @@ export interface RankedPod extends EvictionCandidate {
   readonly reason: SkipReason['kind'] | null;
 }
 
-/** The entries for a queue or its beginning, each with its reason. `isBlocked` says that no pod can be evicted at present. */
+/**
+ * Builds an entry for each pod in `queue`, explaining its rank or why it is skipped. `isBlocked` means that no pod can be evicted
+ * at present, so pods are described as "in line" rather than "to be evicted".
+ */
 export function rankingEntries(
   queue: readonly QueueEntry[],
   rules: RankingRules,
@@ -100,7 +103,10 @@ function skippedText(candidate: Candidate, rules: RankingRules, skipReason: Skip
   return [`skipped: ${skipText(skipReason)}`, ...known, priorityText(candidate)].join('; ');
 }
 
-/** Shows both priorities for a pod in a group, since its spec shows only its own. */
+/**
+ * Describes the pod's priority. For a pod in a PodGroup it gives both the group's and the pod's own, since the ranking uses the
+ * former but the pod spec shows the latter.
+ */
 function priorityText({ pod, priority, isPriorityUnknown, group }: Candidate): string {
   if (isPriorityUnknown === true) {
     return `priority unknown (class ${pod.priorityClassName ?? ''}), which ranks after every known one`;
@@ -133,7 +139,7 @@ function processesText(usage: bigint, { processCount = usage }: Candidate): stri
   return processCount === usage ? processes : `${threads} in ${processes}`;
 }
 
-/** PIDs rank by priority first, so an unmeasured pod leads only within its priority. */
+/** Describes where a pod without statistics ranks. For PIDs, priority is compared first, so it leads only within its priority. */
 function unmeasured(resource: StarvedResource): string {
   switch (resource) {
     case 'pids':

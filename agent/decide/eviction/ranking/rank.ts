@@ -14,7 +14,7 @@ import { type Candidate, candidateOf, type RankingRules } from './candidate.ts';
 
 /**
  * Ranks pods for eviction under a signal, omitting finished ones. The order is the kubelet's (rankMemoryPressure,
- * rankPIDPressure, rankDiskPressureFunc), made total by namespace, name and UID.
+ * rankPIDPressure, rankDiskPressureFunc), with ties broken by namespace, name and UID.
  */
 export function rankCandidates(
   pods: readonly Pod[],
@@ -27,7 +27,9 @@ export function rankCandidates(
     .toSorted(evictionOrder(rules.signal));
 }
 
-/** The fields that determine a pod's rank. An audit record has all of them, so a past ranking can be replayed with other values. */
+/**
+ * The fields that determine a pod's rank. An audit record has all of them, so a past ranking can be replayed with other values.
+ */
 export type RankKeys = Omit<Candidate, 'pod'> & { readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'> };
 
 /**

@@ -11,7 +11,7 @@ import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import type { Signal } from '#config/signal.ts';
 import { MEMORY_SIGNALS } from './memory-trend.ts';
 
-/** How memory is counted, by `eviction.availability` and `eviction.swap`. Without it, memory is counted as the kubelet does. */
+/** The settings that determine how memory is counted. Where they are undefined, memory is counted as the kubelet does. */
 export type MemoryAccounting = Pick<NodeQosSettings['eviction'], 'availability' | 'swap' | 'stall'>;
 
 /** The settings for counting memory; empty if memory is counted as the kubelet does. */
@@ -43,8 +43,9 @@ export function amountsOf(reading: SignalAmounts): SignalAmounts {
 }
 
 /**
- * Applies eviction.availability and eviction.swap: marks whether each reading counts reclaimable cache as available, and how much
- * more the kernel could swap out or take from memory.low. A reading without those numbers, as in an old trace, is unchanged.
+ * Applies eviction.availability and eviction.swap to the memory readings. It sets `isHonest` if reclaimable cache counts as
+ * available, and `reserveBytes` to what the kernel could still swap out or reclaim from under memory.low. A reading without
+ * `honestBytes`, as in an old trace, is unchanged.
  */
 export function countedReadings(readings: Readings, accounting: MemoryAccounting | undefined): Readings {
   if (accounting === undefined) return readings;
@@ -74,8 +75,9 @@ export function residentOnly(accounting: MemoryAccounting | undefined): MemoryAc
 }
 
 /**
- * How much evicting a pod would add to a signal. With `eviction.availability: honest`, that excludes its page cache and
- * reclaimable slab, which already count as available, and its huge pages, which return to their pool.
+ * A pod's memory usage for the purpose of eviction: its working set, plus its swap with `eviction.swap: count`.
+ * `eviction.availability: honest` leaves out what an eviction would not add to available memory: page cache and reclaimable slab,
+ * which already count as available, and huge pages, which return to their pool.
  */
 export function countedMemoryBytes(
   {

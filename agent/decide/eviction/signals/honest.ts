@@ -10,15 +10,15 @@ import { usable } from './own-pages.ts';
 
 /** The details of a memory signal that need a scan of the cgroup tree. */
 export interface ScannedSignal extends ProtectedCache, Pick<MemoryDetails, 'newlyProtectedBytes'> {
-  /** What pods could swap out, and SwapFree at that time. */
+  /** How much more the pods could swap out (`roomBytes`), and SwapFree at the time of the scan (`freeBytes`). */
   readonly swap?: { readonly roomBytes: bigint; readonly freeBytes: bigint };
 }
 
 export type MemoryScan = ReadonlyMap<Signal, ScannedSignal>;
 
 /**
- * Adds up how much page cache became protected because memory.min was raised, as when the agent starts or repairs a reset. That
- * lowers available memory, but must not be mistaken for a pod's growth.
+ * Keeps a running total of the page cache that became protected because memory.min was raised, as when the agent starts or
+ * rewrites a value that something else had reset. That lowers available memory, but must not be mistaken for a pod's growth.
  */
 export function withNewlyProtected(before: MemoryScan | undefined, scan: MemoryScan): MemoryScan {
   const counted = ([signal, now]: readonly [Signal, ScannedSignal]): readonly [Signal, ScannedSignal] => {
@@ -32,7 +32,10 @@ export function withNewlyProtected(before: MemoryScan | undefined, scan: MemoryS
   return new Map([...scan].map(counted));
 }
 
-/** All that the kernel can hand out: MemAvailable misses the cache of ZFS, and the memory below widened watermarks. */
+/**
+ * MemAvailable, plus two amounts that it omits although the kernel can hand them out: the reclaimable part of the ZFS ARC, and
+ * the memory held back by a raised vm.watermark_scale_factor.
+ */
 export function obtainableBytes(
   memAvailableBytes: bigint | undefined,
   { arcBytes = 0n, watermarkBytes = 0n }: Pick<MemoryTotals, 'arcBytes' | 'watermarkBytes'> = {},
@@ -56,7 +59,8 @@ export function withMemoryDetails(
     const isOfNode = signal === 'memory.available';
     const details = isOfNode ? nodeDetails(totals, scanned, hostBefore) : podsDetails(totals, scanned);
     if (reading === undefined || details === undefined) continue;
-    // Cap the gap at the active page cache, since a configured capacity can also make the two numbers differ.
+    // What `honestBytes` has over the kubelet's figure is normally active page cache. For the node, cap it at active_file, since
+    // a configured memory capacity can also make the two differ.
     const gapBytes = details.honestBytes - reading.available;
     const activeCacheBytes = isOfNode ? within(gapBytes, totals.activeFileBytes ?? 0n) : gapBytes;
     detailed.set(signal, {
@@ -77,7 +81,10 @@ function podsDetails(totals: MemoryTotals, scanned: ScannedSignal): Details | un
     : detailsOf(podsFreeableBytes, { ...totals, slabInUseBytes }, scanned);
 }
 
-/** If the node is a container, its available memory is the lower of what its limit and its host leave. */
+/**
+ * The details of memory.available. If the node is a container, its available memory is the room under its own limit or the host's
+ * available memory, whichever is less.
+ */
 function nodeDetails(
   totals: MemoryTotals,
   scanned: ScannedSignal,
@@ -114,7 +121,7 @@ function detailsOf(
   { swapFreeBytes, psi, slabInUseBytes }: MemoryTotals,
   { minBytes, lowBytes, newlyProtectedBytes, swap }: ScannedSignal,
 ): Details {
-  // The slab that is in use may be the same that memory.min protects, and must not be taken off twice.
+  // Subtract only the larger of the two, since the slab that is in use may also be part of what memory.min protects.
   const obtainable = within(freeable - greatest(minBytes, slabInUseBytes ?? 0n), freeable);
   const lowProtectedBytes = within(lowBytes, obtainable);
   const details = {
@@ -129,14 +136,17 @@ function detailsOf(
 
 const MIN_SCAN_AGE_MS = 1000;
 /**
- * The assumed growth of protected cache: 50 MB/s if the cache's turnover is not measured. If it is, 2 MB/s are added to allow for
- * changed limits and deleted files.
+ * How fast protected page cache is assumed to grow between scans. If the node does not report how much was newly cached
+ * (`cacheTurnoverBytes`), assume 50 MB/s. If it does, add 2 MB/s to that amount to allow for changed limits and deleted files.
  */
 const ASSUMED_BYTES_PER_MS = { unmeasured: 50_000, measured: 2000 };
 /** The cgroup tree is scanned again once available memory has changed by this share of its distance to the threshold. */
 const MOVED_SHARE = 1 / 16;
 
-/** The most that protected cache may have grown by between two ticks. It can displace other cache without moving a signal. */
+/**
+ * An upper estimate of how much protected page cache has grown between two ticks. It can grow by displacing unprotected cache,
+ * which no signal shows until the cgroup tree is scanned again.
+ */
 export function displacedBytesIn(
   elapsedMs: number,
   { cacheTurnoverBytes: then }: MemoryTotals,

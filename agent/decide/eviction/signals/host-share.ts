@@ -19,7 +19,10 @@ export function withHostSample(samples: readonly HostSample[], now: HostSample):
   return last !== undefined && now.atMs - last.atMs < STEP_MS ? samples : withSample(samples, now, WINDOW_MS);
 }
 
-/** Whether the rest of the host has grown by more than this node. If neither has grown, whether it uses more. */
+/**
+ * Whether the host's shortage is caused by processes outside this node: they have grown more than the node has or, if neither has
+ * grown, they use more memory.
+ */
 export function isCausedByOthers(now: HostUse, earlier: readonly HostUse[]): boolean {
   const grown = (key: keyof HostUse): bigint => now[key] - least(now[key], ...earlier.map((one) => one[key]));
   const [ownBytes, othersBytes] = [grown('ownBytes'), grown('othersBytes')];

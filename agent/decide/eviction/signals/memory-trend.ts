@@ -3,12 +3,14 @@ import type { Signal, Threshold } from '#config/signal.ts';
 import { usableWithReserve } from './own-pages.ts';
 
 /**
- * A smaller change in memory is noise: the kernel counts pages in batches per CPU, and a process that shuts down allocates a
- * little.
+ * Changes in memory up to this size are treated as noise: the kernel counts pages in batches per CPU, and a process that shuts
+ * down allocates a little.
  */
 export const NOISE_BYTES = 8n << 20n;
 
-/** The trend covers a second, because the kernel reclaims in bursts and a leak can look flat for a single tick. */
+/**
+ * By default, samples are kept for a second, because the kernel reclaims in bursts and a leak can look flat for a single tick.
+ */
 const WINDOW_MS = 1000;
 
 export const MEMORY_SIGNALS: readonly Signal[] = ['memory.available', 'allocatableMemory.available'];
@@ -31,7 +33,7 @@ export function withSample<T extends Pick<Sample, 'atMs'>>(
   return [...samples.filter((one) => now.atMs - one.atMs <= windowMs || one === samples.at(-1)), now];
 }
 
-/** Adds a tick's readings, and forgets an absent signal. */
+/** Adds a tick's memory readings to the trend. A signal that has no reading loses its earlier samples. */
 export function withSamples(
   trend: MemoryTrend,
   readings: Readings,
@@ -61,7 +63,10 @@ export function withSamples(
   return next;
 }
 
-/** Subtracts newly protected cache from an earlier sample too, so that raising memory.min does not look like a leak. */
+/**
+ * Lowers an earlier sample by the page cache that memory.min has come to protect since. The latest sample already excludes that
+ * cache, so raising memory.min would otherwise look like a leak.
+ */
 function asProtectedAt({ newlyProtectedBytes }: Sample, earlier: Sample): Sample {
   const stepBytes = (newlyProtectedBytes ?? 0n) - (earlier.newlyProtectedBytes ?? 0n);
   return stepBytes > 0n ? { ...earlier, bytes: earlier.bytes - stepBytes, newlyProtectedBytes } : earlier;
@@ -82,8 +87,8 @@ export function isFalling(trend: MemoryTrend): boolean {
 }
 
 /**
- * What a signal has lost since the last tick, unless it was falling before; else 0. Such a fall may have begun a moment ago, and be
- * far faster than the trend shows.
+ * How far a signal has dropped since the last tick, if it was not already falling; otherwise 0. Such a drop may have begun just
+ * before this tick, and so be far faster than its average over the interval.
  */
 export function suddenFallBytes(trend: MemoryTrend, signal: Signal): bigint {
   const samples = trend.get(signal) ?? [];
@@ -114,7 +119,10 @@ export function timeLeftMs(trend: MemoryTrend, signal: Signal): number {
 /** If memory will last longer than this, a tick can afford its usual work, such as waiting for the disk. */
 export const URGENT_MS = 10_000;
 const DISK_SHARE = 0.1;
-/** A healthy disk writes an audit record within this time, so the record still precedes the eviction. */
+/**
+ * A tick may always wait this long for the disk. That is enough for a healthy disk to write the audit record before the eviction
+ * starts.
+ */
 export const MIN_DISK_BUDGET_MS = 50;
 
 /** The total time that a tick may wait for the disk while memory is running out; undefined if there is no hurry. */

@@ -12,7 +12,9 @@ export interface OwnMemory {
 
 type Availability = Omit<SignalAmounts, 'capacity'>;
 
-/** The available amount as eviction.availability defines it: the kubelet's figure, or free plus unprotected reclaimable memory. */
+/**
+ * The available amount as eviction.availability defines it: the kubelet's figure, or free plus unprotected reclaimable memory.
+ */
 export function availableInForce({ available, honestBytes, isHonest }: Availability): bigint {
   return isHonest === true ? (honestBytes ?? available) : available;
 }
@@ -39,7 +41,10 @@ export function usableWithReserve(reading: SignalReading): bigint {
   return usable(reading) + (reading.reserveBytes ?? 0n);
 }
 
-/** The agent's inactive page cache under memory.min. Usage above memory.min can be reclaimed, inactive pages first. */
+/**
+ * How much of the agent's inactive page cache memory.min protects. Usage above memory.min is not protected, and is taken to be
+ * inactive cache, since the kernel reclaims that first.
+ */
 export function protectedCacheBytes({ minBytes, currentBytes, inactiveFileBytes }: OwnMemory): bigint {
   return inactiveFileBytes - within(currentBytes - minBytes, inactiveFileBytes);
 }
@@ -60,7 +65,7 @@ export function ownProtectedBytes(
   return within(available - obtainable, protectedBytes);
 }
 
-/** The readings with `bytes` of memory.available marked as the agent's own; 0 takes the mark off. */
+/** Sets `ownProtectedBytes`, the agent's own protected page cache, on the memory.available reading; 0 removes the field. */
 export function withOwnProtected(readings: Readings, bytes: bigint): Readings {
   const reading = readings.get('memory.available');
   if (reading === undefined) return readings;

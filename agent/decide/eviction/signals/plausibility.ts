@@ -40,7 +40,7 @@ export interface PlausiblePodUsage {
 
 /**
  * Treats a pod as unmeasured if its working set is more than twice the node's memory. The same applies if the kubelet's summary
- * shows neither processes nor memory, as it does when the runtime keeps them in another cgroup.
+ * shows neither processes nor memory for it, which happens when the runtime runs its containers outside the pod's cgroup.
  */
 export function plausiblePodUsage(
   usage: UsageByUid,

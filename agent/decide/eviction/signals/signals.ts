@@ -45,8 +45,9 @@ export interface NodeCounters {
 const UNLIMITED_ABOVE = 1n << 62n;
 
 /**
- * Turns counters into readings. A signal whose numbers are not all known is absent: it is neither met nor cleared. Sources
- * of the formulas: kubelet summary (cgroup v2) and eviction helpers; available may be negative.
+ * Computes the signals from raw counters, with the formulas of the kubelet's summary API (cgroup v2) and eviction helpers.
+ * `available` may be negative. A signal is omitted if one of its counters is missing, and its thresholds are then neither met nor
+ * cleared.
  */
 export function signalReadings(counters: NodeCounters): Readings {
   const readings = new Map<Signal, SignalReading>();
@@ -98,7 +99,10 @@ function sameInodes(a: PartialFilesystemStats, b: PartialFilesystemStats): boole
   return a.inodes === b.inodes && a.inodesFree === b.inodesFree;
 }
 
-/** The capacity is MemTotal even under a container's limit (cAdvisor: the raw handler's spec of the root). */
+/**
+ * Computes memory.available. The capacity is MemTotal even if the node is a container with a lower limit, because that is what
+ * cAdvisor's raw handler reports for the root cgroup.
+ */
 function nodeMemory({ memTotalBytes: capacity, root, nested }: NodeCounters): SignalReading | undefined {
   const { currentBytes, anonBytes, fileBytes, inactiveFileBytes } = root ?? {};
   if (capacity === undefined || anonBytes === undefined || fileBytes === undefined) return undefined;
@@ -155,8 +159,8 @@ function inodesOf(name: string, figures: FilesystemStats): SignalReading | undef
 }
 
 /**
- * Takes huge pages off memory.available: they are in no working set, and no ordinary allocation can use them (kubelet 1.37:
- * HugepageAwareEviction). They alone never make the signal negative. A reading that excludes them already is left as it is.
+ * Subtracts reserved huge pages from memory.available, stopping at 0. They are in no working set, and no ordinary allocation can
+ * use them (kubelet 1.37: HugepageAwareEviction). A reading that already excludes them is left as it is.
  */
 export function withoutHugepages(readings: Readings, reservation: HugepageReservation | undefined): Readings {
   const memory = readings.get('memory.available');
@@ -171,8 +175,9 @@ export function withoutHugepages(readings: Readings, reservation: HugepageReserv
 }
 
 /**
- * A summary does not name its kubelet's version, but available and working set add up to the node's capacity only if
- * nothing was subtracted. The 1% tolerance allows for a rounded capacity.
+ * Whether a reading still counts huge pages as available. That depends on the kubelet's version, which its summary does not
+ * state. But the reading's `capacity` is available memory plus the working set, and so equals the node's capacity only if huge
+ * pages were not subtracted. The 1% tolerance allows for a rounded capacity.
  */
 function includesHugepages(
   { capacity }: SignalReading,

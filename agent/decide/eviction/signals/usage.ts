@@ -53,7 +53,8 @@ function measuredPart(usage: PodUsage, rules: MeasureRules): bigint | undefined 
       return countedMemoryBytes(usage, rules.accounting);
     case 'pids':
       if (rules.compat === 'kubelet') return usage.processCount;
-      // Threads use up process IDs too, which the kubelet's ranking overlooks. A pod that holds only tmpfs has none to free.
+      // Count threads, since they use up process IDs too, which the kubelet's ranking overlooks. A pod with no tasks, such as one
+      // of which only tmpfs is left, has no IDs to free and is treated as unmeasured.
       return usage.taskCount === 0n ? undefined : (usage.taskCount ?? usage.processCount);
     case 'disk':
       return localStorage(rules, usage.ephemeralStorageBytes, {
@@ -71,8 +72,8 @@ function measuredPart(usage: PodUsage, rules: MeasureRules): bigint | undefined 
 }
 
 /**
- * The request that usage is compared with: bytes for memory and disk (kubelet eviction: podRequest). PIDs and inodes
- * cannot be requested, and yield undefined and 0.
+ * The request that usage is compared with, in bytes for memory and disk (kubelet eviction: podRequest). PIDs and inodes cannot be
+ * requested: the result is undefined for PIDs, and 0 for inodes.
  */
 export function requestFor(pod: Pod, signal: Signal, compat: Compatibility): bigint | undefined {
   switch (starvedResource(signal)) {
@@ -99,9 +100,9 @@ interface StorageParts {
 }
 
 /**
- * Sums the parts of a pod's local storage on the signal's filesystem (kubelet: fsStatsType by layout). Unmeasured parts
- * add nothing if at least one was measured. With no parts the total is used, but only on a single-filesystem node,
- * since it does not say which filesystem it is on.
+ * Sums the parts of a pod's local storage that are on the signal's filesystem (kubelet: fsStatsType by layout), ignoring those
+ * that were not measured. If none was measured, `total` is used instead, but only on a node with a single filesystem, since it
+ * cannot be split between filesystems.
  */
 function localStorage(
   rules: MeasureRules,
@@ -117,7 +118,7 @@ function localStorage(
       return rules.signal.startsWith('nodefs.') ? sumOfKnown([parts.logs, parts.volumes]) : parts.rootfs;
     case 'split':
       if (!isImages) return sumOfKnown(everything);
-      // The kubelet measures only "images" here and has no case for it: every pod comes out at 0.
+      // For a split imagefs, the kubelet ranks pods by their "images" usage but never computes it, so every pod gets 0.
       return rules.compat === 'kubelet' ? 0n : parts.rootfs;
   }
 }

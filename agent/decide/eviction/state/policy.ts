@@ -15,11 +15,16 @@ import { accountingRules, type MemoryAccounting } from '../signals/accounting.ts
 /** The settings that govern evictions; constant between reloads. */
 export interface EvictionPolicy {
   readonly thresholds: readonly Threshold[];
-  /** The thresholds are nodeqos' own, so reclaimable page cache alone does not cause an eviction. */
+  /**
+   * Set if the thresholds come from nodeqos' settings or profile rather than from the KubeletConfiguration. A threshold that is
+   * met only because of reclaimable page cache then causes no eviction.
+   */
   readonly hasOwnThresholds?: true;
   /** Set by `profile: protect`, which evicts the pod that is growing beyond its request (growth/rule.ts). */
   readonly evictsCause?: true;
-  /** Set if `profile: protect` runs without a kubelet, so that nodeqos must also handle shortages that no growing pod explains. */
+  /**
+   * Set if `profile: protect` runs without a kubelet, so that nodeqos must also handle shortages that no growing pod explains.
+   */
   readonly isLastResort?: true;
   readonly accounting?: MemoryAccounting;
   /** How long before a hard memory threshold is crossed a leaking pod may be evicted; absent if that is turned off. */
@@ -33,19 +38,22 @@ export interface EvictionPolicy {
   readonly limits: NodeQosSettings['eviction']['limits'];
   readonly protected: NodeQosSettings['eviction']['protected'];
   readonly overrides?: NodeQosSettings['overrides'];
-  /** Whether a pod in a group counts with the priority of its group. */
+  /** Whether a pod in a PodGroup is ranked by the group's priority instead of its own. */
   readonly groups: NodeQosSettings['eviction']['groups'];
   /** Whether an eviction that a PodDisruptionBudget refused is retried (`eviction.budgetRefused: retry`). */
   readonly retriesBudgets?: true;
-  /** `eviction.evictor: api`: only the kubelet ends pods, and it does not cut a grace period that has begun. */
+  /**
+   * Set by `eviction.evictor: api`. nodeqos then leaves stopping pods to the kubelet, and so cannot shorten a grace period that
+   * has begun.
+   */
   readonly neverKills?: true;
   /** How long a pod is skipped after an attempt to evict it has ended. */
   readonly backOffMs: number;
-  /** No pod is evicted from a pod list older than this. */
+  /** No pod is evicted while the pod list is older than this. */
   readonly maxPodListAgeMs: number;
   /** Which limits on local storage are enforced. Default: all but those of sidecars. */
   readonly storageLimits?: 'none' | 'without-sidecars' | 'all';
-  /** nodeqos' own rules, or the kubelet's with its known bugs. */
+  /** Whether to follow nodeqos' own rules, or to reproduce the kubelet's, including its known bugs. */
   readonly compat: Compatibility;
 }
 
@@ -63,7 +71,8 @@ export function evictionPolicy(
     isLastResort: node.hasKubelet ? undefined : evictsCause,
     thresholds:
       compat === 'kubelet' ? statedThresholds(kubelet, nodeqos) : evictionThresholds(kubelet, nodeqos, node),
-    // The thresholds of the profile protect need the stall settings, even if memory is counted as the kubelet does.
+    // The thresholds of `profile: protect` need eviction.stall, which accountingRules omits if memory is counted as the kubelet
+    // does.
     ...(compat === 'nodeqos' && derivesThresholds(nodeqos)
       ? { accounting: { availability, swap, stall } }
       : accountingRules(nodeqos.eviction, compat)),

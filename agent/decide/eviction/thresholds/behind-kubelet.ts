@@ -43,8 +43,8 @@ export function thresholdsBehindKubelet(
 }
 
 /**
- * Whether the kubelet's threshold is met no later than `own`. An amount can be compared with a percentage only for
- * memory.available.
+ * Whether the kubelet's threshold is met no later than `own`. Comparing a quantity with a percentage needs the capacity, which is
+ * known here only for memory.available; for other signals such a pair gives false.
  */
 function covers(
   { signal, type, value }: Threshold,

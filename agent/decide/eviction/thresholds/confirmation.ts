@@ -7,7 +7,7 @@ import type { MemoryAccounting } from '../signals/accounting.ts';
 import { MEMORY_SIGNALS, type MemoryTrend, timeLeftMs, withSamples } from '../signals/memory-trend.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';
 
-/** The PSI and reclaim counters at the end of the last time slice, and how long the stall had lasted by then. */
+/** The PSI and reclaim counters at the end of the last measuring period (SLICE_MS), and how long the stall had lasted by then. */
 interface Stall {
   readonly atMs: number;
   readonly totalUs: bigint;
@@ -83,8 +83,9 @@ function stallSample(reading: SignalReading | undefined, atMs: number): Stall | 
 }
 
 /**
- * A stall counts only if the kernel was reclaiming for this signal. Otherwise one cgroup is at its own limit, and evicting would
- * not help. Old traces lack the reclaim counter, so every stall in them counts.
+ * Extends or resets the stall's duration once SLICE_MS has passed. A stall counts only if the kernel was reclaiming at the level
+ * of the signal, that is, for the node or for kubepods. Any other stall comes from a cgroup at its own limit, where evicting
+ * would not help. Old traces lack the reclaim counter, so every stall in them counts.
  */
 function nextStall(before: Stall | undefined, now: Stall, share: number): Stall {
   if (before === undefined) return now;
@@ -111,7 +112,8 @@ export function confirmation(
   if (stalled.includes(threshold.signal)) return 'stall';
   const leftBytes = usableWithReserve(reading);
   const restingBytes = amountIn(atRest(threshold).value, reading.capacity);
-  // Within the margin that `profile: protect` adds to a threshold, pod growth decides instead: see growth/rule.ts.
+  // `restingBytes` is the threshold without the margin that `profile: protect` adds for fast leaks. Above it, and without a
+  // stall, pod growth decides whether to evict: see growth/rule.ts.
   if (leftBytes >= restingBytes) return undefined;
   if (reading.isHonest !== true) return 'no-swap';
   if (reading.stallUs === undefined) return 'no-psi';
@@ -119,7 +121,7 @@ export function confirmation(
   return leftBytes < criticalBytes(restingBytes) ? 'floor' : undefined;
 }
 
-/** Below half of a threshold, a shortage needs no other confirmation. */
+/** Half of the threshold, rounded up. With less memory than that available, a shortage needs no other confirmation. */
 export function criticalBytes(thresholdBytes: bigint): bigint {
   return (thresholdBytes + 1n) / 2n;
 }

@@ -27,9 +27,9 @@ export interface TimedReadings {
 }
 
 /**
- * Evaluates every threshold (as the kubelet's synchronize does). One that was past its grace period stays met until its
- * minimum reclaim is reached too. An absent signal triggers nothing, but its thresholds keep the time they were first
- * met; the kubelet resets it.
+ * Evaluates every threshold, as the kubelet's synchronize does. A threshold that was past its grace period stays met until its
+ * minimum reclaim is reached too. If a signal has no reading, its thresholds trigger nothing, but their grace periods keep
+ * running, whereas the kubelet restarts them.
  */
 export function evaluateThresholds(
   state: EvictionState,
@@ -61,14 +61,17 @@ export function evaluateThresholds(
 }
 
 /**
- * Whether a sample may trigger an eviction: it is untimed, the first, or newer than the last (kubelet:
- * thresholdsUpdatedStats). One sample never evicts two pods.
+ * Whether a reading may trigger an eviction: it has no timestamp, is the first, or is newer than the last one (kubelet:
+ * thresholdsUpdatedStats). This keeps the same reading from evicting a second pod.
  */
 export function isNewSample(reading: SignalReading, lastSampleMs: number | undefined): boolean {
   return reading.atMs === undefined || lastSampleMs === undefined || reading.atMs > lastSampleMs;
 }
 
-/** The sample times for the next tick to compare with. Unobserved signals keep theirs; the kubelet drops them. */
+/**
+ * The timestamp of each signal's reading, for `isNewSample` at the next tick. A signal without a reading keeps its previous
+ * timestamp, except under `--compat kubelet`.
+ */
 export function lastSamples(
   state: EvictionState,
   readings: Readings,
@@ -115,7 +118,10 @@ function statusOf(
   return { threshold, met: true, metSinceMs, inGrace: sample.atMs - metSinceMs < threshold.gracePeriodMs };
 }
 
-/** Evictions continue until the minimum reclaim is reached, even if the first one has ended the stall. */
+/**
+ * Whether a threshold that has already triggered has a minimum reclaim to reach. It then stays met without new confirmation, so
+ * evictions continue even if the first one has ended the PSI stall.
+ */
 function isReclaiming(
   { id, minReclaim }: Threshold,
   { capacity }: SignalReading,
@@ -132,8 +138,8 @@ function isPastGrace(
 }
 
 /**
- * A condition is true while one of its thresholds is met, even in its grace period, and for the transition period
- * afterwards (end exclusive). The kubelet checks only the period, so with 0 it never reports a condition.
+ * A node condition is true while one of its thresholds is met, even during the grace period, and until the pressure transition
+ * period has passed after that. The kubelet checks only the transition period, so if that is 0 it never reports a condition.
  */
 function evaluateConditions(
   seenMs: ReadonlyMap<NodeCondition, number>,

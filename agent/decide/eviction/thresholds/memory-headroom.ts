@@ -9,7 +9,7 @@ export interface HiddenMemory {
   readonly capacityBytes: bigint;
   /** Unreclaimable kernel memory and the free pages that the kernel keeps for itself; absent if the node does not say. */
   readonly kernelBytes?: bigint;
-  /** The agent's protected page cache; absent if no protected agent runs. */
+  /** The agent's own page cache that memory.min protects; absent if no agent runs with such protection. */
   readonly ownProtectedBytes?: bigint;
 }
 
@@ -17,11 +17,14 @@ export interface HiddenMemory {
 export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
   readonly thresholdBytes: bigint;
   /**
-   * The threshold of `profile: protect` without its margin for fast leaks. Pods may grow until then, so `roomBytes` is counted
-   * from there.
+   * The threshold of `profile: protect` without its margin for fast leaks. Available memory may fall this low before a pod is
+   * evicted, so `roomBytes` is based on this level rather than on `thresholdBytes`.
    */
   readonly floorBytes?: bigint;
-  /** The memory left between an eviction and an OOM kill. It is an upper bound, since drivers hold memory that /proc/meminfo omits. */
+  /**
+   * The memory left between an eviction and an OOM kill. It is an upper bound, since drivers hold memory that /proc/meminfo
+   * omits.
+   */
   readonly roomBytes: bigint;
   /** Set with `eviction.availability: honest`, under which available memory already excludes the kernel's own. */
   readonly isHonest?: true;

@@ -1,4 +1,5 @@
-// loop.pollMemory: between ticks only a number or two are read, so that a sudden leak is noticed without the cost of fast ticks.
+// loop.pollMemory: between ticks, the agent polls only MemAvailable and, if needed, the usage of kubepods. That detects a sudden
+// leak without the cost of frequent ticks.
 
 import type { TickRecord } from '#agent/model/tick.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
@@ -10,20 +11,20 @@ import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds.ts'
 /** How memory is polled until the next tick. */
 export interface MemoryPoll {
   readonly intervalMs: number;
-  /** MemAvailable at the tick, with the cache of ZFS. */
+  /** MemAvailable at the last tick, plus what it omits, such as the reclaimable ZFS ARC (see `obtainableBytes`). */
   readonly startBytes: bigint;
   /** A tick is requested when available memory has fallen by more than this from its highest value since the last tick. */
   readonly fallBytes: bigint;
   /** If available memory drops by more than this, the tick does not wait for loop.minInterval. */
   readonly urgentFallBytes: bigint;
   /**
-   * Whether to poll the usage of kubepods too, because its limit is the nearer one. MemAvailable alone would miss pods that grow
-   * while other processes shrink.
+   * Whether to poll the usage of kubepods too, because allocatableMemory.available is the signal closest to its threshold.
+   * MemAvailable alone would miss pods that grow while other processes shrink.
    */
   readonly watchesPods: boolean;
 }
 
-/** The fastest leak that is allowed for: several cores that do nothing but fault pages in. */
+/** The fastest leak that polling is designed to catch: 6 GB/s, as from several cores that do nothing but fault pages in. */
 const FASTEST_BYTES_PER_MS = 6_000_000;
 const SHORTEST_INTERVAL_MS = 20;
 /** A leak causes a tick each time that it has used an eighth of the memory left above the threshold. */

@@ -27,7 +27,10 @@ export interface LastTwoSamples {
 
 /** The minimum number of ticks before a steadily falling signal reaches its threshold. */
 const TICKS_BEFORE_CROSSING = 4;
-/** Ticks speed up once a signal is within this fraction of its capacity from a threshold, which it could cross in one interval. */
+/**
+ * Ticks speed up once a signal's distance to a threshold is less than this fraction of its capacity, since the signal could then
+ * cross the threshold within one normal interval.
+ */
 const NARROW_SHARE = 0.02;
 
 /**
@@ -53,8 +56,9 @@ function waitFor(status: ThresholdStatus, samples: LastTwoSamples, rules: TickIn
       metSinceMs === undefined ? 0 : metSinceMs + threshold.gracePeriodMs - samples.now.atMs;
     return graceLeftMs;
   }
-  // A node can stay below a threshold for days without a real shortage. To avoid fast ticks all that time, count usable swap and
-  // cache under memory.low as available, and ignore the threshold's margin for fast leaks.
+  // A deferred threshold is crossed, but nothing confirms a real shortage, and a node can stay like that for days. To avoid fast
+  // ticks all that time, count usable swap and cache under memory.low as available, and ignore the threshold's margin for fast
+  // leaks.
   const reserveBytes = status.isDeferred === true ? (reading.reserveBytes ?? 0n) : 0n;
   const headroom =
     headroomOf(status.isDeferred === true ? atRest(threshold) : threshold, reading) + Number(reserveBytes);
@@ -81,7 +85,10 @@ function timeToCrossMs(threshold: Threshold, headroom: number, { before, now }: 
   return fell > 0 && tookMs > 0 ? (headroom * tookMs) / fell : Infinity;
 }
 
-/** While a leak displaces active page cache, memory.available hovers and then drops at once; MemAvailable shows its speed. */
+/**
+ * How far MemAvailable fell between two ticks. It shows the rate of a leak that is displacing active page cache, whereas the
+ * kubelet's memory.available stays flat during such a leak and then drops all at once.
+ */
 function memAvailableFall({ memAvailableBytes: before }: Sample, { memAvailableBytes: now }: Sample): number {
   return before === undefined || now === undefined ? 0 : Number(before - now);
 }

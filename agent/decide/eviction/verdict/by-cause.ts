@@ -1,4 +1,4 @@
-// Applies the rule of the profile protect (growth/rule.ts) to a queue of pods.
+// Applies the rule of `profile: protect` (growth/rule.ts) to the ranked pods.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
@@ -30,7 +30,10 @@ export function isCause({ firstBy }: Candidate): boolean {
   return firstBy === 'growth';
 }
 
-/** Chooses the pod to evict at a threshold set by `profile: protect`. `byKubelet` is the ranking before growing pods were moved up. */
+/**
+ * Chooses the pod to evict at a threshold set by `profile: protect`. `byKubelet` is the ranking before growing pods were moved
+ * up.
+ */
 export function chooseByRule(
   queue: readonly QueueEntry[],
   byKubelet: readonly Candidate[],
@@ -50,10 +53,10 @@ export function chooseByRule(
     evictable,
     wasSpared: (pod) => wasSparedEarlier(state, pod, observation.atMs),
   });
-  // Before the threshold is met, the question is which pod will be evicted if the growth continues.
+  // If the threshold is not met yet, predict which pod will be evicted should the growth continue.
   const isForecast = !state.pastGrace.has(threshold.id);
   if (ruling.kind === 'evict') {
-    // An eviction that is under way may still end the stall.
+    // A PSI memory stall makes an eviction due at once, unless an earlier eviction is still freeing memory and may end the stall.
     const isStalled = state.memory.stalled.includes(signal) && awaited.length === 0;
     return isForecast || isStalled || untilDue(headroom, podsBytesPerMs(state.growthSamples)).bytes < 0n
       ? { ...withVictimFirst(queue, ruling.cause), spared: ruling.spared }
@@ -72,7 +75,10 @@ function lastResortText(victim: Candidate, { causes }: Growth): string | undefin
     : `${podName(cause.pod)} is using up the memory but cannot be evicted, and there is no kubelet to handle the shortage`;
 }
 
-/** Skipped pods keep their places ahead of the victim, since they explain why it was chosen. */
+/**
+ * Moves the victim ahead of all other evictable pods. Skipped pods that ranked before it stay there, since their reasons explain
+ * why it was chosen.
+ */
 function withVictimFirst(
   queue: readonly QueueEntry[],
   victim: Candidate,
@@ -92,7 +98,7 @@ function withVictimFirst(
   };
 }
 
-/** These reasons already name the pod and the remedy. */
+/** The skip reasons whose messages are complete by themselves, and so are not wrapped in a `cause-stays` reason. */
 const SELF_EXPLANATORY_REASONS: readonly SkipReason['kind'][] = [
   'refused',
   'retrying',

@@ -9,7 +9,7 @@ import type { EvictionPolicy } from '../state/policy.ts';
 import type { EvictionState } from '../state/state.ts';
 import type { SkipReason } from './reasons.ts';
 
-/** The node at one moment. Without an agent's history, `state` is INITIAL_EVICTION_STATE. */
+/** The inputs of an eviction decision. A caller that has no state from a running agent passes INITIAL_EVICTION_STATE. */
 export interface Context {
   readonly state: EvictionState;
   readonly observation: Observation;
@@ -22,7 +22,9 @@ export interface Context {
 export interface Backlog {
   /** The evicted pods, by `podKey`. */
   readonly keys: ReadonlySet<string>;
-  /** One of the overdue pods that is still running, and so blocks other evictions. */
+  /**
+   * An evicted pod that should have stopped by now but is still running. While there is one, most other evictions are blocked.
+   */
   readonly running: Pod | undefined;
   /** The cgroup UIDs of the growing pods; set only if `running` is. */
   readonly growing?: ReadonlySet<string>;
@@ -33,14 +35,13 @@ export interface PodContext extends Context {
   readonly backlog: Backlog;
 }
 
-/** A signal that is low. A command such as `rank` assumes that it is. */
+/** The context for choosing a pod to evict for a low signal. Commands such as `rank` also use it for a signal that is not low. */
 export interface Shortage extends Context, Outlook {
   readonly signal: Signal;
   readonly threshold: Threshold | undefined;
   readonly ranking: readonly Candidate[];
 }
 
-/** A pod in the queue. */
 export interface QueueEntry {
   readonly candidate: Candidate;
   /** undefined if the pod is evictable. */
@@ -52,7 +53,7 @@ export interface QueueChoice {
   readonly queue: readonly QueueEntry[];
   /** The pod to evict next; undefined if none is evictable, or if `profile: protect` chooses none. */
   readonly next: Candidate | undefined;
-  /** The pods that the kubelet would evict before `next`, and that are further over their requests. */
+  /** The pods that the kubelet would evict before `next`, and that exceed their requests by more than `next` does. */
   readonly spared?: readonly Pod[];
   /** Why no pod is evicted; undefined if `next` is evicted. */
   readonly skipReason: SkipReason | undefined;
@@ -68,8 +69,8 @@ export interface Outlook {
   readonly missing: bigint | undefined;
 }
 
-/** What the checks of a pod know about the ranking. */
+/** The context of the checks that depend on a pod's place in the ranking. */
 export interface RankingContext extends Shortage, PodContext {
-  /** The skipped pods that rank before this one. */
+  /** The skipped pods that rank before the pod being checked. */
   readonly skipped: readonly SkippedEntry[];
 }

@@ -59,7 +59,10 @@ export function pageCache({
   return isOnlyCache ? { kind: 'page-cache' } : undefined;
 }
 
-/** The node is a container, and other processes have filled its host. Evicting this node's pods would not end that. */
+/**
+ * Blocks evictions if the node is a container, as in kind, and a threshold is met only because other processes have filled its
+ * host. Evicting this node's pods would not end that shortage.
+ */
 export function hostShort({ signal, threshold, observation }: Shortage): SkipReason | undefined {
   const reading = observation.readings.get(signal);
   if (threshold === undefined || reading?.honestAloneBytes === undefined) return undefined;

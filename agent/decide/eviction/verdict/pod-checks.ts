@@ -52,7 +52,9 @@ function protectionOf(pod: Pod, policy: EvictionPolicy): Protection | undefined 
     : undefined;
 }
 
-/** Skips a pod whose last eviction was refused or did not stop it. An unreachable API server or runtime is no reason to skip it. */
+/**
+ * Skips a pod whose last eviction was refused or did not stop it. An unreachable API server or runtime is no reason to skip it.
+ */
 export function lastAttemptFailed(
   pod: Pod,
   { state, observation, policy, isRetry = false }: Context,
@@ -85,19 +87,23 @@ export function leaving(pod: Pod, context: Context): SkipReason | undefined {
   const wasEvicted = recent.some((one) => one.key === key);
   if (pod.terminating)
     return { kind: wasEvicted || failures.get(key)?.outlived !== undefined ? 'evicted' : 'terminating' };
-  // Only the sandbox or tmpfs is left, and another eviction would free neither.
+  // Do not evict a pod again once its containers have exited. Only its sandbox or tmpfs is left, and neither would be freed.
   return wasEvicted && hasEnded ? { kind: 'backoff' } : undefined;
 }
 
 /** How long after the grace period the kubelet should have stopped a pod, including its preStop hook. */
 const KUBELET_LAG_MS = 5000;
 
-/** How long an eviction that was not carried out blocks others. By then, a kubelet that is down has been restarted or replaced. */
+/**
+ * How long other evictions are blocked after the kubelet has failed to stop an evicted pod. By then, a kubelet that was down
+ * should have been restarted or replaced.
+ */
 const MAX_BLOCKED_MS = 10 * MINUTE_MS;
 
 /**
- * While the kubelet has not carried out one eviction, it is probably down, and more evictions would free nothing. But the evicted
- * pod may just be unable to exit, so a pod that is growing beyond its request can still be evicted.
+ * Skips a pod while the kubelet is overdue in stopping another, evicted pod. The kubelet is then probably down, and more
+ * evictions would free nothing. But the evicted pod may just be unable to exit, so a pod that is growing beyond its request is
+ * not skipped.
  */
 export function notCarriedOut(
   pod: Pod,
@@ -118,7 +124,8 @@ export function backlogOf(context: Context): Backlog {
   const { state, observation } = context;
   if (observation.evictsThroughApi !== true) return { keys: new Set(), running: undefined };
   const { atMs } = observation;
-  // A pod's earlier failure overrides its pending attempt, so that a retry does not extend the time for which others are blocked.
+  // If a pod is in both lists, the entry from `failures` wins. It has the earlier `sinceMs`, so retrying an eviction does not
+  // restart the MAX_BLOCKED_MS timeout.
   const late = new Map([
     ...state.pending
       .filter((one) => one.goneAtMs === undefined && graceLeftMs(one, atMs) < -KUBELET_LAG_MS)
@@ -160,8 +167,9 @@ export function usageIn({ observation: { usage } }: Context, pod: Pod): PodUsage
 }
 
 /**
- * Stops an eviction loop, in which a controller keeps sending replacements to this node. Replicas that were here before the
- * evictions are not limited, since many of them may be leaking at once.
+ * Applies eviction.limits.perOwner, which stops the loop in which a controller replaces each evicted pod on this same node. Only
+ * replacements are skipped. Replicas that were here before the evictions stay evictable, since many of them may be leaking at
+ * once.
  */
 export function ownerLimit(pod: Pod, { state, observation, policy }: Context): SkipReason | undefined {
   const { perOwner: count, ownerWindowMs: windowMs } = policy.limits;

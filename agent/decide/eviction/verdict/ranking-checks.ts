@@ -17,8 +17,8 @@ import { critical, isRunning, leaving, possiblyCritical, protectedPod, usageIn }
 import type { SkipReason } from './reasons.ts';
 
 /**
- * Evicting a pod in place of a blocked one must delay the shortage by this long, so that a disruption budget can recover or a pod
- * can terminate.
+ * If a growing pod cannot be evicted, evicting another pod is worthwhile only if the freed memory lasts this long. That gives a
+ * disruption budget time to recover, or the growing pod time to terminate.
  */
 const USEFUL_MS = 60_000;
 
@@ -36,7 +36,10 @@ export function leavingInTime(candidate: Candidate, context: RankingContext): Sk
   return isUrgent && isTooLong && policy.neverKills !== true && wouldHelp ? undefined : skipReason;
 }
 
-/** Whether a pod that is ranked by its earlier peak is now within its request. */
+/**
+ * Whether a pod that is being evicted has shrunk to within its request. `exceeds` does not show that, because such a pod is
+ * ranked by its peak usage.
+ */
 function hasGivenBack(
   { pod, exceeds, request = 0n }: Candidate,
   { observation, policy }: RankingContext,
@@ -77,8 +80,9 @@ function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next:
     case 'still-there':
     case 'too-small':
       return isWithinRequest(next);
-    // With PIDs, which have no request, and with eviction.limits.perOwner, only a pod with a larger excess may be evicted
-    // instead.
+    // After a refusal, a pod over its request may be evicted instead. PIDs have no request, so there `next` must use more of them
+    // than the refused pod. Likewise, under eviction.limits.perOwner, `next` must be further over its request than the skipped
+    // pod.
     case 'refused':
       return next.request === undefined ? !isWorse : isWithinRequest(next);
     case 'owner-limit':
@@ -89,8 +93,8 @@ function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next:
 }
 
 /**
- * If the eviction of a pod over its request is blocked, a later pod is evicted only if it is leaking too, or would free enough to
- * help.
+ * Skips `next` if it would be evicted in place of a higher-ranked pod that is over its request but cannot be evicted, unless
+ * `next` is leaking too or would free enough memory to help.
  */
 export function tooSmall(next: Candidate, context: RankingContext): SkipReason | undefined {
   if (starvedResource(context.signal) !== 'memory' || next.usage === undefined || isCause(next))
@@ -100,7 +104,7 @@ export function tooSmall(next: Candidate, context: RankingContext): SkipReason |
     if (!one.candidate.exceeds || one.skipReason.kind === 'too-small') return false;
     const [own, its] = [grown(next.pod), grown(one.candidate.pod)];
     if (own > 0n && own * MAX_SLOWER >= its) return false;
-    // A critical or protected pod may always be over its request, so it counts only while it is growing.
+    // A critical or protected pod may be over its request permanently, so it blocks the eviction of `next` only while it grows.
     if (isExempt(one.candidate.pod, context)) return its > 0n && isOutgrown(next, one, context);
     return !isAwaited(one, context) && (isOutgrown(next, one, context) || wouldFreeTooLittle(next, context));
   });
@@ -126,7 +130,9 @@ function isOutgrown(
   return roomBytes === undefined || roomBytes > usage;
 }
 
-/** Whether `next` and the pods that could follow it would together free less than half of what is needed to clear the threshold. */
+/**
+ * Whether `next` and the pods that could follow it would together free less than half of what is needed to clear the threshold.
+ */
 function wouldFreeTooLittle(next: Candidate, context: RankingContext): boolean {
   let missing = (context.missing ?? 0n) / 2n;
   for (const { pod, usage = 0n, exceeds } of context.ranking.slice(context.ranking.indexOf(next))) {
@@ -136,7 +142,10 @@ function wouldFreeTooLittle(next: Candidate, context: RankingContext): boolean {
   return missing > 0n;
 }
 
-/** Skips a pod that is within its request or too small to blame, while the shortage may come from a pod that the pod list lacks. */
+/**
+ * While running pods are missing from the pod list, one of them may be causing the shortage. This then skips a pod that is within
+ * its request or, during an outage, uses less memory than the missing pods together.
+ */
 export function unlistedPods(candidate: Candidate, context: RankingContext): SkipReason | undefined {
   if ((context.observation.unlistedPods ?? 0) === 0) return undefined;
   return isWithinRequest(candidate) || (candidate.usage ?? 0n) < unlistedBytesInOutage(context)
@@ -145,15 +154,16 @@ export function unlistedPods(candidate: Candidate, context: RankingContext): Ski
 }
 
 /**
- * The memory of unlisted pods during an outage of the pod source or the evictor; otherwise 0. The leaking pod may have started
- * after the last list, and a fallback evictor must not kill one small pod after another in its place.
+ * The memory used by pods that are missing from the pod list, during an outage of the pod source or the evictor; otherwise 0. A
+ * leaking pod may have started since the list was fetched, and a fallback evictor must not kill one small pod after another in
+ * its place.
  */
 function unlistedBytesInOutage({ signal, ranking, state, observation }: Shortage): bigint {
   const { podsAgeMs = 0, readings, usage = new Map<string, never>() } = observation;
   const kubepods = readings.get('allocatableMemory.available');
   const isOutage = podsAgeMs > 0 || state.outage !== undefined;
   if (!isOutage || kubepods === undefined || starvedResource(signal) !== 'memory') return 0n;
-  // Subtract working sets, since that is what the usage of kubepods consists of.
+  // The usage of kubepods is a working set, so subtract the listed pods' working sets, whatever usage they are ranked by.
   return ranking.reduce(
     (rest, { pod }) => rest - (usageOf(pod, usage)?.memoryWorkingSetBytes ?? 0n),
     kubepods.capacity - kubepods.available,

@@ -23,7 +23,7 @@ type NodeSkipReason =
   | { readonly kind: 'no-statistics' | 'page-cache' | 'host-short' }
   | { readonly kind: 'outside-pods' }
   | (UnhandledShortage & { readonly isLastResort?: boolean })
-  /** `pod` is taking the memory, and is skipped for the reason `behind`. */
+  /** `pod` is causing the shortage, but cannot be evicted. `behind` says why not. */
   | { readonly kind: 'cause-stays'; readonly pod: string; readonly behind: SkipReason }
   /** Every pod is skipped, each for its own reason. */
   | {
@@ -32,13 +32,19 @@ type NodeSkipReason =
       readonly unlistedPods: number;
     };
 
-/** Why the rule of the profile protect evicts nobody. */
+/** Why `profile: protect` evicts no pod although memory is short. */
 type UnhandledShortage =
-  /** No pod over its request has grown much. `withinRequest` has grown within its request; `furthestOver` exceeds its own the most. */
+  /**
+   * No pod over its request has grown substantially. `withinRequest` names a pod that has grown but is still within its request,
+   * and `furthestOver` the pod that exceeds its request the most.
+   */
   | { readonly kind: 'no-cause'; readonly withinRequest?: string; readonly furthestOver?: string }
-  /** `pod` is taking the memory, but may stop in time, or will be stopped by its limit. */
+  /** `pod` is growing, but may stop before an eviction is due (`may-fit`), or will reach its limit first (`bounded-growth`). */
   | { readonly kind: 'may-fit' | 'bounded-growth'; readonly pod: string }
-  /** `pod` is taking the memory, but `spared` ranks before it and was already passed over in an earlier shortage. */
+  /**
+   * `pod` is growing, but the kubelet would evict `spared` first, and nodeqos already passed over `spared` in an earlier
+   * shortage.
+   */
   | { readonly kind: 'spared-before'; readonly pod: string; readonly spared: string };
 
 type PodSkipReason =
@@ -62,7 +68,7 @@ type PodSkipReason =
   | { readonly kind: 'not-carried-out'; readonly pod: string }
   | { readonly kind: 'unlisted-pods' };
 
-/** The reasons that come from the loop rather than from the checks in verdict.ts. */
+/** The reasons that arise outside the checks in verdict.ts, as when an eviction is rechecked just before it starts. */
 type LateSkipReason =
   | { readonly kind: 'same-sample' | 'reclaiming' }
   | { readonly kind: 'recovered' | 'unreadable'; readonly signal: Signal }
