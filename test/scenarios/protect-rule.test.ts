@@ -44,6 +44,14 @@ describe('under the profile protect', () => {
       "a burst that stops 40Mi above the kubelet's threshold",
       { left: 540, pods: { ...LARGE, job: { holds: rising(20, 0, 400), priority: 9 } } },
     ],
+    [
+      'the same burst, when a large pod joins the list just before it ends',
+      { left: 540, pods: { old: { holds: 2000, listedFrom: 21 }, job: { holds: rising(20, 0, 400) } } },
+    ],
+    [
+      'the same burst, when a large pod is briefly unreadable',
+      { left: 540, pods: { old: { holds: 2000, unreadable: [20, 21] }, job: { holds: rising(20, 0, 400) } } },
+    ],
     ['a gain of less than 100Mi', { left: 160, seconds: 90, pods: { ...LARGE, app: { holds: rising(1) } } }],
     ['a stall while nothing grows', { left: 200, isStalled: true, pods: { ...LARGE, ...IDLE } }],
     [

@@ -41,6 +41,8 @@ interface Tenant {
   readonly isEvictedFirst?: boolean;
   /** It runs before this second, but the agent does not know of it. */
   readonly listedFrom?: number;
+  /** From the first of these seconds until the second, its usage cannot be read. */
+  readonly unreadable?: readonly [number, number];
 }
 
 /** The kubelet's threshold is 100Mi, and the derived one 300Mi on 8Gi and 1411Mi on 64Gi. */
@@ -93,6 +95,8 @@ function podAt(name: string, tenant: Tenant, second: number) {
       spec: { containers: [container('main', memory(request), memory(limit))] },
     }).pod;
   parsed.set(key, pod);
+  const [from, until] = tenant.unreadable ?? [0, 0];
+  if (second >= from && second < until) return { pod, usage: {} };
   const memoryWorkingSetBytes = mi(heldAt(tenant, second) + activeCache);
   return { pod, usage: { memoryWorkingSetBytes, activeFileBytes: mi(activeCache) } };
 }

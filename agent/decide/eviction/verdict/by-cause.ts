@@ -72,7 +72,7 @@ function lastResortText(victim: Candidate, { causes }: Growth): string | undefin
   const [cause] = causes;
   return cause === undefined || causes.some(({ pod }) => pod === victim.pod)
     ? undefined
-    : `${podName(cause.pod)} is using up the memory but cannot be evicted, and there is no kubelet to handle the shortage`;
+    : `${podName(cause.pod)} is using up the memory but is not being evicted, and there is no kubelet to handle the shortage`;
 }
 
 /**
