@@ -225,13 +225,17 @@ export class MemoryQosReconciler {
     await this.#recordResults(atMs);
   }
 
-  /** Records finished writes and starts no new ones. Used once Memory QoS is disabled. */
+  /** Records finished writes, starts no new ones, and clears the reported failures. Used once Memory QoS is disabled. */
   async settle(atMs: number): Promise<void> {
     this.halt();
     await this.#recordResults(atMs);
     this.#alarm.clear();
     await this.#clearRepairFailures(atMs);
     await this.#reportWarnings([]);
+    await this.#deps.reporter.reportFailure('cgroups', undefined);
+    if (this.#backoff.blocker?.part === 'journal')
+      await this.#deps.reporter.reportFailure('journal', undefined);
+    this.#backoff = NO_WRITE_BACKOFF;
   }
 
   /** Starts no further write until the next reconciliation. */
@@ -266,9 +270,9 @@ export class MemoryQosReconciler {
     const limits = this.#rules.mode === 'enforce' ? this.#deps.limits() : undefined;
     if (limits === this.#limits) return this.#writes;
     this.#writes?.stop();
-    // Replace the write queue only once it has drained. Its writes may be blocked in the kernel, where they still count against
+    // Replace the write queues only once they have drained. Writes may be blocked in the kernel, where they still count against
     // the concurrency limit, and their results still have to be recorded.
-    if (limits === undefined || (this.#writes?.inFlight().size ?? 0) > 0) return undefined;
+    if (limits === undefined || this.#inFlight().size > 0) return undefined;
     this.#limits = limits;
     this.#writes = new LimitWrites(limits);
     this.#recalls.use(limits);

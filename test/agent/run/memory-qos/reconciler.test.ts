@@ -299,6 +299,16 @@ it('names a file that cannot be read, and how many more there are', async () => 
   expect(sentence).toMatch(/^\/mount\/\S+\/memory\.min .*\(and 1 more\)$/);
 });
 
+it('clears the failures of cgroup files and of the journal once Memory QoS is turned off', async () => {
+  scene.with('more', 8n, { 'memory.min': 'junk\n' });
+  scene.wanted = [want('pods', 'memory.min', 8192n), want('more', 'memory.min', 8192n)];
+  scene.journal.failure = { code: 'ENOSPC', message: 'no space left' };
+  await scene.turn(0);
+  expect(scene.reporter.failures).toHaveLength(2);
+  await scene.loop.settle(1000);
+  expect(scene.reporter.failures).toEqual([]);
+});
+
 describe('whether a turn began writes', () => {
   it('is so while there is something to write, and not when all is done', async () => {
     scene.with('more', 8n, UNTOUCHED);
