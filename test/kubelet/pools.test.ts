@@ -104,10 +104,13 @@ async function expectUpgradeToKeepAll(plane: ControlPlane, node: KubeletNode): P
     const [{ metadata, spec }] = (await node.api.list('/apis/apps/v1/daemonsets')) as [
       { metadata: { uid: string }; spec: { selector: object; template: object } },
     ];
-    // The two changes that are meant: the kubelet's file need not exist, and the default request is smaller.
+    // Leave out the intended changes: Fargate is excluded, the kubelet's file need not exist, the default request is smaller,
+    // and the agent also listens on IPv6, which changes the hash in its ConfigMap's name.
     const template = JSON.stringify(spec.template)
+      .replace(/"affinity":.*?"fargate"[\]}]+,/, '')
       .replace(/"type":"(?:File)?"/, '')
-      .replace(/("cpu":"50m","memory":)"\w+"/, '$1');
+      .replace(/("cpu":"50m","memory":)"\w+"/, '$1')
+      .replace(/"nodeqos-[\da-f]{10}"/, '');
     const { stdout } = await plane.kubectl(
       'get',
       '-n',
@@ -116,7 +119,8 @@ async function expectUpgradeToKeepAll(plane: ControlPlane, node: KubeletNode): P
       '-o',
       'jsonpath={..data}{..spec}',
     );
-    return { uid: metadata.uid, selector: spec.selector, template, settings: stdout };
+    const settings = stdout.replace(/listen: \S*?:9477(?:\\")?/, '');
+    return { uid: metadata.uid, selector: spec.selector, template, settings };
   };
   execFileSync('sh', ['-c', `git archive ${RELEASED} ${CHART} | tar -xC "$0"`, plane.folder]);
   await run('install', 'nodeqos', join(plane.folder, CHART), '--create-namespace', '--set', RELEASED_VALUES);
