@@ -35,6 +35,9 @@ export type RankKeys = Omit<Candidate, 'pod'> & { readonly pod: Pick<Pod, 'names
 /**
  * The eviction order for a signal. Memory and disk rank pods over their requests first, then by priority, then by how far over
  * they are. Process IDs rank by priority, then by count.
+ *
+ * For memory and disk, a pod without statistics comes before all others, as in the kubelet. nodeqos adds one step ahead of
+ * priority: it promotes a pod that is marked `evict: first` or is stuck at memory.high.
  */
 export function evictionOrder(signal: Signal): Comparator<RankKeys> {
   const amount = orderedBy(unmeasuredFirst, mostFirst);
