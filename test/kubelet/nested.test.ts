@@ -143,7 +143,8 @@ describe.runIf(IS_FULL)('under the chart with the profile protect', () => {
     );
     expect(await node.machine.succeed('cat /sys/fs/cgroup/memory.events.local')).toMatch(/^max [1-9]/m);
 
-    await node.machine.succeed(fillHost(120));
+    // While no pod grows, the threshold is met only below its floor, which is 87Mi here.
+    await node.machine.succeed(fillHost(64));
     await node.until('the agent blames the host', async () => (await audit()).includes('"host-short"'));
     await node.machine.succeed('rm /ballast/host');
     expect(await audit()).not.toContain('"kind":"evict');
