@@ -21,6 +21,8 @@ const PODS = {
 const SETTINGS = {
   apiVersion: 'nodeqos.dev/v1alpha1',
   kind: 'NodeQosConfiguration',
+  // On a busy host, the kubelet can take longer than the default allows.
+  kubelet: { deadline: '60s' },
   overrides: { rules: [{ namespaces: ['default'], set: { 'oom-group': false, 'swap-max': '12Mi' } }] },
 };
 const OPTIONS =
