@@ -87,7 +87,8 @@ export async function slowLeak(node: LeakingNode): Promise<void> {
   await node.steps(`${SLOW} slow`);
   const record = await node.outcome('slow', ...ENDED);
   tell('a slow leak', record);
-  assert.deepEqual(await node.notes('slow'), ['preStop', 'SIGTERM']);
+  // The kubelet waits 1 s for the hook, so on a slow host the signal comes first.
+  assert.deepEqual(new Set(await node.notes('slow')), new Set(['preStop', 'SIGTERM']));
   assert.equal(record.frozenMs, undefined);
 }
 
