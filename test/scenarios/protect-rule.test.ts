@@ -98,18 +98,24 @@ describe('under the profile protect', () => {
         },
       },
     ]),
-    [
-      'a finished start after a long image pull, when a service takes the node to its floor',
-      {
-        left: 960,
-        seconds: 170,
-        outside: (second) => rising(3, 0, 45)(second - 150),
-        pods: {
-          ...IDLE,
-          web: { holds: (second) => rising(200, 1, 800)(second - 120), request: 560, pendingUntil: 123 },
+    // A calm node is sampled once a minute, so these pods start at various times after a sample.
+    ...[120, 145, 170].flatMap((at) =>
+      Object.entries({
+        'a long image pull': { pendingUntil: at + 3 },
+        'a calm spell': { listedFrom: at + 2 },
+      }).map(([wait, arrival]): [string, Life] => [
+        `a start at ${at} s after ${wait}, when a service then takes the node to its floor`,
+        {
+          left: 960,
+          seconds: at + 40,
+          outside: (second) => rising(9, 0, 45)(second - at - 15),
+          pods: {
+            ...IDLE,
+            web: { holds: (second) => rising(200, 1, 800)(second - at), request: 560, ...arrival },
+          },
         },
-      },
-    ],
+      ]),
+    ),
     [
       'a pod that takes back what it had released',
       { left: 110, pods: { ...IDLE, web: { holds: restarting(600, 600, 600) } } },
