@@ -216,8 +216,8 @@ export class Agent {
   }
 
   /**
-   * The time until the next tick. It is shorter while available memory is falling, or if a sample of pod usage, an eviction for a
-   * taint or a reconciliation is due sooner.
+   * The time until the next tick. It is shorter while a signal is approaching or past its threshold, or if a sample of pod usage,
+   * an eviction for a taint or a reconciliation is due sooner.
    */
   #nextWakeMs({ atMs, signals, pods }: Observed, { thresholds }: EvictionDecision): number {
     const { eviction, intervals } = this.#config;

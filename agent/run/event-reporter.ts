@@ -9,8 +9,8 @@ const DELIVERY_TIMEOUT_MS = 1000;
 const BATCH_SIZE = 256;
 
 /**
- * Delivers every event to all sinks concurrently, so that a log line never waits for the audit log's disk. A sink that
- * throws is dropped, which is reported to the others, and a slow one is not awaited: logging must never stop the agent.
+ * Delivers every event to all sinks concurrently, so that a log line never waits for the audit log's disk. A sink that throws is
+ * dropped, which is reported to the others, and a slow one is awaited only until a timeout: logging must never stop the agent.
  */
 export class EventReporter implements EventRecorder {
   readonly #clock: Clock;
@@ -50,8 +50,8 @@ export class EventReporter implements EventRecorder {
   }
 
   /**
-   * Resolves when every sink has the event, which for the audit log means that it was written, or after a timeout. After a
-   * timeout, later calls resolve at once until the sinks have caught up. Never rejects.
+   * Resolves when every sink has the event (for the audit log, once it is written), at the deadline set by `hurry`, or
+   * after DELIVERY_TIMEOUT_MS. After that timeout, later calls resolve at once until the sinks have caught up. Never rejects.
    */
   async event(event: AgentEvent): Promise<void> {
     await this.events([event]);

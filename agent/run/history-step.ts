@@ -11,7 +11,7 @@ import type { EventReporter } from './event-reporter.ts';
 
 /**
  * The bounds of the interval at which today's history is saved. The interval is a quarter of the agent's uptime, or the lower
- * bound while an OOM kill or a new usage peak is unsaved.
+ * bound while an OOM kill or a peak over 5% above the saved one is unsaved.
  */
 const STORE_EVERY_MS = { least: 10_000, most: 900_000 } as const;
 const LAST_WRITE_MS = 500;

@@ -13,7 +13,7 @@ export interface LoopDependencies {
   readonly manager: ServiceManager;
   /** Aborted on shutdown. */
   readonly signal: AbortSignal;
-  /** Whether recent ticks could read the node. */
+  /** Whether recent ticks have finished and could read their local inputs. */
   isHealthy(): boolean;
   /** Reloads the configuration if that was requested, and returns whether it was. */
   betweenTicks(): Promise<boolean>;
@@ -82,8 +82,9 @@ function pollMemory(poll: MemoryPoll, { agent, clock, wakeup, signal }: LoopDepe
 }
 
 /**
- * The minimum pause after a tick, even if the next one is overdue, because watches, limit writes and evictions make progress only
- * between ticks. The pause is at most half the tick interval, so it is short while memory is running out.
+ * The pause after a tick, even if the next one is overdue; only an urgent wake-up ends it early. It is needed because watches,
+ * limit writes and evictions make progress only between ticks. The pause is at most half the tick interval, so it is short while
+ * memory is running out.
  */
 function recoveryAfter(spentMs: number, nextInMs: number): number {
   return Math.min(spentMs, nextInMs) / 2;

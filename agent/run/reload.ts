@@ -41,12 +41,12 @@ export class Reload {
     this.#loadedAtMs = deps.clock.wallMs();
   }
 
-  /** Called on SIGHUP, or when a file changed. */
+  /** Requests a reload before the next tick. */
   request(): void {
     this.#isRequested = true;
   }
 
-  /** The result of the latest load. */
+  /** The result of the latest load, and the wall-clock time of the latest successful one. */
   get status(): {
     readonly configurationValid: boolean;
     readonly configurationError?: string;

@@ -15,7 +15,7 @@ export interface PerInput {
 
 /**
  * Reports missing and stale inputs, each once. Also counts consecutive "blind" ticks, which lacked a current reading of
- * memory.available or a usable pod list.
+ * memory.available or, with the pod source unavailable, a recent pod list.
  */
 export class Visibility {
   readonly #reporter: EventReporter;

@@ -22,7 +22,8 @@ export interface Shortfall extends ProtectionClaim {
 
 /**
  * The memory.min and memory.low that kubepods and the reserved cgroups need their ancestors to cover. The value of kubepods can
- * rise with usage up to the sum of its pods' values, so that sum is counted if it is higher than the planned value.
+ * rise with usage up to the sum of its pods' values, so that sum is counted if it is higher than the planned value and kubepods
+ * is not directly below the root.
  */
 export function protectionClaims(
   values: readonly DesiredValue[],

@@ -9,9 +9,9 @@ import { containerHigh, podHigh } from './throttling-overrides.ts';
 import { tierProtection } from './tier-protection.ts';
 
 /**
- * All desired Memory QoS values (KEP-2570), in whole pages, by the rules of the kubelet release that the policy follows. The
- * defaults 0 and `max` are included, so that stale values get overwritten. Node-level values come first, then the QoS tiers, then
- * the pods in the given order; plan/write-order.ts decides the write order.
+ * All desired Memory QoS values (KEP-2570), by the rules of the kubelet release that the policy follows. Sizes are in bytes,
+ * rounded down to a page. The defaults 0 and `max` are included, so that stale values get overwritten. Node-level values come
+ * first, then the QoS tiers, then the pods in the given order; plan/write-order.ts decides the write order.
  */
 export function desiredMemoryQos(pods: readonly QosPod[], inputs: QosInputs): readonly DesiredValue[] {
   const values = [...nodeValues(pods, inputs)];

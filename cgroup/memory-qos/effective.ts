@@ -69,10 +69,9 @@ interface Node {
 }
 
 /**
- * The effective protection of kubepods and its descendants in node-wide reclaim, parents first and siblings bytewise. A
- * child of the root gets its full value; deeper cgroups share their parent's by usage. A cgroup with unknown usage claims
- * nothing and is omitted with its subtree, since its protection is unknown too. An unknown limit counts as the kernel's
- * default.
+ * The effective protection of kubepods and its descendants in node-wide reclaim, parents first and siblings bytewise. A child of
+ * the root gets its full value; deeper cgroups share their parent's by usage. A descendant with unknown usage claims nothing and
+ * is omitted with its subtree, since its protection is unknown too. An unknown limit counts as the kernel's default.
  */
 export function effectiveProtection(
   snapshot: CgroupSnapshot,

@@ -20,7 +20,7 @@ export interface ProtectedPod {
   /** The file that protects this pod. */
   readonly file: 'memory.min' | 'memory.low';
   readonly plannedBytes: bigint;
-  /** Whether the pod's protection is lowered to exclude page cache that it is not using. */
+  /** Whether the pod's memory.min, if it has one, is lowered to exclude page cache that it is not using. */
   readonly yieldsIdleCache: boolean;
 }
 
@@ -39,7 +39,7 @@ export interface NodeReading {
   readonly spareBytes: bigint | undefined;
 }
 
-/** Reads the protection that is in the files now. It gives the starting values when there is no previous state. */
+/** Reads the protection now in the files. It gives the starting values at the first reading, and for a new or resized pod. */
 export interface WrittenProtection {
   ofKubepods(): bigint;
   ofPod(cgroup: string): bigint;
@@ -47,7 +47,7 @@ export interface WrittenProtection {
 
 export interface FollowedPod {
   readonly need: Need;
-  /** The pod's planned protection, less the page cache that it is not using. */
+  /** The pod's planned protection, or, if it has to yield idle page cache, what it needs plus a margin. */
   readonly value: Followed;
   readonly plannedBytes: bigint;
   /** The pod's memory.min, capped by what the node can spare. */
@@ -67,7 +67,7 @@ export type ClassSums = Readonly<Record<'guaranteed' | 'burstable', FollowedSum>
 
 export interface FollowedNode {
   readonly reading: NodeReading;
-  /** The pods that have a memory.min, by cgroup. */
+  /** The pods that have a memory.min and whose usage could be read, by cgroup. */
   readonly pods: ReadonlyMap<string, FollowedPod>;
   readonly min: ClassSums;
   readonly low: ClassSums;
@@ -77,12 +77,13 @@ export interface FollowedNode {
   readonly isBounded: boolean;
 }
 
-/** A QoS class's protection includes room to grow for this long after a pod starts or its pods grow by over TRICKLE_BYTES. */
+/**
+ * A QoS class's protection includes up to SPARE_BYTES extra for this long after its planned total rises, or its pods grow by over
+ * TRICKLE_BYTES between two readings. That ends early if memory is running out.
+ */
 const SPARE_MS = 60_000;
 const TRICKLE_BYTES = MIB;
-/**
- * Memory counts as running out if it fell by over NOISE_BYTES since the last reading, and at that rate would not last this long.
- */
+/** Spare memory is running out if it fell by over NOISE_BYTES since the last reading, and at that rate won't last this long. */
 const RUNNING_OUT_MS = 5000;
 const NOISE_BYTES = 8n * MIB;
 
@@ -201,9 +202,7 @@ function needOf(
     : firstNeed(pod.use, pod.inForceBytes, atMs);
 }
 
-/**
- * A pod's initial protection. It is taken from the file if set, so that a restarted agent does not raise a value it had lowered.
- */
+/** A pod's initial protection: the file's value if set and below the plan, so that a restart does not raise a lowered value. */
 function startingValue(writtenBytes: bigint, plannedBytes: bigint): bigint {
   return writtenBytes === 0n ? plannedBytes : least(writtenBytes, plannedBytes);
 }

@@ -1,12 +1,13 @@
-// How the agent adjusts protection to usage under `protection: safe`. A cgroup claims min(usage, protection) from its parent. If
-// the parent has less, the kernel cuts every claim in proportion. If it has more, memory_recursiveprot gives the surplus to other
-// pods. So each pod's value excludes its idle cache, and kubepods gets the sum of the claims plus a little room to grow.
+// How the agent adjusts protection to usage under `protection: safe`, except under Soft (soft-parents.ts). A cgroup claims
+// min(usage, protection) from its parent. If the parent has less, the kernel cuts every claim in proportion. If it has more,
+// memory_recursiveprot gives the surplus to other pods. So each pod's memory.min excludes its idle cache, and kubepods gets the
+// sum of the claims plus a little room to grow.
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { inUseBytes, type Need } from './need.ts';
 
 /**
- * Margins are counted in steps of 1/STEPS (2.5%). Protection is written one step above what is needed, and is not lowered while
- * it is at most TOLERATED_STEPS above.
+ * Margins are counted in steps of 1/STEPS (2.5%), normally of a pod's planned protection or of what a parent needs. Protection is
+ * written one step above what is needed, and is not lowered while it is at most TOLERATED_STEPS above.
  */
 export const STEPS = 40n;
 export const TOLERATED_STEPS = 2n;
@@ -18,12 +19,15 @@ const PATIENCE_MS = 1_200_000;
 /** The extra protection for a parent cgroup whose pods are growing. It covers what they load before the next reading. */
 export const SPARE_BYTES = 64n * MIB;
 
-/** A memory.min or memory.low that follows usage. It is raised at once, but lowered only after a delay. */
+/**
+ * A memory.min or memory.low that follows usage. It is raised at once, but lowered only after a delay, unless memory is running
+ * out or the value exceeds its cap.
+ */
 export interface Followed {
   readonly bytes: bigint;
   /** The memory that needed protection at the last reading. */
   readonly wantedBytes: bigint;
-  /** Set while the value is too high. It will be lowered at `untilMs` if nothing changes. */
+  /** Set while the value is more than TOLERATED_STEPS too high. It will be lowered at `untilMs` if nothing changes. */
   readonly excess?: { readonly sinceMs: number; readonly untilMs: number };
 }
 

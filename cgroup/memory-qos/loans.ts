@@ -14,7 +14,7 @@ export interface Borrower {
   readonly provenBytes: bigint;
   /** The page cache that the pod may need, including what it is about to read. */
   readonly likelyBytes: bigint;
-  /** The pod's current memory.min. */
+  /** The memory.min that the pod was granted at the previous reading; 0 at its first. */
   readonly grantedBytes: bigint;
 }
 
@@ -29,9 +29,10 @@ export function lentBytes(minBytes: bigint, unreclaimableBytes: bigint): bigint 
 }
 
 /**
- * Returns each pod's memory.min: its unreclaimable memory plus a share of the node's spare memory. Shares are given out in three
- * rounds: for page cache that pods are known to need, for cache that they may need, and for the rest of `wantedBytes`. If a round
- * cannot be met in full, all pods are cut in proportion. A current memory.min close to the result is kept, to avoid writes.
+ * Returns each pod's memory.min: its unreclaimable memory plus a share of the node's spare memory, at most `wantedBytes` in all.
+ * Shares are given out in three rounds: for page cache that pods are known to need, for cache that they may need, and for the
+ * rest of `wantedBytes`. If a round cannot be met in full, all pods are cut in proportion. A current memory.min close to the
+ * result is kept, to avoid writes.
  */
 export function grantedMins(borrowers: readonly Borrower[], spareBytes: bigint): readonly bigint[] {
   let leftBytes = (mostLentBytes(spareBytes) * 4n) / 5n;

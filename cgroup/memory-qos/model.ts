@@ -27,7 +27,7 @@ export interface QosPod {
   readonly qosClass: QosClass;
   /** Aggregate or pod-level request, overhead included. */
   readonly requestBytes: bigint;
-  /** Aggregate or pod-level limit, overhead included; null unless declared. */
+  /** Aggregate or pod-level limit, overhead included; null unless the pod or every container declares one. */
   readonly limitBytes: bigint | null;
   /** Whether the pod has pod-level resources. */
   readonly podLevel: boolean;

@@ -10,7 +10,7 @@ export interface CacheUse {
   readonly cacheBytes: bigint;
   /** Reclaimable slab, such as dentries and inodes. Protection covers it too. */
   readonly slabBytes: bigint;
-  /** The part of the page cache that is active or mapped. */
+  /** The active page cache or the mapped page cache, whichever is larger. */
   readonly activeBytes: bigint;
   /** This and `reclaimedBytes` are totals since the cgroup was created. A refault is a page read again after it was reclaimed. */
   readonly refaultedBytes: bigint;

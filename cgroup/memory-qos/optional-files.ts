@@ -58,8 +58,9 @@ function podLevelOf({ requestBytes, overheadBytes = 0n, podLevelLimitBytes }: Qo
 }
 
 /**
- * The swap limit under LimitedSwap (KEP-2400): request / capacity × total swap, in float64 like the kubelet. Undefined if the
- * node's capacity or total swap is unknown.
+ * The swap limit under LimitedSwap (KEP-2400): request / capacity × total swap, in float64 like the kubelet. It is 0 unless the
+ * pod is Burstable and not critical, and the request differs from the limit. Undefined if the formula applies but the node's
+ * capacity or total swap is unknown.
  */
 function limitedSwap(
   pod: QosPod,

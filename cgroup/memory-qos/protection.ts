@@ -30,7 +30,8 @@ export interface Claimant {
 
 /**
  * memory.min of a pod or container is its request if the pod is Guaranteed (KEP-2570). Under Hard, or before 1.36, Burstable pods
- * get it too. `protection: safe` caps it at the limit less the headroom, since a memory.min equal to memory.max causes OOM kills.
+ * get it too; under Soft, or with protection turned off, no pod does. `protection: safe` caps it at the limit less the headroom,
+ * since a memory.min equal to memory.max causes OOM kills.
  */
 export function minProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   const without = unprotected(pod, claimant, inputs);
@@ -67,7 +68,10 @@ function hardProtection(
   return { limit, reason };
 }
 
-/** memory.low of a pod or container: the request of a Burstable one, and under Soft of a Guaranteed one too (KEP-2570). */
+/**
+ * memory.low of a pod or container: the request of a Burstable one, and under Soft of a Guaranteed one too (KEP-2570). It is 0
+ * under Hard, before 1.36, or with protection turned off.
+ */
 export function lowProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   const without = unprotected(pod, claimant, inputs);
   if (without !== undefined) {

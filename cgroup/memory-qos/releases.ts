@@ -7,7 +7,7 @@ export interface ReleaseRules {
   readonly name: string;
   /** Whether Burstable pods get memory.low. Before 1.36 and under Hard they get memory.min instead. */
   readonly isTiered: boolean;
-  /** Whether kubepods gets a memory.low. Without one, the pods' memory.low has no effect in node-wide reclaim. */
+  /** Whether kubepods gets a memory.low if `isTiered`. Without one, the pods' memory.low has no effect in node-wide reclaim. */
   readonly hasRootLow: boolean;
   /** Whether a container without a memory request or limit is throttled. Older releases treat that as request = limit. */
   readonly throttlesWithoutResources: boolean;

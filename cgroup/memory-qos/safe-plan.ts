@@ -100,8 +100,8 @@ function isLowered({ limit }: ExplainedLimit, current: Limit | undefined, { poli
 }
 
 /**
- * Whether the pod's containers have their planned protection. If not, the pod is new or resized, and its parents' values are out
- * of date.
+ * Whether the pod's containers have their planned protection. If not, the pod is taken to be new or resized, and its own and its
+ * parents' values to be out of date.
  */
 function isApplied(pod: QosPod, inputs: QosInputs): boolean {
   return pod.containers.every((container) => {

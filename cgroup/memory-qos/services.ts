@@ -1,6 +1,6 @@
 // Plans the memory.low of system services. Once the pods are protected, reclaim turns to unprotected cgroups, and would take the
-// code of the kubelet and the runtime. Only mapped page cache is protected, because otherwise the cache filled by an image pull
-// would compete with that of the pods.
+// code of the kubelet and the runtime. Of their page cache, only the mapped part is protected, because otherwise the cache filled
+// by an image pull would compete with that of the pods.
 
 import { greatest, humanLimit, least, MIB } from '#config/numbers/bytes.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
@@ -20,7 +20,7 @@ const SERVICE_ROOM_BYTES = 8n * MIB;
  * memory.low.
  */
 const READINGS_AHEAD = 3n;
-/** A service with less than this in mapped files gets no memory.low of its own. */
+/** A service with less than this in mapped files gets no memory.low of its own, unless it already has one. */
 const MIN_MAPPED_BYTES = MIB;
 /**
  * The protected page cache of a service cgroup is capped at 256Mi or a tenth of the node's memory, whichever is larger.

@@ -1,7 +1,10 @@
 import { greatest } from '#config/numbers/bytes.ts';
 import { flatKeyedValue } from '../tree/parse.ts';
 
-/** If less than a twentieth of memory.high is left for page cache, reclaim starts to take the program's own code. */
+/**
+ * If less than a twentieth of memory.high is left for unmapped page cache and reclaimable slab, reclaim starts to take the
+ * program's own code.
+ */
 const SLACK_DIVISOR = 20n;
 
 /**

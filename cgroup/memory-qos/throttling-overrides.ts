@@ -14,8 +14,8 @@ const SANDBOXED: ExplainedLimit = {
 };
 
 /**
- * memory.high of a container, with its pod's overrides applied. A `memory-high` override that is at or below the container's
- * request, or above its limit, is ignored, and the value is computed from the throttling factor instead.
+ * memory.high of a container, with its pod's overrides applied unless the pod is Guaranteed. A `memory-high` override that is at
+ * or below the container's request, or above its limit, is ignored, and the value is computed from the throttling factor instead.
  */
 export function containerHigh(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
   if (pod.overrides === undefined || pod.qosClass === 'Guaranteed')
@@ -58,7 +58,7 @@ export function whyUnusableHigh(
   return limitBytes !== null && high > limitBytes ? 'above the limit' : undefined;
 }
 
-/** The size that an override states, in whole pages. */
+/** The size that an override states, in bytes rounded down to a multiple of the page size, or `max`. */
 export function statedLimit({ value, source }: Override<Limit>, { node }: QosInputs): ExplainedLimit {
   const limit = value === 'max' ? value : toKernelLimit(value, node.pageSizeBytes);
   return { limit, reason: source };

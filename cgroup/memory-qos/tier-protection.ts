@@ -13,7 +13,7 @@ const BOTH_CLASSES = ['Guaranteed', 'Burstable'] as const;
 export interface TierProtection {
   readonly rootMin: ExplainedLimit;
   readonly rootLow: ExplainedLimit;
-  /** Absent if the reservation policy does not use the Burstable tier's memory.min. */
+  /** If absent, the Burstable tier's memory.min is written only to clear a leftover value. */
   readonly burstableMin?: ExplainedLimit;
   readonly burstableLow: ExplainedLimit;
 }
@@ -21,8 +21,8 @@ export interface TierProtection {
 /**
  * The parents' values are sums over their pods (kubelet: qos_container_manager_linux.go). The memory.min of kubepods covers
  * Guaranteed and Burstable pods, and the other values cover Burstable ones. Under Soft, the memory.low of kubepods covers both.
- * With `protection: safe`, kubepods gets only what the pods use, because memory_recursiveprot would give the surplus to other
- * pods.
+ * With `protection: safe`, the memory.min of kubepods is only what pods use of their own memory.min, because memory_recursiveprot
+ * would give the surplus to other pods. Under Soft, the same goes for both memory.low values, plus room to grow.
  */
 export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierProtection {
   if (!protectsRequests(inputs.policy)) {

@@ -29,7 +29,7 @@ export interface EnforcementDependencies {
 /** The pods that could be evicted next. */
 export interface NextInLine {
   readonly pods: readonly Pod[];
-  /** The pods in `pods` that were already growing beyond their requests when the eviction was decided. */
+  /** The pods in `pods` that counted as causes of the shortage and were still growing when the eviction was decided. */
   readonly growing: readonly Pod[];
   /** The pod with its cgroup; undefined if it has none. */
   placed(pod: Pod): PlacedPod | undefined;
@@ -55,8 +55,9 @@ interface Freeze {
 }
 
 /**
- * Frees one pod's memory in time when the kubelet would be too slow. It freezes the pod during the eviction request, and kills
- * its containers once the API server shows it as terminating. The rules are in decide/eviction/grace.ts.
+ * Frees one pod's memory in time when the kubelet would be too slow. If memory is running out, it freezes the pod during the
+ * eviction request. It kills the containers when it can wait no longer, but never before the API server shows the pod as
+ * terminating. The rules are in decide/eviction/grace.ts.
  */
 export class Enforcement {
   readonly #eviction: EnforcedEviction;
@@ -108,7 +109,10 @@ export class Enforcement {
       await finishesWithin(this.#freeze(), RECORD_WITHIN_MS, this.#deps.clock);
   }
 
-  /** Checks the pod list for the pod's deletion, which can show there before a busy API server answers the eviction request. */
+  /**
+   * While the pod is frozen, checks the pod list for its deletion, which can show there before a busy API server answers the
+   * eviction request.
+   */
   listed(pods: readonly Pod[]): void {
     const { uid } = this.#eviction.pod;
     if (!this.isFrozen || this.#acceptedAtMs !== undefined) return;
@@ -132,7 +136,7 @@ export class Enforcement {
     this.#others?.abort();
   }
 
-  /** Thaws all pods, and returns what was frozen and killed. */
+  /** Thaws the pods that this eviction froze, and returns what was frozen and killed. */
   async end(): Promise<Enforced> {
     this.#over.abort();
     await this.#killing;

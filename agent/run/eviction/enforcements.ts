@@ -9,8 +9,8 @@ import { Enforcement, type EnforcementDependencies, type NextInLine } from './en
 import type { EvictionRules } from './rules.ts';
 
 /**
- * A shortage is over when no hard memory threshold has been crossed for this long. A shorter recovery may only mean that the
- * leaking pod was frozen.
+ * A shortage is over when no hard memory threshold has been crossed, and no Enforcement has run, for this long. A shorter
+ * recovery may only mean that the leaking pod was frozen.
  */
 const SHORTAGE_OVER_AFTER_MS = 30_000;
 
@@ -105,7 +105,10 @@ export class Enforcements {
     for (const enforcement of this.#running) enforcement.thaw();
   }
 
-  /** The pods that could be evicted after the victim: those in the ranking that are evictable and exceed their requests. */
+  /**
+   * The pods that could be evicted after the victim: those in the ranking that are evictable, exceed their requests, and have not
+   * been frozen as victims in this shortage.
+   */
   #nextInLine(
     { pod: victim, candidates, alsoGrowing = [] }: EvictionOrder,
     tick: EnforcementTick,

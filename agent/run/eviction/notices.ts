@@ -53,7 +53,7 @@ export class EvictionNotices {
     await this.#reportWithheld(decision);
   }
 
-  /** Reports pods that an earlier run evicted and that have not terminated in time. */
+  /** Reports evicted pods that have not terminated in time and that no evictor is waiting for, as after a restart. */
   async overdue(failed: readonly PendingEviction[], { backOffUntilMs }: EvictionState): Promise<void> {
     for (const eviction of failed) {
       this.#overdue = podKey(eviction);

@@ -77,7 +77,7 @@ export class InheritedEvictions {
 
 /**
  * Decides how to continue an eviction begun by an earlier run of the agent. Returns undefined, which leaves the eviction pending,
- * if the pod is gone, is past its deadline, or cannot be identified as the same pod.
+ * if the pod is gone, is past its deadline, or too little was stored to resume it.
  */
 function resumeEviction(pending: PendingEviction, context: ResumeContext): ResumedEviction | undefined {
   const { atMs, pods } = context.observation;

@@ -15,7 +15,10 @@ export interface TaintRules extends TaintEvictionMode {
 export interface EvictionRules {
   readonly policy: EvictionPolicy;
   readonly evictor: Evictor;
-  /** The evictors to try, in order, while the API server or the runtime is unreachable at a hard memory threshold. */
+  /**
+   * The evictors to try, in order, at a hard memory threshold once the API server or the runtime has been unreachable for
+   * FALLBACK_AFTER_MS (decide/eviction/pending/retry.ts).
+   */
   readonly fallbacks?: readonly Evictor[];
   /** Whether an eviction through the API server may freeze and kill at a hard memory threshold. */
   readonly mayKill?: boolean;
@@ -32,7 +35,7 @@ export interface EvictionRules {
   readonly node?: NodeFacts;
   /**
    * Checks whether a kubelet has started on a node that had none, and returns how it was detected. In that case the agent begins
-   * no eviction. Absent if the node had a kubelet when the configuration was loaded.
+   * no eviction. Absent unless evictions are on and the node had no kubelet when the configuration was loaded.
    */
   newKubelet?(): string | undefined;
 }
@@ -44,7 +47,7 @@ export interface TickInput {
   readonly pods: CachedPods;
   /** The OOM kills since the previous tick. */
   readonly oomKills?: readonly OomKill[];
-  /** The pods whose memory usage grew in the last minute. */
+  /** The pods that each account for at least a tenth of the pods' memory growth in the last minute. */
   readonly grownPods?: () => readonly GrownPod[];
 }
 

@@ -21,7 +21,10 @@ export interface StartedEviction {
   /** An earlier run of the agent began the eviction, but its request never reached the API server. */
   readonly isWithdrawn?: true;
   readonly timeoutMs?: number;
-  /** The time from when the eviction became due until the evictor was called; undefined if no threshold caused it. */
+  /**
+   * The time from when the eviction became due until the evictor was called; undefined if no threshold caused it, or if it is
+   * retried or resumed.
+   */
   readonly reactionMs: number | undefined;
 }
 
@@ -29,7 +32,10 @@ export interface StartedEviction {
 export interface EndedEviction extends StartedEviction {
   readonly outcome: EvictionOutcome;
   readonly endedAtMs: number;
-  /** The grace period that the pod had; undefined if it was not asked to terminate. */
+  /**
+   * The grace period that the pod had; undefined if it was not asked to terminate, or if it was evicted through the API while
+   * already terminating and nodeqos did not kill it.
+   */
   readonly graceGrantedMs: number | undefined;
   readonly enforced?: Enforced;
   readonly isOomKilled?: boolean;
@@ -49,7 +55,7 @@ export interface RunningDependencies {
 /** An eviction whose evictor has not returned yet. */
 interface Run {
   readonly started: StartedEviction;
-  /** Aborted when a more urgent eviction of the same pod takes over. */
+  /** Aborted when the evictor returns, when a more urgent eviction of the same pod takes over, or on shutdown. */
   readonly over: AbortController;
   readonly grace: GraceTimer | undefined;
   readonly enforcement: Enforcement | undefined;
@@ -131,7 +137,10 @@ export class RunningEvictions {
     this.#deps.wake();
   }
 
-  /** Cuts grace periods short where available memory is falling, or would run out before they end. */
+  /**
+   * Cuts grace periods short where available memory is falling, or would run out before they end. This applies only to evictions
+   * for a hard memory threshold that do not go through the API server.
+   */
   reviewGraces(trend: MemoryTrend): void {
     for (const { grace } of this.#runs.values()) grace?.update(trend);
   }

@@ -112,7 +112,7 @@ export class EvictionStep {
     return this.#observation;
   }
 
-  /** Evictions that have started and not ended. */
+  /** Evictions in progress, and those whose pod is gone but whose signal has not recovered yet. */
   get pending(): readonly PendingEviction[] {
     return [...this.#inherited.awaitingPodList, ...this.#state.pending];
   }
@@ -133,7 +133,10 @@ export class EvictionStep {
     this.#inherited = new InheritedEvictions(pending);
   }
 
-  /** One tick. When it resolves, the eviction that it decided on has been recorded and started. */
+  /**
+   * One tick. When it resolves, any eviction that it decided on has been started, or in dry-run only reported. Its records may
+   * not be on disk yet.
+   */
   async run(input: TickInput, reader: NodeReader, rules: EvictionRules): Promise<EvictionDecision> {
     const { clock, reporter } = this.#deps;
     const { policy } = rules;
@@ -203,8 +206,8 @@ export class EvictionStep {
   }
 
   /**
-   * Updates the trend of available memory. If memory is falling, cuts grace periods short and limits how long this tick may wait
-   * for disk writes. Returns whether memory is running out.
+   * Updates the trend of available memory. Where the trend requires it, cuts grace periods short and limits how long this tick
+   * may wait for disk writes. Returns whether evictions are on and memory is running out.
    */
   #followMemory({ atMs, signals }: TickInput, rules: EvictionRules): boolean {
     const { maxSampleAgeMs, evictions, policy, mayKill } = rules;
@@ -307,7 +310,10 @@ export class EvictionStep {
     return overdue.filter((pending) => !running.has(podKey(pending)));
   }
 
-  /** Starts the evictions that fresh readings confirm. Returns the decision with the others moved to `withheld`. */
+  /**
+   * Starts the evictions that fresh readings confirm, if evictions are on. Returns the decision with the others, and those that
+   * wait for reclaim, moved to `withheld`. If a kubelet has appeared, confirmed evictions are dropped.
+   */
   async #recheckAndEvict(
     decision: EvictionDecision,
     observation: Observation,

@@ -60,7 +60,7 @@ export class TaintEvictionStep {
     return this.#status;
   }
 
-  /** When the next pod is due, in monotonic milliseconds; infinite if none is waiting. */
+  /** When the next pod is due, in monotonic milliseconds; infinite if none is waiting, or the pods or taints are unknown. */
   get nextAtMs(): number {
     return this.#nextAtMs;
   }

@@ -42,7 +42,7 @@ export class LimitCache {
     this.#resyncMs = watch?.isLossless === true ? LOSSLESS_RESYNC_MS : RESYNC_MS;
   }
 
-  /** How the files differ from `desired`. Returns the same object for as long as nothing changes. */
+  /** How the files differ from `desired`. With a working watch, returns the same object for as long as nothing changes. */
   differences(desired: readonly DesiredValue[], atMs: number): Differences {
     if (!this.#takeChanges()) return readDifferences(this.#tree, desired);
     const known = desired === this.#desired ? this.#files : this.#adopt(desired, atMs);

@@ -15,7 +15,8 @@ export class PostponedSums {
   #last: { readonly values: Values; readonly journal: Journal; readonly postponed: Values } | undefined;
 
   /**
-   * Raises each value in `notLowered` to at least the one last written. Returns the same array for as long as nothing changes.
+   * Raises each value in `notLowered` to at least the one last written, except a memory.min that is capped by what the node can
+   * spare. Returns the same array for as long as nothing changes.
    */
   applyTo(
     { values, notLowered }: { readonly values: Values; readonly notLowered?: ReadonlySet<string> },

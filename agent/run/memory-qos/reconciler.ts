@@ -49,7 +49,10 @@ interface Desired {
   readonly values: readonly DesiredValue[];
   /** The warning about pods that run on the node but are not in the list; undefined if there are none. */
   readonly unlisted: string | undefined;
-  /** Files, by `targetKey`, that may be raised but not lowered: sums over an incomplete pod list. */
+  /**
+   * Files, by `targetKey`, that may be raised but not lowered: sums over an incomplete pod list. A memory.min that the node
+   * cannot spare is still lowered.
+   */
   readonly notLowered?: ReadonlySet<string>;
   /** What an operator should know about these values; reported as one failure while it lasts. */
   readonly warnings?: readonly string[];
@@ -62,7 +65,7 @@ interface Desired {
 /** The Memory QoS configuration, until the next reload. */
 export interface MemoryQosRules {
   readonly mode: AgentMode;
-  /** How many writes one tick may start. */
+  /** How many writes one tick may start, not counting urgent lowerings of memory.min (recalls.ts). */
   readonly maxWritesPerTick: number;
   desired(pods: readonly Pod[], atMs: number, spareBytes?: bigint): Desired;
   /** Describes the other program that probably writes this cgroup's limits. */
@@ -78,8 +81,8 @@ export interface ReconcilerDependencies {
   limits(): WritableLimits | undefined;
   readonly reporter: EventReporter;
   /**
-   * Called before writing a memory.high. Returns true if the value would stall the container. The callback then sets a temporary
-   * higher value itself, and the reconciler skips the write.
+   * Called before writing a memory.high. Returns true if the callback sets a temporary higher value instead, to keep the
+   * container from stalling. The reconciler then skips the write.
    */
   startsRelieved?(entry: PlanEntry): boolean;
   /** For dry-run: the temporary memory.high that would replace a planned one that stalls its container. */
@@ -214,7 +217,10 @@ export class MemoryQosReconciler {
     return this.#alarm.isRaised;
   }
 
-  /** Whether the last reconciliation started writes. If it did not, reconciling again at once would make no progress. */
+  /**
+   * Whether the last reconciliation started writes other than recalls (recalls.ts). If it did not, reconciling again at once
+   * would make no progress.
+   */
   get hasStartedWrites(): boolean {
     return this.#hasStartedWrites;
   }
@@ -419,7 +425,7 @@ export class MemoryQosReconciler {
 
 /**
  * Returns a lookup of desired values by `targetKey`. Its index is built on first use, since it is needed only to check writes
- * that failed or that an earlier run of the agent journalled.
+ * that failed, that never began, or that an earlier run of the agent journalled.
  */
 function lazyIndex(values: readonly DesiredValue[]): CachedDesired['valueAt'] {
   let byTarget: ReadonlyMap<string, string> | undefined;

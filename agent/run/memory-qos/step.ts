@@ -61,8 +61,8 @@ export class MemoryQosStep {
     const startedMs = this.#clock.nowMs();
     this.#stats = await reconciler.reconcile(pods, atMs, spareBytes);
     const endedMs = this.#clock.nowMs();
-    // Pause the reconciler for as long as it just took, so that it cannot slow down every tick. Do not pause if
-    // writes are waiting.
+    // Pause the reconciler for as long as it just took, up to MAX_PAUSE_MS, so that it cannot slow down every tick. Do not pause
+    // if writes are waiting.
     const { write, inFlight, leftAlone } = this.#stats;
     const hasBacklog = reconciler.hasStartedWrites && write > inFlight + leftAlone;
     this.#pausedUntilMs = hasBacklog ? 0 : endedMs + Math.min(endedMs - startedMs, MAX_PAUSE_MS);
