@@ -103,9 +103,11 @@ function loggedSettings(log: string): KubeletSettings | undefined {
       .filter((name) => COMPARED.test(name))
       .map((name) => [name, logged[name.charAt(0).toUpperCase() + name.slice(1)] ?? null]),
   );
+  const reservations = (logged['ReservedMemory'] ?? []) as readonly PlainRecord[];
+  const reservedMemory = reservations.map(({ NumaNode, Limits }) => ({ numaNode: NumaNode, limits: Limits }));
   return readKubeletConfiguration(undefined, [], {
     version: { minor: MINOR, source: 'option' },
-    flags: { file: 'log', fields },
+    flags: { file: 'log', fields: { ...fields, reservedMemory } },
   }).settings;
 }
 
