@@ -112,7 +112,7 @@ export function aboutToBeCrossed(
   );
 }
 
-/** Evicts the first pod of the ranking early, if it is growing and a threshold is about to be crossed. */
+/** Orders the next pod in line evicted early, if it is growing beyond its request and a threshold is about to be crossed. */
 export function earlyEviction(context: Context): PressureOrder | undefined {
   const { state, observation, policy } = context;
   if (state.growthSamples.at(-1)?.atMs !== observation.atMs) return undefined;

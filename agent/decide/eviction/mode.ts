@@ -20,9 +20,9 @@ export interface EvictionModeInputs {
 }
 
 /**
- * Decides whether evictions are enforced. Alongside a kubelet they require an opt-in, because nodeqos and the kubelet would each
- * evict a pod if they acted on the same threshold. They also require an evictor other than `cgroup`, because the kubelet restarts
- * containers that are killed through their cgroup.
+ * Decides whether evictions are enforced. Alongside a kubelet they require an opt-in, such as `profile: protect`, because nodeqos
+ * and the kubelet would each evict a pod if they acted on the same threshold. They also require an evictor other than `cgroup`,
+ * because the kubelet restarts containers that are killed through their cgroup.
  */
 export function evictionMode({ eviction, mode, kubelet, evictor }: EvictionModeInputs): EvictionMode {
   if (!eviction.enabled) {
@@ -75,7 +75,10 @@ function apiRemedy(
   return actsByProfile === true ? `delete eviction.evictor: ${setting}` : undefined;
 }
 
-/** The effective eviction.evictor. With `profile: protect` on a node that has a kubelet, `auto` always means `api`. */
+/**
+ * The effective eviction.evictor. With `profile: protect` on a node that has a kubelet, `auto` means `api`, unless
+ * eviction.alongsideKubelet is set explicitly.
+ */
 export function evictorSetting(
   { actsByProfile, evictor }: NodeQosSettings['eviction'],
   hasKubelet: boolean,

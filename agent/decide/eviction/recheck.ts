@@ -7,8 +7,8 @@ import type { SkipReason } from './verdict/reasons.ts';
 
 /**
  * Rechecks an eviction against fresh readings right before it starts, and returns the reason to cancel it, if any. It goes ahead
- * while the threshold is still met after the pending evictions, or its minimum reclaim is not reached. Local storage limits are
- * not rechecked.
+ * if the threshold is still met and the pending evictions will not clear it. Minimum reclaim counts only if it was the sole
+ * reason for the eviction. Local storage limits are not rechecked.
  */
 export function recheckEviction(
   { cause }: PressureOrder,

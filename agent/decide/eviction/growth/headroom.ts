@@ -17,8 +17,8 @@ export interface Headroom {
   /** The distance to the kubelet's hard threshold, as the kubelet counts memory; undefined if it has none. */
   readonly toKubeletBytes: bigint | undefined;
   /**
-   * The distance to the floor, which is the threshold of `profile: protect` without its margin for fast leaks. Below the floor,
-   * on a host with no kubelet, nodeqos evicts a pod even if none is growing.
+   * The distance to the floor, which is roughly the threshold of `profile: protect` without its margin for fast leaks. Below the
+   * floor, on a host with no kubelet, a confirmed shortage evicts a pod even if none is growing.
    */
   readonly toFloorBytes: bigint;
 }

@@ -1,5 +1,5 @@
 // Measures how much pods have grown in the last seconds, regardless of their earlier peaks. It serves eviction.lookahead and the
-// checks in verdict/. `profile: protect` uses gain.ts instead.
+// checks in verdict/. The rule of `profile: protect` uses gain.ts instead.
 
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';

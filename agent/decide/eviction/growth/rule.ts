@@ -1,5 +1,6 @@
-// The eviction rule of `profile: protect`. nodeqos waits until the kernel or the kubelet is about to kill a pod anyway. Of the
-// pods over their requests, it then evicts the one that has grown the most. Every other shortage is left to the kubelet.
+// The eviction rule of `profile: protect`. nodeqos waits until the kernel or the kubelet is about to kill a pod anyway, or the
+// node stalls. Of the pods that are growing beyond their requests, it then evicts the one that has grown the most, but those
+// marked `evict: first` or stuck at memory.high go before the rest. Every other shortage is left to the kubelet, if there is one.
 
 import type { Pod } from '#agent/model/pod.ts';
 import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
@@ -20,7 +21,7 @@ const TWO_KUBELET_CHECKS_MS = 20_000;
 
 /**
  * How much further available memory may fall before an eviction is due (negative once it is), and whether the OOM killer or the
- * kubelet would act first if nodeqos did not.
+ * kubelet would act first if nodeqos did not. An eviction is never due above the threshold of `profile: protect`.
  */
 export function untilDue(
   { toOomBytes, toKubeletBytes, toThresholdBytes }: Headroom,
@@ -37,9 +38,9 @@ export function untilDue(
 export interface MemoryShortage {
   readonly growth: Growth;
   readonly headroom: Headroom;
-  /** The pods that may be evicted, in the kubelet's order. */
+  /** The pods that may be evicted, in the order of ranking/rank.ts, which ignores growth. */
   readonly evictable: readonly Candidate[];
-  /** Whether this pod kept running in an earlier shortage because a growing pod was evicted in its place. */
+  /** Whether this pod was `spared` (see `Ruling`) in an earlier shortage within the last day. */
   readonly wasSpared: (pod: Pod) => boolean;
 }
 
@@ -68,7 +69,8 @@ export function rulingOn(shortage: MemoryShortage): Ruling {
   if (cause === undefined) return { kind: 'no-cause' };
   if (isBounded(cause, shortage)) return { kind: 'bounded-growth', cause };
   // A pod that the kubelet would evict first, and that is further over its request than the growing pod, is spared in only one
-  // shortage. Otherwise a pod that once leaked could keep the node nearly full, and one new job after another would be evicted.
+  // shortage a day. Otherwise a pod that once leaked could keep the node nearly full, and one new job after another would be
+  // evicted.
   const spared = evictable
     .slice(0, evictable.indexOf(cause))
     .flatMap(({ pod, over }) => (over > cause.over ? pod : []));

@@ -1,5 +1,5 @@
-// Remembers the spared pods: those that the kubelet would have evicted first, but that kept running because a growing pod was
-// evicted.
+// Remembers the spared pods: those that the kubelet would have evicted first, and that were also further over their requests than
+// the growing pod that was evicted instead.
 
 import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
@@ -10,7 +10,7 @@ import { type EvictionState, podKey } from '../state/state.ts';
 const SAME_SHORTAGE_MS = 2 * MINUTE_MS;
 const REMEMBERED_MS = 24 * HOUR_MS;
 
-/** Records the pods that kept running because a growing pod was evicted ahead of them. Each keeps its earliest timestamp. */
+/** Records the pods that this eviction spared. A pod that is already recorded keeps its timestamp until that is a day old. */
 export function withSpared(
   { sparedAtMs }: EvictionState,
   { spared = [] }: EvictionOrder,

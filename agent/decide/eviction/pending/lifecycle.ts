@@ -59,8 +59,8 @@ export function withResumeInfo(
  * Records the end of an eviction attempt; a dry run changes nothing. The pod enters backoff even on success, since an older pod
  * list may still contain it. If the evictor itself failed, there is no backoff, so that the same pod is tried again.
  *
- * A successful eviction stays pending until the signal recovers (pending.ts), because the kernel's node-wide counters lag. The
- * timeout for that recovery runs from the first report that the pod is gone.
+ * A successful eviction for a threshold stays pending until the signal recovers (pending.ts), because the kernel's node-wide
+ * counters lag. The timeout for that recovery runs from the first report that the pod is gone.
  */
 export function evictionEnded(
   state: EvictionState,
@@ -92,7 +92,7 @@ export function evictionWithdrawn(state: EvictionState, { pod, cause }: Eviction
   return { ...state, pending: others(state, pod), recent };
 }
 
-/** The eviction to keep pending until the signal recovers. There is none if the pod was evicted for its own storage limit. */
+/** The eviction to keep pending until the signal recovers. There is none unless it was for a threshold and the pod is gone. */
 function settlingEviction(
   state: EvictionState,
   order: EvictionOrder,

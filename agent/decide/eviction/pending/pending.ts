@@ -27,9 +27,9 @@ export interface PendingUpdate {
 
 /**
  * Updates the pending evictions from the pod list. A pod that has finished or left the list is marked gone, even if its evictor
- * has not noticed, but its eviction stays pending until the signal recovers. If a pod is still there CLEAN_UP_MS after its grace
- * period, the eviction has failed and the pod enters backoff. A backoff is dropped when its pod leaves the list, since a pod that
- * reappears is a new one. The kubelet tracks none of this.
+ * has not noticed, but its eviction stays pending until the signal recovers, for at most SETTLING_MS. If a pod is still there
+ * CLEAN_UP_MS after its grace period, the eviction has failed and the pod enters backoff. A backoff is dropped when its pod
+ * leaves the list, since a pod that reappears is a new one. The kubelet tracks none of this.
  */
 export function updatePending(
   state: EvictionState,
@@ -161,9 +161,9 @@ export function shortfall(threshold: Threshold, { reading, pending, layout, acco
 
 /**
  * Once the evicted pod has released its memory, sets `shortage.expected` to the value that the signal should reach when the
- * kernel's counters catch up: its value at the eviction, plus the net drop in all pods' usage since. The signal alone cannot tell
- * memory that is not freed yet from memory that other pods have taken. A pod that is no longer measured counts as using nothing,
- * so a gap in the statistics makes the agent wait rather than evict.
+ * kernel's counters catch up: its value at the eviction, plus the net drop in usage of all pods measured then. The signal alone
+ * cannot tell memory that is not freed yet from memory that other pods have taken. A pod that is no longer measured counts as
+ * using nothing, so a gap in the statistics makes the agent wait rather than evict.
  */
 function withExpected(
   eviction: PendingEviction,
@@ -218,7 +218,7 @@ export function usageWithPending(usage: UsageByUid, pending: readonly PendingEvi
   if (pending.length === 0) return usage;
   const raised = new Map(usage);
   for (const { cgroupUid, usage: before, goneAtMs } of pending) {
-    // Once the evicted pod is gone, any usage under its UID belongs to a new pod and is left as it is.
+    // Usage is held at its peak only until the evicted pod is gone. After that, the usage under its UID is left as measured.
     if (goneAtMs !== undefined) continue;
     const now = cgroupUid === undefined ? undefined : usage.get(cgroupUid);
     if (cgroupUid !== undefined && now !== undefined) raised.set(cgroupUid, larger(before, now));

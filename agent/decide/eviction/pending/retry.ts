@@ -45,8 +45,8 @@ export interface Attempt {
 }
 
 /**
- * Chooses the evictor for an attempt. The configured one is tried first for every pod. Once its outage has lasted long enough,
- * each fallback is tried in turn, and then the configured one again.
+ * Chooses the evictor for an attempt. The configured one is tried first for every pod. At a hard memory threshold, once an
+ * outage has lasted long enough, each fallback is tried in turn, and then the configured one again.
  */
 export function planAttempt(
   { outage, failures }: EvictionState,

@@ -22,12 +22,15 @@ export interface Candidate {
   readonly pod: Pod;
   /** The usage of the starved resource; undefined if it was not measured. */
   readonly usage: bigint | undefined;
-  /** Undefined if the resource cannot be requested. */
+  /** Undefined for PIDs, and 0 for inodes. */
   readonly request: bigint | undefined;
   readonly exceeds: boolean;
   /** The priority of the pod's PodGroup if it has one and eviction.groups uses it; otherwise the pod's own. */
   readonly priority: number;
-  /** The pod's PriorityClass was not found, so `priority` is a guess. `--compat kubelet` assumes 0 instead. */
+  /**
+   * The pod's PriorityClass was not found, so it ranks after every known priority, although `priority` is 0. Never set under
+   * `--compat kubelet`.
+   */
   readonly isPriorityUnknown?: true;
   /** The pod's group; absent if it has none, or if eviction.groups ignores groups. */
   readonly group?: GroupPriority;

@@ -166,7 +166,7 @@ function dominantPart(bytes: bigint, usage: bigint): bigint | undefined {
 
 /**
  * A note on usage that is mostly page cache, slab or huge pages. If these are not counted (`eviction.availability: honest`), it
- * explains why the usage differs from the working set that kubectl top shows.
+ * appears from a tenth of the usage, and explains why the usage differs from the working set that kubectl top shows.
  */
 export function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: RankingRules): string {
   const { pod, pageCache = 0n, reclaimableSlabBytes = 0n, hugetlbBytes = 0n } = candidate;

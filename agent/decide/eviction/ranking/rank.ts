@@ -14,7 +14,7 @@ import { type Candidate, candidateOf, type RankingRules } from './candidate.ts';
 
 /**
  * Ranks pods for eviction under a signal, omitting finished ones. The order is the kubelet's (rankMemoryPressure,
- * rankPIDPressure, rankDiskPressureFunc), with ties broken by namespace, name and UID.
+ * rankPIDPressure, rankDiskPressureFunc), with the additions in `evictionOrder`, and ties broken by namespace, name and UID.
  */
 export function rankCandidates(
   pods: readonly Pod[],
@@ -37,7 +37,7 @@ export type RankKeys = Omit<Candidate, 'pod'> & { readonly pod: Pick<Pod, 'names
  * they are. Process IDs rank by priority, then by count.
  *
  * For memory and disk, a pod without statistics comes before all others, as in the kubelet. nodeqos adds one step ahead of
- * priority: it promotes a pod that is marked `evict: first` or is stuck at memory.high.
+ * priority: it promotes a pod over its request that is marked `evict: first` or, for memory, is stuck at memory.high.
  */
 export function evictionOrder(signal: Signal): Comparator<RankKeys> {
   const amount = orderedBy(unmeasuredFirst, mostFirst);

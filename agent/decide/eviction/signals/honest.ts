@@ -178,7 +178,10 @@ export function isScanStale(
 
 const REPORTED_SCAN_AGE_MS = 60_000;
 
-/** Whether the last scan of the cgroup tree is too old even to report: the node's memory has changed a lot since. */
+/**
+ * Whether the last scan of the cgroup tree is too old even to report: it is a minute old, and the node's available memory has
+ * changed by MOVED_SHARE since.
+ */
 export function isScanOutdated(then: Readings, now: Readings, ageMs: number): boolean {
   const before = then.get('memory.available')?.honestBytes;
   const current = now.get('memory.available')?.honestBytes;

@@ -20,8 +20,9 @@ export function availableInForce({ available, honestBytes, isHonest }: Availabil
 }
 
 /**
- * The amount that thresholds are compared with. It excludes the agent's own unreclaimable pages, the growth that
- * eviction.lookahead predicts, and the page cache that pods are reading within their requests.
+ * The amount that thresholds are compared with. It excludes the agent's own protected page cache. A reading made for one
+ * particular eviction may also exclude the growth that eviction.lookahead predicts, or the page cache that pods are reading
+ * within their requests.
  */
 export function usable(reading: Availability): bigint {
   const ownBytes = reading.isHonest === true ? 0n : (reading.ownProtectedBytes ?? 0n);

@@ -10,7 +10,7 @@ import type {
 import { workingSetBytes } from '#cgroup/tree/parse.ts';
 import type { Signal } from '#config/signal.ts';
 
-/** The fields of the root cgroup's memory.stat that make up the node's usage. */
+/** The root cgroup's counters that make up the node's usage. */
 interface RootMemory {
   /** The root cgroup has a memory.current only if the node is a container. The kubelet then uses it. */
   readonly currentBytes?: bigint;
@@ -28,7 +28,7 @@ export interface KubepodsMemory {
 
 /** One sample of a node's raw counters; an absent field was missing or unreadable. */
 export interface NodeCounters {
-  /** MemTotal of /proc/meminfo. */
+  /** The node's memory capacity: a stated one, as by `--memory-capacity`, or else MemTotal of /proc/meminfo. */
   readonly memTotalBytes?: bigint;
   readonly hugepages?: HugepageReservation;
   readonly root?: RootMemory;
@@ -100,8 +100,8 @@ function sameInodes(a: PartialFilesystemStats, b: PartialFilesystemStats): boole
 }
 
 /**
- * Computes memory.available. The capacity is MemTotal even if the node is a container with a lower limit, because that is what
- * cAdvisor's raw handler reports for the root cgroup.
+ * Computes memory.available. Unless one is stated, the capacity is MemTotal, even if the node is a container with a lower limit,
+ * because that is what cAdvisor's raw handler reports for the root cgroup.
  */
 function nodeMemory({ memTotalBytes: capacity, root, nested }: NodeCounters): SignalReading | undefined {
   const { currentBytes, anonBytes, fileBytes, inactiveFileBytes } = root ?? {};

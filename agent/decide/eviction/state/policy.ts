@@ -47,7 +47,7 @@ export interface EvictionPolicy {
    * has begun.
    */
   readonly neverKills?: true;
-  /** How long a pod is skipped after an attempt to evict it has ended. */
+  /** How long a pod is skipped after an attempt to evict it has ended. A refused or restarted pod may be tried sooner. */
   readonly backOffMs: number;
   /** No pod is evicted while the pod list is older than this. */
   readonly maxPodListAgeMs: number;

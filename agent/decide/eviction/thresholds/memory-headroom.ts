@@ -17,8 +17,8 @@ export interface HiddenMemory {
 export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
   readonly thresholdBytes: bigint;
   /**
-   * The threshold of `profile: protect` without its margin for fast leaks. Available memory may fall this low before a pod is
-   * evicted, so `roomBytes` is based on this level rather than on `thresholdBytes`.
+   * Roughly the threshold of `profile: protect` without its margin for fast leaks. Available memory may fall this low before a
+   * pod is evicted, so `roomBytes` is based on this level rather than on `thresholdBytes`.
    */
   readonly floorBytes?: bigint;
   /**

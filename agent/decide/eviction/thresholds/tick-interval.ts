@@ -34,8 +34,8 @@ const TICKS_BEFORE_CROSSING = 4;
 const NARROW_SHARE = 0.02;
 
 /**
- * The delay until the next tick: the full interval while there is headroom, shorter the sooner a signal would cross its
- * threshold at its current rate, and the minimum while a hard threshold is met. A met soft threshold is evaluated no
+ * The delay until the next tick: the full interval while there is headroom, shorter the sooner a signal would cross its threshold
+ * at its current rate, and the minimum while a threshold is met and past any grace period. A met soft threshold is evaluated no
  * later than the end of its grace period.
  */
 export function nextTickInMs(

@@ -15,7 +15,7 @@ import { usableWithReserve } from '../signals/own-pages.ts';
 import type { QueueChoice, QueueEntry, Shortage } from './context.ts';
 import type { SkipReason } from './reasons.ts';
 
-/** The kubelet's order, with the pods whose growth caused the shortage moved to the front. */
+/** The ranking, with the pods whose growth caused the shortage moved to the front. */
 export function causesFirst(ranking: readonly Candidate[], { causes }: Growth): readonly Candidate[] {
   const marked = ranking.map((candidate): Candidate => {
     const cause = candidate.exceeds ? causes.find(({ pod }) => pod === candidate.pod) : undefined;

@@ -51,9 +51,15 @@ export interface QueueEntry {
 export interface QueueChoice {
   /** Every pod in eviction order, each with the reason to skip it, if any. */
   readonly queue: readonly QueueEntry[];
-  /** The pod to evict next; undefined if none is evictable, or if `profile: protect` chooses none. */
+  /**
+   * The pod to evict next; undefined if none is evictable, or if `profile: protect` chooses none. It is set even while a check of
+   * the node blocks the eviction: see `skipReason`.
+   */
   readonly next: Candidate | undefined;
-  /** The pods that the kubelet would evict before `next`, and that exceed their requests by more than `next` does. */
+  /**
+   * The pods that the kubelet would evict before `next`, and that exceed their requests by more than `next` does. Set only if
+   * `next` was chosen by growth/rule.ts.
+   */
   readonly spared?: readonly Pod[];
   /** Why no pod is evicted; undefined if `next` is evicted. */
   readonly skipReason: SkipReason | undefined;
@@ -71,6 +77,6 @@ export interface Outlook {
 
 /** The context of the checks that depend on a pod's place in the ranking. */
 export interface RankingContext extends Shortage, PodContext {
-  /** The skipped pods that rank before the pod being checked. */
+  /** The skipped pods that rank before the pod being checked, except those skipped as `within-request`. */
   readonly skipped: readonly SkippedEntry[];
 }

@@ -1,4 +1,4 @@
-// The checks that block every eviction on the node. verdict.ts has their order.
+// The checks that block an eviction whichever pod it is for. verdict.ts has their order, and the causes that each applies to.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
@@ -10,7 +10,7 @@ import { isMet } from '../thresholds/thresholds.ts';
 import type { Context, Outlook, Shortage } from './context.ts';
 import type { SkipReason } from './reasons.ts';
 
-/** Blocks evictions while an eviction request is in flight, or the backoff after a failed one has not expired. */
+/** Blocks evictions while an eviction request is in flight, or until the next retry if the API server or the runtime is down. */
 export function unanswered({ state: { outage }, observation }: Context): SkipReason | undefined {
   const isBackingOff = outage !== undefined && observation.atMs < outage.retryAtMs;
   const pod = observation.unanswered ?? (isBackingOff ? outage.pod : undefined);
@@ -40,8 +40,8 @@ export function outlookOf(
 }
 
 /**
- * Blocks evictions if a threshold is met only because the kubelet's formula counts active page cache as used. Evicting a pod does
- * not free that cache, so one eviction would follow another.
+ * Blocks evictions if one of nodeqos' own thresholds is met only because the kubelet's formula counts active page cache as used.
+ * Evicting a pod does not free that cache, so one eviction would follow another.
  */
 export function pageCache({
   signal,

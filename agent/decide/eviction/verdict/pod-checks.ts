@@ -53,7 +53,8 @@ function protectionOf(pod: Pod, policy: EvictionPolicy): Protection | undefined 
 }
 
 /**
- * Skips a pod whose last eviction was refused or did not stop it. An unreachable API server or runtime is no reason to skip it.
+ * Skips a pod whose last eviction was refused or did not stop it, until a retry is due. An unreachable API server or runtime is
+ * no reason to skip it.
  */
 export function lastAttemptFailed(
   pod: Pod,
@@ -102,8 +103,8 @@ const MAX_BLOCKED_MS = 10 * MINUTE_MS;
 
 /**
  * Skips a pod while the kubelet is overdue in stopping another, evicted pod. The kubelet is then probably down, and more
- * evictions would free nothing. But the evicted pod may just be unable to exit, so a pod that is growing beyond its request is
- * not skipped.
+ * evictions would free nothing. But the evicted pod may just be unable to exit, so in a memory shortage a pod that is growing
+ * beyond its request is not skipped.
  */
 export function notCarriedOut(
   pod: Pod,
@@ -119,7 +120,6 @@ export function notCarriedOut(
   return { kind: 'not-carried-out', pod: podName(running) };
 }
 
-/** Finds the accepted evictions that are overdue and have not released their memory. */
 export function backlogOf(context: Context): Backlog {
   const { state, observation } = context;
   if (observation.evictsThroughApi !== true) return { keys: new Set(), running: undefined };

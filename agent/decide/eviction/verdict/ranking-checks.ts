@@ -59,7 +59,10 @@ export function withinRequest(candidate: Candidate, { policy }: RankingContext):
     : undefined;
 }
 
-/** A pod within its request is not evicted in place of a pod over its request whose eviction is blocked. */
+/**
+ * Skips `next` if it must not replace a higher-ranked pod whose eviction is blocked or under way. That mostly applies to pods
+ * within their requests, but to every pod while a disruption budget is being retried: see `shields`.
+ */
 export function standIn(next: Candidate, context: RankingContext): SkipReason | undefined {
   const ahead = context.skipped.find(
     (one) => unmeasured(one.candidate, context) === undefined && shields(one, next),
@@ -131,7 +134,8 @@ function isOutgrown(
 }
 
 /**
- * Whether `next` and the pods that could follow it would together free less than half of what is needed to clear the threshold.
+ * Whether `next` and the pods over their requests that could follow it would together free less than half of what is needed to
+ * clear the threshold.
  */
 function wouldFreeTooLittle(next: Candidate, context: RankingContext): boolean {
   let missing = (context.missing ?? 0n) / 2n;

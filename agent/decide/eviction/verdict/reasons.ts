@@ -62,7 +62,7 @@ type PodSkipReason =
     }
   /** The skipped pod would be evicted in place of `pod`, which ranks before it and is skipped for the reason `behind`. */
   | { readonly kind: 'stand-in'; readonly pod: string; readonly behind: SkipReason }
-  /** Evicting the skipped pod would free far less memory than is taken by `pod`, whose own eviction is blocked. */
+  /** Evicting the skipped pod would free too little memory to make up for `pod`, which ranks before it but is skipped. */
   | { readonly kind: 'too-small'; readonly pod: string; readonly behind: SkipReason }
   /** The API server accepted the eviction of `pod`, but the kubelet has not stopped it. */
   | { readonly kind: 'not-carried-out'; readonly pod: string }
