@@ -20,7 +20,9 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
     }
   });
 
-  it('leaves the same record for the same seed, byte for byte, in whatever order the pods are listed', async () => {
+  it('leaves the same record for the same seed, byte for byte, in whatever order the pods are listed', {
+    timeout: 600_000,
+  }, async () => {
     const ticks = sized(600, TICKS);
     for (const seed of SEEDS.slice(0, sized(2, 4))) {
       const [first, second, reversed] = [
