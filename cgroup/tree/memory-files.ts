@@ -72,8 +72,8 @@ export function greatestLimitBytes(pageSizeBytes: number): bigint {
 }
 
 /**
- * What the kernel reads back after `bytes` were written: whole pages, and `max` from PAGE_COUNTER_MAX on. Desired values
- * go through this, or a plan would find the same difference forever.
+ * What the kernel reads back after `bytes` were written: rounded down to a page, or `max` from PAGE_COUNTER_MAX on.
+ * Desired values go through this, or a plan would find the same difference forever.
  */
 export function toKernelLimit(bytes: bigint, pageSizeBytes: number): Limit {
   const floored = floorToPage(bytes, pageSizeBytes);

@@ -69,7 +69,7 @@ describe('a budget that refuses the first candidate', () => {
       {
         name: 'web',
         evictable: false,
-        why: 'skipped: it is in backoff after an eviction (eviction.backOff); uses 300Mi and has no request; priority 0',
+        why: 'skipped: it is in backoff after a failed eviction (eviction.backOff); uses 300Mi and has no request; priority 0',
       },
       { name: 'db', evictable: true },
       { name: 'job', evictable: true },

@@ -184,7 +184,7 @@ describe('an eviction that fails', () => {
       expect(story.orders[0]?.candidates.map(({ name, why }) => [name, why])).toEqual([
         [
           'a',
-          'skipped: it is in backoff after an eviction (eviction.backOff); uses 500Mi and has no request; priority 0',
+          'skipped: it is in backoff after a failed eviction (eviction.backOff); uses 500Mi and has no request; priority 0',
         ],
         ['b', 'uses 400Mi and has no request; priority 0; first to be evicted'],
       ]);

@@ -95,7 +95,6 @@ interface Wording extends Pick<Withheld, 'why' | 'limit' | 'waitsFor'> {
 type SkipReasonOf<K extends SkipReason['kind']> = SkipReason & { readonly kind: K };
 
 const JUST_EVICTED = 'evicted a moment ago';
-const IN_BACKOFF = 'it is in backoff after an eviction (eviction.backOff)';
 const NO_STAND_IN = 'it is not evicted in place of a higher-ranked pod whose eviction is blocked';
 
 const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<K>) => Wording } = {
@@ -173,7 +172,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     label: 'refused',
   }),
   evicted: () => ({ why: 'it was evicted and is still terminating', label: JUST_EVICTED }),
-  backoff: () => ({ why: IN_BACKOFF, label: JUST_EVICTED }),
+  backoff: () => ({ why: 'it is in backoff after an eviction (eviction.backOff)', label: JUST_EVICTED }),
   terminating: () => ({ why: 'it is already terminating', label: 'terminating' }),
   unmeasured: () => ({
     why: 'it has no usage statistics (set eviction.unmeasured: evict to allow evicting it)',
@@ -273,8 +272,8 @@ function causeOf(skipReason: SkipReason): string {
 function failure({ pod, why }: SkipReasonOf<'refused' | 'still-there'>): Wording {
   return {
     why: `${pod} is first in line, and no other pod is evicted in its place, even if that leads to an OOM kill: ${withoutFullStop(why)}`,
-    ofPod: IN_BACKOFF,
-    label: JUST_EVICTED,
+    ofPod: 'it is in backoff after a failed eviction (eviction.backOff)',
+    label: 'in backoff',
   };
 }
 
