@@ -1,6 +1,7 @@
 // The eviction rule of `profile: protect`. nodeqos waits until the kernel or the kubelet is about to kill a pod anyway, or the
 // node stalls. Of the pods that are growing beyond their requests, it then evicts the one that has grown the most, but those
 // marked `evict: first` or stuck at memory.high go before the rest. Every other shortage is left to the kubelet, if there is one.
+// ../verdict/by-cause.ts applies this rule, and ../thresholds/confirmation.ts detects stalls.
 
 import type { Pod } from '#agent/model/pod.ts';
 import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';

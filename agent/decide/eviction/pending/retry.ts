@@ -125,7 +125,7 @@ export function outageAfter(
   };
 }
 
-/** The failures by pod after an attempt. */
+/** Records a failed eviction, with a retry time if a disruption budget refused it. A success or a dry run clears the record. */
 export function failuresAfter(
   before: EvictionState['failures'],
   { pod, retry, gracePeriodSeconds, usage }: EvictionOrder,

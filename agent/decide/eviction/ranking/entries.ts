@@ -13,7 +13,7 @@ import type { SkipReason } from '../verdict/reasons.ts';
 import { skipText } from '../verdict/reasons.ts';
 import type { Candidate, RankingRules } from './candidate.ts';
 
-/** An entry of `order` in EvictionRanking. Amounts are bytes or counts; null if unmeasured or not applicable. */
+/** One pod in the output of `nodeqos rank`. Amounts are bytes or counts; null if unmeasured or not applicable. */
 export interface RankedPod extends EvictionCandidate {
   /** 1-based, including skipped pods. */
   readonly rank: number;

@@ -11,7 +11,7 @@ import { isMet } from './thresholds.ts';
 export interface ThresholdEvaluation {
   /** One status for each threshold, in the order of `policy.thresholds`. */
   readonly statuses: readonly ThresholdStatus[];
-  /** The met thresholds that are past their grace period, or still short of their minimum reclaim; in policy order. */
+  /** The met thresholds that are past their grace period, in policy order. Each stays met until its minimum reclaim is reached. */
   readonly past: readonly Threshold[];
   readonly conditions: readonly NodeCondition[];
   readonly firstSeenMs: ReadonlyMap<string, number>;

@@ -1,5 +1,5 @@
-// loop.pollMemory: between ticks, the agent polls only MemAvailable and, if needed, the usage of kubepods. That detects a sudden
-// leak without the cost of frequent ticks.
+// loop.pollMemory: between ticks, the agent polls only the node's available memory and, if needed, the usage of kubepods. That
+// detects a sudden leak without the cost of frequent ticks.
 
 import type { TickRecord } from '#agent/model/tick.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
