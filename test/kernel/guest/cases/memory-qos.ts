@@ -82,7 +82,7 @@ async function pageCacheUnderSafe(node: TestNode): Promise<void> {
 }
 
 /** An agent under safe protection, which has seen that a Guaranteed pod does nothing with 200Mi that it has read. */
-async function readOnceUnderAgent(node: TestNode): Promise<{ pod: TestPod; read: () => Promise<void> }> {
+async function readOnceUnderAgent(node: TestNode) {
   const pod = node.add({ name: 'db', class: 'Guaranteed', request: '256Mi', limit: '256Mi' });
   writeFileSync('/data/table', '');
   truncateSync('/data/table', 200 * MIB);
@@ -91,10 +91,10 @@ async function readOnceUnderAgent(node: TestNode): Promise<{ pod: TestPod; read:
   };
   await read();
   node.configure({ memoryQos: { protection: 'safe' }, eviction: { enabled: false } });
-  await node.startAgent('--enforce');
+  const agent = await node.startAgent('--enforce');
   await until(() => numberIn(pod.container, 'memory.min') > 0, 'protection of the container');
   await until(() => numberIn(pod.cgroup, 'memory.min') < 32 * MIB, 'a pod whose idle cache is left out');
-  return { pod, read };
+  return { pod, read, agent };
 }
 
 /** At its own limit, kubepods' memory.min does not count, and that of each pod counts in full. */
@@ -107,13 +107,15 @@ async function idleCacheGivesWay(node: TestNode): Promise<void> {
 }
 
 async function neededCacheIsKept(node: TestNode, notes: Notes): Promise<void> {
-  const { pod, read } = await readOnceUnderAgent(node);
+  const { pod, read, agent } = await readOnceUnderAgent(node);
   const heldMib = (): number => numberIn(pod.container, 'memory.current') / MIB;
   reclaimIn(node.kubepods, 200);
   assert.ok(heldMib() < 32, `${heldMib()} MiB of idle cache were kept`);
   await read();
   const isCovered = (cgroup: string): boolean => numberIn(cgroup, 'memory.min') >= heldMib() * MIB;
   await until(() => isCovered(pod.cgroup) && isCovered(node.kubepods), 'protection of what was read again');
+  // A running agent lets the protection of idle cache decay, so the result would depend on how long reclaim takes.
+  await agent.kill('SIGKILL');
   await reclaimAll();
   notes(
     `kept ${heldMib().toFixed(1)} MiB, of which ${counter(pod.cgroup, 'memory.stat', 'inactive_file') / MIB} inactive`,
