@@ -6,7 +6,7 @@ import type { KernelCase, Notes } from '../result.ts';
 import { availableMib, populated, WATCH_MS } from '../shortage.ts';
 import { meminfoBytes, withSwap } from '../swap.ts';
 import { onNode, type TestNode } from '../test-node.ts';
-import { deafHog, hog, readFileAgain } from '../workload.ts';
+import { deafHog, hog, readFileAgain, startReading } from '../workload.ts';
 
 const THRESHOLD_MIB = 400;
 const CACHE_MIB = 800;
@@ -86,16 +86,24 @@ async function suddenLeakIsPolled(node: TestNode): Promise<void> {
   assert.deepEqual([record?.['name'], record?.['outcome']], ['leaker', 'gone']);
 }
 
+/** The pods have about 200Mi left throughout: less than the threshold, but more than the half that needs no confirmation. */
 async function stallConfirms(node: TestNode): Promise<void> {
   const batch = node.add({ name: 'batch', class: 'BestEffort' });
-  const process = await hog(batch.container, 16);
-  configure(node, meminfoBytes('MemAvailable') / MIB + 50, { availability: 'honest' });
+  const process = await hog(batch.container, 100);
+  writeCgroup(node.kubepods, 'memory.max', String(300 * MIB));
+  configure(node, 250, { availability: 'honest' });
   const agent = await node.startAgent('--enforce');
-  await sleep(3 * WATCH_MS);
+
+  // A pod that stalls at its own memory.high is no sign of a shortage.
+  writeCgroup(batch.container, 'memory.high', String(50 * MIB));
+  process.order(2);
+  await sleep(4 * WATCH_MS);
   assert.deepEqual(agent.records('evicting'), []);
-  writeCgroup(batch.container, 'memory.high', String(8 * MIB));
-  process.order(16);
-  assert.equal((await agent.recorded('eviction'))[0]?.['confirmedBy'], 'stall');
+
+  writeCgroup(batch.container, 'memory.high', 'max');
+  startReading(batch.container, 1_000_000);
+  const [record] = await agent.recorded('eviction');
+  assert.deepEqual([record?.['signal'], record?.['confirmedBy']], ['allocatableMemory.available', 'stall']);
 }
 
 async function swapDefers(node: TestNode): Promise<void> {
@@ -148,7 +156,7 @@ export const HONEST_CASES: readonly KernelCase[] = [
     run: () => onNode(suddenLeakIsPolled),
   },
   {
-    name: 'honest availability below the threshold evicts only once the node stalls',
+    name: 'honest availability below the threshold evicts only once the pods stall at their common limit',
     kernels: FULL_KERNEL,
     isFullOnly: true,
     run: () => onNode(stallConfirms),
