@@ -94,9 +94,8 @@ export function isSlowLeak(bytesPerMs: number, leftBytes: bigint): boolean {
 }
 
 /**
- * Whether memory would run out before the kubelet has stopped the evicted pod. `isSlow` means that this pod leaks slowly. A quick
- * drop in available memory is then usually another pod's short spike, and is ignored unless memory would run out within
- * MIN_LASTING_MS.
+ * Whether memory would run out before the kubelet has stopped the evicted pod. If that pod leaks slowly (`isSlow`), this looks
+ * only MIN_LASTING_MS ahead, because a quick drop in memory is then usually just another pod's short spike.
  */
 export function wouldRunOut(
   trend: MemoryTrend,
@@ -142,10 +141,9 @@ export function killDueAfterMs(cutsGrace: boolean): number {
   return cutsGrace ? IMMEDIATE_GRACE_SECONDS * 1000 : OVERDUE_AFTER_MS;
 }
 
-/** While the evicted pod is frozen, another pod may take 1/8 of the remaining memory before it is frozen too. */
+/** While the evicted pod is frozen, another pod is frozen too if it grows by more than 1/8 of the memory that was left. */
 const ALONGSIDE_SHARE = 8n;
 
-/** Whether another pod has grown so much since the victim was frozen that it has to be frozen too. */
 export function leaksAlongside(grownBytes: bigint, leftBytes: bigint): boolean {
   return grownBytes > NOISE_BYTES && grownBytes * ALONGSIDE_SHARE > leftBytes;
 }

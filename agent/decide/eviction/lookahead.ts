@@ -30,8 +30,8 @@ import { verdict } from './verdict/verdict.ts';
  */
 const SAMPLED_LOOKAHEADS = 2;
 /**
- * Pod usage is sampled when available memory suddenly drops by more than 1/8 of its distance to a threshold. The drop may have
- * only just begun, so its true rate is not known until the next tick.
+ * Pods are sampled if available memory was steady and then drops, in one tick, by over 1/8 of what is left above a threshold. The
+ * drop may have begun just before the tick, so it may be much faster than it looks.
  */
 const SUDDEN_PARTS = 8n;
 const SAMPLES_PER_LOOKAHEAD = 8;
@@ -96,8 +96,8 @@ function thresholdsAhead(
 }
 
 /**
- * The thresholds that would be crossed within the lookahead. Slow leaks are left out, since there is time to evict after the
- * crossing.
+ * The thresholds that would be crossed within eviction.lookahead. One is left out if memory would last for RUNNING_OUT_MS, since
+ * there is then time to evict after the crossing.
  */
 export function aboutToBeCrossed(
   trend: MemoryTrend,
@@ -112,7 +112,7 @@ export function aboutToBeCrossed(
   );
 }
 
-/** Orders the next pod in line evicted early, if it is growing beyond its request and a threshold is about to be crossed. */
+/** An early eviction of the next pod in line, if it is growing beyond its request and a threshold is about to be crossed. */
 export function earlyEviction(context: Context): PressureOrder | undefined {
   const { state, observation, policy } = context;
   if (state.growthSamples.at(-1)?.atMs !== observation.atMs) return undefined;
@@ -127,9 +127,9 @@ export function earlyEviction(context: Context): PressureOrder | undefined {
 }
 
 /**
- * Returns the next pod to evict, if it is growing beyond its request, and how much all pods over their requests are expected to
- * grow within eviction.lookahead. No pod is expected to grow by more than it already has, or beyond its limit. The total is at
- * most what the signal would lose in that time at its current rate.
+ * The next pod to evict; undefined unless it is growing beyond its request. `expectedGrowthBytes` is how much all pods over their
+ * requests will grow within eviction.lookahead. The estimate is cautious: a pod that has grown by 200Mi so far is expected to add
+ * at most another 200Mi.
  */
 function leakOfFirstInLine(
   threshold: Threshold,

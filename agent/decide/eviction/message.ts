@@ -14,7 +14,6 @@ import { type Compatibility, rankingRequest } from '../pods/resources.ts';
 import { availableInForce } from './signals/own-pages.ts';
 import { type StarvedResource, starvedResource } from './signals/usage.ts';
 
-/** The pod to evict, with the usage that its eviction message reports. */
 export interface Victim {
   readonly pod: Pod;
   /** Undefined if the pod has no statistics. */
@@ -87,9 +86,8 @@ function printed(amount: bigint, signal: Signal): string {
 }
 
 /**
- * The sentence of the eviction message for a pod that exceeds its pod-level memory request. The kubelet, and so
- * `--compat kubelet`, adds it even for a pod within its request. The request is printed without the pod overhead, although the
- * ranking includes that.
+ * The sentence of the eviction message for a pod over its pod-level memory request. Like the kubelet, `--compat kubelet` adds it
+ * even for a pod within its request. Unlike in the ranking, the printed request excludes the pod overhead.
  */
 function podConsumption({ pod, usage }: Victim, compat: Compatibility): readonly string[] {
   const used = usage?.memoryWorkingSetBytes;

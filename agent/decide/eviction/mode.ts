@@ -86,7 +86,6 @@ export function evictorSetting(
   return actsByProfile === true && hasKubelet && evictor === 'auto' ? 'api' : evictor;
 }
 
-/** The evictor that a configuration resolves to. */
 export interface ChosenEvictor {
   readonly name: 'dry' | 'cgroup' | 'cri' | 'api';
   /** Why the evictor cannot be used; evictions are then dry-run only. */
@@ -123,8 +122,8 @@ export function chooseEvictor(
 }
 
 /**
- * The fallback evictors to try, in order, if the API server or the runtime is unreachable. An explicitly configured evictor has
- * none, and cgroup is ruled out alongside a kubelet, which restarts what is killed behind its back.
+ * The evictors to try, in order, if the API server or the runtime is unreachable; none unless `setting` is `auto`. Alongside a
+ * kubelet `cgroup` is left out, because the kubelet would restart the killed containers.
  */
 export function fallbackEvictors(
   setting: NodeQosSettings['eviction']['evictor'],

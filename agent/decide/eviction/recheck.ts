@@ -6,9 +6,9 @@ import { beingFreed, outlookOf } from './verdict/node-checks.ts';
 import type { SkipReason } from './verdict/reasons.ts';
 
 /**
- * Rechecks an eviction against fresh readings right before it starts, and returns the reason to cancel it, if any. It goes ahead
- * if the threshold is still met and the pending evictions will not clear it. Minimum reclaim counts only if it was the sole
- * reason for the eviction. Local storage limits are not rechecked.
+ * Rechecks a threshold eviction against fresh readings just before it starts. Returns a reason to cancel it if the signal is
+ * unreadable, has recovered, or will recover through pending evictions. A signal that was below its threshold has recovered once
+ * it is back at the threshold, even if the minimum reclaim is not reached.
  */
 export function recheckEviction(
   { cause }: PressureOrder,

@@ -26,19 +26,18 @@ import {
   usageOf,
 } from './state/state.ts';
 
-/** Refreshes the cached local storage limits for this tick. */
 export function updateStorageHistory(history: StorageHistory, { pods }: Observation): StorageHistory {
   return history.listed === pods ? history : { listed: pods, limited: pods.flatMap(ifLimited) };
 }
 
-/** Whether any pod has a limit on local storage that is enforced, so that a tick needs its usage. */
+/** Whether any pod has an enforced local storage limit. If so, the agent has to measure the pods' disk usage. */
 export function hasStorageLimits(pods: readonly Pod[], { storageLimits }: EvictionPolicy): boolean {
   return storageLimits !== 'none' && pods.some((pod) => ifLimited(pod).length > 0);
 }
 
 /**
- * Evictions of pods that exceed their own limits, independent of thresholds. Sorted by namespace, name and UID; the
- * kubelet uses list order.
+ * An eviction for each pod over a local storage limit, sorted by namespace, name and UID. `--compat kubelet` keeps the order of
+ * the pod list.
  */
 export function storageOrders(
   limited: readonly LimitedPod[],

@@ -14,7 +14,7 @@ export interface Headroom {
   readonly cacheInUseBytes: bigint;
   readonly toOomBytes: bigint;
   readonly toThresholdBytes: bigint;
-  /** The distance to the kubelet's hard threshold, as the kubelet counts memory; undefined if it has none. */
+  /** The distance to the kubelet's hard threshold, as the kubelet counts memory; undefined if it has none that can be met. */
   readonly toKubeletBytes: bigint | undefined;
   /**
    * The distance to the floor, which is roughly the threshold of `profile: protect` without its margin for fast leaks. Below the
@@ -43,9 +43,8 @@ export function headroomOf(
 }
 
 /**
- * The kubelet's hard memory threshold, on which `profile: protect` bases its own. Returns 0 if the kubelet has none, or if the
- * node is a container that would hit its memory limit first. For such a node, `kubeletBytes` has had the host's memory beyond the
- * limit subtracted, which is added back here.
+ * The kubelet's hard memory threshold as configured; 0 if it has none, or if the node is a container that would hit its memory
+ * limit first. For a node limited to 7Gi on an 8Gi host, `kubeletBytes` is 1Gi less than configured, so that is added back.
  */
 export function kubeletThresholdBytes({
   kubeletBytes,

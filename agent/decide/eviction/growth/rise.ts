@@ -8,7 +8,7 @@ import { NOISE_BYTES, type Sample } from '../signals/memory-trend.ts';
 import type { GrowthSample } from '../state/state.ts';
 
 export const RISE_WINDOW_MS = 5000;
-/** A pod's growth is ignored if it is more than this many times slower than the fastest growth. */
+/** Growth is negligible beside growth that is more than this many times as fast. */
 export const MAX_SLOWER = 4n;
 /** The kernel's estimate of available memory wanders by this much on its own. */
 const OUTSIDE_NOISE_BYTES = 4n * NOISE_BYTES;
@@ -16,9 +16,7 @@ const OUTSIDE_NOISE_BYTES = 4n * NOISE_BYTES;
 const MIN_SPAN_MS = 100;
 
 interface Rise {
-  /**
-   * How much the pod has grown since it began to grow at about its present rate, even if that was more than RISE_WINDOW_MS ago.
-   */
+  /** How much the pod has grown since its current rise began, even if that was more than RISE_WINDOW_MS ago. */
   readonly takenBytes: bigint;
   /** The pod's sustained growth rate; 0 if it has stopped growing, or grew in a single jump. */
   readonly bytesPerMs: number;
@@ -52,7 +50,7 @@ export function risesBehind(
   return { pods: new Map(pods), fallBytesPerMs: sustainedBytesPerMs(used) };
 }
 
-/** How much a pod has grown in the last seconds; 0 if that is within the noise or unknown. */
+/** How far a pod is above its lowest usage of the last few seconds; 0 if that is within NOISE_BYTES or it is unmeasured. */
 export function recentlyGrownBytes({ cgroupUid = '' }: Pod, samples: readonly GrowthSample[]): bigint {
   const bytes = netRiseBytes(heldBy(cgroupUid, lastSeconds(samples)));
   return bytes > NOISE_BYTES ? bytes : 0n;
@@ -68,7 +66,7 @@ function lastSeconds(samples: readonly GrowthSample[]): readonly GrowthSample[] 
   return samples.slice(Math.max(0, Math.min(start, samples.length - 3)));
 }
 
-/** A pod's usage at each sample. A new pod starts from 0, and gaps in its statistics repeat the last known value. */
+/** A pod's usage at each sample. It is 0 until the first sample that has the pod, and later gaps repeat the last known value. */
 function heldBy(uid: string, samples: readonly GrowthSample[]): readonly Sample[] {
   if (samples.at(-1)?.heldBytes.has(uid) !== true) return [];
   let bytes = 0n;
@@ -90,8 +88,8 @@ function riseOf(points: readonly Sample[], inWindow: number): Rise {
   const keepsUp = (from: Sample): boolean =>
     Number((now.bytes - from.bytes) * MAX_SLOWER) >= bytesPerMs * (now.atMs - from.atMs);
   if (!keepsUp(before)) return { takenBytes: 0n, bytesPerMs: 0 };
-  // Find the earliest sample since which the pod has grown at about its present rate. Measure from one sample before that,
-  // because the growth began between the two.
+  // Find the earliest sample since which the pod has averaged at least a quarter of its present rate. Measure from one sample
+  // before that, because the growth began between the two.
   const takenBytes = netRiseBytes(points.slice(Math.max(0, points.findIndex(keepsUp) - 1)));
   return { takenBytes, bytesPerMs };
 }

@@ -17,7 +17,7 @@ const OOM_MARGIN = { bytes: 50n * MIB, ms: 200 } as const;
  * kubelet evicts another pod.
  */
 const KUBELET_MARGIN_BYTES = 32n * MIB;
-/** The kubelet checks its thresholds every 10 s. */
+/** The kubelet checks its thresholds every 10 s, so it can evict in time if memory lasts this long. */
 const TWO_KUBELET_CHECKS_MS = 20_000;
 
 /**
@@ -41,7 +41,7 @@ export interface MemoryShortage {
   readonly headroom: Headroom;
   /** The pods that may be evicted, in the order of ranking/rank.ts, which ignores growth. */
   readonly evictable: readonly Candidate[];
-  /** Whether this pod was `spared` (see `Ruling`) in an earlier shortage within the last day. */
+  /** Whether, in an earlier shortage within the last day, a growing pod was evicted instead of this one (spared.ts). */
   readonly wasSpared: (pod: Pod) => boolean;
 }
 

@@ -9,7 +9,6 @@ import type { Signal } from '#config/signal.ts';
 import type { MemoryAccounting } from '../signals/accounting.ts';
 import { measuredUsage, requestFor, starvedResource, storageRequest } from '../signals/usage.ts';
 
-/** The parameters of a ranking. */
 export interface RankingRules extends GroupRules {
   readonly signal: Signal;
   readonly layout: FilesystemLayout;
@@ -36,10 +35,7 @@ export interface Candidate {
   readonly group?: GroupPriority;
   /** The reclaimable page cache in the pod's working set; undefined if not measured or not a memory signal. */
   readonly pageCache?: bigint;
-  /**
-   * The reclaimable slab and the huge pages in the pod's working set. Evicting the pod does not turn them into extra available
-   * memory.
-   */
+  /** The reclaimable slab in the pod's working set, such as dentry and inode caches. */
   readonly reclaimableSlabBytes?: bigint;
   readonly hugetlbBytes?: bigint;
   /** The pod's memory in swap; undefined if not measured. */
@@ -53,7 +49,6 @@ export interface Candidate {
   readonly over: bigint;
 }
 
-/** A pod's ranking values for a signal; usage is looked up by cgroup UID. */
 export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRules): Candidate {
   const podUsage = pod.cgroupUid === undefined ? undefined : usageByUid.get(pod.cgroupUid);
   const usage = measuredUsage(podUsage, rules);

@@ -158,15 +158,14 @@ function comparison(usage: bigint, request: bigint): string {
   return `, within its request of ${humanBytes(request)}`;
 }
 
-/** `bytes`, capped at `usage`; undefined if that is less than half of `usage`. */
 function dominantPart(bytes: bigint, usage: bigint): bigint | undefined {
   const part = bytes < usage ? bytes : usage;
   return part > 0n && part * 2n >= usage ? part : undefined;
 }
 
 /**
- * A note on usage that is mostly page cache, slab or huge pages. If these are not counted (`eviction.availability: honest`), it
- * appears from a tenth of the usage, and explains why the usage differs from the working set that kubectl top shows.
+ * A note such as "(600Mi of it reclaimable slab)" if page cache, slab or huge pages make up at least half of the usage. With
+ * `eviction.availability: honest` the usage excludes them, so the note says "not counting", since kubectl top shows more.
  */
 export function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: RankingRules): string {
   const { pod, pageCache = 0n, reclaimableSlabBytes = 0n, hugetlbBytes = 0n } = candidate;

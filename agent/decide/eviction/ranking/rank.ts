@@ -27,9 +27,7 @@ export function rankCandidates(
     .toSorted(evictionOrder(rules.signal));
 }
 
-/**
- * The fields that determine a pod's rank. An audit record has all of them, so a past ranking can be replayed with other values.
- */
+/** A candidate without the full pod, so that it can be rebuilt from an audit record and ranked again with other values. */
 export type RankKeys = Omit<Candidate, 'pod'> & { readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'> };
 
 /**

@@ -40,18 +40,20 @@ export interface EvictionPolicy {
   readonly overrides?: NodeQosSettings['overrides'];
   /** Whether a pod in a PodGroup is ranked by the group's priority instead of its own. */
   readonly groups: NodeQosSettings['eviction']['groups'];
-  /** Whether an eviction that a PodDisruptionBudget refused is retried (`eviction.budgetRefused: retry`). */
+  /**
+   * Set by `eviction.budgetRefused: retry`: after a disruption budget refuses, ask again for a while before trying other pods.
+   */
   readonly retriesBudgets?: true;
   /**
-   * Set by `eviction.evictor: api`. nodeqos then leaves stopping pods to the kubelet, and so cannot shorten a grace period that
-   * has begun.
+   * Set if eviction.evictor is explicitly `api`. nodeqos then leaves stopping pods to the kubelet, and so cannot shorten a grace
+   * period that has begun.
    */
   readonly neverKills?: true;
   /** How long a pod is skipped after an attempt to evict it has ended. A refused or restarted pod may be tried sooner. */
   readonly backOffMs: number;
-  /** No pod is evicted while the pod list is older than this. */
+  /** No new eviction starts while the pod list is older than this. */
   readonly maxPodListAgeMs: number;
-  /** Which limits on local storage are enforced. Default: all but those of sidecars. */
+  /** Which local storage limits are enforced; absent means `without-sidecars`. */
   readonly storageLimits?: 'none' | 'without-sidecars' | 'all';
   /** Whether to follow nodeqos' own rules, or to reproduce the kubelet's, including its known bugs. */
   readonly compat: Compatibility;
@@ -71,8 +73,7 @@ export function evictionPolicy(
     isLastResort: node.hasKubelet ? undefined : evictsCause,
     thresholds:
       compat === 'kubelet' ? statedThresholds(kubelet, nodeqos) : evictionThresholds(kubelet, nodeqos, node),
-    // The thresholds of `profile: protect` need eviction.stall, which accountingRules omits if memory is counted as the kubelet
-    // does.
+    // The thresholds of `profile: protect` always need eviction.stall, and accountingRules may leave it out.
     ...(compat === 'nodeqos' && derivesThresholds(nodeqos)
       ? { accounting: { availability, swap, stall } }
       : accountingRules(nodeqos.eviction, compat)),

@@ -30,10 +30,7 @@ export function isCause({ firstBy }: Candidate): boolean {
   return firstBy === 'growth';
 }
 
-/**
- * Chooses the pod to evict at a threshold set by `profile: protect`. `byKubelet` is the ranking before growing pods were moved
- * up.
- */
+/** Chooses the pod to evict at a threshold set by `profile: protect`. `byKubelet` is the ranking that ignores growth. */
 export function chooseByRule(
   queue: readonly QueueEntry[],
   byKubelet: readonly Candidate[],

@@ -40,8 +40,8 @@ export function outlookOf(
 }
 
 /**
- * Blocks evictions if one of nodeqos' own thresholds is met only because the kubelet's formula counts active page cache as used.
- * Evicting a pod does not free that cache, so one eviction would follow another.
+ * Blocks evictions if a threshold from nodeqos' settings or profile is met only because the kubelet's formula counts active page
+ * cache as used. Evicting a pod does not free that cache, so one eviction would follow another.
  */
 export function pageCache({
   signal,

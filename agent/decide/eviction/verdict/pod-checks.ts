@@ -71,8 +71,8 @@ export function lastAttemptFailed(
 }
 
 /**
- * Skips a pod that is terminating or was just evicted. Its backoff continues after it is gone, since an older pod list may still
- * contain it. A pod whose containers were restarted can be evicted again.
+ * Skips a pod that is terminating or was just evicted, even one that has exited, since a stale pod list may still contain it. An
+ * evicted pod whose containers were restarted can be evicted again.
  */
 export function leaving(pod: Pod, context: Context): SkipReason | undefined {
   const { pending, failures, backOffUntilMs, recent } = context.state;

@@ -60,8 +60,8 @@ export function withinRequest(candidate: Candidate, { policy }: RankingContext):
 }
 
 /**
- * Skips `next` if it must not replace a higher-ranked pod whose eviction is blocked or under way. That mostly applies to pods
- * within their requests, but to every pod while a disruption budget is being retried: see `shields`.
+ * Keeps `next` from being evicted in place of a higher-ranked pod whose eviction is blocked or under way. This mainly protects
+ * pods within their requests; `shields` has the exact rules.
  */
 export function standIn(next: Candidate, context: RankingContext): SkipReason | undefined {
   const ahead = context.skipped.find(
@@ -70,7 +70,7 @@ export function standIn(next: Candidate, context: RankingContext): SkipReason | 
   return ahead && { kind: 'stand-in', pod: podName(ahead.candidate.pod), behind: ahead.skipReason };
 }
 
-/** Whether a skipped pod also blocks the eviction of `next`. A pod that is permanently exempt blocks no other. */
+/** Whether `next` must not be evicted in place of this skipped pod. Never true if that pod is critical or protected. */
 function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next: Candidate): boolean {
   const isWorse = next.over > ahead.over;
   switch (kind) {
@@ -83,9 +83,8 @@ function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next:
     case 'still-there':
     case 'too-small':
       return isWithinRequest(next);
-    // After a refusal, a pod over its request may be evicted instead. PIDs have no request, so there `next` must use more of them
-    // than the refused pod. Likewise, under eviction.limits.perOwner, `next` must be further over its request than the skipped
-    // pod.
+    // After a refusal, no pod within its request is evicted instead. PIDs have no request, so in a PID shortage `next` must use
+    // more of them than the refused pod.
     case 'refused':
       return next.request === undefined ? !isWorse : isWithinRequest(next);
     case 'owner-limit':
@@ -96,8 +95,8 @@ function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next:
 }
 
 /**
- * Skips `next` if it would be evicted in place of a higher-ranked pod that is over its request but cannot be evicted, unless
- * `next` is leaking too or would free enough memory to help.
+ * Skips `next` if it would free too little memory to make up for a higher-ranked pod that is over its request but cannot be
+ * evicted. `next` is not skipped if it is leaking too.
  */
 export function tooSmall(next: Candidate, context: RankingContext): SkipReason | undefined {
   if (starvedResource(context.signal) !== 'memory' || next.usage === undefined || isCause(next))
@@ -147,8 +146,8 @@ function wouldFreeTooLittle(next: Candidate, context: RankingContext): boolean {
 }
 
 /**
- * While running pods are missing from the pod list, one of them may be causing the shortage. This then skips a pod that is within
- * its request or, during an outage, uses less memory than the missing pods together.
+ * While running pods are missing from the pod list, one of them may be causing the shortage, so pods within their requests are
+ * skipped. If the pod source or the evictor is down, so is any pod that uses less memory than the missing pods together.
  */
 export function unlistedPods(candidate: Candidate, context: RankingContext): SkipReason | undefined {
   if ((context.observation.unlistedPods ?? 0) === 0) return undefined;

@@ -79,7 +79,7 @@ type Criticality =
   | { readonly kind: 'priority'; readonly priority: number }
   | { readonly kind: 'group'; readonly group: string; readonly priority: number };
 
-/** The setting that protects a pod. `value` is the override's source, a namespace, `key=value` or a priority. */
+/** What protects a pod from eviction. `value` names the override rule or annotation, the namespace, the label or the priority. */
 export interface Protection {
   readonly kind: 'override' | 'namespace' | 'label' | 'priority';
   readonly value: string;
@@ -235,7 +235,7 @@ function wordingOf<K extends SkipReason['kind']>(skipReason: SkipReasonOf<K>): W
   return WORDINGS[kind](skipReason);
 }
 
-/** The reason for not evicting and its remedy, in the form that records store. */
+/** Converts a skip reason to the fields that are recorded for a withheld eviction. */
 export function withheldFor(skipReason: SkipReason): Pick<Withheld, 'reason' | 'why' | 'limit' | 'waitsFor'> {
   const { why, limit, waitsFor } = wordingOf(skipReason);
   return { reason: skipReason.kind, why, limit, waitsFor };
@@ -247,7 +247,7 @@ export function skipText(skipReason: SkipReason): string {
   return ofPod ?? why;
 }
 
-/** A reason in one or two words, for counts of skipped pods. */
+/** A short name for a reason, as in "no pod may be evicted (2 critical, 1 protected)". */
 export function skipLabel(skipReason: SkipReason): string {
   return wordingOf(skipReason).label ?? skipReason.kind;
 }
