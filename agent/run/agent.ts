@@ -34,7 +34,7 @@ export interface ActiveConfiguration {
   readonly intervals: TickIntervals;
   /** Absent if forecasts are turned off. */
   readonly forecast?: ForecastSettings;
-  /** Which inputs come from another service, such as the API server. The agent still counts as healthy if one is missing. */
+  /** Which inputs come from another service, such as the API server. Their outage does not fail the agent's health check. */
   readonly remoteInputs: PerInput;
   /** Undefined if Memory QoS is turned off. */
   readonly memoryQos: MemoryQosReconciler | undefined;
@@ -121,7 +121,6 @@ export class Agent {
     this.#unlisted.noteChange(this.#deps.clock.nowMs());
   }
 
-  /** The last finished tick. */
   get last(): TickRecord | undefined {
     return this.#last;
   }

@@ -80,7 +80,6 @@ export class EventReporter implements EventRecorder {
     this.#isBehind &&= this.#undelivered > 0;
   }
 
-  /** Passes a finished tick to the sinks that take ticks. */
   tick(record: TickRecord): void {
     for (const sink of this.#sinks) {
       void this.#guarded(sink, () => {

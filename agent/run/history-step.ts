@@ -10,8 +10,8 @@ import type { Clock, HistoryStore } from '../ports.ts';
 import type { EventReporter } from './event-reporter.ts';
 
 /**
- * The bounds of the interval at which today's history is saved. The interval is a quarter of the agent's uptime, or the lower
- * bound while an OOM kill or a peak over 5% above the saved one is unsaved.
+ * Today's history is saved at intervals of a quarter of the agent's uptime, within these bounds. After an OOM kill, or a peak
+ * more than 5% above the saved one, the shortest interval applies.
  */
 const STORE_EVERY_MS = { least: 10_000, most: 900_000 } as const;
 const LAST_WRITE_MS = 500;

@@ -82,9 +82,8 @@ function pollMemory(poll: MemoryPoll, { agent, clock, wakeup, signal }: LoopDepe
 }
 
 /**
- * The pause after a tick, even if the next one is overdue; only an urgent wake-up ends it early. It is needed because watches,
- * limit writes and evictions make progress only between ticks. The pause is at most half the tick interval, so it is short while
- * memory is running out.
+ * The minimum pause after a tick, even if the next one is overdue, because watches, limit writes and evictions make progress only
+ * between ticks. An urgent wake-up can still end it.
  */
 function recoveryAfter(spentMs: number, nextInMs: number): number {
   return Math.min(spentMs, nextInMs) / 2;

@@ -89,7 +89,7 @@ export class Reload {
   }
 }
 
-/** Flattens nested settings to `key.path: value`, in key order. */
+/** Flattens nested settings to `key.path: value`. */
 function flattened(value: unknown, path: string, into: Map<string, string>): void {
   if (value instanceof Map) {
     flattened(Object.fromEntries(value as ReadonlyMap<string, unknown>), path, into);

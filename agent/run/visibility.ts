@@ -14,8 +14,8 @@ export interface PerInput {
 }
 
 /**
- * Reports missing and stale inputs, each once. Also counts consecutive "blind" ticks, which lacked a current reading of
- * memory.available or, with the pod source unavailable, a recent pod list.
+ * Reports missing and stale inputs, and counts consecutive blind ticks. A tick is blind if it has no current reading of
+ * memory.available, or if the pod source is down and there is no recent pod list.
  */
 export class Visibility {
   readonly #reporter: EventReporter;

@@ -6,7 +6,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { Clock, Freezer, PlacedPod } from '#agent/ports.ts';
 import type { Signal } from '#config/signal.ts';
 
-/** How long the evicted pod and other leaking pods may stay frozen. Both are well below usual lease and liveness timeouts. */
+/** How long the evicted pod and other leaking pods may stay frozen: too short to cost a typical lease or cause a restart. */
 const MAX_FREEZE_MS = { victim: 5000, others: 3000 } as const;
 /**
  * How long the eviction request waits for the pod to be frozen. Freezing can be slow, because it is recorded on disk first. After
@@ -40,7 +40,7 @@ export interface NextInLine {
 /** An eviction through the API server at a hard memory threshold. */
 export interface EnforcedEviction extends PlacedPod {
   readonly signal: Signal;
-  /** The pod was already terminating with a longer grace period, which this eviction cuts short. */
+  /** The pod was already terminating. The kubelet keeps to its original grace period, so only a kill can shorten that. */
   readonly cutsGrace: boolean;
   readonly isSlow?: boolean;
   readonly next: NextInLine;
@@ -85,7 +85,7 @@ export class Enforcement {
     return this.#over.signal.aborted;
   }
 
-  /** True from the decision to freeze the pod until it is thawed. */
+  /** True from the decision to freeze the pod until the thaw, even if the freeze has failed or has not taken effect yet. */
   get isFrozen(): boolean {
     return this.#own?.signal.aborted === false;
   }
@@ -95,7 +95,7 @@ export class Enforcement {
     return this.#emptiedAtMs;
   }
 
-  /** Freezes, kills or thaws the pod as the latest memory trend requires. Waits up to RECORD_WITHIN_MS for a freeze. */
+  /** Freezes or kills the pod if the trend requires it, or thaws it if `isAllowed` is false. Waits only briefly for a freeze. */
   async review(trend: MemoryTrend, isAllowed: boolean): Promise<void> {
     this.#trend = trend;
     this.#isAllowed = isAllowed;

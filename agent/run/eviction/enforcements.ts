@@ -9,8 +9,8 @@ import { Enforcement, type EnforcementDependencies, type NextInLine } from './en
 import type { EvictionRules } from './rules.ts';
 
 /**
- * A shortage is over when no hard memory threshold has been crossed, and no Enforcement has run, for this long. A shorter
- * recovery may only mean that the leaking pod was frozen.
+ * A shortage is over after this long above all hard memory thresholds, with no eviction in progress that may freeze or kill. A
+ * shorter recovery may only mean that the leaking pod was frozen.
  */
 const SHORTAGE_OVER_AFTER_MS = 30_000;
 
@@ -19,7 +19,6 @@ export interface EnforcementsDependencies extends Omit<EnforcementDependencies, 
   readonly freezer?: Freezer;
 }
 
-/** What a tick knows before it decides. */
 export interface EnforcementTick {
   readonly trend: MemoryTrend;
   readonly pods: readonly Pod[];
@@ -67,9 +66,9 @@ export class Enforcements {
   }
 
   /**
-   * Starts the Enforcement that may freeze and kill the evicted pod; undefined if that is not allowed for this eviction. `frozen`
-   * resolves once any freeze has taken effect, or after a short timeout. `isResumed` marks an eviction begun by an earlier run of
-   * the agent: its pod is terminating because of that same eviction, so there is no earlier grace period to cut short.
+   * Starts watching an eviction in order to freeze or kill its pod if needed; undefined if that is not allowed. `frozen` resolves
+   * once any freeze has taken effect, or after a short timeout. `isResumed` means that an earlier run of the agent began this
+   * eviction, so the pod is expected to be terminating already.
    */
   begin(
     { order, evictor, place }: Candidate,

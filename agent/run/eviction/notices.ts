@@ -19,16 +19,11 @@ export class EvictionNotices {
   readonly #reporter: EventReporter;
   #conditions: readonly NodeCondition[] = [];
   #dryRun: string | undefined;
-  /**
-   * The reasons for not evicting that were logged during the current shortages. The key is the signal, plus what the agent is
-   * waiting for or the pod concerned.
-   */
+  /** The reasons for not evicting that have already been logged in this shortage, kept to avoid repeats. */
   readonly #withheld = new Map<string, Withheld>();
   /** The pod that was last chosen for eviction for each signal, by `podKey`. */
   readonly #victims = new Map<Withheld['signal'], string>();
-  /**
-   * The `podKey` of the pod reported as running past its eviction deadline, and of the pod whose eviction is reported as refused.
-   */
+  /** The `podKey` of the pod that is currently reported as running past its eviction deadline. */
   #overdue: string | undefined;
   #refused: string | undefined;
 
@@ -160,7 +155,6 @@ export class EvictionNotices {
   }
 }
 
-/** The outcome of an eviction in dry-run. */
 export function dryOutcome(because: string | undefined): EvictionOutcome {
   return { kind: 'dry-run', because };
 }

@@ -104,7 +104,7 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
     startedAtMs: atMs,
     reactionMs: undefined,
   };
-  // If the pod is not terminating, the request never reached the API server. Do not resend it: the shortage may be over by now.
+  // If the pod is not terminating, the API server never accepted the request. Do not resend it: the shortage may be over by now.
   if (evictor.name === 'api' && !pod.terminating)
     return { eviction: { ...eviction, isWithdrawn: true }, outcome: { kind: 'refused', why: WITHDRAWN } };
   const why = refusalReason(pod, context);
@@ -126,7 +126,7 @@ function refusalReason(
   pod: Pod,
   { rules: { evictor, policy }, state, observation }: ResumeContext,
 ): string | undefined {
-  // The API server is deleting the pod already, so resuming only means waiting.
+  // It is too late to exempt a pod that the API server is already deleting.
   if (evictor.name === 'api' && pod.terminating && pod.uid !== undefined) return undefined;
   const skipReason = skipReasonOf(pod, 'resumed', { state, observation, policy });
   return skipReason && withheldFor(skipReason).why;

@@ -6,12 +6,12 @@ import type { GrownPod } from '#agent/model/oom.ts';
 import type { CachedPods, Evictor, SignalObservation, TaintReading } from '#agent/ports.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
 
-/** How evictions for NoExecute taints are decided and carried out, until the next reload. */
+/** How evictions for NoExecute taints are decided and carried out. */
 export interface TaintRules extends TaintEvictionMode {
   read(nowMs: number): TaintReading;
 }
 
-/** How evictions are decided and carried out, until the next reload. */
+/** How evictions are decided and carried out. Replaced between ticks, for example on a reload or when a kubelet appears. */
 export interface EvictionRules {
   readonly policy: EvictionPolicy;
   readonly evictor: Evictor;
@@ -20,7 +20,7 @@ export interface EvictionRules {
    * FALLBACK_AFTER_MS (decide/eviction/pending/retry.ts).
    */
   readonly fallbacks?: readonly Evictor[];
-  /** Whether an eviction through the API server may freeze and kill at a hard memory threshold. */
+  /** Whether nodeqos may itself freeze and kill a pod that it evicts through the API server at a hard memory threshold. */
   readonly mayKill?: boolean;
   readonly evictions: 'on' | 'dry' | 'off';
   /** Why evictions are dry-run only or disabled. */
@@ -34,8 +34,8 @@ export interface EvictionRules {
   /** The node properties from which the thresholds were computed. They are recorded in the trace. */
   readonly node?: NodeFacts;
   /**
-   * Checks whether a kubelet has started on a node that had none, and returns how it was detected. In that case the agent begins
-   * no eviction. Absent unless evictions are on and the node had no kubelet when the configuration was loaded.
+   * Checks whether a kubelet has started since these rules were made for a node without one. If so, it returns the evidence, and
+   * the agent starts no eviction under these rules.
    */
   newKubelet?(): string | undefined;
 }

@@ -18,24 +18,20 @@ export interface StartedEviction {
   /** When the eviction first began. It is before `startedAtMs` if an earlier run of the agent began it. */
   readonly evictedAtMs: number;
   readonly isFallback?: boolean;
-  /** An earlier run of the agent began the eviction, but its request never reached the API server. */
+  /** An earlier run of the agent began the eviction, but the API server never accepted it, so it is cancelled. */
   readonly isWithdrawn?: true;
   readonly timeoutMs?: number;
   /**
-   * The time from when the eviction became due until the evictor was called; undefined if no threshold caused it, or if it is
-   * retried or resumed.
+   * The time from when the threshold was met (and its grace period over) until the evictor was called. Undefined if no threshold
+   * was met, and for a retried or resumed eviction.
    */
   readonly reactionMs: number | undefined;
 }
 
-/** An eviction with its outcome. */
 export interface EndedEviction extends StartedEviction {
   readonly outcome: EvictionOutcome;
   readonly endedAtMs: number;
-  /**
-   * The grace period that the pod had; undefined if it was not asked to terminate, or if it was evicted through the API while
-   * already terminating and nodeqos did not kill it.
-   */
+  /** The time that the pod was actually given to shut down; undefined if the request failed or the time is unknown. */
   readonly graceGrantedMs: number | undefined;
   readonly enforced?: Enforced;
   readonly isOomKilled?: boolean;
@@ -88,8 +84,7 @@ export class RunningEvictions {
       started,
       enforcement,
       over: childController(this.#deps.signal),
-      // The API evictor needs no timer to cut the grace period short: the kubelet terminates the pod, and accepts no grace period
-      // below one second.
+      // The API evictor cannot cut a grace period short, because it is the kubelet that terminates the pod.
       grace:
         evictor.name === 'api'
           ? undefined
@@ -170,7 +165,7 @@ export class RunningEvictions {
     });
   }
 
-  /** An eviction whose request has no answer yet, or whose failure `take` has not returned yet. */
+  /** An eviction whose request is still in flight, or that has failed since the last call to `take`. */
   get unanswered(): StartedEviction | undefined {
     const asking = [...this.#runs.values()].find(({ isAnswered }) => !isAnswered);
     return asking?.started ?? this.#ended.find(({ outcome }) => outcome.kind !== 'gone');

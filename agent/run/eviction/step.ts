@@ -67,7 +67,7 @@ export interface EvictionDependencies extends RunningDependencies, EnforcementsD
   readonly pending: PendingStore;
   /** Reclaims memory before an eviction, and detects pods that are stuck at memory.high, if those features are on. */
   readonly mitigations?: Mitigations;
-  /** The path of the operator's stop file while it exists. */
+  /** The path of the file that an operator creates to stop all evictions; undefined if it does not exist. */
   stopFile?(): string | undefined;
   /** Appends an observation to the trace; returns an error message on failure. */
   trace(observation: Observation): string | undefined;
@@ -117,7 +117,7 @@ export class EvictionStep {
     return [...this.#inherited.awaitingPodList, ...this.#state.pending];
   }
 
-  /** Marks the pods that move up the ranking because they are stuck at memory.high. */
+  /** Sets `isStuck` on the pods that are to be evicted first because they are stalled at memory.high. */
   markStuck(usage: UsageByUid): UsageByUid {
     return this.#deps.mitigations?.relief.markStuck(usage) ?? usage;
   }
@@ -133,10 +133,7 @@ export class EvictionStep {
     this.#inherited = new InheritedEvictions(pending);
   }
 
-  /**
-   * One tick. When it resolves, any eviction that it decided on has been started, or in dry-run only reported. Its records may
-   * not be on disk yet.
-   */
+  /** Runs one tick. Any eviction that it starts continues in the background, and its records may not be on disk yet. */
   async run(input: TickInput, reader: NodeReader, rules: EvictionRules): Promise<EvictionDecision> {
     const { clock, reporter } = this.#deps;
     const { policy } = rules;
@@ -187,7 +184,7 @@ export class EvictionStep {
     );
     await this.#notices.obstacles(this.#state, stopFile);
 
-    // 7. Evict for a taint, unless this tick has started a node-pressure eviction or an earlier request is still unanswered.
+    // 7. Evict for a taint, unless this tick has started an eviction, or an earlier request awaits its answer or a retry.
     const context = { state: this.#state, observation, policy };
     const isSlotTaken =
       rules.evictions === 'on' && (result.evictions.length > 0 || unanswered(context) !== undefined);
@@ -311,8 +308,8 @@ export class EvictionStep {
   }
 
   /**
-   * Starts the evictions that fresh readings confirm, if evictions are on. Returns the decision with the others, and those that
-   * wait for reclaim, moved to `withheld`. If a kubelet has appeared, confirmed evictions are dropped.
+   * Rechecks each eviction against fresh readings and, if evictions are on, starts it. One that fails the recheck or waits for
+   * memory reclaim is returned in `withheld` instead. None is started if a kubelet has just appeared on the node.
    */
   async #recheckAndEvict(
     decision: EvictionDecision,
@@ -368,8 +365,8 @@ export class EvictionStep {
       const isFrozen = enforcement?.isFrozen === true;
       reporter.hurry(isFrozen ? MIN_DISK_BUDGET_MS : diskBudgetMs(this.#trend, policy.thresholds));
     }
-    // Write the audit record before saving the pending eviction. A restarted agent resumes every saved eviction, but could not
-    // write this record, because the ranking is not saved.
+    // Write the audit record before saving the pending eviction. A restarted agent can resume a saved eviction, but cannot write
+    // its audit record, because the ranking is not saved.
     await reporter.event({
       kind: 'evicting',
       order,

@@ -39,8 +39,8 @@ export interface TaintStepInput extends TickInput {
 type TaintOrder = EvictionOrder<TaintCause>;
 
 /**
- * The part of a tick that handles NoExecute taints: which pod to evict, and why others stay. A toleration's timer starts on
- * the first tick on which the pod needs it, survives a reload, and restarts with the process.
+ * The part of a tick that evicts pods for NoExecute taints. tolerationSeconds counts from when the agent first sees both the pod
+ * and the taint. The countdown survives a reload, but starts over when the agent restarts.
  */
 export class TaintEvictionStep {
   readonly #deps: TaintDependencies;

@@ -6,15 +6,15 @@ import { isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
 import { isUnprotected } from '#cgroup/write/resets.ts';
 
 /**
- * How many extra wake-ups to request after drift is detected. A single wake-up may be ignored, because the reconciler pauses for
- * up to 1 s after a slow run.
+ * How many times to repeat the wake-up for drift. A tick may come too early to repair it, because the reconciler pauses for up to
+ * 1 s after a slow run.
  */
 const REMINDERS = 2;
 
 /**
- * Detects drift, a change by another writer, between two runs of the reconciler. LimitCache detects it only in files that it has
- * seen with their desired value. The kubelet may reset a memory.min or memory.low right after nodeqos writes it, before
- * LimitCache has seen it, so this class also checks the files being written for a value of 0.
+ * Detects drift, a change by another writer, between two runs of the reconciler. The kubelet can reset a memory.min or memory.low
+ * so soon after nodeqos writes it that LimitCache never sees the file change. So a 0 in a file that nodeqos is setting also
+ * counts as drift.
  */
 export class DriftAlarm {
   readonly #tree: Pick<FileTree, 'readFile'>;

@@ -12,7 +12,7 @@ const LOSSLESS_RESYNC_MS = 120_000;
 const SLICE_MS = 1000;
 const MISSING: FileRead = { kind: 'missing' };
 
-/** The file of a desired value, as it was last read. */
+/** A managed cgroup file, with its desired value and what was last read from it. */
 interface LimitFile {
   readonly value: DesiredValue;
   readonly cgroup: string;

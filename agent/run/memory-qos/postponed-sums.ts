@@ -7,16 +7,16 @@ import type { Journal } from '#cgroup/write/journal.ts';
 type Values = readonly DesiredValue[];
 
 /**
- * Keeps a parent cgroup's protection from being lowered while the pod list is incomplete, since the sum over its pods is then too
- * low. If the journal shows that nodeqos last wrote a higher value, that stays the desired one. The journal is used instead of
- * the cgroup file because the kubelet may have reset the file to 0.
+ * Keeps memory.min and memory.low of kubepods and the Burstable cgroup from being lowered while the pod list is incomplete, since
+ * the sum over the listed pods is then too low. The value to keep comes from the journal of nodeqos' writes, because the kubelet
+ * may have reset the cgroup file to 0.
  */
 export class PostponedSums {
   #last: { readonly values: Values; readonly journal: Journal; readonly postponed: Values } | undefined;
 
   /**
-   * Raises each value in `notLowered` to at least the one last written, except a memory.min that is capped by what the node can
-   * spare. Returns the same array for as long as nothing changes.
+   * Raises each value in `notLowered` to at least the one last written, except a memory.min that was reduced because it pins too
+   * much page cache. Returns the same array for as long as nothing changes.
    */
   applyTo(
     { values, notLowered }: { readonly values: Values; readonly notLowered?: ReadonlySet<string> },

@@ -16,7 +16,7 @@ export class Recalls {
   #limits: WritableLimits | undefined;
   #writes: LimitWrites | undefined;
   #journalled: Promise<unknown> = Promise.resolve();
-  /** Whether the last call to `start` could not begin its writes. */
+  /** Whether the last call to `start` has to be repeated, because earlier writes were still in flight. */
   isOwed = false;
 
   constructor(tree: FileTree) {

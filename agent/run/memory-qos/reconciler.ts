@@ -54,7 +54,7 @@ interface Desired {
    * cannot spare is still lowered.
    */
   readonly notLowered?: ReadonlySet<string>;
-  /** What an operator should know about these values; reported as one failure while it lasts. */
+  /** Warnings about these values, for the log and the agent's status. */
   readonly warnings?: readonly string[];
   /** Returns all desired values if one that depends on pod usage has changed since the last call; otherwise undefined. */
   readonly followUsage?: (atMs: number, spareBytes?: bigint) => readonly DesiredValue[] | undefined;
@@ -62,7 +62,6 @@ interface Desired {
   readonly isOverdrawn?: (spareBytes: bigint | undefined) => boolean;
 }
 
-/** The Memory QoS configuration, until the next reload. */
 export interface MemoryQosRules {
   readonly mode: AgentMode;
   /** How many writes one tick may start, not counting urgent lowerings of memory.min (recalls.ts). */
@@ -81,8 +80,8 @@ export interface ReconcilerDependencies {
   limits(): WritableLimits | undefined;
   readonly reporter: EventReporter;
   /**
-   * Called before writing a memory.high. Returns true if the callback sets a temporary higher value instead, to keep the
-   * container from stalling. The reconciler then skips the write.
+   * Called before writing a memory.high. If that value would stall the container, this hook sets a higher one temporarily and
+   * returns true, and the reconciler skips its write.
    */
   startsRelieved?(entry: PlanEntry): boolean;
   /** For dry-run: the temporary memory.high that would replace a planned one that stalls its container. */
@@ -291,7 +290,7 @@ export class MemoryQosReconciler {
     const isValid =
       known?.pods === pods &&
       known.rules === this.#rules &&
-      // While a warning about pods missing from the pod list is waiting to be reported, recompute to confirm that it still holds.
+      // Bypass the cache during UNLISTED_GRACE_MS, so that pods are reported as missing from the list only if they still are.
       known.atMs >= (this.#unlistedDueMs ?? known.atMs) &&
       atMs - known.atMs < DESIRED_TTL_MS;
     if (isValid) {
@@ -328,7 +327,7 @@ export class MemoryQosReconciler {
         differing: differing.filter(({ current, desired }) => current !== desired),
         records,
         inFlight,
-        // A file whose lowering is postponed differs from its desired value anyway, so that is no sign of drift.
+        // A file that is not in `differing` is assumed to have its desired value. That is wrong if its write was postponed.
         desiredAt: (key) => (held.has(key) ? undefined : wanted.valueAt(key)),
         inodeOf: (cgroup) => this.#deps.tree.inodeOf(cgroup),
         likelyWriter: (cgroup, isDefault) =>
@@ -398,7 +397,6 @@ export class MemoryQosReconciler {
     this.#hasStartedWrites = writes.start(orders) && orders.length > 0;
   }
 
-  /** Records the writes that have finished. */
   async #recordResults(atMs: number): Promise<void> {
     if (this.#writes === undefined) return;
     const { reporter } = this.#deps;

@@ -15,7 +15,7 @@ export interface Shortfall {
   readonly sinceMs: number;
 }
 
-/** Tracks how long planned protection has been missing. Services are left out, since their failed writes are reported instead. */
+/** Tracks how long each memory.min or memory.low has been too low. For systemd services, failed writes are reported instead. */
 export class Shortfalls {
   #open = new Map<string, Shortfall>();
 

@@ -19,7 +19,7 @@ function ownerOf({
   return { pod: pod === null ? null : `${namespace ?? ''}/${pod}`, container };
 }
 
-/** The events for finished writes, followed by a summary unless all of them were routine repairs or adjustments. */
+/** The events for finished writes, followed by a summary if the log shows any of them at its default level. */
 export function writeEvents(
   results: readonly WriteResult<RequestedWrite>[],
   { written, failed }: { readonly written: number; readonly failed: number },

@@ -9,7 +9,7 @@ import { type MemoryTrend, timeLeftMs } from '../signals/memory-trend.ts';
 const MAX_WAIT_MS = 10_000;
 /** How long it may take to kill a pod and release its pages. */
 const RELEASE_MS = 2000;
-/** A pod that has outlived its grace period by RELEASE_MS is no longer waited for once memory would run out within this time. */
+/** A pod that is late to exit is waited for only while available memory will last at least this long. */
 const LAST_MOMENT_MS = 5000;
 
 /** How much of an evicted pod's grace period is left; negative once it is over. */

@@ -8,7 +8,10 @@ import { uncounted } from './limits.ts';
 import { isOverdue, listedKeys } from './pending.ts';
 import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter, overdueFailure } from './retry.ts';
 
-/** Records a started eviction: until the pod is gone, its usage counts as being freed. Not for dry-run or kubelet compat. */
+/**
+ * Records a started eviction as pending, so that the pod's usage counts as about to be freed. Do not call it in dry-run or when
+ * emulating the kubelet.
+ */
 export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
   const failures = new Map(state.failures);
   // Evicting a terminating pod again does not clear the failure of its first eviction.
@@ -56,11 +59,10 @@ export function withResumeInfo(
 }
 
 /**
- * Records the end of an eviction attempt; a dry run changes nothing. The pod enters backoff even on success, since an older pod
- * list may still contain it. If the evictor itself failed, there is no backoff, so that the same pod is tried again.
+ * Records the end of an eviction attempt. The pod enters backoff even on success, since a stale pod list may still contain it.
+ * The exception is a failure of the evictor, such as an unreachable API server: the same pod is then tried again.
  *
- * A successful eviction for a threshold stays pending until the signal recovers (pending.ts), because the kernel's node-wide
- * counters lag. The timeout for that recovery runs from the first report that the pod is gone.
+ * A successful eviction for a threshold stays pending until the signal recovers, because the kernel's node-wide counters lag.
  */
 export function evictionEnded(
   state: EvictionState,
@@ -101,8 +103,8 @@ function settlingEviction(
   const key = podKey(order.pod);
   const known = state.pending.find((eviction) => podKey(eviction) === key);
   if (known?.goneAtMs !== undefined) return [known];
-  // The eviction may have left `pending` before its evictor returned. If the pod is in backoff, the eviction had timed out, so
-  // make it pending again. Otherwise the signal has already recovered, and there is nothing to wait for.
+  // An eviction leaves `pending` early if the signal recovers, or if it times out, which puts the pod in backoff. In the second
+  // case, recreate it, because what the pod freed has yet to show in the signal.
   const late = state.backOffUntilMs.has(key) ? pendingEviction(order, atMs) : undefined;
   const eviction = known ?? late;
   if (outcome.kind !== 'gone' || eviction?.shortage === undefined) return [];

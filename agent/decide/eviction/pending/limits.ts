@@ -33,8 +33,8 @@ export function uncounted(recent: readonly RecentEviction[], pod: Pod): readonly
 }
 
 /**
- * Whether the pod is a replacement, that is, it was not yet on the node at one of its owner's `earlier` evictions. `replicas` is
- * lost when the agent restarts. Without it, the pod is assumed to be a replacement if the evicted pod was one.
+ * Whether the pod is a replacement: it came to the node after an `earlier` eviction of a pod with the same owner. A restarted
+ * agent no longer knows which pods were there, and assumes a replacement if the evicted pod was itself one.
  */
 export function isSuccessor(pod: Pod, earlier: readonly RecentEviction[]): boolean {
   return earlier.some((one) =>

@@ -14,7 +14,7 @@ import { isMemoryBack } from './emptied.ts';
 
 /** How long a pod may outlive its grace period before its eviction counts as failed. */
 const CLEAN_UP_MS = 30_000;
-/** How long a pod's usage may take to be freed after its processes have exited. */
+/** The longest wait for the signal to recover after an evicted pod is gone. */
 const SETTLING_MS = 10_000;
 
 /** Pending evictions and backoffs as of one tick. */
@@ -26,10 +26,9 @@ export interface PendingUpdate {
 }
 
 /**
- * Updates the pending evictions from the pod list. A pod that has finished or left the list is marked gone, even if its evictor
- * has not noticed, but its eviction stays pending until the signal recovers, for at most SETTLING_MS. If a pod is still there
- * CLEAN_UP_MS after its grace period, the eviction has failed and the pod enters backoff. A backoff is dropped when its pod
- * leaves the list, since a pod that reappears is a new one. The kubelet tracks none of this.
+ * Updates the pending evictions from the pod list. Once a pod has finished or left the list, its eviction stays pending until the
+ * signal recovers, for at most SETTLING_MS. If the pod does not exit in time, the eviction fails and the pod enters backoff. A
+ * backoff is dropped when its pod leaves the list, since a pod that reappears is a new one.
  */
 export function updatePending(
   state: EvictionState,
@@ -142,8 +141,8 @@ interface Outlook {
 }
 
 /**
- * How far below the threshold the signal will be after the pending evictions, ignoring minimum reclaim. An unmeasured pod frees
- * nothing.
+ * How far below the threshold the signal will still be after the pending evictions, ignoring evictionMinimumReclaim. A pod whose
+ * usage is unknown is assumed to free nothing.
  */
 export function shortfall(threshold: Threshold, { reading, pending, layout, accounting }: Outlook): bigint {
   const rules = { signal: threshold.signal, layout, compat: 'nodeqos', accounting } as const;
@@ -160,10 +159,9 @@ export function shortfall(threshold: Threshold, { reading, pending, layout, acco
 }
 
 /**
- * Once the evicted pod has released its memory, sets `shortage.expected` to the value that the signal should reach when the
- * kernel's counters catch up: its value at the eviction, plus the net drop in usage of all pods measured then. The signal alone
- * cannot tell memory that is not freed yet from memory that other pods have taken. A pod that is no longer measured counts as
- * using nothing, so a gap in the statistics makes the agent wait rather than evict.
+ * Once the evicted pod has released its memory, predicts the signal for when the kernel's counters have caught up. If 100Mi was
+ * available, the pod freed 500Mi and other pods grew by 200Mi, `shortage.expected` is 400Mi. Without this, the agent would keep
+ * waiting for those 200Mi. Missing usage counts as 0, so a gap in the statistics makes the agent wait rather than evict.
  */
 function withExpected(
   eviction: PendingEviction,
@@ -180,9 +178,8 @@ function withExpected(
   let expected = shortage.available;
   for (const [uid, atEviction] of shortage.podUsage) {
     const before = countedMemoryBytes(atEviction, resident);
-    // Memory that is still in the pod's cgroup after the pod is gone will not be freed: it is tmpfs, or a restarted container.
-    // Rely on that only if the usage was read from the cgroup, and so has a `taskCount`. The kubelet's summary may predate the
-    // exit.
+    // Memory left in the cgroup after the pod is gone (tmpfs, or a restarted container) stays, unless an unmount is pending.
+    // Trust only usage read from the cgroup, which has a `taskCount`: the kubelet's summary may predate the exit.
     const stays = eviction.goneAtMs !== undefined && usage?.get(uid)?.taskCount !== undefined;
     const isLeaving = uid === cgroupUid && (!stays || eviction.awaitsUnmount === true);
     const now = isLeaving ? undefined : countedMemoryBytes(usage?.get(uid) ?? {}, resident);
@@ -210,15 +207,14 @@ function withLatestUsage(eviction: PendingEviction, usage: UsageByUid | undefine
 }
 
 /**
- * Returns `usage` with each pod that is being evicted held at its peak since the eviction. A pod's cgroup charge drops as soon as
- * its processes exit, but the root cgroup's counters, from which the signal is computed, follow seconds later. In between, the
+ * Replaces the usage of each evicted pod that is not gone yet with its peak since the eviction. A pod's own usage drops as soon
+ * as its processes exit, but the signal comes from the root cgroup's counters, which follow seconds later. In between, the
  * eviction would seem to free nothing.
  */
 export function usageWithPending(usage: UsageByUid, pending: readonly PendingEviction[]): UsageByUid {
   if (pending.length === 0) return usage;
   const raised = new Map(usage);
   for (const { cgroupUid, usage: before, goneAtMs } of pending) {
-    // Usage is held at its peak only until the evicted pod is gone. After that, the usage under its UID is left as measured.
     if (goneAtMs !== undefined) continue;
     const now = cgroupUid === undefined ? undefined : usage.get(cgroupUid);
     if (cgroupUid !== undefined && now !== undefined) raised.set(cgroupUid, larger(before, now));
@@ -232,8 +228,8 @@ function larger(before: PodUsage | undefined, now: PodUsage): PodUsage {
     const earlier = before?.[field];
     if (earlier !== undefined && earlier > (raised[field] ?? 0n)) raised[field] = earlier;
   }
-  // Memory moves between cache, heap and swap, so the fields may have peaked at different times. Adjust cache and swap so that
-  // "working set - active cache" and "working set + swap" each equal the larger of their values in `before` and `now`.
+  // Separate maximums would miscount memory that has moved: 1Gi that was swapped out would count as both working set and swap. So
+  // adjust the fields to preserve the peaks of "working set + swap" and "working set - active cache".
   const { memoryWorkingSetBytes: peakBytes, activeFileBytes, swapBytes } = raised;
   if (before === undefined || peakBytes === undefined) return raised;
   const peakWith = (extraBytes: (usage: PodUsage) => bigint): bigint =>

@@ -13,10 +13,7 @@ import { listedKeys, type PendingUpdate } from './pending.ts';
 
 /** How long the API server or the runtime may stay unreachable at a hard memory threshold before a local evictor takes over. */
 export const FALLBACK_AFTER_MS = 15_000;
-/**
- * The delay between requests during an outage doubles from the initial value to the maximum. The maximum is also the wait before
- * a refused eviction may be retried early (`isRefusalOld`).
- */
+/** While the API server or the runtime is unreachable, the delay between requests doubles from this up to MAX_BACKOFF_MS. */
 const INITIAL_BACKOFF_MS = 500;
 const MAX_BACKOFF_MS = 5000;
 /**
@@ -28,10 +25,7 @@ const MIN_BUDGET_RETRY_MS = 15_000;
 const BUDGET_RETRY_DELAY_MS = 3000;
 /** The minimum request timeout, however long the outage has lasted. */
 const MIN_TIMEOUT_MS = 2000;
-/**
- * An attempt made this long after a failure no longer counts as a retry, and an outage with no attempt for this long is
- * forgotten.
- */
+/** After this long without another attempt, an outage is forgotten and a pod's retry count starts over. */
 const STALE_AFTER_MS = 30_000;
 
 /** How an eviction is to be tried. */
@@ -40,7 +34,7 @@ export interface Attempt {
   readonly order: EvictionOrder;
   /** The index of the fallback evictor to use; undefined for the configured evictor. */
   readonly fallback: number | undefined;
-  /** The request timeout. Set only if a fallback evictor could take over, so that a hung request does not delay the fallback. */
+  /** The request timeout, so that a hung request cannot delay a fallback evictor. Set only at a hard memory threshold. */
   readonly timeoutMs: number | undefined;
 }
 
@@ -125,7 +119,7 @@ export function outageAfter(
   };
 }
 
-/** Records a failed eviction, with a retry time if a disruption budget refused it. A success or a dry run clears the record. */
+/** Records a failed eviction, or clears the record on success. A refusal by a disruption budget may also get a retry time. */
 export function failuresAfter(
   before: EvictionState['failures'],
   { pod, retry, gracePeriodSeconds, usage }: EvictionOrder,
