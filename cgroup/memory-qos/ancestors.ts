@@ -5,7 +5,7 @@ import type { DesiredValue } from './model.ts';
 
 const FILES = ['memory.min', 'memory.low'] as const;
 
-/** The protection of an outermost cgroup that nodeqos writes: kubepods, or a reserved one. */
+/** A memory.min or memory.low of kubepods or a reserved cgroup, which the cgroup's ancestors have to cover. */
 export interface ProtectionClaim {
   readonly cgroup: string;
   readonly file: (typeof FILES)[number];
@@ -21,9 +21,8 @@ export interface Shortfall extends ProtectionClaim {
 }
 
 /**
- * The memory.min and memory.low that kubepods and the reserved cgroups need their ancestors to cover. The value of kubepods can
- * rise with usage up to the sum of its pods' values, so that sum is counted if it is higher than the planned value and kubepods
- * is not directly below the root.
+ * The memory.min and memory.low that kubepods and the reserved cgroups need their ancestors to cover. A nested kubepods needs at
+ * least the sum of its pods' values, since the agent may raise it that far as usage grows.
  */
 export function protectionClaims(
   values: readonly DesiredValue[],
@@ -39,7 +38,7 @@ export function protectionClaims(
     .filter(({ level, isService }) => level === 'node' && isService !== true)
     .flatMap(({ cgroup, file, desired }) => {
       if (cgroup === null || desired === 'max' || (file !== 'memory.min' && file !== 'memory.low')) return [];
-      // A planned memory.low of 0 will not grow: before 1.37, the kubelet gives kubepods none, whatever its pods have.
+      // Assume that a memory.low planned as 0 stays 0, as it does for kubepods before 1.37, whatever the pods have.
       const canGrow = cgroup === kubepods && cgroup.includes('/') && (file === 'memory.min' || desired > 0n);
       const mostBytes = canGrow ? ofPods(file) : 0n;
       return [{ cgroup, file, bytes: mostBytes > desired ? mostBytes : desired }];

@@ -22,10 +22,9 @@ export interface Protector {
 }
 
 /**
- * The effective protection of children of one cgroup in bytes, in the order given (kernel: effective_protection in
- * mm/memcontrol.c). A child claims min(usage, value). Claims beyond what the parent has are cut in proportion; with
- * `recursive` (mount option memory_recursiveprot) unclaimed protection is distributed to all children by their unclaimed
- * usage. Divisions round down.
+ * The effective protection of each child of a cgroup, in bytes (kernel: effective_protection in mm/memcontrol.c). A child claims
+ * min(usage, value). If the claims exceed the parent's protection, all are cut in proportion. With `recursive`
+ * (memory_recursiveprot), any surplus is shared out in proportion to each child's usage above its claim.
  */
 export function effectiveOfChildren(
   parent: Protector,
@@ -69,9 +68,9 @@ interface Node {
 }
 
 /**
- * The effective protection of kubepods and its descendants in node-wide reclaim, parents first and siblings bytewise. A child of
- * the root gets its full value; deeper cgroups share their parent's by usage. A descendant with unknown usage claims nothing and
- * is omitted with its subtree, since its protection is unknown too. An unknown limit counts as the kernel's default.
+ * The effective protection of kubepods and its descendants in node-wide reclaim, parents first and siblings by name. A child of
+ * the root gets its full value; deeper cgroups share their parent's. A descendant with unknown usage is omitted with its subtree.
+ * An unreadable memory.min or memory.low counts as 0.
  */
 export function effectiveProtection(
   snapshot: CgroupSnapshot,

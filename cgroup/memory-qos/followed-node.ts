@@ -62,7 +62,7 @@ interface FollowedSum {
   readonly spareUntilMs: number;
 }
 
-/** The sum of memory.min, or of memory.low, for each QoS class. */
+/** What the pods of each QoS class need of their parent cgroup's memory.min, or of its memory.low. */
 export type ClassSums = Readonly<Record<'guaranteed' | 'burstable', FollowedSum>>;
 
 export interface FollowedNode {
@@ -78,8 +78,8 @@ export interface FollowedNode {
 }
 
 /**
- * A QoS class's protection includes up to SPARE_BYTES extra for this long after its planned total rises, or its pods grow by over
- * TRICKLE_BYTES between two readings. That ends early if memory is running out.
+ * How long a parent cgroup keeps up to SPARE_BYTES of extra protection after its pods' requests rise or their usage grows by over
+ * TRICKLE_BYTES between two readings. The extra is dropped early if memory is running out.
  */
 const SPARE_MS = 60_000;
 const TRICKLE_BYTES = MIB;
@@ -158,7 +158,7 @@ function shareOf(
 ): Share | undefined {
   if (file !== ofSum) return undefined;
   if (pod === undefined) return { claimedBytes: heldBytes, mostBytes: plannedBytes, plannedBytes };
-  // Cap the share at the pod's own memory.min, since a parent's surplus would protect other pods.
+  // A pod adds at most its own memory.min to its parent's, since any surplus would protect other pods.
   const mostBytes = pod.minBytes;
   return {
     claimedBytes: least(claimOf(pod.value, pod.need, plannedBytes), mostBytes),
@@ -181,7 +181,7 @@ function nextSum(last: FollowedSum | undefined, shares: readonly Share[], moment
   return { sum: next, claimedBytes, mostBytes, plannedBytes, spareUntilMs };
 }
 
-/** When a memory.min or memory.low may next have to change even if no usage does. */
+/** When the next delayed lowering of a value is due, or now while the protection of newly read page cache is still decaying. */
 export function nextChangeMs({ reading, pods, min, low }: FollowedNode): number {
   const all = [...pods.values()];
   if (all.some(({ need, plannedBytes }) => doubtfulBytes(need) > plannedBytes / STEPS)) return reading.atMs;
@@ -222,9 +222,9 @@ function protectionInForce(
 }
 
 /**
- * Whether growth of unprotected memory, such as a system service's, will soon use up all spare memory except the pods' protected
- * page cache (`cacheBytes`). The kernel would then reclaim the service's own code. To prevent that, the caller stops protecting
- * page cache that pods are not known to need.
+ * Whether unprotected memory, such as a system service's, is growing so fast that the pods' protected page cache (`cacheBytes`)
+ * will soon be the only spare memory left. The kernel would then reclaim the service's code, so the caller stops protecting cache
+ * that pods are not known to need.
  */
 function isRunningOut(then: NodeReading, now: NodeReading, cacheBytes: bigint): boolean {
   const elapsedMs = now.atMs - then.atMs;

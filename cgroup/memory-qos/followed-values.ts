@@ -11,7 +11,7 @@ type Files = Readonly<Partial<Record<MemoryFile, FollowedValue>>>;
 /** The usage-based values, by cgroup and then by file. */
 export type FollowedValues = ReadonlyMap<string, Files>;
 
-/** The pod's planned protection as a one-element array; empty if the pod has no protection or no cgroup. */
+/** The pod's planned protection as a one-element array; empty if the pod is BestEffort, unprotected or without a cgroup. */
 export function protectedPod(pod: QosPod, inputs: QosInputs): readonly ProtectedPod[] {
   const { minBytes, lowBytes } = plannedProtection(pod, inputs);
   const { cgroup, qosClass, overrides } = pod;

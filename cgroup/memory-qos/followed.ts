@@ -1,13 +1,13 @@
-// How the agent adjusts protection to usage under `protection: safe`, except under Soft (soft-parents.ts). A cgroup claims
-// min(usage, protection) from its parent. If the parent has less, the kernel cuts every claim in proportion. If it has more,
-// memory_recursiveprot gives the surplus to other pods. So each pod's memory.min excludes its idle cache, and kubepods gets the
-// sum of the claims plus a little room to grow.
+// Adjusts protection to usage for `protection: safe` with TieredReservation or Hard (for Soft, see soft-parents.ts). A cgroup
+// claims min(usage, protection) from its parent. If the parent has too little, the kernel cuts every claim; if too much,
+// memory_recursiveprot gives the surplus to other pods. So kubepods gets the sum of the claims plus a little room to grow. Each
+// pod's memory.min excludes its idle page cache.
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { inUseBytes, type Need } from './need.ts';
 
 /**
- * Margins are counted in steps of 1/STEPS (2.5%), normally of a pod's planned protection or of what a parent needs. Protection is
- * written one step above what is needed, and is not lowered while it is at most TOLERATED_STEPS above.
+ * Protection is set one step (1/40, or 2.5%) above what is needed, and lowered only once it is over TOLERATED_STEPS above. A
+ * pod's step is normally 2.5% of its planned protection; a parent cgroup's is 2.5% of what its pods need.
  */
 export const STEPS = 40n;
 export const TOLERATED_STEPS = 2n;
@@ -81,8 +81,8 @@ export function followPod(before: Followed, need: Need, plannedBytes: bigint, mo
 }
 
 /**
- * What a pod adds to its parent's protection: min(usage, the pod's protection). The pod's value is lowered only after a delay and
- * may still cover idle page cache, so the result is also capped at what the pod needs plus the tolerated margin.
+ * What a pod adds to its parent's protection: min(usage, the pod's protection). It is also capped at a little over what the pod
+ * needs, because the pod's own value is lowered only after a delay and may still cover idle page cache.
  */
 export function claimOf(value: Followed, need: Need, plannedBytes: bigint): bigint {
   return least(

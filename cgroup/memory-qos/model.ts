@@ -9,12 +9,9 @@ export interface QosContainer {
   readonly requestBytes: bigint;
   /** The container's own limit; null if it has none, or if it is 0. */
   readonly limitBytes: bigint | null;
-  /**
-   * The cgroup that holds the container's processes, relative to the mount; null if it is unknown, or if the pod runs in a
-   * sandbox.
-   */
+  /** The cgroup that holds the container's processes, relative to the mount; null if unknown, or under gVisor or Kata. */
   readonly cgroup: string | null;
-  /** The parent of `cgroup`, if that is a sub-cgroup created by crun. */
+  /** The parent of `cgroup`; set only if crun runs the container in a sub-cgroup. */
   readonly outerCgroup?: string;
 }
 
@@ -64,7 +61,7 @@ interface QosNode {
   readonly reserved: readonly ReservedCgroup[];
   /** The values now in the tree, by cgroup. They show what another writer has left, and what a running agent has set. */
   readonly current?: ReadonlyMap<string, CurrentValues>;
-  /** The cgroup of the agent's own container, if the agent cannot write to it because it is the root of its cgroup namespace. */
+  /** The agent's own cgroup, if the agent cannot write there because that cgroup is the root of its cgroup namespace. */
   readonly unwritable?: string;
   /** An agent is running in enforce mode, so commands such as `apply` keep the usage-based values that the agent has set. */
   readonly hasAgent?: boolean;
@@ -89,7 +86,7 @@ export interface DesiredValue {
   readonly cgroup: string | null;
   readonly file: MemoryFile;
   readonly desired: Limit;
-  /** For people: the rule or formula, with rounded amounts. It does not repeat `desired`. */
+  /** The rule or formula behind `desired`, as shown to users, with rounded amounts. */
   readonly reason: string;
   /** `desired` is `max` only because the node's capacity is not known. */
   readonly needsCapacity?: true;

@@ -25,7 +25,7 @@ export interface Need {
   readonly provenBytes: bigint;
   /** The page cache that is assumed to be needed for now, because the pod has just read it. */
   readonly freshBytes: bigint;
-  /** Filesystem metadata among the active cache. It is not counted as needed, since a single directory walk makes it active. */
+  /** Estimated filesystem metadata in the active cache. One directory walk makes it active, so that is no proof of need. */
   readonly metadataBytes: bigint;
 }
 
@@ -94,7 +94,7 @@ export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: n
   const faded = (bytes: bigint, { halfLifeMs }: { readonly halfLifeMs: number }): bigint =>
     BigInt(Math.round(Number(bytes) * 2 ** ((before.atMs - atMs) / halfLifeMs)));
   const grown = (key: keyof CacheUse): bigint => greatest(use[key] - before.use[key], 0n);
-  // Active cache that grows along with slab is taken to be metadata. When active cache shrinks, metadata is subtracted first.
+  // Active cache that grows along with slab is taken to be metadata. When active cache shrinks, assume that metadata went first.
   const walked = least(use.activeBytes - before.use.activeBytes, grown('slabBytes') / SLAB_PER_METADATA);
   const metadataBytes = greatest(before.metadataBytes + walked, 0n);
   const known = greatest(faded(before.provenBytes, PROVEN), use.activeBytes - metadataBytes);

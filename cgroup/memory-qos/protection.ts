@@ -24,14 +24,14 @@ export interface Claimant {
   /** What the request is called in the explanation shown to users, as in "pod request 1Gi". */
   readonly what: 'request' | 'pod request';
   readonly requestBytes: bigint;
-  /** The memory limit, below which `protection: safe` keeps memory.min; null without a limit. */
+  /** null without a limit. `protection: safe` keeps memory.min below this. */
   readonly limitBytes: bigint | null;
 }
 
 /**
  * memory.min of a pod or container is its request if the pod is Guaranteed (KEP-2570). Under Hard, or before 1.36, Burstable pods
- * get it too; under Soft, or with protection turned off, no pod does. `protection: safe` caps it at the limit less the headroom,
- * since a memory.min equal to memory.max causes OOM kills.
+ * get it too; under Soft, or with protection turned off, no pod does. `protection: safe` caps it at 90% of the limit by default
+ * (memoryQos.headroom), since a memory.min equal to memory.max causes OOM kills.
  */
 export function minProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   const without = unprotected(pod, claimant, inputs);
@@ -97,9 +97,8 @@ function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): Explai
   if (pod.overrides?.protection?.value === 'none') {
     return { limit: 0n, reason: `${pod.overrides.protection.source} says none` };
   }
-  // A BestEffort pod's request is nonzero if it has RuntimeClass overhead, and the kubelet writes that as its
-  // protection. The value has no effect, because the BestEffort tier is unprotected, so nodeqos plans it only when
-  // matching an older kubelet release.
+  // The kubelet protects a BestEffort pod's RuntimeClass overhead as if it were a request. That has no effect, because the
+  // BestEffort tier is unprotected, so nodeqos does the same only to match a kubelet older than DEFAULT_MINOR.
   const matchesOverhead =
     claimant.requestBytes > 0n && (inputs.policy.kubeletMinor ?? DEFAULT_MINOR) < DEFAULT_MINOR;
   if (pod.qosClass === 'BestEffort' && !matchesOverhead) {

@@ -10,9 +10,8 @@ import { softParents } from './soft-parents.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 /**
- * The memory.min of kubepods: the sum of min(working set, planned protection) over the pods of these classes, or
- * the current value if an agent could have set it. A pod with an unknown working set counts with all of its planned
- * protection, so that it loses none.
+ * The memory.min of kubepods: the sum of min(working set, planned protection) over the pods of these classes. A pod with an
+ * unknown working set counts in full. The current value is kept if it fits the usage, or if a running agent maintains it.
  */
 export function safeRootMin(
   pods: readonly QosPod[],

@@ -68,7 +68,7 @@ export function planServices(groups: readonly string[], inputs: ServiceInputs): 
   };
 }
 
-/** The fields that identify the value of a service. */
+/** The fields that mark a DesiredValue as the memory.low of this system service. */
 export function serviceOwner(cgroup: string): Omit<DesiredValue, 'desired' | 'reason'> {
   return { ...NO_POD, level: 'node', cgroup, file: 'memory.low', isService: true };
 }

@@ -1,9 +1,6 @@
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 
-/**
- * The room to grow and the tolerated excess of a memory.low are each at least 1/40 of the memory that it has to cover, as far as
- * `maxBytes` allows.
- */
+/** Scales the margins for large cgroups: one that needs 40Gi gets at least 1Gi of room to grow, if `maxBytes` allows. */
 const MARGIN_DIVISOR = 40n;
 const TOLERATED_EXCESS_BYTES = 64n * MIB;
 

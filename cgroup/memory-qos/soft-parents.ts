@@ -9,9 +9,8 @@ import { withSlack } from './slack.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 /**
- * How much of its unused request each pod may add to its parent's memory.low as room to grow until the next reading. The total
- * per QoS class is capped at MAX_ROOM_BYTES, since memory_recursiveprot gives unused protection to pods that exceed their
- * requests.
+ * Each pod adds up to this much of its unused request to its parent's memory.low, as room to grow. These additions are capped at
+ * MAX_ROOM_BYTES per QoS class, since memory_recursiveprot gives unused protection to pods that exceed their requests.
  */
 const ROOM_PER_POD_BYTES = 16n * MIB;
 const MAX_ROOM_BYTES = 64n * MIB;

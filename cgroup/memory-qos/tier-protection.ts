@@ -19,10 +19,9 @@ export interface TierProtection {
 }
 
 /**
- * The parents' values are sums over their pods (kubelet: qos_container_manager_linux.go). The memory.min of kubepods covers
- * Guaranteed and Burstable pods, and the other values cover Burstable ones. Under Soft, the memory.low of kubepods covers both.
- * With `protection: safe`, the memory.min of kubepods is only what pods use of their own memory.min, because memory_recursiveprot
- * would give the surplus to other pods. Under Soft, the same goes for both memory.low values, plus room to grow.
+ * The protection of kubepods and the Burstable tier, summed from their pods' requests (kubelet: qos_container_manager_linux.go).
+ * With `protection: safe`, the memory.min of kubepods (under Soft, both memory.low values) is based on what the pods actually use
+ * of their requests, because memory_recursiveprot would give any surplus to other pods.
  */
 export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierProtection {
   if (!protectsRequests(inputs.policy)) {

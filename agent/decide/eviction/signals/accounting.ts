@@ -69,7 +69,7 @@ function counted(reading: SignalReading, { availability, swap }: MemoryAccountin
   return isHonest ? { ...reading, isHonest, reserveBytes } : { ...reading, reserveBytes };
 }
 
-/** The same accounting without swap, for amounts that must be in RAM: freeing swap does not raise a signal. */
+/** Counts only a pod's memory in RAM, since freeing its swap does not raise available memory. */
 export function residentOnly(accounting: MemoryAccounting | undefined): MemoryAccounting | undefined {
   return accounting && { ...accounting, swap: 'ignore' };
 }

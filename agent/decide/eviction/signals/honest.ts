@@ -59,8 +59,8 @@ export function withMemoryDetails(
     const isOfNode = signal === 'memory.available';
     const details = isOfNode ? nodeDetails(totals, scanned, hostBefore) : podsDetails(totals, scanned);
     if (reading === undefined || details === undefined) continue;
-    // What `honestBytes` has over the kubelet's figure is normally active page cache. For the node, cap it at active_file, since
-    // a configured memory capacity can also make the two differ.
+    // The kubelet counts active page cache as used and `honestBytes` does not, so their difference estimates that cache. For the
+    // node, cap it at active_file, since a configured memory capacity can also make the two differ.
     const gapBytes = details.honestBytes - reading.available;
     const activeCacheBytes = isOfNode ? within(gapBytes, totals.activeFileBytes ?? 0n) : gapBytes;
     detailed.set(signal, {
@@ -136,8 +136,8 @@ function detailsOf(
 
 const MIN_SCAN_AGE_MS = 1000;
 /**
- * How fast protected page cache is assumed to grow between scans. If the node does not report how much was newly cached
- * (`cacheTurnoverBytes`), assume 50 MB/s. If it does, add 2 MB/s to that amount to allow for changed limits and deleted files.
+ * How fast protected page cache is assumed to grow between cgroup scans: 50 MB/s if the amount of newly cached data is unknown.
+ * If it is known, only 2 MB/s is added to it, to allow for changed limits and deleted files.
  */
 const ASSUMED_BYTES_PER_MS = { unmeasured: 50_000, measured: 2000 };
 /** The cgroup tree is scanned again once available memory has changed by this share of its distance to the threshold. */
@@ -179,8 +179,8 @@ export function isScanStale(
 const REPORTED_SCAN_AGE_MS = 60_000;
 
 /**
- * Whether the last scan of the cgroup tree is too old even to report: it is a minute old, and the node's available memory has
- * changed by MOVED_SHARE since.
+ * Whether the last cgroup scan is too old even for status output and metrics: it is at least a minute old, and the node's
+ * available memory has since changed by 1/16 or more.
  */
 export function isScanOutdated(then: Readings, now: Readings, ageMs: number): boolean {
   const before = then.get('memory.available')?.honestBytes;
@@ -190,8 +190,7 @@ export function isScanOutdated(then: Readings, now: Readings, ageMs: number): bo
 }
 
 /**
- * Whether to skip a cgroup scan that only reports need, so that it cannot delay an eviction. That is so while memory is running
- * out, or has just moved by a lot.
+ * Whether to postpone a routine cgroup scan, which could delay an eviction. True while memory is running out or changing fast.
  */
 export function isTooUrgentToScan(trend: MemoryTrend): boolean {
   return [...trend].some(([signal, samples]) => {

@@ -9,7 +9,7 @@ export interface HostSample extends HostUse {
   readonly atMs: number;
 }
 
-/** How long samples of the host are kept. It exceeds the time needed to confirm a memory stall. */
+/** How long samples of the host are kept: well over the 5 s that it takes by default to confirm a memory stall. */
 const WINDOW_MS = 60_000;
 const STEP_MS = 1000;
 

@@ -20,9 +20,8 @@ export function availableInForce({ available, honestBytes, isHonest }: Availabil
 }
 
 /**
- * The amount that thresholds are compared with. It excludes the agent's own protected page cache. A reading made for one
- * particular eviction may also exclude the growth that eviction.lookahead predicts, or the page cache that pods are reading
- * within their requests.
+ * The amount that thresholds are compared with: what is available, minus the agent's own protected page cache. If the reading has
+ * them, the growth predicted by eviction.lookahead and the page cache that pods are actively using are subtracted too.
  */
 export function usable(reading: Availability): bigint {
   const ownBytes = reading.isHonest === true ? 0n : (reading.ownProtectedBytes ?? 0n);
@@ -51,9 +50,9 @@ export function protectedCacheBytes({ minBytes, currentBytes, inactiveFileBytes 
 }
 
 /**
- * How much to subtract from memory.available, which counts the agent's protected page cache as free. Nothing is subtracted while
- * MemAvailable shows enough other reclaimable cache to make up for it. Otherwise a node that is merely full of active cache would
- * lose a pod because the agent runs on it.
+ * memory.available counts the agent's protected page cache as free; this returns how much of it to subtract. The result is 0
+ * while MemAvailable shows enough other reclaimable cache to make up for it, so that a node that is merely full of active cache
+ * does not lose a pod because of the agent.
  */
 export function ownProtectedBytes(
   available: bigint,

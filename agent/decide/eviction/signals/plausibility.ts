@@ -4,16 +4,16 @@ import { type Pod, type PodUsage, type UsageByUid } from '#agent/model/pod.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { amountText } from './usage.ts';
 
-/** The plausible readings, and a message for each rejected one that stays the same from tick to tick. */
+/** The plausible readings, and messages about rejected ones. A message's text stays the same from tick to tick. */
 export interface PlausibleReadings {
   readonly readings: Readings;
   readonly unavailableReasons: readonly string[];
 }
 
 /**
- * Rejects signals that imply usage above twice the capacity. A working set can slightly exceed the capacity (available
- * is then negative), but this much means a broken counter or another machine's capacity, and would evict every pod. A
- * capacity of 0 is how a source says that it has no number, as for the inodes of btrfs, so that is left out without a message.
+ * Drops readings that imply usage above twice the capacity. A working set can slightly exceed the capacity, but this much means a
+ * broken counter or another machine's capacity, and would evict every pod. A reading with a capacity of 0 is dropped silently:
+ * its source has no figure, as for inodes on btrfs.
  */
 export function plausibleReadings(readings: Readings): PlausibleReadings {
   const wrong = [...readings].filter(
@@ -73,7 +73,6 @@ function whyImplausible(
     : undefined;
 }
 
-/** The node's memory capacity according to its readings. */
 export function memoryCapacityIn(readings: Readings): bigint | undefined {
   return readings.get('memory.available')?.capacity;
 }

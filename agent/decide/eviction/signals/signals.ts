@@ -77,8 +77,8 @@ export function rootUsageBytes(anonBytes: bigint, fileBytes: bigint): bigint {
 export type PartialFilesystemStats = { readonly [K in keyof FilesystemStats]?: bigint };
 
 /**
- * Infers the layout: split if containerfs differs from imagefs, dedicated if imagefs differs from nodefs in capacity or
- * free bytes. Unknown filesystems are assumed to be the same.
+ * Infers from their statistics which filesystems are separate: `split` if containerfs differs from imagefs, or else
+ * `dedicated-imagefs` if imagefs differs from nodefs. One without statistics is not considered separate.
  */
 export function filesystemLayout(filesystems: ReadonlyMap<string, PartialFilesystemStats>): FilesystemLayout {
   const nodefs = filesystems.get('nodefs');
@@ -175,9 +175,9 @@ export function withoutHugepages(readings: Readings, reservation: HugepageReserv
 }
 
 /**
- * Whether a reading still counts huge pages as available. That depends on the kubelet's version, which its summary does not
- * state. But the reading's `capacity` is available memory plus the working set, and so equals the node's capacity only if huge
- * pages were not subtracted. The 1% tolerance allows for a rounded capacity.
+ * Whether a reading still counts huge pages as available. The kubelet's summary does not say, so compare capacities: the
+ * reading's (available + working set) matches the node's only if huge pages were not subtracted. Up to 1% is allowed for
+ * rounding.
  */
 function includesHugepages(
   { capacity }: SignalReading,

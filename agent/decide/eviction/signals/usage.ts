@@ -38,8 +38,8 @@ export interface MeasureRules {
 }
 
 /**
- * A pod's usage of a signal's resource, in bytes or as a count; undefined if unmeasured. The kubelet reads a missing
- * field as 0, and treats only a pod without any statistics as unmeasured.
+ * A pod's usage of a signal's resource, in bytes or as a count; undefined if unmeasured. Under `--compat kubelet`, a missing
+ * field counts as 0, and only a pod without any statistics is unmeasured.
  */
 export function measuredUsage(usage: PodUsage | undefined, rules: MeasureRules): bigint | undefined {
   if (usage === undefined) return undefined;
@@ -53,8 +53,8 @@ function measuredPart(usage: PodUsage, rules: MeasureRules): bigint | undefined 
       return countedMemoryBytes(usage, rules.accounting);
     case 'pids':
       if (rules.compat === 'kubelet') return usage.processCount;
-      // Count threads, since they use up process IDs too, which the kubelet's ranking overlooks. A pod with no tasks, such as one
-      // of which only tmpfs is left, has no IDs to free and is treated as unmeasured.
+      // Unlike the kubelet, count threads, since they use up process IDs too. A pod whose processes have all exited has no IDs to
+      // free, and is treated as unmeasured.
       return usage.taskCount === 0n ? undefined : (usage.taskCount ?? usage.processCount);
     case 'disk':
       return localStorage(rules, usage.ephemeralStorageBytes, {

@@ -33,8 +33,8 @@ const SLICE_MS = 900;
 /** Available memory is tracked for this long, which is enough to tell a leak of 2 MB/s from noise. */
 const TREND_WINDOW_MS = 5000;
 /**
- * A crossed threshold (for `profile: protect`, its floor) needs no PSI stall to confirm it if memory runs out within this time.
- * Without swap, the node stalls only just before the OOM kill.
+ * A crossed threshold needs no PSI stall to confirm it if memory will run out within this time, since a node without swap stalls
+ * only just before the OOM kill. Under `profile: protect`, this applies only below the floor, normally the kubelet's threshold.
  */
 export const RUNNING_OUT_MS = 30_000;
 
@@ -112,8 +112,8 @@ export function confirmation(
   if (stalled.includes(threshold.signal)) return 'stall';
   const leftBytes = usableWithReserve(reading);
   const restingBytes = amountIn(atRest(threshold).value, reading.capacity);
-  // `restingBytes` is roughly the threshold without the margin that `profile: protect` adds for fast leaks. Above it, and without
-  // a stall, pod growth decides whether to evict: see growth/rule.ts.
+  // The threshold of `profile: protect` lies above `restingBytes`, which is normally the kubelet's hard threshold. Between the
+  // two, pod growth decides whether to evict: see growth/rule.ts.
   if (leftBytes >= restingBytes) return undefined;
   if (reading.isHonest !== true) return 'no-swap';
   if (reading.stallUs === undefined) return 'no-psi';

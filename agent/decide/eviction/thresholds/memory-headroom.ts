@@ -17,8 +17,8 @@ export interface HiddenMemory {
 export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
   readonly thresholdBytes: bigint;
   /**
-   * Roughly the threshold of `profile: protect` without its margin for fast leaks. Available memory may fall this low before a
-   * pod is evicted, so `roomBytes` is based on this level rather than on `thresholdBytes`.
+   * With `profile: protect`, how low available memory may fall before a pod is evicted: normally the kubelet's hard threshold. If
+   * set, it replaces `thresholdBytes` in computing `roomBytes`.
    */
   readonly floorBytes?: bigint;
   /**
@@ -26,7 +26,7 @@ export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
    * omits.
    */
   readonly roomBytes: bigint;
-  /** Set with `eviction.availability: honest`, under which available memory already excludes the kernel's own. */
+  /** Set with `eviction.availability: honest`, under which available memory already excludes `kernelBytes`. */
   readonly isHonest?: true;
   /** How long an evicted pod can go on growing; absent if nodeqos stops it at once. */
   readonly growsForMs?: number;
@@ -61,7 +61,6 @@ export function memoryHeadroom(
   };
 }
 
-/** Describes the headroom and its components. */
 export function headroomText(headroom: MemoryHeadroom): string {
   const { thresholdBytes, floorBytes, roomBytes, growsForMs } = headroom;
   const level = floorBytes === undefined ? 'hard memory threshold' : 'memory floor';

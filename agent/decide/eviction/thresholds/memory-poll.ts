@@ -30,7 +30,7 @@ const SHORTEST_INTERVAL_MS = 20;
 /** A leak causes a tick each time that it has used an eighth of the memory left above the threshold. */
 const HEADROOM_PARTS = 8n;
 
-/** Plans the polling of memory; undefined without a hard memory threshold, or if no leak could reach one before the next tick. */
+/** Plans polling until the next tick; undefined if MemAvailable is unknown, or no leak could reach a hard threshold by then. */
 export function memoryPoll({
   readings,
   decision,
@@ -56,7 +56,7 @@ export function memoryPoll({
 }
 
 /**
- * The distance to the threshold. Below it, a quarter of the remaining memory is used instead, so that noise does not cause a tick
+ * The distance to the threshold or, once that is crossed, a quarter of the memory still left, so that noise does not cause a tick
  * at every poll.
  */
 function distanceBytes({ headroomBytes, reading }: HardMemoryThreshold): bigint {

@@ -25,7 +25,7 @@ export interface LastTwoSamples {
   readonly now: Sample;
 }
 
-/** The minimum number of ticks before a steadily falling signal reaches its threshold. */
+/** Wait at most a quarter of the time that a falling signal needs to reach its threshold, but at least loop.minInterval. */
 const TICKS_BEFORE_CROSSING = 4;
 /**
  * Ticks speed up once a signal's distance to a threshold is less than this fraction of its capacity, since the signal could then
@@ -56,9 +56,8 @@ function waitFor(status: ThresholdStatus, samples: LastTwoSamples, rules: TickIn
       metSinceMs === undefined ? 0 : metSinceMs + threshold.gracePeriodMs - samples.now.atMs;
     return graceLeftMs;
   }
-  // A deferred threshold is crossed, but nothing confirms a real shortage, and a node can stay like that for days. To avoid fast
-  // ticks all that time, count usable swap and cache under memory.low as available, and ignore the threshold's margin for fast
-  // leaks.
+  // A threshold can stay deferred (crossed, but with no sign of a real shortage) for days. To avoid fast ticks all that time,
+  // count usable swap and cache under memory.low as headroom, as well as the margin that `profile: protect` adds to a threshold.
   const reserveBytes = status.isDeferred === true ? (reading.reserveBytes ?? 0n) : 0n;
   const headroom =
     headroomOf(status.isDeferred === true ? atRest(threshold) : threshold, reading) + Number(reserveBytes);
