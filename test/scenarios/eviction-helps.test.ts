@@ -120,6 +120,12 @@ describe('behind a pod that a budget keeps', () => {
       'default/leak cannot be evicted now, and the pods after it are too small to help: a budget refuses it',
     );
   });
+  it.each([
+    ['was not listed', []],
+    ['could not be read', [used('bystander', { usage: {} })]],
+  ])('a steady pod that %s at first is not taken for a second leak', (_, atFirst) => {
+    expect(refused(100, (s) => (s === 0 ? atFirst : [pod('bystander', 200)])).evicted).toEqual([]);
+  });
   it.each<[string, number, (s: number) => UsedPod[], RankedParts]>([
     ['lasts a minute', 10, () => [pod('next', 610)], {}],
     ['ends a shortage that does not grow', 0, () => [pod('next', 60)], {}],
@@ -169,6 +175,15 @@ describe('behind a protected pod', () => {
         pod('small', 60 + s * smallRate),
       ]);
     expect([0, 1].flatMap(at)).toEqual(expected);
+  });
+  it('that leaks, a steady pod stays although its usage was unreadable for a while', () => {
+    const story = storyOf(protect);
+    const at = (s: number) =>
+      tick(story, s, 1299 - s * 100, [
+        pod('big', 9000 + s * 100, { namespace: 'vital' }),
+        s >= 2 && s <= 6 ? used('small', { usage: {} }) : pod('small', s === 0 ? 10 : 200),
+      ]);
+    expect([0, 1, 2, 3, 4, 5, 6, 7, 8].flatMap(at)).toEqual([]);
   });
 });
 

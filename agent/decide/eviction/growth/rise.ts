@@ -6,6 +6,7 @@ import { greatest, least } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
 import { NOISE_BYTES, type Sample } from '../signals/memory-trend.ts';
 import type { GrowthSample } from '../state/state.ts';
+import { estimatedBytes } from './gain.ts';
 
 export const RISE_WINDOW_MS = 5000;
 /** Growth is negligible beside growth that is more than this many times as fast. */
@@ -32,12 +33,8 @@ export function risesBehind(
   const used = window.map(({ atMs, leftBytes }) => ({ atMs, bytes: -(leftBytes.get(signal) ?? 0n) }));
   const fallBytes = netRiseBytes(used);
   const risen = [...(window.at(-1)?.heldBytes ?? [])].map(([uid, nowBytes]) => {
-    const firstBytes = window[0]?.heldBytes.get(uid);
-    const netBytes = netRiseBytes(heldBy(uid, window));
-    // A pod that is missing from the first sample seems to have grown from 0, but may have been running before it appeared in the
-    // pod list. So cap its growth at the drop in available memory.
-    const bytes = firstBytes === undefined ? least(netBytes, fallBytes) : netBytes;
-    return { uid, bytes, holdsMore: nowBytes > (firstBytes ?? 0n) };
+    const points = heldBy(uid, window);
+    return { uid, bytes: netRiseBytes(points), holdsMore: nowBytes > (points[0]?.bytes ?? 0n) };
   });
   const restBytes = risen.reduce((rest, { bytes }) => rest - bytes, fallBytes);
   const mostBytes = greatest(
@@ -66,10 +63,11 @@ function lastSeconds(samples: readonly GrowthSample[]): readonly GrowthSample[] 
   return samples.slice(Math.max(0, Math.min(start, samples.length - 3)));
 }
 
-/** A pod's usage at each sample. It is 0 until the first sample that has the pod, and later gaps repeat the last known value. */
+/** A pod's usage at each sample. Missing values are estimated, since a 0 would make all of its memory look like growth. */
 function heldBy(uid: string, samples: readonly GrowthSample[]): readonly Sample[] {
-  if (samples.at(-1)?.heldBytes.has(uid) !== true) return [];
-  let bytes = 0n;
+  const [first, measured] = [samples[0], samples.find(({ heldBytes }) => heldBytes.has(uid))];
+  if (first === undefined || measured === undefined || samples.at(-1)?.heldBytes.has(uid) !== true) return [];
+  let bytes = estimatedBytes(uid, first, measured);
   return samples.map(({ atMs, heldBytes }) => {
     bytes = heldBytes.get(uid) ?? bytes;
     return { atMs, bytes };
