@@ -49,10 +49,7 @@ export class EventReporter implements EventRecorder {
     else if (leftMs > 0) await finishesWithin(write, leftMs, this.#clock);
   }
 
-  /**
-   * Resolves when every sink has the event (for the audit log, once it is written), at the deadline set by `hurry`, or
-   * after DELIVERY_TIMEOUT_MS. After that timeout, later calls resolve at once until the sinks have caught up. Never rejects.
-   */
+  /** Sends an event to every sink, and waits until it is recorded, but for at most DELIVERY_TIMEOUT_MS. Never rejects. */
   async event(event: AgentEvent): Promise<void> {
     await this.events([event]);
   }
@@ -63,6 +60,7 @@ export class EventReporter implements EventRecorder {
       const delivered = Promise.all(
         events.slice(from, from + BATCH_SIZE).map((event) => this.#deliver(event)),
       );
+      // Once a wait has timed out, do not wait again until the sinks have caught up.
       if (!this.#isBehind) await this.withinBudget(this.#waitFor(delivered));
     }
   }

@@ -82,8 +82,8 @@ function pollMemory(poll: MemoryPoll, { agent, clock, wakeup, signal }: LoopDepe
 }
 
 /**
- * The minimum pause after a tick, even if the next one is overdue, because watches, limit writes and evictions make progress only
- * between ticks. An urgent wake-up can still end it.
+ * How long to rest after a tick, even if the next one is overdue, so that watches, writes and evictions can make progress. Only
+ * an urgent wake-up ends the rest early.
  */
 function recoveryAfter(spentMs: number, nextInMs: number): number {
   return Math.min(spentMs, nextInMs) / 2;

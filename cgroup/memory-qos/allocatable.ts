@@ -11,9 +11,9 @@ export interface Reservations {
 }
 
 /**
- * Capacity minus kubeReserved and systemReserved, rounded up to whole bytes and never below 0 (kubelet:
- * GetNodeAllocatableAbsolute). Unlike the Node's status.allocatable, it does not subtract the eviction threshold or huge pages.
- * The formula for memory.high uses it for a container without a limit.
+ * Capacity minus kubeReserved and systemReserved (kubelet: GetNodeAllocatableAbsolute), which the formula for memory.high uses
+ * for a container without a limit. Unlike the Node's status.allocatable, it does not subtract the eviction threshold or huge
+ * pages.
  */
 export function absoluteAllocatableBytes(capacityBytes: bigint, reservations: Reservations): bigint {
   const { kubeReserved, systemReserved } = reservations;

@@ -20,10 +20,7 @@ export interface Shortfall extends ProtectionClaim {
   readonly isReserved: boolean;
 }
 
-/**
- * The memory.min and memory.low that kubepods and the reserved cgroups need their ancestors to cover. A nested kubepods needs at
- * least the sum of its pods' values, since the agent may raise it that far as usage grows.
- */
+/** The memory.min and memory.low that kubepods and the reserved cgroups need their ancestors to cover. */
 export function protectionClaims(
   values: readonly DesiredValue[],
   kubepods: string,
@@ -38,7 +35,8 @@ export function protectionClaims(
     .filter(({ level, isService }) => level === 'node' && isService !== true)
     .flatMap(({ cgroup, file, desired }) => {
       if (cgroup === null || desired === 'max' || (file !== 'memory.min' && file !== 'memory.low')) return [];
-      // Assume that a memory.low planned as 0 stays 0, as it does for kubepods before 1.37, whatever the pods have.
+      // As usage grows, the agent may raise the value of kubepods up to the sum of its pods' values, so claim that much. A
+      // memory.low of 0 is assumed to stay 0.
       const canGrow = cgroup === kubepods && cgroup.includes('/') && (file === 'memory.min' || desired > 0n);
       const mostBytes = canGrow ? ofPods(file) : 0n;
       return [{ cgroup, file, bytes: mostBytes > desired ? mostBytes : desired }];

@@ -68,9 +68,8 @@ interface Node {
 }
 
 /**
- * The effective protection of kubepods and its descendants in node-wide reclaim, parents first and siblings by name. A child of
- * the root gets its full value; deeper cgroups share their parent's. A descendant with unknown usage is omitted with its subtree.
- * An unreadable memory.min or memory.low counts as 0.
+ * The effective protection of kubepods and its descendants in node-wide reclaim, parents first. A descendant whose usage is
+ * unknown is omitted with its subtree.
  */
 export function effectiveProtection(
   snapshot: CgroupSnapshot,
@@ -86,6 +85,7 @@ export function effectiveProtection(
   for (const reading of path) {
     const node = nodeOf(reading, request);
     if (top === undefined || above === undefined) {
+      // A child of the root cgroup gets its full value. Deeper cgroups share their parent's.
       top = { cgroup: node.cgroup, min: node.min, low: node.low };
     } else {
       const siblings = [node, ...above.children.map((child) => nodeOf(child, request))];

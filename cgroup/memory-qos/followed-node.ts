@@ -47,7 +47,7 @@ export interface WrittenProtection {
 
 export interface FollowedPod {
   readonly need: Need;
-  /** The pod's planned protection, or, if it has to yield idle page cache, what it needs plus a margin. */
+  /** The memory.min that the pod would get if the node had enough memory to spare. */
   readonly value: Followed;
   readonly plannedBytes: bigint;
   /** The pod's memory.min, capped by what the node can spare. */
@@ -62,7 +62,7 @@ interface FollowedSum {
   readonly spareUntilMs: number;
 }
 
-/** What the pods of each QoS class need of their parent cgroup's memory.min, or of its memory.low. */
+/** The summed protection of the Guaranteed pods and of the Burstable pods, from which their parent cgroups' values are set. */
 export type ClassSums = Readonly<Record<'guaranteed' | 'burstable', FollowedSum>>;
 
 export interface FollowedNode {
@@ -77,13 +77,10 @@ export interface FollowedNode {
   readonly isBounded: boolean;
 }
 
-/**
- * How long a parent cgroup keeps up to SPARE_BYTES of extra protection after its pods' requests rise or their usage grows by over
- * TRICKLE_BYTES between two readings. The extra is dropped early if memory is running out.
- */
+/** After its pods have grown, a parent cgroup normally keeps some extra protection (SPARE_BYTES) for this long. */
 const SPARE_MS = 60_000;
 const TRICKLE_BYTES = MIB;
-/** Spare memory is running out if it fell by over NOISE_BYTES since the last reading, and at that rate won't last this long. */
+/** Spare memory counts as running out if, at the rate at which it is falling, it will not last this long. */
 const RUNNING_OUT_MS = 5000;
 const NOISE_BYTES = 8n * MIB;
 
@@ -181,9 +178,10 @@ function nextSum(last: FollowedSum | undefined, shares: readonly Share[], moment
   return { sum: next, claimedBytes, mostBytes, plannedBytes, spareUntilMs };
 }
 
-/** When the next delayed lowering of a value is due, or now while the protection of newly read page cache is still decaying. */
+/** When to recompute the values even if usage stays the same, because a delayed lowering is due. */
 export function nextChangeMs({ reading, pods, min, low }: FollowedNode): number {
   const all = [...pods.values()];
+  // The protection of newly read page cache decays continuously, so keep recomputing while there is much of it.
   if (all.some(({ need, plannedBytes }) => doubtfulBytes(need) > plannedBytes / STEPS)) return reading.atMs;
   const sums = [min, low].flatMap(({ guaranteed, burstable }) => [guaranteed.sum, burstable.sum]);
   return Math.min(
@@ -202,7 +200,10 @@ function needOf(
     : firstNeed(pod.use, pod.inForceBytes, atMs);
 }
 
-/** A pod's initial protection: the file's value if set and below the plan, so that a restart does not raise a lowered value. */
+/**
+ * A pod starts from the value already in its file, if that is lower than planned, so that restarting the agent does not undo a
+ * lowering. A 0 counts as unset.
+ */
 function startingValue(writtenBytes: bigint, plannedBytes: bigint): bigint {
   return writtenBytes === 0n ? plannedBytes : least(writtenBytes, plannedBytes);
 }
@@ -222,9 +223,8 @@ function protectionInForce(
 }
 
 /**
- * Whether unprotected memory, such as a system service's, is growing so fast that the pods' protected page cache (`cacheBytes`)
- * will soon be the only spare memory left. The kernel would then reclaim the service's code, so the caller stops protecting cache
- * that pods are not known to need.
+ * Whether the node will soon have no spare memory left except the pods' protected page cache (`cacheBytes`). The kernel would
+ * then reclaim the code of system services.
  */
 function isRunningOut(then: NodeReading, now: NodeReading, cacheBytes: bigint): boolean {
   const elapsedMs = now.atMs - then.atMs;
@@ -233,6 +233,7 @@ function isRunningOut(then: NodeReading, now: NodeReading, cacheBytes: bigint): 
     sum(reading.pods, ({ use, heldBytes }) =>
       use === undefined ? heldBytes : least(unreclaimableBytes(use), heldBytes),
     );
+  // Ignore what pods allocate within their own protection, since they are entitled to it.
   const fallBytes = then.spareBytes - now.spareBytes - greatest(entitled(now) - entitled(then), 0n);
   const leftBytes = now.spareBytes - cacheBytes;
   return fallBytes > NOISE_BYTES && (Number(fallBytes) * RUNNING_OUT_MS) / elapsedMs > Number(leftBytes);

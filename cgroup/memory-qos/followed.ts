@@ -1,19 +1,17 @@
-// Adjusts protection to usage for `protection: safe` with TieredReservation or Hard (for Soft, see soft-parents.ts). A cgroup
-// claims min(usage, protection) from its parent. If the parent has too little, the kernel cuts every claim; if too much,
-// memory_recursiveprot gives the surplus to other pods. So kubepods gets the sum of the claims plus a little room to grow. Each
-// pod's memory.min excludes its idle page cache.
+// Makes protection follow usage, for `protection: safe` with TieredReservation or Hard (for Soft, see soft-parents.ts).
+//
+// A pod's memory.min leaves out its idle page cache. kubepods gets what the pods use of their protection, plus room to grow. With
+// less, the kernel would cut every pod's protection. With more, memory_recursiveprot would give the surplus to other pods.
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { inUseBytes, type Need } from './need.ts';
 
-/**
- * Protection is set one step (1/40, or 2.5%) above what is needed, and lowered only once it is over TOLERATED_STEPS above. A
- * pod's step is normally 2.5% of its planned protection; a parent cgroup's is 2.5% of what its pods need.
- */
+/** Margins are measured in steps of 1/40 (2.5%). Protection is set one step above what is needed. */
 export const STEPS = 40n;
+/** To avoid needless writes, protection may stay up to this many steps (5%) above what is needed. */
 export const TOLERATED_STEPS = 2n;
 /**
- * Sets the delay before protection that is too high is lowered: PATIENCE_MS / n², where n is the excess in steps of 2.5%. An
- * excess of just over 5% stays for 5 minutes, and one of 50% for 3 s.
+ * The further protection is above what is needed, the sooner it is lowered: an excess of just over 5% stays for 5 minutes, and
+ * one of 50% for 3 s. The delay is PATIENCE_MS / n² for an excess of n steps.
  */
 const PATIENCE_MS = 1_200_000;
 /** The extra protection for a parent cgroup whose pods are growing. It covers what they load before the next reading. */
@@ -80,14 +78,12 @@ export function followPod(before: Followed, need: Need, plannedBytes: bigint, mo
   return follow(before, aim, moment);
 }
 
-/**
- * What a pod adds to its parent's protection: min(usage, the pod's protection). It is also capped at a little over what the pod
- * needs, because the pod's own value is lowered only after a delay and may still cover idle page cache.
- */
+/** How much of its parent's protection a pod needs: normally its usage, up to its own protection. */
 export function claimOf(value: Followed, need: Need, plannedBytes: bigint): bigint {
   return least(
     need.use.currentBytes,
     value.bytes,
+    // The pod's own value is lowered only after a delay, so it may still cover idle page cache. Leave that cache out.
     value.wantedBytes + (plannedBytes / STEPS) * TOLERATED_STEPS,
   );
 }

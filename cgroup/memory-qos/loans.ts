@@ -1,7 +1,7 @@
-// Caps the pods' memory.min under TieredReservation or Hard with `protection: safe`. The part of a value above the pod's
-// unreclaimable memory is called a loan: it pins page cache, and the kernel would rather OOM-kill than reclaim it. All loans
-// together stay within half of the spare memory, which is what is available above the eviction thresholds. Capping only kubepods
-// would not be enough: when kubepods reaches its memory.max, reclaim ignores its memory.min and honours those of its children.
+// Limits how much page cache the pods' memory.min may pin, since the kernel would rather OOM-kill than reclaim that cache. The
+// pinned amount is called a loan. This applies to `protection: safe` with TieredReservation or Hard.
+//
+// Each pod has to be capped, not just kubepods: when kubepods reaches its memory.max, only its children's memory.min counts.
 import { greatest, least } from '#config/numbers/bytes.ts';
 
 /** A pod that asks for a memory.min. */
@@ -28,15 +28,12 @@ export function lentBytes(minBytes: bigint, unreclaimableBytes: bigint): bigint 
   return greatest(minBytes - unreclaimableBytes, 0n);
 }
 
-/**
- * Returns each pod's memory.min: its unreclaimable memory plus a share of the node's spare memory, at most `wantedBytes` in all.
- * Shares are given out in three rounds: for page cache that pods are known to need, for cache that they may need, and for the
- * rest of `wantedBytes`. If a round cannot be met in full, all pods are cut in proportion. A current memory.min close to the
- * result is kept, to avoid writes.
- */
+/** Each pod's memory.min: its unreclaimable memory plus a share of the node's spare memory, at most `wantedBytes` in all. */
 export function grantedMins(borrowers: readonly Borrower[], spareBytes: bigint): readonly bigint[] {
   let leftBytes = (mostLentBytes(spareBytes) * 4n) / 5n;
   let shares = borrowers.map(() => 0n);
+  // Share out in three rounds: first for cache that pods are known to need, then for cache that they may need, then the rest. If
+  // a round cannot be met in full, all pods are cut in proportion.
   for (const key of ['provenBytes', 'likelyBytes', 'wantedBytes'] as const) {
     const asked = borrowers.map((one, at) =>
       greatest(least(one[key], lentBytes(one.wantedBytes, one.unreclaimableBytes)) - (shares[at] ?? 0n), 0n),
@@ -51,6 +48,7 @@ export function grantedMins(borrowers: readonly Borrower[], spareBytes: bigint):
     const share = shares[at] ?? 0n;
     if (unreclaimableBytes + share >= wantedBytes) return wantedBytes;
     const heldBytes = lentBytes(grantedBytes, unreclaimableBytes);
+    // Keep the current value if it is close enough, to avoid a write.
     const isNear = heldBytes * 10n >= share * 9n && heldBytes * 4n <= share * 5n;
     return isNear && share > 0n && grantedBytes <= wantedBytes ? grantedBytes : unreclaimableBytes + share;
   });

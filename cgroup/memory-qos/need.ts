@@ -8,7 +8,7 @@ export interface CacheUse {
   readonly currentBytes: bigint;
   /** The page cache that reclaim could take. */
   readonly cacheBytes: bigint;
-  /** Reclaimable slab, such as dentries and inodes. Protection covers it too. */
+  /** Reclaimable slab, such as dentries and inodes. The kernel's memory.min and memory.low protect it like page cache. */
   readonly slabBytes: bigint;
   /** The active page cache or the mapped page cache, whichever is larger. */
   readonly activeBytes: bigint;
@@ -25,15 +25,15 @@ export interface Need {
   readonly provenBytes: bigint;
   /** The page cache that is assumed to be needed for now, because the pod has just read it. */
   readonly freshBytes: bigint;
-  /** Estimated filesystem metadata in the active cache. One directory walk makes it active, so that is no proof of need. */
+  /** The estimated part of the active cache that is filesystem metadata, which a single directory walk can make active. */
   readonly metadataBytes: bigint;
 }
 
 /** Each refaulted page counts as 32 needed pages, so a pod that lost its cache is fully protected once it has reread 3% of it. */
 const PROVEN = { weight: 32n, halfLifeMs: 300_000 } as const;
 /**
- * Each new or newly active page briefly counts as 8 needed pages. That takes three half-lives to decay to 1, so data stays fully
- * protected for 30 s after it was loaded, for example while a server sits idle until its readiness probe passes.
+ * A newly read page counts as 8 needed pages at first, which decays to 1 in 30 s. So data stays protected for 30 s after it was
+ * loaded, for example while a server waits for its readiness probe.
  */
 const FRESH = { weight: 8n, halfLifeMs: 10_000 } as const;
 
@@ -94,7 +94,8 @@ export function nextNeed(before: Need, use: CacheUse, mostBytes: bigint, atMs: n
   const faded = (bytes: bigint, { halfLifeMs }: { readonly halfLifeMs: number }): bigint =>
     BigInt(Math.round(Number(bytes) * 2 ** ((before.atMs - atMs) / halfLifeMs)));
   const grown = (key: keyof CacheUse): bigint => greatest(use[key] - before.use[key], 0n);
-  // Active cache that grows along with slab is taken to be metadata. When active cache shrinks, assume that metadata went first.
+  // A directory walk grows both slab and active cache, so the growth of slab shows how much new cache is metadata. When active
+  // cache shrinks, assume that the metadata was dropped first.
   const walked = least(use.activeBytes - before.use.activeBytes, grown('slabBytes') / SLAB_PER_METADATA);
   const metadataBytes = greatest(before.metadataBytes + walked, 0n);
   const known = greatest(faded(before.provenBytes, PROVEN), use.activeBytes - metadataBytes);

@@ -58,9 +58,8 @@ function podLevelOf({ requestBytes, overheadBytes = 0n, podLevelLimitBytes }: Qo
 }
 
 /**
- * The swap limit under LimitedSwap (KEP-2400): request / capacity × total swap, in float64 like the kubelet. It is 0 unless the
- * pod is Burstable and not critical, and the request differs from the limit. Undefined if the formula applies but the node's
- * capacity or total swap is unknown.
+ * The swap limit under LimitedSwap (KEP-2400): request / capacity × total swap for eligible Burstable pods, and otherwise 0. It
+ * is computed in float64 like the kubelet's. Undefined if the node's capacity or swap size is needed but unknown.
  */
 function limitedSwap(
   pod: QosPod,

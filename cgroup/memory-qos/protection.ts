@@ -28,17 +28,14 @@ export interface Claimant {
   readonly limitBytes: bigint | null;
 }
 
-/**
- * memory.min of a pod or container is its request if the pod is Guaranteed (KEP-2570). Under Hard, or before 1.36, Burstable pods
- * get it too; under Soft, or with protection turned off, no pod does. `protection: safe` caps it at 90% of the limit by default
- * (memoryQos.headroom), since a memory.min equal to memory.max causes OOM kills.
- */
+/** memory.min of a pod or container. Under TieredReservation (KEP-2570), Guaranteed pods get their request and others 0. */
 export function minProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   const without = unprotected(pod, claimant, inputs);
   if (without !== undefined) {
     return without;
   }
   if (inputs.policy.memoryReservationPolicy === 'Soft') return ONLY_LOW;
+  // Without tiers (the Hard policy, or the rules of kubelets before 1.36), Burstable pods get a memory.min too.
   if (pod.qosClass !== 'Guaranteed' && releaseRules(inputs.policy).isTiered) {
     return pod.qosClass === 'Burstable' ? MIN_OF_BURSTABLE : BEST_EFFORT;
   }
@@ -57,6 +54,7 @@ function hardProtection(
   if (!isSafe || limitBytes === null) {
     return floored(what, requestBytes, inputs);
   }
+  // A memory.min equal to memory.max causes OOM kills, so `protection: safe` stays below the limit, by default by 10%.
   const { headroom } = inputs.policy;
   const spared = BigInt(Math.floor(Number(limitBytes) * (1 - headroom)));
   const bytes = spared < requestBytes ? spared : requestBytes;
@@ -69,8 +67,8 @@ function hardProtection(
 }
 
 /**
- * memory.low of a pod or container: the request of a Burstable one, and under Soft of a Guaranteed one too (KEP-2570). It is 0
- * under Hard, before 1.36, or with protection turned off.
+ * memory.low of a pod or container. Under TieredReservation (KEP-2570), Burstable pods get their request and others 0. Under
+ * Soft, the policy of `profile: protect`, Guaranteed pods get their request too.
  */
 export function lowProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   const without = unprotected(pod, claimant, inputs);
@@ -97,8 +95,8 @@ function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): Explai
   if (pod.overrides?.protection?.value === 'none') {
     return { limit: 0n, reason: `${pod.overrides.protection.source} says none` };
   }
-  // The kubelet protects a BestEffort pod's RuntimeClass overhead as if it were a request. That has no effect, because the
-  // BestEffort tier is unprotected, so nodeqos does the same only to match a kubelet older than DEFAULT_MINOR.
+  // The kubelet treats a BestEffort pod's RuntimeClass overhead as a request and protects it, although that has no effect.
+  // nodeqos copies this only when it follows the rules of an older kubelet release.
   const matchesOverhead =
     claimant.requestBytes > 0n && (inputs.policy.kubeletMinor ?? DEFAULT_MINOR) < DEFAULT_MINOR;
   if (pod.qosClass === 'BestEffort' && !matchesOverhead) {

@@ -5,7 +5,9 @@ import { FIRST_TIERED_MINOR, type MemoryQosPolicy } from '#config/policy.ts';
 export interface ReleaseRules {
   /** The release's name in the explanations shown to users, such as `kubelet 1.34`. */
   readonly name: string;
-  /** Whether Burstable pods get memory.low. Before 1.36 and under Hard they get memory.min instead. */
+  /**
+   * Whether Burstable pods get memory.low. Under Hard and under the rules of releases before 1.36, they get memory.min instead.
+   */
   readonly isTiered: boolean;
   /** Whether kubepods gets a memory.low if `isTiered`. Without one, the pods' memory.low has no effect in node-wide reclaim. */
   readonly hasRootLow: boolean;

@@ -10,8 +10,8 @@ import { softParents } from './soft-parents.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 /**
- * The memory.min of kubepods: the sum of min(working set, planned protection) over the pods of these classes. A pod with an
- * unknown working set counts in full. The current value is kept if it fits the usage, or if a running agent maintains it.
+ * The memory.min of kubepods: what the pods of these classes use of their own memory.min. The current value is kept if it is
+ * close enough, or if a running agent maintains it.
  */
 export function safeRootMin(
   pods: readonly QosPod[],
@@ -61,8 +61,8 @@ function leftToAgent({ reason }: ExplainedLimit, current: Limit): ExplainedLimit
 }
 
 /**
- * The protection that a parent cgroup needs for the Burstable pods: `planned`, the sum of their requests. Under
- * `protection: safe`, a lower current value is kept if it matches their usage, or if a running agent maintains it.
+ * The protection that a parent cgroup needs for its Burstable pods: normally `planned`, the sum of their requests. A lower value
+ * that an agent may have set to follow their usage is kept.
  */
 export function keptBurstableSum(
   all: readonly QosPod[],
@@ -77,10 +77,7 @@ export function keptBurstableSum(
   return keptBetween(planned, current, neededBytes, mostBytes, inputs.node.hasAgent);
 }
 
-/**
- * The memory.min of a pod: normally `planned`. Under `protection: safe`, a lower current value is kept if it lies roughly between
- * the pod's working set and its memory.current, or if a running agent maintains it.
- */
+/** The memory.min of a pod: normally `planned`. A lower value that an agent may have set to exclude idle page cache is kept. */
 export function keptPodMin(pod: QosPod, planned: ExplainedLimit, inputs: QosInputs): ExplainedLimit {
   const { min: current, currentBytes } = inputs.node.current?.get(pod.cgroup ?? '') ?? {};
   const { workingSetBytes, overrides } = pod;
@@ -98,10 +95,7 @@ function isLowered({ limit }: ExplainedLimit, current: Limit | undefined, { poli
   return policy.protection === 'safe' && isBelow;
 }
 
-/**
- * Whether the pod's containers have their planned protection. If not, the pod is taken to be new or resized, and its own and its
- * parents' values to be out of date.
- */
+/** Whether the pod's containers already have their planned protection. If not, the pod is probably new or resized. */
 function isApplied(pod: QosPod, inputs: QosInputs): boolean {
   return pod.containers.every((container) => {
     const current = inputs.node.current?.get(container.cgroup ?? '');

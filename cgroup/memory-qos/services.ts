@@ -16,8 +16,8 @@ import { type Demand, withSlack } from './slack.ts';
 const GROUP_ROOM_BYTES = 32n * MIB;
 const SERVICE_ROOM_BYTES = 8n * MIB;
 /**
- * A growing service gets room for three more readings' worth of growth, since its code is reclaimed as soon as it outgrows its
- * memory.low.
+ * A growing service's memory.low includes three times its growth since the last reading, because its code is reclaimed as soon as
+ * it outgrows its memory.low.
  */
 const READINGS_AHEAD = 3n;
 /** A service with less than this in mapped files gets no memory.low of its own, unless it already has one. */
@@ -130,7 +130,7 @@ function readUsage(cgroup: string, { tree, node }: ServiceInputs): ServiceUsage 
   const stat = textOf(tree, `${cgroup}/memory.stat`);
   const use = parseCacheUse(textOf(tree, `${cgroup}/memory.current`), stat, node.pageSizeBytes);
   if (use === undefined) return undefined;
-  // Cap file_mapped at the reclaimable page cache, since it includes mapped tmpfs, which already counts as unreclaimable.
+  // file_mapped includes mapped tmpfs, which already counts as unreclaimable. So cap it at the reclaimable page cache.
   const mappedBytes = least(flatKeyedValue(stat, 'file_mapped') ?? 0n, use.cacheBytes);
   return { currentBytes: use.currentBytes, unreclaimableBytes: unreclaimableBytes(use), mappedBytes };
 }

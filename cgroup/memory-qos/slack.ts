@@ -1,6 +1,6 @@
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 
-/** Scales the margins for large cgroups: one that needs 40Gi gets at least 1Gi of room to grow, if `maxBytes` allows. */
+/** The margin is at least 1/40 of the needed memory, so a cgroup that needs 40Gi gets 1Gi of room to grow, up to `maxBytes`. */
 const MARGIN_DIVISOR = 40n;
 const TOLERATED_EXCESS_BYTES = 64n * MIB;
 

@@ -20,8 +20,6 @@ export interface TierProtection {
 
 /**
  * The protection of kubepods and the Burstable tier, summed from their pods' requests (kubelet: qos_container_manager_linux.go).
- * With `protection: safe`, the memory.min of kubepods (under Soft, both memory.low values) is based on what the pods actually use
- * of their requests, because memory_recursiveprot would give any surplus to other pods.
  */
 export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierProtection {
   if (!protectsRequests(inputs.policy)) {
@@ -31,6 +29,7 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
   const pods = all.filter(({ overrides }) => overrides?.protection?.value !== 'none');
   const burstable = floored('Burstable requests', requestsBytes(pods, 'Burstable'), inputs);
   const { layout, node, policy } = inputs;
+  // `protection: safe` counts only what pods use of their requests, since memory_recursiveprot gives any surplus to other pods.
   const isSafe = policy.protection === 'safe';
   if (policy.memoryReservationPolicy === 'Soft') {
     if (!isSafe) return { rootMin: ONLY_LOW, rootLow: allRequests(pods, inputs), burstableLow: burstable };

@@ -120,10 +120,7 @@ export interface AcceptedEviction {
   readonly sinceAcceptedMs: number;
   /** The pod's cgroup is frozen, so the pod can neither grow nor handle SIGTERM. */
   readonly isFrozen: boolean;
-  /**
-   * Set if the pod was already terminating. The kubelet keeps to the earlier, longer grace period, so nodeqos has to kill the pod
-   * to shorten it.
-   */
+  /** The pod was already terminating. The kubelet keeps to its original grace period, so only a kill can shorten that. */
   readonly cutsGrace: boolean;
   readonly isSlow?: boolean;
 }

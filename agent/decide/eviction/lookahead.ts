@@ -24,14 +24,11 @@ import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds/thr
 import type { Context } from './verdict/context.ts';
 import { verdict } from './verdict/verdict.ts';
 
-/**
- * Pods are sampled once a threshold would be crossed within this multiple of eviction.lookahead, so that their growth is known in
- * time.
- */
+/** Sampling starts two lookahead periods before an expected threshold crossing, so that the pods' growth is known in time. */
 const SAMPLED_LOOKAHEADS = 2;
 /**
- * Pods are sampled if available memory was steady and then drops, in one tick, by over 1/8 of what is left above a threshold. The
- * drop may have begun just before the tick, so it may be much faster than it looks.
+ * A sudden drop by over 1/8 of the distance to a threshold also starts the sampling of pods. Such a drop may have begun just
+ * before the tick, so it may be much faster than it looks.
  */
 const SUDDEN_PARTS = 8n;
 const SAMPLES_PER_LOOKAHEAD = 8;
@@ -127,9 +124,8 @@ export function earlyEviction(context: Context): PressureOrder | undefined {
 }
 
 /**
- * The next pod to evict; undefined unless it is growing beyond its request. `expectedGrowthBytes` is how much all pods over their
- * requests will grow within eviction.lookahead. The estimate is cautious: a pod that has grown by 200Mi so far is expected to add
- * at most another 200Mi.
+ * The next pod to evict, if it is growing beyond its request, and the growth that is expected of all such pods together within
+ * eviction.lookahead.
  */
 function leakOfFirstInLine(
   threshold: Threshold,
@@ -143,6 +139,7 @@ function leakOfFirstInLine(
   const expectedOf = (pod: Pod): bigint => {
     const { bytesPerMs = 0, takenBytes = 0n } = pods.get(pod.cgroupUid ?? '') ?? {};
     const roomBytes = roomToLimitBytes(pod, observation.usage && usageOf(pod, observation.usage));
+    // Be cautious: a pod that has grown by 200Mi so far is expected to add at most another 200Mi.
     return least(withinLookahead(bytesPerMs), takenBytes, roomBytes ?? takenBytes);
   };
   if (next?.exceeds !== true || expectedOf(next.pod) === 0n) return undefined;

@@ -85,14 +85,12 @@ function printed(amount: bigint, signal: Signal): string {
   return formatQuantity(quantityOf(amount, isCount ? 'DecimalSI' : 'BinarySI'));
 }
 
-/**
- * The sentence of the eviction message for a pod over its pod-level memory request. Like the kubelet, `--compat kubelet` adds it
- * even for a pod within its request. Unlike in the ranking, the printed request excludes the pod overhead.
- */
+/** The sentence of the eviction message about a pod-level memory request. The printed request excludes the pod overhead. */
 function podConsumption({ pod, usage }: Victim, compat: Compatibility): readonly string[] {
   const used = usage?.memoryWorkingSetBytes;
   const request = pod.podLevel?.requests.get('memory');
   if (used === undefined || request === undefined) return [];
+  // The kubelet adds this sentence even for a pod within its request.
   return compat === 'kubelet' || isOver(used, rankingRequest(pod, 'memory', compat))
     ? [consumption(`Pod ${pod.name}`, used, request, 'memory')]
     : [];

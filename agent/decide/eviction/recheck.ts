@@ -7,8 +7,7 @@ import type { SkipReason } from './verdict/reasons.ts';
 
 /**
  * Rechecks a threshold eviction against fresh readings just before it starts. Returns a reason to cancel it if the signal is
- * unreadable, has recovered, or will recover through pending evictions. A signal that was below its threshold has recovered once
- * it is back at the threshold, even if the minimum reclaim is not reached.
+ * unreadable, has recovered, or will recover through pending evictions.
  */
 export function recheckEviction(
   { cause }: PressureOrder,
@@ -20,6 +19,7 @@ export function recheckEviction(
   const reread = observation.readings.get(signal);
   if (reread === undefined) return { kind: 'unreadable', signal };
   const reading = { ...reread, expectedGrowthBytes, cacheInUseBytes };
+  // evictionMinimumReclaim counts here only if it was the sole reason for this eviction.
   const isForReclaim = !isMet(threshold, cause);
   if (!isMet(threshold, reading, isForReclaim)) return { kind: 'recovered', signal };
   if (policy.compat === 'kubelet') return undefined;

@@ -6,7 +6,10 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { Clock, Freezer, PlacedPod } from '#agent/ports.ts';
 import type { Signal } from '#config/signal.ts';
 
-/** How long the evicted pod and other leaking pods may stay frozen: too short to cost a typical lease or cause a restart. */
+/**
+ * The longest freeze of the evicted pod and of other leaking pods. Both are short, so that a pod that is thawed again has not
+ * lost a leader-election lease or been restarted meanwhile.
+ */
 const MAX_FREEZE_MS = { victim: 5000, others: 3000 } as const;
 /**
  * How long the eviction request waits for the pod to be frozen. Freezing can be slow, because it is recorded on disk first. After

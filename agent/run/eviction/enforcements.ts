@@ -9,8 +9,8 @@ import { Enforcement, type EnforcementDependencies, type NextInLine } from './en
 import type { EvictionRules } from './rules.ts';
 
 /**
- * A shortage is over after this long above all hard memory thresholds, with no eviction in progress that may freeze or kill. A
- * shorter recovery may only mean that the leaking pod was frozen.
+ * A memory shortage counts as over only after this long without pressure or evictions. A shorter recovery may only mean that the
+ * leaking pod was frozen.
  */
 const SHORTAGE_OVER_AFTER_MS = 30_000;
 
@@ -67,8 +67,7 @@ export class Enforcements {
 
   /**
    * Starts watching an eviction in order to freeze or kill its pod if needed; undefined if that is not allowed. `frozen` resolves
-   * once any freeze has taken effect, or after a short timeout. `isResumed` means that an earlier run of the agent began this
-   * eviction, so the pod is expected to be terminating already.
+   * once any freeze has taken effect, or after a short timeout.
    */
   begin(
     { order, evictor, place }: Candidate,
@@ -90,6 +89,7 @@ export class Enforcements {
         signal,
         takeFreeze,
         isSlow: order.isSlow,
+        // A resumed eviction's pod is terminating because of that eviction, so it has no earlier grace period to cut short.
         cutsGrace: pod.terminating && !isResumed,
         next: this.#nextInLine(order, tick),
       },

@@ -6,16 +6,12 @@ import { isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
 import { isUnprotected } from '#cgroup/write/resets.ts';
 
 /**
- * How many times to repeat the wake-up for drift. A tick may come too early to repair it, because the reconciler pauses for up to
- * 1 s after a slow run.
+ * After another writer has changed a value, the agent asks for at most this many extra ticks. The first tick may not repair the
+ * value, because the reconciler pauses for up to 1 s after a slow run.
  */
 const REMINDERS = 2;
 
-/**
- * Detects drift, a change by another writer, between two runs of the reconciler. The kubelet can reset a memory.min or memory.low
- * so soon after nodeqos writes it that LimitCache never sees the file change. So a 0 in a file that nodeqos is setting also
- * counts as drift.
- */
+/** Detects drift, a change by another writer, between two runs of the reconciler. */
 export class DriftAlarm {
   readonly #tree: Pick<FileTree, 'readFile'>;
   readonly #watch: LimitWatch | undefined;
@@ -48,6 +44,7 @@ export class DriftAlarm {
   }
 
   check(hasDrift: () => boolean): boolean {
+    // The kubelet can reset a value so soon after nodeqos writes it that LimitCache sees no change. So look for a 0 as well.
     this.#isRaised ||= hasDrift() || this.#awaited.some((path) => this.#isZero(path));
     if (this.#isRaised && this.#reminders < REMINDERS) {
       this.#reminders += 1;

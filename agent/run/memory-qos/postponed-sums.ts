@@ -7,17 +7,13 @@ import type { Journal } from '#cgroup/write/journal.ts';
 type Values = readonly DesiredValue[];
 
 /**
- * Keeps memory.min and memory.low of kubepods and the Burstable cgroup from being lowered while the pod list is incomplete, since
- * the sum over the listed pods is then too low. The value to keep comes from the journal of nodeqos' writes, because the kubelet
- * may have reset the cgroup file to 0.
+ * Keeps the protection of kubepods and the Burstable cgroup from being lowered while the pod list is incomplete, since the sum
+ * over the listed pods is then too low.
  */
 export class PostponedSums {
   #last: { readonly values: Values; readonly journal: Journal; readonly postponed: Values } | undefined;
 
-  /**
-   * Raises each value in `notLowered` to at least the one last written, except a memory.min that was reduced because it pins too
-   * much page cache. Returns the same array for as long as nothing changes.
-   */
+  /** Keeps the values in `notLowered` at least as high as they were last written. The result is cached. */
   applyTo(
     { values, notLowered }: { readonly values: Values; readonly notLowered?: ReadonlySet<string> },
     journal: Journal | undefined,
@@ -27,7 +23,9 @@ export class PostponedSums {
     if (this.#last?.values === values && this.#last.journal === journal) return this.#last.postponed;
     const postponed = values.map((value) => {
       const { cgroup, file, pod, loan } = value;
+      // A memory.min that pins more page cache than the node can spare (`loan`) is still lowered.
       const key = cgroup === null || pod !== null || loan !== undefined ? '' : targetKey({ cgroup, file });
+      // Take the last value from the journal, because the kubelet may have reset the cgroup file to 0.
       const record = notLowered.has(key) ? journal.records.get(key) : undefined;
       if (record === undefined || tree.inodeOf(record.cgroup) !== record.inode) return value;
       const written = parseLimit(record.written);

@@ -49,10 +49,7 @@ interface Desired {
   readonly values: readonly DesiredValue[];
   /** The warning about pods that run on the node but are not in the list; undefined if there are none. */
   readonly unlisted: string | undefined;
-  /**
-   * Files, by `targetKey`, that may be raised but not lowered: sums over an incomplete pod list. A memory.min that the node
-   * cannot spare is still lowered.
-   */
+  /** The files, by `targetKey`, whose values should not be lowered because they are sums over an incomplete pod list. */
   readonly notLowered?: ReadonlySet<string>;
   /** Warnings about these values, for the log and the agent's status. */
   readonly warnings?: readonly string[];
@@ -216,10 +213,7 @@ export class MemoryQosReconciler {
     return this.#alarm.isRaised;
   }
 
-  /**
-   * Whether the last reconciliation started writes other than recalls (recalls.ts). If it did not, reconciling again at once
-   * would make no progress.
-   */
+  /** Whether the last reconciliation started any ordinary writes. If not, reconciling again at once would make no progress. */
   get hasStartedWrites(): boolean {
     return this.#hasStartedWrites;
   }
@@ -290,7 +284,7 @@ export class MemoryQosReconciler {
     const isValid =
       known?.pods === pods &&
       known.rules === this.#rules &&
-      // Bypass the cache during UNLISTED_GRACE_MS, so that pods are reported as missing from the list only if they still are.
+      // While pods are newly missing from the pod list, recompute every time, to see if they appear before they are reported.
       known.atMs >= (this.#unlistedDueMs ?? known.atMs) &&
       atMs - known.atMs < DESIRED_TTL_MS;
     if (isValid) {
@@ -327,7 +321,7 @@ export class MemoryQosReconciler {
         differing: differing.filter(({ current, desired }) => current !== desired),
         records,
         inFlight,
-        // A file that is not in `differing` is assumed to have its desired value. That is wrong if its write was postponed.
+        // Return undefined for a postponed write, or `observeDrift` would assume that the file already has its desired value.
         desiredAt: (key) => (held.has(key) ? undefined : wanted.valueAt(key)),
         inodeOf: (cgroup) => this.#deps.tree.inodeOf(cgroup),
         likelyWriter: (cgroup, isDefault) =>
@@ -421,10 +415,7 @@ export class MemoryQosReconciler {
   }
 }
 
-/**
- * Returns a lookup of desired values by `targetKey`. Its index is built on first use, since it is needed only to check writes
- * that failed, that never began, or that an earlier run of the agent journalled.
- */
+/** Returns a lookup of desired values by `targetKey`. It is rarely needed, so its index is built on first use. */
 function lazyIndex(values: readonly DesiredValue[]): CachedDesired['valueAt'] {
   let byTarget: ReadonlyMap<string, string> | undefined;
   return (key) => {

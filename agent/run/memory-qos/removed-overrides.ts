@@ -6,9 +6,8 @@ import { withRestoredValues } from '#cgroup/write/restored-values.ts';
 type Values = readonly DesiredValue[];
 
 /**
- * Extends the desired values with the original value of each memory.swap.max, memory.oom.group or service's memory.low that
- * nodeqos no longer manages, for example after a pod's annotation was removed. The result is cached, so that an idle tick does
- * not read those files.
+ * Restores the original values of files that nodeqos no longer manages, such as memory.swap.max after a pod's annotation was
+ * removed, by adding them to the desired values. The result is cached, so that an idle tick does not read those files.
  */
 export class RemovedOverrides {
   #last:

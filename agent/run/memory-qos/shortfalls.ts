@@ -15,14 +15,11 @@ export interface Shortfall {
   readonly sinceMs: number;
 }
 
-/** Tracks how long each memory.min or memory.low has been too low. For systemd services, failed writes are reported instead. */
+/** Tracks how long each memory.min or memory.low has been too low, except those of system services. */
 export class Shortfalls {
   #open = new Map<string, Shortfall>();
 
-  /**
-   * Updates the shortfalls from the files that differ from their desired values. A file's timer restarts if it has reached the
-   * value desired at the previous call, so that a file that keeps up with a rising target never becomes overdue.
-   */
+  /** Updates the shortfalls from the files that differ from their desired values. */
   update(differing: readonly PlanEntry[], atMs: number): void {
     const before = this.#open;
     this.#open = new Map();
@@ -31,6 +28,7 @@ export class Shortfalls {
       if (cgroup === null || !isProtectionFile(file) || !isBelow(current, desired)) continue;
       const key = targetKey({ cgroup, file });
       const known = before.get(key);
+      // Restart the timer if the file has reached its previous target. It is then keeping up with a target that rises.
       const sinceMs = known !== undefined && isBelow(current, known.entry.desired) ? known.sinceMs : atMs;
       this.#open.set(key, { entry, key, sinceMs });
     }

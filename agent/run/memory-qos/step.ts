@@ -68,10 +68,7 @@ export class MemoryQosStep {
     this.#pausedUntilMs = hasBacklog ? 0 : endedMs + Math.min(endedMs - startedMs, MAX_PAUSE_MS);
   }
 
-  /**
-   * When this step next needs a tick. If the pod list changed while the reconciler was paused, that is the end of the pause, so
-   * that new pods do not wait for a full interval on top. Otherwise it is Infinity.
-   */
+  /** When this step needs an extra tick: at the end of the reconciler's pause if the pods have changed, and otherwise never. */
   nextAtMs(pods: readonly Pod[] | undefined): number {
     return this.#stats !== undefined && pods !== this.#lastPass?.pods ? this.#pausedUntilMs : Infinity;
   }

@@ -17,8 +17,8 @@ export interface Headroom {
   /** The distance to the kubelet's hard threshold, as the kubelet counts memory; undefined if it has none that can be met. */
   readonly toKubeletBytes: bigint | undefined;
   /**
-   * The distance to the floor, which is roughly the threshold of `profile: protect` without its margin for fast leaks. Below the
-   * floor, on a host with no kubelet, a confirmed shortage evicts a pod even if none is growing.
+   * The distance to the floor, which is normally the kubelet's hard threshold. On a host with no kubelet, a shortage below the
+   * floor can evict a pod even if none is growing.
    */
   readonly toFloorBytes: bigint;
 }
@@ -42,14 +42,12 @@ export function headroomOf(
   };
 }
 
-/**
- * The kubelet's hard memory threshold as configured; 0 if it has none, or if the node is a container that would hit its memory
- * limit first. For a node limited to 7Gi on an 8Gi host, `kubeletBytes` is 1Gi less than configured, so that is added back.
- */
+/** The kubelet's hard memory threshold as configured; 0 if it has none that can be reached. */
 export function kubeletThresholdBytes({
   kubeletBytes,
   capacityBytes = 0n,
   limitBytes = capacityBytes,
 }: ThresholdBasis): bigint {
+  // If the node is a container limited to 7Gi on an 8Gi host, `kubeletBytes` was reduced by 1Gi. Add that back.
   return kubeletBytes === 0n ? 0n : kubeletBytes + capacityBytes - limitBytes;
 }

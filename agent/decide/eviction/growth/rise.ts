@@ -9,7 +9,7 @@ import type { GrowthSample } from '../state/state.ts';
 import { estimatedBytes } from './gain.ts';
 
 export const RISE_WINDOW_MS = 5000;
-/** Growth is negligible beside growth that is more than this many times as fast. */
+/** A pod's growth is ignored if something else grows more than this many times as fast. */
 export const MAX_SLOWER = 4n;
 /** The kernel's estimate of available memory wanders by this much on its own. */
 const OUTSIDE_NOISE_BYTES = 4n * NOISE_BYTES;
@@ -53,10 +53,7 @@ export function recentlyGrownBytes({ cgroupUid = '' }: Pod, samples: readonly Gr
   return bytes > NOISE_BYTES ? bytes : 0n;
 }
 
-/**
- * The samples of the last RISE_WINDOW_MS, and the one before them. Older samples are added if that makes fewer than the three
- * that are needed to measure a sustained rate.
- */
+/** The samples that span the last RISE_WINDOW_MS, but at least the last three, which a sustained rate needs. */
 function lastSeconds(samples: readonly GrowthSample[]): readonly GrowthSample[] {
   const sinceMs = (samples.at(-1)?.atMs ?? 0) - RISE_WINDOW_MS;
   const start = samples.findLastIndex(({ atMs }) => atMs <= sinceMs);

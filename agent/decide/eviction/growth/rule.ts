@@ -1,7 +1,10 @@
-// The eviction rule of `profile: protect`. nodeqos waits until the kernel or the kubelet is about to kill a pod anyway, or the
-// node stalls. Of the pods that are growing beyond their requests, it then evicts the one that has grown the most, but those
-// marked `evict: first` or stuck at memory.high go before the rest. Every other shortage is left to the kubelet, if there is one.
-// ../verdict/by-cause.ts applies this rule, and ../thresholds/confirmation.ts detects stalls.
+// The eviction rule of `profile: protect`.
+//
+// When: the kernel or the kubelet is about to kill a pod anyway, or the node stalls (../thresholds/confirmation.ts).
+// Who: a pod that is over its request and at least 100Mi above its earlier peak (causes.ts). If there are several, the one that
+// has grown the most, although pods marked `evict: first` or stuck at memory.high go before the rest.
+//
+// Every other shortage is left to the kubelet, if there is one. ../verdict/by-cause.ts applies this rule.
 
 import type { Pod } from '#agent/model/pod.ts';
 import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
@@ -69,9 +72,8 @@ export function rulingOn(shortage: MemoryShortage): Ruling {
     );
   if (cause === undefined) return { kind: 'no-cause' };
   if (isBounded(cause, shortage)) return { kind: 'bounded-growth', cause };
-  // A pod that the kubelet would evict first, and that is further over its request than the growing pod, is spared in only one
-  // shortage a day. Otherwise a pod that once leaked could keep the node nearly full, and one new job after another would be
-  // evicted.
+  // A pod that once leaked can keep the node nearly full, so that one new job after another is evicted in its place. So if such a
+  // pod has already been spared within a day, leave this shortage to the kubelet, which will evict it.
   const spared = evictable
     .slice(0, evictable.indexOf(cause))
     .flatMap(({ pod, over }) => (over > cause.over ? pod : []));
@@ -81,15 +83,13 @@ export function rulingOn(shortage: MemoryShortage): Ruling {
     : { kind: 'spared-before', cause, spared: again };
 }
 
-/**
- * Whether the growing pods will reach their memory limits before the OOM killer or the kubelet has to act. If the growth is slow,
- * the kubelet has time to evict pods of lower priority, so what those use above their requests counts as available too.
- */
+/** Whether the growing pods will be stopped by their own memory limits before the node runs short. */
 function isBounded(cause: Candidate, { growth, headroom, evictable }: MemoryShortage): boolean {
   if (growth.untilLimitsBytes === undefined) return false;
   const { toOomBytes, toKubeletBytes = toOomBytes } = headroom;
   const bytesPerMs = growth.causes.reduce((sum, one) => sum + Number(one.gainedBytes) / one.overMs, 0);
   const isSlow = Number(toOomBytes) > bytesPerMs * TWO_KUBELET_CHECKS_MS;
+  // During slow growth, the kubelet has time to make room by evicting pods of lower priority.
   const lowerPriorityBytes = evictable
     .filter(({ exceeds, priority }) => exceeds && priority < cause.priority)
     .reduce((sum, { over }) => sum + over, 0n);

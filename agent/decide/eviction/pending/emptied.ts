@@ -16,7 +16,7 @@ export function isMemoryBack(before: PodUsage | undefined, now: PodUsage | undef
   return beforeBytes !== undefined && nowBytes !== undefined && nowBytes * REMAINDER_DIVISOR < beforeBytes;
 }
 
-/** Whether the pod holds only its sandbox's memory, so that evicting it frees nothing. False unless read from its cgroup. */
+/** Whether the pod's cgroup holds no more than its sandbox's memory, so that evicting the pod would free nothing. */
 export function isEmptied(usage: PodUsage | undefined): boolean {
   return usage?.taskCount !== undefined && (heldBytes(usage) ?? SANDBOX_BYTES) < SANDBOX_BYTES;
 }

@@ -58,12 +58,7 @@ export function withResumeInfo(
   return { ...state, pending };
 }
 
-/**
- * Records the end of an eviction attempt. The pod enters backoff even on success, since a stale pod list may still contain it.
- * The exception is a failure of the evictor, such as an unreachable API server: the same pod is then tried again.
- *
- * A successful eviction for a threshold stays pending until the signal recovers, because the kernel's node-wide counters lag.
- */
+/** Records the end of an eviction attempt. */
 export function evictionEnded(
   state: EvictionState,
   order: EvictionOrder,
@@ -72,7 +67,9 @@ export function evictionEnded(
 ): EvictionState {
   const { outcome, atMs } = end;
   if (outcome.kind === 'dry-run') return state;
+  // The pod enters backoff even on success, since a stale pod list may still contain it.
   const backOffUntilMs = new Map(state.backOffUntilMs).set(podKey(order.pod), atMs + policy.backOffMs);
+  // An unreachable API server, for example, is not the pod's fault, so the same pod is tried again.
   if (isEvictorFailure(end)) backOffUntilMs.delete(podKey(order.pod));
   const settling = settlingEviction(state, order, end);
   const isUnharmed =
@@ -94,7 +91,7 @@ export function evictionWithdrawn(state: EvictionState, { pod, cause }: Eviction
   return { ...state, pending: others(state, pod), recent };
 }
 
-/** The eviction to keep pending until the signal recovers. There is none unless it was for a threshold and the pod is gone. */
+/** A successful threshold eviction stays pending until the signal recovers, because the kernel's node-wide counters lag. */
 function settlingEviction(
   state: EvictionState,
   order: EvictionOrder,
@@ -103,8 +100,7 @@ function settlingEviction(
   const key = podKey(order.pod);
   const known = state.pending.find((eviction) => podKey(eviction) === key);
   if (known?.goneAtMs !== undefined) return [known];
-  // An eviction leaves `pending` early if the signal recovers, or if it times out, which puts the pod in backoff. In the second
-  // case, recreate it, because what the pod freed has yet to show in the signal.
+  // If the eviction had already timed out (its pod is in backoff), make it pending again: the memory was freed only now.
   const late = state.backOffUntilMs.has(key) ? pendingEviction(order, atMs) : undefined;
   const eviction = known ?? late;
   if (outcome.kind !== 'gone' || eviction?.shortage === undefined) return [];
@@ -119,11 +115,7 @@ interface RunningEviction {
   readonly evictedAtMs: number;
 }
 
-/**
- * Reconciles `state.pending` with the evictions whose evictor has not returned yet. If a pod vanished from a briefly incomplete
- * pod list and is back, its eviction becomes pending again. If an eviction has timed out, as after a machine suspend, its pod is
- * kept in backoff, so that it is not evicted a second time before the first outcome is known.
- */
+/** Reconciles `state.pending` with the evictions whose evictor has not returned yet. */
 export function syncRunningEvictions(
   state: EvictionState,
   running: readonly RunningEviction[],
@@ -149,8 +141,10 @@ function syncRunning(
   const order = { ...running.order, usage: known?.usage ?? running.order.usage };
   const again = pendingEviction(order, known?.evictedAtMs ?? evictedAtMs);
   if (isBack && !isOverdue(again, atMs)) {
+    // The pod was briefly missing from the pod list and is back, so its eviction is pending again.
     return withResumeInfo(evictionStarted(state, order, again.evictedAtMs), order, place);
   }
+  // Keep the pod in backoff, so that it is not evicted a second time before the first outcome is known.
   const backOffUntilMs = new Map(state.backOffUntilMs).set(key, atMs + policy.backOffMs);
   if (!isBack || state.failures.get(key)?.outlived !== undefined) return { ...state, backOffUntilMs };
   return {
@@ -160,11 +154,7 @@ function syncRunning(
   };
 }
 
-/**
- * Takes over the pending evictions of the agent's previous run, so that a second pod is not evicted for the same shortage.
- * Timestamps in the future are clamped to now. An eviction is dropped if its pod left the pod list while no agent ran: the pod's
- * exit time is unknown, so a crash-looping agent would start waiting for its memory anew after every restart.
- */
+/** Takes over the pending evictions of the agent's previous run, so that a second pod is not evicted for the same shortage. */
 export function adoptPending(
   state: EvictionState,
   pending: readonly PendingEviction[],
@@ -176,6 +166,7 @@ export function adoptPending(
   const listed = podsAgeMs > policy.maxPodListAgeMs ? undefined : listedKeys(pods);
   const adopted = pending
     .filter((eviction) => !known.has(podKey(eviction)))
+    // Drop pods that vanished while no agent ran, or a crash-looping agent would wait for their memory after every restart.
     .filter((eviction) => eviction.goneAtMs !== undefined || (listed?.has(podKey(eviction)) ?? true))
     .map((eviction) => clampedToNow(eviction, atMs));
   return { ...state, pending: [...adopted, ...state.pending] };

@@ -32,12 +32,10 @@ export function uncounted(recent: readonly RecentEviction[], pod: Pod): readonly
   return index < 0 ? recent : recent.toSpliced(index, 1);
 }
 
-/**
- * Whether the pod is a replacement: it came to the node after an `earlier` eviction of a pod with the same owner. A restarted
- * agent no longer knows which pods were there, and assumes a replacement if the evicted pod was itself one.
- */
+/** Whether the pod is a replacement: it came to the node after an `earlier` eviction of a pod with the same owner. */
 export function isSuccessor(pod: Pod, earlier: readonly RecentEviction[]): boolean {
   return earlier.some((one) =>
+    // `replicas` is lost when the agent restarts. Then assume that, if the evicted pod was a replacement, this one is too.
     one.replicas === undefined ? one.isSuccessor : !one.replicas.has(podKey(pod)),
   );
 }

@@ -26,9 +26,8 @@ export interface PendingUpdate {
 }
 
 /**
- * Updates the pending evictions from the pod list. Once a pod has finished or left the list, its eviction stays pending until the
- * signal recovers, for at most SETTLING_MS. If the pod does not exit in time, the eviction fails and the pod enters backoff. A
- * backoff is dropped when its pod leaves the list, since a pod that reappears is a new one.
+ * Updates the pending evictions from the pod list and the signals. An eviction ends once its pod is gone and the signal has
+ * recovered, or SETTLING_MS later. If the pod does not exit in time, the eviction fails and the pod enters backoff.
  */
 export function updatePending(
   state: EvictionState,
@@ -47,6 +46,7 @@ export function updatePending(
     )
     .filter((eviction) => eviction.goneAtMs === undefined || !hasSettled(eviction, observation, policy));
   const failed = unsettled.filter((eviction) => isOverdue(eviction, atMs));
+  // Drop the backoff of a pod that has left the list, since a pod that reappears is a new one.
   const held = [...state.backOffUntilMs].filter(([key, untilMs]) => atMs < untilMs && isListed(key));
   const failedUntil = failed.map((eviction) => [podKey(eviction), atMs + policy.backOffMs] as const);
   return {
@@ -73,8 +73,8 @@ export function withoutUnlisted(
 }
 
 /**
- * Marks the pod as gone now, or at the eviction's timeout if that has passed. The pod may have exited long ago, while no agent
- * was running.
+ * Records when the pod was found to be gone. The time is capped at the eviction's deadline, since the pod may have exited long
+ * ago, while no agent was running.
  */
 function gone(eviction: PendingEviction, atMs: number): PendingEviction {
   return { ...eviction, goneAtMs: eviction.goneAtMs ?? Math.min(atMs, overdueAtMs(eviction)) };
@@ -159,9 +159,8 @@ export function shortfall(threshold: Threshold, { reading, pending, layout, acco
 }
 
 /**
- * Once the evicted pod has released its memory, predicts the signal for when the kernel's counters have caught up. If 100Mi was
- * available, the pod freed 500Mi and other pods grew by 200Mi, `shortage.expected` is 400Mi. Without this, the agent would keep
- * waiting for those 200Mi. Missing usage counts as 0, so a gap in the statistics makes the agent wait rather than evict.
+ * Predicts available memory after an eviction, because the node's counters lag behind those of the pods. If 100Mi was available,
+ * the evicted pod freed 500Mi and other pods grew by 200Mi, the agent waits for 400Mi rather than 600Mi.
  */
 function withExpected(
   eviction: PendingEviction,
@@ -178,11 +177,12 @@ function withExpected(
   let expected = shortage.available;
   for (const [uid, atEviction] of shortage.podUsage) {
     const before = countedMemoryBytes(atEviction, resident);
-    // Memory left in the cgroup after the pod is gone (tmpfs, or a restarted container) stays, unless an unmount is pending.
-    // Trust only usage read from the cgroup, which has a `taskCount`: the kubelet's summary may predate the exit.
+    // tmpfs or a restarted container can keep memory in use after the pod is gone. Only a reading from the cgroup (which has a
+    // `taskCount`) can show that, since the kubelet's summary may predate the exit.
     const stays = eviction.goneAtMs !== undefined && usage?.get(uid)?.taskCount !== undefined;
     const isLeaving = uid === cgroupUid && (!stays || eviction.awaitsUnmount === true);
     const now = isLeaving ? undefined : countedMemoryBytes(usage?.get(uid) ?? {}, resident);
+    // Count an unreadable pod as empty. That raises the prediction, so the agent waits rather than evicting another pod.
     if (before !== undefined) expected += before - (now ?? 0n);
   }
   return { ...eviction, shortage: { ...shortage, expected: isEmpty ? expected : undefined } };
@@ -207,9 +207,8 @@ function withLatestUsage(eviction: PendingEviction, usage: UsageByUid | undefine
 }
 
 /**
- * Replaces the usage of each evicted pod that is not gone yet with its peak since the eviction. A pod's own usage drops as soon
- * as its processes exit, but the signal comes from the root cgroup's counters, which follow seconds later. In between, the
- * eviction would seem to free nothing.
+ * Makes each pod that is being evicted count with its peak usage. A pod's usage drops as soon as its processes exit, but the
+ * node's available memory rises seconds later. In between, the eviction would seem to free nothing.
  */
 export function usageWithPending(usage: UsageByUid, pending: readonly PendingEviction[]): UsageByUid {
   if (pending.length === 0) return usage;
@@ -228,8 +227,8 @@ function larger(before: PodUsage | undefined, now: PodUsage): PodUsage {
     const earlier = before?.[field];
     if (earlier !== undefined && earlier > (raised[field] ?? 0n)) raised[field] = earlier;
   }
-  // Separate maximums would miscount memory that has moved: 1Gi that was swapped out would count as both working set and swap. So
-  // adjust the fields to preserve the peaks of "working set + swap" and "working set - active cache".
+  // Taking each field's maximum would count 1Gi that was swapped out twice, as working set and as swap. So adjust swap, and
+  // likewise active cache, to keep the pod's total at its real peak.
   const { memoryWorkingSetBytes: peakBytes, activeFileBytes, swapBytes } = raised;
   if (before === undefined || peakBytes === undefined) return raised;
   const peakWith = (extraBytes: (usage: PodUsage) => bigint): bigint =>

@@ -26,10 +26,7 @@ export interface Candidate {
   readonly exceeds: boolean;
   /** The priority of the pod's PodGroup if it has one and eviction.groups uses it; otherwise the pod's own. */
   readonly priority: number;
-  /**
-   * The pod's PriorityClass was not found, so it ranks after every known priority, although `priority` is 0. Never set under
-   * `--compat kubelet`.
-   */
+  /** The pod's PriorityClass was not found. The pod then ranks as if it had the highest priority, although `priority` is 0. */
   readonly isPriorityUnknown?: true;
   /** The pod's group; absent if it has none, or if eviction.groups ignores groups. */
   readonly group?: GroupPriority;
@@ -92,10 +89,6 @@ function promotionOf(
   };
 }
 
-/**
- * The priority to rank the pod by. It is marked unknown if the pod's PriorityClass was not found, unless the pod takes a nonzero
- * priority from its PodGroup.
- */
 function priorityFields(pod: Pod, rules: RankingRules): Pick<Candidate, 'priority' | 'isPriorityUnknown'> {
   const priority = rankingPriority(pod, rules);
   const isUnknown = rules.compat === 'nodeqos' && priority === 0 && hasUnresolvedClass(pod);

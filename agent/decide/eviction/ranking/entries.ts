@@ -163,10 +163,7 @@ function dominantPart(bytes: bigint, usage: bigint): bigint | undefined {
   return part > 0n && part * 2n >= usage ? part : undefined;
 }
 
-/**
- * A note such as "(600Mi of it reclaimable slab)" if page cache, slab or huge pages make up at least half of the usage. With
- * `eviction.availability: honest` the usage excludes them, so the note says "not counting", since kubectl top shows more.
- */
+/** A note such as "(600Mi of it reclaimable slab)" for a pod with a lot of page cache, slab or huge pages. */
 export function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: RankingRules): string {
   const { pod, pageCache = 0n, reclaimableSlabBytes = 0n, hugetlbBytes = 0n } = candidate;
   const isHonest = accounting?.availability === 'honest';
@@ -181,6 +178,7 @@ export function cacheText(usage: bigint, candidate: Candidate, { accounting, com
     const part = dominantPart(bytes, usage);
     return part === undefined ? [] : [`${humanBytes(part)} of it ${what}`];
   });
+  // `eviction.availability: honest` leaves these out of the usage. Say so, since kubectl top shows a higher figure.
   return texts.length === 0 ? '' : ` (${isHonest ? 'not counting ' : ''}${texts.join(' and ')})`;
 }
 

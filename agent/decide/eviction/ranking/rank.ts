@@ -31,11 +31,8 @@ export function rankCandidates(
 export type RankKeys = Omit<Candidate, 'pod'> & { readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'> };
 
 /**
- * The eviction order for a signal. Memory and disk rank pods over their requests first, then by priority, then by how far over
- * they are. Process IDs rank by priority, then by count.
- *
- * For memory and disk, a pod without statistics comes before all others, as in the kubelet. nodeqos adds one step ahead of
- * priority: it promotes a pod over its request that is marked `evict: first` or, for memory, is stuck at memory.high.
+ * The eviction order for a signal. As in the kubelet, memory and disk rank pods without statistics first, then pods over their
+ * requests, then by lowest priority, then by usage above the request. Process IDs rank by priority, then by count.
  */
 export function evictionOrder(signal: Signal): Comparator<RankKeys> {
   const amount = orderedBy(unmeasuredFirst, mostFirst);
@@ -46,6 +43,7 @@ export function evictionOrder(signal: Signal): Comparator<RankKeys> {
 
 const unmeasuredFirst = whereFirst<RankKeys>((candidate) => candidate.usage === undefined);
 const exceedingFirst = whereFirst<RankKeys>((candidate) => candidate.exceeds);
+/** nodeqos' addition: among pods over their requests, those marked `evict: first` or stuck at memory.high go first. */
 const promotedFirst = whereFirst<RankKeys>((candidate) => candidate.firstBecause !== undefined);
 /** A pod of unknown priority ranks last, since its priority may be the highest. */
 const lowPriorityFirst = orderedBy<RankKeys>(

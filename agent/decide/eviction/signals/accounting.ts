@@ -30,7 +30,7 @@ export function memoryDetails(reading: MemoryDetails): MemoryDetails {
   );
 }
 
-/** A reading without its time, source and `reserveBytes`. */
+/** Copies the amounts that an eviction records from a reading. */
 export function amountsOf(reading: SignalAmounts): SignalAmounts {
   const { available, capacity, isHonest, expectedGrowthBytes } = reading;
   return {

@@ -17,8 +17,8 @@ export interface ScannedSignal extends ProtectedCache, Pick<MemoryDetails, 'newl
 export type MemoryScan = ReadonlyMap<Signal, ScannedSignal>;
 
 /**
- * Keeps a running total of the page cache that became protected because memory.min was raised, as when the agent starts or
- * rewrites a value that something else had reset. That lowers available memory, but must not be mistaken for a pod's growth.
+ * Tracks how much page cache became protected because memory.min was raised, for example when the agent started. That lowers
+ * available memory, but must not be mistaken for a leak.
  */
 export function withNewlyProtected(before: MemoryScan | undefined, scan: MemoryScan): MemoryScan {
   const counted = ([signal, now]: readonly [Signal, ScannedSignal]): readonly [Signal, ScannedSignal] => {
@@ -59,9 +59,9 @@ export function withMemoryDetails(
     const isOfNode = signal === 'memory.available';
     const details = isOfNode ? nodeDetails(totals, scanned, hostBefore) : podsDetails(totals, scanned);
     if (reading === undefined || details === undefined) continue;
-    // The kubelet counts active page cache as used and `honestBytes` does not, so their difference estimates that cache. For the
-    // node, cap it at active_file, since a configured memory capacity can also make the two differ.
+    // The kubelet counts active page cache as used and `honestBytes` does not, so their difference estimates that cache.
     const gapBytes = details.honestBytes - reading.available;
+    // Cap the node's estimate at active_file, since a configured memory capacity can also make the two figures differ.
     const activeCacheBytes = isOfNode ? within(gapBytes, totals.activeFileBytes ?? 0n) : gapBytes;
     detailed.set(signal, {
       ...reading,
@@ -136,8 +136,8 @@ function detailsOf(
 
 const MIN_SCAN_AGE_MS = 1000;
 /**
- * How fast protected page cache is assumed to grow between cgroup scans: 50 MB/s if the amount of newly cached data is unknown.
- * If it is known, only 2 MB/s is added to it, to allow for changed limits and deleted files.
+ * Protected page cache is assumed to grow by 50 MB/s between cgroup scans. Where the kernel reports how much was cached, that
+ * amount is used instead, plus 2 MB/s to allow for changed limits and deleted files.
  */
 const ASSUMED_BYTES_PER_MS = { unmeasured: 50_000, measured: 2000 };
 /** The cgroup tree is scanned again once available memory has changed by this share of its distance to the threshold. */

@@ -20,8 +20,8 @@ export function withHostSample(samples: readonly HostSample[], now: HostSample):
 }
 
 /**
- * Whether the host's shortage is caused by processes outside this node: they have grown more than the node has or, if neither has
- * grown, they use more memory.
+ * Whether the host's shortage is caused by processes outside this node. The side that has grown more is to blame. If neither has
+ * grown, it is the side that uses more memory.
  */
 export function isCausedByOthers(now: HostUse, earlier: readonly HostUse[]): boolean {
   const grown = (key: keyof HostUse): bigint => now[key] - least(now[key], ...earlier.map((one) => one[key]));

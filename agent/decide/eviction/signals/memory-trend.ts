@@ -64,8 +64,8 @@ export function withSamples(
 }
 
 /**
- * Lowers an earlier sample by the page cache that memory.min has come to protect since. The latest sample already excludes that
- * cache, so raising memory.min would otherwise look like a leak.
+ * Adjusts an earlier sample as if the current memory.min had already applied then. Otherwise, raising memory.min would lower
+ * available memory and look like a leak.
  */
 function asProtectedAt({ newlyProtectedBytes }: Sample, earlier: Sample): Sample {
   const stepBytes = (newlyProtectedBytes ?? 0n) - (earlier.newlyProtectedBytes ?? 0n);

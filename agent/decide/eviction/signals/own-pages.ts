@@ -20,8 +20,8 @@ export function availableInForce({ available, honestBytes, isHonest }: Availabil
 }
 
 /**
- * The amount that thresholds are compared with: what is available, minus the agent's own protected page cache. If the reading has
- * them, the growth predicted by eviction.lookahead and the page cache that pods are actively using are subtracted too.
+ * The amount that thresholds are compared with: what is available, minus what is already spoken for. That can be the agent's own
+ * protected page cache, growth predicted by eviction.lookahead, or page cache that pods are using.
  */
 export function usable(reading: Availability): bigint {
   const ownBytes = reading.isHonest === true ? 0n : (reading.ownProtectedBytes ?? 0n);
@@ -50,9 +50,8 @@ export function protectedCacheBytes({ minBytes, currentBytes, inactiveFileBytes 
 }
 
 /**
- * memory.available counts the agent's protected page cache as free; this returns how much of it to subtract. The result is 0
- * while MemAvailable shows enough other reclaimable cache to make up for it, so that a node that is merely full of active cache
- * does not lose a pod because of the agent.
+ * How much to subtract from memory.available for the agent's own page cache, which the kubelet's formula counts as free although
+ * memory.min protects it.
  */
 export function ownProtectedBytes(
   available: bigint,
@@ -61,6 +60,7 @@ export function ownProtectedBytes(
 ): bigint {
   const protectedBytes = protectedCacheBytes(own);
   if (memAvailableBytes === undefined) return protectedBytes;
+  // Subtract less if the node has other reclaimable cache to make up for it, so that no pod is evicted needlessly.
   const obtainable = memAvailableBytes - protectedBytes - own.activeFileBytes;
   return within(available - obtainable, protectedBytes);
 }

@@ -11,9 +11,8 @@ export interface PlausibleReadings {
 }
 
 /**
- * Drops readings that imply usage above twice the capacity. A working set can slightly exceed the capacity, but this much means a
- * broken counter or another machine's capacity, and would evict every pod. A reading with a capacity of 0 is dropped silently:
- * its source has no figure, as for inodes on btrfs.
+ * Drops readings that imply usage above twice the capacity. That means a broken counter or another machine's capacity, and would
+ * evict every pod.
  */
 export function plausibleReadings(readings: Readings): PlausibleReadings {
   const wrong = [...readings].filter(
@@ -24,6 +23,7 @@ export function plausibleReadings(readings: Readings): PlausibleReadings {
   return {
     readings: new Map([...readings].filter(([signal]) => !left.has(signal))),
     unavailableReasons: wrong
+      // A capacity of 0 is no error: the source has no such figure, as for inodes on btrfs.
       .filter(([, { capacity }]) => capacity !== 0n)
       .map(
         ([signal, { capacity }]) =>

@@ -175,9 +175,8 @@ export function withoutHugepages(readings: Readings, reservation: HugepageReserv
 }
 
 /**
- * Whether a reading still counts huge pages as available. The kubelet's summary does not say, so compare capacities: the
- * reading's (available + working set) matches the node's only if huge pages were not subtracted. Up to 1% is allowed for
- * rounding.
+ * Whether a reading still counts huge pages as available. The kubelet's summary does not say. But subtracting them also lowers
+ * the reading's capacity, so they are still counted if that capacity is about the node's.
  */
 function includesHugepages(
   { capacity }: SignalReading,

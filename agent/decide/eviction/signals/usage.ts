@@ -99,11 +99,7 @@ interface StorageParts {
   readonly volumes: bigint | undefined;
 }
 
-/**
- * Sums the parts of a pod's local storage that are on the signal's filesystem (kubelet: fsStatsType by layout), ignoring those
- * that were not measured. If none was measured, `total` is used instead, but only on a node with a single filesystem, since it
- * cannot be split between filesystems.
- */
+/** Sums the parts of a pod's local storage that are on the signal's filesystem (kubelet: fsStatsType by layout). */
 function localStorage(
   rules: MeasureRules,
   total: bigint | undefined,
@@ -113,6 +109,7 @@ function localStorage(
   const isImages = rules.signal.startsWith('imagefs.');
   switch (rules.layout) {
     case 'single':
+      // The pod's total cannot be split between filesystems, so it is a usable fallback only in this layout.
       return sumOfKnown(everything) ?? total;
     case 'dedicated-imagefs':
       return rules.signal.startsWith('nodefs.') ? sumOfKnown([parts.logs, parts.volumes]) : parts.rootfs;

@@ -12,7 +12,7 @@ import {
 import type { Threshold } from '#config/signal.ts';
 import { accountingRules, type MemoryAccounting } from '../signals/accounting.ts';
 
-/** The settings that govern evictions; constant between reloads. */
+/** The settings that govern evictions. */
 export interface EvictionPolicy {
   readonly thresholds: readonly Threshold[];
   /**
@@ -73,7 +73,7 @@ export function evictionPolicy(
     isLastResort: node.hasKubelet ? undefined : evictsCause,
     thresholds:
       compat === 'kubelet' ? statedThresholds(kubelet, nodeqos) : evictionThresholds(kubelet, nodeqos, node),
-    // The thresholds of `profile: protect` always need eviction.stall, and accountingRules may leave it out.
+    // `profile: protect` needs the eviction.stall settings even if memory is counted as the kubelet does.
     ...(compat === 'nodeqos' && derivesThresholds(nodeqos)
       ? { accounting: { availability, swap, stall } }
       : accountingRules(nodeqos.eviction, compat)),

@@ -42,10 +42,7 @@ export function thresholdsBehindKubelet(
   });
 }
 
-/**
- * Whether the kubelet's threshold is met no later than `own`. Comparing a quantity with a percentage needs the capacity, which is
- * known here only for memory.available; for other signals such a pair gives false.
- */
+/** Whether this kubelet threshold is a hard one that is met no later than nodeqos' `own`. */
 function covers(
   { signal, type, value }: Threshold,
   own: Threshold,
@@ -54,6 +51,7 @@ function covers(
   if (signal !== own.signal || type !== 'hard') return false;
   if ('percentage' in value && 'percentage' in own.value) return value.percentage >= own.value.percentage;
   if ('quantity' in value && 'quantity' in own.value) return value.quantity >= own.value.quantity;
+  // Comparing a quantity with a percentage needs the capacity, which is known here only for memory.available.
   if (signal !== 'memory.available' || capacityBytes === undefined) return false;
   return amountIn(value, capacityBytes) >= amountIn(own.value, capacityBytes);
 }

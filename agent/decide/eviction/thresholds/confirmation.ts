@@ -33,8 +33,8 @@ const SLICE_MS = 900;
 /** Available memory is tracked for this long, which is enough to tell a leak of 2 MB/s from noise. */
 const TREND_WINDOW_MS = 5000;
 /**
- * A crossed threshold needs no PSI stall to confirm it if memory will run out within this time, since a node without swap stalls
- * only just before the OOM kill. Under `profile: protect`, this applies only below the floor, normally the kubelet's threshold.
+ * Memory counts as running out if it will be used up within this time. nodeqos cannot wait for a PSI stall to show that, since a
+ * node without swap stalls only just before the OOM kill.
  */
 export const RUNNING_OUT_MS = 30_000;
 
@@ -82,16 +82,14 @@ function stallSample(reading: SignalReading | undefined, atMs: number): Stall | 
     : { atMs, totalUs: reading.stallUs, reclaimCount: reading.reclaimCount, lastedMs: 0 };
 }
 
-/**
- * Extends or resets the stall's duration once SLICE_MS has passed. A stall counts only if the kernel was reclaiming at the level
- * of the signal, that is, for the node or for kubepods. Any other stall comes from a cgroup at its own limit, where evicting
- * would not help. Old traces lack the reclaim counter, so every stall in them counts.
- */
+/** Extends or resets the stall's duration once SLICE_MS has passed. */
 function nextStall(before: Stall | undefined, now: Stall, share: number): Stall {
   if (before === undefined) return now;
   const sliceMs = now.atMs - before.atMs;
   if (sliceMs < SLICE_MS) return before;
   const isStalling = Number(now.totalUs - before.totalUs) / 1000 > sliceMs * share;
+  // A stall without reclaim for the whole node or for kubepods comes from a cgroup at its own limit, so evicting would not help.
+  // Old traces lack this counter.
   const hasReclaimed = now.reclaimCount === undefined || now.reclaimCount !== before.reclaimCount;
   return isStalling && hasReclaimed ? { ...now, lastedMs: before.lastedMs + sliceMs } : now;
 }

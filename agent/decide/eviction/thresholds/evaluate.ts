@@ -26,11 +26,7 @@ export interface TimedReadings {
   readonly atMs: number;
 }
 
-/**
- * Evaluates every threshold, as the kubelet's synchronize does. A threshold that was past its grace period stays met until its
- * minimum reclaim is reached too. If a signal has no reading, its thresholds trigger nothing, but their grace periods keep
- * running, whereas the kubelet restarts them.
- */
+/** Evaluates every threshold and node condition, as the kubelet's synchronize does. */
 export function evaluateThresholds(
   state: EvictionState,
   sample: TimedReadings,
@@ -94,6 +90,7 @@ function statusOf(
   const reading = sample.readings.get(threshold.signal);
   const firstSeenMs = state.firstSeenMs.get(threshold.id);
   if (reading === undefined) {
+    // When a reading is missing, the kubelet restarts the grace period. nodeqos lets it keep running.
     const metSinceMs = policy.compat === 'kubelet' ? undefined : firstSeenMs;
     return { threshold, met: undefined, metSinceMs, inGrace: false };
   }

@@ -16,10 +16,7 @@ export interface HiddenMemory {
 /** How much a pod can still allocate between its eviction and the kernel's OOM killer. */
 export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
   readonly thresholdBytes: bigint;
-  /**
-   * With `profile: protect`, how low available memory may fall before a pod is evicted: normally the kubelet's hard threshold. If
-   * set, it replaces `thresholdBytes` in computing `roomBytes`.
-   */
+  /** The lowest level to which `profile: protect` lets a leak take available memory: normally the kubelet's hard threshold. */
   readonly floorBytes?: bigint;
   /**
    * The memory left between an eviction and an OOM kill. It is an upper bound, since drivers hold memory that /proc/meminfo

@@ -56,8 +56,8 @@ export function memoryPoll({
 }
 
 /**
- * The distance to the threshold or, once that is crossed, a quarter of the memory still left, so that noise does not cause a tick
- * at every poll.
+ * The distance on which the polling rate is based. Below the threshold, a quarter of the remaining memory is used instead, so
+ * that noise does not cause a tick at every poll.
  */
 function distanceBytes({ headroomBytes, reading }: HardMemoryThreshold): bigint {
   return headroomBytes >= 0n ? headroomBytes : usableWithReserve(reading) / 4n;

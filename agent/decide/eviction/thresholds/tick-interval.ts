@@ -34,9 +34,7 @@ const TICKS_BEFORE_CROSSING = 4;
 const NARROW_SHARE = 0.02;
 
 /**
- * The delay until the next tick: the full interval while there is headroom, shorter the sooner a signal would cross its threshold
- * at its current rate, and the minimum while a threshold is met and past any grace period. A met soft threshold is evaluated no
- * later than the end of its grace period.
+ * The delay until the next tick. It shrinks from the full interval to the minimum as a signal nears and crosses its threshold.
  */
 export function nextTickInMs(
   samples: LastTwoSamples,
@@ -52,12 +50,13 @@ function waitFor(status: ThresholdStatus, samples: LastTwoSamples, rules: TickIn
   const reading = samples.now.readings.get(threshold.signal);
   if (reading === undefined) return rules.intervalMs;
   if (met === true) {
+    // Wake up when the grace period ends.
     const graceLeftMs =
       metSinceMs === undefined ? 0 : metSinceMs + threshold.gracePeriodMs - samples.now.atMs;
     return graceLeftMs;
   }
-  // A threshold can stay deferred (crossed, but with no sign of a real shortage) for days. To avoid fast ticks all that time,
-  // count usable swap and cache under memory.low as headroom, as well as the margin that `profile: protect` adds to a threshold.
+  // A node can stay below a threshold for days with no real shortage (`isDeferred`). To avoid fast ticks all that time, measure
+  // the distance to the lower level at which an eviction becomes likely.
   const reserveBytes = status.isDeferred === true ? (reading.reserveBytes ?? 0n) : 0n;
   const headroom =
     headroomOf(status.isDeferred === true ? atRest(threshold) : threshold, reading) + Number(reserveBytes);

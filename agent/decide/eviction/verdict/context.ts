@@ -51,10 +51,7 @@ export interface QueueEntry {
 export interface QueueChoice {
   /** Every pod in eviction order, each with the reason to skip it, if any. */
   readonly queue: readonly QueueEntry[];
-  /**
-   * The pod to evict next; undefined if none is evictable, or if `profile: protect` chooses none. It is set even while a check of
-   * the node blocks the eviction: see `skipReason`.
-   */
+  /** The pod that is next in line for eviction, if any. It is evicted only if `skipReason` is undefined. */
   readonly next: Candidate | undefined;
   /**
    * The pods that the kubelet would evict before `next`, and that exceed their requests by more than `next` does. Set only if

@@ -70,10 +70,7 @@ export function lastAttemptFailed(
   return isDue ? undefined : { kind, pod: failure.pod, why };
 }
 
-/**
- * Skips a pod that is terminating or was just evicted, even one that has exited, since a stale pod list may still contain it. An
- * evicted pod whose containers were restarted can be evicted again.
- */
+/** Skips a pod that is terminating or was just evicted. Even if it has exited, a stale pod list may still contain it. */
 export function leaving(pod: Pod, context: Context): SkipReason | undefined {
   const { pending, failures, backOffUntilMs, recent } = context.state;
   const key = podKey(pod);
@@ -81,6 +78,7 @@ export function leaving(pod: Pod, context: Context): SkipReason | undefined {
   if (eviction !== undefined && eviction.goneAtMs === undefined) return { kind: 'evicted' };
   const { taskCount } = usageIn(context, pod) ?? {};
   const hasEnded = taskCount === 0n || (taskCount === 1n && isEmptied(usageNowIn(context, pod)));
+  // An evicted pod whose containers were restarted can be evicted again.
   const runsAgain = !pod.terminating && taskCount !== undefined && !hasEnded;
   if (eviction !== undefined && !runsAgain) return { kind: 'backoff' };
   const mayBeGone = failures.has(key) ? failures.get(key)?.kind !== 'refused' : !runsAgain;
@@ -103,8 +101,7 @@ const MAX_BLOCKED_MS = 10 * MINUTE_MS;
 
 /**
  * Skips a pod while the kubelet is overdue in stopping another, evicted pod. The kubelet is then probably down, and more
- * evictions would free nothing. But the evicted pod may just be unable to exit, so in a memory shortage a pod that is growing
- * beyond its request is not skipped.
+ * evictions would free nothing.
  */
 export function notCarriedOut(
   pod: Pod,
@@ -112,6 +109,7 @@ export function notCarriedOut(
 ): SkipReason | undefined {
   const { keys, running, growing } = context.backlog;
   if (running === undefined || (pod.terminating && keys.has(podKey(pod)))) return undefined;
+  // The kubelet may also be fine, and the evicted pod merely stuck. So a pod that is leaking memory stays evictable.
   if (context.ranking?.some((one) => one.pod === pod && isCause(one)) === true) return undefined;
   const isForMemory = MEMORY_SIGNALS.some((one) => one === context.signal);
   const usedBytes = countedMemoryBytes(usageIn(context, pod) ?? {}, context.policy.accounting) ?? 0n;

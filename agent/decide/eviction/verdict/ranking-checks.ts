@@ -22,13 +22,14 @@ import type { SkipReason } from './reasons.ts';
  */
 const USEFUL_MS = 60_000;
 
-/** Skips a terminating pod, unless a hard memory threshold cannot wait for its grace period and nodeqos is allowed to kill it. */
+/** Skips a pod that is terminating or was just evicted, unless it has to be killed now to relieve a hard memory threshold. */
 export function leavingInTime(candidate: Candidate, context: RankingContext): SkipReason | undefined {
   const { pod } = candidate;
   const skipReason = leaving(pod, context);
   if (skipReason === undefined || skipReason.kind === 'backoff') return skipReason;
   const { signal, threshold, state, observation, policy, awaited } = context;
   const eviction = state.pending.find((one) => podKey(one) === podKey(pod));
+  // If something other than nodeqos is deleting the pod, assume that its grace period is too long to wait for.
   const isTooLong =
     eviction === undefined || (hasLongGrace(eviction, observation.atMs) && !awaited.includes(eviction));
   const isUrgent = isHardMemory(threshold ?? { signal, type: 'hard' });
@@ -145,10 +146,7 @@ function wouldFreeTooLittle(next: Candidate, context: RankingContext): boolean {
   return missing > 0n;
 }
 
-/**
- * While running pods are missing from the pod list, one of them may be causing the shortage, so pods within their requests are
- * skipped. If the pod source or the evictor is down, so is any pod that uses less memory than the missing pods together.
- */
+/** Skips a pod if a running pod that is missing from the pod list is more likely to be the cause of the shortage. */
 export function unlistedPods(candidate: Candidate, context: RankingContext): SkipReason | undefined {
   if ((context.observation.unlistedPods ?? 0) === 0) return undefined;
   return isWithinRequest(candidate) || (candidate.usage ?? 0n) < unlistedBytesInOutage(context)
@@ -157,9 +155,8 @@ export function unlistedPods(candidate: Candidate, context: RankingContext): Ski
 }
 
 /**
- * The memory used by pods that are missing from the pod list, during an outage of the pod source or the evictor; otherwise 0. A
- * leaking pod may have started since the list was fetched, and a fallback evictor must not kill one small pod after another in
- * its place.
+ * The memory used by pods that are missing from the pod list, while the pod source or the evictor is down; otherwise 0. One of
+ * them may be leaking, and smaller pods must not be evicted one after another in its place.
  */
 function unlistedBytesInOutage({ signal, ranking, state, observation }: Shortage): bigint {
   const { podsAgeMs = 0, readings, usage = new Map<string, never>() } = observation;
