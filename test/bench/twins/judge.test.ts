@@ -69,10 +69,15 @@ describe('the twin runs beside a kubelet', () => {
     ];
     expect(results.map(isValid)).toEqual([true, false, false, true]);
     const remaining = remainingEntries(
-      { twin: 'protect', lru: 'classic', stories: ['unpack'], runs: 4 },
+      { twin: 'protect', lru: 'classic', stories: ['unpack'], runs: 4, firstSeed: 1 },
       results,
     );
     expect(remaining.map(({ seed }) => seed)).toEqual([2, 3, 4]);
+  });
+
+  it('starts at the given seed', () => {
+    const selection = { twin: 'protect', lru: 'classic', stories: ['life'], runs: 2, firstSeed: 31 } as const;
+    expect(remainingEntries(selection, []).map(({ seed }) => seed)).toEqual([31, 32]);
   });
 
   it('compares only runs that have a twin', () => {

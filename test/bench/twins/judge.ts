@@ -10,16 +10,17 @@ export function isValid({ deaths, isPlayedOut }: Result): boolean {
 export interface Selection extends Pick<Entry, 'twin' | 'lru'> {
   readonly stories: readonly StoryName[];
   readonly runs: number;
+  readonly firstSeed: number;
 }
 
 /** The runs without a valid result, seed by seed, so that an interrupted benchmark has some of each story. */
 export function remainingEntries(
-  { twin, lru, stories, runs }: Selection,
+  { twin, lru, stories, runs, firstSeed }: Selection,
   results: readonly Result[],
 ): readonly Entry[] {
   const valid = results.filter((one) => one.twin === twin && isValid(one));
   return Array.from({ length: runs }, (_, index) =>
-    stories.map((story) => ({ twin, lru, story, seed: index + 1 })),
+    stories.map((story) => ({ twin, lru, story, seed: firstSeed + index })),
   )
     .flat()
     .filter((entry) => !valid.some((one) => isSamePlay(one, entry)));

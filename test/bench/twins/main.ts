@@ -15,6 +15,7 @@ const OPTIONS = {
   twins: { array: true, choices: TWINS, describe: '[default: both]' },
   lrus: { array: true, choices: LRUS, describe: '[default: both]' },
   runs: { type: 'number', default: 3, describe: 'Runs of each story; 0 only prints the table' },
+  from: { type: 'number', default: 1, describe: 'The seed of the first run' },
   results: {
     type: 'string',
     default: 'reports/twins.jsonl',
@@ -29,11 +30,12 @@ export async function main(args: readonly string[]): Promise<number> {
     .version(false)
     .options(OPTIONS)
     .check(({ runs }) => (Number.isInteger(runs) && runs >= 0) || '--runs takes a whole number')
+    .check(({ from }) => (Number.isInteger(from) && from >= 1) || '--from takes a positive whole number')
     .strict()
     .parseSync();
-  const { stories = STORY_NAMES, twins = TWINS, lrus = LRUS, runs, results } = options;
+  const { stories = STORY_NAMES, twins = TWINS, lrus = LRUS, runs, from, results } = options;
   const selections = lrus
-    .flatMap((lru) => twins.map((twin) => ({ twin, lru, stories, runs })))
+    .flatMap((lru) => twins.map((twin) => ({ twin, lru, stories, runs, firstSeed: from })))
     .filter((selection) => remainingEntries(selection, readResults(results)).length > 0);
   if (selections.length > 0) {
     const lack = lackOfStoryNode(PSI_KERNEL_TOOLS);
