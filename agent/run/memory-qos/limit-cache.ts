@@ -71,7 +71,7 @@ export class LimitCache {
       if (!this.#staleCgroups.has(file.cgroup)) return false;
       const read = reader(file);
       const limit = limitOf(read);
-      // Remember a value that nodeqos has written since the last comparison, so that a later change counts as drift.
+      // Record that the file has reached its desired value, since only a change away from that value counts as drift.
       if (limit === file.value.desired) this.#remember(file, read);
       return file.isAsDesired && limit !== undefined && limit !== file.value.desired;
     });

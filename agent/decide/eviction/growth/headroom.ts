@@ -42,7 +42,10 @@ export function headroomOf(
   };
 }
 
-/** The kubelet's hard memory threshold as configured; 0 if it has none that can be reached. */
+/**
+ * The kubelet's hard memory threshold as configured. It is 0 if there is none, or if the node is a container that would hit its
+ * own memory limit first.
+ */
 export function kubeletThresholdBytes({
   kubeletBytes,
   capacityBytes = 0n,

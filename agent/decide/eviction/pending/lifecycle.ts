@@ -91,7 +91,7 @@ export function evictionWithdrawn(state: EvictionState, { pod, cause }: Eviction
   return { ...state, pending: others(state, pod), recent };
 }
 
-/** A successful threshold eviction stays pending until the signal recovers, because the kernel's node-wide counters lag. */
+/** A successful threshold eviction stays pending a little longer, because the kernel's node-wide counters lag. */
 function settlingEviction(
   state: EvictionState,
   order: EvictionOrder,

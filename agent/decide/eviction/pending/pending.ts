@@ -46,7 +46,7 @@ export function updatePending(
     )
     .filter((eviction) => eviction.goneAtMs === undefined || !hasSettled(eviction, observation, policy));
   const failed = unsettled.filter((eviction) => isOverdue(eviction, atMs));
-  // Drop the backoff of a pod that has left the list, since a pod that reappears is a new one.
+  // Drop the backoff of a pod that has left the list, or a pod without a UID would pass it on to a replacement.
   const held = [...state.backOffUntilMs].filter(([key, untilMs]) => atMs < untilMs && isListed(key));
   const failedUntil = failed.map((eviction) => [podKey(eviction), atMs + policy.backOffMs] as const);
   return {
