@@ -44,6 +44,11 @@ export function counter(cgroup: string, file: string, key: string): number {
   return Number(line?.split(' ')[1] ?? Number.NaN);
 }
 
+/** Microseconds in which all processes of a cgroup waited for memory at the same time. */
+export function fullStallUs(cgroup: string): number {
+  return Number(/full .*total=(\d+)/.exec(readCgroup(cgroup, 'memory.pressure'))?.[1]);
+}
+
 export async function sleep(ms: number): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { FULL_KERNEL } from '../kernels.ts';
-import { counter, MIB, numberIn, sleep, until, writeCgroup } from '../machine.ts';
+import { counter, fullStallUs, MIB, numberIn, sleep, until, writeCgroup } from '../machine.ts';
 import { reclaimIn } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { availableMib, populated, WATCH_MS } from '../shortage.ts';
@@ -97,8 +97,9 @@ async function stallConfirms(node: TestNode): Promise<void> {
   // A pod that stalls at its own memory.high is no sign of a shortage.
   writeCgroup(batch.container, 'memory.high', String(50 * MIB));
   process.order(2);
-  await sleep(4 * WATCH_MS);
-  assert.deepEqual(agent.records('evicting'), []);
+  const hasStalled = (): boolean => fullStallUs(node.kubepods) > 10_000_000;
+  await until(() => hasStalled() || !populated(batch), 'a stall of twice eviction.stall.duration');
+  assert.deepEqual([agent.records('evicting'), populated(batch)], [[], true]);
 
   writeCgroup(batch.container, 'memory.high', 'max');
   startReading(batch.container, 1_000_000);

@@ -1,16 +1,11 @@
 import assert from 'node:assert/strict';
 import { BOTH_FULL_KERNELS } from '../kernels.ts';
-import { counter, MIB, numberIn, readCgroup, until, writeCgroup } from '../machine.ts';
+import { counter, fullStallUs, MIB, numberIn, readCgroup, until, writeCgroup } from '../machine.ts';
 import type { TestPod } from '../pod.ts';
 import { reclaimIn, withoutGenerations } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { onNode, type TestNode } from '../test-node.ts';
 import { fillTo, hog, readFileIn, startReading } from '../workload.ts';
-
-/** Microseconds in which all processes of a cgroup waited for memory at the same time. */
-function fullStallUs(cgroup: string): number {
-  return Number(/full .*total=(\d+)/.exec(readCgroup(cgroup, 'memory.pressure'))?.[1]);
-}
 
 function usedMib(cgroup: string): number {
   return numberIn(cgroup, 'memory.current') / MIB;
