@@ -1,6 +1,6 @@
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import type { UnavailableEvictors } from '../decide/eviction/mode.ts';
+import type { UnavailableEvictors } from '../decide/node/eviction-mode.ts';
 import { nodeNameOf } from '../decide/node/node-name.ts';
 import type { NodeRoot } from '../observe/node/root.ts';
 import { runtimeSocket, socketPath } from '../observe/node/runtime-socket.ts';

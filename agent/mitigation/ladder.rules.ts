@@ -8,11 +8,11 @@ import {
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Threshold } from '#config/signal.ts';
 import type { Candidate } from '../decide/eviction/ranking/candidate.ts';
-import { obtainableBytes } from '../decide/eviction/signals/honest.ts';
-import { NOISE_BYTES, type Sample } from '../decide/eviction/signals/memory-trend.ts';
-import { usable } from '../decide/eviction/signals/own-pages.ts';
 import { podKey } from '../decide/eviction/state/state.ts';
 import { qosClassInForce } from '../decide/pods/qos-class.ts';
+import { obtainableBytes } from '../decide/signals/honest.ts';
+import { NOISE_BYTES, type Sample } from '../decide/signals/memory-trend.ts';
+import { usable } from '../decide/signals/own-pages.ts';
 import type { LadderOutcome } from '../model/mitigation-events.ts';
 import type { Readings } from '../model/node.ts';
 import type { Pod, QosClass } from '../model/pod.ts';

@@ -2,7 +2,7 @@ import { atRest } from '#config/eviction/derived.ts';
 import { least, MIB } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { conditionOf, type Threshold } from '#config/signal.ts';
-import { usable, usableWithReserve } from '../decide/eviction/signals/own-pages.ts';
+import { usable, usableWithReserve } from '../decide/signals/own-pages.ts';
 import type { Readings, SignalReading } from '../model/node.ts';
 
 /** Never handed out, whatever the thresholds are: the kubelet's default for memory.available. */

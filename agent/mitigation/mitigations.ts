@@ -8,12 +8,12 @@ import {
 } from '#config/nodeqos/mitigation-settings.ts';
 import type { Threshold } from '#config/signal.ts';
 import { candidateOf } from '../decide/eviction/ranking/candidate.ts';
-import { residentOnly } from '../decide/eviction/signals/accounting.ts';
-import { type Sample, withSample } from '../decide/eviction/signals/memory-trend.ts';
 import type { EvictionPolicy } from '../decide/eviction/state/policy.ts';
 import type { EvictionState } from '../decide/eviction/state/state.ts';
 import { type SkipReason, withheldFor } from '../decide/eviction/verdict/reasons.ts';
 import { verdict } from '../decide/eviction/verdict/verdict.ts';
+import { residentOnly } from '../decide/signals/accounting.ts';
+import { type Sample, withSample } from '../decide/signals/memory-trend.ts';
 import type { AgentMode } from '../model/agent-event.ts';
 import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../model/eviction.ts';
 import type { MemoryTotals } from '../model/node.ts';

@@ -1,12 +1,8 @@
 import type { ForecastSettings } from '#config/nodeqos/settings.ts';
 import { nextSampleInMs } from '../decide/eviction/lookahead.ts';
-import { obtainableBytes } from '../decide/eviction/signals/honest.ts';
-import {
-  type LastTwoSamples,
-  nextTickInMs,
-  type TickIntervals,
-} from '../decide/eviction/thresholds/tick-interval.ts';
 import { hasRoom, spareBytes } from '../decide/memory-qos/spare.ts';
+import { type LastTwoSamples, nextTickInMs, type TickIntervals } from '../decide/pacing/tick-interval.ts';
+import { obtainableBytes } from '../decide/signals/honest.ts';
 import type { AgentMode, OomKill } from '../model/agent-event.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
 import type { Forecast } from '../model/forecast.ts';

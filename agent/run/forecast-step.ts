@@ -1,7 +1,7 @@
 import type { ForecastSettings } from '#config/nodeqos/settings.ts';
-import { freshReadings } from '../decide/eviction/signals/plausibility.ts';
 import { Announcer } from '../decide/forecast/announcer.ts';
 import { Forecaster } from '../decide/forecast/forecaster.ts';
+import { freshReadings } from '../decide/signals/plausibility.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
 import type { Forecast } from '../model/forecast.ts';
 import type { NodeReader } from '../ports.ts';

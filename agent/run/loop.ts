@@ -1,6 +1,6 @@
 import { greatest, least } from '#config/numbers/bytes.ts';
 import { childController } from '../deadline.ts';
-import { type MemoryPoll, memoryPoll } from '../decide/eviction/thresholds/memory-poll.ts';
+import { type MemoryPoll, memoryPoll } from '../decide/pacing/memory-poll.ts';
 import type { TickRecord } from '../model/tick.ts';
 import type { Clock, ServiceManager } from '../ports.ts';
 import type { Agent } from './agent.ts';

@@ -1,5 +1,5 @@
 import type { Signal } from '#config/signal.ts';
-import { freshReadings } from '../decide/eviction/signals/plausibility.ts';
+import { freshReadings } from '../decide/signals/plausibility.ts';
 import type { Readings } from '../model/node.ts';
 import type { AgentStatus } from '../model/tick.ts';
 import type { CachedPods, Clock } from '../ports.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { memoryHeadroom } from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+import { memoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import { countingOwnPages, readHiddenMemory } from '#agent/observe/node/own-memory.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
 import type { NodeReader } from '#agent/ports.ts';

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
+import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import {
   accountingRules,
   countedMemoryBytes,
   countedReadings,
   type MemoryAccounting,
-} from '#agent/decide/eviction/signals/accounting.ts';
-import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+} from '#agent/decide/signals/accounting.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import { nodeStatus, withAgentState } from '#agent/tools/inspect/status/status.rules.ts';
 import { hard, readingsOf, Story, soft } from '../fakes/eviction/eviction.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
-import { fallbackEvictors } from '#agent/decide/eviction/mode.ts';
+import { fallbackEvictors } from '#agent/decide/node/eviction-mode.ts';
 import type { EvictionOutcome } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { memoryPoll } from '#agent/decide/eviction/thresholds/memory-poll.ts';
+import { memoryPoll } from '#agent/decide/pacing/memory-poll.ts';
 import { nodeReader } from '#agent/observe/node/node-reader.ts';
 import { openRoot } from '#agent/observe/node/root.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';

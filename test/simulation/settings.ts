@@ -1,5 +1,5 @@
 import { type EvictionPolicy, evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
-import type { TickIntervals } from '#agent/decide/eviction/thresholds/tick-interval.ts';
+import type { TickIntervals } from '#agent/decide/pacing/tick-interval.ts';
 import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { EvictionRules } from '#agent/run/eviction/rules.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';

@@ -1,8 +1,8 @@
 // What the agent catches up on before each tick: its machine, its configuration, and whether a kubelet runs.
 
 import { isDeepStrictEqual } from 'node:util';
-import { MEMORY_SIGNALS } from '#agent/decide/eviction/signals/memory-trend.ts';
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { MEMORY_SIGNALS } from '#agent/decide/signals/memory-trend.ts';
 import { driverOf, machineOf, withKubeletsCapacity } from '#agent/inputs/machine.ts';
 import { isInferenceOutdated } from '#agent/inputs/published-kubelet.ts';
 import { interruptibly } from '#agent/io.ts';

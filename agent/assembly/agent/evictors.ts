@@ -1,6 +1,6 @@
 import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
 import { stopThroughRuntime } from '#agent/act/eviction/runtime-victim.ts';
-import type { ChosenEvictor } from '#agent/decide/eviction/mode.ts';
+import type { ChosenEvictor } from '#agent/decide/node/eviction-mode.ts';
 import { Failure, orFailure } from '#agent/exit.ts';
 import { liveKubelet } from '#agent/observe/node/kubelet-process.ts';
 import { isSocket } from '#agent/observe/node/runtime-socket.ts';

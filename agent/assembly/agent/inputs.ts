@@ -7,7 +7,7 @@ import {
   evictorOf,
   evictorSetting,
   fallbackEvictors,
-} from '#agent/decide/eviction/mode.ts';
+} from '#agent/decide/node/eviction-mode.ts';
 import { type TaintEvictionMode, taintEvictionMode } from '#agent/decide/taints/mode.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { loadSetup, type NodeSetup } from '#agent/inputs/node-setup.ts';

@@ -1,10 +1,10 @@
 import { statSync } from 'node:fs';
 import { hostProcesses } from '#agent/act/eviction/processes.ts';
-import { thresholdsBehindKubelet } from '#agent/decide/eviction/thresholds/behind-kubelet.ts';
 import { alwaysMetWarnings } from '#agent/decide/eviction/thresholds/thresholds.ts';
 import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { planWarnings } from '#agent/decide/memory-qos/plan-warnings.ts';
 import { missingServicesWarnings } from '#agent/decide/memory-qos/service-plan.ts';
+import { thresholdsBehindKubelet } from '#agent/decide/node/behind-kubelet.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
 import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '#agent/exit.ts';

@@ -1,10 +1,10 @@
+import type { ExpectedNode } from '#agent/decide/node/node-name.ts';
 import {
   memoryCapacityIn,
   plausiblePodUsage,
   plausibleReadings,
-} from '#agent/decide/eviction/signals/plausibility.ts';
-import { withoutHugepages } from '#agent/decide/eviction/signals/signals.ts';
-import type { ExpectedNode } from '#agent/decide/node/node-name.ts';
+} from '#agent/decide/signals/plausibility.ts';
+import { withoutHugepages } from '#agent/decide/signals/signals.ts';
 import { Failure } from '#agent/exit.ts';
 import type { NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { RemoteClients } from '#agent/inputs/remote-clients.ts';

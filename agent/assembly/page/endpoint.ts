@@ -1,5 +1,5 @@
 import type { RequestListener } from 'node:http';
-import { countedReadings } from '#agent/decide/eviction/signals/accounting.ts';
+import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import { type HttpEndpoint, type Server, startListener } from '#agent/report/http/server.ts';
 import { CHART_SAMPLES, MemoryHistory, memorySample } from '#agent/report/page/history.ts';
 import { DecisionRecorder } from '#agent/report/page/recorder.ts';

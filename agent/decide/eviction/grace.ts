@@ -7,7 +7,7 @@ import {
   type MemoryTrend,
   NOISE_BYTES,
   timeLeftMs,
-} from './signals/memory-trend.ts';
+} from '../signals/memory-trend.ts';
 
 /** The grace period for a hard threshold or a local storage limit (kubelet: immediateEvictionGracePeriodSeconds). */
 export const IMMEDIATE_GRACE_SECONDS = 1;

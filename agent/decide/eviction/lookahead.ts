@@ -7,16 +7,16 @@ import type { Observation } from '#agent/model/observation.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { least } from '#config/numbers/bytes.ts';
 import type { Threshold } from '#config/signal.ts';
-import { chooseEvictions } from './choose.ts';
-import { risesBehind } from './growth/rise.ts';
-import { roomToLimitBytes } from './growth/samples.ts';
 import {
   isFalling,
   type MemoryTrend,
   suddenFallBytes,
   timeLeftMs,
   timeToFallMs,
-} from './signals/memory-trend.ts';
+} from '../signals/memory-trend.ts';
+import { chooseEvictions } from './choose.ts';
+import { risesBehind } from './history/rise.ts';
+import { roomToLimitBytes } from './history/samples.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import { type GrowthSample, podKey, usageOf } from './state/state.ts';
 import { RUNNING_OUT_MS } from './thresholds/confirmation.ts';

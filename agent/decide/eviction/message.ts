@@ -11,8 +11,8 @@ import {
 } from '#config/numbers/quantity.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 import { type Compatibility, rankingRequest } from '../pods/resources.ts';
-import { availableInForce } from './signals/own-pages.ts';
-import { type StarvedResource, starvedResource } from './signals/usage.ts';
+import { availableInForce } from '../signals/own-pages.ts';
+import { type StarvedResource, starvedResource } from '../signals/usage.ts';
 
 export interface Victim {
   readonly pod: Pod;

@@ -5,8 +5,8 @@ import { humanBytes } from '#agent/text/human.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
 import { evictionOrder, type RankKeys } from '../eviction/ranking/rank.ts';
-import { isInBytes, type StarvedResource, starvedResource } from '../eviction/signals/usage.ts';
 import { podName } from '../pods/pod.ts';
+import { isInBytes, type StarvedResource, starvedResource } from '../signals/usage.ts';
 
 /** Something that would keep an eviction from happening again. */
 export interface EvictionAdvice {

@@ -3,8 +3,8 @@ import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal } from '#config/signal.ts';
-import { amountText, type StarvedResource, starvedResource, valueText } from '../eviction/signals/usage.ts';
 import { podName } from '../pods/pod.ts';
+import { amountText, type StarvedResource, starvedResource, valueText } from '../signals/usage.ts';
 import { type EvictionAdvice, evictionAdvice, victimOf } from './eviction-advice.ts';
 import { grownSentence, quotedMessage } from './oom-figures.ts';
 

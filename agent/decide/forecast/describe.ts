@@ -1,7 +1,7 @@
 import type { Forecast, ForecastEntry, ForecastNotice } from '#agent/model/forecast.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import type { Signal } from '#config/signal.ts';
-import { amountText, valueText } from '../eviction/signals/usage.ts';
+import { amountText, valueText } from '../signals/usage.ts';
 
 export function forecastEntry({ threshold: { signal, type, value }, ...rest }: Forecast): ForecastEntry {
   return { signal, type, value, ...rest };

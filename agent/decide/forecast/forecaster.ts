@@ -3,11 +3,11 @@ import type { Observation } from '#agent/model/observation.ts';
 import type { UsageByUid } from '#agent/model/pod.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
-import type { MemoryAccounting } from '../eviction/signals/accounting.ts';
-import { NOISE_BYTES } from '../eviction/signals/memory-trend.ts';
-import { usable } from '../eviction/signals/own-pages.ts';
-import { isInBytes } from '../eviction/signals/usage.ts';
 import { isMet } from '../eviction/thresholds/thresholds.ts';
+import type { MemoryAccounting } from '../signals/accounting.ts';
+import { NOISE_BYTES } from '../signals/memory-trend.ts';
+import { usable } from '../signals/own-pages.ts';
+import { isInBytes } from '../signals/usage.ts';
 import { GROWTH_SEGMENTS, PodGrowth } from './pod-growth.ts';
 import { BUCKETS, type Decline, SEGMENTS, Trend } from './trend.ts';
 

@@ -1,11 +1,11 @@
 import type { GrowingPod } from '#agent/model/forecast.ts';
 import type { Pod, UsageByUid } from '#agent/model/pod.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
-import { residentOnly } from '../eviction/signals/accounting.ts';
-import { type MeasureRules, measuredUsage, starvedResource } from '../eviction/signals/usage.ts';
 import { podKey, usageOf } from '../eviction/state/state.ts';
 import { withStatusLimits } from '../memory-qos/limits-in-force.ts';
 import { podMemoryLimitBytes } from '../pods/resources.ts';
+import { residentOnly } from '../signals/accounting.ts';
+import { type MeasureRules, measuredUsage, starvedResource } from '../signals/usage.ts';
 import { type Decline, SEGMENTS, Trend } from './trend.ts';
 
 /** The fewest segments that tell growth from a step. */

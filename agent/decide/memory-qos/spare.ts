@@ -2,7 +2,7 @@ import type { Readings } from '#agent/model/node.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold } from '#config/signal.ts';
-import { MEMORY_SIGNALS } from '../eviction/signals/memory-trend.ts';
+import { MEMORY_SIGNALS } from '../signals/memory-trend.ts';
 
 /** Where no threshold is higher: the kubelet's default. */
 const LEAST_LEFT_BYTES = 100n * MIB;

@@ -1,7 +1,7 @@
 import type { Readings, SignalAmounts, Taint } from '#agent/model/node.ts';
 import { byText } from '#agent/text/ordered-by.ts';
 import type { Amount, NodeCondition, Signal, ThresholdBasis } from '#config/signal.ts';
-import { amountsOf } from '../eviction/signals/accounting.ts';
+import { amountsOf } from '../signals/accounting.ts';
 
 /** One observed signal. Bytes, or a count. */
 export interface SignalEntry extends SignalAmounts {

@@ -3,10 +3,10 @@ import type { Observation } from '#agent/model/observation.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import { whereFirst } from '#agent/text/ordered-by.ts';
 import type { Signal } from '#config/signal.ts';
-import { type Headroom, kubeletThresholdBytes } from '../eviction/growth/headroom.ts';
-import { amountText } from '../eviction/signals/usage.ts';
+import { type Headroom, kubeletThresholdBytes } from '../eviction/protect/headroom.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
 import { criticalBytes } from '../eviction/thresholds/confirmation.ts';
+import { amountText } from '../signals/usage.ts';
 import { type ThresholdOutlook, untilDueAt } from './signals.ts';
 
 /** When a threshold evicts. Only an agent knows how much of a grace period has passed. */

@@ -6,8 +6,6 @@ import type { NodeCondition, Signal } from '#config/signal.ts';
 import type { Candidate, RankingRules } from '../eviction/ranking/candidate.ts';
 import { cacheText, groundsOf, type RankedPod, rankingEntries } from '../eviction/ranking/entries.ts';
 import { evictionOrder } from '../eviction/ranking/rank.ts';
-import { countedReadings } from '../eviction/signals/accounting.ts';
-import { amountText, isInBytes, starvedResource } from '../eviction/signals/usage.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE } from '../eviction/state/state.ts';
 import { evaluateThresholds } from '../eviction/thresholds/evaluate.ts';
@@ -15,6 +13,8 @@ import type { Context } from '../eviction/verdict/context.ts';
 import { withheldFor } from '../eviction/verdict/reasons.ts';
 import { type Verdict, verdict } from '../eviction/verdict/verdict.ts';
 import { podName } from '../pods/pod.ts';
+import { countedReadings } from '../signals/accounting.ts';
+import { amountText, isInBytes, starvedResource } from '../signals/usage.ts';
 import { type ThresholdOutlook, type Trends, thresholdOutlooks } from './signals.ts';
 
 const PROMOTIONS = {

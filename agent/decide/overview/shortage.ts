@@ -5,9 +5,9 @@ import type { PredictedEviction, ShortageOutcome } from '#agent/model/page.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { decideEviction } from '../eviction/decide.ts';
 import { evictionCounted } from '../eviction/pending/limits.ts';
-import { countedMemoryBytes, countedReadings, residentOnly } from '../eviction/signals/accounting.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../eviction/state/state.ts';
 import { podName } from '../pods/pod.ts';
+import { countedMemoryBytes, countedReadings, residentOnly } from '../signals/accounting.ts';
 import type { DecisionInputs } from './queue.ts';
 
 type Ending = Omit<ShortageOutcome, 'evictions'>;

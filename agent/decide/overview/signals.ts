@@ -6,14 +6,14 @@ import { byNumber, byText, orderedBy, whereFirst } from '#agent/text/ordered-by.
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
-import { type Headroom, headroomOf } from '../eviction/growth/headroom.ts';
-import { untilDue } from '../eviction/growth/rule.ts';
-import { type MemoryTrend, NOISE_BYTES } from '../eviction/signals/memory-trend.ts';
-import { usable } from '../eviction/signals/own-pages.ts';
-import { starvedResource } from '../eviction/signals/usage.ts';
+import { type Headroom, headroomOf } from '../eviction/protect/headroom.ts';
+import { untilDue } from '../eviction/protect/rule.ts';
 import type { GrowthSample } from '../eviction/state/state.ts';
 import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
 import { urgencyOrder } from '../eviction/thresholds/thresholds.ts';
+import { type MemoryTrend, NOISE_BYTES } from '../signals/memory-trend.ts';
+import { usable } from '../signals/own-pages.ts';
+import { starvedResource } from '../signals/usage.ts';
 import { changePerMinute, isLastingFall, keepsFalling, type Sample } from './rates.ts';
 
 /** A threshold is near within this share of the capacity, or within this time at the present rate. */

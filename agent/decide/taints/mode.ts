@@ -1,5 +1,5 @@
 import { isClusterSource } from '#agent/model/pod.ts';
-import type { EvictionMode } from '../eviction/mode.ts';
+import type { EvictionMode } from '../node/eviction-mode.ts';
 
 /** Whether taint evictions are enforced, and if not, why. */
 export interface TaintEvictionMode {

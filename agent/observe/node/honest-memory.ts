@@ -1,4 +1,4 @@
-import { countedReadings, type MemoryAccounting } from '#agent/decide/eviction/signals/accounting.ts';
+import { countedReadings, type MemoryAccounting } from '#agent/decide/signals/accounting.ts';
 import {
   displacedBytesIn,
   isScanOutdated,
@@ -8,9 +8,9 @@ import {
   type ScannedSignal,
   withMemoryDetails,
   withNewlyProtected,
-} from '#agent/decide/eviction/signals/honest.ts';
-import { type HostSample, withHostSample } from '#agent/decide/eviction/signals/host-share.ts';
-import { type MemoryTrend, withSamples } from '#agent/decide/eviction/signals/memory-trend.ts';
+} from '#agent/decide/signals/honest.ts';
+import { type HostSample, withHostSample } from '#agent/decide/signals/host-share.ts';
+import { type MemoryTrend, withSamples } from '#agent/decide/signals/memory-trend.ts';
 import type { MemoryTotals, Readings } from '#agent/model/node.ts';
 import type { NodeReader } from '#agent/ports.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';

@@ -1,5 +1,5 @@
-import { obtainableBytes } from '#agent/decide/eviction/signals/honest.ts';
-import type { KubepodsMemory, NodeCounters } from '#agent/decide/eviction/signals/signals.ts';
+import { obtainableBytes } from '#agent/decide/signals/honest.ts';
+import type { KubepodsMemory, NodeCounters } from '#agent/decide/signals/signals.ts';
 import type { MemoryTotals, NodeFilesystems, Pressure } from '#agent/model/node.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';

@@ -1,10 +1,10 @@
-import { obtainableBytes } from '#agent/decide/eviction/signals/honest.ts';
-import { plausiblePodUsage, plausibleReadings } from '#agent/decide/eviction/signals/plausibility.ts';
-import { filesystemLayout, signalReadings } from '#agent/decide/eviction/signals/signals.ts';
 import { oncePerPod } from '#agent/decide/pods/per-pod.ts';
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
 import { podMemoryRequestBytes } from '#agent/decide/pods/resources.ts';
+import { obtainableBytes } from '#agent/decide/signals/honest.ts';
+import { plausiblePodUsage, plausibleReadings } from '#agent/decide/signals/plausibility.ts';
+import { filesystemLayout, signalReadings } from '#agent/decide/signals/signals.ts';
 import type { Readings } from '#agent/model/node.ts';
 import type { Pod, QosClass } from '#agent/model/pod.ts';
 import type { TierStats } from '#agent/model/tick.ts';

@@ -1,11 +1,11 @@
-import { obtainableBytes } from '#agent/decide/eviction/signals/honest.ts';
+import type { HiddenMemory } from '#agent/decide/node/memory-headroom.ts';
+import { obtainableBytes } from '#agent/decide/signals/honest.ts';
 import {
   type OwnMemory,
   ownProtectedBytes,
   protectedCacheBytes,
   withOwnProtected,
-} from '#agent/decide/eviction/signals/own-pages.ts';
-import type { HiddenMemory } from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+} from '#agent/decide/signals/own-pages.ts';
 import type { NodeReader } from '#agent/ports.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { compareLimits, type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';

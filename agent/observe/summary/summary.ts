@@ -1,5 +1,5 @@
-import { filesystemLayout, type PartialFilesystemStats } from '#agent/decide/eviction/signals/signals.ts';
 import { podsWithCgroups } from '#agent/decide/pods/list-coverage.ts';
+import { filesystemLayout, type PartialFilesystemStats } from '#agent/decide/signals/signals.ts';
 import type { FilesystemLayout, Readings, SignalReading } from '#agent/model/node.ts';
 import type { Pod, UsageByUid } from '#agent/model/pod.ts';
 import { counted } from '#agent/text/human.ts';

@@ -1,6 +1,6 @@
-import { amountsOf } from '#agent/decide/eviction/signals/accounting.ts';
 import { forecastEntry } from '#agent/decide/forecast/describe.ts';
 import { podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
+import { amountsOf } from '#agent/decide/signals/accounting.ts';
 import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '#agent/model/agent-event.ts';
 import type { Enforced, EvictionEvidence, EvictionOrder, EvictionOutcome } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';

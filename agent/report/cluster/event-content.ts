@@ -1,7 +1,7 @@
 import { resourceName } from '#agent/decide/eviction/message.ts';
-import { amountText, valueText } from '#agent/decide/eviction/signals/usage.ts';
 import { oomText } from '#agent/decide/explain/oom-figures.ts';
 import { noticeText } from '#agent/decide/forecast/describe.ts';
+import { amountText, valueText } from '#agent/decide/signals/usage.ts';
 import type { AgentEvent, TimedEvent } from '#agent/model/agent-event.ts';
 import type { EvictionOrder, Kill } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';

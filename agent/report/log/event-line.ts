@@ -1,8 +1,8 @@
-import { availableInForce, usable } from '#agent/decide/eviction/signals/own-pages.ts';
-import { amountText, valueText } from '#agent/decide/eviction/signals/usage.ts';
 import { oomText } from '#agent/decide/explain/oom-figures.ts';
 import { noticeText } from '#agent/decide/forecast/describe.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
+import { availableInForce, usable } from '#agent/decide/signals/own-pages.ts';
+import { amountText, valueText } from '#agent/decide/signals/usage.ts';
 import { taintText } from '#agent/decide/taints/taint.ts';
 import { ladderLine, reclaimLine, stuckLine } from '#agent/mitigation/log-lines.ts';
 import {

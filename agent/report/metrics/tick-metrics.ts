@@ -1,6 +1,6 @@
 // The state of the node and of the agent after the last tick.
 
-import { isInBytes, valueText } from '#agent/decide/eviction/signals/usage.ts';
+import { isInBytes, valueText } from '#agent/decide/signals/usage.ts';
 import type { ThresholdStatus } from '#agent/model/eviction.ts';
 import { type TickRecord, type TierStats, wallClockMs } from '#agent/model/tick.ts';
 import { visible } from '#agent/text/visible.ts';

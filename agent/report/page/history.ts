@@ -1,4 +1,4 @@
-import { usable } from '#agent/decide/eviction/signals/own-pages.ts';
+import { usable } from '#agent/decide/signals/own-pages.ts';
 import type { Readings } from '#agent/model/node.ts';
 import type { MemorySample } from '#agent/model/page.ts';
 

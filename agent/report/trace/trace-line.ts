@@ -1,5 +1,5 @@
-import { memoryDetails } from '#agent/decide/eviction/signals/accounting.ts';
 import { oncePerPod } from '#agent/decide/pods/per-pod.ts';
+import { memoryDetails } from '#agent/decide/signals/accounting.ts';
 import type { Readings, SignalReading } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';

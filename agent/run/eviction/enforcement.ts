@@ -1,6 +1,6 @@
 import { childController, finishesWithin, timedController } from '#agent/deadline.ts';
 import { killDueAfterMs, killReason, leaksAlongside, wouldRunOut } from '#agent/decide/eviction/grace.ts';
-import { bytesLeft, type MemoryTrend } from '#agent/decide/eviction/signals/memory-trend.ts';
+import { bytesLeft, type MemoryTrend } from '#agent/decide/signals/memory-trend.ts';
 import type { Enforced, Kill } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { Clock, Freezer, PlacedPod } from '#agent/ports.ts';

@@ -1,7 +1,7 @@
 import { hardMemorySignal, isHardMemory } from '#agent/decide/eviction/grace.ts';
-import { countedMemoryBytes } from '#agent/decide/eviction/signals/accounting.ts';
-import type { MemoryTrend } from '#agent/decide/eviction/signals/memory-trend.ts';
 import { podKey, usageOf } from '#agent/decide/eviction/state/state.ts';
+import { countedMemoryBytes } from '#agent/decide/signals/accounting.ts';
+import type { MemoryTrend } from '#agent/decide/signals/memory-trend.ts';
 import type { EvictionOrder, ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { CgroupIdentity, Evictor, Freezer, NodeReader } from '#agent/ports.ts';

@@ -1,4 +1,4 @@
-import { starvedResource } from '#agent/decide/eviction/signals/usage.ts';
+import { starvedResource } from '#agent/decide/signals/usage.ts';
 import type { EvictionDecision, EvictionEvidence, EvictionOrder } from '#agent/model/eviction.ts';
 import type { Clock, SignalObservation } from '#agent/ports.ts';
 

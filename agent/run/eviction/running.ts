@@ -1,7 +1,7 @@
 import { childController } from '#agent/deadline.ts';
 import { apiGraceMs, mustCutGrace } from '#agent/decide/eviction/grace.ts';
-import type { MemoryTrend } from '#agent/decide/eviction/signals/memory-trend.ts';
 import { podKey } from '#agent/decide/eviction/state/state.ts';
+import type { MemoryTrend } from '#agent/decide/signals/memory-trend.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
 import type { Enforced, EvictionCause, EvictionOrder, EvictionOutcome } from '#agent/model/eviction.ts';
 import type { CgroupIdentity, Clock, EvictionTarget, Evictor } from '#agent/ports.ts';

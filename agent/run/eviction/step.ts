@@ -15,13 +15,6 @@ import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
 import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
 import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
-import {
-  diskBudgetMs,
-  type MemoryTrend,
-  MIN_DISK_BUDGET_MS,
-  withSamples,
-} from '#agent/decide/eviction/signals/memory-trend.ts';
-import { freshReadings } from '#agent/decide/eviction/signals/plausibility.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import {
   type EvictionState,
@@ -34,6 +27,13 @@ import { reactionMs } from '#agent/decide/eviction/thresholds/evaluate.ts';
 import { unanswered } from '#agent/decide/eviction/verdict/node-checks.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
+import {
+  diskBudgetMs,
+  type MemoryTrend,
+  MIN_DISK_BUDGET_MS,
+  withSamples,
+} from '#agent/decide/signals/memory-trend.ts';
+import { freshReadings } from '#agent/decide/signals/plausibility.ts';
 import type { Mitigations } from '#agent/mitigation/mitigations.ts';
 import type {
   EvictionDecision,

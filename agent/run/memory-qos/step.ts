@@ -1,4 +1,4 @@
-import type { TickIntervals } from '#agent/decide/eviction/thresholds/tick-interval.ts';
+import type { TickIntervals } from '#agent/decide/pacing/tick-interval.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { MemoryQosStats } from '#agent/model/tick.ts';
 import type { Clock, NodeReader } from '#agent/ports.ts';

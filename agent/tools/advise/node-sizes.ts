@@ -1,5 +1,5 @@
-import { thresholdsBehindKubelet } from '#agent/decide/eviction/thresholds/behind-kubelet.ts';
-import { memoryHeadroom } from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+import { thresholdsBehindKubelet } from '#agent/decide/node/behind-kubelet.ts';
+import { memoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import { podMemoryRequestBytes } from '#agent/decide/pods/resources.ts';
 import { allocatableBytesOf } from '#agent/decide/sizing/allocatable.ts';
 import type { LoadContext } from '#agent/inputs/params.ts';

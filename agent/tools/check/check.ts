@@ -1,9 +1,9 @@
-import { thresholdsBehindKubelet } from '#agent/decide/eviction/thresholds/behind-kubelet.ts';
+import { thresholdsBehindKubelet } from '#agent/decide/node/behind-kubelet.ts';
 import {
   type HiddenMemory,
   type MemoryHeadroom,
   memoryHeadroom,
-} from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+} from '#agent/decide/node/memory-headroom.ts';
 import { Failure } from '#agent/exit.ts';
 import { configurationPaths, warnWithoutKubelet, withPodsFromApi } from '#agent/inputs/configuration.ts';
 import { type KubeletInputs, kubeletInputs, readKubeletInputs } from '#agent/inputs/kubelet-configuration.ts';

@@ -1,7 +1,7 @@
 import { defineCommand } from '#agent/cli/console/command.ts';
 import { CONFIGURATION_OPTIONS, MACHINE_OPTIONS, POD_OPTIONS, ROOT_OPTIONS } from '#agent/cli/options.ts';
 import type { NodeArguments } from '#agent/cli/parse-params.ts';
-import { headroomRemedy, headroomText } from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+import { headroomRemedy, headroomText } from '#agent/decide/node/memory-headroom.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import { type Io, interruptibly } from '#agent/io.ts';
 import { visible } from '#agent/text/visible.ts';

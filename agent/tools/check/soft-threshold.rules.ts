@@ -1,4 +1,4 @@
-import { statedText } from '#agent/decide/eviction/thresholds/behind-kubelet.ts';
+import { statedText } from '#agent/decide/node/behind-kubelet.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';

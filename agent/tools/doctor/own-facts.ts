@@ -1,6 +1,6 @@
-import { plausibleReadings } from '#agent/decide/eviction/signals/plausibility.ts';
-import { signalReadings } from '#agent/decide/eviction/signals/signals.ts';
-import { memoryHeadroom } from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+import { memoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
+import { plausibleReadings } from '#agent/decide/signals/plausibility.ts';
+import { signalReadings } from '#agent/decide/signals/signals.ts';
 import { thresholdsOf } from '#agent/inputs/thresholds.ts';
 import { isNative } from '#agent/native/native.ts';
 import { readConfinement } from '#agent/observe/agent/confinement.ts';

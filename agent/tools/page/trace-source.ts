@@ -1,10 +1,10 @@
 import { basename } from 'node:path';
 import { shortageOutcome } from '#agent/assembly/page/what-if.ts';
-import { countedReadings } from '#agent/decide/eviction/signals/accounting.ts';
 import { Forecaster } from '#agent/decide/forecast/forecaster.ts';
 import { nodeOverview, overviewSample } from '#agent/decide/overview/overview.ts';
 import type { DecisionInputs } from '#agent/decide/overview/queue.ts';
 import { type Sample, withOverviewSample } from '#agent/decide/overview/rates.ts';
+import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import type { NodeParams } from '#agent/inputs/params.ts';
 import type { Io } from '#agent/io.ts';
 import type { Forecast } from '#agent/model/forecast.ts';

@@ -1,4 +1,4 @@
-import { MIN_GAIN_BYTES } from '#agent/decide/eviction/growth/causes.ts';
+import { MIN_GAIN_BYTES } from '#agent/decide/eviction/protect/causes.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { MARGIN } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';

@@ -1,17 +1,13 @@
-import { accountingRules, countedReadings } from '#agent/decide/eviction/signals/accounting.ts';
-import { withMemoryDetails } from '#agent/decide/eviction/signals/honest.ts';
+import type { Compatibility } from '#agent/decide/pods/resources.ts';
+import { strayWarnings } from '#agent/decide/pods/stray-processes.ts';
+import { accountingRules, countedReadings } from '#agent/decide/signals/accounting.ts';
+import { withMemoryDetails } from '#agent/decide/signals/honest.ts';
 import {
   memoryCapacityIn,
   plausiblePodUsage,
   plausibleReadings,
-} from '#agent/decide/eviction/signals/plausibility.ts';
-import {
-  filesystemLayout,
-  signalReadings,
-  withoutHugepages,
-} from '#agent/decide/eviction/signals/signals.ts';
-import type { Compatibility } from '#agent/decide/pods/resources.ts';
-import { strayWarnings } from '#agent/decide/pods/stray-processes.ts';
+} from '#agent/decide/signals/plausibility.ts';
+import { filesystemLayout, signalReadings, withoutHugepages } from '#agent/decide/signals/signals.ts';
 import type { LoadContext } from '#agent/inputs/params.ts';
 import { documentIn, readSummaryText } from '#agent/inputs/summary.ts';
 import type { ReportedMemory } from '#agent/model/memory-use.ts';

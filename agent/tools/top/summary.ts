@@ -1,6 +1,6 @@
-import { isInBytes } from '#agent/decide/eviction/signals/usage.ts';
 import { timeLeftText } from '#agent/decide/overview/next-eviction.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
+import { isInBytes } from '#agent/decide/signals/usage.ts';
 import type {
   NodeOverview,
   OverviewAgent,

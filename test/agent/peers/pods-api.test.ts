@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { chooseEvictor } from '#agent/decide/eviction/mode.ts';
+import { chooseEvictor } from '#agent/decide/node/eviction-mode.ts';
 import { podMemoryRequestBytes } from '#agent/decide/pods/resources.ts';
 import { type AutoSource, lastResort } from '#agent/peers/auto-pods.ts';
 import { PodsApi } from '#agent/peers/pods-api/pods-api.ts';

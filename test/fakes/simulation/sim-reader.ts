@@ -1,5 +1,5 @@
-import { withoutHugepages } from '#agent/decide/eviction/signals/signals.ts';
 import { asAllocated } from '#agent/decide/pods/allocated.ts';
+import { withoutHugepages } from '#agent/decide/signals/signals.ts';
 import type { FilesystemLayout, Readings, SignalReading } from '#agent/model/node.ts';
 import type { Pod, PodUsage, UsageByUid, UsageDetail } from '#agent/model/pod.ts';
 import type { CachedPods, CgroupIdentity, NodeReader, SignalObservation } from '#agent/ports.ts';

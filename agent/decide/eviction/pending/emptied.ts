@@ -1,9 +1,9 @@
 // Tells from its usage whether an evicted pod has released its memory. Counting its processes would not work: the sandbox stays
 // for a while, and a process that waits for a dead disk can stay for weeks.
 
+import { countedMemoryBytes } from '#agent/decide/signals/accounting.ts';
 import type { PodUsage } from '#agent/model/pod.ts';
 import { MIB } from '#config/numbers/bytes.ts';
-import { countedMemoryBytes } from '../signals/accounting.ts';
 
 /** An upper bound on the memory of the pause process and the pod's empty cgroups. */
 const SANDBOX_BYTES = 2n * MIB;

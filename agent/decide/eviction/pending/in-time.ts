@@ -1,9 +1,9 @@
 // Decides whether a hard threshold can wait for the memory that a terminating pod will release.
 
+import { type MemoryTrend, timeLeftMs } from '#agent/decide/signals/memory-trend.ts';
 import type { PendingEviction } from '#agent/model/eviction.ts';
 import type { Threshold } from '#config/signal.ts';
 import { IMMEDIATE_GRACE_SECONDS } from '../grace.ts';
-import { type MemoryTrend, timeLeftMs } from '../signals/memory-trend.ts';
 
 /** The longest that a hard threshold waits for the rest of a grace period. */
 const MAX_WAIT_MS = 10_000;

@@ -1,7 +1,7 @@
+import { availableInForce } from '#agent/decide/signals/own-pages.ts';
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '#agent/model/eviction.ts';
 import type { Observation } from '#agent/model/observation.ts';
-import { withSpared } from '../growth/spared.ts';
-import { availableInForce } from '../signals/own-pages.ts';
+import { withSpared } from '../protect/spared.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
 import { uncounted } from './limits.ts';

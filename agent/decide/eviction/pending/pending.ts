@@ -1,13 +1,13 @@
 import { isFinished } from '#agent/decide/pods/pod.ts';
+import { countedMemoryBytes, type MemoryAccounting, residentOnly } from '#agent/decide/signals/accounting.ts';
+import { availableInForce, usable, usableWithReserve } from '#agent/decide/signals/own-pages.ts';
+import { measuredUsage, starvedResource } from '#agent/decide/signals/usage.ts';
 import type { PendingEviction } from '#agent/model/eviction.ts';
 import type { FilesystemLayout, SignalReading } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { type Pod, type PodUsage, USAGE_NUMBERS, type UsageByUid } from '#agent/model/pod.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
-import { countedMemoryBytes, type MemoryAccounting, residentOnly } from '../signals/accounting.ts';
-import { availableInForce, usable, usableWithReserve } from '../signals/own-pages.ts';
-import { measuredUsage, starvedResource } from '../signals/usage.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
 import { isMemoryBack } from './emptied.ts';

@@ -1,4 +1,5 @@
 import { podName } from '#agent/decide/pods/pod.ts';
+import { starvedResource } from '#agent/decide/signals/usage.ts';
 import {
   type EvictionOrder,
   type EvictionOutcome,
@@ -7,7 +8,6 @@ import {
 } from '#agent/model/eviction.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { hardMemorySignal } from '../grace.ts';
-import { starvedResource } from '../signals/usage.ts';
 import { type EvictionFailure, type EvictionState, type Outage, podKey } from '../state/state.ts';
 import { listedKeys, type PendingUpdate } from './pending.ts';
 

@@ -1,13 +1,13 @@
 import { overrideOf } from '#agent/decide/overrides/resolve.ts';
 import { effectiveGroup, type GroupRules, rankingPriority } from '#agent/decide/pods/group-priority.ts';
 import { hasUnresolvedClass } from '#agent/decide/pods/priority.ts';
+import type { MemoryAccounting } from '#agent/decide/signals/accounting.ts';
+import { measuredUsage, requestFor, starvedResource, storageRequest } from '#agent/decide/signals/usage.ts';
 import type { Promoter } from '#agent/model/eviction.ts';
 import type { FilesystemLayout } from '#agent/model/node.ts';
 import type { GroupPriority, Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
 import type { OverrideSettings } from '#config/nodeqos/overrides.ts';
 import type { Signal } from '#config/signal.ts';
-import type { MemoryAccounting } from '../signals/accounting.ts';
-import { measuredUsage, requestFor, starvedResource, storageRequest } from '../signals/usage.ts';
 
 export interface RankingRules extends GroupRules {
   readonly signal: Signal;

@@ -3,11 +3,11 @@
 import { isCritical } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import { type StarvedResource, starvedResource } from '#agent/decide/signals/usage.ts';
 import type { EvictionCandidate } from '#agent/model/eviction.ts';
 import type { QosClass } from '#agent/model/pod.ts';
 import { counted, humanBytes, ordinal } from '#agent/text/human.ts';
 import { MIB } from '#config/numbers/bytes.ts';
-import { type StarvedResource, starvedResource } from '../signals/usage.ts';
 import type { QueueEntry } from '../verdict/context.ts';
 import type { SkipReason } from '../verdict/reasons.ts';
 import { skipText } from '../verdict/reasons.ts';

@@ -1,4 +1,5 @@
 import { isFinished } from '#agent/decide/pods/pod.ts';
+import { starvedResource } from '#agent/decide/signals/usage.ts';
 import type { Pod, UsageByUid } from '#agent/model/pod.ts';
 import {
   byNumber,
@@ -9,7 +10,6 @@ import {
   whereFirst,
 } from '#agent/text/ordered-by.ts';
 import type { Signal } from '#config/signal.ts';
-import { starvedResource } from '../signals/usage.ts';
 import { type Candidate, candidateOf, type RankingRules } from './candidate.ts';
 
 /**

@@ -1,4 +1,5 @@
 import type { Compatibility } from '#agent/decide/pods/resources.ts';
+import { accountingRules, type MemoryAccounting } from '#agent/decide/signals/accounting.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
@@ -10,7 +11,6 @@ import {
   statedThresholds,
 } from '#config/policy.ts';
 import type { Threshold } from '#config/signal.ts';
-import { accountingRules, type MemoryAccounting } from '../signals/accounting.ts';
 
 /** The settings that govern evictions. */
 export interface EvictionPolicy {
@@ -20,7 +20,7 @@ export interface EvictionPolicy {
    * met only because of reclaimable page cache then causes no eviction.
    */
   readonly hasOwnThresholds?: true;
-  /** Set by `profile: protect`, which evicts the pod that is growing beyond its request (growth/rule.ts). */
+  /** Set by `profile: protect`, which evicts the pod that is growing beyond its request (protect/rule.ts). */
   readonly evictsCause?: true;
   /**
    * Set if `profile: protect` runs without a kubelet, so that nodeqos must also handle shortages that no growing pod explains.

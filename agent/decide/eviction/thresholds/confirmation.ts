@@ -1,11 +1,16 @@
+import type { MemoryAccounting } from '#agent/decide/signals/accounting.ts';
+import {
+  MEMORY_SIGNALS,
+  type MemoryTrend,
+  timeLeftMs,
+  withSamples,
+} from '#agent/decide/signals/memory-trend.ts';
+import { usableWithReserve } from '#agent/decide/signals/own-pages.ts';
 import type { Confirmation } from '#agent/model/eviction.ts';
 import type { Readings, SignalReading } from '#agent/model/node.ts';
 import { atRest } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
-import type { MemoryAccounting } from '../signals/accounting.ts';
-import { MEMORY_SIGNALS, type MemoryTrend, timeLeftMs, withSamples } from '../signals/memory-trend.ts';
-import { usableWithReserve } from '../signals/own-pages.ts';
 
 /** The PSI and reclaim counters at the end of the last measuring period (SLICE_MS), and how long the stall had lasted by then. */
 interface Stall {
@@ -111,7 +116,7 @@ export function confirmation(
   const leftBytes = usableWithReserve(reading);
   const restingBytes = amountIn(atRest(threshold).value, reading.capacity);
   // The threshold of `profile: protect` lies above `restingBytes`, which is normally the kubelet's hard threshold. Between the
-  // two, pod growth decides whether to evict: see growth/rule.ts.
+  // two, pod growth decides whether to evict: see protect/rule.ts.
   if (leftBytes >= restingBytes) return undefined;
   if (reading.isHonest !== true) return 'no-swap';
   if (reading.stallUs === undefined) return 'no-psi';

@@ -1,3 +1,6 @@
+import { MEMORY_SIGNALS } from '#agent/decide/signals/memory-trend.ts';
+import { availableInForce, usable, usableWithReserve } from '#agent/decide/signals/own-pages.ts';
+import { amountText } from '#agent/decide/signals/usage.ts';
 import type { Readings, SignalAmounts, SignalReading } from '#agent/model/node.ts';
 import { byNumber, byText, type Comparator, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
@@ -5,9 +8,6 @@ import type { NodeFacts } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { type Amount, conditionOf, type Signal, type Threshold } from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
-import { MEMORY_SIGNALS } from '../signals/memory-trend.ts';
-import { availableInForce, usable, usableWithReserve } from '../signals/own-pages.ts';
-import { amountText } from '../signals/usage.ts';
 
 /**
  * Whether the usable amount is strictly below the threshold. `withMinReclaim` adds the minimum reclaim, which keeps a

@@ -1,15 +1,15 @@
 // The checks that skip a pod because of its usage, or because of the pods that rank before it. verdict.ts has their order.
 
 import { podName } from '#agent/decide/pods/pod.ts';
+import { countedMemoryBytes } from '#agent/decide/signals/accounting.ts';
+import { timeToFallMs } from '#agent/decide/signals/memory-trend.ts';
+import { starvedResource } from '#agent/decide/signals/usage.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { isHardMemory } from '../grace.ts';
-import { MAX_SLOWER, recentlyGrownBytes } from '../growth/rise.ts';
-import { roomToLimitBytes } from '../growth/samples.ts';
+import { MAX_SLOWER, recentlyGrownBytes } from '../history/rise.ts';
+import { roomToLimitBytes } from '../history/samples.ts';
 import { hasLongGrace } from '../pending/in-time.ts';
 import { type Candidate, isWithinRequest } from '../ranking/candidate.ts';
-import { countedMemoryBytes } from '../signals/accounting.ts';
-import { timeToFallMs } from '../signals/memory-trend.ts';
-import { starvedResource } from '../signals/usage.ts';
 import { podKey, usageOf } from '../state/state.ts';
 import { isCause } from './by-cause.ts';
 import type { RankingContext, Shortage, SkippedEntry } from './context.ts';

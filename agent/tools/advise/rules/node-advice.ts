@@ -1,11 +1,7 @@
 // Whether a node's reservations, thresholds and profile fit what runs on it.
 
-import type { UselessThreshold } from '#agent/decide/eviction/thresholds/behind-kubelet.ts';
-import {
-  headroomRemedy,
-  headroomText,
-  type MemoryHeadroom,
-} from '#agent/decide/eviction/thresholds/memory-headroom.ts';
+import type { UselessThreshold } from '#agent/decide/node/behind-kubelet.ts';
+import { headroomRemedy, headroomText, type MemoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import type { Advice } from '#agent/model/sizing.ts';
 import { preciseBytes as size } from '#agent/text/human.ts';
 import { MIB } from '#config/numbers/bytes.ts';

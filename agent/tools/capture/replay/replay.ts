@@ -1,12 +1,12 @@
-import {
-  memoryCapacityIn,
-  plausiblePodUsage,
-  plausibleReadings,
-} from '#agent/decide/eviction/signals/plausibility.ts';
 import { type EvictionPolicy, evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { withCapacities } from '#agent/decide/eviction/thresholds/thresholds.ts';
 import { incompleteList } from '#agent/decide/pods/list-coverage.ts';
 import type { Compatibility } from '#agent/decide/pods/resources.ts';
+import {
+  memoryCapacityIn,
+  plausiblePodUsage,
+  plausibleReadings,
+} from '#agent/decide/signals/plausibility.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { loadConfiguration } from '#agent/inputs/configuration.ts';
 import type { ConfigurationFiles } from '#agent/inputs/params.ts';

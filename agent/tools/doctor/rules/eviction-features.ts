@@ -3,7 +3,7 @@ import {
   chooseEvictor,
   evictionMode,
   evictorSetting,
-} from '#agent/decide/eviction/mode.ts';
+} from '#agent/decide/node/eviction-mode.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
 import { chosenSocket } from './runtime-checks.ts';

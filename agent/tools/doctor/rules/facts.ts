@@ -1,5 +1,5 @@
-import type { MemoryHeadroom } from '#agent/decide/eviction/thresholds/memory-headroom.ts';
 import type { Confinement } from '#agent/decide/node/confinement.ts';
+import type { MemoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import type { Misplaced } from '#agent/decide/node/misplaced-pods.ts';
 import type { StrayProcesses } from '#agent/decide/pods/stray-processes.ts';
 import type { Lru, Nesting } from '#agent/model/node.ts';

@@ -1,9 +1,5 @@
-import {
-  headroomRemedy,
-  headroomText,
-  type MemoryHeadroom,
-} from '#agent/decide/eviction/thresholds/memory-headroom.ts';
 import { triggerDenial } from '#agent/decide/node/confinement.ts';
+import { headroomRemedy, headroomText, type MemoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { DoctorFacts, NodeqosFacts, PressureFacts } from './facts.ts';
 

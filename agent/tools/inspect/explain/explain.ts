@@ -1,5 +1,4 @@
 import { consumption, groundsOf, type RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
-import { starvedResource } from '#agent/decide/eviction/signals/usage.ts';
 import { skipText } from '#agent/decide/eviction/verdict/reasons.ts';
 import {
   type EvictionQueue,
@@ -11,6 +10,7 @@ import {
 } from '#agent/decide/overview/queue.ts';
 import { isFinished, podName } from '#agent/decide/pods/pod.ts';
 import { priorityOf, shutdownGraceSeconds } from '#agent/decide/pods/priority.ts';
+import { starvedResource } from '#agent/decide/signals/usage.ts';
 import { withTolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';

@@ -1,6 +1,6 @@
 import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
-import { usable } from '#agent/decide/eviction/signals/own-pages.ts';
 import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import { usable } from '#agent/decide/signals/own-pages.ts';
 import type { Readings } from '#agent/model/node.ts';
 import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';

@@ -1,4 +1,3 @@
-import { amountText } from '#agent/decide/eviction/signals/usage.ts';
 import {
   isStalling,
   isThrottledAtOnce,
@@ -6,6 +5,7 @@ import {
   type ThrottlingOutlook,
   worstOutcomeFirst,
 } from '#agent/decide/memory-qos/outlook.ts';
+import { amountText } from '#agent/decide/signals/usage.ts';
 import type { Screen } from '#agent/io.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { humanBytes } from '#agent/text/human.ts';

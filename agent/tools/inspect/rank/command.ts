@@ -1,8 +1,8 @@
 import { defineCommand } from '#agent/cli/console/command.ts';
 import { NODE_OPTIONS } from '#agent/cli/options.ts';
 import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
-import { starvedResource } from '#agent/decide/eviction/signals/usage.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
+import { starvedResource } from '#agent/decide/signals/usage.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { reportWarnings, type Screen } from '#agent/io.ts';
 import { humanBytes } from '#agent/text/human.ts';

@@ -1,10 +1,10 @@
 import type { RankingRules } from '#agent/decide/eviction/ranking/candidate.ts';
 import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
-import { starvedResource } from '#agent/decide/eviction/signals/usage.ts';
 import { skipLabel } from '#agent/decide/eviction/verdict/reasons.ts';
 import { evictionQueue, queueEntries, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
 import { type Compatibility } from '#agent/decide/pods/resources.ts';
+import { starvedResource } from '#agent/decide/signals/usage.ts';
 import { type LoadContext, type NodeParams } from '#agent/inputs/params.ts';
 import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
 import { type FirstTick, firstTickOf } from '#agent/tools/shared/first-tick.ts';

@@ -1,11 +1,11 @@
 import { defineCommand } from '#agent/cli/console/command.ts';
 import { NODE_OPTIONS } from '#agent/cli/options.ts';
-import { availableInForce } from '#agent/decide/eviction/signals/own-pages.ts';
-import { amountText, valueText } from '#agent/decide/eviction/signals/usage.ts';
 import { thresholdDistance } from '#agent/decide/eviction/thresholds/thresholds.ts';
 import { forecastText } from '#agent/decide/forecast/describe.ts';
 import type { SignalEntry, ThresholdEntry } from '#agent/decide/node/node-status.ts';
 import { isNearby } from '#agent/decide/overview/signals.ts';
+import { availableInForce } from '#agent/decide/signals/own-pages.ts';
+import { amountText, valueText } from '#agent/decide/signals/usage.ts';
 import { EXIT } from '#agent/exit.ts';
 import { reportWarnings } from '#agent/io.ts';
 import type { AgentView } from '#agent/model/agent-state.ts';

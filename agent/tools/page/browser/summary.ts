@@ -1,4 +1,4 @@
-import { amountText } from '#agent/decide/eviction/signals/usage.ts';
+import { amountText } from '#agent/decide/signals/usage.ts';
 import type { NodeOverview, OverviewSignal, OverviewThreshold } from '#agent/model/overview.ts';
 import type { PageSnapshot } from '#agent/model/page.ts';
 import { growingPods, slowedContainers } from '#agent/text/highlights.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { EvictionMode } from '#agent/decide/eviction/mode.ts';
+import type { EvictionMode } from '#agent/decide/node/eviction-mode.ts';
 import { type TaintEvictionModeInputs, taintEvictionMode } from '#agent/decide/taints/mode.ts';
 
 const ON: EvictionMode = { evictions: 'on' };

@@ -1,11 +1,11 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { MemoryAccounting } from '#agent/decide/eviction/signals/accounting.ts';
-import { timeLeftMs } from '#agent/decide/eviction/signals/memory-trend.ts';
 import {
   NO_MEMORY_HISTORY,
   RUNNING_OUT_MS,
   withMemorySample,
 } from '#agent/decide/eviction/thresholds/confirmation.ts';
+import type { MemoryAccounting } from '#agent/decide/signals/accounting.ts';
+import { timeLeftMs } from '#agent/decide/signals/memory-trend.ts';
 import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
 import { nodeReader } from '#agent/observe/node/node-reader.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';

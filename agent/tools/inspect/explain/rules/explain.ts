@@ -1,7 +1,7 @@
 import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
-import { starvedResource } from '#agent/decide/eviction/signals/usage.ts';
 import { lruConsequence } from '#agent/decide/memory-qos/lru-leak.ts';
 import type { ThrottlingOutlook } from '#agent/decide/memory-qos/outlook.ts';
+import { starvedResource } from '#agent/decide/signals/usage.ts';
 import type { PodTaintEntry } from '#agent/decide/taints/tolerations.ts';
 import type { Lru } from '#agent/model/node.ts';
 import type { Pod, QosClass } from '#agent/model/pod.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { plausibleReadings } from '#agent/decide/eviction/signals/plausibility.ts';
+import { plausibleReadings } from '#agent/decide/signals/plausibility.ts';
 import type { Readings } from '#agent/model/node.ts';
 import type { Signal } from '#config/signal.ts';
 

@@ -1,12 +1,12 @@
 // Computes how far available memory is from each level at which the kernel, the kubelet or `profile: protect` acts.
 
+import { usableWithReserve } from '#agent/decide/signals/own-pages.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import { atRest } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold, ThresholdBasis } from '#config/signal.ts';
-import { usableWithReserve } from '../signals/own-pages.ts';
+import { cacheInUseBytes } from '../history/samples.ts';
 import type { GrowthSample } from '../state/state.ts';
-import { cacheInUseBytes } from './samples.ts';
 
 /** The distances from available memory to several levels. Each is negative once memory is below that level. */
 export interface Headroom {

@@ -1,11 +1,11 @@
 // Measures memory growth. A pod's gain is what it holds above its own earlier peak, so a heap that fills up between two garbage
 // collections gains nothing, while a leak keeps gaining.
 
+import type { Sample } from '#agent/decide/signals/memory-trend.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
 import type { Signal } from '#config/signal.ts';
-import type { Sample } from '../signals/memory-trend.ts';
 import type { GrowthSample } from '../state/state.ts';
 
 /** A gain is the present usage minus the highest usage between `peakMs` and `lengthMs` ago. */

@@ -3,6 +3,15 @@
 
 import { withStatusLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
 import { podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
+import { countedMemoryBytes } from '#agent/decide/signals/accounting.ts';
+import {
+  MEMORY_SIGNALS,
+  type MemoryTrend,
+  NOISE_BYTES,
+  timeToFallMs,
+} from '#agent/decide/signals/memory-trend.ts';
+import { usable, usableWithReserve } from '#agent/decide/signals/own-pages.ts';
+import { requestFor } from '#agent/decide/signals/usage.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { Pod, PodUsage } from '#agent/model/pod.ts';
@@ -11,10 +20,6 @@ import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
-import { countedMemoryBytes } from '../signals/accounting.ts';
-import { MEMORY_SIGNALS, type MemoryTrend, NOISE_BYTES, timeToFallMs } from '../signals/memory-trend.ts';
-import { usable, usableWithReserve } from '../signals/own-pages.ts';
-import { requestFor } from '../signals/usage.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type GrowthSample, type PodStart, usageOf } from '../state/state.ts';
 import { hardMemoryThresholds } from '../thresholds/thresholds.ts';

@@ -1,12 +1,11 @@
 // Which pods are causing a memory shortage.
 
+import { NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
+import { requestFor } from '#agent/decide/signals/usage.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
-import { NOISE_BYTES } from '../signals/memory-trend.ts';
-import { requestFor } from '../signals/usage.ts';
-import { type GrowthSample, usageOf } from '../state/state.ts';
 import {
   GAIN_WINDOWS,
   type Gain,
@@ -15,8 +14,9 @@ import {
   outsideHistory,
   podHistory,
   SHORT_WINDOWS,
-} from './gain.ts';
-import { roomToLimitBytes } from './samples.ts';
+} from '../history/gain.ts';
+import { roomToLimitBytes } from '../history/samples.ts';
+import { type GrowthSample, usageOf } from '../state/state.ts';
 
 /** A pod's growth counts as substantial only if it takes the pod at least this far above its earlier peak. */
 export const MIN_GAIN_BYTES = 100n * MIB;

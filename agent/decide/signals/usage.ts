@@ -1,10 +1,10 @@
-import { type Compatibility, rankingRequest } from '#agent/decide/pods/resources.ts';
 import type { FilesystemLayout } from '#agent/model/node.ts';
 import type { Pod, PodUsage } from '#agent/model/pod.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { sumOfKnown } from '#config/numbers/bytes.ts';
 import { quantityToInteger } from '#config/numbers/quantity.ts';
 import type { Amount, Signal } from '#config/signal.ts';
+import { type Compatibility, rankingRequest } from '../pods/resources.ts';
 import { countedMemoryBytes, type MemoryAccounting } from './accounting.ts';
 
 /** What runs out when a signal falls. */

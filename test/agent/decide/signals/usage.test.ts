@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { amountText, isInBytes, valueText } from '#agent/decide/eviction/signals/usage.ts';
+import { amountText, isInBytes, valueText } from '#agent/decide/signals/usage.ts';
 
 describe('amounts for a person', () => {
   it.each([

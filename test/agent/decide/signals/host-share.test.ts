@@ -1,9 +1,5 @@
 import { expect, it } from 'vitest';
-import {
-  type HostSample,
-  isCausedByOthers,
-  withHostSample,
-} from '#agent/decide/eviction/signals/host-share.ts';
+import { type HostSample, isCausedByOthers, withHostSample } from '#agent/decide/signals/host-share.ts';
 
 const use = (ownMib: number, othersMib: number) => ({
   ownBytes: BigInt(ownMib) << 20n,

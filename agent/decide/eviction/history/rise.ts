@@ -1,10 +1,10 @@
 // Measures how much pods have grown in the last seconds, regardless of their earlier peaks. It serves eviction.lookahead and the
 // checks in verdict/. The rule of `profile: protect` uses gain.ts instead.
 
+import { NOISE_BYTES, type Sample } from '#agent/decide/signals/memory-trend.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
-import { NOISE_BYTES, type Sample } from '../signals/memory-trend.ts';
 import type { GrowthSample } from '../state/state.ts';
 import { estimatedBytes } from './gain.ts';
 

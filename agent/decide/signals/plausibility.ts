@@ -1,7 +1,7 @@
-import { podName } from '#agent/decide/pods/pod.ts';
 import type { Readings } from '#agent/model/node.ts';
 import { type Pod, type PodUsage, type UsageByUid } from '#agent/model/pod.ts';
 import { humanBytes } from '#agent/text/human.ts';
+import { podName } from '../pods/pod.ts';
 import { amountText } from './usage.ts';
 
 /** The plausible readings, and messages about rejected ones. A message's text stays the same from tick to tick. */

@@ -5,7 +5,7 @@ import {
   type EvictionMode,
   type EvictionModeInputs,
   evictionMode,
-} from '#agent/decide/eviction/mode.ts';
+} from '#agent/decide/node/eviction-mode.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 
 const KUBELET = 'process 812 is a kubelet';

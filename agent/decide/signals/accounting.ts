@@ -1,4 +1,3 @@
-import type { Compatibility } from '#agent/decide/pods/resources.ts';
 import {
   MEMORY_DETAILS,
   type MemoryDetails,
@@ -9,6 +8,7 @@ import {
 import type { PodUsage } from '#agent/model/pod.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import type { Signal } from '#config/signal.ts';
+import type { Compatibility } from '../pods/resources.ts';
 import { MEMORY_SIGNALS } from './memory-trend.ts';
 
 /** The settings that determine how memory is counted. Where they are undefined, memory is counted as the kubelet does. */

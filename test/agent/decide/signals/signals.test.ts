@@ -4,7 +4,7 @@ import {
   type NodeCounters,
   rootUsageBytes,
   signalReadings,
-} from '#agent/decide/eviction/signals/signals.ts';
+} from '#agent/decide/signals/signals.ts';
 import type { FilesystemStats } from '#agent/model/node.ts';
 import { workingSetBytes } from '#cgroup/tree/parse.ts';
 

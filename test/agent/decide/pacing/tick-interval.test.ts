@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { nextTickInMs } from '#agent/decide/eviction/thresholds/tick-interval.ts';
+import { nextTickInMs } from '#agent/decide/pacing/tick-interval.ts';
 import type { ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Readings } from '#agent/model/node.ts';
 import type { Threshold } from '#config/signal.ts';

@@ -3,10 +3,10 @@
 
 import type { TickRecord } from '#agent/model/tick.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
+import { type HardMemoryThreshold, hardMemoryThresholds } from '../eviction/thresholds/thresholds.ts';
 import { obtainableBytes } from '../signals/honest.ts';
 import { NOISE_BYTES } from '../signals/memory-trend.ts';
 import { usableWithReserve } from '../signals/own-pages.ts';
-import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds.ts';
 
 /** How memory is polled until the next tick. */
 export interface MemoryPoll {
