@@ -52,7 +52,7 @@ export function accountOf({ life, alone, protect, violations }: Comparison): str
   ];
   return [
     `Seed ${life.seed}: ${violations.join('; ') || 'the agent kept its rule'}`,
-    `  ${capacityMi}Mi, ${reservedMi}Mi reserved, ${systemMi}Mi outside the pods, ${life.leftMi}Mi left, threshold ${thresholdMi}Mi`,
+    `  ${capacityMi}Mi, ${reservedMi}Mi reserved, ${systemMi}Mi outside the pods, ${life.leftMi}Mi left, ${thresholdMi === 0 ? 'no threshold' : `threshold ${thresholdMi}Mi`}`,
     ...section(
       'Pods',
       life.pods.map((pod) => podText(pod, life)),
@@ -71,7 +71,10 @@ function podText(
   { budgets }: Life,
 ): string {
   const limit = limitMi === undefined ? '' : `, limit ${limitMi}Mi`;
-  const swings = swing === undefined ? '' : ` and up to ${swing.mi}Mi more every ${swing.seconds} s`;
+  const swings =
+    swing === undefined
+      ? ''
+      : ` and up to ${swing.mi}Mi more ${swing.shape === 'recorded' ? 'as recorded' : `every ${swing.seconds} s`}`;
   return `${name} uses ${usedMi}Mi${swings}, request ${requestMi}Mi${limit}, priority ${priority}${budgets.includes(owner) ? ', budget' : ''}`;
 }
 

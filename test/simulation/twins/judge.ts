@@ -17,10 +17,15 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** Growth or a stall counts as continuing until an agent can have seen it end. */
 const CONTINUES_MS = 3000;
+/** Evictions within two minutes belong to one shortage. */
+const SAME_SHORTAGE_MS = { least: 110_000, most: 130_000 } as const;
 
 export class Judge {
   readonly #twin: Twin;
+  /** The pods that the agent must have noted as spared, and those that it may have. */
   readonly #sparedAtMs = new Map<PodWorkload, number>();
+  #maybeSpared: { readonly pod: PodWorkload; readonly atMs: number }[] = [];
+  #sparedPodWentAtMs = -Infinity;
   #agentSinceMs = 0;
 
   constructor(twin: Twin) {
@@ -31,24 +36,86 @@ export class Judge {
   agentStarted(): void {
     this.#agentSinceMs = this.#twin.time.nowMs;
     this.#sparedAtMs.clear();
+    this.#maybeSpared = [];
   }
 
+  /** A pod that makes room for another is treated by that one's pace. */
   ofFreeze(pod: PodWorkload): Violation | undefined {
-    const isGrowing = pod.spec.swing !== undefined || pod.grownMi(this.#twin.time.nowMs, CONTINUES_MS) > 0;
-    return isGrowing ? undefined : 'it is frozen although it is not growing';
+    const isUrgent =
+      this.#isGrowing(pod) ||
+      this.#makesRoomFor(pod).some((cause) => cause.cgroup.isFrozen || this.#isGrowing(cause));
+    return isUrgent ? undefined : 'it is frozen although it is not growing';
   }
 
   /** Of a pod that the agent chooses now. */
   ofEviction(victim: PodWorkload): Violation | undefined {
-    const { kernel, time } = this.#twin;
     if (victim.isCritical || victim.heldMi <= victim.spec.requestMi)
       return 'it is critical, or within its request';
+    const violation = this.#makesRoomFor(victim).length > 0 ? this.#ofMoment() : this.#ofCause(victim);
+    const { kernel, time } = this.#twin;
+    if (this.#mayHaveBeenSpared(victim)) this.#sparedPodWentAtMs = time.nowMs;
+    for (const pod of kernel.pods)
+      if (mayBeSparedFor(pod, victim)) this.#maybeSpared.push({ pod, atMs: time.nowMs });
+    return violation;
+  }
+
+  #ofCause(victim: PodWorkload): Violation | undefined {
+    const { kernel, time } = this.#twin;
     if (!this.#hasGain(victim)) return 'it has no substantial gain';
     const isAtRest = victim.swungMi + victim.grownMi(time.nowMs, 30_000) === 0;
     if (isAtRest && kernel.pods.some((pod) => this.#isPlainCause(pod))) return 'another pod is the cause';
+    return this.#ofMoment() ?? (this.#sparesAgain(victim) ? 'it spares a pod a second time' : undefined);
+  }
+
+  #ofMoment(): Violation | undefined {
     if (!this.#isDue) return 'memory is not running out';
-    if (this.#isBounded) return 'limits end the growth in time';
-    return this.#sparesAgain(victim) ? 'it spares a pod a second time' : undefined;
+    return this.#isBounded ? 'limits end the growth in time' : undefined;
+  }
+
+  /** The causes in whose place this pod may go: because its priority is lower, or because it was spared before. */
+  #makesRoomFor(victim: PodWorkload): readonly PodWorkload[] {
+    if (victim.excessMi <= 0) return [];
+    return this.#twin.kernel.pods
+      .filter((cause) => !cause.isCritical && cause.heldMi > cause.spec.requestMi && this.#hasGain(cause))
+      .filter(
+        (cause) =>
+          this.#yieldsTo(victim, cause) || (this.#mayHaveBeenSpared(victim) && mayBeSparedFor(victim, cause)),
+      );
+  }
+
+  /** A lower priority goes if it holds what the cause gained, or if all of them together make room up to the cause's limit. */
+  #yieldsTo(victim: PodWorkload, cause: PodWorkload): boolean {
+    const { kernel, leftMi } = this.#twin;
+    const lower = kernel.pods.filter((pod) => pod.spec.priority < cause.spec.priority && pod.excessMi > 0);
+    const lackingMi = cause.limitMi - cause.heldMi - cause.cacheMi - leftMi;
+    return (
+      lower.includes(victim) &&
+      (victim.heldMi >= this.#leastGainMi(cause) || sumOf(lower, (pod) => pod.excessMi) >= lackingMi)
+    );
+  }
+
+  /** What an agent must have seen a cause gain beyond its request, in the last five minutes or the last third of its history. */
+  #leastGainMi({ samples, heldMi, spec, restarts }: PodWorkload): number {
+    const { nowMs } = this.#twin.time;
+    const first = samples.find(({ atMs }) => atMs >= this.#agentSinceMs);
+    if (first === undefined || restarts > 0) return MIN_GAIN_MI;
+    const untilMs = nowMs - Math.min(300_000, (nowMs - first.atMs) / 3);
+    const peakMi = samples.reduce(
+      (most, { atMs, mi }) => (atMs > untilMs ? most : Math.max(most, mi)),
+      spec.requestMi,
+    );
+    return Math.max(MIN_GAIN_MI, heldMi - peakMi - 1);
+  }
+
+  #mayHaveBeenSpared(victim: PodWorkload): boolean {
+    const { nowMs } = this.#twin.time;
+    return this.#maybeSpared.some(
+      ({ pod, atMs }) => pod === victim && nowMs - atMs > SAME_SHORTAGE_MS.least && nowMs - atMs <= DAY_MS,
+    );
+  }
+
+  #isGrowing(pod: PodWorkload): boolean {
+    return pod.spec.swing !== undefined || pod.grownMi(this.#twin.time.nowMs, CONTINUES_MS) > 0;
   }
 
   #hasGain(pod: PodWorkload): boolean {
@@ -103,11 +170,22 @@ export class Judge {
     const ages = spared.map((pod) => time.nowMs - (this.#sparedAtMs.get(pod) ?? time.nowMs));
     if (this.#mayBeEvicted(victim))
       for (const pod of spared) if (!this.#sparedAtMs.has(pod)) this.#sparedAtMs.set(pod, time.nowMs);
-    return ages.some((ms) => ms > 130_000 && ms < DAY_MS);
+    // A shortage costs at most one of the pods that were spared before.
+    if (time.nowMs - this.#sparedPodWentAtMs < SAME_SHORTAGE_MS.most) return false;
+    return ages.some((ms) => ms > SAME_SHORTAGE_MS.most && ms < DAY_MS);
   }
 
   #mayBeEvicted(pod: PodWorkload): boolean {
     const { life, kubelet } = this.#twin;
     return !pod.isCritical && !life.budgets.includes(pod.spec.owner) && !kubelet.isEnding(pod);
   }
+}
+
+/** Whether a pod can rank before the cause and be further beyond its request, however page cache is counted. */
+function mayBeSparedFor(pod: PodWorkload, cause: PodWorkload): boolean {
+  return (
+    pod !== cause &&
+    pod.spec.priority <= cause.spec.priority &&
+    pod.excessMi > cause.excessMi - cause.activeMi
+  );
 }

@@ -50,8 +50,10 @@ export class TwinKubelet {
     const cgroup = node.make(podFor(spec), { temper: 'obedient', taken, isMeasured: true });
     if (cgroup === undefined) throw new Error(`${spec.name} has no cgroup`);
     const pod = new PodWorkload(spec, cgroup);
-    if (isAtRest) pod.hold(spec.usedMi, -Infinity);
-    else startUp(pod);
+    if (isAtRest) {
+      pod.hold(spec.usedMi, -Infinity);
+      pod.swingFor(0);
+    } else startUp(pod);
     kernel.pods.push(pod);
     this.#publish();
   }
@@ -89,7 +91,7 @@ export class TwinKubelet {
   /** After an eviction it waits for the pod's removal, and looks again at once. */
   readonly housekeep = (): void => {
     const { time, kernel, evicts } = this.#parts;
-    const isMet = this.aboveThresholdMi < 0;
+    const isMet = kernel.node.thresholdMi > 0 && this.aboveThresholdMi < 0;
     const [victim] = isMet ? kernel.pods.filter(({ isCritical }) => !isCritical).sort(byKubeletOrder) : [];
     if (victim === undefined) {
       time.in(HOUSEKEEPING_MS, this.housekeep);

@@ -8,12 +8,13 @@ import {
   type LifeStep,
   logUniform,
   PRIORITIES,
-  type Swing,
 } from './short-stories.ts';
+import type { Swing } from './swing.ts';
 import { sumOf } from './workload.ts';
 
 const HOUR_SECONDS = 3600;
-const AGENT_MI = 90;
+const ROUNDS = 150;
+export const AGENT_MI = 90;
 const CHANCE = { leak: 0.6, fastLeak: 0.3, agentRestart: 0.3, limit: 0.4, budget: 0.12 } as const;
 
 /** The story of a seed, which lasts from an hour to three days on a node of 4Gi to 1Ti. */
@@ -61,7 +62,7 @@ class Author {
       pods,
       budgets: pods.filter(() => random.chance(CHANCE.budget)).map(({ owner }) => owner),
       steps: this.#steps.toSorted((a, b) => a.atSeconds - b.atSeconds),
-      long: { seconds: this.#seconds, agentMi: AGENT_MI, agentRestartSeconds },
+      long: { seconds: this.#seconds, agentMi: AGENT_MI, rounds: ROUNDS, agentRestartSeconds },
     };
   }
 

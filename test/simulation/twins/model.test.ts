@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { withoutThreshold } from './families.ts';
 import { Judge, type Violation } from './judge.ts';
 import { daysOf } from './long-stories.ts';
+import { recordedOf } from './recorded-stories.ts';
 import { type Life, type LifePod, type LifeStep, lifeOf } from './short-stories.ts';
+import { COUNTS } from './totals.ts';
 import { Twin } from './twin.ts';
 import { sumOf } from './workload.ts';
 
@@ -45,6 +48,7 @@ describe('a node without the agent', () => {
   it.each<[string, Life, readonly string[]]>([
     ['loses nobody to a burst that fits', lifeWith(burst(390)), []],
     ['loses the pod that is furthest beyond its request', lifeWith(burst(450)), ['large kubelet']],
+    ['loses nobody to that burst without a threshold', withoutThreshold(lifeWith(burst(450))), []],
     ['loses the lowest priority before that', lifeWith(burst(450), { priority: -1 }), ['grower kubelet']],
     ['loses a leaker at its limit', lifeWith(leak(100), { limitMi: 300 }), ['grower limit']],
     [
@@ -69,10 +73,28 @@ describe('the judge', () => {
     ['grower', 3, 'memory is not running out', lifeWith(leak(100))],
     ['db', 4.8, 'it is critical, or within its request', lifeWith(leak(100))],
     ['large', 4.8, 'it has no substantial gain', lifeWith(leak(100))],
+    ['large', 4.8, undefined, lifeWith(leak(100), { priority: 1000 })],
+    ['large', 3, 'memory is not running out', lifeWith(leak(100), { priority: 1000 })],
+    ['batch', 4.8, 'it has no substantial gain', lifeWith(leak(100), { priority: 1000 })],
+    ['batch', 4.8, undefined, lifeWith(leak(100), { priority: 1000, limitMi: 900 })],
+    ['batch', 4.8, 'it has no substantial gain', lifeWith(leak(100), { priority: 1000, limitMi: 2000 })],
     ['grower', 1.3, 'limits end the growth in time', lifeWith(leak(1000), { limitMi: 440 })],
   ])('finds in the eviction of %s after %d s: %s', (name, seconds, violation, life) => {
     const twin = played(life, seconds * 1000);
     expect(new Judge(twin).ofEviction(twin.podNamed(name) ?? expect.unreachable())).toBe(violation);
+  });
+
+  it.each<[string, number, Violation | undefined]>([
+    ['large', 60, 'it has no substantial gain'],
+    ['large', 600, undefined],
+    ['batch', 600, 'it has no substantial gain'],
+    ['grower', 600, 'it spares a pod a second time'],
+  ])('finds in the eviction of %s, %d s after the large pod was spared: %s', (name, seconds, violation) => {
+    const twin = played(lifeWith(leak(100)), 4800);
+    const judge = new Judge(twin);
+    judge.ofEviction(twin.podNamed('grower') ?? expect.unreachable());
+    twin.time.standStill(seconds * 1000);
+    expect(judge.ofEviction(twin.podNamed(name) ?? expect.unreachable())).toBe(violation);
   });
 
   it('finds no gain in a heap whose peak the agent has sampled', () => {
@@ -113,5 +135,23 @@ it('every story begins with what it says is left, and with requests that a sched
     expect(sumOf(atOnce, ({ requestMi }) => requestMi)).toBeLessThanOrEqual(
       capacityMi - reservedMi - thresholdMi,
     );
+  }
+});
+
+it.each([
+  [burst(300), 1],
+  [leak(100), 0],
+])('counts a lost pod of high priority as healthy unless it leaks', (step, healthy) => {
+  const twin = played(lifeWith(step, { priority: 1000, limitMi: 300 }));
+  expect([COUNTS['Pods lost'](twin), COUNTS['Healthy pods of high priority'](twin)]).toEqual([1, healthy]);
+});
+
+it('plays each recording in turn, with a first quarter that fits and a peak that does not', () => {
+  const curves = [Array.from({ length: 210 }, (_, at) => 100 + at)];
+  const recordings = [60, 300].map((stepSeconds) => ({ stepSeconds, curves }));
+  for (const [seed, { stepSeconds }] of recordings.entries()) {
+    const life = recordedOf(seed, { hasLeak: false, isCrowded: false }, recordings);
+    expect([life.long?.seconds, new Twin(life).leftMi]).toEqual([200 * stepSeconds, life.leftMi]);
+    expect(played(life).deaths[0]?.atMs).toBeGreaterThan(50 * stepSeconds * 1000);
   }
 });

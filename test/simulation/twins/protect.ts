@@ -83,7 +83,7 @@ async function runAgent(twin: Twin, watcher: Watcher, untilMs: number): Promise<
     { clock, reporter, evictions, processStatus },
     configurationOf(twin, watcher, clock),
   );
-  const fastForward = twin.life.long && new FastForward(twin, twin.life.long.seconds);
+  const fastForward = twin.life.long && new FastForward(twin, twin.life.long);
   const isEvicting = () => evictions.pending.some(({ goneAtMs }) => goneAtMs === undefined);
   const betweenTicks = async () => {
     if (!isEvicting()) await fastForward?.hold();
@@ -113,10 +113,10 @@ function configurationOf(twin: Twin, watcher: Watcher, clock: Clock): ActiveConf
   if (SETTINGS === undefined) throw new Error('the profile is no valid configuration');
   const { node, kernel, kubelet } = twin;
   const threshold = `${kernel.node.thresholdMi}Mi`;
-  const evictionThresholds = [
-    hard('allocatableMemory.available', threshold),
-    hard('memory.available', threshold),
-  ];
+  const evictionThresholds =
+    kernel.node.thresholdMi === 0
+      ? []
+      : [hard('allocatableMemory.available', threshold), hard('memory.available', threshold)];
   const facts = {
     hasKubelet: true,
     capacityBytes: BigInt(bytesOf(kernel.node.capacityMi)),

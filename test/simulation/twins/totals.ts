@@ -17,6 +17,12 @@ export const COUNTS = {
   '  of the default priority': lostWith((priority) => priority === 0),
   '  of high or critical priority': lostWith((priority) => priority > 0),
   '  evicted by nodeqos': (twin: Twin) => lost(twin).filter(({ by }) => by === 'agent').length,
+  /** A pod is healthy if the story has no leak for it. */
+  'Healthy pods of high priority': (twin: Twin) =>
+    lost(twin).filter(
+      ({ name, priority }) =>
+        priority > 0 && !twin.life.steps.some((step) => step.kind === 'leak' && step.name === name),
+    ).length,
   /** The other pods that were lost after a leak began. */
   'Bystanders of leaks': (twin: Twin) =>
     sumOf(

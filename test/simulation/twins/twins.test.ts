@@ -1,21 +1,37 @@
 import { expect, it } from 'vitest';
 import { accountOf, type Comparison, compareTwins } from './compare.ts';
-import { daysOf } from './long-stories.ts';
-import { lifeOf } from './short-stories.ts';
+import { FAMILIES, withoutThreshold } from './families.ts';
+import { NO_RECORDINGS } from './recordings.ts';
+import { type Life, lifeOf } from './short-stories.ts';
 import { COUNTS } from './totals.ts';
 import { sumOf } from './workload.ts';
 
-it.each([
-  [40, 'minutes', lifeOf],
-  [20, 'days', daysOf],
-])(
-  'keeps its rule and saves bystanders in %i stories of %s',
+if (FAMILIES.get('peaks') === undefined)
+  console.info(`Twins on recorded curves are skipped: ${NO_RECORDINGS}.`);
+
+const BYSTANDERS = COUNTS['Bystanders of leaks'];
+const OOM_KILLS = COUNTS['Node-wide OOM kills'];
+const KUBELETS = { with: (life: Life) => life, without: withoutThreshold };
+
+it.for([
+  [40, 'minutes', 'with', [BYSTANDERS, OOM_KILLS]],
+  [20, 'days', 'with', [BYSTANDERS, OOM_KILLS]],
+  [4, 'peaks', 'with', [OOM_KILLS]],
+  [4, 'leaks', 'with', [BYSTANDERS]],
+  [2, 'crowded-peaks', 'without', [OOM_KILLS]],
+  [4, 'crowded-leaks', 'without', [OOM_KILLS]],
+  [8, 'minutes', 'without', [OOM_KILLS]],
+  [3, 'leaks', 'without', [OOM_KILLS]],
+] as const)(
+  'keeps its rule and lessens the harm in %i stories of %s, beside a kubelet %s a memory threshold',
   { timeout: 600_000 },
-  async (stories, _, storyOf) => {
+  async ([stories, family, kubelet, counts], { skip }) => {
+    const storyOf = FAMILIES.get(family) ?? skip(NO_RECORDINGS);
     const comparisons: Comparison[] = [];
-    for (let seed = 1; seed <= stories; seed += 1) comparisons.push(await compareTwins(storyOf(seed)));
+    for (let seed = 1; seed <= stories; seed += 1)
+      comparisons.push(await compareTwins(KUBELETS[kubelet](storyOf(seed))));
     expect(comparisons.filter(({ violations }) => violations.length > 0).map(accountOf)).toEqual([]);
-    for (const count of [COUNTS['Bystanders of leaks'], COUNTS['Node-wide OOM kills']])
+    for (const count of counts)
       expect(sumOf(comparisons, (one) => count(one.protect))).toBeLessThan(
         sumOf(comparisons, (one) => count(one.alone)),
       );
