@@ -1,8 +1,7 @@
 import type { ForecastSettings } from '#config/nodeqos/settings.ts';
 import { nextSampleInMs } from '../decide/eviction/lookahead.ts';
 import { hasRoom, spareBytes } from '../decide/memory-qos/spare.ts';
-import { type LastTwoSamples, nextTickInMs, type TickIntervals } from '../decide/pacing/tick-interval.ts';
-import { obtainableBytes } from '../decide/signals/honest.ts';
+import { nextTickInMs, type TickIntervals } from '../decide/pacing/tick-interval.ts';
 import type { AgentMode, OomKill } from '../model/agent-event.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
 import type { Forecast } from '../model/forecast.ts';
@@ -83,7 +82,6 @@ export class Agent {
   readonly #unlisted = new UnlistedCheck();
   #config: ActiveConfiguration;
   #checkedPods: readonly Pod[] | undefined;
-  #previousSample: LastTwoSamples['before'];
   #last: TickRecord | undefined;
 
   constructor(deps: AgentDependencies, config: ActiveConfiguration) {
@@ -217,17 +215,14 @@ export class Agent {
   #nextWakeMs({ atMs, signals, pods }: Observed, { thresholds }: EvictionDecision): number {
     const { eviction, intervals } = this.#config;
     const { state, taints } = this.#deps.evictions;
-    const memAvailableBytes = obtainableBytes(signals.memAvailableBytes, signals);
-    const now = { atMs, readings: signals.readings, memAvailableBytes };
-    const before = this.#previousSample;
-    this.#previousSample = now;
+    const now = { atMs, readings: signals.readings, memAvailableBytes: signals.memAvailableBytes };
     const untilDueMs = Math.min(
-      nextSampleInMs(state.growthSamples, state.memory.trend, now, eviction.policy),
+      nextSampleInMs(state.history, now, eviction.policy),
       taints.nextAtMs - atMs,
       this.#memoryQos.nextAtMs(pods.pods) - atMs,
     );
     return Math.min(
-      nextTickInMs({ before, now }, thresholds, intervals),
+      nextTickInMs({ before: this.#last, now }, thresholds, intervals),
       Math.max(intervals.minIntervalMs, untilDueMs),
     );
   }

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { parsePending, printPending } from '#agent/act/eviction/pending-record.ts';
-import { neededUsage } from '#agent/decide/eviction/decide.ts';
 import { withResumeInfo } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import { neededUsage } from '#agent/decide/pacing/pod-usage.ts';
 import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';

@@ -5,7 +5,7 @@ import type { MemorySample, PageDecision, PageSnapshot } from '#agent/model/page
 import { type TickRecord, wallClockMs } from '#agent/model/tick.ts';
 import { recordedEviction } from '#agent/observe/audit/eviction-record.ts';
 import { evictionDecision, pagePlan } from '#agent/report/page/content.ts';
-import type { MemoryHistory } from '#agent/report/page/history.ts';
+import type { History } from '#agent/report/page/history.ts';
 import type { DecisionRecorder } from '#agent/report/page/recorder.ts';
 import { pageRoutes } from '#agent/report/page/routes.ts';
 import type { Agent } from '#agent/run/agent.ts';
@@ -17,7 +17,7 @@ import { shortageOutcome } from './what-if.ts';
 export function agentRoutes(
   daemon: Daemon,
   readOverview: OverviewReader,
-  history: MemoryHistory,
+  history: History,
   recorder: DecisionRecorder,
 ): RequestListener {
   const { agent } = daemon;
@@ -51,7 +51,7 @@ export function agentRoutes(
 /** The history on the wall clock. It ends with the overview's own reading, and not with the lowest of the last step. */
 function memoryUntil(
   { atMs, signals }: NodeOverview,
-  history: MemoryHistory,
+  history: History,
   tick: TickRecord,
 ): readonly MemorySample[] {
   const earlier = history.samples

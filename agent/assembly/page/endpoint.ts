@@ -1,7 +1,7 @@
 import type { RequestListener } from 'node:http';
 import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import { type HttpEndpoint, type Server, startListener } from '#agent/report/http/server.ts';
-import { CHART_SAMPLES, MemoryHistory, memorySample } from '#agent/report/page/history.ts';
+import { CHART_SAMPLES, History, memorySample } from '#agent/report/page/history.ts';
 import { DecisionRecorder } from '#agent/report/page/recorder.ts';
 import type { Daemon } from '../agent/daemon.ts';
 import type { OverviewReader } from '../overview/agent-view.ts';
@@ -11,7 +11,7 @@ const MAX_STEP_MS = 16_000;
 
 /** The agent's page at `listen`. Until the first request it only records, and the rest of its code is not loaded. */
 export function attachPage(listen: string, daemon: Daemon, readOverview: OverviewReader): HttpEndpoint {
-  const history = new MemoryHistory(CHART_SAMPLES, MAX_STEP_MS);
+  const history = new History(CHART_SAMPLES, MAX_STEP_MS);
   const recorder = new DecisionRecorder();
   let routes: RequestListener | undefined;
   let server: Server | undefined;

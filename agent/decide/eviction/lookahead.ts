@@ -15,10 +15,11 @@ import {
   timeToFallMs,
 } from '../signals/memory-trend.ts';
 import { chooseEvictions } from './choose.ts';
+import type { History } from './history/history.ts';
 import { risesBehind } from './history/rise.ts';
 import { roomToLimitBytes } from './history/samples.ts';
 import type { EvictionPolicy } from './state/policy.ts';
-import { type GrowthSample, podKey, usageOf } from './state/state.ts';
+import { podKey, usageOf } from './state/state.ts';
 import { RUNNING_OUT_MS } from './thresholds/confirmation.ts';
 import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds/thresholds.ts';
 import type { Context } from './verdict/context.ts';
@@ -37,8 +38,7 @@ const SAMPLES_BEFORE_CROSSING = 4;
 
 /** The time until the lookahead needs the next sample of the pods; Infinity while no threshold is near. */
 export function nextSampleInMs(
-  samples: readonly GrowthSample[],
-  trend: MemoryTrend,
+  { samples, trend }: History,
   { readings, atMs }: Pick<Observation, 'readings' | 'atMs'>,
   policy: EvictionPolicy,
 ): number {
@@ -112,8 +112,8 @@ export function aboutToBeCrossed(
 /** An early eviction of the next pod in line, if it is growing beyond its request and a threshold is about to be crossed. */
 export function earlyEviction(context: Context): PressureOrder | undefined {
   const { state, observation, policy } = context;
-  if (state.growthSamples.at(-1)?.atMs !== observation.atMs) return undefined;
-  const near = aboutToBeCrossed(state.memory.trend, observation.readings, policy);
+  if (state.history.samples.at(-1)?.atMs !== observation.atMs) return undefined;
+  const near = aboutToBeCrossed(state.history.trend, observation.readings, policy);
   for (const { threshold, reading, headroomBytes } of near) {
     const { pod, expectedGrowthBytes = 0n } = leakOfFirstInLine(threshold, context) ?? {};
     if (expectedGrowthBytes <= headroomBytes) continue;
@@ -133,7 +133,7 @@ function leakOfFirstInLine(
 ): { readonly pod: Pod; readonly expectedGrowthBytes: bigint } | undefined {
   const { state, observation, policy } = context;
   const { queue, next } = verdict(threshold.signal, threshold, context);
-  const { pods, fallBytesPerMs } = risesBehind(state.growthSamples, threshold.signal);
+  const { pods, fallBytesPerMs } = risesBehind(state.history.samples, threshold.signal);
   const withinLookahead = (bytesPerMs: number): bigint =>
     BigInt(Math.round(bytesPerMs * (policy.lookaheadMs ?? 0)));
   const expectedOf = (pod: Pod): bigint => {

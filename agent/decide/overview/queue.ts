@@ -43,14 +43,14 @@ export interface Situation extends Context {
 export function situationOf(inputs: DecisionInputs & Omit<Trends, 'memoryTrend'>): Situation {
   const { policy, state: before = INITIAL_EVICTION_STATE } = inputs;
   const observation = countedObservation(inputs);
-  const { statuses, conditions, firstSeenMs, pastGrace, memory } = evaluateThresholds(
+  const { statuses, conditions, firstSeenMs, pastGrace, history } = evaluateThresholds(
     before,
     observation,
     policy,
   );
-  const state = inputs.state ?? { ...before, firstSeenMs, pastGrace, memory, layout: observation.layout };
-  const trends = { ...inputs, memoryTrend: before.memory.trend };
-  const outlooks = thresholdOutlooks(statuses, observation, trends, before.growthSamples);
+  const state = inputs.state ?? { ...before, firstSeenMs, pastGrace, history, layout: observation.layout };
+  const trends = { ...inputs, memoryTrend: before.history.trend };
+  const outlooks = thresholdOutlooks(statuses, observation, trends, before.history.samples);
   return { state, observation, policy, outlooks, conditions };
 }
 

@@ -6,9 +6,9 @@ import { byNumber, byText, orderedBy, whereFirst } from '#agent/text/ordered-by.
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
+import type { GrowthSample } from '../eviction/history/history.ts';
 import { type Headroom, headroomOf } from '../eviction/protect/headroom.ts';
 import { untilDue } from '../eviction/protect/rule.ts';
-import type { GrowthSample } from '../eviction/state/state.ts';
 import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
 import { urgencyOrder } from '../eviction/thresholds/thresholds.ts';
 import { type MemoryTrend, NOISE_BYTES } from '../signals/memory-trend.ts';

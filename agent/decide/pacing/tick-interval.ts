@@ -3,6 +3,7 @@ import type { Readings, SignalReading } from '#agent/model/node.ts';
 import { atRest } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold } from '#config/signal.ts';
+import { obtainableBytes } from '../signals/honest.ts';
 import { usable, usableWithReserve } from '../signals/own-pages.ts';
 
 /** The bounds of the time between ticks. */
@@ -87,6 +88,9 @@ function timeToCrossMs(threshold: Threshold, headroom: number, { before, now }: 
  * How far MemAvailable fell between two ticks. It shows the rate of a leak that is displacing active page cache, whereas the
  * kubelet's memory.available stays flat during such a leak and then drops all at once.
  */
-function memAvailableFall({ memAvailableBytes: before }: Sample, { memAvailableBytes: now }: Sample): number {
+function memAvailableFall(earlier: Sample, later: Sample): number {
+  const [before, now] = [earlier, later].map(({ memAvailableBytes, readings }) =>
+    obtainableBytes(memAvailableBytes, readings.get('memory.available')),
+  );
   return before === undefined || now === undefined ? 0 : Number(before - now);
 }

@@ -19,7 +19,7 @@ export function isLower(a: MemorySample, b: MemorySample): boolean {
  * A bounded history. It keeps the lowest sample of each step, since an average would hide the dip that caused an eviction.
  * When it is full the step doubles, and at `maxStepMs` the oldest sample is dropped instead.
  */
-export class MemoryHistory<Sample extends MemorySample = MemorySample> {
+export class History<Sample extends MemorySample = MemorySample> {
   readonly #capacity: number;
   readonly #maxStepMs: number;
   #stepMs = 125;

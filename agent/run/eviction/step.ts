@@ -1,6 +1,6 @@
 import { finishesWithin } from '#agent/deadline.ts';
 import { signalOf } from '#agent/decide/eviction/choose.ts';
-import { decideEviction, neededUsage } from '#agent/decide/eviction/decide.ts';
+import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { isHardMemory, wouldRunOut } from '#agent/decide/eviction/grace.ts';
 import { isLookingAhead } from '#agent/decide/eviction/lookahead.ts';
 import { withContainerUsage } from '#agent/decide/eviction/message.ts';
@@ -26,6 +26,7 @@ import { hasStorageLimits } from '#agent/decide/eviction/storage-limits.ts';
 import { reactionMs } from '#agent/decide/eviction/thresholds/evaluate.ts';
 import { unanswered } from '#agent/decide/eviction/verdict/node-checks.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
+import { neededUsage } from '#agent/decide/pacing/pod-usage.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import {
   diskBudgetMs,
@@ -80,10 +81,7 @@ const SAVE_TIMEOUT_MS = 1000;
 export class EvictionStep {
   #state: EvictionState = INITIAL_EVICTION_STATE;
   #observation: Observation | undefined;
-  /**
-   * Available memory over the last second, updated at the start of a tick. `#state` has a separate trend, which covers a longer
-   * time and is not updated until the tick makes its decision.
-   */
+  /** The last second of the history, with this tick's readings, which the history gets only when the tick decides. */
   #trend: MemoryTrend = new Map();
   readonly #trace: DeferredTrace;
   readonly #deps: EvictionDependencies;
@@ -180,7 +178,7 @@ export class EvictionStep {
     await this.#notices.decided(
       result,
       rules,
-      isLookingAhead(state.memory.trend, observation.readings, policy),
+      isLookingAhead(state.history.trend, observation.readings, policy),
     );
     await this.#notices.obstacles(this.#state, stopFile);
 
@@ -208,7 +206,11 @@ export class EvictionStep {
    */
   #followMemory({ atMs, signals }: TickInput, rules: EvictionRules): boolean {
     const { maxSampleAgeMs, evictions, policy, mayKill } = rules;
-    this.#trend = withSamples(this.#trend, freshReadings(signals.readings, atMs, maxSampleAgeMs), atMs);
+    this.#trend = withSamples(
+      this.#state.history.trend,
+      freshReadings(signals.readings, atMs, maxSampleAgeMs),
+      atMs,
+    );
     this.#running.reviewGraces(this.#trend);
     const budgetMs = evictions === 'on' ? diskBudgetMs(this.#trend, policy.thresholds) : undefined;
     // If a pod may have to be frozen, do not wait for disk writes at all.

@@ -11,7 +11,7 @@ import type { Forecast } from '#agent/model/forecast.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { MemorySample, PageDecision, PageSnapshot } from '#agent/model/page.ts';
 import { evictionDecision } from '#agent/report/page/content.ts';
-import { CHART_SAMPLES, isLower, MemoryHistory, memorySample } from '#agent/report/page/history.ts';
+import { CHART_SAMPLES, History, isLower, memorySample } from '#agent/report/page/history.ts';
 import type { PageSource } from '#agent/report/page/routes.ts';
 import { REPLAY_ASSUMES, type ReplayedTick } from '../capture/replay/replay.rules.ts';
 import { type ReplayOutput, replayTrace } from '../capture/replay/replay.ts';
@@ -89,11 +89,11 @@ export async function traceSource(
 }
 
 class TraceDigest {
-  readonly memory = new MemoryHistory(CHART_SAMPLES);
+  readonly memory = new History(CHART_SAMPLES);
   readonly decisions: PageDecision[] = [];
   isCut = false;
   hasClock = false;
-  readonly #lows = new MemoryHistory<Moment>(MAX_MOMENTS);
+  readonly #lows = new History<Moment>(MAX_MOMENTS);
   readonly #evictions: Moment[] = [];
   readonly #forecaster = new Forecaster({ windowMs: FORECAST_WINDOW_MS, horizonMs: 0 });
   #signals: readonly Sample[] = [];

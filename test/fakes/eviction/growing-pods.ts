@@ -1,10 +1,10 @@
 // Plays the eviction decision of the profile protect on pods whose usage is a function of time.
 import { expect } from 'vitest';
-import { neededUsage } from '#agent/decide/eviction/decide.ts';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { nodeOverview } from '#agent/decide/overview/overview.ts';
 import { evictionQueue, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
+import { neededUsage } from '#agent/decide/pacing/pod-usage.ts';
 import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import type { PressureOrder } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';

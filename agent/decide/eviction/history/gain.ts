@@ -6,7 +6,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
 import type { Signal } from '#config/signal.ts';
-import type { GrowthSample } from '../state/state.ts';
+import type { GrowthSample } from './history.ts';
 
 /** A gain is the present usage minus the highest usage between `peakMs` and `lengthMs` ago. */
 export interface GainWindow {

@@ -5,8 +5,8 @@ import { NOISE_BYTES, type Sample } from '#agent/decide/signals/memory-trend.ts'
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
-import type { GrowthSample } from '../state/state.ts';
 import { estimatedBytes } from './gain.ts';
+import type { GrowthSample } from './history.ts';
 
 export const RISE_WINDOW_MS = 5000;
 /** A pod's growth is ignored if something else grows more than this many times as fast. */

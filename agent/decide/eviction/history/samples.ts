@@ -1,39 +1,24 @@
-// Keeps a history of each pod's memory usage and of available memory, for up to three days. Reading pods is expensive, so they
-// are read mainly when available memory changes, and old samples are thinned out.
+// Adds the pods' usage to the history, and thins out old samples.
 
 import { withStatusLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
 import { podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
 import { countedMemoryBytes } from '#agent/decide/signals/accounting.ts';
-import {
-  MEMORY_SIGNALS,
-  type MemoryTrend,
-  NOISE_BYTES,
-  timeToFallMs,
-} from '#agent/decide/signals/memory-trend.ts';
-import { usable, usableWithReserve } from '#agent/decide/signals/own-pages.ts';
+import { MEMORY_SIGNALS, NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
+import { usableWithReserve } from '#agent/decide/signals/own-pages.ts';
 import { requestFor } from '#agent/decide/signals/usage.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { Pod, PodUsage } from '#agent/model/pod.ts';
-import { atRest } from '#config/eviction/derived.ts';
-import { greatest, least, MIB } from '#config/numbers/bytes.ts';
-import { MINUTE_MS } from '#config/numbers/duration.ts';
-import { amountIn } from '#config/numbers/percent.ts';
-import type { Signal, Threshold } from '#config/signal.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
+import type { Signal } from '#config/signal.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
-import { type GrowthSample, type PodStart, usageOf } from '../state/state.ts';
-import { hardMemoryThresholds } from '../thresholds/thresholds.ts';
+import { usageOf } from '../state/state.ts';
 import { LONGEST_PEAK_MS } from './gain.ts';
+import type { GrowthSample, PodStart } from './history.ts';
 import { RISE_WINDOW_MS } from './rise.ts';
 
-/** Under `profile: protect`, pod usage is read at least this often, even if available memory does not change. */
-const RESTING_INTERVAL_MS = MINUTE_MS;
-const PARTS_OF_THE_WAY = 8n;
 /** A pod is taken to have started at most this long before it is first sampled, even if the previous sample is a minute old. */
 const MAX_BACKDATING_MS = 5000;
-/** Without `profile: protect`, sampling of pod usage starts this long before a threshold is expected to be crossed. */
-const BEFORE_CROSSING_MS = 2000;
-const CROSSING_INTERVAL_MS = 1000;
 
 /**
  * Appends a sample of this tick's pod usage, and thins out the history in proportion to age. For example, a 10-minute-old sample
@@ -166,46 +151,6 @@ function cacheWithinRequest(pod: Pod, usage: PodUsage | undefined): bigint {
 export function cacheInUseBytes(samples: readonly GrowthSample[], reading: SignalReading): bigint {
   const { isHonest, activeCacheBytes = 0n } = reading;
   return isHonest === true ? least(samples.at(-1)?.cacheInUseBytes ?? 0n, activeCacheBytes) : 0n;
-}
-
-/** Whether this tick has to read the pods' usage in order to measure growth. */
-export function needsGrowthSample(
-  samples: readonly GrowthSample[],
-  trend: MemoryTrend,
-  { atMs, readings }: Pick<Observation, 'atMs' | 'readings'>,
-  { thresholds, evictsCause }: EvictionPolicy,
-): boolean {
-  const ageMs = atMs - (samples.at(-1)?.atMs ?? -Infinity);
-  if (evictsCause !== true)
-    return (
-      ageMs >= CROSSING_INTERVAL_MS &&
-      hardMemoryThresholds(thresholds, readings).some(
-        ({ threshold, headroomBytes }) =>
-          timeToFallMs(trend, threshold.signal, Number(headroomBytes)) < BEFORE_CROSSING_MS,
-      )
-    );
-  return (
-    ageMs >= RESTING_INTERVAL_MS ||
-    thresholds.some((threshold) => {
-      const reading = readings.get(threshold.signal);
-      const thenBytes = samples.at(-1)?.leftBytes.get(threshold.signal);
-      if (reading === undefined || thenBytes === undefined) return false;
-      const fallBytes = thenBytes - usableWithReserve(reading);
-      const stepBytes = samplingStepBytes(threshold, reading, cacheInUseBytes(samples, reading));
-      return fallBytes > stepBytes || -fallBytes > greatest(stepBytes, NOISE_BYTES);
-    })
-  );
-}
-
-/**
- * How far available memory may drop before pods are sampled again. The step shrinks as memory runs low, so that a slow leak
- * shows.
- */
-function samplingStepBytes(threshold: Threshold, reading: SignalReading, cacheBytes: bigint): bigint {
-  const partOfWayTo = ({ value }: Threshold): bigint =>
-    (usable(reading) - cacheBytes - amountIn(value, reading.capacity)) / PARTS_OF_THE_WAY;
-  const aboveFloorBytes = usableWithReserve(reading) - amountIn(atRest(threshold).value, reading.capacity);
-  return greatest(MIB, partOfWayTo(threshold), least(NOISE_BYTES, aboveFloorBytes / PARTS_OF_THE_WAY));
 }
 
 /** How much more a pod can allocate under its limit once its page cache is reclaimed; undefined without a limit. */

@@ -140,22 +140,23 @@ interface Outlook {
   readonly accounting?: MemoryAccounting;
 }
 
-/**
- * How far below the threshold the signal will still be after the pending evictions, ignoring evictionMinimumReclaim. A pod whose
- * usage is unknown is assumed to free nothing.
- */
-export function shortfall(threshold: Threshold, { reading, pending, layout, accounting }: Outlook): bigint {
-  const rules = { signal: threshold.signal, layout, compat: 'nodeqos', accounting } as const;
-  const pendingAmount = pending.reduce((sum, eviction) => {
+/** How much the pending evictions have yet to add to a signal. A pod whose usage is unknown is assumed to free nothing. */
+export function pendingAmount(signal: Signal, { reading, pending, layout, accounting }: Outlook): bigint {
+  const rules = { signal, layout, compat: 'nodeqos', accounting } as const;
+  return pending.reduce((sum, eviction) => {
     const owed = unfreedUsage(eviction, measuredUsage(eviction.usage, rules) ?? 0n, rules.signal);
     const expected = eviction.shortage?.signal === rules.signal ? eviction.shortage.expected : undefined;
     const lagging = expected === undefined ? owed : expected - availableInForce(reading);
     return lagging <= 0n ? sum : sum + (lagging < owed ? lagging : owed);
   }, 0n);
+}
+
+/** How far below the threshold the signal is, ignoring evictionMinimumReclaim. */
+export function shortfall(threshold: Threshold, reading: SignalReading): bigint {
   // For a hard threshold, usable swap and cache under memory.low count as available. The kernel can draw on them while nodeqos
   // waits to see the effect of one eviction.
   const left = threshold.type === 'hard' ? usableWithReserve(reading) : usable(reading);
-  return amountIn(threshold.value, reading.capacity) - left - pendingAmount;
+  return amountIn(threshold.value, reading.capacity) - left;
 }
 
 /**

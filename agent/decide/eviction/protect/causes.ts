@@ -15,8 +15,9 @@ import {
   podHistory,
   SHORT_WINDOWS,
 } from '../history/gain.ts';
+import type { GrowthSample } from '../history/history.ts';
 import { roomToLimitBytes } from '../history/samples.ts';
-import { type GrowthSample, usageOf } from '../state/state.ts';
+import { usageOf } from '../state/state.ts';
 
 /** A pod's growth counts as substantial only if it takes the pod at least this far above its earlier peak. */
 export const MIN_GAIN_BYTES = 100n * MIB;

@@ -5,8 +5,8 @@ import type { SignalReading } from '#agent/model/node.ts';
 import { atRest } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold, ThresholdBasis } from '#config/signal.ts';
+import type { GrowthSample } from '../history/history.ts';
 import { cacheInUseBytes } from '../history/samples.ts';
-import type { GrowthSample } from '../state/state.ts';
 
 /** The distances from available memory to several levels. Each is negative once memory is below that level. */
 export interface Headroom {

@@ -42,6 +42,8 @@ export function untilDue(
 export interface MemoryShortage {
   readonly growth: Growth;
   readonly headroom: Headroom;
+  readonly podsBytesPerMs: number;
+  readonly isStalled: boolean;
   /** The pods that may be evicted, in the order of ranking/rank.ts, which ignores growth. */
   readonly evictable: readonly Candidate[];
   /** Whether, in an earlier shortage within the last day, a growing pod was evicted instead of this one (spared.ts). */
@@ -58,8 +60,13 @@ export type Ruling =
   | { readonly kind: 'bounded-growth'; readonly cause: Candidate }
   | { readonly kind: 'no-cause' };
 
+export function assess(shortage: MemoryShortage): Ruling & { readonly isDue: boolean } {
+  const { isStalled, headroom, podsBytesPerMs } = shortage;
+  return { ...rulingOn(shortage), isDue: isStalled || untilDue(headroom, podsBytesPerMs).bytes < 0n };
+}
+
 /** Which pod to evict once an eviction is due, or why the shortage is left to the kubelet. */
-export function rulingOn(shortage: MemoryShortage): Ruling {
+function rulingOn(shortage: MemoryShortage): Ruling {
   const { growth, evictable, wasSpared } = shortage;
   const gains = new Map(growth.causes.map(({ pod, gainedBytes }) => [pod, gainedBytes]));
   const [cause] = evictable

@@ -2,9 +2,10 @@ import type { EvictionOrder, ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Readings, SignalReading } from '#agent/model/node.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { conditionOf, type NodeCondition, type Signal, type Threshold } from '#config/signal.ts';
+import { type History, withReadings } from '../history/history.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import type { EvictionState } from '../state/state.ts';
-import { confirmation, type MemoryHistory, needsConfirmation, withMemorySample } from './confirmation.ts';
+import { confirmation, needsConfirmation } from './confirmation.ts';
 import { isMet } from './thresholds.ts';
 
 /** One tick's evaluation of all thresholds, and the state to carry forward. */
@@ -17,7 +18,7 @@ export interface ThresholdEvaluation {
   readonly firstSeenMs: ReadonlyMap<string, number>;
   readonly pastGrace: ReadonlySet<string>;
   readonly conditionSeenMs: ReadonlyMap<NodeCondition, number>;
-  readonly memory: MemoryHistory;
+  readonly history: History;
 }
 
 /** The part of an observation that thresholds are evaluated against. */
@@ -36,8 +37,8 @@ export function evaluateThresholds(
   const pastGrace = new Set<string>();
   const met = new Set<NodeCondition>();
   const past: Threshold[] = [];
-  const memory = withMemorySample(state.memory, sample, policy.accounting);
-  const current = { ...state, memory };
+  const history = withReadings(state.history, sample, policy.accounting);
+  const current = { ...state, history };
   const statuses = policy.thresholds.map((threshold): ThresholdStatus => {
     const status = statusOf(threshold, current, sample, policy);
     if (status.metSinceMs !== undefined) firstSeenMs.set(threshold.id, status.metSinceMs);
@@ -51,7 +52,7 @@ export function evaluateThresholds(
     past,
     firstSeenMs,
     pastGrace,
-    memory,
+    history,
     ...evaluateConditions(state.conditionSeenMs, met, sample.atMs, policy),
   };
 }
@@ -107,7 +108,7 @@ function statusOf(
   }
   const metSinceMs = firstSeenMs ?? sample.atMs;
   if (needsConfirmation(threshold, reading)) {
-    const confirmedBy = confirmation(threshold, reading, state.memory);
+    const confirmedBy = confirmation(threshold, reading, state.history);
     if (confirmedBy !== undefined) return { threshold, met: true, metSinceMs, inGrace: false, confirmedBy };
     if (!isReclaiming(threshold, reading, state))
       return { threshold, met: false, metSinceMs: undefined, inGrace: false, isDeferred: true };

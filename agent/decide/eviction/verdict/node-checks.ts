@@ -5,7 +5,7 @@ import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 import { comesInTime } from '../pending/in-time.ts';
 import { within } from '../pending/limits.ts';
-import { shortfall } from '../pending/pending.ts';
+import { pendingAmount, shortfall } from '../pending/pending.ts';
 import { isMet } from '../thresholds/thresholds.ts';
 import type { Context, Outlook, Shortage } from './context.ts';
 import type { SkipReason } from './reasons.ts';
@@ -29,14 +29,13 @@ export function outlookOf(
   { state, observation, policy }: Context,
 ): Outlook {
   const { atMs, layout, readings } = observation;
-  const now = { trend: state.memory.trend, atMs };
+  const now = { trend: state.history.trend, atMs };
   const awaited = state.pending.filter((one) => comesInTime(one, threshold ?? { signal, type: 'hard' }, now));
   const reading = readings.get(signal);
   const { accounting } = policy;
-  return {
-    awaited,
-    missing: threshold && reading && shortfall(threshold, { reading, pending: awaited, layout, accounting }),
-  };
+  const freed =
+    reading === undefined ? 0n : pendingAmount(signal, { reading, pending: awaited, layout, accounting });
+  return { awaited, freed, missing: threshold && reading && shortfall(threshold, reading) - freed };
 }
 
 /**

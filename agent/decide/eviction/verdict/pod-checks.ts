@@ -137,7 +137,7 @@ export function backlogOf(context: Context): Backlog {
   });
   const growing =
     running &&
-    new Set(MEMORY_SIGNALS.flatMap((one) => [...risesBehind(state.growthSamples, one).pods.keys()]));
+    new Set(MEMORY_SIGNALS.flatMap((one) => [...risesBehind(state.history.samples, one).pods.keys()]));
   return { keys: new Set(late.keys()), running, growing };
 }
 

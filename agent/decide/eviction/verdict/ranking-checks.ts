@@ -102,7 +102,7 @@ function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next:
 export function tooSmall(next: Candidate, context: RankingContext): SkipReason | undefined {
   if (starvedResource(context.signal) !== 'memory' || next.usage === undefined || isCause(next))
     return undefined;
-  const grown = (pod: Pod): bigint => recentlyGrownBytes(pod, context.state.growthSamples);
+  const grown = (pod: Pod): bigint => recentlyGrownBytes(pod, context.state.history.samples);
   const ahead = context.skipped.find((one) => {
     if (!one.candidate.exceeds || one.skipReason.kind === 'too-small') return false;
     const [own, its] = [grown(next.pod), grown(one.candidate.pod)];
@@ -128,7 +128,7 @@ function isOutgrown(
   { candidate: { pod } }: SkippedEntry,
   context: RankingContext,
 ): boolean {
-  if (timeToFallMs(context.state.memory.trend, context.signal, Number(usage)) >= USEFUL_MS) return false;
+  if (timeToFallMs(context.state.history.trend, context.signal, Number(usage)) >= USEFUL_MS) return false;
   const roomBytes = roomToLimitBytes(pod, usageIn(context, pod));
   return roomBytes === undefined || roomBytes > usage;
 }

@@ -89,7 +89,7 @@ export class Replay {
   /** Whether the lookahead would have needed more observations before this one, which was the last tick's. */
   isTooCoarse({ readings }: Observation): boolean {
     const counted = countedReadings(readings, this.#policy.accounting);
-    return areSamplesTooRare(this.#state.memory.trend, counted, this.#policy);
+    return areSamplesTooRare(this.#state.history.trend, counted, this.#policy);
   }
 
   /** Observations must be passed in chronological order. `onDecided` gets the state in which no new eviction has started yet. */

@@ -1,8 +1,5 @@
-import {
-  confirmation,
-  NO_MEMORY_HISTORY,
-  needsConfirmation,
-} from '#agent/decide/eviction/thresholds/confirmation.ts';
+import { NO_HISTORY } from '#agent/decide/eviction/history/history.ts';
+import { confirmation, needsConfirmation } from '#agent/decide/eviction/thresholds/confirmation.ts';
 import { isMet, thresholdsMet } from '#agent/decide/eviction/thresholds/thresholds.ts';
 import {
   pressureTaints,
@@ -75,8 +72,7 @@ function thresholdEntry(threshold: Threshold, readings: Readings): ThresholdEntr
   const reading = readings.get(signal);
   const notMet = { signal, type, value, met: false, metSinceMs: null, inGrace: false };
   if (reading === undefined || !isMet(threshold, reading)) return notMet;
-  return needsConfirmation(threshold, reading) &&
-    confirmation(threshold, reading, NO_MEMORY_HISTORY) === undefined
+  return needsConfirmation(threshold, reading) && confirmation(threshold, reading, NO_HISTORY) === undefined
     ? { ...notMet, deferred: true }
     : { signal, type, value, met: true, inGrace: type === 'soft' };
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { neededUsage } from '#agent/decide/eviction/decide.ts';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import { neededUsage } from '#agent/decide/pacing/pod-usage.ts';
 import { freshReadings } from '#agent/decide/signals/plausibility.ts';
 import type { Readings } from '#agent/model/node.ts';
 import { container } from '#test/fakes/cluster/pods.ts';

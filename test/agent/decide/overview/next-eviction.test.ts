@@ -133,8 +133,8 @@ describe('the next eviction', () => {
     [
       { stallUs: 900_000n },
       {
-        memory: {
-          ...INITIAL_EVICTION_STATE.memory,
+        history: {
+          ...INITIAL_EVICTION_STATE.history,
           stalls: new Map([
             ['memory.available', { atMs: -1000, totalUs: 0n, reclaimCount: 0n, lastedMs: 0 }],
           ]),
@@ -175,15 +175,15 @@ describe('the next eviction', () => {
       { atMs: -1000, bytes: 260n * MI },
       { atMs: 0, bytes: 250n * MI },
     ];
-    const memory = {
-      ...INITIAL_EVICTION_STATE.memory,
+    const history = {
+      ...INITIAL_EVICTION_STATE.history,
       trend: new Map([['memory.available', samples] as const]),
     };
     const reading = { available: 2000n * MI, honestBytes: 250n * MI, stallUs: 0n };
     const { next } = nodeOverview({
       ...overviewInputs(PODS, reading, { 'allocatableMemory.available': '4Gi' }),
       policy: policyOf(thresholds, { accounting, evictsCause: true }),
-      state: { ...INITIAL_EVICTION_STATE, memory },
+      state: { ...INITIAL_EVICTION_STATE, history },
       forecasts,
     });
     expect(next.when).toBe('in about 20 s, when memory.available is close to running out');
@@ -226,11 +226,11 @@ describe('the next eviction', () => {
         { atMs: -1000, bytes: beforeMib * MI },
         { atMs: 0, bytes: 2000n * MI },
       ];
-      const memory = {
-        ...INITIAL_EVICTION_STATE.memory,
+      const history = {
+        ...INITIAL_EVICTION_STATE.history,
         trend: new Map([['memory.available', samples] as const]),
       };
-      const state = { ...INITIAL_EVICTION_STATE, memory };
+      const state = { ...INITIAL_EVICTION_STATE, history };
       const { next } = nodeOverview({ ...overviewInputs(PODS, '2000Mi'), policy: policyOf([HARD]), state });
       expect(next).toMatchObject({ severity, when });
     },

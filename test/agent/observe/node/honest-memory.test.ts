@@ -1,9 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import {
-  NO_MEMORY_HISTORY,
-  RUNNING_OUT_MS,
-  withMemorySample,
-} from '#agent/decide/eviction/thresholds/confirmation.ts';
+import { NO_HISTORY, withReadings } from '#agent/decide/eviction/history/history.ts';
+import { RUNNING_OUT_MS } from '#agent/decide/eviction/thresholds/confirmation.ts';
 import type { MemoryAccounting } from '#agent/decide/signals/accounting.ts';
 import { timeLeftMs } from '#agent/decide/signals/memory-trend.ts';
 import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
@@ -196,14 +193,14 @@ describe('the fall of honest availability', () => {
   /** Steps are 5 s apart, so that each is scanned: the tree, and MemAvailable in MiB. */
   function confirmations(...steps: readonly (readonly [Files, number])[]) {
     const { reader } = nodeWith(tree(0), HONEST);
-    let history = NO_MEMORY_HISTORY;
+    let history = NO_HISTORY;
     return steps.map(([files, availableMib], index) => {
       const turnover = `anon 0\nfile 0\ninactive_file 0\npgsteal ${index * 1_000_000}\n`;
       folder.writeCgroups({ ...files, 'memory.stat': turnover });
       folder.write(meminfo(availableMib));
       const atMs = index * 5000;
       const { readings } = reader.signals(atMs);
-      history = withMemorySample(history, { readings, atMs }, HONEST);
+      history = withReadings(history, { readings, atMs }, HONEST);
       const reading = readings.get('memory.available');
       const isFalling = timeLeftMs(history.trend, 'memory.available') < RUNNING_OUT_MS;
       return `${Number(reading?.honestBytes) / 2 ** 20} ${isFalling ? 'running-out' : 'rests'}`;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryHistory } from '#agent/report/page/history.ts';
+import { History } from '#agent/report/page/history.ts';
 import { DecisionRecorder } from '#agent/report/page/recorder.ts';
 import { evictionOrder } from '#test/fakes/program/tick-records.ts';
 
-function filled(history: MemoryHistory, at: (second: number) => number | null): MemoryHistory['samples'] {
+function filled(history: History, at: (second: number) => number | null): History['samples'] {
   for (let second = 0; second < 1024; second += 1)
     history.add({ atMs: second * 1000, availableBytes: at(second) });
   return history.samples;
@@ -11,7 +11,7 @@ function filled(history: MemoryHistory, at: (second: number) => number | null): 
 
 describe('the history of memory', () => {
   it('covers everything in bounded space, and keeps a single dip', () => {
-    const samples = filled(new MemoryHistory(4), (second) => (second === 300 ? 0 : 9));
+    const samples = filled(new History(4), (second) => (second === 300 ? 0 : 9));
     expect(samples.map(({ atMs, availableBytes }) => `${atMs / 1000}:${String(availableBytes)}`)).toEqual([
       '0:9',
       '300:0',
@@ -21,13 +21,11 @@ describe('the history of memory', () => {
   });
 
   it('drops the oldest at its widest step', () => {
-    expect(filled(new MemoryHistory(3, 16_000), () => 9).map(({ atMs }) => atMs / 1000)).toEqual([
-      976, 992, 1008,
-    ]);
+    expect(filled(new History(3, 16_000), () => 9).map(({ atMs }) => atMs / 1000)).toEqual([976, 992, 1008]);
   });
 
   it('has a gap only where a whole step was not observed', () => {
-    const samples = filled(new MemoryHistory(4), (second) => (second > 200 && second < 600 ? null : 9));
+    const samples = filled(new History(4), (second) => (second > 200 && second < 600 ? null : 9));
     expect(samples.map(({ availableBytes }) => availableBytes)).toEqual([9, null, 9, 9]);
   });
 });

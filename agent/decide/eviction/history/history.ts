@@ -1,0 +1,120 @@
+// All that eviction decisions remember of the node's memory. Every tick adds its readings here, and samples.ts adds the pods' usage
+// whenever that was read. gain.ts and rise.ts measure growth in it.
+
+import type { MemoryAccounting } from '#agent/decide/signals/accounting.ts';
+import {
+  MEMORY_SIGNALS,
+  type MemoryTrend,
+  type Sample,
+  withSamples,
+} from '#agent/decide/signals/memory-trend.ts';
+import type { Readings, SignalReading } from '#agent/model/node.ts';
+import type { Signal } from '#config/signal.ts';
+
+export interface History {
+  /** Available memory at every tick of the last seconds. */
+  readonly trend: MemoryTrend;
+  /** The pods' usage for up to three days, oldest first. */
+  readonly samples: readonly GrowthSample[];
+  readonly stalls: ReadonlyMap<Signal, Stall>;
+  /** The signals whose PSI memory stall has lasted as long as eviction.stall requires. */
+  readonly stalled: readonly Signal[];
+}
+
+export const NO_HISTORY: History = { trend: new Map(), samples: [], stalls: new Map(), stalled: [] };
+
+/** The first point of a pod's usage history, with an estimated time and usage. A restart can begin a new history. */
+export interface PodStart extends Sample {
+  readonly restarts: number;
+}
+
+/** The memory of the node and its pods at one moment, from which growth is measured. */
+export interface GrowthSample {
+  readonly atMs: number;
+  /** For each memory signal, the bytes that were left before an OOM kill. */
+  readonly leftBytes: ReadonlyMap<Signal, bigint>;
+  /** Each pod's unreclaimable memory, including swap, by cgroup UID. */
+  readonly heldBytes: ReadonlyMap<string, bigint>;
+  /** The sum of `heldBytes`. */
+  readonly podsBytes: bigint;
+  /**
+   * When old samples are thinned out, each pod's peak usage in them is carried over to the next remaining sample, in this field.
+   */
+  readonly peakBytes?: ReadonlyMap<string, bigint>;
+  readonly starts: ReadonlyMap<string, PodStart>;
+  /** The total active page cache of the pods, counting for each pod only what fits within its memory request. */
+  readonly cacheInUseBytes: bigint;
+}
+
+/** The PSI and reclaim counters at the end of the last measuring period (SLICE_MS), and how long the stall had lasted by then. */
+interface Stall {
+  readonly atMs: number;
+  readonly totalUs: bigint;
+  readonly reclaimCount: bigint | undefined;
+  readonly lastedMs: number;
+}
+
+/**
+ * PSI stalls come in bursts, so they are measured over periods of this length. The kernel's avg10 would outlast a stall by many
+ * seconds.
+ */
+const SLICE_MS = 900;
+/** Available memory is tracked for this long, which is enough to tell a leak of 2 MB/s from noise. */
+const TREND_WINDOW_MS = 5000;
+
+export function withReadings(
+  history: History,
+  { readings, atMs }: { readonly readings: Readings; readonly atMs: number },
+  accounting: MemoryAccounting | undefined,
+): History {
+  const trend = withSamples(history.trend, readings, atMs, TREND_WINDOW_MS);
+  if (accounting === undefined) return { ...NO_HISTORY, samples: history.samples, trend };
+  const stalls = new Map<Signal, Stall>();
+  for (const signal of MEMORY_SIGNALS) {
+    const now = stallSample(readings.get(signal), atMs);
+    if (now !== undefined)
+      stalls.set(signal, nextStall(history.stalls.get(signal), now, accounting.stall.share));
+  }
+  return {
+    ...history,
+    trend,
+    stalls,
+    stalled: MEMORY_SIGNALS.filter(
+      (signal) => (stalls.get(signal)?.lastedMs ?? 0) >= accounting.stall.durationMs,
+    ),
+  };
+}
+
+/** After an eviction has freed memory, a PSI stall must last for another SLICE_MS before it counts again. */
+export function afterRelease(
+  history: History,
+  { readings, atMs }: { readonly readings: Readings; readonly atMs: number },
+  accounting: MemoryAccounting | undefined,
+): History {
+  if (history.stalled.length === 0 || accounting === undefined) return history;
+  const lastedMs = accounting.stall.durationMs - SLICE_MS;
+  const stalls = new Map(history.stalls);
+  for (const signal of history.stalled) {
+    const now = stallSample(readings.get(signal), atMs);
+    if (now !== undefined) stalls.set(signal, { ...now, lastedMs });
+  }
+  return { ...history, stalls, stalled: [] };
+}
+
+function stallSample(reading: SignalReading | undefined, atMs: number): Stall | undefined {
+  return reading?.stallUs === undefined
+    ? undefined
+    : { atMs, totalUs: reading.stallUs, reclaimCount: reading.reclaimCount, lastedMs: 0 };
+}
+
+/** Extends or resets the stall's duration once SLICE_MS has passed. */
+function nextStall(before: Stall | undefined, now: Stall, share: number): Stall {
+  if (before === undefined) return now;
+  const sliceMs = now.atMs - before.atMs;
+  if (sliceMs < SLICE_MS) return before;
+  const isStalling = Number(now.totalUs - before.totalUs) / 1000 > sliceMs * share;
+  // A stall without reclaim for the whole node or for kubepods comes from a cgroup at its own limit, so evicting would not help.
+  // Old traces lack this counter.
+  const hasReclaimed = now.reclaimCount === undefined || now.reclaimCount !== before.reclaimCount;
+  return isStalling && hasReclaimed ? { ...now, lastedMs: before.lastedMs + sliceMs } : now;
+}

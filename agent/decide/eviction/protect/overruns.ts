@@ -1,0 +1,40 @@
+// When a threshold of `profile: protect` counts as met, so that the pods are ranked and rule.ts is asked.
+
+import type { Readings } from '#agent/model/node.ts';
+import type { Signal } from '#config/signal.ts';
+import { podsBytesPerMs } from '../history/gain.ts';
+import type { GrowthSample } from '../history/history.ts';
+import { cacheInUseBytes } from '../history/samples.ts';
+import type { EvictionPolicy } from '../state/policy.ts';
+import { type HardMemoryThreshold, hardMemoryThresholds } from '../thresholds/thresholds.ts';
+import type { Context } from '../verdict/context.ts';
+import { growthOf } from './causes.ts';
+import { headroomOf } from './headroom.ts';
+import { untilDue } from './rule.ts';
+
+/** The memory signals that are about to trigger the OOM killer or the kubelet, so that `profile: protect` should act now. */
+export function overrunSignals(context: Context): readonly Signal[] {
+  const { state, observation, policy } = context;
+  const { samples } = state.history;
+  if (samples.at(-1)?.atMs !== observation.atMs) return [];
+  return withinMargin(samples, observation.readings, policy).flatMap(({ threshold, reading }) => {
+    const headroom = headroomOf(threshold, reading, samples);
+    if (untilDue(headroom, podsBytesPerMs(samples)).bytes >= 0n) return [];
+    // Low memory alone is not enough: a pod must be growing, or the kubelet's own threshold must be crossed.
+    const kubeletEvicts = policy.isLastResort !== true && (headroom.toKubeletBytes ?? 0n) < 0n;
+    const { signal } = threshold;
+    return kubeletEvicts || growthOf(samples, signal, observation).causes.length > 0 ? signal : [];
+  });
+}
+
+/** The thresholds of `profile: protect` that are crossed once active page cache within the pods' requests counts as used. */
+export function withinMargin(
+  samples: readonly GrowthSample[],
+  readings: Readings,
+  { thresholds }: EvictionPolicy,
+): readonly HardMemoryThreshold[] {
+  return hardMemoryThresholds(thresholds, readings).filter(
+    ({ threshold, reading, headroomBytes }) =>
+      threshold.basis !== undefined && headroomBytes < cacheInUseBytes(samples, reading),
+  );
+}
