@@ -4,7 +4,7 @@
 
 import { greatest, humanLimit, least, MIB } from '#config/numbers/bytes.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
-import { floorToPage } from '../tree/memory-files.ts';
+import { floorToPage, type Limit, parseLimit } from '../tree/memory-files.ts';
 import { flatKeyedValue, parseCounter } from '../tree/parse.ts';
 import { servicesIn } from '../tree/service-cgroups.ts';
 import { type Warning, warning } from '../warning.ts';
@@ -34,6 +34,8 @@ export interface ServiceInputs {
   readonly node: QosInputs['node'];
   /** The agent's last plan. Without one, the values in the files are used. */
   readonly previous?: ServicePlan['byCgroup'];
+  /** The memory.low that another writer has set. By default, that is any value in the file but the last planned one. */
+  readonly floorOf?: (cgroup: string, current: string) => Limit | undefined;
 }
 
 export interface ServicePlan {
@@ -43,16 +45,23 @@ export interface ServicePlan {
 }
 
 interface ServiceUsage {
+  readonly cgroup: string;
   readonly currentBytes: bigint;
   readonly unreclaimableBytes: bigint;
+  /** Mapped page cache that reclaim could take. */
   readonly mappedBytes: bigint;
+  /** The rest of file_mapped: tmpfs and locked files, which are part of `unreclaimableBytes`. */
+  readonly pinnedMappedBytes: bigint;
+  readonly services: readonly ServiceUsage[];
 }
 
 /**
  * Plans memory.low for these top-level cgroups, such as system.slice, and their services. Skips any whose usage is unreadable.
  */
 export function planServices(groups: readonly string[], inputs: ServiceInputs): ServicePlan {
-  const plans = groups.flatMap((cgroup) => planCgroup(cgroup, inputs));
+  const plans = groups
+    .flatMap((cgroup) => readUsage(cgroup, inputs))
+    .flatMap((usage) => planCgroup(usage, inputs));
   const capBytes = cacheCapBytes(inputs);
   const all = plans.flatMap(withDescendants);
   return {
@@ -78,6 +87,8 @@ interface CgroupPlan {
   readonly usage: ServiceUsage;
   /** How much of its parent's memory.low this cgroup uses. */
   readonly claimedBytes: bigint;
+  /** The part of that claim which is due to another writer's higher value, here or further down. */
+  readonly foreignBytes: bigint;
   readonly value: DesiredValue;
   readonly children: readonly CgroupPlan[];
 }
@@ -86,24 +97,41 @@ function withDescendants(plan: CgroupPlan): readonly CgroupPlan[] {
   return [plan, ...plan.children.flatMap(withDescendants)];
 }
 
-function planCgroup(cgroup: string, inputs: ServiceInputs): CgroupPlan | readonly [] {
+function planCgroup(usage: ServiceUsage, inputs: ServiceInputs): CgroupPlan | readonly [] {
   const { tree, node, previous } = inputs;
-  const usage = readUsage(cgroup, inputs);
-  if (usage === undefined) return [];
-  const { currentBytes, unreclaimableBytes, mappedBytes } = usage;
+  const { cgroup, currentBytes, unreclaimableBytes, mappedBytes } = usage;
   const known = previous?.get(cgroup)?.value;
-  const current = known?.desired ?? parseCounter(textOf(tree, `${cgroup}/memory.low`));
+  const text = textOf(tree, `${cgroup}/memory.low`);
+  const floorBytes = claimOfFloor(usage, text, inputs);
+  const current = known?.desired ?? parseCounter(text);
   const lowBytes = typeof current === 'bigint' ? current : 0n;
-  if (cgroup.includes('/') && lowBytes === 0n && mappedBytes < MIN_MAPPED_BYTES) return [];
+  if (cgroup.includes('/') && lowBytes + floorBytes === 0n && mappedBytes < MIN_MAPPED_BYTES) return [];
   // Give each service its own memory.low, or memory_recursiveprot would give most of the parent's to one that streams files.
-  const children = servicesIn(tree, cgroup).flatMap((child) => planCgroup(child, inputs));
+  const children = usage.services.flatMap((child) => planCgroup(child, inputs));
   const demand = demandOf({ cgroup, usage, children }, inputs);
   const isLeftToAgent = node.hasAgent === true && lowBytes > 0n;
   const desired = isLeftToAgent ? lowBytes : floorToPage(withSlack(demand, lowBytes), node.pageSizeBytes);
   const reason = `system services: ${humanLimit(unreclaimableBytes)} unreclaimable + ${humanLimit(mappedBytes)} of mapped files + room to grow`;
   const value: DesiredValue =
     known?.desired === desired ? known : { ...serviceOwner(cgroup), desired, reason, followsUsage: true };
-  return { cgroup, usage, claimedBytes: least(desired, currentBytes), value, children };
+  const claimedBytes = greatest(least(desired, currentBytes), floorBytes);
+  const foreignBytes = greatest(floorBytes - desired, 0n) + sumOf(children, 'foreignBytes');
+  return { cgroup, usage, claimedBytes, foreignBytes, value, children };
+}
+
+/** Another writer's value stays, so the parent has to cover it: the kernel scales down all claims if their sum exceeds the parent's. */
+function claimOfFloor(
+  { cgroup, currentBytes }: ServiceUsage,
+  text: string,
+  { floorOf, previous }: ServiceInputs,
+): bigint {
+  const floor = floorOf === undefined ? parseLimit(text) : floorOf(cgroup, text);
+  if (floor === undefined || floor === previous?.get(cgroup)?.value.desired) return 0n;
+  return floor === 'max' ? currentBytes : least(floor, currentBytes);
+}
+
+function sumOf<Key extends string>(items: readonly Readonly<Record<Key, bigint>>[], key: Key): bigint {
+  return items.reduce((sum, item) => sum + item[key], 0n);
 }
 
 function demandOf(
@@ -111,13 +139,13 @@ function demandOf(
   inputs: ServiceInputs,
 ): Demand {
   const { unreclaimableBytes, mappedBytes } = usage;
-  const claimedBytes = children.reduce((sum, child) => sum + child.claimedBytes, 0n);
+  const claimedBytes = sumOf(children, 'claimedBytes');
   const before = inputs.previous?.get(cgroup)?.usage ?? usage;
   const grownBytes = unreclaimableBytes - before.unreclaimableBytes;
   return {
     neededBytes: least(
       greatest(unreclaimableBytes + mappedBytes, claimedBytes),
-      unreclaimableBytes + cacheCapBytes(inputs),
+      unreclaimableBytes + cacheCapBytes(inputs) + sumOf(children, 'foreignBytes'),
     ),
     roomBytes: greatest(
       cgroup.includes('/') ? SERVICE_ROOM_BYTES : GROUP_ROOM_BYTES,
@@ -126,13 +154,27 @@ function demandOf(
   };
 }
 
-function readUsage(cgroup: string, { tree, node }: ServiceInputs): ServiceUsage | undefined {
+function readUsage(cgroup: string, inputs: ServiceInputs): ServiceUsage | readonly [] {
+  const { tree, node } = inputs;
   const stat = textOf(tree, `${cgroup}/memory.stat`);
   const use = parseCacheUse(textOf(tree, `${cgroup}/memory.current`), stat, node.pageSizeBytes);
-  if (use === undefined) return undefined;
-  // file_mapped includes mapped tmpfs, which already counts as unreclaimable. So cap it at the reclaimable page cache.
-  const mappedBytes = least(flatKeyedValue(stat, 'file_mapped') ?? 0n, use.cacheBytes);
-  return { currentBytes: use.currentBytes, unreclaimableBytes: unreclaimableBytes(use), mappedBytes };
+  if (use === undefined) return [];
+  const services = servicesIn(tree, cgroup).flatMap((child) => readUsage(child, inputs));
+  // file_mapped includes mapped tmpfs, which already counts as unreclaimable. Subtracting shmem would let unmapped tmpfs cancel
+  // code. So cap it at the reclaimable page cache, service by service, or one's cache would pass for another's mapped files.
+  const allMappedBytes = flatKeyedValue(stat, 'file_mapped') ?? 0n;
+  const mappedBytes = least(
+    greatest(allMappedBytes - sumOf(services, 'pinnedMappedBytes'), 0n),
+    use.cacheBytes,
+  );
+  return {
+    cgroup,
+    currentBytes: use.currentBytes,
+    unreclaimableBytes: unreclaimableBytes(use),
+    mappedBytes,
+    pinnedMappedBytes: allMappedBytes - mappedBytes,
+    services,
+  };
 }
 
 function cacheCapBytes({ node }: ServiceInputs): bigint {

@@ -3,6 +3,7 @@ import { planServices, type ServicePlan } from '#cgroup/memory-qos/services.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import { serviceFloor } from '#cgroup/write/service-floors.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
 export type ServiceNode = Pick<PlanInputs, 'policy' | 'layout' | 'kubelet'>;
@@ -17,7 +18,11 @@ export function servicePlan(inputs: PlanInputs, { node }: QosInputs): ServicePla
   const groups = protectedServices(inputs, tree);
   return tree === undefined || groups.length === 0
     ? { values: [], warnings: missingServicesWarnings(inputs, tree) }
-    : planServices(groups, { tree, node });
+    : planServices(groups, {
+        tree,
+        node,
+        floorOf: (cgroup, current) => serviceFloor(cgroup, current, inputs.journal, tree),
+      });
 }
 
 export function missingServicesWarnings(node: ServiceNode, tree: FileTree | undefined): readonly Warning[] {
