@@ -1,6 +1,7 @@
 import {
   type Ender,
   type Evidence,
+  exitOf,
   isCgroupOf,
   type Measurement,
   measure,
@@ -13,6 +14,8 @@ export interface Death {
   /** A workload, since the pods of a Deployment have other names in each twin; or a cgroup outside the story's pods. */
   readonly of: string;
   readonly by: Ender;
+  /** Why a pod failed that nobody ended, as its status says. */
+  readonly why?: string;
 }
 
 interface Outcome extends Pick<Measurement, 'lowestMib' | 'records'> {
@@ -39,10 +42,21 @@ export function outcomeOf({ steps = [] }: Story, evidence: Evidence): Outcome {
   const ofPods = pods.flatMap(({ name, endedBy }, index): readonly Death[] => {
     const of = seen[index]?.metadata.labels?.app ?? name;
     const isRemoved = endedBy === 'itself' && steps.some((step) => 'name' in step && step.name === of);
-    return endedBy === null || isRemoved ? [] : [{ of, by: endedBy }];
+    if (endedBy === null || isRemoved) return [];
+    const last = [...evidence.after, ...seen].find(({ metadata }) => metadata.name === name);
+    return [
+      { of, by: endedBy, why: endedBy === 'itself' && last !== undefined ? failureOf(last) : undefined },
+    ];
   });
   const elsewhere = oomKills
     .filter((line) => !seen.some((pod) => isCgroupOf(pod, line)))
     .map((line): Death => ({ of: line.split(',')[0] ?? line, by: 'kernel' }));
   return { deaths: [...ofPods, ...elsewhere], lowestMib, records };
+}
+
+function failureOf(pod: RacePod): string {
+  const { reason, message } = pod.status;
+  const exit = exitOf(pod);
+  const parts = [reason, message, exit?.reason, exit && `exit code ${exit.exitCode}`];
+  return parts.filter((part) => part !== undefined).join(': ') || 'it was deleted';
 }

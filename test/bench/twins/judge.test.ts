@@ -54,6 +54,24 @@ describe('the twin runs beside a kubelet', () => {
     expect(run('rolling', 'protect', evidence).deaths).toEqual(deaths);
   });
 
+  it.each([
+    [
+      { phase: 'Failed', reason: 'OutOfmemory', message: 'Pod was rejected' },
+      'OutOfmemory: Pod was rejected',
+    ],
+    [exited(1), 'exit code 1'],
+  ])('records why a pod failed', (status, why) => {
+    const { deaths } = run('unpack', 'protect', { after: [...without('batch'), pod('batch', status)] });
+    expect(deaths).toEqual([{ of: 'batch', by: 'itself', why }]);
+  });
+
+  it('starts the second new replica after the first old one is gone', () => {
+    const { steps } = storyOf({ story: 'life', seed: 39 });
+    expect(steps.filter(({ after = [] }) => after.length > 0)).toMatchObject([
+      { workload: { name: 'web-new-b' }, after: ['web-old-a'] },
+    ]);
+  });
+
   it('holds against protect only the deaths that its twin lacks, and not the leaker', () => {
     const protect = run('priority', 'protect', evicting('leaker', 'batch', 'api-1', 'api-2'));
     const alone = run('priority', 'kubelet', { noted: 'oom batch_uid\noom api_2_uid\n' });

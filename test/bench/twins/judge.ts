@@ -43,7 +43,7 @@ export function extraDeaths(protect: Result, kubelet: Result): readonly Death[] 
 
 /** Such as `batch by nodeqos 2, leaker by kernel 1`. */
 export function deathList(deaths: readonly Death[]): string {
-  const all = deaths.map(({ of, by }) => `${of} by ${by}`);
+  const all = deaths.map(({ of, by, why }) => `${of} by ${by}${why === undefined ? '' : ` (${why})`}`);
   const counts = [...new Set(all)]
     .toSorted()
     .map((death) => `${death} ${all.filter((one) => one === death).length}`);

@@ -63,7 +63,7 @@ async function playAll(selection: Selection, file: string, interrupt: AbortSigna
         const result: Result = { ...entry, ...(await play(node, entry)), hostLoad: loadavg()[0] ?? 0 };
         appendResult(file, result);
         played += 1;
-        const outcome = isValid(result) ? `died: ${deathList(result.deaths)}` : 'invalid';
+        const outcome = `${isValid(result) ? '' : 'invalid; '}died: ${deathList(result.deaths)}`;
         console.error(`${played}/${entries.length} ${Object.values(entry).join(' ')}: ${outcome}`);
         // A node that has lost a system service may not get over it.
         if (result.deaths.some(({ of }) => of.startsWith('/'))) return;

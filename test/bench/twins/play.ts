@@ -26,6 +26,12 @@ interface Deployment {
   };
 }
 
+/** Watches the pods for that long at most. Tells whether `isOver` ended it. */
+type Watch = (
+  forMs: number,
+  isOver?: (pods: readonly RacePod[]) => boolean | Promise<boolean>,
+) => Promise<boolean>;
+
 /** Plays a story on a node that stays up from run to run. A death while the story is set up counts too. */
 export async function play(node: StoryNode, entry: Entry): Promise<Omit<Result, keyof Entry | 'hostLoad'>> {
   const story = seededStory(storyOf(entry), entry);
@@ -43,10 +49,7 @@ export async function play(node: StoryNode, entry: Entry): Promise<Omit<Result, 
     for (const pod of pods) seen.set(pod.metadata.uid, pod);
     return pods;
   };
-  const watch = async (
-    forMs: number,
-    isOver?: (pods: readonly RacePod[]) => Promise<boolean>,
-  ): Promise<boolean> => {
+  const watch: Watch = async (forMs, isOver) => {
     const endMs = performance.now() + forMs;
     const end = await node.until('the story is over', async () => {
       const pods = await look();
@@ -56,17 +59,7 @@ export async function play(node: StoryNode, entry: Entry): Promise<Omit<Result, 
     return end === 'over';
   };
   await node.step('begin', ...actors.map(containerId));
-  const beginMs = performance.now();
-  const watchUntil = (seconds: number): Promise<boolean> =>
-    watch(beginMs + 1000 * seconds - performance.now());
-  const { steps = [] } = story;
-  for (const step of steps) {
-    await watchUntil(step.atSeconds);
-    await take(node, step);
-  }
-  await watchUntil(
-    Math.max(0, ...steps.map((step) => step.atSeconds + ('seconds' in step ? step.seconds : 0))),
-  );
+  await takeSteps(node, story, watch);
   const isPlayedOut = await watch(LONGEST_STORY_MS, (pods) => isAtItsEnd(node, story, actors, pods));
   await watch(AFTERMATH_MS);
   const trace = await node.step('finish');
@@ -111,6 +104,26 @@ async function stage(node: StoryNode, { pods, filler, leftMib }: Story): Promise
   // MemAvailable is an estimate, which the first step moves by more or less than it takes.
   for (let steps = 0; steps < 2; steps += 1) await node.step('fill', leftMib);
   return started;
+}
+
+/** The story's clock stands still while a step waits for a deletion, so the later steps keep their distances. */
+async function takeSteps(node: StoryNode, { steps = [] }: Story, watch: Watch): Promise<void> {
+  let beginMs = performance.now();
+  const watchUntil = (seconds: number): Promise<boolean> =>
+    watch(beginMs + 1000 * seconds - performance.now());
+  for (const step of steps) {
+    await watchUntil(step.atSeconds);
+    const after = step.kind === 'start' ? (step.after ?? []) : [];
+    if (after.length > 0) {
+      const sinceMs = performance.now();
+      await watch(LONGEST_STORY_MS, (pods) => !pods.some(({ metadata }) => after.includes(metadata.name)));
+      beginMs += performance.now() - sinceMs;
+    }
+    await take(node, step);
+  }
+  await watchUntil(
+    Math.max(0, ...steps.map((step) => step.atSeconds + ('seconds' in step ? step.seconds : 0))),
+  );
 }
 
 async function take(node: StoryNode, step: Step): Promise<void> {

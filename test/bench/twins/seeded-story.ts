@@ -5,6 +5,7 @@ import {
   type LifePod,
   type LifeStep,
   lifeOf,
+  REPLICA_SETS,
   REREAD_SECONDS,
 } from '#test/simulation/twins/short-stories.ts';
 import { NOTES, type Workload } from '../race/workloads.ts';
@@ -75,7 +76,7 @@ function stepOf(step: LifeStep, file: string, life: Life): Step | readonly [] {
   switch (step.kind) {
     case 'start': {
       const workload = workloadOf(step.pod, life, `grow ${step.pod.startMiPerSecond} ${step.pod.usedMi}`);
-      return { atSeconds, kind: 'start', workload };
+      return { atSeconds, kind: 'start', workload, after: replacedBefore(step.pod, atSeconds, life) };
     }
     case 'delete':
       return step;
@@ -103,6 +104,14 @@ function stepOf(step: LifeStep, file: string, life: Life): Step | readonly [] {
     case 'service':
       return onNode(step.mi / step.miPerSecond, 'service', step.miPerSecond, step.mi);
   }
+}
+
+/** A rolling update has requests for a surge of one, so the kubelet may refuse a replica while a deleted one is still there. */
+function replacedBefore({ owner }: LifePod, atSeconds: number, { pods, steps }: Life): readonly string[] {
+  if (owner !== REPLICA_SETS.new) return [];
+  return steps
+    .flatMap((step) => (step.kind === 'delete' && step.atSeconds < atSeconds ? step.name : []))
+    .filter((name) => pods.some((pod) => pod.name === name && pod.owner === REPLICA_SETS.old));
 }
 
 function causesOf({ pods, steps }: Life): readonly string[] {

@@ -2,8 +2,9 @@ import type { Workload } from '../race/workloads.ts';
 
 export const RESERVED_MIB = 300;
 
-export type Step = { readonly atSeconds: number } & (
-  | { readonly kind: 'start'; readonly workload: Workload }
+export type Step = { readonly atSeconds: number } & /** It waits until the pods in `after` are gone. */
+(
+  | { readonly kind: 'start'; readonly workload: Workload; readonly after?: readonly string[] }
   | { readonly kind: 'delete' | 'roll'; readonly name: string }
   /** A step of race-node.sh, and how long what it sets going takes. */
   | { readonly kind: 'node'; readonly words: readonly (string | number)[]; readonly seconds: number }
