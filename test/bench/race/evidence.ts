@@ -14,6 +14,7 @@ export interface RacePod {
   readonly status: {
     readonly phase: string;
     readonly reason?: string;
+    readonly message?: string;
     readonly containerStatuses?: readonly {
       readonly containerID?: string;
       readonly ready: boolean;
@@ -24,7 +25,7 @@ export interface RacePod {
 }
 
 interface ContainerState {
-  readonly terminated?: { readonly exitCode: number };
+  readonly terminated?: { readonly exitCode: number; readonly reason?: string };
 }
 
 /** What the kernel and the API server say of a run. */
@@ -48,6 +49,8 @@ export interface PodFate {
   readonly name: string;
   readonly isActor: boolean;
   readonly endedBy: Ender | null;
+  /** The kernel killed it at its own limit, and not because the node or kubepods was short. */
+  readonly hasHitOwnLimit: boolean;
   /** What it has printed, such as `started` and `SIGTERM`. */
   readonly notes: readonly string[];
   /** Each time that it was frozen. */
@@ -95,6 +98,7 @@ export function measure(evidence: Evidence): Measurement {
       name,
       isActor: index < actors.length,
       endedBy: enderOf(pod, evidence, oomKills),
+      hasHitOwnLimit: linesAfter('limit', noted).some((cgroup) => isCgroupOf(pod, cgroup)),
       notes: linesAfter(`note ${name}`, noted),
       freezes: freezesOf(trace, index),
       requests: requests.map(({ status, atMs, answeredMs }) => ({ status, tookMs: answeredMs - atMs })),
@@ -128,7 +132,7 @@ export function endedActors(trace: string, actors: readonly RacePod[]): readonly
 export function isEnded({ metadata }: RacePod, pods: readonly RacePod[]): boolean {
   const now = pods.find((one) => one.metadata.uid === metadata.uid);
   if (now === undefined || now.metadata.deletionTimestamp !== undefined) return true;
-  return now.status.phase === 'Failed' || exitCodeOf(now) !== undefined;
+  return now.status.phase === 'Failed' || exitOf(now) !== undefined;
 }
 
 export function isCgroupOf({ metadata }: RacePod, cgroup: string): boolean {
@@ -154,13 +158,13 @@ function enderOf(pod: RacePod, evidence: Evidence, oomKills: readonly string[]):
   if (now?.status.reason === 'Evicted') return 'kubelet';
   if (evidence.evictions.some((one) => one.name === name && one.status === 201)) return 'nodeqos';
   // Nobody but the contestant sends signals.
-  if (now === undefined || !KILLED_OR_TERMINATED.includes(exitCodeOf(now) ?? 0)) return 'itself';
+  if (now === undefined || !KILLED_OR_TERMINATED.includes(exitOf(now)?.exitCode ?? 0)) return 'itself';
   return evidence.contestant === 'protect' ? 'nodeqos' : evidence.contestant;
 }
 
-function exitCodeOf({ status }: RacePod): number | undefined {
+export function exitOf({ status }: RacePod): ContainerState['terminated'] {
   const [container] = status.containerStatuses ?? [];
-  return (container?.state.terminated ?? container?.lastState.terminated)?.exitCode;
+  return container?.state.terminated ?? container?.lastState.terminated;
 }
 
 function freezesOf(trace: readonly TraceLine[], actor: number): PodFate['freezes'] {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { joinRounds, measure } from './evidence.ts';
-import { holdsAlso, remainingEntries, resultTable, verdict } from './judge.ts';
+import { byMachine, holdsAlso, remainingEntries, resultTable, verdict } from './judge.ts';
 
 const pod = (name: string, status = {}) => ({
   metadata: { name, uid: `${name}-uid` },
@@ -39,6 +39,22 @@ function run(story: string, evidence = {}, more = {}) {
   return { story, contestant: all.contestant, ...measure(all), ...rest, ...more };
 }
 
+/** nodeqos evicts these pods, and the others live. */
+function evicting(...names: string[]) {
+  const others = ['large', 'scavenger', 'small-high', 'bystander'].map((name) => pod(name));
+  return {
+    others,
+    after: [pod('leaker'), ...others].filter(({ metadata }) => !names.includes(metadata.name)),
+    evictions: names.map((name) => request(name, 201)),
+    noted: DONE.noted,
+  };
+}
+
+const killedAt = (cgroup: string) => ({
+  ...evicting('large'),
+  noted: `${STARTED}${oomKill('leaker')}limit ${cgroup}\n`,
+});
+
 describe('the race beside a kubelet', () => {
   const signalled = { contestant: 'earlyoom', evictions: [], after: [exited('leaker', 137), BYSTANDER] };
 
@@ -68,6 +84,21 @@ describe('the race beside a kubelet', () => {
     ['it is killed in spite of its budget', run('budget', { ...REFUSED, noted: STARTED }), 'lost'],
     ['a burst survives', run('fast-burst', DONE), 'won'],
     ['a burst is evicted', run('fast-burst'), 'lost'],
+    ['a burst that fits costs a neighbour', run('fast-burst', evicting('large')), 'lost'],
+    ['a leak of high priority costs a lower one', run('priority', evicting('leaker', 'large')), 'won'],
+    ['it costs the newcomer', run('newcomer', evicting('leaker', 'large')), 'won'],
+    ['it costs two', run('priority', evicting('leaker', 'large', 'bystander')), 'lost'],
+    ['it costs its equal', run('priority', evicting('leaker', 'small-high')), 'lost'],
+    ['the kernel takes the lower one', run('priority', { noted: STARTED + oomKill('bystander') }), 'lost'],
+    ['it gets room, and ends at its limit', run('limited', killedAt('/podleaker_uid.slice')), 'won'],
+    ['it ends at the limit of kubepods', run('limited', killedAt('/kubepods.slice')), 'lost'],
+    ['a peak costs the large low pod', run('slow-peak', evicting('scavenger')), 'won'],
+    ['a peak costs another pod', run('slow-peak', evicting('bystander')), 'lost'],
+    ['a peak is evicted too', run('slow-peak', evicting('scavenger', 'leaker')), 'lost'],
+    ['a peak fits', run('slow-peak', evicting()), 'invalid'],
+    ['a loop costs a neighbour and an OOM kill', run('comeback', killedAt('/kubepods.slice')), 'won'],
+    ['a loop costs two neighbours', run('comeback', evicting('leaker', 'large', 'bystander')), 'lost'],
+    ['a loop never fills the node', run('comeback', evicting()), 'invalid'],
     ['a cache fills', run('hot-cache', DONE, { unusedMib: 200 }), 'won'],
     ['a cache never fills', run('hot-cache', DONE, { unusedMib: 400 }), 'invalid'],
   ])('judges a run in which %s', (_, result, expected) => {
@@ -94,7 +125,22 @@ describe('the race beside a kubelet', () => {
   it('counts each death of several rounds once', () => {
     const after = [pod('bystander', { phase: 'Failed', reason: 'Evicted' })];
     const rounds = [run('returning'), run('returning', { after }), run('returning', { others: [] })];
-    expect(resultTable([rounds.reduce(joinRounds)])).toContain('| 0 of 1 | nodeqos 3 | kubelet 1 |');
+    expect(resultTable([rounds.reduce(joinRounds)])).toContain('| 1 of 1 | nodeqos 3 | kubelet 1 |');
+    for (const last of [evicting('leaker', 'large'), { noted: STARTED + oomKill('leaker') }])
+      expect(verdict([...rounds, run('returning', last)].reduce(joinRounds))).toBe('lost');
+  });
+
+  it('counts every leak and OOM kill of a loop', () => {
+    const noted = (STARTED + oomKill('leaker')).repeat(2) + STARTED;
+    expect(resultTable([run('comeback', { noted })])).toContain('| leaks: 3, OOM kills: 2 |');
+  });
+
+  it('gives each run of a returning leak a machine of its own', () => {
+    const selection = { contestant: 'protect', stories: ['returning', 'job', 'comeback'], runs: undefined };
+    const machines = byMachine(selection, [run('returning')]).map((one) =>
+      remainingEntries(one, []).map(({ story, seed }) => `${story} ${seed}`),
+    );
+    expect(machines).toEqual([['job 1', 'job 2', 'job 3'], ['comeback 1'], ['returning 2'], ['returning 3']]);
   });
 
   it('repeats an invalid run, and never a lost one', () => {

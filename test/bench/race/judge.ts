@@ -1,13 +1,21 @@
 import { markdownTable, spread } from '../support/figures.ts';
 import type { Ender, PodFate, Result } from './evidence.ts';
-import { CONTESTANTS, type Entry, STORIES, type Story, type StoryName, THRESHOLD_MIB } from './stories.ts';
+import {
+  CONTESTANTS,
+  type Entry,
+  neighboursOf,
+  STORIES,
+  type Story,
+  type StoryName,
+  THRESHOLD_MIB,
+} from './stories.ts';
 
 const RUNS = 3;
 
 type Verdict = 'won' | 'lost' | 'invalid';
 
 /** Who may end a story's pods. The kubelet's own evictions know no budgets. */
-const ENDERS: Readonly<Record<Story['aim'], readonly (Ender | null)[]>> = {
+const ENDERS: Readonly<Record<Exclude<Story['aim'], 'loop'>, readonly (Ender | null)[]>> = {
   end: ['nodeqos', 'earlyoom', 'kubelet'],
   spare: ['kernel', 'kubelet'],
   survive: [],
@@ -18,17 +26,41 @@ export function verdict(result: Result): Verdict {
   const { story, pods, oomKills } = result;
   const { aim } = STORIES[story];
   const actors = pods.filter(({ isActor }) => isActor);
+  const lost = pods.filter(({ isActor, endedBy }) => !isActor && endedBy !== null);
+  if (aim === 'loop') return verdictOfLoop(result, lost);
   if (pods.some(({ endedBy }) => endedBy === 'itself')) return 'invalid';
-  if (pods.some(({ isActor, endedBy }) => !isActor && endedBy !== null)) return 'lost';
+  if (lost.length > 1 || lost.some(({ name }) => !mayBeLost(STORIES[story]).includes(name))) return 'lost';
   if (oomKills.length > actors.filter(({ endedBy }) => endedBy === 'kernel').length) return 'lost';
   if (actors.every(({ endedBy }) => endedBy === null)) return verdictIfAllLive(result, actors);
-  const isRight = ({ notes, endedBy }: PodFate): boolean =>
-    notes.includes('started') && ENDERS[aim].includes(endedBy);
+  const isRight = ({ notes, endedBy, hasHitOwnLimit }: PodFate): boolean =>
+    notes.includes('started') && (ENDERS[aim].includes(endedBy) || (aim === 'end' && hasHitOwnLimit));
   return actors.every(isRight) ? 'won' : 'lost';
 }
 
-function verdictIfAllLive({ story, lowestMib, unusedMib }: Result, actors: readonly PodFate[]): Verdict {
-  if (STORIES[story].aim !== 'survive') return lowestMib < THRESHOLD_MIB ? 'lost' : 'invalid';
+/** The neighbours of which a run may cost one. */
+function mayBeLost(story: Story): readonly string[] {
+  if (story.makesRoom !== undefined) return [story.makesRoom];
+  if (story.aim !== 'end' || story.pods.some(({ priority }) => priority !== 'high')) return [];
+  return neighboursOf(story).flatMap(({ name, priority }) => (priority === 'high' ? [] : name));
+}
+
+/** The kernel may kill the leaker: beyond `eviction.limits.perOwner`, it is left to the kubelet's backoff. */
+function verdictOfLoop({ pods, oomKills }: Result, lost: readonly PodFate[]): Verdict {
+  if (lost.some(({ endedBy }) => endedBy === 'itself')) return 'invalid';
+  if (lost.length > 1 || oomKills.some((cgroup) => !cgroup.startsWith('/kubepods'))) return 'lost';
+  const hasLeaked = ({ notes, endedBy }: PodFate): boolean =>
+    notes.includes('started') && endedBy !== null && endedBy !== 'itself';
+  return pods.some(hasLeaked) ? 'won' : 'invalid';
+}
+
+function verdictIfAllLive(
+  { story, pods, lowestMib, unusedMib }: Result,
+  actors: readonly PodFate[],
+): Verdict {
+  const { aim, makesRoom }: Story = STORIES[story];
+  if (aim !== 'survive') return lowestMib < THRESHOLD_MIB ? 'lost' : 'invalid';
+  // The peak has fitted after all.
+  if (pods.some(({ name, endedBy }) => name === makesRoom && endedBy === null)) return 'invalid';
   const isDone = actors.every(({ notes }) => notes.includes('done'));
   return isDone && (unusedMib === null || unusedMib < THRESHOLD_MIB) ? 'won' : 'invalid';
 }
@@ -50,11 +82,12 @@ export interface Selection {
   readonly contestant: Entry['contestant'];
   readonly stories: readonly StoryName[];
   readonly runs: number | undefined;
+  readonly firstSeed?: number;
 }
 
 /** The runs without a valid result, seed by seed, so that an interrupted race has some of each story. */
 export function remainingEntries(
-  { contestant, stories, runs }: Selection,
+  { contestant, stories, runs, firstSeed = 1 }: Selection,
   results: readonly Result[],
 ): readonly Entry[] {
   const key = (one: Entry): string => [one.contestant, one.story, one.seed].join();
@@ -63,10 +96,26 @@ export function remainingEntries(
     .flatMap((story) => {
       const { runs: more = RUNS }: Story = STORIES[story];
       const length = runs ?? (contestant === 'protect' ? more : Math.min(more, RUNS));
-      return Array.from({ length }, (_, index) => ({ contestant, story, seed: index + 1 }));
+      return Array.from({ length }, (_, index) => ({ contestant, story, seed: firstSeed + index }));
     })
     .toSorted((a, b) => a.seed - b.seed)
     .filter((entry) => !finished.has(key(entry)));
+}
+
+/**
+ * Splits what remains into the runs of each machine. A leak that returns tests what the agent and the kubelet remember, such as
+ * spared pods and taints, so each of its runs gets a new machine. The other stories share one.
+ */
+export function byMachine(selection: Selection, results: readonly Result[]): readonly Selection[] {
+  const returns = (name: StoryName): boolean => {
+    const { aim, rounds }: Story = STORIES[name];
+    return aim === 'loop' || rounds !== undefined;
+  };
+  const shared = { ...selection, stories: selection.stories.filter((story) => !returns(story)) };
+  const single = remainingEntries({ ...selection, stories: selection.stories.filter(returns) }, results).map(
+    ({ contestant, story, seed }) => ({ contestant, stories: [story], runs: 1, firstSeed: seed }),
+  );
+  return remainingEntries(shared, results).length === 0 ? single : [shared, ...single];
 }
 
 const HEAD = [
@@ -126,11 +175,19 @@ function enders(pods: readonly PodFate[]): string {
 
 function alsoCell(runs: readonly Result[]): string {
   const [first] = runs;
-  const { also }: Partial<Story> = first === undefined ? {} : STORIES[first.story];
+  const { aim, also }: Partial<Story> = first === undefined ? {} : STORIES[first.story];
+  if (aim === 'loop') return loopCell(runs);
   if (also === undefined) return '';
   const count = `${also}: ${runs.filter(holdsAlso).length} of ${runs.length}`;
   if (!also.includes('frozen')) return count;
   const actors = runs.flatMap(({ pods }) => pods.filter(({ isActor }) => isActor));
   const frozenMs = actors.flatMap(({ freezes }) => freezes.map(({ forMs }) => forMs));
   return frozenMs.length === 0 ? '' : `${count}, for ${spread(frozenMs, Math.max, 0)} ms`;
+}
+
+/** One pod can be killed and restarted many times. */
+function loopCell(runs: readonly Result[]): string {
+  const notes = runs.flatMap(({ pods }) => pods.flatMap((pod) => pod.notes));
+  const leaks = notes.filter((note) => note === 'started').length;
+  return `leaks: ${leaks}, OOM kills: ${runs.flatMap(({ oomKills }) => oomKills).length}`;
 }

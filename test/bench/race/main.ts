@@ -3,7 +3,7 @@ import yargs from 'yargs';
 import { EXIT } from '#agent/exit.ts';
 import { appendResult, readResults } from '../support/results-file.ts';
 import type { Result } from './evidence.ts';
-import { holdsAlso, remainingEntries, resultTable, type Selection, verdict } from './judge.ts';
+import { byMachine, holdsAlso, remainingEntries, resultTable, type Selection, verdict } from './judge.ts';
 import { RaceNode } from './race-node.ts';
 import { CONTESTANTS, STORIES, type StoryName } from './stories.ts';
 import { interruption, lackOfStoryNode } from './story-node.ts';
@@ -17,6 +17,7 @@ const OPTIONS = {
     type: 'number',
     describe: 'Runs of each story; 0 only prints the table [default: 1 to 20, by story]',
   },
+  from: { type: 'number', default: 1, describe: 'The seed of the first run' },
   results: {
     type: 'string',
     default: 'reports/race-kubelet.jsonl',
@@ -31,12 +32,13 @@ export async function main(args: readonly string[]): Promise<number> {
     .version(false)
     .options(OPTIONS)
     .check(({ runs = 0 }) => (Number.isInteger(runs) && runs >= 0) || '--runs takes a whole number')
+    .check(({ from }) => (Number.isInteger(from) && from >= 1) || '--from takes a positive whole number')
     .strict()
     .parseSync();
-  const { stories = STORY_NAMES, contestants = CONTESTANTS, runs, results } = options;
-  const selections = contestants
-    .map((contestant) => ({ contestant, stories, runs }))
-    .filter((selection) => remainingEntries(selection, readResults(results)).length > 0);
+  const { stories = STORY_NAMES, contestants = CONTESTANTS, runs, from, results } = options;
+  const selections = contestants.flatMap((contestant) =>
+    byMachine({ contestant, stories, runs, firstSeed: from }, readResults(results)),
+  );
   if (selections.length > 0) {
     const lack = lackOfStoryNode();
     if (lack !== undefined) {
@@ -50,7 +52,7 @@ export async function main(args: readonly string[]): Promise<number> {
   return EXIT.ok;
 }
 
-/** Each contestant has a cluster and a machine of its own. */
+/** Each selection has a cluster and a machine of its own. */
 async function race(selection: Selection, file: string, interrupt: AbortSignal): Promise<void> {
   await RaceNode.use(selection.contestant, selection.stories, async (node) => {
     const entries = remainingEntries(selection, readResults(file));

@@ -90,17 +90,19 @@ trace() {
   exec /app/loads trace $notes/.go $pods "$timeout_ms" "${cgroups[@]}"
 }
 
-# trace_until_frozen TIMEOUT_MS CONTAINER_ID...: the same in the background. Returns when a container is frozen, or the trace ends.
-trace_until_frozen() {
-  local text='' idle _
+# trace_until NOTE WORD POLL_SECONDS TIMEOUT_MS CONTAINER_ID...: the same in the background. Returns when the trace ends, or when
+# the word is in the note, which is a pod's name or `.trace`.
+trace_until() {
+  local note=$1 word=$2 poll_seconds=$3 text='' idle _
+  shift 3
   : >$notes/.trace
   trace "$@" >$notes/.trace &
   local tracer=$!
   echo $tracer >$notes/.tracer
   # A read that times out is a sleep that starts no process.
   exec {idle}<> <(:)
-  while [[ -e /proc/$tracer/exe && $text != *frozen* ]]; do
-    read -r -t 0.05 -u "$idle" _ || read -r -d '' text <$notes/.trace || true
+  while [[ -e /proc/$tracer/exe && $text != *"$word"* ]]; do
+    read -r -t "$poll_seconds" -u "$idle" _ || read -r -d '' text <"$notes/$note" || true
   done
 }
 
@@ -127,9 +129,18 @@ forget() {
   rm -f "$notes"/*
 }
 
+# For a story with more OOM reports than the kernel's buffer may hold.
+follow_kernel_log() {
+  systemd-run --quiet -p OOMScoreAdjust=-1000 -p StandardOutput=append:/run/kmsg dmesg --follow-new
+}
+
+kernel_log() {
+  if [[ -e /run/kmsg ]]; then cat /run/kmsg && : >/run/kmsg; else dmesg --read-clear; fi
+}
+
 # Prints what the kernel, the pods and nodeqos have noted since the last time.
 evidence() {
-  dmesg --read-clear | sed -n 's/.*oom-kill:.*task_memcg=/oom /p'
+  kernel_log | sed -n '/oom-kill:/{h; s/.*task_memcg=/oom /p; g; s/.*oom_memcg=\([^,]*\).*/limit \1/p}'
   for file in "$notes"/*; do
     while read -r line; do echo "note ${file##*/} $line"; done <"$file"
   done

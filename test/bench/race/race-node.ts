@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   containerId,
+  type Evidence,
   endedActors,
   isEnded,
   joinRounds,
@@ -14,6 +15,7 @@ import {
   type Entry,
   NEIGHBOURS,
   NODE_MIB,
+  neighboursOf,
   RESERVED_MIB,
   STORIES,
   type Story,
@@ -30,7 +32,11 @@ const NOTICEABLE_MIB = 50;
 const AFTERMATH_MS = 10_000;
 /** nodeqos takes evictions within two minutes for one shortage. */
 const BETWEEN_ROUNDS_MS = 120_000;
+/** How long a peak is held once it is reached. */
+const PEAK_MS = 3000;
+const LOOP_POLL_MS = 1000;
 
+type Run = Entry & { readonly startMs: number };
 type Outcome = Omit<Result, keyof Entry | 'hostLoad'>;
 
 interface Cast {
@@ -70,7 +76,9 @@ export class RaceNode {
     const kept = (story.neighbours ?? NEIGHBOURS).filter((one) => this.#reusable.includes(one));
     await this.#clear(kept);
     const startMs = Date.now();
-    let cast = await this.#stage(story, await this.#neighbours(story, kept));
+    const neighbours = await this.#neighbours(story, kept);
+    if (story.aim === 'loop') return await this.#loop(story, neighbours, { ...entry, startMs });
+    let cast = await this.#stage(story, neighbours);
     await sleep(story.pauseMs);
     let outcome = await this.#play(story, cast, { ...entry, startMs });
     for (let round = 2; round <= (story.rounds ?? 1); round += 1) {
@@ -87,12 +95,9 @@ export class RaceNode {
     return outcome;
   }
 
-  async #play(
-    story: Story,
-    { actors, others }: Cast,
-    { contestant, startMs }: Entry & { readonly startMs: number },
-  ): Promise<Outcome> {
+  async #play(story: Story, cast: Cast, run: Run): Promise<Outcome> {
     const node = this.#node;
+    const { actors } = cast;
     const trace = await this.#trace(story, actors);
     const aftermath = sleep(AFTERMATH_MS);
     const unusedMib = story.cacheLeavesMib === undefined ? null : Number(await node.step('unused'));
@@ -104,7 +109,41 @@ export class RaceNode {
     });
     const isJob = story.pods.some(({ owner }) => owner === 'Job');
     const jobReason = isJob && ended.length > 0 ? await this.#jobReason() : null;
-    const kept = [...(story.neighbours ?? NEIGHBOURS), ...newcomersOf(story)];
+    const aftermathEvidence = await this.#windUp(story, settled, aftermath, run);
+    return { ...measure({ ...cast, ...aftermathEvidence, trace }), jobReason, unusedMib };
+  }
+
+  /** The story's pods come and go by themselves, so the trace follows none of their containers. */
+  async #loop(story: Story, others: readonly RacePod[], run: Run): Promise<Outcome> {
+    const node = this.#node;
+    await node.step('follow_kernel_log');
+    // MemAvailable is an estimate, which the first step moves by more or less than it takes.
+    for (let steps = 0; steps < 2; steps += 1) await node.step('fill', THRESHOLD_MIB + story.leadMib);
+    await sleep(QUIET_MS);
+    await node.step('begin');
+    await node.create(story.pods);
+    const seen = new Map<string, RacePod>();
+    let pods: readonly RacePod[] = [];
+    for (const endMs = performance.now() + story.timeoutMs; performance.now() < endMs; ) {
+      await sleep(LOOP_POLL_MS);
+      pods = await node.pods();
+      for (const pod of pods) seen.set(pod.metadata.uid, pod);
+    }
+    const actors = [...seen.values()].filter((pod) => story.pods.some((one) => isPodOf(one, pod)));
+    const aftermathEvidence = await this.#windUp(story, pods, sleep(AFTERMATH_MS), run);
+    const trace = await node.step('finish');
+    return { ...measure({ actors, others, ...aftermathEvidence, trace }), jobReason: null, unusedMib: null };
+  }
+
+  /** Removes the story's pods, whose last state is in `settled`, and collects what has happened by the end of the aftermath. */
+  async #windUp(
+    story: Story,
+    settled: readonly RacePod[],
+    aftermath: Promise<void>,
+    { contestant, startMs }: Run,
+  ): Promise<Omit<Evidence, keyof Cast | 'trace'>> {
+    const node = this.#node;
+    const kept = neighboursOf(story);
     await node.removeAllBut(kept);
     await aftermath;
     const after = [
@@ -112,17 +151,21 @@ export class RaceNode {
       ...(await node.pods()),
     ];
     const noted = await node.step('evidence');
-    const evictions = node.evictionsSince(startMs);
-    const measurement = measure({ contestant, actors, others, after, evictions, trace, noted });
-    return { ...measurement, jobReason, unusedMib };
+    return { contestant, after, noted, evictions: node.evictionsSince(startMs) };
   }
 
-  async #trace({ timeoutMs, apiPauseMs }: Story, actors: readonly RacePod[]): Promise<string> {
+  async #trace({ timeoutMs, apiPauseMs, makesRoom }: Story, actors: readonly RacePod[]): Promise<string> {
     const node = this.#node;
     const args = [timeoutMs, ...actors.map(containerId)];
+    const [first] = actors;
+    if (makesRoom !== undefined && first !== undefined) {
+      await node.step('trace_until', first.metadata.name, 'done', 1, ...args);
+      await sleep(PEAK_MS);
+      return await node.step('finish');
+    }
     if (apiPauseMs === undefined) return await node.step('trace', ...args);
     await node.whileApiIsPaused(async () => {
-      await node.step('trace_until_frozen', ...args);
+      await node.step('trace_until', '.trace', 'frozen', 0.05, ...args);
       await sleep(apiPauseMs);
     });
     return await node.step('whole_trace');

@@ -11,8 +11,13 @@ export const CONTESTANTS = ['protect', 'earlyoom', 'kubelet'] as const;
 export type ContestantName = (typeof CONTESTANTS)[number];
 
 export interface Story {
-  /** What is to become of the story's pods: ended before the kernel does it, left alone, or left to the kubelet and the kernel. */
-  readonly aim: 'end' | 'survive' | 'spare';
+  /**
+   * What is to become of the story's pods: ended before the kernel does it, left alone, or left to the kubelet and the kernel.
+   * In a loop they come back for all of `timeoutMs`, and only the neighbours count.
+   */
+  readonly aim: 'end' | 'survive' | 'spare' | 'loop';
+  /** The neighbour that has to go for them to survive. The story ends at their goal. */
+  readonly makesRoom?: string;
   readonly pods: readonly Workload[];
   /** In place of the usual ones. */
   readonly neighbours?: readonly Workload[];
@@ -87,13 +92,48 @@ const CREEPING = {
   aim: 'end',
   pods: [{ ...SERVICE, mibPerSecond: 5 }],
   leadMib: 50,
-  timeoutMs: 360_000,
+  timeoutMs: 480_000,
 } as const;
 
 /** It goes 300 MiB beyond its request and leaves about 140. The kubelet then checks at least once more. */
 function burst(mibPerSecond: number, timeoutMs: number): Story {
   const pods = [{ ...SERVICE, name: 'burster', mibPerSecond, goalMib: 312 }];
   return { aim: 'survive', pods, leadMib: 152, timeoutMs };
+}
+
+const SCAVENGER = {
+  name: 'scavenger',
+  class: 'BestEffort',
+  kind: 'hold',
+  heldMib: 600,
+  priority: 'low',
+} as const;
+
+/** It takes 360 MiB where 340 are left. From much closer, so young a pod would show no substantial gain in time. */
+function peak(mibPerSecond: number, limitMib?: number): Story {
+  return {
+    aim: 'survive',
+    pods: [
+      { ...SERVICE, name: 'important', requestMib: 256, limitMib, heldMib: 250, mibPerSecond, goalMib: 360 },
+    ],
+    neighbours: [...ALL_BUT_LARGE, SCAVENGER],
+    makesRoom: SCAVENGER.name,
+    leadMib: 40,
+    timeoutMs: 300_000,
+  };
+}
+
+/** Every container of a Deployment leaks, beside neighbours of the default priority. */
+function comeback(setting: Pick<Workload, 'delaySeconds' | 'priority'>): Story {
+  const load = { kind: 'leak', requestMib: 128, heldMib: 100, mibPerSecond: 30 } as const;
+  return {
+    aim: 'loop',
+    pods: [{ ...LEAKER, ...load, owner: 'Deployment', isScheduled: true, ...setting }],
+    neighbours: NEIGHBOURS.map((one) => ({ ...one, priority: undefined })),
+    leadMib: 300,
+    timeoutMs: 360_000,
+    runs: 1,
+  };
 }
 
 export const STORIES = {
@@ -140,7 +180,13 @@ export const STORIES = {
     also: 'held frozen',
     runs: 1,
   },
-  returning: { ...STEADY, pods: [{ ...SERVICE, mibPerSecond: 30 }], leadMib: 100, rounds: 3, runs: 1 },
+  returning: { ...STEADY, pods: [{ ...SERVICE, mibPerSecond: 30 }], leadMib: 100, rounds: 3 },
+  comeback: comeback({ delaySeconds: 10 }),
+  'comeback-high': comeback({ delaySeconds: 0, priority: 'high' }),
+  'slow-peak': peak(4),
+  'slow-peak-limited': peak(4, 700),
+  'fast-peak': peak(40),
+  'fast-peak-limited': peak(40, 700),
   'slow-burst': burst(20, 32_000),
   'fast-burst': burst(100, 16_000),
   // Its file is sized at the start. It is reread for longer than the kubelet's interval.
@@ -154,6 +200,11 @@ export const STORIES = {
 } as const satisfies Record<string, Story>;
 
 export type StoryName = keyof typeof STORIES;
+
+/** All the pods beside the story's own. */
+export function neighboursOf({ neighbours = NEIGHBOURS, newcomer }: Story): readonly Workload[] {
+  return newcomer === undefined ? neighbours : [...neighbours, newcomer];
+}
 
 /** One run. */
 export interface Entry {

@@ -20,6 +20,10 @@ interface Setting {
   readonly replicas?: number;
   /** It allows no disruption. */
   readonly hasBudget?: true;
+  /** Each of its containers sets to work this long after its own start, without the signal. */
+  readonly delaySeconds?: number;
+  /** The scheduler places it, so a taint keeps it off the node. */
+  readonly isScheduled?: true;
   readonly preStop?: 'quick' | 'long';
   /** An init container writes this much to an emptyDir on disk, at the pace of a download, in files of 50 MiB. */
   readonly unpackMib?: number;
@@ -53,6 +57,20 @@ export function objectsOf(plan: Workload): readonly (readonly [string, object])[
   return [[DEPLOYMENTS, { metadata, spec }], ...budgets];
 }
 
+const PAST_THE_SCHEDULER = {
+  // The scheduler would keep the pod off a node that is tainted from the last run.
+  nodeName: WHOLE_CLUSTER_NODE,
+  // Or the kubelet would refuse a BestEffort pod for five minutes after a shortage.
+  tolerations: [{ key: 'node.kubernetes.io/memory-pressure', operator: 'Exists' }],
+} as const;
+
+function loadScript(plan: Workload): string {
+  const load = `exec /loads container ${loadArguments(plan).join(' ')} >>${NOTES}/$POD`;
+  if (plan.delaySeconds === undefined) return `${load} <>${NOTES}/.go`;
+  // /dev is new in each container.
+  return `mkfifo /dev/go; (sleep ${plan.delaySeconds}; echo >/dev/go) & ${load} <>/dev/go`;
+}
+
 function podSpec(plan: Workload): object {
   const { owner, preStop, priority, unpackMib, script } = plan;
   const hostPaths = Object.entries({ '/loads': '/app/loads', ...plan.hostPaths });
@@ -66,9 +84,7 @@ function podSpec(plan: Workload): object {
     name: 'main',
     image: 'localhost/busybox:1',
     imagePullPolicy: 'Never',
-    command: shell(
-      script ?? `exec /loads container ${loadArguments(plan).join(' ')} <>${NOTES}/.go >>${NOTES}/$POD`,
-    ),
+    command: shell(script ?? loadScript(plan)),
     env: [{ name: 'POD', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } }],
     resources: resourcesOf(plan),
     lifecycle: preStop === undefined ? undefined : { preStop: hooks[preStop] },
@@ -87,13 +103,10 @@ function podSpec(plan: Workload): object {
     lifecycle: undefined,
   });
   return {
-    // Past the scheduler, which would keep it off a node that is tainted from the last run.
-    nodeName: WHOLE_CLUSTER_NODE,
+    ...(plan.isScheduled ? {} : PAST_THE_SCHEDULER),
     hostNetwork: true,
     automountServiceAccountToken: false,
     restartPolicy: owner === 'Deployment' ? 'Always' : 'Never',
-    // Or the kubelet would refuse a BestEffort pod for five minutes after a shortage.
-    tolerations: [{ key: 'node.kubernetes.io/memory-pressure', operator: 'Exists' }],
     priorityClassName: priority,
     initContainers: unpackMib === undefined ? [] : [unpack(unpackMib)],
     containers: [container],
