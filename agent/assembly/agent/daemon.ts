@@ -26,7 +26,8 @@ import { EventReporter } from '#agent/run/event-reporter.ts';
 import { EvictionStep } from '#agent/run/eviction/step.ts';
 import { HistoryStep } from '#agent/run/history-step.ts';
 import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
-import { type LoadResult, Reload, settingsDiff } from '#agent/run/reload.ts';
+import { type LoadResult, Reload } from '#agent/run/reload.ts';
+import { settingsDiff } from '#agent/run/settings-diff.ts';
 import { VERSION } from '#agent/version.ts';
 import { failed } from '#cgroup/disk/mount.ts';
 import { writeReclaim } from '#cgroup/disk/reclaim-file.ts';
@@ -305,7 +306,7 @@ export class Daemon {
 
 /** The effective settings of both configurations, as a reload compares them. */
 function comparable({ node, settings }: AgentInputs): object {
-  return { ...settings, kubelet: node.kubelet };
+  return { ...settings, kubelet: { ...settings.kubelet, ...node.kubelet } };
 }
 
 /** The settings whose change needs a restart. */

@@ -4,6 +4,7 @@ import type { NodeArguments } from '#agent/cli/parse-params.ts';
 import { headroomRemedy, headroomText } from '#agent/decide/node/memory-headroom.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import { type Io, interruptibly } from '#agent/io.ts';
+import { thresholdAmountText } from '#agent/text/threshold-amount.ts';
 import { visible } from '#agent/text/visible.ts';
 import { formatFinding } from '#config/finding.ts';
 import { rulesMinor } from '#config/kubelet/version.ts';
@@ -11,7 +12,7 @@ import { formatDuration } from '#config/numbers/duration.ts';
 import { watchFiles } from '#config/watch.ts';
 import { basisLines } from '../shared/basis-text.rules.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS } from '../shared/options.ts';
-import { drawTable, type OutputFormat, printDocument, thresholdAmountText } from '../shared/print.ts';
+import { drawTable, type OutputFormat, printDocument } from '../shared/print.ts';
 import { type ConfigReport, checkConfiguration, type EffectiveConfiguration } from './check.ts';
 import type { ProfileSetting } from './profile-report.rules.ts';
 

@@ -3,8 +3,6 @@ import { fold } from '#agent/cli/console/wrap.ts';
 import type { Io, Screen } from '#agent/io.ts';
 import { jsonText } from '#agent/text/json-text.ts';
 import { visible } from '#agent/text/visible.ts';
-import { formatQuantity, quantityOf } from '#config/numbers/quantity.ts';
-import type { Amount, Signal } from '#config/signal.ts';
 import { wrapText } from './wrap-text.ts';
 import { yamlText } from './yaml-text.ts';
 
@@ -101,10 +99,3 @@ const EMPTY_FRAME = {
   'right-mid': '',
   middle: '',
 };
-
-/** Bytes in binary units if that is exact, counts unchanged, a percentage without float32 noise: 10.5%. */
-export function thresholdAmountText(amount: Amount, signal: Signal): string {
-  if ('percentage' in amount) return `${Number((amount.percentage * 100).toPrecision(6))}%`;
-  const isBytes = signal !== 'pid.available' && !signal.endsWith('inodesFree');
-  return isBytes ? formatQuantity(quantityOf(amount.quantity, 'BinarySI')) : `${amount.quantity}`;
-}

@@ -83,7 +83,7 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
       });
       expect(reload).toMatchObject({ ok: true, mode: 'enforce' });
       expect(reload?.['changes']).toEqual([
-        expect.stringMatching(/^eviction\.thresholds: .*hard 200Mi.* -> .*hard 300Mi/),
+        'eviction.thresholds[hard memory.available]: 200Mi -> 300Mi',
         'mode: "dry-run" -> "enforce"',
       ]);
       await agent.says('info: configuration reloaded: ');
