@@ -7,6 +7,7 @@ import { runtimeSocket, socketPath } from '../observe/node/runtime-socket.ts';
 import type { PodSourceName } from '../observe/pods/source-name.ts';
 import type { ApiClient } from '../peers/api/api-client.ts';
 import type { CriClient } from '../peers/cri/cri-client.ts';
+import { SERVICE_ACCOUNT_FOLDER } from '../peers/https.ts';
 import type { KubeletClient } from '../peers/kubelet/kubelet-client.ts';
 import type { PodsApi } from '../peers/pods-api/pods-api.ts';
 import type { Clock } from '../ports.ts';
@@ -52,25 +53,33 @@ export class RemoteClients {
   /** Throws Failure 64 for an invalid URL. */
   async kubelet(url: string): Promise<KubeletClient> {
     const { kubeletClient } = await import('../peers/kubelet/kubelet-client.ts');
+    const { kubeletFiles } = await import('../peers/kubelet/credentials.ts');
     const known = this.#kubelets.get(url);
     if (known !== undefined) return known;
-    const { nodeqos, clock } = this.options;
+    const { nodeqos, root, clock } = this.options;
     const access = this.#withHostPaths(nodeqos.kubelet, [
       'tokenFile',
       'caFile',
       'clientCertificateFile',
       'clientKeyFile',
     ]);
-    const client = kubeletClient({ url, access, nodeName: this.nodeName, clock });
+    const files = kubeletFiles((path) => hostPath(root, path));
+    const client = kubeletClient({ url, access, files, nodeName: this.nodeName, clock });
     this.#kubelets.set(url, client);
     return client;
   }
 
   /** Rejects with Failure where credentials are missing or malformed; then the next call tries again. */
   async api(): Promise<ApiClient> {
-    const { nodeqos, env, clock } = this.options;
+    const { nodeqos, root, env, clock } = this.options;
+    const serviceAccountDirectory = hostPath(root, SERVICE_ACCOUNT_FOLDER);
     this.#api ??= import('../peers/api/api-client.ts').then(({ apiClient }) =>
-      apiClient({ access: this.#withHostPaths(nodeqos.api, ['kubeconfig']), env, clock }),
+      apiClient({
+        access: this.#withHostPaths(nodeqos.api, ['kubeconfig']),
+        serviceAccountDirectory,
+        env,
+        clock,
+      }),
     );
     try {
       return await this.#api;

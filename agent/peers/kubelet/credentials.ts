@@ -15,13 +15,18 @@ export interface KubeletFiles {
   readonly ownCertificate: string;
 }
 
+/** `hostPathOf` says where a path of the node is on this machine. */
+export function kubeletFiles(hostPathOf: (path: string) => string): KubeletFiles {
+  return {
+    tree: HOST_PATHS,
+    serviceAccountToken: hostPathOf(`${SERVICE_ACCOUNT_FOLDER}/token`),
+    serviceAccountCa: hostPathOf(`${SERVICE_ACCOUNT_FOLDER}/ca.crt`),
+    ownCertificate: hostPathOf('/var/lib/kubelet/pki/kubelet.crt'),
+  };
+}
+
 /** The files of this machine. */
-export const HOST_FILES: KubeletFiles = {
-  tree: HOST_PATHS,
-  serviceAccountToken: `${SERVICE_ACCOUNT_FOLDER}/token`,
-  serviceAccountCa: `${SERVICE_ACCOUNT_FOLDER}/ca.crt`,
-  ownCertificate: '/var/lib/kubelet/pki/kubelet.crt',
-};
+export const HOST_FILES: KubeletFiles = kubeletFiles((path) => path);
 
 /** A bearer token and its file. The path may be logged, the token never. */
 interface BearerToken {

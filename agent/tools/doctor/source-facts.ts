@@ -8,7 +8,7 @@ import { isRemote, type PodSourceName, parseSourceName } from '#agent/observe/po
 import { readApiCredentials } from '#agent/peers/api/credentials.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '#agent/peers/https.ts';
 import { kubeletAddress } from '#agent/peers/kubelet/address.ts';
-import { hasKubeletCredentials } from '#agent/peers/kubelet/credentials.ts';
+import { hasKubeletCredentials, kubeletFiles } from '#agent/peers/kubelet/credentials.ts';
 import { PODS_API_REMEDY } from '#agent/peers/pods-api/failures.ts';
 import { PODS_API_SOCKET } from '#agent/peers/pods-api/pods-api.ts';
 import type { DoctorContext } from './context.ts';
@@ -130,7 +130,8 @@ function probeKubelet(context: DoctorContext, url: string, setting: NamedPath['s
         'put the file there for the user of nodeqos, or correct kubelet: in nodeqos.yaml',
       );
     }
-    return hasKubeletCredentials(context.nodeqos.kubelet)
+    const files = kubeletFiles((path) => hostPath(context.root, path));
+    return hasKubeletCredentials(context.nodeqos.kubelet, files)
       ? available(`kubelet:${address.text}; not queried`)
       : unavailable(
           `kubelet:${address.text} needs credentials, and there are none`,
@@ -176,7 +177,7 @@ function probeApi(context: DoctorContext): SourceFacts {
       : unavailable(error, 'correct the kubeconfig, or name another in api.kubeconfig of nodeqos.yaml');
   }
   const isInside = (env['KUBERNETES_SERVICE_HOST'] ?? '') !== '';
-  const token = `${SERVICE_ACCOUNT_FOLDER}/token`;
+  const token = hostPath(context.root, `${SERVICE_ACCOUNT_FOLDER}/token`);
   if (!isInside)
     return unavailable('api: no kubeconfig is named, and nodeqos is not running in a pod', remedy);
   return readAccessError(token, context.hasDacOverride) === undefined
