@@ -39,7 +39,10 @@ export function loadConfiguration(
   node?: NodeObject,
 ): Configuration {
   const nodeqosTexts = nodeqosConfigurationTexts(files, root);
-  const nodeqosReading = readNodeQosConfiguration(nodeqosTexts.main, nodeqosTexts.dropIns);
+  const nodeqosReading = readNodeQosConfiguration(nodeqosTexts.main, [
+    ...nodeqosTexts.dropIns,
+    ...(files.optionDropIns ?? []),
+  ]);
   const nodeqos = withPodsFromApi(
     validSettings(nodeqosReading.settings, nodeqosReading.errors),
     root,

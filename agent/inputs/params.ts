@@ -61,6 +61,8 @@ export interface ConfigurationFiles {
   readonly nodeqos?: string;
   /** Overrides the `profile` of that file. */
   readonly profile?: Profile;
+  /** Last drop-ins of that file, which stand for other options. */
+  readonly optionDropIns?: readonly TextFile[];
   readonly kubelet?: string;
   /** A fetched /configz, in place of `kubelet`. */
   readonly kubeletText?: TextFile;

@@ -1,3 +1,4 @@
+import type { TextFile } from '#config/finding.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeRoot } from '../observe/node/root.ts';
@@ -24,6 +25,15 @@ export function statsSource(named: StatsSource | undefined, { root, nodeqos }: S
   if (root?.capture !== undefined) return { kind: 'cgroup' };
   const source = parseStatsSource(nodeqos.stats.source, 'stats.source');
   return source.kind === 'summary' ? { kind: 'summary', path: hostPath(root, source.path) } : source;
+}
+
+/** `--stats` as a drop-in, so that the agent's settings are checked against the source in force, and take their defaults from it. */
+export function statsOption(named: StatsSource): TextFile {
+  const source =
+    named.kind === 'cgroup'
+      ? named.kind
+      : `${named.kind}:${named.kind === 'summary' ? named.path : named.url}`;
+  return { file: '--stats', text: JSON.stringify({ stats: { source } }) };
 }
 
 export function parseStatsSource(text: string, from: '--stats' | 'stats.source'): StatsSource {

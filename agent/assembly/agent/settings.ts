@@ -2,6 +2,7 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import { type Configuration, loadConfiguration } from '#agent/inputs/configuration.ts';
 import type { RunParams } from '#agent/inputs/params.ts';
 import type { InputRoot } from '#agent/inputs/root.ts';
+import { statsOption } from '#agent/inputs/stats-source.ts';
 import type { Io } from '#agent/io.ts';
 import type { NodeObject } from '#agent/model/node.ts';
 import { isInCgroupFilesystem } from '#cgroup/disk/directories.ts';
@@ -30,8 +31,9 @@ export function loadRunConfiguration(
   io: Io,
   node: NodeObject | undefined,
 ): Configuration {
+  const optionDropIns = params.stats === undefined ? [] : [statsOption(params.stats)];
   try {
-    return loadConfiguration(params.files, root, io, node);
+    return loadConfiguration({ ...params.files, optionDropIns }, root, io, node);
   } catch (error) {
     if (error instanceof Failure && error.status === EXIT.badData) {
       throw new Failure(EXIT.badConfiguration, error.message);

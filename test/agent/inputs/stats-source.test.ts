@@ -108,3 +108,26 @@ describe('the source of statistics', () => {
     expect(() => named(source)).toThrow(new Failure(64, message));
   });
 });
+
+describe("the agent's settings that depend on the source", () => {
+  const LOOKAHEAD = 'eviction: {availability: honest, lookahead: 5s}';
+  const withSettings = (settings: string, ...args: readonly string[]) =>
+    run(...args, '--config', node.scratch.write('own.yaml', `${HEAD}listen: none\n${settings}\n`));
+  const summary = () => `--stats=summary:${node.path('var/summary.json')}`;
+
+  it('are checked against --stats', async () => {
+    const { status, io } = await withSettings(LOOKAHEAD, 'run', '--once', summary());
+    expect([status, io.stderr]).toEqual([78, expect.stringContaining('eviction.lookahead: needs')]);
+    const polling = await withSettings('loop: {pollMemory: true}', 'run', '--once', summary());
+    expect(polling.io.warnings.join() + polling.io.stderr).toContain('loop.pollMemory: has no effect');
+  });
+
+  it('are not checked against a source that it overrides', async () => {
+    const settings = `${LOOKAHEAD}\nstats: {source: "summary:/var/summary.json"}`;
+    expect((await withSettings(settings, 'run', '--once', '--stats=cgroup')).status).toBe(0);
+  });
+
+  it('do not keep another command from reading a summary', async () => {
+    expect((await withSettings(LOOKAHEAD, 'rank', summary())).status).toBe(0);
+  });
+});
