@@ -205,6 +205,7 @@ export const KUBELET_FIELDS: Fields = {
   imageServiceEndpoint: STRING,
   failCgroupV1: BOOLEAN,
   userNamespaces: struct({ idsPerPod: INT64 }),
+  clientCertificateKeyAlgorithm: STRING,
   serverCertificateKeyAlgorithm: STRING,
 };
 
@@ -212,6 +213,7 @@ const ADDED_IN_MINOR = new Map([
   ['memoryReservationPolicy', 36],
   ['tlsCurvePreferences', 36],
   ['defaultPodSysctls', 37],
+  ['clientCertificateKeyAlgorithm', 38],
   ['serverCertificateKeyAlgorithm', 38],
 ]);
 

@@ -1,5 +1,5 @@
 import { type Fault, type Faults, faultIf } from '../finding.ts';
-import { withoutLaterFields } from './fields.ts';
+import { addedAfter, withoutLaterFields } from './fields.ts';
 import { gateConflicts, unknownGates } from './gates.ts';
 import { type Layers, mergeLayers } from './merge.ts';
 import { featureFaults } from './rules/features.ts';
@@ -38,15 +38,25 @@ export function startupFaults(layers: Layers, circumstances: Circumstances): Fau
   if ((version?.minor ?? minor) > minor) return { errors: broken, warnings: [...warnings, ...unknown] };
 
   const accepting = (broken.length === 0 ? [] : MINORS)
-    .map((other) => ({ name: `1.${other}`, ...faultsIn(layers, other, isRedacted) }))
+    .map((other) => ({ minor: other, ...faultsIn(layers, other, isRedacted) }))
     .filter((other) => other.broken.length === 0 && other.unknown.length <= unknown.length);
   if (accepting.length === 0) return { errors: broken, warnings: [...warnings, ...unknown] };
-  const hint = ` (accepted by ${accepting.map(({ name }) => name).join(', ')}: see --kubelet-version)`;
-  const hinted = broken.map((fault) => ({ ...fault, message: fault.message + hint }));
+  const minors = accepting.map((other) => other.minor);
+  const hinted = broken.map((fault) => withOtherReleases(fault, minors));
   // A gate that only those releases know shows that the file was written for one of them.
   return isLenient || accepting.some((other) => other.unknown.length < unknown.length)
     ? { errors: [], warnings: [...warnings, ...unknown, ...hinted] }
     : { errors: hinted, warnings: [...warnings, ...unknown] };
+}
+
+/** Names the releases that would start. Those that are older than the field start only because they ignore it. */
+function withOtherReleases(fault: Fault, minors: readonly number[]): Fault {
+  const ignoring = minors.filter((minor) => addedAfter(String(fault.path[0]), minor) !== undefined);
+  const accepting = minors.filter((minor) => !ignoring.includes(minor));
+  const clause = (verb: string, some: readonly number[]): readonly string[] =>
+    some.length === 0 ? [] : [`${verb} by ${some.map((minor) => `1.${minor}`).join(', ')}`];
+  const hint = [...clause('accepted', accepting), ...clause('the field is ignored', ignoring)].join('; ');
+  return { ...fault, message: `${fault.message} (${hint}: see --kubelet-version)` };
 }
 
 function faultsIn(

@@ -27,10 +27,13 @@ function readRelease(tag) {
   const kubernetes = moduleReader('kubernetes', tag);
   const base = moduleReader('component-base', tag.replace(/^1/, '0'));
   const client = moduleReader('client-go', tag.replace(/^1/, '0'));
+  const controllers = moduleReader('controller-manager', tag.replace(/^1/, '0'));
   const features = kubernetes('pkg/features/kube_features.go');
   // The list also has gates that only other components register, and names some by their Go constant.
   const registered = [
     features,
+    // The kubelet links this package, which registers its gates.
+    controllers('pkg/features/kube_features.go'),
     ...['logs/api/v1', 'metrics/features'].map((path) => base(`${path}/kube_features.go`)),
   ].join();
   const gateName = (constant) =>

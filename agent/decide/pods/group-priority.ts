@@ -12,7 +12,7 @@ import {
 } from './group-tree.ts';
 import { podName } from './pod.ts';
 import { priorityOf, type Resolved, resolvePriority } from './priority.ts';
-import { HIGHEST_USER_PRIORITY } from './priority-class.ts';
+import { HIGHEST_PRIORITY } from './priority-class.ts';
 import type { Compatibility } from './resources.ts';
 
 /**
@@ -42,9 +42,10 @@ function byDefault(
   return [warning('priority-by-default', message)];
 }
 
+/** From 1.38 on, a group may have the priority of a system class. */
 function tooHigh({ priority }: AnyGroup, called: string): readonly Warning[] {
-  if (priority === undefined || priority <= HIGHEST_USER_PRIORITY) return [];
-  const message = `${called}: its priority is ${priority}, and the API allows at most ${HIGHEST_USER_PRIORITY} for a group; it counts as it is stated`;
+  if (priority === undefined || priority <= HIGHEST_PRIORITY) return [];
+  const message = `${called}: its priority is ${priority}, and the API allows at most ${HIGHEST_PRIORITY} for a group; it counts as it is stated`;
   return [warning('group-priority-too-high', message)];
 }
 

@@ -3,13 +3,14 @@ import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
 
 /** The highest value that is not reserved for the two system classes. */
 export const HIGHEST_USER_PRIORITY = 1_000_000_000;
+export const HIGHEST_PRIORITY = 2_000_001_000;
 
 const SYSTEM_PREFIX = 'system-';
 
 /** The classes that every cluster has. */
 export const SYSTEM_CLASSES: readonly PriorityClass[] = [
   { name: 'system-cluster-critical', value: 2_000_000_000, globalDefault: false },
-  { name: 'system-node-critical', value: 2_000_001_000, globalDefault: false },
+  { name: 'system-node-critical', value: HIGHEST_PRIORITY, globalDefault: false },
 ];
 
 /** The built-in class of a name; it exists whether or not an input holds it. */

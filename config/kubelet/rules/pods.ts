@@ -77,16 +77,18 @@ function logFaults(configuration: PlainRecord): readonly Fault[] {
 }
 
 const REGISTRY = /^(?:localhost|[\w-]+(?:\.[\w-]+)+|[\w.-]+:[0-9]+|\[[0-9a-f:]+\](?::[0-9]+)?)$/i;
+const HOST_LABEL = /^[a-z0-9]+(?:-+[a-z0-9]+)*$/i;
 const REPOSITORY_PART = /^[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*$/;
 
-/** A prefix that ends in `/*`, or a fully qualified image name without tag or digest. */
-function isImagePattern(pattern: string): boolean {
+/** A prefix that ends in `/*`, or an image name without tag or digest. Before 1.36, that has to be fully qualified. */
+function isImagePattern(pattern: string, minor: number): boolean {
   if (pattern.includes('*')) return /^[^\s*][^*]*\/\*$/.test(pattern);
   const [registry = '', ...parts] = pattern.split('/');
+  if (!parts.every((part) => REPOSITORY_PART.test(part))) return false;
+  if (minor < 36) return REGISTRY.test(registry) && parts.length > (registry === 'docker.io' ? 1 : 0);
   return (
-    REGISTRY.test(registry) &&
-    parts.length > (registry === 'docker.io' ? 1 : 0) &&
-    parts.every((part) => REPOSITORY_PART.test(part))
+    REPOSITORY_PART.test(registry) ||
+    (parts.length > 0 && (REGISTRY.test(registry) || HOST_LABEL.test(registry)))
   );
 }
 
@@ -106,7 +108,7 @@ function imageFaults(configuration: PlainRecord, minor: number): readonly Fault[
     ),
     ...patterns.flatMap((pattern, index) =>
       faultIf(
-        !isImagePattern(asString(pattern) ?? ''),
+        !isImagePattern(asString(pattern) ?? '', minor),
         [field, index],
         'is not an image pattern; write REGISTRY/NAME without tag or digest, or a prefix that ends in /*',
       ),

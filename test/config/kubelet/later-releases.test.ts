@@ -38,6 +38,7 @@ describe('a configuration in check of 1.37 and 1.38, and in the agent of 1.38, 1
     ['featureGates: {KubeletTracing: true}', 'ok error error warning ok ok'],
     ['featureGates: {EnvFiles: false}', 'ok error error warning ok ok'],
     ['featureGates: {memoryqos: true}', 'error error error warning warning warning'],
+    ['clientCertificateKeyAlgorithm: RSA-2048', 'warning ok ok ok warning warning'],
     ['serverCertificateKeyAlgorithm: RSA-2048', 'warning ok ok ok warning warning'],
     // Of these the tables of 1.38 know nothing.
     ['featureGates: {New: true}', 'error warning warning warning warning warning'],

@@ -14,6 +14,8 @@ function read(fields: string, options: KubeletReadOptions = {}): KubeletReading 
 }
 
 const SYSCTLS = 'featureGates: {DefaultPodSysctls: true}\ndefaultPodSysctls:';
+const ALLOWLIST =
+  'featureGates: {KubeletEnsureSecretPulledImages: true}\nimagePullCredentialsVerificationPolicy: NeverVerifyAllowlistedImages\npreloadedImagesVerificationAllowlist:';
 const STATIC_MEMORY = 'memoryManagerPolicy: Static\nkubeReserved: {memory: 1Gi}\nreservedMemory:';
 
 describe('the releases that accept a configuration', () => {
@@ -21,6 +23,11 @@ describe('the releases that accept a configuration', () => {
     ['featureGates: {AllAlpha: false}', '33 34 35 36 37'],
     ['featureGates: {HugepageAwareEviction: false}', '37'],
     ['featureGates: {CRIListStreaming: true}', '36 37'],
+    ['featureGates: {ControllerManagerReleaseLeaderElectionLockOnExit: true}', '36 37'],
+    [`${ALLOWLIST} [a.test/b]`, '33 34 35 36 37'],
+    [`${ALLOWLIST} [b, team/b, docker.io/b, Host/b]`, '36 37'],
+    [`${ALLOWLIST} ["b:1"]`, ''],
+    [`${ALLOWLIST} [B]`, ''],
     ['featureGates: {SizeMemoryBackedVolumes: true}', '33 34'],
     ['featureGates: {constructor: true}', ''],
     ['featureGates: {KubeletFineGrainedAuthz: false}', '33 34 35'],

@@ -44,19 +44,19 @@ it.each<readonly [string, Partial<PodGroup>, typeof CLASSES, readonly unknown[]]
   ['of its class', { priorityClassName: 'high' }, CLASSES, [5, 'high', []]],
   ['as it states it', { priority: 7 }, CLASSES, [7, undefined, []]],
   ['of 0 where there is no global default', {}, CLASSES.slice(1), [0, undefined, []]],
-  ['of the most that there is', { priority: 1_000_000_000 }, [], [1_000_000_000, undefined, []]],
+  ['of the most that there is', { priority: 2_000_001_000 }, [], [2_000_001_000, undefined, []]],
 ])('the priority %s needs no word', (_, stated, classes, expected) => {
   expect(told(stated, classes)).toEqual(expected);
 });
 
 it('a priority that the API takes for no group counts, which is said', () => {
-  expect(told({ priority: 1_000_000_001 })).toEqual([
-    1_000_000_001,
+  expect(told({ priority: 2_000_001_001 })).toEqual([
+    2_000_001_001,
     undefined,
     [
       [
         'group-priority-too-high',
-        'PodGroup shop/job: its priority is 1000000001, and the API allows at most 1000000000 for a group; it counts as it is stated',
+        'PodGroup shop/job: its priority is 2000001001, and the API allows at most 2000001000 for a group; it counts as it is stated',
       ],
     ],
   ]);
