@@ -203,7 +203,7 @@ function agentLines(agent: AgentView | null | undefined, nowMs: number): readonl
   if (agent === null || agent === undefined) return [];
   const { pid, mode, lastTickAt, evictions, evictionsBecause, configurationValid, configurationError } =
     agent;
-  if (mode === undefined) return [`Agent: PID ${pid}, which does not answer`];
+  if (mode === undefined) return [`Agent: PID ${pid}, whose state is not known`];
   const last =
     lastTickAt === undefined
       ? ''

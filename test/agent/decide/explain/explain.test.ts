@@ -153,6 +153,30 @@ describe('a pod in sentences', () => {
       'When the node reclaims memory, the pod keeps nothing for certain; with the planned values it would keep 2Ki as long as memory can be reclaimed elsewhere, and 1Ki in any case.',
     ]);
   });
+  it.each([
+    ['0', '4096', true],
+    ['4096', '0', true],
+    ['4096', '4096', false],
+  ])(
+    'says whose protection a pod keeps with a memory.min of %s, planned as %s',
+    (current, desired, isShare) => {
+      const effective = { min: 4096n, low: 0n };
+      const cgroups = [
+        {
+          ...ENTRY,
+          container: null,
+          file: 'memory.min' as const,
+          current,
+          desired,
+          effective,
+          effectiveNow: effective,
+        },
+      ];
+      expect(said({ pod: withoutContainers, cgroups }).join().includes("other pods' unused protection")).toBe(
+        isShare,
+      );
+    },
+  );
   it('reports each distinct place in line once, and its taints', () => {
     const positions: readonly QueuePosition[] = [
       { verdict: NEXT, position: 2, grounds: 'uses 5Mi' },

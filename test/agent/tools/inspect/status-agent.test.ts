@@ -261,7 +261,7 @@ describe('status of a node on which an agent runs', () => {
     expect(seen.warnings.map(({ message }) => message)).toEqual([
       `the agent (PID ${process.pid}) does not answer at ${listen}: ${why}`,
     ]);
-    expect(await table('none')).toContain(`Agent: PID ${process.pid}, which does not answer\n`);
+    expect(await table('none')).toContain(`Agent: PID ${process.pid}, whose state is not known\n`);
   });
 
   it('does not blame an agent that it did not ask', async () => {

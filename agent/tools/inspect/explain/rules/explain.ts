@@ -15,6 +15,7 @@ import type { PodEntry } from '#agent/tools/limits/pod-entry.rules.ts';
 import { taintLines } from '#agent/tools/whatif/rules/taints/taint-report.ts';
 import type { EffectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import { containerLabel, type PlanEntry } from '#cgroup/plan/diff.ts';
+import { isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import type { Signal } from '#config/signal.ts';
 
@@ -221,7 +222,30 @@ function protectionLine(entries: readonly ExplainedCgroup[]): readonly string[] 
   if (effective === undefined) return [];
   const [now, planned] = [keptText(effectiveNow ?? effective), keptText(effective)];
   const change = now === planned ? '' : `; with the planned values it would keep ${planned}`;
-  return [`When the node reclaims memory, the pod keeps ${now}${change}.`];
+  return [
+    `When the node reclaims memory, the pod keeps ${now}${change}.`,
+    ...(entries.some(hasParentsShare) ? [PARENTS_SHARE] : []),
+  ];
+}
+
+const PARENTS_SHARE =
+  "What it keeps beyond its own values is other pods' unused protection, which the kernel shares out (memory_recursiveprot). That share shrinks as they grow.";
+
+/** Whether a pod's effective protection exceeds its own value, now or as planned. */
+function hasParentsShare({
+  container,
+  file,
+  current,
+  desired,
+  effective,
+  effectiveNow,
+}: ExplainedCgroup): boolean {
+  if (container !== null || !isProtectionFile(file)) return false;
+  const exceeds = (protection: Protection | undefined, value: string | null): boolean => {
+    const own = value === null ? undefined : parseLimit(value);
+    return typeof own === 'bigint' && (protection?.[file === 'memory.min' ? 'min' : 'low'] ?? 0n) > own;
+  };
+  return exceeds(effectiveNow, current) || exceeds(effective, desired);
 }
 
 /** memory.min is unconditional, so memory.low is mentioned only if it is higher. */
