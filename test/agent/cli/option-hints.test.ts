@@ -82,7 +82,7 @@ or --snapshot FILE => preempt --pod @web.yaml «|--snapshot @a.yaml»
 either --pod or --group => ${GROUP} «|--pod @web.yaml|--group shop/gang»
 --kubelet requires --pod => ${GROUP} --kubelet a «--group shop/gang|--pod @web.yaml»
 --placement requires --group => ${GROUP} --placement member=a «--pod @web.yaml|--group shop/gang»
-is not NAMESPACE/NAME => ${PREEMPT} @web.yaml --pod «|shop/»web
+is not NAMESPACE/NAME => ${PREEMPT} @web.yaml --pod «|shop»/web
 give it once => ${PREEMPT} --pod @web.yaml «--pod @job.yaml|»
 pass it with --snapshot, and choose one of them with --pod => ${PREEMPT} «--pod @chart.yaml|@chart.yaml --pod shop/import|@chart.yaml --pod shop/web»
 kubectl get nodes -o yaml => preempt --pod @web.yaml --snapshot @class.yaml «|@a.yaml»

@@ -12,7 +12,7 @@ import { readSnapshotTexts, type SnapshotRead, snapshotFiles } from '../read/rea
 import { parsePlacement } from '../rules/group/given-placement.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
 import { type PreemptionParams, simulatePreemption } from './preempt.ts';
-import { preemptorIn } from './preemptor.ts';
+import { inItsNamespace, preemptorIn } from './preemptor.ts';
 import { preemptionText } from './text.ts';
 
 const OPTIONS = {
@@ -28,13 +28,13 @@ const OPTIONS = {
     type: 'string',
     requiresArg: true,
     coerce: singleValue<string | undefined>('pod'),
-    describe: 'NAMESPACE/NAME of a pending pod or a workload, or a .yaml or .json file with its manifest',
+    describe: '[NAMESPACE/]NAME of a pending pod or a workload, or a .yaml or .json file with its manifest',
   },
   group: {
     type: 'string',
     requiresArg: true,
     coerce: singleValue<string | undefined>('group'),
-    describe: 'NAMESPACE/NAME of a PodGroup or CompositePodGroup with pending pods',
+    describe: '[NAMESPACE/]NAME of a PodGroup or CompositePodGroup with pending pods',
   },
   kubelet: {
     type: 'string',
@@ -78,8 +78,10 @@ export const preemptCommand = defineCommand({
 async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
   rejectConflicts(args);
   const manifest = args.pod !== undefined && isManifest(args.pod) ? readListFile(args.pod) : undefined;
-  const params = preemptionParams(args, manifest);
-  const read = await snapshotOf(args, params, manifest === undefined ? [] : [manifest], io);
+  const asked = preemptionParams(args, manifest);
+  const read = await snapshotOf(args, asked, manifest === undefined ? [] : [manifest], io);
+  const isBare = manifest === undefined && !(args.pod ?? args.group ?? '').includes('/');
+  const params = isBare ? withNamespace(asked, read) : asked;
   const source = isCluster(args) ? 'the cluster' : (args.snapshot ?? []).join(', ');
   const plan = simulatePreemption(params, read, source, args.compat);
   reportWarnings(io, plan.warnings);
@@ -133,6 +135,15 @@ function preemptionParams(args: PreemptArguments, manifest: ListFile | undefined
     : { kind: 'kubelet', pod, node: args.kubelet };
 }
 
+function withNamespace(params: PreemptionParams, { snapshot, templates }: SnapshotRead): PreemptionParams {
+  return params.kind === 'group'
+    ? {
+        ...params,
+        group: inItsNamespace(params.group, [...snapshot.podGroups, ...snapshot.compositePodGroups]),
+      }
+    : { ...params, pod: inItsNamespace(params.pod, [...snapshot.pods, ...templates]) };
+}
+
 function rejectConflicts(args: PreemptArguments): void {
   const { snapshot, pod, group, kubelet, compat, placement } = args;
   if (snapshot === undefined && !isCluster(args)) {
@@ -156,7 +167,7 @@ function rejectConflicts(args: PreemptArguments): void {
 }
 
 function referenceOf(option: string, text: string): PodReference {
-  const [namespace = '', name = '', ...more] = text.split('/');
+  const [namespace = '', name = '', ...more] = text.includes('/') ? text.split('/') : ['default', text];
   if (namespace !== '' && name !== '' && more.length === 0) return { namespace, name };
-  throw new Failure(EXIT.usage, `--${option}: ${JSON.stringify(text)} is not NAMESPACE/NAME`);
+  throw new Failure(EXIT.usage, `--${option}: ${JSON.stringify(text)} is not NAMESPACE/NAME or NAME`);
 }

@@ -56,6 +56,19 @@ export function findPreemptor(wanted: PreemptorReference, read: SnapshotRead): P
   );
 }
 
+/** The namespace of a name that was given without one: `default`, or else the only one that has it. Throws Failure 65. */
+export function inItsNamespace(wanted: PodReference, objects: readonly PodReference[]): PodReference {
+  const matches = objects.filter(({ name }) => name === wanted.name);
+  const [first] = matches;
+  if (first === undefined || matches.some(({ namespace }) => namespace === wanted.namespace)) return wanted;
+  const names = [...new Set(matches.map(podName))].toSorted();
+  if (names.length === 1) return { namespace: first.namespace, name: first.name };
+  throw new Failure(
+    EXIT.badData,
+    `${wanted.name} is in several namespaces; choose one of ${truncatedList(names)}`,
+  );
+}
+
 function named(wanted: PreemptorReference, { snapshot, templates }: SnapshotRead): Preemptor | undefined {
   const { namespace, name, kind } = wanted;
   const isNamed = (one: PodReference): boolean => one.namespace === namespace && one.name === name;

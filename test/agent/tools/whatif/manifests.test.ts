@@ -217,7 +217,7 @@ describe('taints', () => {
         { onNode: false, schedulable: false, noExecute: 'stay' },
         { onNode: true, noExecute: 'evict-now' },
       ],
-      notes: [expect.stringContaining('may keep running')],
+      notes: [expect.stringContaining('may keep running'), expect.stringContaining('--with-defaults')],
     });
   });
 
@@ -313,4 +313,50 @@ it.each([
 it('doubts a memory capacity without a unit', async () => {
   const { warnings } = await ask('plan --offline --memory-capacity 16 --pods objects.json', [pod('web')]);
   expect(warnings).toContainEqual(expect.stringContaining('did you mean 16Gi?'));
+});
+
+it.each([
+  ['unreachable:NoExecute', pod('web', { nodeName: 'n1' }), true],
+  ['unreachable:NoExecute', pod('web'), true],
+  ['disk-pressure:NoSchedule', workload('DaemonSet'), true],
+  ['disk-pressure:NoSchedule', workload('Deployment'), false],
+])(
+  'taints names --with-defaults where that would change the answer: %s, case %#',
+  async (taint, object, isNamed) => {
+    const names = async (option: string) =>
+      JSON.stringify(
+        await ask(`${COMMANDS.taints} --add node.kubernetes.io/${taint}${option}`, [object]),
+      ).includes('add --with-defaults');
+    expect([await names(''), await names(' --with-defaults')]).toEqual([isNamed, false]);
+  },
+);
+
+describe('a name without a namespace in preempt', () => {
+  const PREEMPT = 'preempt --snapshot node.json objects.json';
+  const group = {
+    apiVersion: 'scheduling.k8s.io/v1alpha2',
+    kind: 'PodGroup',
+    metadata: { name: 'web' },
+    spec: { schedulingPolicy: { gang: { minCount: 1 } } },
+  };
+
+  it.each([
+    [['shop'], 0, ''],
+    [['shop', 'default'], 0, ''],
+    [['shop', 'bank'], 65, 'choose one of bank/web'],
+  ])('is looked up in %j', async (namespaces, status, error) => {
+    const answer = await ask(
+      `${PREEMPT} --pod web`,
+      namespaces.map((namespace) => pod('web', {}, { namespace })),
+    );
+    expect([answer.status, answer.stderr]).toEqual([status, expect.stringContaining(error)]);
+  });
+
+  it.each([
+    ['--pod', [pod('web')]],
+    ['--pod', [workload('Deployment')]],
+    ['--group', [group, pod('a', { schedulingGroup: { podGroupName: 'web' } })]],
+  ])('is in default: %s, case %#', async (option, items) => {
+    expect(await ask(`${PREEMPT} ${option} web`, items)).toMatchObject({ status: 0, outcome: 'not-needed' });
+  });
 });

@@ -250,10 +250,9 @@ describe('what preempt refuses', () => {
   it.each([
     ['neither a pod nor a group', [], 'specify the preemptor with either --pod or --group'],
     ['both', ['--pod', 'a/b', '--group', 'a/b'], 'specify the preemptor with either --pod or --group'],
-    ['a name without a namespace', ['--pod', 'p'], '--pod: "p" is not NAMESPACE/NAME'],
-    ['an empty name', ['--group', 'a/'], '--group: "a/" is not NAMESPACE/NAME'],
-    ['an empty namespace', ['--group', '/b'], '--group: "/b" is not NAMESPACE/NAME'],
-    ['a name of three parts', ['--group', 'a/b/c'], '--group: "a/b/c" is not NAMESPACE/NAME'],
+    ['an empty name', ['--group', 'a/'], '--group: "a/" is not NAMESPACE/NAME or NAME'],
+    ['an empty namespace', ['--group', '/b'], '--group: "/b" is not NAMESPACE/NAME or NAME'],
+    ['a name of three parts', ['--group', 'a/b/c'], '--group: "a/b/c" is not NAMESPACE/NAME or NAME'],
     [
       'a kubelet for a group',
       ['--group', 'a/b', '--kubelet', 'n1'],

@@ -13,7 +13,7 @@ const NODE = {
   apiVersion: 'v1',
   kind: 'Node',
   metadata: { name: 'n1' },
-  status: { allocatable: { memory: '2Gi', cpu: '4', pods: '20' } },
+  status: { allocatable: { memory: '2Gi', cpu: '4', pods: '2000' } },
 };
 const labels = { app: 'api' };
 const containers = (memory: string) => [{ name: 'app', image: 'app', resources: { requests: { memory } } }];
@@ -58,6 +58,18 @@ describe('preempt --pod FILE', () => {
     expect((await ask(deployment(12, '700Mi'), [], 'table')).stdout).toMatch(
       /^New replica 3 of 12 of default\/api cannot be scheduled/,
     );
+  });
+
+  it('tries the first 1,000 of more replicas', async () => {
+    const tooLarge = await ask(deployment(1001, '700Mi'));
+    expect([tooLarge.status, tooLarge.plan()]).toMatchObject([
+      1,
+      { replica: { number: 3, of: 1001 }, warnings: [] },
+    ]);
+    expect((await ask(deployment(2 ** 31 - 1, '1Mi'))).plan()).toMatchObject({
+      replica: { number: 1000 },
+      warnings: [{ code: 'replicas-not-simulated' }],
+    });
   });
 
   it('tells of a preemption that only the last replica needs', async () => {

@@ -137,7 +137,10 @@ describe('taints', () => {
           },
         },
       ],
-      notes: [expect.stringContaining(`will add ${NOT_READY}:NoSchedule`)],
+      notes: [
+        expect.stringContaining(`will add ${NOT_READY}:NoSchedule`),
+        expect.stringContaining('--with-defaults'),
+      ],
       warnings: [
         expect.objectContaining({ code: 'unknown-toleration-operator', pod: 'shop/daemon' }),
         expect.objectContaining({ code: 'toleration-seconds-without-effect', pod: 'shop/guest' }),
@@ -275,6 +278,9 @@ describe('taints', () => {
       ['AVOIDED counts the PreferNoSchedule taints that a pod does not tolerate.'],
       [''],
       [`The control plane will add ${NOT_READY}:NoSchedule; that is taken into account.`],
+      [''],
+      ['The tolerations that a cluster adds by default would change the answer for shop/plain, shop/daemon;'],
+      ['to count them, add --with-defaults.'],
       [''],
     ]);
     const calm = await taints('--node', files.path('calm.json'), '--pods', files.path('pods.json'));

@@ -5,7 +5,7 @@ import type { NodeObject, Taint } from '#agent/model/node.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { type Parsed, parsed } from '#config/result.ts';
-import { ADMISSION_PLUGINS, withAdmissionPlugin } from './automatic-tolerations.ts';
+import { ADMISSION_PLUGINS, withAdmissionPlugin, withAutomaticTolerations } from './automatic-tolerations.ts';
 import { expectedTaints, type TaintDrift, taintDrift } from './expected-taints.ts';
 import { editTaints, matchesRemoval, type TaintEdits } from './taint-edits.ts';
 import { podTaintEntry, type TaintMatch, taintMatch } from './taint-match.ts';
@@ -53,7 +53,12 @@ export function taintReport(node: NodeObject, pods: readonly Pod[], edits: Taint
     notes:
       pods.length === 0
         ? []
-        : [...comingNote(coming), ...unreachableNote(counted), ...pluginNotes(pods, counted)],
+        : [
+            ...comingNote(coming),
+            ...unreachableNote(counted),
+            ...defaultsNote(pods, counted),
+            ...pluginNotes(pods, counted),
+          ],
   });
 }
 
@@ -78,6 +83,19 @@ function unreachableNote(taints: readonly Taint[]): readonly string[] {
     return [];
   return [
     'An evicted pod may keep running on an unreachable node, since its kubelet does not learn of the deletion until it reconnects.',
+  ];
+}
+
+/** A manifest lacks the tolerations that its pods get in a cluster. */
+function defaultsNote(pods: readonly Pod[], taints: readonly Taint[]): readonly string[] {
+  const outcome = (pod: Pod): string => {
+    const { schedulable, noExecute, evictAfterSeconds } = reportedPod(pod, taints);
+    return [schedulable, noExecute, evictAfterSeconds].join();
+  };
+  const changed = pods.filter((pod) => outcome(pod) !== outcome(withAutomaticTolerations(pod)));
+  if (changed.length === 0) return [];
+  return [
+    `The tolerations that a cluster adds by default would change the answer for ${truncatedList(changed.map(podName))}; to count them, add --with-defaults.`,
   ];
 }
 
