@@ -10,6 +10,7 @@ import { followsUsage, protectsRequests, type Reservation } from '#config/policy
 import { exposedWarnings } from '../node/exposed-node.ts';
 import { handOverRemedy, writesMemoryQos } from './likely-writer.ts';
 import { SAFE_REMEDY } from './oom-risk.ts';
+import { tierLimitWarnings } from './parent-limits.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
 const FIRST_SAFE_KERNEL = { major: 5, minor: 9 } as const;
@@ -27,6 +28,7 @@ export function planWarnings(
     ...safeWarning(inputs),
     ...swapWarning(inputs),
     ...treeWarnings(inputs),
+    ...tierLimitWarnings(inputs.layout, inputs.tree),
     ...(protectsRequests(inputs.policy) ? exposedWarnings(inputs.machine.nesting) : []),
     ...[unlistedPods(inputs)].filter((found) => found !== undefined),
     ...leakWarning(inputs, effective),

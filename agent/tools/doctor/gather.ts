@@ -3,6 +3,7 @@ import { polkitSupport, serviceUser, systemdVersion } from '#agent/act/systemd/u
 import { hasSystemd } from '#agent/assembly/limits/limit-writer.ts';
 import { SYSTEM_BUS } from '#agent/assembly/limits/systemd-writer.ts';
 import { handOverRemedy, writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
+import { unenforcedReservation } from '#agent/decide/memory-qos/parent-limits.ts';
 import type { OnNodeParams } from '#agent/inputs/params.ts';
 import type { Io } from '#agent/io.ts';
 import { liveKubelet } from '#agent/observe/node/kubelet-process.ts';
@@ -47,6 +48,7 @@ export async function gatherFacts(params: OnNodeParams, env: Io['env']): Promise
       readOnlyPort: kubelet.readOnlyPort,
       credentials: credentialsOf(context),
     },
+    unenforcedReservation: unenforcedReservation(context, root.cgroups),
     runtime: { sockets: socketsOf(context) },
     writers: writerFacts(context, own),
     own,

@@ -16,6 +16,8 @@ export interface DoctorFacts {
   readonly pressure: PressureFacts;
   readonly systemd: SystemdFacts;
   readonly kubelet: KubeletFacts;
+  /** Set if kubepods may use more than the kubelet's reservations leave it. */
+  readonly unenforcedReservation?: string;
   readonly runtime: RuntimeFacts;
   readonly writers: WriterFacts;
   readonly own: NodeqosFacts;

@@ -7,6 +7,7 @@ import { kubeletChecks } from './kubelet-checks.ts';
 import { memoryQosFeatures } from './memory-qos-features.ts';
 import { nodeqosChecks } from './nodeqos-checks.ts';
 import { pressureChecks } from './pressure-checks.ts';
+import { reservationChecks } from './reservation-checks.ts';
 import { runtimeChecks } from './runtime-checks.ts';
 import { systemdChecks } from './systemd-checks.ts';
 import { writerChecks } from './writer-checks.ts';
@@ -46,6 +47,7 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
     ...pressureChecks(facts),
     ...systemdChecks(facts),
     ...kubeletChecks(facts),
+    ...reservationChecks(facts),
     ...runtimeChecks(facts),
     ...writerChecks(facts),
     ...nodeqosChecks(facts),

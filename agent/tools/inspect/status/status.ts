@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
+import { reservationWarnings } from '#agent/decide/memory-qos/parent-limits.ts';
 import { evictionQueue, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import { parseStatsSource } from '#agent/inputs/stats-source.ts';
@@ -52,7 +53,15 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
       ...known.status,
       ...((await verdictOfAgent(known, params, context)) ?? ownVerdict(node, tick)),
     },
-    warnings: [...node.warnings, ...ofSource, ...ofList, ...ofSignals, ...ofLru, ...known.warnings],
+    warnings: [
+      ...node.warnings,
+      ...ofSource,
+      ...ofList,
+      ...ofSignals,
+      ...ofLru,
+      ...reservationWarnings(node, node.root?.cgroups),
+      ...known.warnings,
+    ],
     root: node.root,
     hugepagesBytes: node.machine.hugepagesBytes,
     gapEvidence: node.root && {
