@@ -18,6 +18,11 @@ export function isSignal(text: string): text is Signal {
   return (SIGNALS as readonly string[]).includes(text);
 }
 
+/** Whether a signal counts inodes or process IDs; the others are in bytes. */
+export function isCount(signal: Signal): boolean {
+  return signal === 'pid.available' || signal.endsWith('.inodesFree');
+}
+
 /** The conditions that thresholds set, by name. */
 export const NODE_CONDITIONS = ['DiskPressure', 'MemoryPressure', 'PIDPressure'] as const;
 

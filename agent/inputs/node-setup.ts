@@ -1,5 +1,6 @@
 import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import type { BothSettings, ImpossibleAmount } from '#config/eviction/capacity.ts';
 import { type MemoryQosPolicy, memoryQosPolicy, type WhatIf } from '#config/policy.ts';
 import type { NodeObject } from '../model/node.ts';
 import type { Machine } from '../observe/node/machine.ts';
@@ -31,6 +32,11 @@ export interface NodeSetup extends PodSetup {
   readonly kubeletWarning?: Warning;
   /** Set if amounts were inferred from the Node: the limit of kubepods that told the reservations from the threshold. */
   readonly inferredFrom?: { readonly podsLimitBytes: bigint | undefined };
+  /** Set by `withPossibleAmounts`: `kubelet` and `nodeqos` are then the stated settings without the impossible amounts. */
+  readonly amounts?: {
+    readonly stated: BothSettings;
+    readonly impossible: readonly ImpossibleAmount[];
+  };
 }
 
 /** The answer to OnNodeParams always has a root. */

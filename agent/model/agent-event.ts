@@ -24,6 +24,7 @@ export type AgentComponent =
   | 'audit'
   | 'blindness'
   | 'cgroups'
+  | 'configuration'
   | 'drift'
   | 'events'
   | 'eviction'

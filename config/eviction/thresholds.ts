@@ -3,7 +3,7 @@ import { parseDuration } from '../numbers/duration.ts';
 import { parsePercent } from '../numbers/percent.ts';
 import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../result.ts';
-import { type Amount, isSignal, SIGNALS, type Signal, type Threshold } from '../signal.ts';
+import { type Amount, isCount, isSignal, SIGNALS, type Signal, type Threshold } from '../signal.ts';
 import { asRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
 import type { KeyPath } from '../text/position.ts';
 
@@ -58,7 +58,10 @@ export function readThresholds(maps: ThresholdMaps, paths: ThresholdPaths): Thre
   warnAboutUnusedEntries(context);
   for (const map of ['hard', 'soft', 'minimumReclaim'] as const) {
     warnings.push(
-      ...entriesOf(maps[map]).flatMap(([signal, text]) => milliWarning([...paths[map], signal], text)),
+      ...entriesOf(maps[map]).flatMap(([signal, text]) => [
+        ...milliWarning([...paths[map], signal], text),
+        ...(isSignal(signal) && isCount(signal) ? byteUnitWarning([...paths[map], signal], text) : []),
+      ]),
     );
   }
   return { thresholds: [...hard, ...soft], errors, warnings };
@@ -69,6 +72,14 @@ export function milliWarning(path: KeyPath, text: string): readonly Fault[] {
   const amount = /^[0-9.]+m$/.test(text) ? Number(text.slice(0, -1)) : 0;
   const message = `${text} is ${amount / 1000}, since m means thousandths; for megabytes write ${amount}Mi or ${amount}M`;
   return faultIf(amount > 0, path, message);
+}
+
+/** Warns of `100Mi` where inodes or process IDs are counted. */
+function byteUnitWarning(path: KeyPath, text: string): readonly Fault[] {
+  const quantity = /[1-9].*[MGTPE]i$/.test(text) ? parseQuantity(text) : undefined;
+  if (quantity?.ok !== true) return [];
+  const message = `${text} is a count of ${quantityToInteger(quantity.value)}, since this signal is not in bytes; write a plain number or a percentage`;
+  return [{ path, message }];
 }
 
 function readMap<T>(
@@ -281,4 +292,28 @@ function compareAmounts(a: Amount, b: Amount): number {
 
 function compare<T extends string | bigint>(a: T, b: T): number {
   return a < b ? -1 : Number(a > b);
+}
+
+/** Soft thresholds that can never act, since a hard one of the same signal is met no later. */
+export function shadowedSoftThresholds(
+  thresholds: readonly Threshold[],
+  paths: ThresholdPaths,
+): readonly Fault[] {
+  return thresholds
+    .filter(({ type }) => type === 'soft')
+    .filter((soft) =>
+      thresholds.some(
+        (hard) => hard.type === 'hard' && hard.signal === soft.signal && covers(hard.value, soft.value),
+      ),
+    )
+    .map(({ signal }) => ({
+      path: [...paths.soft, signal],
+      message:
+        'never triggers, because the hard threshold is at least as high; raise the soft threshold or lower the hard one',
+    }));
+}
+
+function covers(hard: Amount, soft: Amount): boolean {
+  if ('quantity' in hard) return 'quantity' in soft && hard.quantity >= soft.quantity;
+  return 'percentage' in soft && hard.percentage >= soft.percentage;
 }

@@ -1,17 +1,17 @@
 import {
   allocatableCopies,
   readThresholds,
+  shadowedSoftThresholds,
   sortThresholds,
   type ThresholdPaths,
   type ThresholdReading,
 } from '../eviction/thresholds.ts';
 import type { Fault } from '../finding.ts';
-import type { Amount, Threshold } from '../signal.ts';
 import { isRecord, type PlainRecord } from '../text/plain-value.ts';
 import { DEFAULT_EVICTION_HARD } from './defaults.ts';
 import { enforcedKeys } from './rules/node.ts';
 
-const PATHS: ThresholdPaths = {
+export const KUBELET_THRESHOLD_PATHS: ThresholdPaths = {
   hard: ['evictionHard'],
   soft: ['evictionSoft'],
   softGracePeriod: ['evictionSoftGracePeriod'],
@@ -27,7 +27,7 @@ export function readEviction(configuration: PlainRecord): ThresholdReading {
       softGracePeriod: configuration['evictionSoftGracePeriod'],
       minimumReclaim: configuration['evictionMinimumReclaim'],
     },
-    PATHS,
+    KUBELET_THRESHOLD_PATHS,
   );
   const copies = enforcedKeys(configuration).includes('pods') ? allocatableCopies(reading.thresholds) : [];
   return {
@@ -36,7 +36,7 @@ export function readEviction(configuration: PlainRecord): ThresholdReading {
     warnings: [
       ...reading.warnings,
       ...lostDefaults(configuration),
-      ...shadowedSoftThresholds(reading.thresholds),
+      ...shadowedSoftThresholds(reading.thresholds, KUBELET_THRESHOLD_PATHS),
     ],
   };
 }
@@ -57,25 +57,4 @@ function lostDefaults(configuration: PlainRecord): readonly Fault[] {
   const names = lost.map(([signal, value]) => `${signal} (${value})`).join(', ');
   const message = `setting evictionHard disables the defaults that it does not list: ${names}; add them, or set mergeDefaultEvictionSettings: true in the main file`;
   return [{ path, message }];
-}
-
-/** Soft thresholds that can never act, since a hard one of the same signal is met no later. */
-function shadowedSoftThresholds(thresholds: readonly Threshold[]): readonly Fault[] {
-  return thresholds
-    .filter(({ type }) => type === 'soft')
-    .filter((soft) =>
-      thresholds.some(
-        (hard) => hard.type === 'hard' && hard.signal === soft.signal && covers(hard.value, soft.value),
-      ),
-    )
-    .map(({ signal }) => ({
-      path: ['evictionSoft', signal],
-      message:
-        'never triggers, because the hard threshold is at least as high; raise the soft threshold or lower the hard one',
-    }));
-}
-
-function covers(hard: Amount, soft: Amount): boolean {
-  if ('quantity' in hard) return 'quantity' in soft && hard.quantity >= soft.quantity;
-  return 'percentage' in soft && hard.percentage >= soft.percentage;
 }

@@ -114,6 +114,21 @@ export function readKubeletConfiguration(
   };
 }
 
+/** Locates a fault that was found after these files were read. */
+export function kubeletFinding(
+  fault: Fault,
+  main: TextFile | undefined,
+  dropIns: readonly TextFile[],
+  { version, flags }: KubeletReadOptions,
+): Finding {
+  const sources = (main === undefined ? dropIns : [main, ...dropIns]).flatMap(
+    (file) =>
+      checkInAnyApiVersion(file, file === main ? 'main' : 'drop-in', rulesMinor(version)).source ?? [],
+  );
+  const finding = locate(fault, sources, flags);
+  return finding.file === '' ? { ...finding, file: "the kubelet's defaults" } : finding;
+}
+
 function checkInAnyApiVersion(file: TextFile, role: 'main' | 'drop-in', minor: number): CheckedFile {
   const stated = checkFile(file, role, minor);
   const known = asKnownApiVersion(file);

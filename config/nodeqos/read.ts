@@ -2,10 +2,11 @@ import { API_VERSION } from '../api-version.ts';
 import {
   allocatableCopies,
   readThresholds,
+  shadowedSoftThresholds,
   sortThresholds,
   type ThresholdPaths,
 } from '../eviction/thresholds.ts';
-import type { Faults, Finding, TextFile } from '../finding.ts';
+import type { Fault, Faults, Finding, TextFile } from '../finding.ts';
 import { findingIn, mergePatch, positionIn, readSource, type Source, sortFindings } from '../source.ts';
 import { defined } from '../text/defined.ts';
 import { type PlainRecord, valueIn } from '../text/plain-value.ts';
@@ -71,9 +72,7 @@ export function salvagedSettings(
   readonly isGuess: boolean;
 } {
   const files = main === undefined ? dropIns : [main, ...dropIns];
-  const sources = files.flatMap(
-    (file) => openSource(file, file === main ? 'needed' : 'optional', { errors: [], warnings: [] }) ?? [],
-  );
+  const sources = readableSources(main, dropIns);
   const stated = sources.reduce<PlainRecord>((record, source) => mergePatch(record, source.record), {});
   const patches: readonly PlainRecord[] = [
     { stateDir: valueIn(stated, ['stateDir']) ?? null },
@@ -89,6 +88,21 @@ export function salvagedSettings(
     settings: settingsOf(document),
     isGuess: sources.length < files.length || !kept.some((patch) => 'stateDir' in patch),
   };
+}
+
+/** Locates a fault that was found after these files were read. */
+export function nodeqosFinding(
+  fault: Fault,
+  main: TextFile | undefined,
+  dropIns: readonly TextFile[],
+): Finding {
+  return findingIn(readableSources(main, dropIns), fault);
+}
+
+function readableSources(main: TextFile | undefined, dropIns: readonly TextFile[]): readonly Source[] {
+  return (main === undefined ? dropIns : [main, ...dropIns]).flatMap(
+    (file) => openSource(file, file === main ? 'needed' : 'optional', { errors: [], warnings: [] }) ?? [],
+  );
 }
 
 function profileKeysIn(sources: readonly Source[], stated: PlainRecord): StatedAt {
@@ -137,7 +151,8 @@ function derive(configuration: PlainRecord): Derived {
   });
   if (!result.success) return { errors: faultsOf(result.error.issues, configuration), warnings: [] };
   const document = withProfile(result.data, configuration);
-  const reading = document.eviction.thresholds && readThresholds(document.eviction.thresholds, PATHS);
+  const reading =
+    document.eviction.thresholds && readThresholds(document.eviction.thresholds, NODEQOS_THRESHOLD_PATHS);
   const isActDefault = actsByProfile(document, configuration);
   const errors = [
     ...(reading?.errors ?? []),
@@ -146,6 +161,7 @@ function derive(configuration: PlainRecord): Derived {
   ];
   const warnings = [
     ...(reading?.warnings ?? []),
+    ...shadowedSoftThresholds(reading?.thresholds ?? [], NODEQOS_THRESHOLD_PATHS),
     ...ineffectiveSettings(document),
     ...(isActDefault ? [] : actWarnings(document)),
     ...halfProfileFaults(document, configuration),
@@ -156,7 +172,7 @@ function derive(configuration: PlainRecord): Derived {
   return { errors, warnings, settings };
 }
 
-const PATHS: ThresholdPaths = {
+export const NODEQOS_THRESHOLD_PATHS: ThresholdPaths = {
   hard: ['eviction', 'thresholds', 'hard'],
   soft: ['eviction', 'thresholds', 'soft'],
   softGracePeriod: ['eviction', 'thresholds', 'softGracePeriod'],

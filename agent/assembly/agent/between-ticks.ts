@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { MEMORY_SIGNALS } from '#agent/decide/signals/memory-trend.ts';
 import { driverOf, machineOf, withKubeletsCapacity } from '#agent/inputs/machine.ts';
+import { readCapacities, withReadings } from '#agent/inputs/possible-amounts.ts';
 import { isInferenceOutdated } from '#agent/inputs/published-kubelet.ts';
 import { interruptibly } from '#agent/io.ts';
 import type { MachineChange } from '#agent/model/agent-event.ts';
@@ -39,7 +40,7 @@ export function betweenTicks(daemon: Daemon): () => Promise<boolean> {
   return async () => {
     await checkMachine();
     const isReloaded = await reload.applyIfRequested();
-    if (isReloaded) await daemon.reportKubelet();
+    if (isReloaded) await daemon.reportConfiguration();
     if (evictions.pending.length === 0) daemon.closeFormerClients();
     await readChangedFiles(daemon);
     checkEvictionMode();
@@ -54,13 +55,17 @@ export function betweenTicks(daemon: Daemon): () => Promise<boolean> {
 }
 
 /** Reads ahead of a tick what it would read itself, so that a large file or a pipe does not delay a signal. */
-export async function readChangedFiles({ env: { io, clock }, inputs, agent }: Daemon): Promise<void> {
+export async function readChangedFiles(daemon: Daemon): Promise<void> {
+  const { env, inputs, agent } = daemon;
+  const { io, clock } = env;
   const { node, pods, taints, settings } = inputs;
-  await interruptibly(io, () => {
+  const readings = await interruptibly(io, () => {
     if (!pods.isRemote) pods.list.read(clock.nowMs());
     if (settings.taints.evict) taints.read(clock.nowMs());
-    if (node.stats.kind === 'summary') agent.config.reader.signals(clock.nowMs());
+    return node.stats.kind === 'cgroup' ? undefined : agent.config.reader.signals(clock.nowMs()).readings;
   });
+  // A summary can show a disk that the agent cannot see, and its first one may come late.
+  if (readings !== undefined) await daemon.useCapacities(withReadings(daemon.capacities, readings));
 }
 
 /**
@@ -72,9 +77,11 @@ function machineCheck(daemon: Daemon): () => Promise<void> {
   let pausedUntilMs = Number.NEGATIVE_INFINITY;
   return async () => {
     const nowMs = env.clock.nowMs();
+    const meminfo = readMeminfo(env.root.files);
+    await followCapacity(daemon, meminfo);
     if (nowMs < pausedUntilMs) return;
     const { node } = daemon.inputs;
-    const ofMemory = memoryChanges(node.machine, env);
+    const ofMemory = memoryChanges(node.machine, meminfo);
     const ofDriver = driverChanges(node, env);
     if (ofMemory.length + ofDriver.length === 0) return;
     pausedUntilMs = nowMs + PAUSE_MS;
@@ -89,8 +96,17 @@ function machineCheck(daemon: Daemon): () => Promise<void> {
   };
 }
 
-function memoryChanges(machine: Machine, { root }: AgentEnvironment): readonly MachineChange[] {
-  const meminfo = readMeminfo(root.files);
+type Meminfo = ReturnType<typeof readMeminfo>;
+
+/** This cannot wait: a threshold that the node has shrunk below would evict at the next tick. */
+async function followCapacity(daemon: Daemon, meminfo: Meminfo): Promise<void> {
+  const { node } = daemon.inputs;
+  const bytes = node.stats.kind === 'cgroup' ? memoryCapacityOf(meminfo, node.machine) : undefined;
+  if (bytes !== undefined && bytes !== daemon.capacities.bySignal.get('memory.available'))
+    await daemon.useCapacities(readCapacities(node));
+}
+
+function memoryChanges(machine: Machine, meminfo: Meminfo): readonly MachineChange[] {
   const now = {
     memoryCapacityBytes: memoryCapacityOf(meminfo, machine),
     swapTotalBytes: meminfo.get('SwapTotal'),

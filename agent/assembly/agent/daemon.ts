@@ -4,6 +4,7 @@ import { FrozenRecords } from '#agent/act/eviction/frozen-records.ts';
 import { PendingFile } from '#agent/act/eviction/pending-file.ts';
 import { grownPods } from '#agent/decide/node/last-minute.ts';
 import { Failure } from '#agent/exit.ts';
+import { impossibleAmountWarnings, readCapacities } from '#agent/inputs/possible-amounts.ts';
 import { KUBELET_DIFFERS } from '#agent/inputs/published-kubelet.ts';
 import type { RemoteClients } from '#agent/inputs/remote-clients.ts';
 import { interruptibly } from '#agent/io.ts';
@@ -32,7 +33,9 @@ import { VERSION } from '#agent/version.ts';
 import { failed } from '#cgroup/disk/mount.ts';
 import { writeReclaim } from '#cgroup/disk/reclaim-file.ts';
 import { codeOf } from '#cgroup/disk/system-error.ts';
+import type { Capacities } from '#config/eviction/capacity.ts';
 import { writablePaths } from '../limits/write-session.ts';
+import { fittedTo, impossibleIds, newImpossibleAmount } from './capacity.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
 import {
   type AgentEnvironment,
@@ -55,6 +58,8 @@ export class Daemon {
   readonly env: AgentEnvironment;
   /** In force; replaced by a reload, or when the machine or the eviction mode changes. */
   inputs: AgentInputs;
+  /** The latest that are known; with statistics from a summary, those of the summary. */
+  capacities: Capacities;
   isPressureTriggerArmed = false;
   /** Set once tracing is enabled. Returns an error message when a write fails. */
   trace: ((observation: Observation) => string | undefined) | undefined;
@@ -82,7 +87,9 @@ export class Daemon {
   readonly #preparations: ((sources: AgentSources) => Promise<void>)[] = [];
 
   /** Takes the lock. Throws Failure if the agent cannot start. */
-  constructor(env: AgentEnvironment, inputs: AgentInputs, nodeWatch: NodeWatch) {
+  constructor(env: AgentEnvironment, stated: AgentInputs, nodeWatch: NodeWatch) {
+    this.capacities = readCapacities(stated.node);
+    const inputs = fittedTo(this.capacities, stated);
     const { root, io, clock, params, native } = env;
     const { settings } = inputs;
     const paths = writablePaths(root, settings.stateDir);
@@ -141,9 +148,23 @@ export class Daemon {
     return config;
   }
 
-  /** Begins or ends the failure of a kubelet that is not what was read of it. */
-  async reportKubelet(): Promise<void> {
+  /** Drops the amounts that have become impossible with these capacities, and restores those that no longer are. */
+  async useCapacities(capacities: Capacities): Promise<void> {
+    const fitted = fittedTo(capacities, this.inputs);
+    this.capacities = capacities;
+    if (impossibleIds(fitted).join() === impossibleIds(this.inputs).join()) return;
+    this.agent.use(this.use(fitted));
+    await this.reportConfiguration();
+  }
+
+  /** Begins or ends the failures of impossible amounts, and of a kubelet that is not what was read of it. */
+  async reportConfiguration(): Promise<void> {
     const { kubeletWarning } = this.inputs.node;
+    const impossible = impossibleAmountWarnings(this.inputs.node).map(({ message }) => message);
+    await this.reporter.reportFailure(
+      'configuration',
+      impossible.length === 0 ? undefined : impossible.join('. '),
+    );
     await this.reporter.reportFailure(
       'kubelet',
       kubeletWarning?.code === KUBELET_DIFFERS ? kubeletWarning.message : undefined,
@@ -269,7 +290,13 @@ export class Daemon {
     // Reading may block, and a signal ends it without cleaning up.
     evictions.thaw();
     try {
-      const settings = await interruptibly(env.io, () => readSettings(env, nodeWatch.published));
+      const read = await interruptibly(env.io, () => readSettings(env, nodeWatch.published));
+      const settings = fittedTo(
+        read.node.stats.kind === 'cgroup' ? readCapacities(read.node) : this.capacities,
+        read,
+      );
+      const message = newImpossibleAmount(this.inputs, settings);
+      if (message !== undefined) return { kind: 'refused', message };
       const sources = await openSources(settings, env);
       for (const prepare of this.#preparations) await prepare(sources);
       return await interruptibly(env.io, () => this.#switchTo(withEvictionMode(sources, env)));

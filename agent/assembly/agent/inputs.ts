@@ -77,7 +77,7 @@ export interface AgentEvictionMode extends EvictionMode {
   readonly node: NodeFacts;
 }
 
-type AgentSettings = Pick<AgentInputs, 'node' | 'settings'>;
+export type AgentSettings = Pick<AgentInputs, 'node' | 'settings'>;
 export type AgentSources = Omit<AgentInputs, 'resolvedMode'>;
 
 /**

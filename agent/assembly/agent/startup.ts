@@ -132,7 +132,7 @@ export async function reportStart(daemon: Daemon): Promise<void> {
   daemon.evictions.adopt(left.pending, left.recent);
   await daemon.access.ensure(agent.config.mode);
   await reporter.reportFailure('pending', left.error);
-  await daemon.reportKubelet();
+  await daemon.reportConfiguration();
 }
 
 /** The warnings beyond those that loading the configuration has printed. */

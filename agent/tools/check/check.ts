@@ -36,6 +36,7 @@ import {
 } from '#config/policy.ts';
 import type { Threshold } from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
+import { capacityFindings } from './capacity.ts';
 import { checkInputs } from './inputs.ts';
 import { type ProfileReport, profileReport } from './profile-report.rules.ts';
 import { softThresholdWarning } from './soft-threshold.rules.ts';
@@ -116,13 +117,16 @@ function checkFiles(
     node === undefined || driver === undefined || kubelet.settings === undefined
       ? []
       : missingCgroups(kubelet.settings, driver, node);
-  const facts = readNodeFacts({
+  const sources = {
     root: node,
     layout: cgroupLayout(driver ?? 'systemd', kubelet.settings?.cgroupRoot ?? '/'),
     machine: machineOf(params.machine, node, nodeObject, root?.captured),
     nodeqos: withPodsFromApi(nodeqos, root, context.env),
     nodeObject,
-  });
+  };
+  const facts = readNodeFacts(sources);
+  const texts = { kubelet: inputs, nodeqos: own };
+  const ofCapacity = capacityFindings({ ...sources, texts }, kubelet.settings, params.files);
   const useless =
     kubelet.settings === undefined ? [] : thresholdsBehindKubelet(kubelet.settings, nodeqos, facts);
   // Only a live node can show that it has no kubelet.
@@ -133,7 +137,8 @@ function checkFiles(
   const report = configReport(
     {
       ...kubelet,
-      warnings: [...kubelet.warnings, ...missing, ...softFindings(inputs, soft)],
+      errors: [...kubelet.errors, ...ofCapacity.errors],
+      warnings: [...kubelet.warnings, ...ofCapacity.warnings, ...missing, ...softFindings(inputs, soft)],
     },
     {
       ...nodeqosReading,
@@ -233,7 +238,7 @@ export function configReport(
   const warnings = [...nodeqos.warnings, ...kubelet.warnings].map(ordered);
   const notes = defined({ notes: kubelet.notes?.length === 0 ? undefined : kubelet.notes });
   const head = { apiVersion: API_VERSION, kind: 'ConfigReport' } as const;
-  if (kubelet.settings === undefined || nodeqos.settings === undefined) {
+  if (errors.length > 0 || kubelet.settings === undefined || nodeqos.settings === undefined) {
     return { ...head, valid: false, errors, warnings, ...notes };
   }
   const thresholds = evictionThresholds(kubelet.settings, nodeqos.settings, node);

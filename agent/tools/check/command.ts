@@ -40,7 +40,7 @@ export const checkCommand = defineCommand({
     },
     ...ROOT_OPTIONS,
     ...CONFIGURATION_OPTIONS,
-    node: { ...MACHINE_OPTIONS.node, describe: 'A v1 Node, for its kubelet version' },
+    node: { ...MACHINE_OPTIONS.node, describe: 'A v1 Node, for its kubelet version and memory capacity' },
     'node-name': POD_OPTIONS['node-name'],
     ...OUTPUT_OPTIONS,
     watch: {

@@ -8,6 +8,12 @@ import type { LoadContext, NodeParams, OnNodeParams } from '#agent/inputs/params
 import { podsInText } from '#agent/inputs/pod-files.ts';
 import { countedPods } from '#agent/inputs/pods.ts';
 import {
+  impossibleAmountWarnings,
+  readCapacities,
+  withPossibleAmounts,
+  withReadings,
+} from '#agent/inputs/possible-amounts.ts';
+import {
   askPublishedKubelet,
   hasPublishedKubelet,
   withPublishedKubelet,
@@ -17,9 +23,12 @@ import type { Pod, PodSnapshot, UsageByUid } from '#agent/model/pod.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
 import { requireCgroup2 } from '#agent/observe/node/root.ts';
 import { podCgroups, podsInTree } from '#agent/observe/pods/pods-in-tree.ts';
+import { readSummary } from '#agent/observe/summary/summary.ts';
 import { kubeletSummaryText } from '#agent/peers/kubelet/kubelet-summary.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import type { Capacities } from '#config/eviction/capacity.ts';
 import type { TextFile } from '#config/finding.ts';
+import { readDocuments } from '#config/text/document.ts';
 import { agentProfileWarnings, differingAgentProfile } from './agent-profile.ts';
 import { listPodsOnce, podsNotKnown, withClients } from './list-pods.ts';
 
@@ -115,14 +124,16 @@ async function readNode(
   const isOptional = needs.statistics === 'optional' && params.stats === undefined;
   const summary = fetchedSummary ?? (needs.statistics && (await loadSummary(setup, isOptional, context)));
   const needsUids = (needs.cgroupPaths ?? root ?? summary) !== undefined;
+  const possible = withPossibleAmounts(setup, capacitiesOf(setup, summary));
   return {
-    ...setup,
+    ...possible,
     podSnapshot,
     ...(listed instanceof Failure ? { podsFailure: listed } : {}),
     pods,
     summary,
     warnings: [
       ...(setup.kubeletWarning === undefined ? [] : [setup.kubeletWarning]),
+      ...impossibleAmountWarnings(possible),
       ...profileWarnings(setup, params.policy),
       ...agentProfileWarnings(profile),
       ...setup.machineWarnings,
@@ -131,6 +142,15 @@ async function readNode(
       ...setup.driverWarnings,
     ],
   };
+}
+
+/** A malformed summary is left to the command that reads it. */
+function capacitiesOf(setup: NodeSetup, summary: TextFile | undefined): Capacities {
+  const ofMachine = readCapacities(setup);
+  const parsed = summary && readDocuments(summary);
+  if (parsed === undefined || 'finding' in parsed) return ofMachine;
+  const statistics = readSummary(parsed.documents[0]?.value ?? null, []);
+  return statistics.ok ? withReadings(ofMachine, statistics.value.readings) : ofMachine;
 }
 
 /** The kubelet as the agent takes it. Files that an option names may be a what-if, and stand as they are. */

@@ -75,12 +75,12 @@ describe('the start of run warns', () => {
 
   it('of a threshold that is always met, by what the machine has', async () => {
     const always =
-      'the hard threshold of memory.available is 64Gi, and its capacity is 2Gi: it is always met, and every evictable pod would be evicted; lower it';
-    on.configure('eviction: {thresholds: {hard: {memory.available: 64Gi}}}');
+      'the hard threshold of memory.available is 2Gi, and its capacity is 2Gi: it is always met, and every evictable pod would be evicted; lower it';
+    on.configure('eviction: {thresholds: {hard: {memory.available: 2Gi}}}');
     expect(await warnings()).toContain(always);
     on.node.writeCgroup('memory.stat', 'junk\n');
     expect(await warnings()).toContain(always);
-    on.configure('eviction: {enabled: false, thresholds: {hard: {memory.available: 64Gi}}}');
+    on.configure('eviction: {enabled: false, thresholds: {hard: {memory.available: 2Gi}}}');
     expect((await warnings()).join()).not.toContain('always met');
   });
 });

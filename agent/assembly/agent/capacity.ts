@@ -1,0 +1,26 @@
+// Keeps amounts above the node's capacity out of a running agent: at its start, in a reload, and when the capacity changes.
+
+import { locatedFault, withPossibleAmounts } from '#agent/inputs/possible-amounts.ts';
+import type { Capacities } from '#config/eviction/capacity.ts';
+import { formatFinding } from '#config/finding.ts';
+import type { AgentSettings } from './inputs.ts';
+
+/** The inputs without their impossible amounts. */
+export function fittedTo<Inputs extends AgentSettings>(capacities: Capacities, inputs: Inputs): Inputs {
+  const node = withPossibleAmounts(inputs.node, capacities);
+  return { ...inputs, node, settings: { ...inputs.settings, eviction: node.nodeqos.eviction } };
+}
+
+export function impossibleIds({ node }: AgentSettings): readonly string[] {
+  return (node.amounts?.impossible ?? []).map(({ id }) => id);
+}
+
+/**
+ * Why a reload is rejected; undefined if it brings no impossible amount. One that the agent ignores already must not block
+ * other changes, such as one to dry-run.
+ */
+export function newImpossibleAmount(before: AgentSettings, { node }: AgentSettings): string | undefined {
+  const ignored = impossibleIds(before);
+  const fault = node.amounts?.impossible.find(({ id }) => !ignored.includes(id));
+  return fault && formatFinding(locatedFault(fault, node.texts));
+}
