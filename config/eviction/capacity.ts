@@ -76,7 +76,7 @@ export function withinCapacity(
 }
 
 /** The reservations and the hard memory threshold stand or fall together (kubelet: validateNodeAllocatable). */
-function withPossibleReservations(
+export function withPossibleReservations(
   kubelet: KubeletSettings,
   capacityBytes: bigint | undefined,
 ): { readonly kubelet: KubeletSettings; readonly impossible: readonly ImpossibleAmount[] } {

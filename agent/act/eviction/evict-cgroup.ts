@@ -133,7 +133,9 @@ async function killAndWait(
     return { kind: 'gone' };
   }
   if (waited !== 'aborted' && !options.control.isCgroup2) {
-    return stillThere('cgroup.kill was written, but a fake node has no kernel to act on it');
+    return stillThere(
+      'cgroup.kill was written, but a fake node has no kernel to act on it; nodeqos fake-tree --grow POD plays one',
+    );
   }
   return stillThere(
     waited === 'aborted'

@@ -71,6 +71,20 @@ export function rootUsage(cgroups: readonly FakeCgroup[]): MemoryUsage {
     .reduce(addUsage, NO_USAGE);
 }
 
+/** The cgroups of the running containers, by `namespace/pod/container`. */
+export function containerCgroups(pods: readonly Pod[], layout: CgroupLayout): ReadonlyMap<string, string> {
+  return new Map(
+    pods.flatMap((pod) => {
+      const directory = pod.cgroupUid && layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
+      return pod.containers.flatMap((container) => {
+        const leaf = containerLeaf(container, layout);
+        if (directory === undefined || leaf === undefined) return [];
+        return [[`${pod.namespace}/${pod.name}/${container.name}`, `${directory}/${leaf}`] as const];
+      });
+    }),
+  );
+}
+
 function addPod(tree: CgroupSums, pod: Pod, inputs: FakeCgroupInputs): void {
   const qosClass = qosClassInForce(pod);
   const directory =

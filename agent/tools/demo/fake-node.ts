@@ -1,13 +1,16 @@
-import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import type { Pod } from '#agent/model/pod.ts';
 import { FAKE_MARKER, PODS_FILE } from '#agent/observe/node/root.ts';
 import { podListText } from '#agent/report/trace/pod-document.ts';
 import { makeDirectories } from '#cgroup/disk/directories.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { absoluteAllocatableBytes, reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
+import { textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { withPossibleReservations } from '#config/eviction/capacity.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
-import { cgroupFiles, LIMIT_FILES, rootCgroupFiles } from './cgroup-files.ts';
+import { cgroupFiles, type FakeCgroup, rootCgroupFiles } from './cgroup-files.ts';
 import { fakeCgroups, rootUsage } from './fake-cgroups.ts';
 import type { UsageByContainer } from './memory-usage.ts';
 import { procFiles } from './proc-files.ts';
@@ -38,17 +41,23 @@ const MARKER_TEXT =
 /** Tasks of a machine beside those in pods: the kernel's own threads, and services'. */
 const OTHER_TASKS = 214;
 
-/** Every file of a fake node by its path below the node's root. Same inputs, same files. */
-export function fakeNodeFiles(inputs: FakeNodeInputs): ReadonlyMap<string, string> {
-  const { kubelet, layout, memoryCapacityBytes } = inputs;
+export function cgroupsOf(inputs: FakeNodeInputs): readonly FakeCgroup[] {
+  const { layout, memoryCapacityBytes } = inputs;
+  const { kubelet } = withPossibleReservations(inputs.kubelet, memoryCapacityBytes);
   const allocatable = absoluteAllocatableBytes(memoryCapacityBytes, kubelet);
-  const cgroups = fakeCgroups({
+  return fakeCgroups({
     pods: inputs.running,
     layout,
     usage: inputs.usage,
     kubepodsMaxBytes: kubelet.enforceNodeAllocatable.includes('pods') ? allocatable : memoryCapacityBytes,
     reserved: new Map(reservedCgroups(kubelet, layout).map(({ cgroup, bytes }) => [cgroup, bytes])),
   });
+}
+
+/** Every file of a fake node by its path below the node's root. Same inputs, same files. */
+export function fakeNodeFiles(inputs: FakeNodeInputs): ReadonlyMap<string, string> {
+  const { memoryCapacityBytes } = inputs;
+  const cgroups = cgroupsOf(inputs);
   const usage = rootUsage(cgroups);
   const tasks = cgroups
     .filter(({ cgroup }) => !cgroup.includes('/'))
@@ -96,45 +105,44 @@ export function targetState(directory: string): TargetState {
 }
 
 /**
- * Writes a fake node. An existing one is updated in place: cgroups keep their inodes and their min, low and high values,
- * and those of deleted pods are removed. Throws system errors.
+ * Writes a fake node. An existing one is updated in place: cgroups keep their inodes and the files that `kept` names, and those
+ * of deleted pods are removed. Throws system errors.
  */
 export function writeFakeNode(
   directory: string,
   files: ReadonlyMap<string, string>,
-  state: TargetState,
+  kept: readonly string[],
 ): void {
-  const mount = join(directory, FAKE_CGROUP_MOUNT);
-  const wanted = new Set<string>();
-  for (const path of files.keys()) {
-    wanted.add(dirname(join(directory, path)));
-  }
-  if (state === 'fake' && existsSync(mount)) {
-    removeOthers(mount, wanted);
-  }
-  for (const path of wanted) {
-    makeDirectories(path);
-  }
+  const wanted = new Set([...files.keys()].map((path) => dirname(path)));
+  for (const path of wanted) makeDirectories(join(directory, path));
+  const tree = diskTree(directory);
   for (const [path, text] of files) {
-    const name = join(directory, path);
-    if (!(state === 'fake' && isLimit(path) && existsSync(name))) {
-      writeFileSync(name, text);
-    }
+    if (!existsSync(join(directory, path))) writeFileSync(join(directory, path), text);
+    else if (!kept.includes(basename(path)) && textOf(tree, path) !== text)
+      replaceFile(directory, path, text);
   }
+  removeOthers(directory, FAKE_CGROUP_MOUNT, wanted);
 }
 
-function removeOthers(directory: string, wanted: ReadonlySet<string>): void {
-  for (const entry of readdirSync(directory, { withFileTypes: true })) {
-    const path = join(directory, entry.name);
+/** In one step, so that a running agent never reads half of the file. */
+export function replaceFile(directory: string, path: string, text: string): void {
+  const next = join(directory, `.next-${process.pid}`);
+  writeFileSync(next, text);
+  renameSync(next, join(directory, path));
+}
+
+/** In one step, as the kernel does. */
+export function removeCgroup(directory: string, path: string): void {
+  const removed = join(directory, `.removed-${process.pid}`);
+  renameSync(join(directory, path), removed);
+  rmSync(removed, { recursive: true });
+}
+
+function removeOthers(directory: string, parent: string, wanted: ReadonlySet<string>): void {
+  for (const entry of readdirSync(join(directory, parent), { withFileTypes: true })) {
+    const path = join(parent, entry.name);
     if (!entry.isDirectory()) continue;
-    if (wanted.has(path)) {
-      removeOthers(path, wanted);
-    } else {
-      rmSync(path, { recursive: true });
-    }
+    if (wanted.has(path)) removeOthers(directory, path, wanted);
+    else removeCgroup(directory, path);
   }
-}
-
-function isLimit(path: string): boolean {
-  return LIMIT_FILES.some((file) => path.endsWith(`/${file}`));
 }

@@ -8,6 +8,7 @@ import { type Io, reportWarnings } from '#agent/io.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
 import { PODS_FILE } from '#agent/observe/node/root.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { withIdentities } from '#agent/observe/pods/fake-identities.ts';
 import { readPods } from '#agent/observe/pods/pod-files.ts';
 import { shellWord } from '#agent/text/shell-word.ts';
@@ -17,7 +18,10 @@ import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { formatFinding, type TextFile } from '#config/finding.ts';
 import { readKubeletConfiguration } from '#config/kubelet/read.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import { GIB } from '#config/numbers/bytes.ts';
 import { readDocuments } from '#config/text/document.ts';
+import { LIMIT_FILES } from './cgroup-files.ts';
+import { existingMachine, existingUsage } from './existing-node.ts';
 import {
   type FakeNodeInputs,
   fakeNodeFiles,
@@ -26,7 +30,9 @@ import {
   targetState,
   writeFakeNode,
 } from './fake-node.ts';
+import { containerNamed, growUntilEviction } from './grow.ts';
 import { readUsage, type UsageByContainer } from './memory-usage.ts';
+import { SimulatedKernel } from './simulated-kernel.ts';
 
 export const fakeTreeCommand = defineCommand({
   signature: 'fake-tree',
@@ -35,16 +41,15 @@ export const fakeTreeCommand = defineCommand({
   options: {
     pods: {
       type: 'string',
-      demandOption: true,
       requiresArg: true,
       describe:
-        'YAML or JSON files or a directory of them, or dir:PATH (static pods, which are never evicted)',
+        'YAML or JSON files or a directory of them, or dir:PATH (static pods, which are never evicted); required for a new node',
     },
     dir: {
       type: 'string',
       demandOption: true,
       requiresArg: true,
-      describe: 'Target directory: empty, or an existing fake node, whose limits are kept',
+      describe: 'Target directory: empty, or an existing fake node, which keeps what no option changes',
     },
     driver: {
       choices: ['systemd', 'cgroupfs'],
@@ -58,53 +63,58 @@ export const fakeTreeCommand = defineCommand({
     },
     'memory-capacity': {
       type: 'string',
-      default: '16Gi',
       requiresArg: true,
-      describe: "The node's memory as a quantity",
+      describe: "The node's memory as a quantity [default: 16Gi]",
     },
     'kubelet-config': { type: 'string', requiresArg: true, describe: 'KubeletConfiguration to copy in' },
-    kernel: { type: 'string', default: '6.1.0', requiresArg: true, describe: 'Kernel release to report' },
+    kernel: { type: 'string', requiresArg: true, describe: 'Kernel release to report [default: 6.1.0]' },
+    grow: {
+      type: 'string',
+      requiresArg: true,
+      describe: 'Let this pod, or NAMESPACE/POD/CONTAINER, leak memory until a running agent evicts a pod',
+    },
     'node-name': {
       type: 'string',
       requiresArg: true,
       describe: 'Node to select if the pods are on several nodes',
     },
   },
-  run: ({ pods, morePods, dir, driver, usage, memoryCapacity, kubeletConfig, kernel, nodeName }, io) => {
-    const memoryCapacityBytes = capacityOf(memoryCapacity);
-    const params = {
-      pods,
-      morePods,
-      dir,
-      driver,
-      usage,
-      memoryCapacityBytes,
-      kubeletConfig,
-      kernel,
-      nodeName,
-    };
-    buildFakeTree(params, io);
-    if (pods.startsWith('dir:'))
+  run: async ({ memoryCapacity, grow, ...params }, io) => {
+    const { pods, dir } = params;
+    const memoryCapacityBytes = memoryCapacity === undefined ? undefined : capacityOf(memoryCapacity);
+    const node = buildFakeTree({ ...params, memoryCapacityBytes }, io);
+    if (pods?.startsWith('dir:') === true)
       io.warn(
         'dir: reads one static pod from each file, and those are never evicted; for ordinary pods, leave out dir:',
       );
+    if (grow !== undefined) {
+      const container = containerNamed(grow, node);
+      io.flushWarnings?.();
+      io.signals?.catch();
+      await growUntilEviction(new SimulatedKernel(dir, node), container, io, systemClock).catch(
+        (error: unknown) => {
+          throw writeFailure(dir, error);
+        },
+      );
+      return EXIT.ok;
+    }
     // The IDs in this file match the cgroup names.
     io.out(`${join(dir, PODS_FILE)}\n`);
     const root = `--root ${visible(shellWord(dir))}`;
     io.err(`The fake node is ready. Try: nodeqos plan ${root}, or nodeqos rank ${root}\n`);
-    return Promise.resolve(EXIT.ok);
+    return EXIT.ok;
   },
 });
 
 interface FakeTreeParams {
-  readonly pods: string;
+  readonly pods?: string;
   readonly morePods?: readonly string[];
   readonly dir: string;
   readonly driver?: 'systemd' | 'cgroupfs';
   readonly usage?: string;
-  readonly memoryCapacityBytes: bigint;
+  readonly memoryCapacityBytes?: bigint;
   readonly kubeletConfig?: string;
-  readonly kernel: string;
+  readonly kernel?: string;
   readonly nodeName?: string;
 }
 
@@ -112,29 +122,44 @@ interface FakeTreeParams {
 export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): FakeNodeInputs {
   const directory = resolve(params.dir);
   const state = stateOf(directory, params.dir);
-  const read = readPods(params.pods, undefined, params.nodeName, params.morePods);
+  if (params.pods === undefined && state !== 'fake')
+    throw new Failure(EXIT.usage, `${params.dir} is not a fake node yet; give --pods to build one`);
+  const source = params.pods ?? join(directory, PODS_FILE);
+  const read = readPods(source, undefined, params.nodeName, params.morePods);
   reportWarnings(io, [...read.warnings, ...smallCapacityWarnings(params.memoryCapacityBytes)]);
   const pods = withIdentities(read.pods);
   const counted = podsOfNode(pods, params.nodeName);
-  if (!counted.ok) throw new Failure(EXIT.badData, `${params.pods}: ${counted.message}`);
+  if (!counted.ok) throw new Failure(EXIT.badData, `${source}: ${counted.message}`);
   reportWarnings(io, counted.value.warnings);
+  const running = counted.value.pods;
   const kubeletText = kubeletTextOf(params, directory, state);
   const kubelet = settingsOf(kubeletText);
-  const driver = params.driver ?? (kubelet.cgroupDriverStated ? kubelet.cgroupDriver : 'systemd');
-  const inputs: FakeNodeInputs = {
-    pods,
-    running: counted.value.pods,
-    layout: cgroupLayout(driver, kubelet.cgroupRoot),
-    kubelet,
-    kubeletText: kubeletText?.text,
-    usage: usageOf(params, counted.value.pods),
-    memoryCapacityBytes: params.memoryCapacityBytes,
-    kernelRelease: params.kernel,
-  };
+  const machine = machineOf(params, directory, kubelet);
+  // Pods that stay keep their usage, and what an agent has done to them.
+  const staying = params.pods === undefined ? running : [];
+  const kept = staying.length > 0 ? [...LIMIT_FILES, 'cgroup.freeze', 'cgroup.kill'] : LIMIT_FILES;
+  const usage = new Map([...existingUsage(directory, staying, machine.layout), ...usageOf(params, running)]);
+  const inputs = { ...machine, pods, running, kubelet, kubeletText: kubeletText?.text, usage };
   attempt(params.dir, () => {
-    writeFakeNode(directory, fakeNodeFiles(inputs), state);
+    writeFakeNode(directory, fakeNodeFiles(inputs), kept);
   });
   return inputs;
+}
+
+/** The options, then what the node has already, then the defaults. */
+function machineOf(
+  params: FakeTreeParams,
+  directory: string,
+  kubelet: KubeletSettings,
+): Pick<FakeNodeInputs, 'layout' | 'memoryCapacityBytes' | 'kernelRelease'> {
+  const existing = existingMachine(directory, kubelet.cgroupRoot);
+  const isNewlyStated = kubelet.cgroupDriverStated && (params.kubeletConfig ?? params.pods) !== undefined;
+  const driver = params.driver ?? (isNewlyStated ? kubelet.cgroupDriver : existing.driver);
+  return {
+    layout: cgroupLayout(driver ?? 'systemd', kubelet.cgroupRoot),
+    memoryCapacityBytes: params.memoryCapacityBytes ?? existing.memoryCapacityBytes ?? 16n * GIB,
+    kernelRelease: params.kernel ?? existing.kernelRelease ?? '6.1.0',
+  };
 }
 
 function stateOf(directory: string, name: string): TargetState {
@@ -193,11 +218,16 @@ function attempt<T>(name: string, action: () => T): T {
   try {
     return action();
   } catch (error) {
-    const code = codeOf(error);
-    if (code === undefined) throw error;
-    throw new Failure(
-      code === 'EACCES' || code === 'EPERM' || code === 'EROFS' ? EXIT.notPermitted : EXIT.ioError,
-      `${name}: the fake node cannot be built there (${code}); give --dir another directory`,
-    );
+    throw writeFailure(name, error);
   }
+}
+
+/** A system error as a Failure; any other stays as it is. */
+function writeFailure(name: string, error: unknown): unknown {
+  const code = codeOf(error);
+  if (code === undefined) return error;
+  return new Failure(
+    code === 'EACCES' || code === 'EPERM' || code === 'EROFS' ? EXIT.notPermitted : EXIT.ioError,
+    `${name}: the fake node cannot be built there (${code}); give --dir another directory`,
+  );
 }

@@ -368,7 +368,7 @@ describe('on a fake tree', () => {
     kernel.cgroup(`${POD}/${PROXY}`, { pid: 30, diesInMs: 29_001 });
     expect((await evict({ kernel, place })).outcome).toEqual({
       kind: 'still-there',
-      why: 'cgroup.kill was written, but a fake node has no kernel to act on it',
+      why: 'cgroup.kill was written, but a fake node has no kernel to act on it; nodeqos fake-tree --grow POD plays one',
     });
   });
 

@@ -96,7 +96,7 @@ describe('a pod of a fake tree', () => {
     const before = new Map(Object.entries(node.cgroups()));
     expect(await evictWeb()).toEqual({
       kind: 'still-there',
-      why: 'cgroup.kill was written, but a fake node has no kernel to act on it',
+      why: 'cgroup.kill was written, but a fake node has no kernel to act on it; nodeqos fake-tree --grow POD plays one',
     });
     const after = new Map(Object.entries(node.cgroups()));
     const changed = [...after].filter(([name, text]) => before.get(name) !== text);

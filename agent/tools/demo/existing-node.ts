@@ -1,0 +1,57 @@
+// What a fake node was built from, read back from its files, so that `fake-tree` keeps what no option changes.
+
+import type { Pod } from '#agent/model/pod.ts';
+import { readMeminfo } from '#agent/observe/node/machine.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { detectDriver } from '#cgroup/tree/driver.ts';
+import { subtree, textOf } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import type { CgroupDriver } from '#config/kubelet/settings.ts';
+import { greatest } from '#config/numbers/bytes.ts';
+import { containerCgroups } from './fake-cgroups.ts';
+import { FAKE_CGROUP_MOUNT } from './fake-node.ts';
+import type { MemoryUsage, UsageByContainer } from './memory-usage.ts';
+
+/** Each fact is undefined in a directory that has no fake node yet. */
+export function existingMachine(
+  directory: string,
+  cgroupRoot: string,
+): {
+  readonly memoryCapacityBytes?: bigint;
+  readonly kernelRelease?: string;
+  readonly driver?: CgroupDriver;
+} {
+  const files = diskTree(directory);
+  const totalBytes = readMeminfo(files).get('MemTotal');
+  return {
+    memoryCapacityBytes: totalBytes === 0n ? undefined : totalBytes,
+    kernelRelease: /\S+/.exec(textOf(files, 'proc/sys/kernel/osrelease'))?.[0],
+    driver: detectDriver(subtree(files, FAKE_CGROUP_MOUNT), cgroupRoot),
+  };
+}
+
+/** The usage of the containers whose files can be read. */
+export function existingUsage(
+  directory: string,
+  pods: readonly Pod[],
+  layout: CgroupLayout,
+): UsageByContainer {
+  const cgroups = subtree(diskTree(directory), FAKE_CGROUP_MOUNT);
+  const usage = new Map<string, MemoryUsage>();
+  for (const [container, cgroup] of containerCgroups(pods, layout)) {
+    const stat = textOf(cgroups, `${cgroup}/memory.stat`);
+    const [anonBytes, fileBytes, inactiveFileBytes] = ['anon', 'file', 'inactive_file'].map((key) =>
+      flatKeyedValue(stat, key),
+    );
+    if (anonBytes === undefined || fileBytes === undefined || inactiveFileBytes === undefined) continue;
+    const statedBytes = parseCounter(textOf(cgroups, `${cgroup}/memory.current`)) ?? 0n;
+    usage.set(container, {
+      currentBytes: greatest(statedBytes, anonBytes + fileBytes),
+      anonBytes,
+      fileBytes,
+      inactiveFileBytes,
+    });
+  }
+  return usage;
+}

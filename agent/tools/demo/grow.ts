@@ -1,0 +1,70 @@
+// `fake-tree --grow`: one container leaks in real time, beside an agent in another process.
+
+import { podName } from '#agent/decide/pods/pod.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import type { Io } from '#agent/io.ts';
+import type { Clock } from '#agent/ports.ts';
+import { visible } from '#agent/text/visible.ts';
+import { greatest, humanBytes, MIB } from '#config/numbers/bytes.ts';
+import { containerCgroups } from './fake-cgroups.ts';
+import type { FakeNodeInputs } from './fake-node.ts';
+import type { SimulatedKernel } from './simulated-kernel.ts';
+
+const STEPS_PER_SECOND = 10;
+/** On a node of any size, the container uses up its room in this time. */
+const GROWTH_SECONDS = 12;
+/** How long the agent has to act once nothing changes any more: to evict a first pod, or another. */
+const PATIENCE_SECONDS = 3;
+
+/** The container that `[NAMESPACE/]POD` or `NAMESPACE/POD/CONTAINER` means; of a pod, its first. Throws Failure 65. */
+export function containerNamed(name: string, { running, layout }: FakeNodeInputs): string {
+  const containers = [...containerCgroups(running, layout).keys()];
+  if (containers.includes(name)) return name;
+  const pods = running.filter((pod) => pod.name === name || podName(pod) === name).map(podName);
+  const first = containers.find((container) => pods.some((pod) => container.startsWith(`${pod}/`)));
+  if (first !== undefined && pods.length === 1) return first;
+  const why =
+    pods.length > 1
+      ? `several pods have that name; give one of ${pods.join(', ')}`
+      : 'no such pod runs on the fake node; nodeqos rank lists its pods, and --pods brings back an evicted one';
+  throw new Failure(EXIT.badData, `--grow ${name}: ${why}`);
+}
+
+/** Lets the container grow until a pod is evicted. If none is, the container gets its former usage back. Throws system errors. */
+export async function growUntilEviction(
+  kernel: SimulatedKernel,
+  container: string,
+  io: Pick<Io, 'out' | 'signal'>,
+  clock: Pick<Clock, 'sleep'>,
+): Promise<void> {
+  const say = (line: string): void => {
+    io.out(`${visible(line)}\n`);
+  };
+  const before = kernel.usageOf(container);
+  const room = kernel.roomOf(container);
+  const bytesPerSecond = greatest(room.bytes / BigInt(GROWTH_SECONDS) / MIB, 1n) * MIB;
+  say(
+    `${container} uses ${humanBytes(before.currentBytes)}, and grows by ${humanBytes(bytesPerSecond)} a second.`,
+  );
+  let hasEvicted = false;
+  let idleSteps = 0;
+  while (idleSteps < PATIENCE_SECONDS * STEPS_PER_SECOND && !io.signal.aborted) {
+    const killed = kernel.removeKilledPods();
+    for (const pod of killed)
+      say(`${podName(pod)} is gone, and ${humanBytes(kernel.availableBytes)} of memory is available again.`);
+    hasEvicted ||= killed.length > 0;
+    const hasGrown = !hasEvicted && kernel.grow(container, bytesPerSecond / BigInt(STEPS_PER_SECOND));
+    idleSteps = hasGrown || killed.length > 0 ? 0 : idleSteps + 1;
+    await clock.sleep(1000 / STEPS_PER_SECOND, io.signal);
+  }
+  if (hasEvicted) return;
+  if (!io.signal.aborted) say(whyNotEvicted(room.isOwnLimit, kernel.availableBytes));
+  kernel.setUsage(container, before);
+  say(`No pod was evicted, and ${container} is back at ${humanBytes(before.currentBytes)}.`);
+}
+
+function whyNotEvicted(isOwnLimit: boolean, availableBytes: bigint): string {
+  return isOwnLimit
+    ? `It reached its memory limit with ${humanBytes(availableBytes)} still available. For a shortage, grow a pod without a limit, or add a smaller --memory-capacity.`
+    : 'Memory ran out. An agent evicts only with --enforce; its log says what it decided.';
+}

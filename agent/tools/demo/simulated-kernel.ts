@@ -1,0 +1,114 @@
+// Plays the kernel of a fake node, for `demo` and `fake-tree --grow`. It meets the agent only in the node's files.
+
+import { join } from 'node:path';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { PODS_FILE } from '#agent/observe/node/root.ts';
+import { withParents } from '#agent/text/paths.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
+import { containerCgroups, rootUsage } from './fake-cgroups.ts';
+import {
+  cgroupsOf,
+  FAKE_CGROUP_MOUNT,
+  type FakeNodeInputs,
+  fakeNodeFiles,
+  removeCgroup,
+  replaceFile,
+} from './fake-node.ts';
+import { addUsage, type MemoryUsage, NO_USAGE, usageOf, wholePages } from './memory-usage.ts';
+
+/** A container is named `namespace/pod/container`. Methods throw system errors. */
+export class SimulatedKernel {
+  readonly #directory: string;
+  readonly #cgroups: FileTree;
+  readonly #containers: ReadonlyMap<string, string>;
+  #node: FakeNodeInputs;
+  #files: ReadonlyMap<string, string>;
+
+  /** `node` is what the fake node in `directory` was built from. */
+  constructor(directory: string, node: FakeNodeInputs) {
+    this.#directory = directory;
+    this.#cgroups = diskTree(join(directory, FAKE_CGROUP_MOUNT));
+    this.#containers = containerCgroups(node.running, node.layout);
+    this.#node = node;
+    this.#files = fakeNodeFiles(node);
+  }
+
+  get runningPods(): readonly Pod[] {
+    return this.#node.running;
+  }
+
+  /** The node's memory.available, as the kubelet counts it. */
+  get availableBytes(): bigint {
+    const { anonBytes, fileBytes, inactiveFileBytes } = rootUsage(cgroupsOf(this.#node));
+    return this.#node.memoryCapacityBytes - anonBytes - fileBytes + inactiveFileBytes;
+  }
+
+  usageOf(container: string): MemoryUsage {
+    const path = this.#containers.get(container);
+    return cgroupsOf(this.#node).find(({ cgroup }) => cgroup === path)?.usage ?? NO_USAGE;
+  }
+
+  /** How far a container can grow, and whether its own limit or its pod's ends that, rather than the node. */
+  roomOf(container: string): { readonly bytes: bigint; readonly isOwnLimit: boolean } {
+    const cgroups = cgroupsOf(this.#node);
+    const paths = withParents(this.#containers.get(container) ?? '');
+    const roomUnder = (wanted: readonly string[]): readonly bigint[] =>
+      cgroups.flatMap(({ cgroup, maxBytes, usage }) =>
+        maxBytes !== null && wanted.includes(cgroup)
+          ? [maxBytes - usage.currentBytes + usage.inactiveFileBytes]
+          : [],
+      );
+    const sharedBytes = least(this.availableBytes, ...roomUnder([this.#node.layout.kubepods]));
+    const bytes = least(sharedBytes, ...roomUnder(paths));
+    return { bytes: wholePages(greatest(bytes, 0n)), isOwnLimit: bytes < sharedBytes };
+  }
+
+  /** Adds anonymous memory, as far as there is room and the container is not frozen. Returns whether it grew. */
+  grow(container: string, wantedBytes: bigint): boolean {
+    const path = this.#containers.get(container);
+    const bytes = wholePages(least(wantedBytes, this.roomOf(container).bytes));
+    if (path === undefined || bytes === 0n) return false;
+    if (withParents(path).some((cgroup) => this.#isSet(cgroup, 'cgroup.freeze'))) return false;
+    this.setUsage(container, addUsage(this.usageOf(container), usageOf(bytes, 0n, 0n)));
+    return true;
+  }
+
+  setUsage(container: string, usage: MemoryUsage): void {
+    this.#become({ ...this.#node, usage: new Map(this.#node.usage).set(container, usage) }, []);
+  }
+
+  /** Ends the pods whose cgroup.kill was written, and returns them. */
+  removeKilledPods(): readonly Pod[] {
+    const { pods, running, layout } = this.#node;
+    const killed = running.flatMap((pod) => {
+      const cgroup = pod.cgroupUid && layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
+      return cgroup !== undefined && this.#isSet(cgroup, 'cgroup.kill') ? [{ pod, cgroup }] : [];
+    });
+    if (killed.length === 0) return [];
+    const isLeft = ({ uid }: Pod): boolean => !killed.some(({ pod }) => pod.uid === uid);
+    this.#become(
+      { ...this.#node, pods: pods.filter(isLeft), running: running.filter(isLeft) },
+      killed.map(({ cgroup }) => cgroup),
+    );
+    return killed.map(({ pod }) => pod);
+  }
+
+  /** As on a real node, the memory comes back before the pod is gone. Otherwise the agent would evict a second one. */
+  #become(node: FakeNodeInputs, removed: readonly string[]): void {
+    const files = fakeNodeFiles(node);
+    for (const [path, text] of files) {
+      if (path !== PODS_FILE && text !== this.#files.get(path)) replaceFile(this.#directory, path, text);
+    }
+    for (const cgroup of removed) removeCgroup(this.#directory, join(FAKE_CGROUP_MOUNT, cgroup));
+    if (removed.length > 0) replaceFile(this.#directory, PODS_FILE, files.get(PODS_FILE) ?? '');
+    this.#node = node;
+    this.#files = files;
+  }
+
+  #isSet(cgroup: string, file: 'cgroup.kill' | 'cgroup.freeze'): boolean {
+    return textOf(this.#cgroups, `${cgroup}/${file}`).trim() === '1';
+  }
+}
