@@ -8,6 +8,7 @@ import { qosInputs } from '#agent/decide/memory-qos/node-plan.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
 import { unlistedPods, unlistedSums } from '#agent/decide/memory-qos/plan-warnings.ts';
 import { qosPods } from '#agent/decide/memory-qos/qos-pods.ts';
+import { skippedContainerWarnings } from '#agent/decide/memory-qos/skipped-containers.ts';
 import { oncePerPod } from '#agent/decide/pods/per-pod.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
@@ -133,7 +134,15 @@ function resolvePod(
 ): ResolvedPod {
   const { pods: listed, warnings } = qosPods([pod], layout, snapshot, { overrides: policy.overrides, tree });
   const needsTree = hasUnresolvedCgroup(pod, listed, layout);
-  return { pod, listed, warnings, needsTree, isAwaited: isAwaited(listed, tree), planned: [] };
+  const skipped = listed.flatMap((one) => skippedContainerWarnings(pod, one, tree));
+  return {
+    pod,
+    listed,
+    warnings: [...warnings, ...skipped],
+    needsTree,
+    isAwaited: isAwaited(listed, tree),
+    planned: [],
+  };
 }
 
 function isCurrent(planned: PlannedPod | undefined, atMs: number): boolean {

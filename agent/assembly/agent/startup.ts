@@ -14,8 +14,10 @@ import type { RunParams } from '#agent/inputs/params.ts';
 import { namedPodFile } from '#agent/inputs/pods.ts';
 import { KUBELET_DIFFERS, withPublishedKubelet } from '#agent/inputs/published-kubelet.ts';
 import { loadRoot } from '#agent/inputs/root.ts';
+import { treeWarnings } from '#agent/inputs/tree-warnings.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
 import { loadNative } from '#agent/native/load-native.ts';
+import { isPlainDirectory } from '#agent/observe/node/cgroup2.ts';
 import { hostFactsOf } from '#agent/observe/node/host.ts';
 import { KubeletDetector } from '#agent/observe/node/kubelet-process.ts';
 import { polledRoot } from '#agent/observe/node/polled-root.ts';
@@ -169,6 +171,8 @@ function startWarnings(
   return [
     ...(kubeletWarning === undefined || kubeletWarning.code === KUBELET_DIFFERS ? [] : [kubeletWarning]),
     ...machineWarnings,
+    ...treeWarnings(node),
+    ...(isPlainDirectory(root) ? noKubeletWarning(settings, resolvedMode) : []),
     ...pods.warnings(),
     ...oldPodsWarning(node, settings.pods.maxAgeMs, clock.wallMs()),
     ...driverWarnings,
@@ -212,6 +216,17 @@ function kubeletRestartWarning({ evictions, evictor, kubelet }: AgentEvictionMod
   if (evictions !== 'on' || evictor !== 'cri' || kubelet === undefined) return [];
   const message = `${kubelet}, which restarts what the evictor cri stops; eviction.evictor: api notifies the owner of the pod`;
   return [warning('evictor-beside-kubelet', message)];
+}
+
+/** A rehearsal would otherwise suggest that `protect` does this in a cluster too. */
+function noKubeletWarning(
+  { profile, eviction }: NodeQosSettings,
+  { node }: AgentEvictionMode,
+): readonly Warning[] {
+  if (profile !== 'protect' || !eviction.enabled || node.hasKubelet) return [];
+  const message =
+    'this node has no kubelet, so profile protect also evicts in a shortage that no growing pod explains; in a cluster, it leaves those to the kubelet';
+  return [warning('no-kubelet', message)];
 }
 
 function noPolicyWarning(policy: MemoryQosPolicy): readonly Warning[] {

@@ -72,6 +72,8 @@ const SUMMARIES: Readonly<Record<string, string>> = {
   'sandboxed-pod':
     'containers in a sandbox (gVisor, Kata Containers) get no memory.high, memory.swap.max or memory.oom.group',
   'value-overruled': 'some containers keep their processes in cgroups whose values overrule the planned ones',
+  'container-skipped':
+    "containers without a containerID in their pod's status are skipped, since their cgroups are not known",
   'runtime-not-known': 'containers of an unknown runtime get no values, since their cgroups are not known',
 };
 

@@ -189,16 +189,21 @@ function notFound(located: Located, snapshot: CgroupSnapshot): readonly Warning[
   }
   const name = podName(pod);
   if (isGone(cgroup, snapshot)) {
-    const message = `pod ${name}: its cgroup ${cgroup} is not in the tree`;
+    const message = `pod ${name}: its cgroup ${cgroup} ${absenceText(cgroup, snapshot)}`;
     return [{ code: 'pod-not-found', message, cgroup, pod: name }];
   }
   return planned.flatMap((container): readonly Warning[] => {
     if (container.cgroup === null || !isGone(container.cgroup, snapshot)) {
       return [];
     }
-    const message = `pod ${name}: the cgroup of container ${container.name} is not in the tree`;
+    const message = `pod ${name}: the cgroup of container ${container.name} ${absenceText(container.cgroup, snapshot)}`;
     return [{ code: 'container-not-found', message, cgroup: container.cgroup, pod: name }];
   });
+}
+
+function absenceText(cgroup: string, snapshot: CgroupSnapshot): string {
+  const missing = snapshot.byCgroup.get(cgroup)?.missing;
+  return missing === undefined ? 'is not in the tree' : `lacks ${missing.join(', ')}`;
 }
 
 /** Not listed, or listed and gone by the time its files were read. */

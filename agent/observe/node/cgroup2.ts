@@ -1,7 +1,8 @@
 import { statfsSync } from 'node:fs';
 import { controllerRemedy } from '#agent/decide/node/controller-remedy.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
-import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { directoriesIn, type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { missingFilesMessage } from '../files/hand-made-tree.ts';
 
 /** CGROUP2_SUPER_MAGIC of linux/magic.h: "cgrp". */
 const CGROUP2_MAGIC = 0x63677270;
@@ -13,6 +14,7 @@ export interface Cgroup2Candidate {
   readonly cgroups: FileTree;
   readonly cgroupMountPath?: string;
   readonly isFake: boolean;
+  readonly capture?: object;
 }
 
 /**
@@ -48,9 +50,22 @@ function withoutMemory(root: Cgroup2Candidate, file: string, isThere: boolean): 
       'cgroup v2 (boot with systemd.unified_cgroup_hierarchy=1)'
     );
   }
+  const gaps = handMadeGaps(root);
+  if (gaps !== undefined) return `${root.cgroups.nameOf('')}: ${gaps}`;
   return isThere
     ? `${file} does not name the memory controller; ${controllerRemedy(isNestedRoot(root.cgroups))}`
     : `${file} is not there, so this is not a cgroup v2 node; check the directory that you gave`;
+}
+
+/** Whether the cgroups are ordinary files that are no capture. */
+export function isPlainDirectory({ kind, capture, cgroupMountPath }: Cgroup2Candidate): boolean {
+  return kind === 'folder' && capture === undefined && !isCgroup2(cgroupMountPath);
+}
+
+/** What a tree lacks that somebody has begun to make by hand; undefined for any other root. */
+export function handMadeGaps(root: Cgroup2Candidate): string | undefined {
+  const isBegun = directoriesIn(root.cgroups, '').some((name) => name.startsWith('kube'));
+  return isBegun && !root.isFake && isPlainDirectory(root) ? missingFilesMessage(root) : undefined;
 }
 
 /** Whatever its controllers, every cgroup but the kernel's own root has this file. */

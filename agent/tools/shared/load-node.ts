@@ -19,6 +19,8 @@ import {
   withPublishedKubelet,
 } from '#agent/inputs/published-kubelet.ts';
 import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
+import { treeWarnings } from '#agent/inputs/tree-warnings.ts';
+import { reportWarnings } from '#agent/io.ts';
 import type { Pod, PodSnapshot, UsageByUid } from '#agent/model/pod.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
 import { requireCgroup2 } from '#agent/observe/node/root.ts';
@@ -113,6 +115,8 @@ async function readNode(
   if (profile !== undefined && needs.usesAgentProfile === true)
     return await readNode({ ...params, files: { ...params.files, profile } }, needs, context);
 
+  // At once, since the first file that is missing may end the command.
+  reportWarnings(context, treeWarnings(read));
   const [setup, listed] = await Promise.all([
     heldAgainstNode(read, params, context),
     listPods(params.pods, read, needs, context),

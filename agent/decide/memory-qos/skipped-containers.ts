@@ -1,0 +1,26 @@
+import type { Pod } from '#agent/model/pod.ts';
+import type { QosPod } from '#cgroup/memory-qos/model.ts';
+import { childCgroups, type PlacementTree } from '#cgroup/tree/placement.ts';
+import { podWarning, type Warning } from '#cgroup/warning.ts';
+import { podName } from '../pods/pod.ts';
+
+/**
+ * Warns of a pod that has containers in the tree, but no IDs to tell them by, as in a plain manifest. A pod that is starting is
+ * left out, since its IDs are about to come.
+ */
+export function skippedContainerWarnings(
+  pod: Pod,
+  { cgroup }: QosPod,
+  tree: PlacementTree,
+): readonly Warning[] {
+  const unknown = pod.containers.filter(
+    ({ type, containerId }) => type === 'regular' && containerId === undefined,
+  );
+  const isStarting =
+    pod.phase === 'Pending' ||
+    (pod.phase !== undefined && pod.containers.some(({ containerId }) => containerId !== undefined));
+  if (unknown.length === 0 || isStarting || cgroup === null || childCgroups(tree, cgroup).length === 0)
+    return [];
+  const message = `pod ${podName(pod)}: its status gives no ID of ${unknown.map(({ name }) => name).join(', ')}`;
+  return [podWarning('container-skipped', podName(pod), message)];
+}
