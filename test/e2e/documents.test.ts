@@ -62,7 +62,7 @@ kind: KubeletConfiguration
 memoryThrottlingFactor: 0.9
 memoryReservationPolicy: TieredReservation
 kubeReserved: {memory: 1.5Gi, cpu: "0.07"}
-evictionHard: {memory.available: 15Gi, pid.available: 10%}
+evictionHard: {memory.available: 14.5Gi, pid.available: 10%}
 evictionSoft: {memory.available: 15.5Gi}
 evictionSoftGracePeriod: {memory.available: 1m30s}
 evictionMinimumReclaim: {memory.available: 200%}
@@ -333,7 +333,7 @@ describe('what wins over what', () => {
       '--offline',
       ...node,
       '--memory-capacity',
-      '8Gi',
+      '32Gi',
       '--page-size',
       '65536',
     );
@@ -341,7 +341,7 @@ describe('what wins over what', () => {
       both.node['memoryCapacityBytes'],
       both.node['memoryAllocatableBytes'],
       both.node['pageSizeBytes'],
-    ]).toEqual([...[8589934592, 6979321856, 65536]]);
+    ]).toEqual([...[34359738368, 32749125632, 65536]]);
     expect(
       both.entries.filter(({ desired }) => desired !== 'max' && BigInt(desired) % 65536n !== 0n),
     ).toEqual([]);

@@ -70,11 +70,11 @@ describe('a signal was not what people took it for', () => {
   });
 
   it('without the system container "pods" there is no allocatable memory to look at', async () => {
-    const node = { memory: { availableBytes: 1, workingSetBytes: 1 } };
+    const node = { memory: { availableBytes: 1, workingSetBytes: 1024 * MI } };
     const other = { name: 'kubelet', memory: { availableBytes: 1, workingSetBytes: 1 } };
     const found = await statusBy({ node: { ...node, systemContainers: [other] }, pods: [] });
     expect([seen(found, 'memory.available'), seen(found, 'allocatableMemory.available')]).toEqual([
-      [1, 2],
+      [1, 1024 * MI + 1],
       undefined,
     ]);
     expect(found.thresholds.filter(({ met }) => met).map(({ signal }) => signal)).toEqual([
@@ -92,7 +92,7 @@ describe('a signal was not what people took it for', () => {
   });
 
   it('a working set beyond the limit wraps around in the summary and is a negative number', async () => {
-    const memoryPart = '{"availableBytes": 18446744073709551596, "workingSetBytes": 100}';
+    const memoryPart = '{"availableBytes": 18446744073709551596, "workingSetBytes": 1000000020}';
     const path = inputs.write('wrapped.json', `{"node": {"memory": ${memoryPart}}, "pods": []}`);
     const found = await status([
       '--offline',
@@ -101,7 +101,7 @@ describe('a signal was not what people took it for', () => {
       '--kubelet-config',
       inputs.kubelet(''),
     ]);
-    expect(seen(found, 'memory.available')).toEqual([-20, 80]);
+    expect(seen(found, 'memory.available')).toEqual([-20, 1e9]);
     expect(found.conditions).toEqual(['MemoryPressure']);
   });
 
@@ -130,7 +130,7 @@ describe('a signal was not what people took it for', () => {
   });
 
   it('a soft threshold makes its condition at once, before its grace is over', async () => {
-    const node = { memory: { availableBytes: 500 * MI, workingSetBytes: 1 } };
+    const node = { memory: { availableBytes: 500 * MI, workingSetBytes: 1024 * MI } };
     const fields = 'evictionSoft: {memory.available: 1Gi}\nevictionSoftGracePeriod: {memory.available: 1h}';
     expect((await statusBy({ node, pods: [] }, fields)).conditions).toEqual(['MemoryPressure']);
   });

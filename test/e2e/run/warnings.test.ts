@@ -75,12 +75,16 @@ describe('the start of run warns', () => {
 
   it('of a threshold that is always met, by what the machine has', async () => {
     const always =
-      'the hard threshold of memory.available is 2Gi, and its capacity is 2Gi: it is always met, and every evictable pod would be evicted; lower it';
-    on.configure('eviction: {thresholds: {hard: {memory.available: 2Gi}}}');
+      'the soft threshold of memory.available is 2Gi, and its capacity is 2Gi: it is always met, and every evictable pod would be evicted; lower it';
+    on.configure(
+      'eviction: {thresholds: {soft: {memory.available: 2Gi}, softGracePeriod: {memory.available: 1m}}}',
+    );
     expect(await warnings()).toContain(always);
     on.node.writeCgroup('memory.stat', 'junk\n');
     expect(await warnings()).toContain(always);
-    on.configure('eviction: {enabled: false, thresholds: {hard: {memory.available: 2Gi}}}');
+    on.configure(
+      'eviction: {enabled: false, thresholds: {soft: {memory.available: 2Gi}, softGracePeriod: {memory.available: 1m}}}',
+    );
     expect((await warnings()).join()).not.toContain('always met');
   });
 });

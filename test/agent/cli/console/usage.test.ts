@@ -53,7 +53,7 @@ describe('a command line that is invalid', () => {
     ['plan --protection \u001b[31m', '--protection \\u001b[31m: give one of kubelet, safe'],
     ['plan --output', '--output needs a value'],
     ['plan --pods -- x', '--pods needs a value'],
-    ['fake-tree', 'missing: --pods, --dir'],
+    ['fake-tree', 'missing: --dir'],
     ['explain', 'an argument is missing: nodeqos explain <pod>'],
   ])("%j: the mistake once, and the command's own help", async (line, problem) => {
     const [command = '', ...args] = line.split(' ');
