@@ -144,6 +144,8 @@ export class Mitigations {
     this.isLifting = this.#settings.liftsThrottles;
     if (this.isLifting)
       temporary.liftAll('nodeqos is stopping, and nothing else would relieve a stalled container');
+    else if (this.#settings.mode === 'enforce')
+      temporary.liftAll('nodeqos is stopping, and the value is for a smaller limit', 'outgrown');
     await queue.idle();
     this.isLifting = false;
   }

@@ -2,7 +2,7 @@
 // stalls a container on a node with room.
 import { wouldStall } from '#cgroup/memory-qos/stall.ts';
 import { compareLimits, floorToPage, type Limit } from '#cgroup/tree/memory-files.ts';
-import type { CgroupOwner } from '#cgroup/write/journal.ts';
+import type { CgroupOwner } from '#cgroup/write/journal-record.ts';
 import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { StallCause, StuckAction } from '../model/mitigation-events.ts';

@@ -1,7 +1,7 @@
 import { wouldStall } from '#cgroup/memory-qos/stall.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
-import { ownerField } from '#cgroup/write/journal.ts';
+import { ownerField } from '#cgroup/write/journal-record.ts';
 import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
 import { ownerName, podName } from '../decide/pods/pod.ts';
 import type { Pod, UsageByUid } from '../model/pod.ts';

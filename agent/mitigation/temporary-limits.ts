@@ -1,10 +1,13 @@
 // Changes memory.high for a while. The journal is the only state: whoever finds a record with `restoreTo` can undo it.
+
 import type { JournalFile } from '#cgroup/disk/journal-file.ts';
 import type { StateFailure } from '#cgroup/disk/state-files.ts';
 import { type LimitFiles, targetKey } from '#cgroup/tree/limit-port.ts';
 import { formatLimit, type Limit, limitText } from '#cgroup/tree/memory-files.ts';
 import { prepareWrites, type WriteResult, writeInOrder, writePrepared } from '#cgroup/write/apply.ts';
-import type { CgroupOwner, Journal, JournalRecord } from '#cgroup/write/journal.ts';
+import type { Journal } from '#cgroup/write/journal.ts';
+import type { CgroupOwner, JournalRecord } from '#cgroup/write/journal-record.ts';
+import { isOutgrown } from '#cgroup/write/originals.ts';
 import { raisedFromBytes, temporaryRecords, throttleRecords } from '#cgroup/write/temporary.ts';
 import type { RequestedWrite } from '../act/memory-qos/limit-writes.ts';
 import { dryRunWriteEvent, writeEvent } from '../act/memory-qos/write-event.ts';
@@ -24,6 +27,8 @@ const STALLED_DISK: StateFailure = {
   message: 'the disk that holds the journal is not responding',
 };
 const NO_JOURNAL = 'the lock or the journal is unavailable, so the value could not be restored later';
+
+type Lifted = 'all' | 'outgrown';
 
 export interface JournalledLimits {
   readonly files: LimitFiles;
@@ -124,8 +129,8 @@ export class TemporaryLimits {
     for (const [cgroup, reason] of this.#owed) this.#restore(cgroup, reason);
   }
 
-  /** Takes every memory.high of nodeqos off in the background, since nobody will relieve it. */
-  liftAll(why: string): void {
+  /** Takes every memory.high of nodeqos off in the background, since nobody will relieve it, or only those of a smaller size. */
+  liftAll(why: string, which: Lifted = 'all'): void {
     const { queue, clock, reporter } = this.#ports;
     const turn = new AbortController();
     void clock.sleep(LIFT_WAIT_MS, turn.signal).then(() => {
@@ -137,7 +142,7 @@ export class TemporaryLimits {
       turn.abort();
       this.#isLiftOverdue = false;
       if (this.#limits === undefined) return;
-      const { results, recorded } = await liftThrottles(this.#limits, `lifted: ${why}`, clock);
+      const { results, recorded } = await liftThrottles(this.#limits, `lifted: ${why}`, clock, which);
       void reporter.events(results.map(writeEvent));
       await recorded;
     });
@@ -256,7 +261,7 @@ export class TemporaryLimits {
   }
 }
 
-/** Undoes a temporary value, unless another writer has replaced it. */
+/** Undoes a temporary value, unless another writer has replaced it. If the limit has been raised meanwhile, it writes `max`. */
 async function restoreTemporary(
   files: LimitFiles,
   { restoreTo, ...record }: JournalRecord,
@@ -269,11 +274,12 @@ async function restoreTemporary(
   // systemd may have stored the value even if the file does not show it.
   const needsWrite =
     read.kind === 'failed' || (from === restoreTo ? writer !== undefined : isOurs(from, record));
-  const write = { ...namesOf(owner), cgroup, file, from, desired: restoreTo, reason };
+  const desired = isOutgrown(record, files.readMemoryMax?.(cgroup)) ? 'max' : restoreTo;
+  const write = { ...namesOf(owner), cgroup, file, from, desired, reason };
   // By the way that it came: what systemd has stored, it writes again at its next reload.
   const target = { cgroup, file, inode, writer: writer ?? 'cgroupfs' };
   return needsWrite
-    ? await writePrepared({ kind: 'ready', write, target, text: `${restoreTo}\n` }, files)
+    ? await writePrepared({ kind: 'ready', write, target, text: `${desired}\n` }, files)
     : undefined;
 }
 
@@ -285,6 +291,7 @@ async function liftThrottles(
   limits: JournalledLimits,
   reason: string,
   clock: Clock,
+  which: Lifted,
 ): Promise<{
   readonly results: readonly WriteResult<RequestedWrite>[];
   readonly recorded?: Promise<unknown>;
@@ -293,6 +300,7 @@ async function liftThrottles(
   const writes: RequestedWrite[] = [];
   for (const record of throttleRecords(journal.journal)) {
     const { cgroup, file, inode, owner } = record;
+    if (which === 'outgrown' && !isOutgrown(record, files.readMemoryMax?.(cgroup))) continue;
     const read = await files.read(record);
     const from = read.kind === 'read' ? limitText(read.text) : null;
     // At `max`, the value may still be on its way, or stored in systemd.

@@ -3,7 +3,6 @@ import {
   emptyJournal,
   type Journal,
   type JournalReading,
-  type JournalRecord,
   parseJournal,
   printJournal,
   printRecords,
@@ -12,6 +11,8 @@ import {
   removeRecords,
   unusableJournal,
 } from '../write/journal.ts';
+import { type JournalRecord } from '../write/journal-record.ts';
+import { recordedOriginal } from '../write/originals.ts';
 import { readTextFile } from './bounded-read.ts';
 import {
   appendDurably,
@@ -154,7 +155,7 @@ export function journalFile(
     if (open?.restoreTo === undefined) return undefined;
     const { restoreTo: written, ...rest } = open;
     // A file that is back at its first value leaves the journal, so that `reset` does not undo its owner's later changes.
-    const isUntouched = rest.writer === undefined && rest.before.trimEnd() === written;
+    const isUntouched = rest.writer === undefined && recordedOriginal(rest).text.trimEnd() === written;
     return await (isUntouched ? forget(new Set([key])) : record([{ ...rest, written }]));
   }
 

@@ -11,7 +11,7 @@ import {
   type LimitWriteResult,
   type PinnedLimitTarget,
 } from '../tree/limit-port.ts';
-import { isProtectionFile, parseLimit } from '../tree/memory-files.ts';
+import { isProtectionFile, limitText, parseLimit } from '../tree/memory-files.ts';
 import { accessFailure, failed, type Mount, openCgroup, openFileIn } from './mount.ts';
 
 /** A limit file contains one short number; anything longer is not one. */
@@ -28,8 +28,26 @@ const KERNEL_LIMIT = /^(?:max|0|[1-9][0-9]{0,18})\n?$/;
 export function limitFiles(mount: Mount): LimitFiles {
   return {
     read: (target) => readLimit(mount, target),
+    readMemoryMax: (cgroup) => readMemoryMax(mount, cgroup),
     write: (target, text) => writeLimit(mount, target, text),
   };
+}
+
+function readMemoryMax(mount: Mount, cgroup: string): string | undefined {
+  if (!isCgroupPath(cgroup)) return undefined;
+  const opened: number[] = [];
+  try {
+    const { fd: directory } = openCgroup(mount, cgroup);
+    opened.push(directory);
+    const file = openFileIn(mount, directory, 'memory.max', constants.O_RDONLY);
+    opened.push(file);
+    return limitText(readWhole(mount, file) ?? '') ?? undefined;
+  } catch {
+    // The access to the limit file itself reports what is wrong with the cgroup.
+    return undefined;
+  } finally {
+    for (const fd of opened) mount.calls.close(fd);
+  }
 }
 
 /** Reads one limit file byte for byte, and the inode of its cgroup. */

@@ -30,23 +30,21 @@ export function postponeLowerings(
   differences: Differences,
   notLowered: ReadonlySet<string> = new Set(),
 ): PostponedLowerings {
-  const { differing, summary } = differences;
-  const lowerings = differing.filter(
+  const lowerings = differences.differing.filter(
     (entry) => entry.loan === undefined && notLowered.has(entryKey(entry)) && mayLower(entry),
   );
-  if (lowerings.length === 0) return { differences, held: new Set() };
   const held = new Set(lowerings.map(entryKey));
+  return { differences: withoutWrites(differences, held), held };
+}
+
+/** Drops the writes to these targets, which must all differ, and counts them as kept. */
+export function withoutWrites(differences: Differences, held: ReadonlySet<string>): Differences {
+  if (held.size === 0) return differences;
+  const { differing, summary } = differences;
   return {
-    differences: {
-      ...differences,
-      differing: differing.filter((entry) => !held.has(entryKey(entry))),
-      summary: {
-        ...summary,
-        write: summary.write - lowerings.length,
-        keep: summary.keep + lowerings.length,
-      },
-    },
-    held,
+    ...differences,
+    differing: differing.filter((entry) => !held.has(entryKey(entry))),
+    summary: { ...summary, write: summary.write - held.size, keep: summary.keep + held.size },
   };
 }
 

@@ -54,6 +54,8 @@ export type LimitWriteResult =
 /** The limit files of one cgroup mount. System errors are returned, not thrown. */
 export interface LimitFiles {
   read(target: LimitTarget): Promise<LimitRead>;
+  /** A cgroup's memory.max without the newline; undefined if it cannot be read. */
+  readMemoryMax?(cgroup: string): string | undefined;
   /** Writes `text` (verbatim on a fake tree), then reads it back and compares. */
   write(target: PinnedLimitTarget, text: string): Promise<LimitWriteResult>;
   /**

@@ -6,13 +6,15 @@ import type {
   PinnedLimitTarget,
   WriteRoute,
 } from '../tree/limit-port.ts';
-import { type CgroupOwner, type JournalRecord, ownerField } from './journal.ts';
+import { type CgroupOwner, type JournalRecord, ownerField } from './journal-record.ts';
 
 /** One write of a plan. `desired` is the value as the kernel prints it, without a newline: whole pages, or `max`. */
 export interface LimitWrite extends LimitTarget {
   readonly desired: string;
   readonly owner?: CgroupOwner;
   readonly isService?: true;
+  /** What a running kubelet sets for the pod's present size. */
+  readonly ofKubelet?: string;
 }
 
 /** Setting a service's MemoryLow through systemd would replace the administrator's, and needs more privilege. */
@@ -97,6 +99,8 @@ export async function prepareWrites<W extends LimitWrite>(
   const prepared: Prepared<W>[] = [];
   const records: JournalRecord[] = [];
   for (const write of writes) {
+    // Read first, so that a resize in between is noticed later.
+    const memoryMax = write.isService ? undefined : ports.files.readMemoryMax?.(write.cgroup);
     const read = await ports.files.read(write);
     if (read.kind === 'read') {
       const { cgroup, file, desired } = write;
@@ -109,6 +113,8 @@ export async function prepareWrites<W extends LimitWrite>(
         ...writerIf(writer, 'systemd'),
         ...ownerField(write.owner),
         ...(write.isService && { isService: true }),
+        memoryMax,
+        ofKubelet: write.ofKubelet,
       });
       const text = `${desired}\n`;
       prepared.push({

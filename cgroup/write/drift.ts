@@ -2,7 +2,8 @@ import { entryKey, type PlanEntry } from '../plan/diff.ts';
 import { type LimitTarget, targetKey } from '../tree/limit-port.ts';
 import { formatLimit, kernelDefault, limitText, type MemoryFile } from '../tree/memory-files.ts';
 import type { WriteResult } from './apply.ts';
-import { type Journal, type JournalRecord } from './journal.ts';
+import { type Journal } from './journal.ts';
+import { type JournalRecord } from './journal-record.ts';
 import { activeTally, isUnprotected, type ResetTally, tallyReset } from './resets.ts';
 
 /** Drift after this many repairs within the window is a conflict with another writer. */
@@ -53,6 +54,8 @@ export interface DriftObservation {
   /** The desired value by `targetKey`; undefined if the plan has none. */
   desiredAt(key: string): string | undefined;
   inodeOf(cgroup: string): bigint | undefined;
+  /** Whether another writer was due to leave this value, so that it is no drift. */
+  isExpected?(record: JournalRecord, found: string): boolean;
   /** Describes the likely other writer, for messages; `isDefault` if it left the kernel's default. */
   likelyWriter(cgroup: string, isDefault: boolean): string;
 }
@@ -135,6 +138,7 @@ function changedByOther(
   const isChanged = isUnprotected(entry) ? wrote !== found : wrote === desired;
   const isUnwritten = isUnconfirmed && found === limitText(record.previous ?? record.before);
   if (!isChanged || isUnwritten || observation.inodeOf(cgroup) !== inode) return undefined;
+  if (observation.isExpected?.(record, found) === true) return undefined;
   const likelyWriter = (): string =>
     observation.likelyWriter(cgroup, found === formatLimit(kernelDefault(file)));
   return { cgroup, file, wrote, found, inode, likelyWriter };

@@ -1,58 +1,13 @@
 import * as z from 'zod';
 import type { TextFile } from '#config/finding.ts';
 import { type Parsed, parsed, refused } from '#config/result.ts';
-import { digits, lenient, parseAs } from '#config/text/json-schemas.ts';
-import { isCgroupPath, type PinnedLimitTarget, targetKey } from '../tree/limit-port.ts';
-import { WRITABLE_FILES } from '../tree/memory-files.ts';
+import { parseAs } from '#config/text/json-schemas.ts';
+import { targetKey } from '../tree/limit-port.ts';
+import { isOwnValue, type JournalRecord, OWNER, RECORD } from './journal-record.ts';
+import { trackOriginal } from './originals.ts';
 
 /** The journal's format version. A newer file is never touched; there is no older version. */
 const JOURNAL_VERSION = 1;
-
-/**
- * A limit file that nodeqos wrote, or was about to write when it died. `before` is the exact content before the first
- * write, kept for the life of the cgroup; `written` is the last value written. `writer` is `systemd` if any write may
- * have gone through it, in which case the unit property must be restored too; absent means direct writes.
- */
-export type JournalRecord = PinnedLimitTarget & Readonly<Omit<z.output<typeof RECORD>, 'writer'>>;
-
-/** The pod of a cgroup; `container` is null for the pod's own. */
-export type CgroupOwner = Readonly<z.output<typeof OWNER>>;
-
-const OWNER = z.object({
-  namespace: z.string(),
-  pod: z.string(),
-  container: z.string().nullable().catch(null),
-});
-
-/** A line of the file. The owner is only shown, so a damaged one is no error. */
-const RECORD = z.object({
-  cgroup: z.string().refine(isCgroupPath),
-  file: z.enum(WRITABLE_FILES),
-  inode: digits(/^[0-9]{1,20}$/),
-  before: z.string(),
-  written: z.string(),
-  /** The content just before the last write, if not `before`: the file still has it if that write never happened. */
-  previous: z.string().optional(),
-  writer: z.literal('systemd').optional(),
-  /** Lets `reset`, which reads no pods, name them. */
-  owner: lenient(OWNER),
-  /** Set while `written` is temporary: the limit to put back. Any later record without it ends that. */
-  restoreTo: lenient(z.string()),
-  /** `written` is a memory.min that 0.3.0 lent, and that the next start clears. */
-  isLent: lenient(z.literal(true)),
-  /** The memory.low of system services. Its `before` is the last value that someone else left there. */
-  isService: lenient(z.literal(true)),
-});
-
-/** The `owner` field for a value that names a pod, such as a plan entry. */
-export function ownerField(
-  value: Partial<Record<keyof CgroupOwner, string | null>> | undefined,
-): Pick<JournalRecord, 'owner'> {
-  const { namespace, pod, container = null } = value ?? {};
-  return typeof namespace === 'string' && typeof pod === 'string'
-    ? { owner: { namespace, pod, container } }
-    : {};
-}
 
 /**
  * What nodeqos wrote since this boot, by `targetKey`, in the order of the first writes. `bootId` is null if it is
@@ -97,12 +52,14 @@ function writtenAgain(earlier: JournalRecord, write: JournalRecord): JournalReco
   if (write.isService === true && !isOwnValue(earlier, write.before)) return write;
   const { before } = earlier;
   const { previous = write.before, writer = earlier.writer, owner = earlier.owner } = write;
-  return { ...write, before, previous: previous === before ? undefined : previous, writer, owner };
-}
-
-/** Whether a file with this content holds a value of nodeqos. That is `previous` if the last write never happened. */
-export function isOwnValue({ written, previous }: JournalRecord, text: string): boolean {
-  return [written, previous?.trimEnd()].includes(text.trimEnd());
+  return {
+    ...write,
+    ...trackOriginal(earlier, write),
+    before,
+    previous: previous === before ? undefined : previous,
+    writer,
+    owner,
+  };
 }
 
 /** The journal without the records of these targets. */

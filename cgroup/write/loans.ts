@@ -3,7 +3,8 @@ import type { PlanEntry } from '../plan/diff.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { compareLimits, limitText, parseLimit } from '../tree/memory-files.ts';
-import type { Journal, JournalRecord } from './journal.ts';
+import type { Journal } from './journal.ts';
+import type { JournalRecord } from './journal-record.ts';
 import type { LocatedEntry } from './reconcile.ts';
 
 /** The records of loans that are in force, or that systemd would write again; parents first. */

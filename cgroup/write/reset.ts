@@ -1,8 +1,10 @@
 import { type Change, inWriteOrder } from '../plan/write-order.ts';
-import type { LimitRead } from '../tree/limit-port.ts';
+import type { LimitFiles, LimitRead } from '../tree/limit-port.ts';
 import { isOptionalFile, kernelDefault, limitText, parseLimit } from '../tree/memory-files.ts';
 import type { LimitWrite, Prepared } from './apply.ts';
-import { isOwnValue, type Journal, type JournalRecord, ownerField } from './journal.ts';
+import { type Journal } from './journal.ts';
+import { isOwnValue, type JournalRecord, ownerField } from './journal-record.ts';
+import { type Original, presentOriginal, recordedOriginal } from './originals.ts';
 
 /** A value that `reset` writes. */
 export interface ResetWrite extends LimitWrite {
@@ -21,66 +23,101 @@ export interface Restorations {
   readonly unchanged: number;
   /** Files that another writer changed since; they are restored anyway, except those of services. */
   readonly changedByOthers: readonly JournalRecord[];
+  /** Each memory.high that gets `max`, because its value for the pod's present size is not known. */
+  readonly lifted: readonly JournalRecord[];
 }
+
+const REASONS: Readonly<Record<Original['source'], string>> = {
+  first: "the value before nodeqos' first write",
+  'present-size': "the kubelet's value for the pod's present size",
+  'other-writer': 'another writer has updated the original value',
+  unknown: "the value for the pod's present size is not known",
+};
 
 /**
  * Decides what `reset` does with each record: restore the original value if the cgroup is the same and the file differs.
  * Later changes by other writers are overwritten and reported, so that the node returns to its state before nodeqos; only a
- * service keeps such a value.
+ * service keeps such a value, and a file whose original it replaces (originals.ts). Any value but the first is listed as a write,
+ * even if the file has it already.
  * `reads` is keyed by `targetKey`. A value that systemd may have stored is restored through systemd even if the file
  * matches, or the next daemon-reload would bring it back. All others are written directly, regardless of the current
  * setting.
  */
-export function restorations(journal: Journal, reads: ReadonlyMap<string, LimitRead>): Restorations {
+export function restorations(
+  journal: Journal,
+  reads: ReadonlyMap<string, LimitRead>,
+  files: Pick<LimitFiles, 'readMemoryMax'> = {},
+): Restorations {
   const writes: Prepared<ResetWrite>[] = [];
   // These go first: restoring the memory.min of a reserved slice makes systemd store the memory.low that it has then.
   const ofServices: Prepared<ResetWrite>[] = [];
   const done: JournalRecord[] = [];
   const changedByOthers: JournalRecord[] = [];
+  const lifted: JournalRecord[] = [];
   let unchanged = 0;
   for (const [key, record] of journal.records) {
     const read = reads.get(key);
+    const original = originalOf(record, read, files);
     if (read?.kind === 'failed') {
-      const write = restoration(record, null);
+      const write = restoration(record, null, original);
       writes.push({ kind: 'over', result: { write, outcome: 'failed', error: read.error, code: read.code } });
     } else if (read?.kind !== 'read' || read.inode !== record.inode) {
       done.push(record);
-    } else if (read.text === record.before && record.writer === undefined) {
+    } else if (isUntouched(record, read.text, original)) {
       done.push(record);
       unchanged += 1;
     } else if (record.isService === true && !isOwnValue(record, read.text)) {
       done.push(record);
       changedByOthers.push(record);
     } else {
-      const write = restoration(record, limitText(read.text));
+      const write = restoration(record, limitText(read.text), original);
       const target = { ...record, writer: record.writer ?? 'cgroupfs' };
       (record.isService === true ? ofServices : writes).push({
         kind: 'ready',
         write,
         target,
-        text: record.before,
+        text: original.text,
       });
-      if (isOverwritten(record, read.text)) changedByOthers.push(record);
+      if (isOverwritten(record, read.text, original)) changedByOthers.push(record);
+      if (original.source === 'unknown') lifted.push(record);
     }
   }
   const ordered = [ofServices, writes].flatMap((some) => inWriteOrder(some, changeOfPrepared));
-  return { writes: ordered, done, unchanged, changedByOthers };
+  return { writes: ordered, done, unchanged, changedByOthers, lifted };
 }
 
-function isOverwritten({ isService, written, before }: JournalRecord, text: string): boolean {
-  return isService !== true && limitText(text) !== written && text !== before;
+function originalOf(
+  record: JournalRecord,
+  read: LimitRead | undefined,
+  files: Pick<LimitFiles, 'readMemoryMax'>,
+): Original {
+  return read?.kind === 'read'
+    ? presentOriginal(record, read.text, files.readMemoryMax?.(record.cgroup))
+    : recordedOriginal(record);
 }
 
-function restoration(record: JournalRecord, current: string | null): ResetWrite {
-  const { cgroup, file, inode, before } = record;
-  const desired = limitText(before) ?? before.trimEnd();
+function isUntouched({ before, writer }: JournalRecord, text: string, original: Original): boolean {
+  return text === before && text === original.text && writer === undefined;
+}
+
+function isOverwritten(
+  { isService, written, before }: JournalRecord,
+  text: string,
+  original: Original,
+): boolean {
+  return isService !== true && limitText(text) !== written && text !== before && text !== original.text;
+}
+
+function restoration(record: JournalRecord, current: string | null, { text, source }: Original): ResetWrite {
+  const { cgroup, file, inode } = record;
+  const desired = limitText(text) ?? text.trimEnd();
   return {
     cgroup,
     file,
     inode,
     current,
     desired,
-    reason: "the value before nodeqos' first write",
+    reason: REASONS[source],
     ...ownerField(record.owner),
   };
 }

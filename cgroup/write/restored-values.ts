@@ -3,7 +3,9 @@ import { serviceOwner } from '../memory-qos/services.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { type Limit, parseLimit } from '../tree/memory-files.ts';
-import { isOwnValue, type Journal, type JournalRecord } from './journal.ts';
+import { type Journal } from './journal.ts';
+import { isOwnValue, type JournalRecord } from './journal-record.ts';
+import { recordedOriginal } from './originals.ts';
 import { optionalRecords } from './reset.ts';
 
 /**
@@ -36,5 +38,6 @@ export function withRestoredValues(
 function valueToRestore(record: JournalRecord, tree: FileTree): Limit | undefined {
   const read = tree.readFile(targetKey(record));
   if (read.kind !== 'read' || tree.inodeOf(record.cgroup) !== record.inode) return undefined;
-  return isOwnValue(record, read.text) && read.text !== record.before ? parseLimit(record.before) : undefined;
+  const { text } = recordedOriginal(record);
+  return isOwnValue(record, read.text) && read.text !== text ? parseLimit(text) : undefined;
 }

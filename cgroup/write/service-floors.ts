@@ -4,7 +4,8 @@ import { type Differences, type PlanEntry } from '../plan/diff.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { compareLimits, formatLimit, type Limit, parseLimit } from '../tree/memory-files.ts';
-import { isOwnValue, type Journal } from './journal.ts';
+import { type Journal } from './journal.ts';
+import { isOwnValue } from './journal-record.ts';
 
 type Inodes = Pick<FileTree, 'inodeOf'>;
 

@@ -124,12 +124,10 @@ export type UnitChange =
  * current value in the same call; the other files must not be set.
  */
 export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: StoredProperties): UnitChange {
-  const asRead = (value: bigint): bigint =>
-    value === INFINITY ? INFINITY : propertyValue(toKernelLimit(value, desired.pageSizeBytes));
   for (const file of FOREIGN_FILES.filter((other) => other !== desired.file)) {
     const text = files[file];
     const value = keptOf(file, kept);
-    const reads = value === undefined || FLAG_FILES.has(file) ? value : asRead(value);
+    const reads = value === undefined || FLAG_FILES.has(file) ? value : asRead(value, desired);
     if (text !== undefined && value !== undefined && valueOf(text) !== reads) {
       return { kind: 'would-change', file, reads: text.trimEnd(), kept: printed(value) };
     }
@@ -139,7 +137,7 @@ export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: St
     if (file === desired.file) return [{ name, value: propertyValue(desired.limit) }];
     const value = valueOf(files[file] ?? '');
     const stored = kept.get(name);
-    const isKept = typeof stored === 'bigint' && asRead(stored) === value;
+    const isKept = typeof stored === 'bigint' && asRead(stored, desired) === value;
     return value === undefined || isKept ? [] : [{ name, value }];
   });
   return { kind: 'set', properties };
@@ -147,7 +145,13 @@ export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: St
 
 /** Whether systemd already stores the desired value, so that only the file is out of date. */
 export function isKept(desired: DesiredUnitLimit, kept: StoredProperties): boolean {
-  return kept.get(PROPERTIES[desired.file]) === propertyValue(desired.limit);
+  const stored = kept.get(PROPERTIES[desired.file]);
+  return typeof stored === 'bigint' && asRead(stored, desired) === propertyValue(desired.limit);
+}
+
+/** A property as its file reads back: the kubelet stores amounts such as 100M, which the kernel rounds down to pages. */
+function asRead(value: bigint, { pageSizeBytes }: DesiredUnitLimit): bigint {
+  return value === INFINITY ? INFINITY : propertyValue(toKernelLimit(value, pageSizeBytes));
 }
 
 /** systemd has no property for memory.oom.group: it writes 1 for units with OOMPolicy=kill and 0 for all others. */

@@ -3,7 +3,8 @@ import type { Differences, PlanEntry } from '../plan/diff.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { compareLimits, parseLimit } from '../tree/memory-files.ts';
-import type { Journal, JournalRecord } from './journal.ts';
+import type { Journal } from './journal.ts';
+import type { JournalRecord } from './journal-record.ts';
 
 /** The records of values that were written for a while and have not been restored. */
 export function temporaryRecords(journal: Journal): readonly JournalRecord[] {

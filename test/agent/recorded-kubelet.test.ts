@@ -7,7 +7,9 @@ import { type Cgroup, type RecordedShortage, type RecordedValues, recorded } fro
 
 const VALUES = recorded('values');
 const SHORTAGES = recorded('shortages');
-const WHOLE_NODES = VALUES.filter(([, { tiers }]) => tiers.length > 0);
+const WHOLE_NODES = VALUES.filter(
+  ([, { tiers, kubeletVersion }]) => tiers.length > 0 && kubeletVersion.startsWith('v1.34'),
+);
 
 const inputs = new CommandInputs();
 afterAll(() => {
@@ -97,6 +99,35 @@ describe('the cgroups that a real kubelet made', () => {
       expect(differing.filter((file) => !changed.has(file))).toEqual([
         expect.stringMatching(/^memory.low of \S*kubepods(.slice)?$/),
       ]);
+    },
+  );
+});
+
+describe('kubelet 1.36', () => {
+  const named = (end: string) => recorded('differing').filter(([name]) => name.endsWith(end));
+
+  it.each(named('resized-whole'))(
+    'counts deferred resizes in the sums of %s, unlike a plan',
+    async (_name, recording) => {
+      const { differences } = compare(recording, await answersFor(recording));
+      expect(
+        differences
+          .map((text) => text.slice(0, text.indexOf(':')))
+          .filter((file) => file.includes('kubepods')),
+      ).toEqual([
+        expect.stringMatching(/^memory.min of kubepods(.slice)?$/),
+        expect.stringMatching(/^memory.low of .*burstable(.slice)?$/),
+      ]);
+    },
+  );
+
+  it.each(named('gate-off'))(
+    'leaves its protection behind in %s, which a plan clears',
+    async (_name, recording) => {
+      const { differences } = compare(recording, await answersFor(recording));
+      const leftovers = differences.filter((text) => /^memory.(min|low)/.test(text));
+      expect(leftovers.length).toBeGreaterThan(10);
+      for (const text of leftovers) expect(text).toMatch(/, nodeqos 0\n/);
     },
   );
 });

@@ -54,7 +54,7 @@ export const DEPARTURES: readonly { readonly reason: string; covers(pair: Pair):
     covers: ({ of, container, file, kubelet, nodeqos }) =>
       of?.beforeResize !== undefined &&
       container === undefined &&
-      kubelet === of.beforeResize.min &&
+      kubelet === (file === 'memory.low' ? of.beforeResize.low : of.beforeResize.min) &&
       Number(nodeqos) ===
         Object.values(of.containers).reduce((sum, { files }) => sum + Number(files[file]), 0),
   },

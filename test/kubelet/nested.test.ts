@@ -126,7 +126,7 @@ describe.runIf(IS_FULL)('under the chart with the profile protect', () => {
       readonly checks: readonly { readonly id: string; readonly state: string }[];
     };
     const findings = checks.filter(({ state }) => state !== 'ok');
-    // None is the chart's. As in kind, kubelet.slice has no protection and evictionHard drops defaults; the rest is this machine's.
+    // A pod cannot see systemd's units. As in kind, kubelet.slice has no protection and evictionHard drops defaults; the rest is this machine's.
     expect
       .soft(findings.map(({ id }) => id))
       .toEqual([
@@ -135,6 +135,7 @@ describe.runIf(IS_FULL)('under the chart with the profile protect', () => {
         'psi-trigger',
         'kubelet-configuration',
         'kubelet-read-only-port',
+        'unit-drop-ins',
       ]);
 
     // Page cache fills the container to its limit.

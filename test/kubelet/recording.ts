@@ -23,8 +23,12 @@ export interface RecordedPod {
   readonly cgroup: Cgroup;
   /** The running containers by name. Their paths are relative to the pod's, and their files include oom_score_adj. */
   readonly containers: Readonly<Record<string, Cgroup>>;
-  /** Of a resized pod, which has one container: the pod's earlier memory.min and the container's oom_score_adj. */
-  readonly beforeResize?: { readonly min: string | undefined; readonly oomScoreAdj: string | undefined };
+  /** Of a resized pod, which has one container: the pod's earlier protection and the container's oom_score_adj. */
+  readonly beforeResize?: {
+    readonly min: string | undefined;
+    readonly low?: string;
+    readonly oomScoreAdj: string | undefined;
+  };
 }
 
 /** What a kubelet wrote. */
@@ -55,6 +59,8 @@ interface RecordedSignals extends NodeFacts {
 interface Recordings {
   readonly signals: RecordedSignals;
   readonly values: RecordedValues;
+  /** Whole nodes of 1.36 whose values are not those of a plan: after a deferred resize, or with the gate turned off. */
+  readonly differing: RecordedValues;
   readonly shortages: RecordedShortage;
 }
 

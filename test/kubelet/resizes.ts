@@ -5,11 +5,11 @@ import { readValues } from './read-values.ts';
 import type { RecordedValues } from './recording.ts';
 import { specOf } from './seeded-pods.ts';
 
-const bursting = (request: string, limit: string): Resources => ({
+export const bursting = (request: string, limit: string): Resources => ({
   requests: { memory: request },
   limits: { memory: limit },
 });
-const guaranteed = (memory: string): Resources => ({
+export const guaranteed = (memory: string): Resources => ({
   requests: { cpu: '5m', memory },
   limits: { cpu: '5m', memory },
 });
@@ -50,15 +50,8 @@ export const RESIZABLE_PODS: readonly Workload[] = RESIZES.map(({ name, from }) 
  */
 export async function resizePods(node: KubeletNode, before: RecordedValues): Promise<RecordedValues> {
   for (const resize of RESIZES) {
-    const path = `${PODS}/${resize.name}`;
     const resources = resize.to(String(Number(bytesOf(before.allocatable)) - MIB));
-    const { spec } = await node.api.send<Pod>('GET', path);
-    await node.api.send('PATCH', `${path}/resize`, {
-      spec: { containers: [{ ...spec.containers[0], resources }] },
-    });
-    await node.until(`${resize.name} is settled`, async () =>
-      isSettled(await node.api.send<Pod>('GET', path), resize),
-    );
+    await resizePod(node, resize.name, resources, resize.pending);
   }
   const after = await readValues(node);
   const pods = after.pods
@@ -74,7 +67,24 @@ export async function resizePods(node: KubeletNode, before: RecordedValues): Pro
   return { ...after, tiers: [], pods };
 }
 
-function isSettled({ spec, status }: Pod, { pending }: Resize): boolean {
+/** Resizes a pod's only container, and waits until that is carried out, or is pending for the given reason. */
+export async function resizePod(
+  node: KubeletNode,
+  name: string,
+  resources: Resources,
+  pending?: string,
+): Promise<void> {
+  const path = `${PODS}/${name}`;
+  const { spec } = await node.api.send<Pod>('GET', path);
+  await node.api.send('PATCH', `${path}/resize`, {
+    spec: { containers: [{ ...spec.containers[0], resources }] },
+  });
+  await node.until(`${name} is settled`, async () =>
+    isSettled(await node.api.send<Pod>('GET', path), pending),
+  );
+}
+
+function isSettled({ spec, status }: Pod, pending: string | undefined): boolean {
   const conditions = status.conditions?.filter(({ type }) => type.startsWith('PodResize')) ?? [];
   if (pending !== undefined) return conditions.some(({ reason }) => reason === pending);
   const [wanted, actual] = [spec.containers[0], status.containerStatuses?.[0]].map((one) =>

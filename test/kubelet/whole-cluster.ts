@@ -8,14 +8,18 @@ export async function useWholeCluster<Result>(
   plane: ControlPlane,
   memoryMib: number,
   act: (node: KubeletNode) => Promise<Result>,
-  { configuration, kernelArgs }: Partial<Pick<NodeOptions, 'configuration' | 'kernelArgs'>> = {},
+  {
+    configuration,
+    kernelArgs,
+    driver = 'systemd',
+  }: Partial<Pick<NodeOptions, 'driver' | 'configuration' | 'kernelArgs'>> = {},
 ): Promise<Result> {
   const image = builtImage();
   const options = {
     name: WHOLE_CLUSTER_NODE,
     linux: '6.1',
     memoryMib,
-    driver: 'systemd',
+    driver,
     runtime: 'runc',
     configuration: { featureGates: { MemoryQoS: false }, ...configuration },
     kernelArgs,

@@ -56,7 +56,10 @@ describe('memory.high follows the limit in force', () => {
     const node = await nodeWith(listed, memoryMax);
     const to = `${highUnder(limitBytes)}`;
     const records = await node.tick(...FACTOR);
-    expect(records).toContainEqual(expect.objectContaining({ file: 'memory.high', to }));
+    // The agent waits for a raise, so that it cannot overwrite the kubelet's value for the new size.
+    expect(records.filter(({ file }) => file === 'memory.high')).toMatchObject(
+      limitBytes < 512 * MI ? [] : [{ to }],
+    );
     expect(JSON.stringify(records).includes('well above its limit')).toBe(memoryMax === 5 * GI);
     expect(await node.askCapture('plan', ...FACTOR)).toMatchObject({
       throttling: { cgroups: [{ highBytes: Number(to) }] },

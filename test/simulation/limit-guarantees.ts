@@ -8,7 +8,8 @@ import {
   targetKey,
 } from '#cgroup/tree/limit-port.ts';
 import { formatLimit, MEMORY_FILES, type MemoryFile, parseLimit } from '#cgroup/tree/memory-files.ts';
-import { type Journal, type JournalRecord } from '#cgroup/write/journal.ts';
+import { type Journal } from '#cgroup/write/journal.ts';
+import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 import { restorations } from '#cgroup/write/reset.ts';
 import type { LimitObserver } from '../fakes/simulation/sim-limits.ts';
 import { parentOf, type SimNode } from '../fakes/simulation/sim-node.ts';

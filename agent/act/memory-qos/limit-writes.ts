@@ -12,6 +12,7 @@ import {
 } from '#cgroup/write/apply.ts';
 import { isRefusal } from '#cgroup/write/backoff.ts';
 import type { Journal } from '#cgroup/write/journal.ts';
+import { isOutgrown } from '#cgroup/write/originals.ts';
 
 /** Lowering memory.high reclaims inside the write, which can take long and blocks a thread of the pool. */
 const HIGH_WRITES_AT_ONCE = 2;
@@ -27,6 +28,8 @@ export interface RequestedWrite extends LimitWrite, LimitOwner {
   readonly isRoutine?: boolean;
   /** It only moves a value that follows usage, and that was in force. */
   readonly isAdjustment?: true;
+  /** For a memory.high, the cgroup's limit when the write was requested. The write is dropped if that has been raised since. */
+  readonly memoryMax?: string;
 }
 
 /** The writes that have finished since the last `take`. */
@@ -181,10 +184,16 @@ export class LimitWrites {
 
   async #writeHigh(prepared: Prepared<RequestedWrite>): Promise<void> {
     try {
-      await this.#write(prepared);
+      if (prepared.kind === 'ready' && this.#isOutgrown(prepared.write)) this.#abandon(prepared.write);
+      else await this.#write(prepared);
     } catch (error) {
       this.#bug = { error };
     }
+  }
+
+  /** A pod can be resized while its write waits for the journal or in the queue. */
+  #isOutgrown(write: RequestedWrite): boolean {
+    return isOutgrown(write, this.#ports.files.readMemoryMax?.(write.cgroup));
   }
 
   async #write(prepared: Prepared<RequestedWrite>): Promise<void> {
@@ -208,11 +217,13 @@ export class LimitWrites {
   /** Abandons the writes that have not started. */
   #abandonUnstarted(): void {
     for (const [key, write] of this.#open) {
-      if (!this.#started.has(key)) {
-        this.#open.delete(key);
-        this.#notBegun.push(write);
-      }
+      if (!this.#started.has(key)) this.#abandon(write);
     }
+  }
+
+  #abandon(write: RequestedWrite): void {
+    this.#open.delete(targetKey(write));
+    this.#notBegun.push(write);
   }
 }
 

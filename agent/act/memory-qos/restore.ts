@@ -3,16 +3,12 @@ import type { StateFailure } from '#cgroup/disk/state-files.ts';
 import { type LimitFiles, type LimitRead, type LimitTarget, targetKey } from '#cgroup/tree/limit-port.ts';
 import { isOptionalFile } from '#cgroup/tree/memory-files.ts';
 import { type ApplyPorts, type WriteResult, writeInOrder } from '#cgroup/write/apply.ts';
-import { type Journal, type JournalRecord } from '#cgroup/write/journal.ts';
-import { type ResetWrite, restorations } from '#cgroup/write/reset.ts';
+import { type Journal } from '#cgroup/write/journal.ts';
+import { type ResetWrite, type Restorations, restorations } from '#cgroup/write/reset.ts';
 
 /** The result of restoring the journalled values. */
-export interface Restored {
+export interface Restored extends Pick<Restorations, 'unchanged' | 'changedByOthers' | 'lifted'> {
   readonly results: readonly WriteResult<ResetWrite>[];
-  /** How many files already had their original value. */
-  readonly unchanged: number;
-  /** Values that another writer had changed since nodeqos wrote them; they were restored anyway, except those of services. */
-  readonly changedByOthers: readonly JournalRecord[];
   /** Why the restored records could not be removed from the journal. */
   readonly notForgotten: StateFailure | undefined;
 }
@@ -29,7 +25,7 @@ export async function restoreJournal(
   records: Journal = ports.journal.journal,
 ): Promise<Restored> {
   const { files, journal } = ports;
-  const found = restorations(records, await readLimits([...records.records.values()], files));
+  const found = restorations(records, await readLimits([...records.records.values()], files), files);
   const results: Restored['results'][number][] = [];
   ports.onProgress?.(0, found.writes.length);
   for (const write of found.writes) {
@@ -41,14 +37,19 @@ export async function restoreJournal(
     results.filter(({ write }) => isOptionalFile(write.file)).map(({ write }) => write.cgroup),
   );
   for (const [index, write] of found.writes.entries()) {
-    const result = results[index];
-    if (result?.code === 'EBUSY' && unblocked.has(result.write.cgroup))
-      results.splice(index, 1, ...(await writeInOrder([write], ports)));
+    const retry = async (again: typeof write): Promise<void> => {
+      if (results[index]?.code === 'EBUSY') results.splice(index, 1, ...(await writeInOrder([again], ports)));
+    };
+    if (write.kind !== 'ready') continue;
+    if (unblocked.has(write.target.cgroup)) await retry(write);
+    // After a resize the unit has the runtime's properties, so a unit that cannot be set must not fail every later reset.
+    if (write.text !== records.records.get(targetKey(write.target))?.before)
+      await retry({ ...write, target: { ...write.target, writer: 'cgroupfs' } });
   }
   const done = results.filter(({ outcome }) => outcome !== 'failed').map(({ write }) => targetKey(write));
   const notForgotten = await journal.forget(new Set([...found.done.map(targetKey), ...done]));
-  const { unchanged, changedByOthers } = found;
-  return { results, unchanged, changedByOthers, notForgotten };
+  const { unchanged, changedByOthers, lifted } = found;
+  return { results, unchanged, changedByOthers, lifted, notForgotten };
 }
 
 /** What each of these files reads, by `targetKey`. */

@@ -1,5 +1,5 @@
 import { applyWrites, type LimitWrite, type WriteResult } from '#cgroup/write/apply.ts';
-import type { JournalRecord } from '#cgroup/write/journal.ts';
+import type { JournalRecord } from '#cgroup/write/journal-record.ts';
 import type { LimitWritePorts } from './limit-writes.ts';
 
 /** Sets these loans to 0. The journal is written last, so that a full disk pins no page cache and a failed write stays on record. */

@@ -65,6 +65,10 @@ export class UnitLimits implements LimitFiles {
     return this.#options.direct.read(target);
   }
 
+  readMemoryMax(cgroup: string): string | undefined {
+    return this.#options.direct.readMemoryMax?.(cgroup);
+  }
+
   async routeOf(target: PinnedLimitTarget): Promise<WriteRoute> {
     const through = target.writer ?? this.#options.writer();
     if (through === 'cgroupfs' || unitNameOf(target.cgroup) === undefined) return { writer: 'cgroupfs' };

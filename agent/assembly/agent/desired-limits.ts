@@ -3,27 +3,31 @@ import {
   ineffectiveValueSummaries,
   ineffectiveValueWarnings,
 } from '#agent/decide/memory-qos/ineffective-values.ts';
-import { withCgroupLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
+import { plannedSizes, withCgroupLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
 import { qosInputs } from '#agent/decide/memory-qos/node-plan.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
 import { unlistedPods, unlistedSums } from '#agent/decide/memory-qos/plan-warnings.ts';
 import { qosPods } from '#agent/decide/memory-qos/qos-pods.ts';
 import { skippedContainerWarnings } from '#agent/decide/memory-qos/skipped-containers.ts';
+import { kubeletValues, type WritingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { oncePerPod } from '#agent/decide/pods/per-pod.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
 import { protectionClaims, type Shortfall, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
 import { nodeValues, podValues } from '#cgroup/memory-qos/desired.ts';
-import type { DesiredValue, QosPod } from '#cgroup/memory-qos/model.ts';
+import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import type { Warning } from '#cgroup/warning.ts';
+import type { PlannedSize, PodSizes } from '#cgroup/write/resizes.ts';
 import { followsUsage } from '#config/policy.ts';
 import { UsageFollower } from '../memory-qos/followed-usage.ts';
 import { SoftFollower } from '../memory-qos/soft-follower.ts';
 
 type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
+type Desired = ReturnType<MemoryQosRules['desired']>;
 
 interface PlannedPod {
   readonly qos: QosPod;
@@ -43,7 +47,11 @@ const LIMIT_TTL_MS = 25_000;
  * The desired values of `plan`, computed incrementally: an unchanged pod keeps its value objects, and of its limit files only
  * memory.max is read for them, where it is throttled. Under `protection: safe` some of them follow the pods' usage.
  */
-export function desiredLimits(configured: Configured, tree: FileTree): MemoryQosRules['desired'] {
+export function desiredLimits(
+  configured: Configured,
+  tree: FileTree,
+  runningKubelet?: () => WritingKubelet | undefined,
+): MemoryQosRules['desired'] {
   const { layout, policy, machine } = configured;
   const inputsOf = (snapshot?: CgroupSnapshot) =>
     qosInputs({ ...configured, pods: [], snapshot, warnings: [] });
@@ -95,7 +103,8 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
     const values = nodeValues(summed, inputsOf(snapshot))
       .filter(isWritable)
       .concat(...planned.map((pod) => pod.values));
-    return {
+    const desired: Desired = {
+      sizeOf: sizesIn(entries),
       values: follower?.adjust(values, summed, { atMs, spareBytes }) ?? values,
       ...unlistedSums(unlistedPods({ pods, snapshot, layout, tree })?.message, policy, layout),
       warnings: [
@@ -113,6 +122,38 @@ export function desiredLimits(configured: Configured, tree: FileTree): MemoryQos
         follower && ((nowMs, nowSpare) => follower.follow(values, { atMs: nowMs, spareBytes: nowSpare })),
       isOverdrawn: hard && ((nowSpare) => hard.isOverdrawn(nowSpare)),
     };
+    return besideKubelet(desired, runningKubelet?.(), summed, podInputs);
+  };
+}
+
+/** Leaves a writing kubelet its sums, and adds its values of the pods for the journal. */
+function besideKubelet(
+  desired: Desired,
+  kubelet: WritingKubelet | undefined,
+  pods: readonly QosPod[],
+  inputs: QosInputs,
+): Desired {
+  if (kubelet === undefined) return desired;
+  const { policy, sums, warnings } = kubelet;
+  const isOurs = ({ pod, cgroup, file }: DesiredValue): boolean =>
+    pod !== null || !sums.has(targetKey({ cgroup: cgroup ?? '', file }));
+  return {
+    ...desired,
+    values: desired.values.filter(isOurs),
+    followUsage: (atMs, spareBytes) => desired.followUsage?.(atMs, spareBytes)?.filter(isOurs),
+    warnings: [...warnings, ...(desired.warnings ?? [])],
+    ofKubelet: new Map(pods.flatMap((pod) => kubeletValues(pod, { ...inputs, policy }))),
+  };
+}
+
+/** Only the write of a memory.high asks for a size, so the index is built on first use. */
+function sizesIn(entries: readonly ResolvedPod[]): PodSizes['sizeOf'] {
+  let sizes: ReadonlyMap<string, PlannedSize> | undefined;
+  return (cgroup) => {
+    sizes ??= new Map(
+      entries.flatMap(({ pod, planned }) => planned.flatMap(({ qos }) => plannedSizes(pod, qos))),
+    );
+    return sizes.get(cgroup);
   };
 }
 

@@ -1,5 +1,6 @@
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { likelyWriter, writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
+import { writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { ladderInForce } from '#agent/mitigation/ladder.rules.ts';
 import type { MitigationRules } from '#agent/mitigation/mitigations.ts';
 import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
@@ -26,15 +27,18 @@ const MAX_SAMPLE_AGE_INTERVALS = 3;
 /** The reconciler's rules for these inputs. */
 export function memoryQosRules(
   { node, settings }: AgentInputs,
-  { root, params }: AgentEnvironment,
+  { root, params, kubelet: detector }: AgentEnvironment,
 ): MemoryQosRules {
   const { kubelet, layout } = node;
   const thresholds = statedThresholds(kubelet, settings);
+  const writing = writingKubelet(node);
   return {
     mode: settings.mode,
     // A single tick does all that there is to do.
     maxWritesPerTick: params.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
-    desired: desiredLimits({ ...node, thresholds }, root.cgroups),
+    desired: desiredLimits({ ...node, thresholds }, root.cgroups, () =>
+      detector.isRemembered ? writing : undefined,
+    ),
     likelyWriter: (cgroup) =>
       likelyWriter(cgroup, {
         kubeletWrites: writesMemoryQos(kubelet) && liveKubelet(root) !== undefined,
@@ -94,7 +98,10 @@ export function readerFor(
 ): NodeReader {
   const { root } = env;
   const { node, settings } = inputs;
-  const isBounded = followsUsage(node.policy) && settings.mode === 'enforce' && settings.memoryQos.enabled;
+  // The kubelet's memory.min of kubepods pins the pods' page cache, however far the agent lowers their own.
+  const leavesSums = inputs.resolvedMode.node.hasKubelet && (writingKubelet(node)?.sums.size ?? 0) > 0;
+  const isBounded =
+    followsUsage(node.policy) && !leavesSums && settings.mode === 'enforce' && settings.memoryQos.enabled;
   const reader = withHonestMemory(
     countingOwnPages(withStrayNotice(createReader(inputs, env), root.cgroups), root),
     { ...node, root, podsGiveWay: isBounded },

@@ -1,6 +1,8 @@
 import { isGateOn } from '#config/kubelet/gates.ts';
 import type { CgroupDriver, KubeletSettings } from '#config/kubelet/settings.ts';
 import { DEFAULT_MINOR, rulesMinor } from '#config/kubelet/version.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { FIRST_TIERED_MINOR, hasOwnReservation } from '#config/policy.ts';
 
 type GateSettings = Pick<KubeletSettings, 'version' | 'memoryQosGateStatedTrue' | 'memoryQosGateStatedFalse'>;
 
@@ -29,23 +31,49 @@ const OWN_KEYS = {
 } as const;
 
 /** How to make nodeqos the only writer. The fields must move too: from 1.37, a kubelet rejects them if its gate is off. */
-export function handOverRemedy(kubelet: KubeletSettings): string {
+export function handOverRemedy(kubelet: KubeletSettings, profile?: NodeQosSettings['profile']): string {
   // An older kubelet's /configz shows a default factor, which is in no file.
   const isDefault = mayBeOlder(kubelet) && kubelet.memoryThrottlingFactorMayBeDefault === true;
   const stated = isDefault ? { ...kubelet, memoryThrottlingFactor: null } : kubelet;
   const fields = memoryQosFields(stated);
-  // nodeqos.yaml accepts none of the newer policies.
+  // nodeqos.yaml accepts none of the newer policies, and any policy there would replace that of `protect`.
   const movable = fields.filter(
-    (field) => field !== 'memoryReservationPolicy' || kubelet[field] === 'TieredReservation',
+    (field) =>
+      field !== 'memoryReservationPolicy' ||
+      (kubelet[field] === 'TieredReservation' && profile !== 'protect'),
   );
   const moves = movable.map((field) => `${field} to ${OWN_KEYS[field]}`);
   return [
     ...(mayBeOlder(kubelet) ? ['set featureGates.MemoryQoS: false for the kubelet'] : []),
     ...(moves.length === 0 ? [] : [`move ${moves.join(' and ')} in nodeqos.yaml`]),
     ...(movable.length < fields.length
-      ? ['replace memoryReservationPolicy with profile: protect in nodeqos.yaml']
+      ? [
+          profile === 'protect'
+            ? "delete the kubelet's memoryReservationPolicy"
+            : 'replace memoryReservationPolicy with profile: protect in nodeqos.yaml',
+        ]
       : []),
   ].join(', and ');
+}
+
+/** A kubelet's protection outlives its settings as runtime properties of the slices, which systemd keeps writing until a reboot. */
+export const CLEAR_SLICES =
+  "systemctl show -p Id --value '*kubepods*.slice' | xargs -I{} systemctl set-property --runtime {} MemoryMin=0 MemoryLow=0";
+
+/** Whether a kubelet with Memory QoS on may have set such properties. */
+export function leavesProperties(kubelet: KubeletSettings, driver: CgroupDriver): boolean {
+  const mayProtectByDefault = mayBeOlder(kubelet) && (kubelet.version?.minor ?? 0) < FIRST_TIERED_MINOR;
+  return driver === 'systemd' && (hasOwnReservation(kubelet) || mayProtectByDefault);
+}
+
+/** The whole hand-over on a running node. nodeqos restarts last, which also ends any pause of its repairs. */
+export function handOverSteps(
+  kubelet: KubeletSettings,
+  driver: CgroupDriver,
+  profile?: NodeQosSettings['profile'],
+): string {
+  const clear = leavesProperties(kubelet, driver) ? `, run \`${CLEAR_SLICES}\` on the node,` : '';
+  return `${handOverRemedy(kubelet, profile)}; then restart the kubelet${clear} and restart nodeqos`;
 }
 
 /** The fields of its configuration that make a kubelet of 1.37 write. */

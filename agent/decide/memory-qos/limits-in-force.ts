@@ -8,11 +8,13 @@ import { containerHigh, podHigh } from '#cgroup/memory-qos/throttling-overrides.
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import { podWarning, type Warning } from '#cgroup/warning.ts';
+import type { PlannedSize } from '#cgroup/write/resizes.ts';
 import { isPositive, type Quantity, quantityToInteger } from '#config/numbers/quantity.ts';
 import { defined } from '#config/text/defined.ts';
 import { podLevelWithStatus, unclaimedLimits } from '../pods/allocated.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
+import { memoryLimitBytes, podMemoryLimitBytes } from '../pods/resources.ts';
 
 /** A status may report a limit as the kernel does, in whole pages of up to this size. */
 const LARGEST_PAGE_BYTES = 65_536n;
@@ -106,4 +108,18 @@ export function withCgroupLimits(pod: QosPod, { inputs, tree }: CgroupLimitInput
   );
   const whole = podHigh(pod, inputs).limit === 'max' ? pod : inForce(pod, 'the pod');
   return { pod: warnings.length === 0 ? pod : { ...whole, containers }, warnings };
+}
+
+/** The size of each cgroup that has a limit. `planned` is `granted` with the limits in force. */
+export function plannedSizes(granted: Pod, planned: QosPod): readonly (readonly [string, PlannedSize])[] {
+  const sizeOf = ({ cgroup, limitBytes }: QosPod | QosContainer, askedBytes: bigint | null) => {
+    if (cgroup === null || limitBytes === null) return [];
+    const isRaisePending = askedBytes !== null && askedBytes - limitBytes >= LARGEST_PAGE_BYTES;
+    return [[cgroup, { limitBytes, isRaisePending }] as const];
+  };
+  const asked = new Map(granted.containers.map((one) => [one.name, memoryLimitBytes(one)]));
+  return [
+    ...sizeOf(planned, podMemoryLimitBytes(granted)),
+    ...planned.containers.flatMap((one) => sizeOf(one, asked.get(one.name) ?? null)),
+  ];
 }

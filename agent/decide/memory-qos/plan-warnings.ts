@@ -8,7 +8,7 @@ import { isPopulated } from '#cgroup/tree/placement.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { followsUsage, protectsRequests, type Reservation } from '#config/policy.ts';
 import { exposedWarnings } from '../node/exposed-node.ts';
-import { handOverRemedy, writesMemoryQos } from './likely-writer.ts';
+import { handOverRemedy, leavesProperties, writesMemoryQos } from './likely-writer.ts';
 import { SAFE_REMEDY } from './oom-risk.ts';
 import { tierLimitWarnings } from './parent-limits.ts';
 import type { PlanInputs } from './plan-inputs.ts';
@@ -48,10 +48,11 @@ function kernelWarning(release: string | undefined): readonly Warning[] {
   return isOld ? [warning('kernel-too-old', message)] : [];
 }
 
-function gateWarning({ kubelet, isFake }: PlanInputs): readonly Warning[] {
+function gateWarning({ kubelet, layout, isFake }: PlanInputs): readonly Warning[] {
   if (isFake === true || !writesMemoryQos(kubelet)) return [];
   const name = kubelet.version === undefined ? 'the kubelet' : `kubelet 1.${kubelet.version.minor}`;
-  const message = `${name} may write the same files; to leave them to nodeqos, ${handOverRemedy(kubelet)}`;
+  const rest = leavesProperties(kubelet, layout.driver) ? '; nodeqos doctor lists the further steps' : '';
+  const message = `${name} may write the same files; to leave them to nodeqos, ${handOverRemedy(kubelet)}${rest}`;
   return [warning('memory-qos-gate', message)];
 }
 

@@ -105,7 +105,7 @@ export class PodsApi implements PodSource<SourcedSnapshot> {
   ): Promise<Failure | undefined> {
     const { socket, deadlineMs, clock } = this.#options;
     const over = childController(signal);
-    const watched = new WatchedPods(serverName(socket));
+    const watched = new WatchedPods(serverName(socket), this.#last?.pods ?? []);
     let failure: Failure | undefined;
     const end = (reason?: Failure): void => {
       failure ??= reason;
@@ -113,6 +113,7 @@ export class PodsApi implements PodSource<SourcedSnapshot> {
     };
     void clock.sleep(deadlineMs, over.signal).then(async () => {
       if (over.signal.aborted) return;
+      if (watched.stopWaiting()) onPods(watched.pods);
       if (watched.isComplete) await clock.sleep(RESYNC_MS, over.signal);
       end(watched.isComplete ? undefined : timedOut(socket, deadlineMs));
     });
@@ -121,7 +122,7 @@ export class PodsApi implements PodSource<SourcedSnapshot> {
       (event) => {
         const unreadable = watched.apply(event as WatchPodsEvent);
         if (unreadable !== undefined) end(unreadable);
-        else if (watched.isComplete) onPods(watched.pods);
+        else if (watched.isComplete && !watched.isWaiting) onPods(watched.pods);
       },
     );
     over.abort();
@@ -149,9 +150,24 @@ class WatchedPods {
   isComplete = false;
   readonly #server: string;
   readonly #byUid = new Map<string | undefined, DecodedPod>();
+  /** The pods of the previous list that this watch has not mentioned yet. */
+  readonly #awaited: Set<string | undefined>;
 
-  constructor(server: string) {
+  constructor(server: string, previous: SourcedSnapshot['pods']) {
     this.#server = server;
+    this.#awaited = new Set(previous.map(({ uid }) => uid));
+  }
+
+  /** A restarted kubelet 1.36 calls an empty first state complete, and adds its pods in the next seconds. */
+  get isWaiting(): boolean {
+    return this.isComplete && this.#awaited.size > 0;
+  }
+
+  /** Returns whether a list was being held back. */
+  stopWaiting(): boolean {
+    const { isWaiting } = this;
+    this.#awaited.clear();
+    return isWaiting;
   }
 
   get pods(): readonly DecodedPod[] {
@@ -160,11 +176,15 @@ class WatchedPods {
 
   /** Returns why a pod cannot be read. An event of an unknown type is skipped. */
   apply({ type, pod = {} }: WatchPodsEvent): Failure | undefined {
-    if (type === EVENT_TYPE.initialSyncComplete) this.isComplete = true;
+    if (type === EVENT_TYPE.initialSyncComplete) {
+      this.isComplete = true;
+      if (this.#byUid.size > 0) this.#awaited.clear();
+    }
     if (type !== EVENT_TYPE.added && type !== EVENT_TYPE.modified && type !== EVENT_TYPE.deleted)
       return undefined;
     const decoded = decodedPod(pod, this.#server);
     if (decoded instanceof Failure) return decoded;
+    this.#awaited.delete(decoded.pod.uid);
     if (type === EVENT_TYPE.deleted || isFinished(decoded.pod)) this.#byUid.delete(decoded.pod.uid);
     else this.#byUid.set(decoded.pod.uid, decoded);
     return undefined;

@@ -2,8 +2,9 @@ import { type FinishedWrites, LimitWrites, type WritableLimits } from '#agent/ac
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
-import type { JournalRecord } from '#cgroup/write/journal.ts';
+import type { JournalRecord } from '#cgroup/write/journal-record.ts';
 import { recallsIn } from '#cgroup/write/loans.ts';
+import type { PodSizes } from '#cgroup/write/resizes.ts';
 import { requestedWrite } from './write-events.ts';
 
 /**
@@ -36,13 +37,18 @@ export class Recalls {
    * Starts the urgent writes that lower a memory.min, skipping files that are in backoff after a failed write. Returns the
    * entries of `differing` that are not urgent, for the caller to write.
    */
-  start(differing: readonly PlanEntry[], inBackoff: () => ReadonlySet<string>): readonly PlanEntry[] {
+  start(
+    differing: readonly PlanEntry[],
+    inBackoff: () => ReadonlySet<string>,
+    sizes?: PodSizes,
+  ): readonly PlanEntry[] {
     const recalls = this.#limits && recallsIn(differing, this.#limits.journal.journal, this.#tree);
     this.isOwed = false;
     if (recalls === undefined || recalls.length === 0) return differing;
     const skipped = inBackoff();
     const due = recalls.filter((entry) => !skipped.has(targetKey(entry)));
-    this.isOwed = this.#writes?.start(due.flatMap((entry) => requestedWrite(entry, this.#tree))) === false;
+    this.isOwed =
+      this.#writes?.start(due.flatMap((entry) => requestedWrite(entry, this.#tree, sizes))) === false;
     const started = new Set<PlanEntry>(recalls);
     return differing.filter((entry) => !started.has(entry));
   }

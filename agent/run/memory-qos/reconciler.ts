@@ -5,8 +5,12 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { MemoryQosStats } from '#agent/model/tick.ts';
 import type { LimitWatch } from '#agent/ports.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import type { Differences, PlanEntry } from '#cgroup/plan/diff.ts';
-import { postponeLowerings } from '#cgroup/plan/postponed-lowerings.ts';
+import { type Differences, entryKey, type PlanEntry } from '#cgroup/plan/diff.ts';
+import {
+  type PostponedLowerings,
+  postponeLowerings,
+  withoutWrites,
+} from '#cgroup/plan/postponed-lowerings.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { formatLimit } from '#cgroup/tree/memory-files.ts';
@@ -25,6 +29,7 @@ import {
   updateDrift,
 } from '#cgroup/write/drift.ts';
 import { writesOfTick } from '#cgroup/write/reconcile.ts';
+import { isKubeletsWrite, outdatedThrottles, type PodSizes, refreshRecords } from '#cgroup/write/resizes.ts';
 import { withServiceFloors } from '#cgroup/write/service-floors.ts';
 import { endFormerThrottles, keepTemporaryValues } from '#cgroup/write/temporary.ts';
 import type { EventReporter } from '../event-reporter.ts';
@@ -45,7 +50,7 @@ import {
 } from './write-events.ts';
 
 /** The desired values for a pod list, and whether the list is complete. */
-interface Desired {
+interface Desired extends PodSizes {
   readonly values: readonly DesiredValue[];
   /** The warning about pods that run on the node but are not in the list; undefined if there are none. */
   readonly unlisted: string | undefined;
@@ -157,14 +162,9 @@ export class MemoryQosReconciler {
     const writes = this.#opened();
     const inFlight = this.#inFlight();
     const wanted = this.#desiredFor(pods, atMs, spareBytes);
-    const { tree } = this.#deps;
-    const journal = this.#limits?.journal.journal;
-    const values = this.#removed.addTo(this.#postponed.applyTo(wanted, journal, tree), journal, tree);
-    const read = withServiceFloors(this.#cache.differences(values, atMs), journal, tree);
-    const lasting = keepTemporaryValues(endFormerThrottles(read, values, journal), journal, tree);
-    const { differences, held } = postponeLowerings(lasting, wanted.notLowered);
+    const { lasting, differences, held } = this.#compare(wanted, atMs);
     // Start lowering any memory.min that the node cannot spare before the first await, since reporting can block on the disk.
-    const others = this.#recall(differences.differing, atMs);
+    const others = this.#recall(differences.differing, wanted, atMs);
     this.#desired = wanted;
     this.#differences = differences;
     await recorded;
@@ -244,15 +244,28 @@ export class MemoryQosReconciler {
     this.#isEnforcing = false;
   }
 
+  /** What is to be written now, and the targets that are held back. `lasting` includes the postponed lowerings of sums. */
+  #compare(wanted: CachedDesired, atMs: number): PostponedLowerings & { readonly lasting: Differences } {
+    const { tree } = this.#deps;
+    const journal = this.#limits?.journal.journal;
+    const values = this.#removed.addTo(this.#postponed.applyTo(wanted, journal, tree), journal, tree);
+    const read = withServiceFloors(this.#cache.differences(values, atMs), journal, tree);
+    const due = this.#rules.mode === 'enforce' ? refreshRecords(read, values, wanted, journal) : read;
+    const lasting = keepTemporaryValues(endFormerThrottles(due, values, journal), journal, tree);
+    const outdated = outdatedThrottles(lasting.differing, wanted, journal, tree);
+    const { differences, held } = postponeLowerings(withoutWrites(lasting, outdated), wanted.notLowered);
+    return { lasting, differences, held: new Set([...held, ...outdated]) };
+  }
+
   #inFlight(): ReadonlySet<string> {
     return new Set([...(this.#writes?.inFlight() ?? []), ...this.#recalls.inFlight()]);
   }
 
   /** Starts to lower the memory.min that the node cannot spare, and returns the entries that are left to write. */
-  #recall(differing: readonly PlanEntry[], atMs: number): readonly PlanEntry[] {
+  #recall(differing: readonly PlanEntry[], sizes: PodSizes, atMs: number): readonly PlanEntry[] {
     if (this.#rules.mode === 'dry-run') return differing;
     this.#isEnforcing = true;
-    return this.#recalls.start(differing, () => targetsInBackoff(this.#backoff, atMs));
+    return this.#recalls.start(differing, () => targetsInBackoff(this.#backoff, atMs), sizes);
   }
 
   async #reportUnlisted({ unlisted }: CachedDesired, atMs: number): Promise<void> {
@@ -324,6 +337,7 @@ export class MemoryQosReconciler {
         // Return undefined for a postponed write, or `observeDrift` would assume that the file already has its desired value.
         desiredAt: (key) => (held.has(key) ? undefined : wanted.valueAt(key)),
         inodeOf: (cgroup) => this.#deps.tree.inodeOf(cgroup),
+        isExpected: (record, found) => isKubeletsWrite(record, found, wanted, this.#deps.tree),
         likelyWriter: (cgroup, isDefault) =>
           (isDefault ? likelyResetter(cgroup) : undefined) ?? this.#rules.likelyWriter(cgroup),
       },
@@ -384,9 +398,17 @@ export class MemoryQosReconciler {
     const inBackoff = targetsInBackoff(this.#backoff, atMs);
     const isTakenOver = (entry: PlanEntry): boolean =>
       entry.file === 'memory.high' && this.#deps.startsRelieved?.(entry) === true;
-    const chosen = writesOfTick(differing, { paused, inBackoff, inFlight, budget, isTakenOver });
+    // A pod may have been resized while the reports were written.
+    const outdated = outdatedThrottles(
+      differing,
+      this.#desired ?? {},
+      this.#limits?.journal.journal,
+      this.#deps.tree,
+    );
+    const due = differing.filter((entry) => !outdated.has(entryKey(entry)));
+    const chosen = writesOfTick(due, { paused, inBackoff, inFlight, budget, isTakenOver });
     const orders = chosen
-      .flatMap((entry) => requestedWrite(entry, this.#deps.tree))
+      .flatMap((entry) => requestedWrite(entry, this.#deps.tree, this.#desired))
       .map((write) => ({ ...write, isRoutine: routine.has(targetKey(write)) }));
     this.#hasStartedWrites = writes.start(orders) && orders.length > 0;
   }

@@ -6,8 +6,9 @@ import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import type { WriteResult } from '#cgroup/write/apply.ts';
 import type { Drift } from '#cgroup/write/drift.ts';
-import { ownerField } from '#cgroup/write/journal.ts';
+import { ownerField } from '#cgroup/write/journal-record.ts';
 import type { LocatedEntry } from '#cgroup/write/reconcile.ts';
+import { memoryMaxOf, type PodSizes } from '#cgroup/write/resizes.ts';
 import type { EventReporter } from '../event-reporter.ts';
 
 /** The pod and container that a plan entry belongs to. */
@@ -48,7 +49,11 @@ export function driftEvent(drift: Drift, differing: readonly PlanEntry[]): Agent
  * The write for a plan entry; empty if its cgroup is gone. It carries the cgroup's current inode, so that it cannot be applied to
  * a later cgroup with the same name.
  */
-export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly RequestedWrite[] {
+export function requestedWrite(
+  entry: LocatedEntry,
+  tree: FileTree,
+  sizes: PodSizes = {},
+): readonly RequestedWrite[] {
   const { cgroup, file, current, desired, reason } = entry;
   const inode = tree.inodeOf(cgroup);
   const isAdjustment = current === '0' ? undefined : entry.followsUsage;
@@ -66,6 +71,8 @@ export function requestedWrite(entry: LocatedEntry, tree: FileTree): readonly Re
           reason,
           isAdjustment,
           isService: entry.isService,
+          ofKubelet: sizes.ofKubelet?.get(targetKey(entry)),
+          memoryMax: file === 'memory.high' && desired !== 'max' ? memoryMaxOf(cgroup, tree) : undefined,
         },
       ];
 }

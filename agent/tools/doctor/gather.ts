@@ -2,7 +2,7 @@ import { SystemBus } from '#agent/act/systemd/system-bus.ts';
 import { polkitSupport, serviceUser, systemdVersion } from '#agent/act/systemd/unit-manager.ts';
 import { hasSystemd } from '#agent/assembly/limits/limit-writer.ts';
 import { SYSTEM_BUS } from '#agent/assembly/limits/systemd-writer.ts';
-import { handOverRemedy, writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
+import { handOverSteps, writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
 import { unenforcedReservation } from '#agent/decide/memory-qos/parent-limits.ts';
 import type { OnNodeParams } from '#agent/inputs/params.ts';
 import type { Io } from '#agent/io.ts';
@@ -44,7 +44,9 @@ export async function gatherFacts(params: OnNodeParams, env: Io['env']): Promise
       version: nodeObject?.kubeletVersion ?? (kubelet.version && `v1.${kubelet.version.minor}`),
       gate: kubelet.memoryQosGateStatedFalse ? false : kubelet.memoryQosGateStatedTrue,
       reservesMemory: kubeletFacts.kind === 'valid' ? hasOwnReservation(kubelet) : undefined,
-      handOver: writesMemoryQos(kubelet) ? handOverRemedy(kubelet) : undefined,
+      handOver: writesMemoryQos(kubelet)
+        ? handOverSteps(kubelet, layout.driver, context.nodeqos.profile)
+        : undefined,
       readOnlyPort: kubelet.readOnlyPort,
       credentials: credentialsOf(context),
     },

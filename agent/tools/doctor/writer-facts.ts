@@ -7,6 +7,8 @@ import { foreignValues, type JournalContents, unitDropIns } from './probes/forei
 import { findOomd, otherAgents, type ProcessList, runningNodeqos } from './probes/processes.ts';
 import type { NodeqosFacts, WriterFacts } from './rules/facts.ts';
 
+const RUNTIME_UNITS = 'run/systemd';
+
 /** Other software that writes limits or kills processes. Never throws. */
 export function writerFacts(context: DoctorContext, own: Pick<NodeqosFacts, 'lock'>): WriterFacts {
   const { root, layout, processes } = context;
@@ -15,9 +17,12 @@ export function writerFacts(context: DoctorContext, own: Pick<NodeqosFacts, 'loc
   const values = isSeen ? foreignValues(root.cgroups, layout, journal) : { own: 0 };
   if (processes === undefined) return { hiddenUnits: [], values };
   const { units, hidden } = unitDropIns(root.files, setBySystemd(journal));
+  // A pod has its own /run, so finding nothing there says nothing about the node's units.
+  const isOutOfSight =
+    context.driver.found === 'systemd' && root.files.readDirectory(RUNTIME_UNITS).kind === 'missing';
   return {
     units,
-    hiddenUnits: hidden,
+    hiddenUnits: isOutOfSight ? [...hidden, root.files.nameOf(RUNTIME_UNITS)] : hidden,
     oomd: findOomd(processes, root.cgroups),
     agents: otherAgents(processes, root.cgroups),
     otherNodeqos: othersOf(processes, own),

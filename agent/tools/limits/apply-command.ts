@@ -13,7 +13,7 @@ import { type Io, reportWarnings } from '#agent/io.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { applyWrites, type LimitWrite } from '#cgroup/write/apply.ts';
-import { ownerField } from '#cgroup/write/journal.ts';
+import { ownerField } from '#cgroup/write/journal-record.ts';
 import { coverageOf, loadNode } from '../shared/load-node.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { type ApplyReport, applyResult, printApplyResult, statusOfResults } from './apply-result.ts';

@@ -23,7 +23,8 @@ import { type LimitFiles, targetKey } from '#cgroup/tree/limit-port.ts';
 import { MEMORY_FILES } from '#cgroup/tree/memory-files.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { applyWrites, type WriteResult } from '#cgroup/write/apply.ts';
-import { emptyJournal, type Journal, type JournalRecord } from '#cgroup/write/journal.ts';
+import { emptyJournal, type Journal } from '#cgroup/write/journal.ts';
+import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 import { optionalRecords, type ResetWrite, restorations } from '#cgroup/write/reset.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
 import { cgroupsAtAndBelow, neutralWrites, resetEntry } from './reset.rules.ts';
@@ -144,11 +145,11 @@ async function planReset(
 }
 
 async function planRestore(journal: Journal, files: LimitFiles): Promise<ResetPlan> {
-  const found = restorations(journal, await readLimits([...journal.records.values()], files));
+  const found = restorations(journal, await readLimits([...journal.records.values()], files), files);
   return {
     writes: found.writes.map((one) => (one.kind === 'ready' ? one.write : one.result.write)),
     others: { unchanged: found.unchanged },
-    warnings: found.changedByOthers.map(changedByOther),
+    warnings: [...found.changedByOthers.map(changedByOther), ...found.lifted.map(liftedWarning)],
   };
 }
 
@@ -164,7 +165,7 @@ function journalOrNone(root: NodeRoot, paths: WritablePaths): Journal {
 
 /** Restores the journalled values; those that fail stay in the journal for the next reset. */
 async function restore(session: WriteSession, io: Io): Promise<ResetOutcome> {
-  const { results, unchanged, changedByOthers, notForgotten } = await restoreJournal(session);
+  const { results, unchanged, changedByOthers, lifted, notForgotten } = await restoreJournal(session);
   if (notForgotten !== undefined) {
     io.warn(
       `the journal could not be compacted (${notForgotten.message}); the restored values stay in it, and the next reset finds them unchanged`,
@@ -173,7 +174,7 @@ async function restore(session: WriteSession, io: Io): Promise<ResetOutcome> {
   return {
     results,
     others: { unchanged, stale: session.journal.stale },
-    warnings: changedByOthers.map(changedByOther),
+    warnings: [...changedByOthers.map(changedByOther), ...lifted.map(liftedWarning)],
     status: notForgotten === undefined ? statusOfResults(results) : statusOf(notForgotten.code),
   };
 }
@@ -243,4 +244,9 @@ function changedByOther(record: JournalRecord): Warning {
   const outcome = record.isService === true ? 'it is left as it is' : 'the original value is restored anyway';
   const message = `${record.cgroup}/${record.file} was changed by another writer since nodeqos wrote it; ${outcome}`;
   return { ...warning('changed-by-others', message), cgroup: record.cgroup };
+}
+
+function liftedWarning({ cgroup }: JournalRecord): Warning {
+  const message = `${cgroup}/memory.high gets max, because its pod may have been resized and the old value could stall it; a kubelet that throttles sets it again when the container restarts`;
+  return { ...warning('original-not-known', message), cgroup };
 }

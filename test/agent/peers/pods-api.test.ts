@@ -161,6 +161,24 @@ describe('a watch of the Pods API', () => {
     expect(updates).toEqual(['a,b', 'c']);
   });
 
+  it.each([
+    ['they are back', ['a', 'b'], 0, 'aRunning,bRunning'],
+    ['the deadline', [], 100, ''],
+  ])(
+    'keeps the pods that a restarted kubelet does not list yet, until %s',
+    async (...[, added, stepMs, last]) => {
+      watch();
+      await until(() => updates.length === 1);
+      kubelet.pods = [];
+      kubelet.dropWatches();
+      await nextWatch(1);
+      await until(() => kubelet.watchCount === 2);
+      for (const name of added) kubelet.send('added', encodedPod(name, RUNNING));
+      await until(() => updates.length >= 2, stepMs);
+      expect(updates).toEqual(['a,b', last]);
+    },
+  );
+
   it('reports each stage of a restart once, and the list again after it', async () => {
     watch();
     await until(() => updates.length === 1);

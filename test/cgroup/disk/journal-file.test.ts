@@ -21,13 +21,8 @@ import {
   openJournalFile,
   readJournalFile,
 } from '#cgroup/disk/journal-file.ts';
-import {
-  emptyJournal,
-  type JournalRecord,
-  printJournal,
-  printRecords,
-  recordWrites,
-} from '#cgroup/write/journal.ts';
+import { emptyJournal, printJournal, printRecords, recordWrites } from '#cgroup/write/journal.ts';
+import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 
 let top: string;
 let state: string;

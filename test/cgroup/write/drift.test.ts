@@ -11,7 +11,8 @@ import {
   observeDrift,
   updateDrift,
 } from '#cgroup/write/drift.ts';
-import { emptyJournal, type JournalRecord, recordWrites } from '#cgroup/write/journal.ts';
+import { emptyJournal, recordWrites } from '#cgroup/write/journal.ts';
+import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 
 const MINUTE = 60_000;
 const CGROUP = 'kubepods/pod1';

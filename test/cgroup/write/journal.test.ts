@@ -4,7 +4,6 @@ import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
 import {
   emptyJournal,
   type Journal,
-  type JournalRecord,
   parseJournal,
   printJournal,
   printRecords,
@@ -12,6 +11,7 @@ import {
   recordWrites,
   removeRecords,
 } from '#cgroup/write/journal.ts';
+import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 
 const BOOT = '7b0d1bd6-0c4e-4f0c-9f5f-5d6f8c7b1a01';
 
@@ -254,4 +254,13 @@ describe('what a journal holds', () => {
     const journal = recordWrites(emptyJournal(null), [MIN]);
     expect(pruneJournal(journal, null, () => 7n)).toEqual(journal);
   });
+});
+
+it('reads and prints the sizes of a stored journal', () => {
+  const text = `{"kind":"NodeQosJournal","version":1,"bootId":null}
+{"cgroup":"a","file":"memory.high","inode":"1","before":"4096\\n","written":"max","memoryMax":"16384","ofKubelet":"8192","afterResize":"8192"}
+{"cgroup":"b","file":"memory.high","inode":"2","before":"4096\\n","written":"8192","memoryMax":"max","afterResize":null}
+`;
+  const read = parseJournal({ file: 'journal.jsonl', text });
+  expect(read.ok && printJournal(read.value.journal)).toBe(text);
 });

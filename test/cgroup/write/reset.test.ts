@@ -3,7 +3,8 @@ import { cgroupsAtAndBelow, neutralWrites, resetEntry } from '#agent/tools/limit
 import type { DirectoryRead, FileTree } from '#cgroup/tree/file-tree.ts';
 import type { LimitRead } from '#cgroup/tree/limit-port.ts';
 import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
-import { emptyJournal, type JournalRecord, recordWrites } from '#cgroup/write/journal.ts';
+import { emptyJournal, recordWrites } from '#cgroup/write/journal.ts';
+import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 import { restorations } from '#cgroup/write/reset.ts';
 
 const REASON = "the value before nodeqos' first write";
@@ -37,6 +38,7 @@ describe('what reset puts back', () => {
       done: [],
       unchanged: 0,
       changedByOthers: [],
+      lifted: [],
     });
   });
 
@@ -54,6 +56,7 @@ describe('what reset puts back', () => {
       done: [high],
       unchanged: 1,
       changedByOthers: [],
+      lifted: [],
     });
   });
 
@@ -67,6 +70,7 @@ describe('what reset puts back', () => {
         done: [],
         unchanged: 0,
         changedByOthers: [],
+        lifted: [],
       });
     }
   });
@@ -81,6 +85,7 @@ describe('what reset puts back', () => {
       done: [high],
       unchanged: 0,
       changedByOthers: [],
+      lifted: [],
     });
   });
 
@@ -108,6 +113,7 @@ describe('what reset puts back', () => {
       done: [],
       unchanged: 0,
       changedByOthers: [],
+      lifted: [],
     });
   });
 

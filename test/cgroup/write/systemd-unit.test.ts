@@ -155,6 +155,7 @@ describe('no call does it where systemd would change', () => {
 it('knows what systemd keeps already', () => {
   const kept = keeping(['MemoryHigh', 64n * MIB]);
   expect(isKept(HIGH, kept)).toBe(true);
+  expect(isKept({ ...HIGH, limit: 99_999_744n }, keeping(['MemoryHigh', 100_000_000n]))).toBe(true);
   expect(isKept({ ...HIGH, limit: 'max' }, kept)).toBe(false);
   expect(isKept({ ...HIGH, limit: 'max' }, NOTHING_SET)).toBe(true);
   expect(isKept({ ...HIGH, file: 'memory.low' }, kept)).toBe(false);

@@ -6,13 +6,8 @@ import type {
   WriteRoute,
 } from '#cgroup/tree/limit-port.ts';
 import { applyWrites } from '#cgroup/write/apply.ts';
-import {
-  emptyJournal,
-  type JournalRecord,
-  parseJournal,
-  printJournal,
-  recordWrites,
-} from '#cgroup/write/journal.ts';
+import { emptyJournal, parseJournal, printJournal, recordWrites } from '#cgroup/write/journal.ts';
+import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 import { FakeJournal, FakeLimitFiles } from '#test/fakes/memory-qos/limit-files.ts';
 
 /** Files of which those below `k.slice` are written through systemd, and what they were asked to write, and how. */

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { PendingFile } from '#agent/act/eviction/pending-file.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
-import type { JournalRecord } from '#cgroup/write/journal.ts';
+import type { JournalRecord } from '#cgroup/write/journal-record.ts';
 import { BOOT_ID, ChurningNode, type ChurningPod } from '#test/fakes/node/churning-node.ts';
 import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 import { SimRandom } from '#test/fakes/simulation/sim-random.ts';

@@ -8,7 +8,8 @@ import {
   targetKey,
 } from '#cgroup/tree/limit-port.ts';
 import type { JournalFailure, JournalPort } from '#cgroup/write/apply.ts';
-import { type Journal, type JournalRecord, recordWrites } from '#cgroup/write/journal.ts';
+import { type Journal, recordWrites } from '#cgroup/write/journal.ts';
+import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 
 interface FakeCgroup {
   readonly inode: bigint;

@@ -9,7 +9,8 @@ import {
   targetKey,
 } from '#cgroup/tree/limit-port.ts';
 import type { JournalFailure } from '#cgroup/write/apply.ts';
-import { type Journal, type JournalRecord, pruneJournal, recordWrites } from '#cgroup/write/journal.ts';
+import { type Journal, pruneJournal, recordWrites } from '#cgroup/write/journal.ts';
+import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 import { keptLimit } from '../kernel/kept-limit.ts';
 import type { LimitGroup, SimNode } from './sim-node.ts';
 import type { Lifeline, SimTime } from './sim-time.ts';

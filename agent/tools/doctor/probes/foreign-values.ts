@@ -6,7 +6,7 @@ import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { formatLimit, kernelDefault, type Limit, type MemoryFile } from '#cgroup/tree/memory-files.ts';
 import { isContainerScope } from '#cgroup/tree/runtimes.ts';
 import { type CgroupReading, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
-import { type JournalRecord } from '#cgroup/write/journal.ts';
+import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 import type { ForeignValues, UnitSetting } from '../rules/facts.ts';
 
 /** The records of a node's journal, or why they are unavailable. */
@@ -70,7 +70,15 @@ function isUnitOfPods(unit: string): boolean {
   return /^(?:.+-)?kubepods(?:-.+)?\.slice$/.test(unit) || isContainerScope(unit);
 }
 
-const MEMORY_LIMIT = /^[ \t]*(MemoryHigh|MemoryLow|MemoryMin)[ \t]*=/gm;
+const MEMORY_LIMIT = /^[ \t]*(MemoryHigh|MemoryLow|MemoryMin)[ \t]*=(.*)$/gm;
+const DEFAULT_SETTING = /^(?:Memory(?:Min|Low)=0?|MemoryHigh=(?:infinity)?)$/;
+
+interface Assignment {
+  readonly file: string;
+  readonly unit: string;
+  readonly key: string;
+  readonly isDefault: boolean;
+}
 
 /** The drop-ins found, and the paths that were unreadable. */
 export interface UnitDropIns {
@@ -83,15 +91,16 @@ export interface UnitDropIns {
  * MemoryHigh, whether nodeqos set it through systemd itself. Throws nothing.
  */
 export function unitDropIns(files: FileTree, isOwn: (unit: string, key: string) => boolean): UnitDropIns {
-  const units: UnitSetting[] = [];
+  const settings: Assignment[] = [];
   const hidden: string[] = [];
   const inspect = (path: string, unit: string): void => {
     const read = files.readFile(path);
     if (read.kind === 'failed') hidden.push(files.nameOf(path));
     const text = read.kind === 'read' ? read.text : '';
-    const keys = [...new Set([...text.matchAll(MEMORY_LIMIT)].map(([, key = '']) => key))].toSorted();
-    const others = keys.filter((key) => !isOwn(unit, key));
-    if (others.length > 0) units.push({ file: files.nameOf(path), keys: others });
+    for (const [, key = '', value = ''] of text.matchAll(MEMORY_LIMIT)) {
+      const isDefault = DEFAULT_SETTING.test(`${key}=${value.trim()}`);
+      if (!isOwn(unit, key)) settings.push({ file: files.nameOf(path), unit, key, isDefault });
+    }
   };
   for (const directory of UNIT_DIRECTORIES) {
     const listed = files.readDirectory(directory);
@@ -106,5 +115,18 @@ export function unitDropIns(files: FileTree, isOwn: (unit: string, key: string) 
       }
     }
   }
-  return { units: units.toSorted(byText(({ file }) => file)), hidden: hidden.toSorted() };
+  return { units: inForce(settings).toSorted(byText(({ file }) => file)), hidden: hidden.toSorted() };
+}
+
+/** `systemctl set-property` clears a limit with a drop-in that has the default, and leaves the unit's own file as it is. */
+function inForce(settings: readonly Assignment[]): readonly UnitSetting[] {
+  const isDropIn = ({ file }: Assignment): boolean => file.endsWith('.conf');
+  const propertyOf = ({ unit, key }: Assignment): string => `${unit} ${key}`;
+  const cleared = new Set(settings.filter((one) => one.isDefault && isDropIn(one)).map(propertyOf));
+  const keysByFile = new Map<string, Set<string>>();
+  for (const one of settings) {
+    if (one.isDefault || (!isDropIn(one) && cleared.has(propertyOf(one)))) continue;
+    keysByFile.set(one.file, (keysByFile.get(one.file) ?? new Set<string>()).add(one.key));
+  }
+  return [...keysByFile].map(([file, keys]) => ({ file, keys: [...keys].toSorted() }));
 }

@@ -1,4 +1,4 @@
-import { likelyWriter } from '#agent/decide/memory-qos/likely-writer.ts';
+import { CLEAR_SLICES, likelyWriter } from '#agent/decide/memory-qos/likely-writer.ts';
 import { type DoctorCheck, notObservable, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KubeletFacts, OtherAgent, WriterFacts } from './facts.ts';
 
@@ -71,7 +71,7 @@ function kubeletCheck({ kubelet, own }: DoctorFacts): DoctorCheck {
       ? 'its gate is enabled in the KubeletConfiguration'
       : 'its gate is not set to false, and it is enabled by default since 1.37';
   return problem(KUBELET, alive === undefined ? 'not-known' : 'warning', found, {
-    consequence: 'it may write the same files each minute, and values are then changed back and forth',
+    consequence: 'it may rewrite the protection of kubepods each minute, which the agent then leaves to it',
     remedy: `${kubelet.handOver ?? 'turn off Memory QoS in the KubeletConfiguration'}, or leave Memory QoS to the kubelet (memoryQos.enabled: false)`,
   });
 }
@@ -82,13 +82,18 @@ function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
   if (units === undefined) return onlyOnNode(UNITS, consequence);
   if (units.length > 0) {
     const list = shortList(units.map(({ file, keys }) => `${file} (${keys.join(', ')})`));
-    return problem(UNITS, 'warning', list, { consequence, remedy });
+    const isKubelets = units.some(({ file }) =>
+      /^\/run\/systemd\/(?:transient|system\.control)\/.*\.slice/.test(file),
+    );
+    const clear = `if a kubelet has left them and its Memory QoS is off now, run \`${CLEAR_SLICES}\``;
+    return problem(UNITS, 'warning', list, { consequence, remedy: isKubelets ? clear : remedy });
   }
   return hiddenUnits.length === 0
     ? ok(UNITS, 'none sets a memory limit')
     : problem(UNITS, 'not-known', `${hiddenUnits.join(', ')} cannot be read`, {
         consequence,
-        remedy: 'run nodeqos doctor as root',
+        remedy:
+          "run nodeqos doctor as root on the node, or there: systemctl show -p Id,MemoryMin,MemoryLow '*kubepods*.slice'",
       });
 }
 

@@ -35,25 +35,25 @@ describe('other writers', () => {
       'a kubelet before 1.37 whose gate is on',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: 'v1.36.9', gate: true } },
-      'warning: its gate is enabled in the KubeletConfiguration | it may write the same files each minute, and values are then changed back and forth | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
+      'warning: its gate is enabled in the KubeletConfiguration | it may rewrite the protection of kubepods each minute, which the agent then leaves to it | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
     ],
     [
       'a kubelet of 1.37',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: 'v1.37.0' } },
-      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
+      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may rewrite the protection of kubepods each minute, which the agent then leaves to it | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
     ],
     [
       'a kubelet of no version',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: undefined } },
-      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
+      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may rewrite the protection of kubepods each minute, which the agent then leaves to it | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
     ],
     [
       'a kubelet of a version that is none',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: 'devel' } },
-      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
+      'warning: its gate is not set to false, and it is enabled by default since 1.37 | it may rewrite the protection of kubepods each minute, which the agent then leaves to it | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
     ],
     [
       'a version without a v',
@@ -65,7 +65,7 @@ describe('other writers', () => {
       'a kubelet that cannot be seen',
       'kubelet-memory-qos',
       { kubelet: { alive: undefined, version: undefined } },
-      'not-known: its gate is not set to false, and it is enabled by default since 1.37 | it may write the same files each minute, and values are then changed back and forth | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
+      'not-known: its gate is not set to false, and it is enabled by default since 1.37 | it may rewrite the protection of kubepods each minute, which the agent then leaves to it | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
     ],
     ['no drop-ins', 'unit-drop-ins', {}, 'ok: none sets a memory limit'],
     [
@@ -92,7 +92,7 @@ describe('other writers', () => {
       'drop-ins that are hidden',
       'unit-drop-ins',
       { writers: { hiddenUnits: ['/etc/x', '/run/y'] } },
-      'not-known: /etc/x, /run/y cannot be read | a limit in a drop-in overwrites that of nodeqos at each daemon-reload | run nodeqos doctor as root',
+      "not-known: /etc/x, /run/y cannot be read | a limit in a drop-in overwrites that of nodeqos at each daemon-reload | run nodeqos doctor as root on the node, or there: systemctl show -p Id,MemoryMin,MemoryLow '*kubepods*.slice'",
     ],
     [
       'drop-ins of a node elsewhere',

@@ -1,0 +1,67 @@
+// How the agent shares the files with a running kubelet that has Memory QoS on. That kubelet rewrites the sums of kubepods and the
+// Burstable tier every minute, so they are left to it. It writes a pod's files only when it creates or resizes the pod.
+import { podValues } from '#cgroup/memory-qos/desired.ts';
+import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import { releaseRules } from '#cgroup/memory-qos/releases.ts';
+import { tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { targetKey } from '#cgroup/tree/limit-port.ts';
+import { formatLimit, kernelDefault } from '#cgroup/tree/memory-files.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { type MemoryQosPolicy, memoryQosPolicy, protectsRequests } from '#config/policy.ts';
+import { handOverSteps, writesMemoryQos } from './likely-writer.ts';
+
+export interface WritingKubelet {
+  /** Its own policy, without any setting of nodeqos. */
+  readonly policy: MemoryQosPolicy;
+  /** The files that it keeps rewriting, by `targetKey`. */
+  readonly sums: ReadonlySet<string>;
+  /** What leaving them to it risks, and how to hand over; empty if there are none. */
+  readonly warnings: readonly string[];
+}
+
+interface ConfiguredNode {
+  readonly kubelet: KubeletSettings;
+  readonly nodeqos: NodeQosSettings;
+  readonly layout: CgroupLayout;
+}
+
+/** Undefined if a kubelet with these settings writes no values of its own. */
+export function writingKubelet({ kubelet, nodeqos, layout }: ConfiguredNode): WritingKubelet | undefined {
+  if (!writesMemoryQos(kubelet)) return undefined;
+  const unset = { reservationPolicy: undefined, throttlingFactor: undefined, swap: undefined };
+  const memoryQos = { ...nodeqos.memoryQos, ...unset, protection: 'kubelet' } as const;
+  const policy = memoryQosPolicy(kubelet, { ...nodeqos, profile: 'kubelet', memoryQos });
+  const sums = rewrittenSums(policy, layout);
+  const risk =
+    policy.memoryReservationPolicy === 'Soft'
+      ? 'unused requests then protect the page cache of other pods'
+      : 'its memory.min can pin page cache and get healthy pods OOM-killed';
+  const steps = handOverSteps(kubelet, layout.driver, nodeqos.profile);
+  const message = `the kubelet protects requests itself, so nodeqos leaves ${sums.join(' and ')} to it; ${risk}; to hand over to nodeqos, ${steps}`;
+  return { policy, sums: new Set(sums), warnings: sums.length === 0 ? [] : [message] };
+}
+
+function rewrittenSums(policy: MemoryQosPolicy, layout: CgroupLayout): readonly string[] {
+  if (policy.leftToKubelet?.includes('protection') === true) return [...tierSumKeys(layout)];
+  if (!protectsRequests(policy)) return [];
+  const { isTiered, hasRootLow } = releaseRules(policy);
+  return [
+    ...(policy.memoryReservationPolicy === 'Soft' ? [] : [`${layout.kubepods}/memory.min`]),
+    ...(isTiered && hasRootLow ? [`${layout.kubepods}/memory.low`] : []),
+    `${layout.burstable}/${isTiered ? 'memory.low' : 'memory.min'}`,
+  ];
+}
+
+/** The values that a kubelet with the policy of `inputs` sets for a pod, by `targetKey`. */
+export function kubeletValues(pod: QosPod, inputs: QosInputs): readonly (readonly [string, string])[] {
+  return podValues({ ...pod, overrides: undefined }, inputs).flatMap(
+    ({ cgroup, file, desired, level, isOuter }) => {
+      const isRuntimes = isOuter === true || (level === 'container' && pod.sandbox !== undefined);
+      return cgroup === null || isRuntimes || desired === kernelDefault(file)
+        ? []
+        : [[targetKey({ cgroup, file }), formatLimit(desired)] as const];
+    },
+  );
+}

@@ -1,0 +1,78 @@
+// What a journalled file would hold without nodeqos. That is its first value only as long as its pod keeps its size, and only if
+// the kubelet had already written it.
+import { compareLimits, kernelDefault, limitText, parseLimit } from '../tree/memory-files.ts';
+import { isOwnValue, type JournalRecord } from './journal-record.ts';
+
+/** The content to restore, and how it is known. `unknown` is a memory.high of `max`, since one for another size could stall. */
+export interface Original {
+  readonly text: string;
+  readonly source: 'first' | 'present-size' | 'other-writer' | 'unknown';
+}
+
+const UNKNOWN: Original = { text: 'max\n', source: 'unknown' };
+
+/** As of the record's last write. */
+export function recordedOriginal({ file, before, ofKubelet, afterResize }: JournalRecord): Original {
+  if (afterResize === null) return UNKNOWN;
+  // A container that started under other settings keeps its memory.high, and may need all of it.
+  const keepsFirst = file === 'memory.high' && isAbove(before, ofKubelet);
+  const value = afterResize ?? (keepsFirst ? undefined : ofKubelet);
+  return value === undefined || value === limitText(before)
+    ? { text: before, source: 'first' }
+    : { text: `${value}\n`, source: 'present-size' };
+}
+
+/** As of now, when the file holds `text` and its cgroup has this memory.max. */
+export function presentOriginal(
+  record: JournalRecord,
+  text: string,
+  memoryMax: string | undefined,
+): Original {
+  const recorded = recordedOriginal(record);
+  const { file } = record;
+  if (file === 'memory.oom.group' || record.isService === true) return recorded;
+  const isSet = (value: string): boolean =>
+    (parseLimit(value) ?? kernelDefault(file)) !== kernelDefault(file);
+  const isForeign = !isOwnValue(record, text) && limitText(text) !== null;
+  if (isResized(record, memoryMax)) {
+    if (isForeign) return { text, source: 'other-writer' };
+    return file === 'memory.high' && isSet(recorded.text) ? UNKNOWN : recorded;
+  }
+  // A new request or a new sum does not show in memory.max, but whoever set the original value then sets another.
+  const isUpdate = isForeign && isSet(text) && isSet(recorded.text) && text !== record.before;
+  return isUpdate ? { text, source: 'other-writer' } : recorded;
+}
+
+type Tracked = Pick<JournalRecord, 'memoryMax' | 'ofKubelet' | 'afterResize'>;
+
+/** What a record knows of the original after a further write, whose `before` is the content that it replaces. */
+export function trackOriginal(earlier: JournalRecord, write: JournalRecord): Tracked {
+  const { memoryMax = earlier.memoryMax, ofKubelet } = write;
+  const hasNewLimit = isResized(earlier, memoryMax);
+  if (ofKubelet !== undefined) {
+    const isStale =
+      hasNewLimit || earlier.afterResize !== undefined || (earlier.ofKubelet ?? ofKubelet) !== ofKubelet;
+    return { memoryMax, ofKubelet, afterResize: isStale ? ofKubelet : undefined };
+  }
+  if (!hasNewLimit) return { memoryMax, ofKubelet: earlier.ofKubelet, afterResize: earlier.afterResize };
+  const { text, source } = presentOriginal(earlier, write.before, memoryMax);
+  if (source === 'first') return { memoryMax };
+  return { memoryMax, afterResize: source === 'unknown' ? null : text.trimEnd() };
+}
+
+/** Releases up to 0.4.0 recorded no memory.max, so a memory.high that they found may be that of any size. */
+function isResized({ file, before, memoryMax: then }: JournalRecord, now: string | undefined): boolean {
+  if (now === undefined) return false;
+  return then === undefined ? file === 'memory.high' && typeof parseLimit(before) === 'bigint' : then !== now;
+}
+
+/** Whether the cgroup's limit has been raised since the record's last write. */
+export function isOutgrown(record: Pick<JournalRecord, 'memoryMax'>, memoryMax: string | undefined): boolean {
+  return isAbove(memoryMax, record.memoryMax);
+}
+
+/** Compares the contents of two limit files; false if either is unknown. */
+export function isAbove(text: string | null | undefined, other: string | undefined): boolean {
+  const [limit, otherLimit] = [parseLimit(text ?? ''), parseLimit(other ?? '')];
+  return limit !== undefined && otherLimit !== undefined && compareLimits(limit, otherLimit) > 0;
+}

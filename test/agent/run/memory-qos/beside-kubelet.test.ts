@@ -1,0 +1,246 @@
+// The agent's plan, reconciler and journal on a fake node, beside a stand-in that writes as kubelet 1.36 was recorded to.
+import { readFileSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { desiredLimits } from '#agent/assembly/agent/desired-limits.ts';
+import { mountOf, openJournal, writablePaths } from '#agent/assembly/limits/write-session.ts';
+import { writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
+import { loadRoot } from '#agent/inputs/root.ts';
+import { TemporaryLimits } from '#agent/mitigation/temporary-limits.ts';
+import { WriteQueue } from '#agent/mitigation/write-queue.ts';
+import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
+import { limitFiles } from '#cgroup/disk/limit-files.ts';
+import { closeMount } from '#cgroup/disk/mount.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { readKubeletConfiguration } from '#config/kubelet/read.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import { memoryQosPolicy } from '#config/policy.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { container } from '#test/fakes/cluster/pods.ts';
+import { planInputs, podOf } from '#test/fakes/memory-qos/planning.ts';
+import { MemoryQosHarness } from '#test/fakes/memory-qos/reconciler-harness.ts';
+import { BuiltNode, codesOf, MI, runningPod } from '#test/fakes/node/built-node.ts';
+
+const layout = cgroupLayout('systemd', '/');
+const POD = `${layout.burstable}/kubepods-burstable-podweb.slice`;
+const APP = `${POD}/cri-containerd-c.scope`;
+const HIGH = `${APP}/memory.high`;
+const OWN_FACTOR = { throttlingFactor: 0.5 };
+
+const fixture = (name: string): string => readFileSync(`test/fixtures/kubelet/${name}`, 'utf8');
+
+function web(requestMib: number, limitMib: number, limitInForceMib = limitMib) {
+  const requests = { memory: `${requestMib}Mi` };
+  const resources = { requests, limits: { memory: `${limitInForceMib}Mi` } };
+  return runningPod('web', '0', {
+    spec: { containers: [container('app', requests, { memory: `${limitMib}Mi` })] },
+    status: { containerStatuses: [{ name: 'app', containerID: 'containerd://c', resources }] },
+  });
+}
+
+function configured(configz: string, memoryQos: object) {
+  const text = JSON.stringify({
+    apiVersion: 'nodeqos.dev/v1alpha1',
+    kind: 'NodeQosConfiguration',
+    profile: 'protect',
+    memoryQos,
+  });
+  const nodeqos = readNodeQosConfiguration({ file: 'nodeqos.yaml', text }, []).settings;
+  const main = { file: 'configz', text: fixture(`configz/1.36-${configz}.json`) };
+  const kubelet = readKubeletConfiguration(main, [], { version: { minor: 36, source: 'node' } }).settings;
+  if (nodeqos === undefined || kubelet === undefined) throw new Error('a configuration is refused');
+  return { nodeqos, kubelet, layout, policy: memoryQosPolicy(kubelet, nodeqos) };
+}
+
+/** A node whose pod has 200Mi/400Mi. Amounts are in Mi, and `max` is Infinity. */
+async function beside(configz: string, memoryQos: object = {}) {
+  const node = await BuiltNode.of({ pods: [web(200, 400)], driver: 'systemd' });
+  const root = await loadRoot({ root: node.root });
+  const settings = configured(configz, memoryQos);
+  const paths = writablePaths(root, settings.nodeqos.stateDir);
+  const mount = mountOf(root, paths);
+  onTestFinished(() => {
+    closeMount(mount);
+  });
+  const limits = { files: limitFiles(mount), journal: openJournal(root, paths) };
+  const { reporter, events, rules } = new MemoryQosHarness();
+  const ports = { tree: root.cgroups, limits: () => limits, reporter };
+  const desired = desiredLimits({ ...planInputs([]), ...settings }, root.cgroups, () =>
+    writingKubelet(settings),
+  );
+  const loop = new MemoryQosReconciler(ports, { ...rules, desired });
+  const set = (file: string, mib: number): void => {
+    node.writeCgroup(file, `${mib === Infinity ? 'max' : Math.round(mib * 256) * 4096}\n`);
+  };
+  const resize = (requestMib: number, limitMib: number): void => {
+    for (const cgroup of [POD, APP]) set(`${cgroup}/memory.max`, limitMib);
+    if (configz === 'tiered') set(`${APP}/memory.low`, requestMib);
+    if (configz !== 'default') set(HIGH, requestMib + 0.9 * (limitMib - requestMib));
+  };
+  resize(200, 400);
+  let [pods, nowMs] = [[podOf(web(200, 400))], 0];
+  const tick = async (listed?: ReturnType<typeof web>, atMs = nowMs + 1000): Promise<void> => {
+    [pods, nowMs] = [listed === undefined ? pods : [podOf(listed)], atMs];
+    await loop.reconcile(pods, nowMs);
+    await loop.idle(nowMs);
+  };
+  const get = (file: string): number =>
+    Number(node.read(`sys/fs/cgroup/${file}`).replace('max', 'Infinity')) / MI;
+  const reset = async () => codesOf(await node.ask('reset'));
+  return { node, ports, events, set, get, resize, tick, reset };
+}
+
+describe('during a resize, no memory.high of the smaller size is written', () => {
+  it.each([
+    ['the list is behind', web(200, 400), [240, 600], 564],
+    ['the status has only the new request', web(240, 600, 400), [240, 600], 564],
+    ['the limit grows a little', web(200, 400), [200, 420], 398],
+    ['only the request grows', web(200, 400), [300, 400], 390],
+  ] as const)('if %s', async (...[, listed, [requestMib, limitMib], highMib]) => {
+    const { tick, resize, get } = await beside('none');
+    await tick(listed);
+    expect(get(HIGH)).toBe(380);
+    resize(requestMib, limitMib);
+    await tick();
+    expect(get(HIGH)).toBe(highMib);
+  });
+
+  it('if systemd has reset it', async () => {
+    const { tick, resize, get, set } = await beside('default', OWN_FACTOR);
+    await tick();
+    resize(240, 600);
+    set(HIGH, Infinity);
+    await tick();
+    expect(get(HIGH)).toBe(Infinity);
+    await tick(web(240, 600));
+    expect(get(HIGH)).toBe(420);
+  });
+
+  it('if the write was waiting for the journal', async () => {
+    const { tick, resize, get, ports } = await beside('none', OWN_FACTOR);
+    const { journal } = ports.limits();
+    const record = journal.record.bind(journal);
+    journal.record = (records) => {
+      resize(240, 600);
+      return record(records);
+    };
+    await tick();
+    expect(get(HIGH)).toBe(564);
+  });
+
+  it.each([
+    [400, 300],
+    [600, Infinity],
+  ])('or left by a stop under a limit of %d', async (limitMib, highMib) => {
+    const { tick, resize, get, ports } = await beside('default', OWN_FACTOR);
+    await tick();
+    resize(200, limitMib);
+    const queue = new WriteQueue();
+    const temporary = new TemporaryLimits({ ...ports, queue, clock: new FakeClock() });
+    temporary.tick(0);
+    temporary.liftAll('stopping', 'outgrown');
+    await queue.idle();
+    expect(get(HIGH)).toBe(highMib);
+  });
+});
+
+describe('reset', () => {
+  describe.each([
+    [240, 600, 564],
+    [100, 200, 190],
+    [300, 400, 390],
+  ])('after a resize to %d/%d', (requestMib, limitMib, highMib) => {
+    it.each([true, false])("leaves the kubelet's values (the agent still runs: %s)", async (isRunning) => {
+      const { tick, resize, get, reset } = await beside('tiered', {
+        ...OWN_FACTOR,
+        reservationPolicy: 'None',
+      });
+      await tick();
+      expect([get(HIGH), get(`${APP}/memory.low`)]).toEqual([300, 0]);
+      resize(requestMib, limitMib);
+      if (isRunning) for (const listed of [undefined, web(requestMib, limitMib)]) await tick(listed);
+      expect(await reset()).toEqual([]);
+      expect([get(HIGH), get(`${APP}/memory.low`)]).toEqual([highMib, requestMib]);
+    });
+  });
+
+  it("keeps the kubelet's protection of a pod that the agent reached first", async () => {
+    const { tick, get, reset } = await beside('tiered');
+    expect(get(`${POD}/memory.low`)).toBe(0);
+    await tick();
+    await reset();
+    expect(get(`${POD}/memory.low`)).toBe(200);
+  });
+
+  it('writes max, and says so, if nobody has set a value for the new size', async () => {
+    const { tick, resize, get, set, reset } = await beside('default', OWN_FACTOR);
+    set(HIGH, 380);
+    await tick();
+    resize(240, 600);
+    await tick(web(240, 600));
+    expect([await reset(), get(HIGH)]).toEqual([['original-not-known'], Infinity]);
+  });
+
+  it('does the same for a journal without sizes, as those up to 0.4.0 are', async () => {
+    const { node, tick, get, reset } = await beside('none', OWN_FACTOR);
+    await tick();
+    node.edit('var/lib/nodeqos/journal.jsonl', (text) =>
+      text.replaceAll(/,"(memoryMax|ofKubelet)":"\w+"/g, ''),
+    );
+    expect([await reset(), get(HIGH)]).toEqual([['original-not-known'], Infinity]);
+  });
+});
+
+it('a removed swap setting gives way to the value for the present size', async () => {
+  const { node, tick, resize, get, set } = await beside('default', { swap: 'NoSwap' });
+  const swap = `${APP}/memory.swap.max`;
+  set(swap, 50);
+  await tick();
+  resize(240, 600);
+  set(swap, 60);
+  await tick(web(240, 600));
+  expect(get(swap)).toBe(0);
+  await node.run('apply');
+  expect(get(swap)).toBe(60);
+});
+
+describe('the recorded writes to the parents', () => {
+  /** A timeline also has the writes of the agent that ran then. */
+  function writesOf(name: string, isKubelets: (mib: number) => boolean) {
+    const rows = fixture(`beside/${name}.tsv`)
+      .split('\n')
+      .map((line) => line.split('\t'));
+    return rows
+      .map(([seconds, file = '', mib]) => ({
+        atMs: Number(seconds) * 1000,
+        file: file.replace(/^kubepods-/, 'kubepods.slice/$&'),
+        mib: Number(mib),
+      }))
+      .filter(({ atMs, file, mib }) => atMs > 100 && file.startsWith('kubepods') && isKubelets(mib));
+  }
+
+  it('stand under TieredReservation, with one warning', async () => {
+    const { tick, get, set, events } = await beside('tiered');
+    for (const { atMs, file, mib } of writesOf('tiered', (value) => value !== 107)) {
+      set(file, mib);
+      await tick(undefined, atMs);
+      expect(get(file)).toBe(mib);
+    }
+    const reports = events.filter(({ kind }) => kind !== 'write' && kind !== 'plan-applied');
+    expect(reports.map((event) => JSON.stringify(event))).toEqual([
+      expect.stringMatching(
+        /OOM-killed.*delete the kubelet's memoryReservationPolicy.*set-property --runtime/,
+      ),
+    ]);
+  });
+
+  it.each(['default', 'none'])('are resets in %s, which are all repaired', async (name) => {
+    const { tick, get, set } = await beside(name);
+    const resets = writesOf(name, (mib) => mib === 0);
+    expect(resets.length).toBeGreaterThan(5);
+    for (const { atMs, file } of resets) {
+      set(file, 0);
+      await tick(undefined, atMs);
+      expect(get(file)).toBeGreaterThan(0);
+    }
+  });
+});

@@ -1,0 +1,244 @@
+// The chart under `profile: protect` beside a kubelet whose MemoryQoS gate is on, compared with a twin node without nodeqos.
+
+import { readFileSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import { describe, expect, it } from 'vitest';
+import { Cluster } from '../cluster/cluster.ts';
+import type { ControlPlane } from '../cluster/control-plane.ts';
+import { CHART } from '../cluster/helm.ts';
+import { ChartOnNode } from './chart.ts';
+import { type KubeletNode, type NodeOptions, PODS } from './kubelet-node.ts';
+import { isReady, MIB, type Pod, type Resources } from './objects.ts';
+import { readValues } from './read-values.ts';
+import { bursting, guaranteed, resizePod } from './resizes.ts';
+import { IS_LONG, NODE_TIMEOUT_MS } from './scope.ts';
+import { useWholeCluster } from './whole-cluster.ts';
+
+const ENFORCE = 'profile=protect,mode=enforce';
+const CHURN_MS = 5 * 60_000;
+const KUBELET_CONFIG = '/var/lib/kubelet/config.yaml';
+/** It is not the kubelet's 0.9, so the agent writes and journals a memory.high that the kubelet writes too. */
+const OWN_FACTOR = 'config.memoryQos.throttlingFactor=0.8';
+
+/** Each pod's sizes in turn. The first one runs before the agent does. */
+const SIZES: Readonly<Record<string, readonly [Resources, ...Resources[]]>> = {
+  up: [bursting('20Mi', '40Mi'), bursting('40Mi', '120Mi')],
+  down: [bursting('60Mi', '160Mi'), bursting('30Mi', '80Mi')],
+  request: [bursting('20Mi', '100Mi'), bursting('60Mi', '100Mi')],
+  database: [guaranteed('64Mi'), guaranteed('128Mi'), guaranteed('96Mi')],
+  decimal: [guaranteed('100M')],
+  late: [bursting('64Mi', '128Mi')],
+};
+
+type Values = Readonly<Record<string, string | undefined>>;
+
+interface AuditRecord {
+  readonly kind: string;
+  readonly part?: string;
+  readonly sentence?: string;
+  readonly pod?: string;
+  readonly file?: string;
+  readonly to?: string;
+  readonly found?: string;
+}
+
+async function onNode<Result>(
+  driver: NodeOptions['driver'],
+  act: (node: KubeletNode, plane: ControlPlane) => Promise<Result>,
+): Promise<Result> {
+  const cluster = await Cluster.startWhole();
+  const configuration = { featureGates: { MemoryQoS: true } };
+  try {
+    return await useWholeCluster(cluster.plane, 2048, (node) => act(node, cluster.plane), {
+      driver,
+      configuration,
+    });
+  } finally {
+    await cluster.stop();
+  }
+}
+
+async function start(node: KubeletNode, name: string, resources: Resources): Promise<void> {
+  await node.create({ name, spec: { containers: [{ name: 'main', resources }] } });
+  await node.until(`${name} is ready`, async () =>
+    isReady(await node.api.send<Pod>('GET', `${PODS}/${name}`)),
+  );
+}
+
+async function createAndResize(node: KubeletNode, install?: () => Promise<void>): Promise<void> {
+  for (const [index, [name, [first, ...later]]] of Object.entries(SIZES).entries()) {
+    await start(node, name, first);
+    if (index === 0) await install?.();
+    for (const resources of later) await resizePod(node, name, resources);
+  }
+}
+
+/** A new pod makes the kubelet write its sums. */
+async function comeAndGo(node: KubeletNode, index: number): Promise<void> {
+  const path = `${PODS}/passing-${index}`;
+  await start(node, `passing-${index}`, index % 2 === 0 ? guaranteed('48Mi') : bursting('32Mi', '64Mi'));
+  await node.api.send('DELETE', path);
+  await node.until('the pod is gone', async () => (await node.api.status(path)) === 404, 5000);
+}
+
+/** By the names that `reset` prints, such as `default/up main memory.high`, and `kubepods` or `burstable` for a parent. */
+async function valuesOf(node: KubeletNode): Promise<Values> {
+  const { tiers, pods } = await readValues(node);
+  const cgroups = [
+    ...tiers.map(({ path, files }) => ({ name: /(\w+)(\.slice)?$/.exec(path)?.[1] ?? path, files })),
+    ...pods.flatMap(({ pod, cgroup, containers }) => [
+      { name: `default/${pod.metadata.name}`, files: cgroup.files },
+      { name: `default/${pod.metadata.name} main`, files: containers['main']?.files },
+    ]),
+  ];
+  return Object.fromEntries(
+    cgroups.flatMap(({ name, files }) =>
+      ['memory.min', 'memory.low', 'memory.high'].map((file) => [`${name} ${file}`, files?.[file]]),
+    ),
+  );
+}
+
+/** The values with fresh sums, which a BestEffort pod does not change. */
+async function finalValues(node: KubeletNode): Promise<Values> {
+  await start(node, 'last', {});
+  return await valuesOf(node);
+}
+
+async function audit(node: KubeletNode): Promise<readonly AuditRecord[]> {
+  const lines = await node.machine.succeed("grep '}$' /var/lib/nodeqos/audit.jsonl");
+  return lines
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line) as AuditRecord);
+}
+
+/** Follows the guide's removal, and gives the output of `reset`. */
+async function remove(node: KubeletNode, plane: ControlPlane, chart: ChartOnNode): Promise<string> {
+  const agent = await node.rollOut(() =>
+    chart.helm('upgrade', 'nodeqos', CHART, '--reuse-values', '--set', 'reset=true'),
+  );
+  const { stdout } = await plane.kubectl('logs', '-n', 'nodeqos', agent.metadata.name, '-c', 'reset');
+  await chart.helm('uninstall', 'nodeqos');
+  await node.until(
+    'the agent is gone',
+    async () => (await node.api.list('/api/v1/namespaces/nodeqos/pods')).length === 0,
+  );
+  return stdout;
+}
+
+async function expectResetLikeTwin(node: KubeletNode, plane: ControlPlane, twin: Values): Promise<void> {
+  const chart = new ChartOnNode(plane, node);
+  const highOfUp = (mib: number) =>
+    node.until(
+      `up has a memory.high of ${mib}Mi`,
+      async () => (await valuesOf(node))['default/up main memory.high'] === `${mib * MIB}`,
+    );
+  await createAndResize(node, async () => {
+    await chart.install(`${ENFORCE},${OWN_FACTOR}`);
+    await highOfUp(36);
+  });
+  await highOfUp(104);
+  const written = (await audit(node)).filter(
+    ({ kind, pod, file }) => kind === 'write' && pod === 'default/up' && file === 'memory.high',
+  );
+  expect.soft(written.slice(1).filter(({ to }) => Number(to) <= 40 * MIB)).toEqual([]);
+
+  const output = await remove(node, plane, chart);
+  const values = await finalValues(node);
+  const differing = Object.keys(twin).filter((key) => values[key] !== twin[key]);
+  console.info(
+    `${output}\n${differing.length} of ${Object.keys(twin).length} files differ from the twin's: ${differing.join(', ')}`,
+  );
+  // Kubelet 1.34 leaves the protection of a resized pod as it was, whereas `reset` writes that of the present size.
+  for (const key of differing) {
+    expect.soft(key).toMatch(/^default\/(up|down|request|database) memory\.min$/);
+    expect.soft(values[key], key).toBe(twin[key.replace(' ', ' main ')]);
+    expect
+      .soft(output)
+      .toMatch(new RegExp(`${key.replace(' ', ' +')} .*-> ${Number(values[key]) / MIB}Mi$`, 'm'));
+  }
+
+  const grow = 'dd if=/dev/zero of=/dev/null bs=90M count=1; cat /sys/fs/cgroup/memory.events';
+  expect((await plane.kubectl('exec', 'up', '--', '/bin/busybox', 'sh', '-ec', grow)).stdout).toMatch(
+    /^high 0$/m,
+  );
+}
+
+/** Gives the agent's warning. */
+async function expectNoFight(node: KubeletNode): Promise<string> {
+  const endMs = performance.now() + CHURN_MS;
+  let count = 0;
+  for (; performance.now() < endMs; count += 1) await comeAndGo(node, count);
+  const records = await audit(node);
+  expect.soft(records.filter(({ kind, part }) => kind === 'drift' || part === 'drift')).toEqual([]);
+  const log = await node.machine.succeed('cat /var/log/pods/nodeqos_*/nodeqos/*.log');
+  console.info(
+    `${count} pods came and went\n${log
+      .split('\n')
+      .filter((line) => /warn|err|crit/.test(line))
+      .join('\n')}`,
+  );
+  expect.soft(log.match(/the kubelet protects requests itself/g)).toHaveLength(1);
+  return records.find(({ part }) => part === 'plan')?.sentence ?? '';
+}
+
+async function expectHandOver(node: KubeletNode, plane: ControlPlane, command: string): Promise<void> {
+  const config = JSON.parse(await node.machine.succeed(`cat ${KUBELET_CONFIG}`)) as object;
+  await node.machine.succeed(`
+    echo '${JSON.stringify({ ...config, featureGates: { MemoryQoS: false } })}' >${KUBELET_CONFIG}
+    systemctl restart kubelet
+    ${command}`);
+  await node.rollOut(() => plane.kubectl('rollout', 'restart', '-n', 'nodeqos', 'daemonset/nodeqos'));
+  for (let index = 0; index < 5; index += 1) await comeAndGo(node, index);
+  const expected = {
+    'kubepods memory.low': 'follows usage',
+    'burstable memory.low': 'follows usage',
+    'default/web memory.low': 40,
+    'default/web main memory.low': 40,
+    'default/database memory.low': 96,
+    'default/database main memory.low': 96,
+  };
+  await node.until('only the values of protect are set', async () => {
+    const set = Object.entries(await valuesOf(node)).filter(([, value]) => Number(value) > 0);
+    const shown = set.map(([key, value]) => [key, key.includes('/') ? Number(value) / MIB : 'follows usage']);
+    return isDeepStrictEqual(Object.fromEntries(shown), expected);
+  });
+  const records = await audit(node);
+  const sinceRestart = records.slice(records.findLastIndex(({ kind }) => kind === 'start'));
+  expect(
+    sinceRestart.filter(
+      ({ kind, part, found }) => part === 'drift' || part === 'plan' || (kind === 'drift' && found !== '0'),
+    ),
+  ).toEqual([]);
+}
+
+describe.runIf(IS_LONG).each(['systemd', 'cgroupfs'] as const)('under the %s driver', (driver) => {
+  it(
+    'reset leaves created and resized pods as on a twin node',
+    async () => {
+      const twin = await onNode(driver, async (node) => {
+        await createAndResize(node);
+        return await finalValues(node);
+      });
+      expect(twin['default/up main memory.high']).toBe(`${112 * MIB}`);
+      await onNode(driver, (node, plane) => expectResetLikeTwin(node, plane, twin));
+    },
+    NODE_TIMEOUT_MS,
+  );
+
+  it(
+    'the agent does not fight, and its steps hand the files over',
+    async () => {
+      await onNode(driver, async (node, plane) => {
+        await start(node, 'web', bursting('40Mi', '120Mi'));
+        await start(node, 'database', guaranteed('96Mi'));
+        await new ChartOnNode(plane, node).install(ENFORCE);
+        const [, command = ''] = (await expectNoFight(node)).split('`');
+        expect(command !== '').toBe(driver === 'systemd');
+        expect(readFileSync('docs/guide/memory-qos.md', 'utf8')).toContain(command);
+        await expectHandOver(node, plane, command);
+      });
+    },
+    NODE_TIMEOUT_MS,
+  );
+});
