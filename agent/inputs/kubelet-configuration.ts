@@ -119,7 +119,7 @@ export function unreadFiles({
 }
 
 function versionOf(
-  { kubeletMinor }: ConfigurationFiles,
+  { kubeletMinor, publishedMinor }: ConfigurationFiles,
   root: InputRoot | undefined,
   node: NodeObject | undefined,
   running: RunningKubelet | undefined,
@@ -127,7 +127,7 @@ function versionOf(
   if (kubeletMinor !== undefined) return { minor: kubeletMinor, source: 'option' };
   const captured = root?.captured?.kubeletStartup?.version;
   if (captured?.source === 'option') return captured;
-  const minor = parseMinor(node?.kubeletVersion ?? '');
+  const minor = parseMinor(node?.kubeletVersion ?? '') ?? publishedMinor;
   if (minor !== undefined) return { minor, source: 'node' };
   return running?.minor === undefined ? captured : { minor: running.minor, source: 'process' };
 }

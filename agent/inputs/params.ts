@@ -71,6 +71,8 @@ export interface ConfigurationFiles {
   readonly areMounted?: boolean;
   /** The kubelet release that the files are for, 34 for 1.34; overrides the detected one. */
   readonly kubeletMinor?: number;
+  /** The release that the API server reports for this node. */
+  readonly publishedMinor?: number;
 }
 
 /** Each overrides what is detected, and what a capture was made with. */

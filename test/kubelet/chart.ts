@@ -56,9 +56,9 @@ export class ChartOnNode {
     return await helm(this.#plane.folder, ...args, '-n', 'nodeqos');
   }
 
-  async install(values: string): Promise<void> {
+  async install(values: string, ...options: readonly string[]): Promise<void> {
     const args = ['upgrade', '--install', 'nodeqos', CHART, '--create-namespace', '--set', values];
-    this.#agent = await this.#node.rollOut(() => this.helm(...args));
+    this.#agent = await this.#node.rollOut(() => this.helm(...args, ...options));
   }
 
   /**

@@ -7,7 +7,7 @@ import { Cluster } from '../cluster/cluster.ts';
 import type { ControlPlane } from '../cluster/control-plane.ts';
 import { CHART } from '../cluster/helm.ts';
 import { ChartOnNode } from './chart.ts';
-import { type KubeletNode, type NodeOptions, PODS } from './kubelet-node.ts';
+import { type KubeletNode, NODEQOS, type NodeOptions, PODS } from './kubelet-node.ts';
 import { isReady, MIB, type Pod, type Resources } from './objects.ts';
 import { readValues } from './read-values.ts';
 import { bursting, guaranteed, resizePod } from './resizes.ts';
@@ -134,7 +134,7 @@ async function expectResetLikeTwin(node: KubeletNode, plane: ControlPlane, twin:
       async () => (await valuesOf(node))['default/up main memory.high'] === `${mib * MIB}`,
     );
   await createAndResize(node, async () => {
-    await chart.install(`${ENFORCE},${OWN_FACTOR}`);
+    await chart.install(ENFORCE, '--set-json', OWN_FACTOR);
     await highOfUp(36);
   });
   await highOfUp(104);
@@ -180,6 +180,21 @@ async function expectNoFight(node: KubeletNode): Promise<string> {
   );
   expect.soft(log.match(/the kubelet protects requests itself/g)).toHaveLength(1);
   return records.find(({ part }) => part === 'plan')?.sentence ?? '';
+}
+
+async function expectDiagnosis(plane: ControlPlane, command: string): Promise<void> {
+  const inPod = async (...args: readonly string[]): Promise<string> =>
+    (await plane.kubectl('exec', '-n', 'nodeqos', 'daemonset/nodeqos', '--', 'nodeqos', ...args)).stdout;
+  expect.soft(await inPod('check')).toContain('checked as kubelet 1.34 (from the Node)');
+  const checks = checksIn(await inPod('doctor', '-o', 'json'));
+  expect.soft(checks.get('kubelet-version')?.['found']).toBe('v1.34');
+  expect.soft(checks.get('kubelet-memory-qos')?.['remedy']).toContain(command);
+  expect.soft(checks.get('unit-drop-ins')?.['state']).toBe(command === '' ? 'ok' : 'not-known');
+}
+
+function checksIn(report: string): ReadonlyMap<string | undefined, Values> {
+  const { checks } = JSON.parse(report) as { readonly checks: readonly Values[] };
+  return new Map(checks.map((check) => [check['id'], check]));
 }
 
 async function expectHandOver(node: KubeletNode, plane: ControlPlane, command: string): Promise<void> {
@@ -236,7 +251,12 @@ describe.runIf(IS_LONG).each(['systemd', 'cgroupfs'] as const)('under the %s dri
         const [, command = ''] = (await expectNoFight(node)).split('`');
         expect(command !== '').toBe(driver === 'systemd');
         expect(readFileSync('docs/guide/memory-qos.md', 'utf8')).toContain(command);
+        await expectDiagnosis(plane, command);
+        const dropIns = async () =>
+          checksIn((await node.machine.run(`${NODEQOS} doctor -o json`)).stdout).get('unit-drop-ins');
+        expect.soft((await dropIns())?.['remedy'] ?? '').toContain(command);
         await expectHandOver(node, plane, command);
+        expect((await dropIns())?.['remedy'] ?? '').not.toContain('set-property');
       });
     },
     NODE_TIMEOUT_MS,

@@ -13,6 +13,7 @@ import { watchFiles } from '#config/watch.ts';
 import { basisLines } from '../shared/basis-text.rules.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS } from '../shared/options.ts';
 import { drawTable, type OutputFormat, printDocument } from '../shared/print.ts';
+import { withPublishedVersion } from '../shared/published-version.ts';
 import { type ConfigReport, checkConfiguration, type EffectiveConfiguration } from './check.ts';
 import type { ProfileSetting } from './profile-report.rules.ts';
 
@@ -81,7 +82,8 @@ async function checkOnce(
   args: CheckArguments,
   io: Io,
 ): Promise<{ readonly status: ExitStatus; readonly paths: readonly string[] }> {
-  const { report, paths } = await checkConfiguration({ ...nodeParams(args), path: args.file }, io);
+  const params = await withPublishedVersion(nodeParams(args), io);
+  const { report, paths } = await checkConfiguration({ ...params, path: args.file }, io);
   printDocument(io, args.output, report, () => configReportText(report));
   return { status: report.valid ? EXIT.ok : EXIT.no, paths };
 }

@@ -6,6 +6,7 @@ import { visible } from '#agent/text/visible.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { printDocument } from '../shared/print.ts';
+import { withPublishedVersion } from '../shared/published-version.ts';
 import { wrapText } from '../shared/wrap-text.ts';
 import { gatherFacts } from './gather.ts';
 import { CHECK_GROUPS, type CheckState, type DoctorCheck, type DoctorFeature } from './rules/check.ts';
@@ -23,7 +24,8 @@ export const doctorCommand = defineCommand({
     ...OUTPUT_OPTIONS,
   },
   run: async (args, io) => {
-    const report = doctorReport(await gatherFacts(onNodeParams(args), io.env));
+    const params = await withPublishedVersion(onNodeParams(args), io);
+    const report = doctorReport(await gatherFacts(params, io.env));
     printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'DoctorReport', ...report }, () =>
       doctorTable(report, {
         columns: io.columns,
