@@ -29,8 +29,7 @@ export function unenforcedReservation(
 ): string | undefined {
   const { memoryCapacityBytes: capacityBytes } = machine;
   if (capacityBytes === undefined || !kubelet.enforceNodeAllocatable.includes('pods')) return undefined;
-  const text = textOf(tree, `${layout.kubepods}/memory.max`);
-  const limit = text === undefined ? undefined : parseLimit(text);
+  const limit = parseLimit(textOf(tree, `${layout.kubepods}/memory.max`));
   if (limit === undefined) return undefined;
   const usableBytes = limit === 'max' || limit > capacityBytes ? capacityBytes : limit;
   const allocatableBytes = absoluteAllocatableBytes(capacityBytes, kubelet);
