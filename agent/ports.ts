@@ -148,8 +148,8 @@ export interface EvictionTarget {
   readonly onAnswer?: () => void;
   /** Called by the API evictor once it has seen the pod terminating or gone. An accepted request alone is not enough. */
   readonly onDeleted?: () => void;
-  /** Whether the pod is frozen. While it is, the API evictor asks a busy server again. */
-  readonly isFrozen?: () => boolean;
+  /** Whether the API evictor should repeat a request at once if the server is busy, as it must while a pod is frozen. */
+  readonly mayRetry?: () => boolean;
   /** Called with what went wrong without ending the eviction. */
   readonly onWarning?: (message: string) => void;
 }

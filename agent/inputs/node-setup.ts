@@ -60,8 +60,7 @@ export function loadSetup(
     ...podOrigin(params.pods, root, nodeObject),
     policy: memoryQosPolicy(kubelet, nodeqos, params.policy),
     nodeObject,
-    machine:
-      kubelet.hugepageGateStatedFalse === true ? { ...machine, hugepagesCountAsAvailable: true } : machine,
+    machine: { ...machine, ...hugepageHandling(kubelet) },
     layout,
     stats: statsSource(params.stats, { root, nodeqos }),
     machineWarnings: [
@@ -87,4 +86,19 @@ export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf:
     ...(isUnthrottled ? [warning('throttling-needs-agent', throttling)] : []),
     ...(whatIf.protection === 'kubelet' ? [warning('half-profile', protection)] : []),
   ];
+}
+
+const HUGEPAGE_AWARE_SINCE_MINOR = 37;
+
+function hugepageHandling({
+  hugepageGateStatedFalse,
+  version,
+}: Configuration['kubelet']): Pick<
+  NodeSetup['machine'],
+  'hugepagesCountAsAvailable' | 'kubeletIgnoresHugepages'
+> {
+  if (hugepageGateStatedFalse === true) return { hugepagesCountAsAvailable: true };
+  return version !== undefined && version.minor < HUGEPAGE_AWARE_SINCE_MINOR
+    ? { kubeletIgnoresHugepages: true }
+    : {};
 }

@@ -25,6 +25,10 @@ export interface MemoryDetails {
   readonly activeCacheBytes?: bigint;
   /** Set for the eviction of a pod that grows beyond its request: the page cache that others keep reading. It counts as used. */
   readonly cacheInUseBytes?: bigint;
+  /** The system services' active page cache under the memory.low that nodeqos gives them. It is part of `honestBytes`. */
+  readonly servicesCacheBytes?: bigint;
+  /** Reserved huge pages that are not part of `available`, although this node's kubelet counts them as available. */
+  readonly kubeletHugepagesBytes?: bigint;
   /** The page cache that only memory.low protects. */
   readonly lowProtectedBytes?: bigint;
   /** Rises by the page cache that was there already when memory.min came to protect it. Nobody has taken that memory. */
@@ -47,6 +51,8 @@ export const MEMORY_DETAILS = [
   'slabInUseBytes',
   'activeCacheBytes',
   'cacheInUseBytes',
+  'servicesCacheBytes',
+  'kubeletHugepagesBytes',
   'lowProtectedBytes',
   'newlyProtectedBytes',
   'swappableBytes',
@@ -79,6 +85,7 @@ export type Readings = ReadonlyMap<Signal, SignalReading>;
 /** Memory that is reserved for huge pages, and the capacity of the node that it is part of. */
 export interface HugepageReservation {
   readonly reservedBytes: bigint;
+  readonly isIgnoredByKubelet?: true;
   readonly memoryCapacityBytes: bigint;
 }
 

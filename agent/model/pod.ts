@@ -156,6 +156,8 @@ export interface GroupPriority {
   readonly root: string;
   /** The effective priority of its pods. */
   readonly priority: number;
+  /** The root's PriorityClass, if that was not found. `priority` is then a guess. */
+  readonly missingClass?: string;
   /** Set if `root` is not a true root: the hierarchy is cyclic or too deep. */
   readonly broken?: 'circle' | 'too-deep';
 }
@@ -174,6 +176,8 @@ export interface PodUsage {
   readonly activeFileBytes?: bigint;
   /** slab_reclaimable: caches of directory entries and inodes within its working set. */
   readonly reclaimableSlabBytes?: bigint;
+  /** The part of that which is known to be in use, such as the inodes of open or watched files. */
+  readonly slabInUseBytes?: bigint;
   /** Huge pages within its working set; only a mount with memory_hugetlb_accounting charges them. */
   readonly hugetlbBytes?: bigint;
   /** The part of its working set that memory.stat does not show yet, and that may well be page cache. */
@@ -216,6 +220,7 @@ export const USAGE_NUMBERS = [
   'memoryWorkingSetBytes',
   'activeFileBytes',
   'reclaimableSlabBytes',
+  'slabInUseBytes',
   'hugetlbBytes',
   'unflushedBytes',
   'swapBytes',

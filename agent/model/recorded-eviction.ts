@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { SIGNALS } from '#config/signal.ts';
 import { integer, listOf } from '#config/text/json-schemas.ts';
-import { PROMOTERS, STORAGE_LIMITS } from './eviction.ts';
+import { PROMOTERS, ROOM_REASONS, STORAGE_LIMITS } from './eviction.ts';
 import { OOM_LIMITS } from './oom.ts';
 
 const text = z.string();
@@ -16,6 +16,7 @@ const candidate = z.object({
   group: text.optional(),
   firstBecause: text.optional(),
   firstBy: z.enum(PROMOTERS).optional(),
+  roomFor: z.object({ pod: text, reason: z.enum(ROOM_REASONS) }).optional(),
   isPriorityUnknown: z.literal(true).optional(),
   pageCacheBytes: integer.optional(),
   usage: integer.nullable(),

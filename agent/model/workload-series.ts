@@ -55,6 +55,10 @@ export type Sighting =
 export const TRIAL_REASONS = {
   growth: 'it grew beyond its request',
   'stand-in': "it exceeded its request, and had to make room for another pod's growth",
+  'lower-priority':
+    'it exceeded its request, and made room for a pod of higher priority whose request is too small',
+  'spared-before':
+    'it stayed far over its request through a second shortage, so it has leaked or its request is too small',
   stuck: 'it exceeded its request, and was stuck at memory.high',
   'marked-first': 'it exceeded its request, and is marked to go first',
   'over-request': 'it ranked first among the pods that exceeded their requests',

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { hugepageReservation, observeMachine, readMeminfo } from '#agent/observe/node/machine.ts';
 import { openRoot } from '#agent/observe/node/root.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
+import { live, rising } from '../fakes/eviction/growing-pods.ts';
 import { type Answer, answerOf, BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
 
 const EIGHT_GI = 'Hugetlb: 8388608 kB';
@@ -95,3 +96,16 @@ describe('memory.available on a node with huge pages', () => {
     expect(hugepageReservation(readMeminfo(root.files), atStart)?.reservedBytes).toBe(BigInt(GI));
   });
 });
+
+it.each([
+  ['1.34', []],
+  ['1.37', ['burst']],
+])(
+  'protect measures the distance to the threshold as kubelet %s counts huge pages',
+  async (version, dead) => {
+    const record = await (await nodeWith(EIGHT_GI)).eviction(`--kubelet-version=${version}`);
+    const { kubeletHugepagesBytes = 0 } = record as { kubeletHugepagesBytes?: number };
+    const reading = () => ({ kubeletHugepagesBytes: BigInt(kubeletHugepagesBytes) });
+    expect(live({ left: 500, reading, pods: { burst: { holds: rising(20, 0, 420) } } }).dead).toEqual(dead);
+  },
+);

@@ -230,7 +230,7 @@ describe('eviction.lookahead of 2 s', () => {
     );
     const event = { kind: 'evicting', order, evictor: 'cgroup' } as const;
     expect(eventLine({ event, wallMs: 0, mode: 'enforce' }).line).toContain(
-      'is 375Mi (900Mi as the kubelet counts). Expected growth of 200Mi (eviction.lookahead) would take it below its hard threshold of 200Mi',
+      'is 375Mi, and expected growth of 200Mi (eviction.lookahead) would take it below its hard threshold of 200Mi',
     );
   });
 

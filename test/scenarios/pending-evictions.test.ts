@@ -247,3 +247,19 @@ describe('a pod whose processes are gone', () => {
     expect(story.look(2, low, { pods: [B] }).evict).toEqual([]);
   });
 });
+
+it("does not wait for an evicted pod's swap to return as memory", () => {
+  const accounting = {
+    availability: 'kubelet',
+    swap: 'count',
+    stall: { share: 0.1, durationMs: 5000 },
+  } as const;
+  const story = new Story(policyOf(THRESHOLDS, { accounting }));
+  const swapped = used('a', { usage: { memoryWorkingSetBytes: 500n * MI, swapBytes: 1000n * MI } });
+  expect(story.look(0, { 'memory.available': '900Mi' }, { pods: [swapped] }).evict).toEqual(EVICTS('a'));
+  story.end(1, { kind: 'gone' });
+  story.look(1, { 'memory.available': '1400Mi' });
+  expect(story.look(3, { 'memory.available': '900Mi' }, { pods: [memoryPod('new', 500)] }).evict).toEqual(
+    EVICTS('new'),
+  );
+});

@@ -289,7 +289,7 @@ it('names the victim in its record when more than ten pods are skipped before it
   for (let index = 0; index < 12; index += 1) shop.add(`gone-${index}`, 1);
   shop.node.used = new Map([['hog', 14_000n * MI]]);
   await shop.run(1);
-  expect(shop.log.find((line) => line.startsWith('evicting'))).toContain('The pod uses 13.7Gi');
+  expect(shop.log.find((line) => line.startsWith('evicting'))).toContain('it uses 13.7Gi');
 });
 
 it('does not report a resumed eviction as failed while it is pending', async () => {

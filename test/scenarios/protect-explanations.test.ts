@@ -7,7 +7,7 @@ const LARGE = { search: { holds: 2000, request: 512 } };
 
 describe('what the views say under the profile protect', () => {
   const DB = { holds: 100, request: 3200, activeCache: 3000 };
-  const FOR_CACHE = 'minus the 2.9Gi of page cache that pods are using';
+  const FOR_CACHE = 'minus the 2.9Gi of page cache in use';
   const NEAR_KUBELET = "when memory.available is close to the kubelet's hard threshold";
 
   it.each<[string, Life, string]>([
@@ -55,15 +55,6 @@ describe('what the views say under the profile protect', () => {
       { left: 1000, pods: { job: { holds: rising(800, 0, 890), request: 10, limit: 890 } } },
       'default/job is growing, but there is room for it to reach its limit',
     ],
-    [
-      'a slow pod whose limit fits without a pod of lower priority',
-      {
-        left: 400,
-        seconds: 160,
-        pods: { ...LARGE, app: { holds: rising(2), request: 10, limit: 1500, priority: 9 } },
-      },
-      'raise the memory request of default/app',
-    ],
   ])('the growth of %s is explained, and left to the kubelet', (_, life, words) => {
     const { dead, reasons } = live(life);
     expect(dead).toEqual([]);
@@ -71,7 +62,13 @@ describe('what the views say under the profile protect', () => {
   });
 
   it.each<[string, number, Partial<EvictionPolicy>, RegExp]>([
-    ['that it will be evicted', 9, {}, /default\/leaker is evicted first.*it is a cause/],
+    ['that it will be evicted', 0, {}, /default\/leaker is evicted first.*it grew by/],
+    [
+      'who makes room',
+      9,
+      {},
+      /default\/search is evicted first.*makes room for default\/leaker.*request is \S+ too small/,
+    ],
     [
       'nobody, if it may not go',
       2_000_001_000,

@@ -89,20 +89,20 @@ describe('over hours and days, the profile protect', () => {
     ]);
   });
 
-  it('evicts only one job for an old leak, and then names the leaker', () => {
-    const { dead, reasons } = liveFor(7, {
+  it('evicts only one job for an old leak, and then the leaker', () => {
+    const { dead, evicted } = liveFor(7, {
       left: 380,
       pods: { ...JOBS, leaker: { holds: 4096, request: 1024 } },
     });
-    expect(dead).toEqual(['job-1']);
-    expect(reasons).toContain(
-      'default/leaker is further over its request and was already spared in an earlier shortage, so the shortage is left to the kubelet; if default/leaker has leaked, restart it, and otherwise raise its memory request',
+    expect(dead).toEqual(['job-1', 'leaker']);
+    expect(evicted[1]?.order.candidates[0]?.firstBecause).toMatch(
+      /makes room for default\/job-2.*spared in an earlier shortage, and has leaked or requests 3Gi too little/,
     );
   });
 
   it.each([
     ['in the same shortage', 1, ['first', 'second']],
-    ['an hour later', 2, ['first']],
+    ['an hour later', 2, ['first', 'steady']],
     ['more than a day later', 26, ['first', 'second']],
   ])('beside a pod far over its request, with a second leak %s (hour %i), evicts %j', (_, hour, dead) => {
     const pods = {

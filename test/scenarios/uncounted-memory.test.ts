@@ -3,9 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { memoryPoll } from '#agent/decide/pacing/memory-poll.ts';
 import { nodeReader } from '#agent/observe/node/node-reader.ts';
 import { openRoot } from '#agent/observe/node/root.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
 import { hard } from '../fakes/eviction/eviction.ts';
+import { live, rising } from '../fakes/eviction/growing-pods.ts';
+import { MI } from '../fakes/eviction/ranking.ts';
 import { type Answer, BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
+import { NodeFolder } from '../fakes/node/node-folder.ts';
 import { tickRecord } from '../fakes/program/tick-records.ts';
 
 function honest(node: BuiltNode): string {
@@ -98,6 +103,15 @@ describe.each([
     expect(await node.eviction(honest(node))).toMatchObject({ name: 'leak' });
   });
 
+  it('counts under protect only if it is slab in use', async () => {
+    const node = await built();
+    mkdirSync(`${node.root}/proc/sys/fs`, { recursive: true });
+    writeFileSync(`${node.root}/proc/sys/fs/dentry-state`, '4000000 1000 45 0 0 0\n');
+    const first = async (option: string) => (await node.ask('rank', option)).order[0]?.name;
+    expect(await first('--profile=protect')).toBe(key === 'hugetlb' ? 'leak' : 'other');
+    expect(await first(honest(node))).toBe('leak');
+  });
+
   it("counts in the kubelet's", async () => {
     const node = await built();
     const { order } = await node.ask('rank');
@@ -105,4 +119,26 @@ describe.each([
     expect(order[0]?.why).toContain(`(8Gi of it ${words})`);
     expect((await node.run('rank', '--compat', 'kubelet')).stdout).not.toContain(words);
   });
+});
+
+it("the services' protected page cache does not let the kubelet act first", () => {
+  const folder = new NodeFolder(
+    {
+      'system.slice/memory.current': `${1400n * MI}`,
+      'system.slice/memory.stat': `active_file ${800n * MI}\ninactive_file ${100n * MI}\n`,
+      'system.slice/memory.min': '0',
+      'system.slice/memory.low': `${1100n * MI}`,
+    },
+    {},
+  );
+  const bytes = new ReclaimableScan(diskTree(folder.mount), false, 'kubepods').ignoredActiveCacheBytes();
+  folder.remove();
+  expect(bytes).toBe(600n * MI);
+  const reading = (left: bigint) => ({
+    available: left - bytes,
+    activeCacheBytes: bytes,
+    servicesCacheBytes: bytes,
+  });
+  const { evicted } = live({ left: 1200, reading, pods: { leaker: { holds: rising(20) } } });
+  expect(evicted[0]?.left).toBeGreaterThan(700);
 });

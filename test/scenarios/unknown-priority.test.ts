@@ -1,4 +1,5 @@
 /** report/trace/pod-document.ts, observe/pods/podspec.ts: a pod that the agent spares is spared in its traces and captures. */
+
 import { describe, expect, it } from 'vitest';
 import type { Pod } from '#agent/model/pod.ts';
 import { readPodDocuments } from '#agent/observe/pods/pod-documents.ts';
@@ -9,6 +10,7 @@ import { TraceReader } from '#agent/tools/capture/replay/trace-reader.ts';
 import { podOf } from '../fakes/cluster/pods.ts';
 import { amount, hard, readingsOf } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';
+import { memoryPod, namesOf, rankOf } from '../fakes/eviction/ranking.ts';
 
 const LARGE = podOf({ name: 'large', metadata: { uid: 'u1' } });
 const SMALL = podOf({ name: 'small', metadata: { uid: 'u2' } });
@@ -39,4 +41,16 @@ describe('a pod from the runtime that may be critical', () => {
     const read = readPodDocuments({ file: 'pods.json', text: podListText([FROM_RUNTIME, SMALL]) });
     expect(read.ok && read.value.pods.map(({ mayBeCritical }) => mayBeCritical)).toEqual([true, undefined]);
   });
+});
+
+it.each([
+  ['states 0', {}, ['member', 'high']],
+  ['lacks its class too', { missingClass: 'gold' }, ['high', 'member']],
+])('a pod whose class is missing ranks by a group that %s', (_, ofGroup, order) => {
+  const group = { name: 'default/g', root: 'default/g', priority: 0, ...ofGroup };
+  const pods = [
+    memoryPod('high', 900, { priority: 1000 }),
+    memoryPod('member', 100, { group, spec: { priorityClassName: 'gold' } }),
+  ];
+  expect(namesOf(rankOf(pods, 'memory.available', { groups: 'count' }))).toEqual(order);
 });

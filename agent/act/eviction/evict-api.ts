@@ -45,7 +45,7 @@ export interface ApiEvictorOptions {
  * new pod of the same name is never touched. The pod is gone when it is deleted, replaced, or in a terminal phase.
  *
  * The grace period is at least one second: 0 would force-delete the pod without its kubelet's confirmation. A pod that is
- * already terminating is only waited for. A request is repeated here only while the pod is frozen; otherwise a tick decides
+ * already terminating is only waited for. A request is repeated here only while `mayRetry` says so; otherwise a tick decides
  * each one anew.
  */
 export function createApiEvictor(options: ApiEvictorOptions): Evictor {
@@ -110,7 +110,7 @@ class ApiEviction {
 
   /** Returns undefined once the server has accepted the eviction. */
   async #requestEviction(): Promise<EvictionOutcome | undefined> {
-    const verdict = this.#signal.aborted ? undefined : await this.#askWhileFrozen();
+    const verdict = this.#signal.aborted ? undefined : await this.#askWithRetries();
     if (verdict === undefined || (this.#signal.aborted && verdict.kind === 'unreachable')) {
       return stillThere('the agent stopped before the API server had answered');
     }
@@ -140,13 +140,16 @@ class ApiEviction {
   }
 
   /** A frozen pod has stopped growing, so no tick would choose it again, and thawing it would use up the last memory. */
-  async #askWhileFrozen(): Promise<Verdict> {
+  async #askWithRetries(): Promise<Verdict> {
     const { clock, budgetRefused } = this.#options;
-    const mayRetry = (): boolean => this.#target.isFrozen?.() === true && !this.#signal.aborted;
+    const mayRetry = (): boolean => this.#target.mayRetry?.() === true && !this.#signal.aborted;
     for (;;) {
       const first = await this.#send('eviction');
       const verdict = first.kind === 'budget' && budgetRefused === 'delete' ? await this.#delete() : first;
-      if (verdict.kind !== 'busy' || !mayRetry()) return verdict;
+      // A budget that really refuses sends no Retry-After. With one, the budget or the pod has only just changed.
+      const isTransient =
+        verdict.kind === 'busy' || (verdict.kind === 'budget' && verdict.retryAfterMs !== undefined);
+      if (!isTransient || !mayRetry()) return verdict;
       const { min, max } = RETRY_DELAY_MS;
       await clock.sleep(Math.min(max, Math.max(min, verdict.retryAfterMs ?? 0)), this.#signal);
       if (!mayRetry()) return verdict;

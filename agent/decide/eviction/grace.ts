@@ -123,14 +123,29 @@ export interface AcceptedEviction {
   /** The pod was already terminating. The kubelet keeps to its original grace period, so only a kill can shorten that. */
   readonly cutsGrace: boolean;
   readonly isSlow?: boolean;
+  /** Set if the pod makes room for another, which was frozen at `sinceMs` and will grow again in `thawsInMs`. */
+  readonly frozenCause?: { readonly sinceMs: number; readonly thawsInMs: number };
 }
+
+/** How long killed containers may take to exit. */
+export const EXIT_WITHIN_MS = 1000;
 
 /** Why nodeqos has to kill the pod's containers now; undefined if the kubelet can still do it in time. */
 export function killReason(eviction: AcceptedEviction, trend: MemoryTrend): Kill['because'] | undefined {
-  const { signal, sinceAcceptedMs, isFrozen, cutsGrace, isSlow } = eviction;
-  if (isFrozen || wouldRunOut(trend, signal, sinceAcceptedMs, isSlow)) return 'running-out';
+  const { sinceAcceptedMs, isFrozen, cutsGrace } = eviction;
+  if (isFrozen || !memoryLasts(eviction, trend)) return 'running-out';
   if (sinceAcceptedMs < killDueAfterMs(cutsGrace)) return undefined;
   return cutsGrace ? 'grace-cut' : 'overdue';
+}
+
+function memoryLasts(
+  { signal, sinceAcceptedMs, isSlow, frozenCause }: AcceptedEviction,
+  trend: MemoryTrend,
+): boolean {
+  if (frozenCause === undefined) return !wouldRunOut(trend, signal, sinceAcceptedMs, isSlow);
+  // What the cause took before it was frozen no longer matters, but the memory must be back before it is thawed.
+  const since = trend.get(signal)?.filter(({ atMs }) => atMs > frozenCause.sinceMs) ?? [];
+  return frozenCause.thawsInMs > EXIT_WITHIN_MS && !wouldRunOut(new Map([[signal, since]]), signal, 0, true);
 }
 
 /** The longest time from the API server's acceptance to the kill, even if memory is not running out. */

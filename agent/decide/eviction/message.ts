@@ -42,7 +42,7 @@ export function evictionMessage(
     ...(reading.cacheInUseBytes === undefined
       ? []
       : [
-          `Other pods are using ${printed(reading.cacheInUseBytes, threshold.signal)} of page cache within their requests. `,
+          `Other pods and system services are using ${printed(reading.cacheInUseBytes, threshold.signal)} of page cache. `,
         ]),
     ...(reading.expectedGrowthBytes === undefined
       ? []

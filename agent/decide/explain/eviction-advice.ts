@@ -59,10 +59,22 @@ export function evictionAdvice(eviction: RecordedEviction): readonly EvictionAdv
   const promotion = promotionAdvice(contest);
   if (resource !== 'memory')
     return [...request, ...promotion, USAGE_ADVICE[resource], ...priorityAdvice(contest)];
+  if (victim.roomFor?.reason === 'lower-priority')
+    return [roomAdvice(victim.roomFor.pod), ...request, ...promotion];
+  if (victim.roomFor?.reason === 'spared-before') return [...request, ...promotion];
   // What a growing pod used when it was stopped is no measure of what it needs.
   if (victim.firstBy === 'growth' || growersOf(eviction).some((one) => isVictim(one, eviction)))
     return [...otherGrowerAdvice(eviction), USAGE_ADVICE.memory, EXPECTED_GROWTH_ADVICE, ...promotion];
   return [...otherGrowerAdvice(eviction), ...request, ...promotion, ...priorityAdvice(contest)];
+}
+
+function roomAdvice(pod: string): EvictionAdvice {
+  return {
+    change: 'node',
+    title: `Tell the owner of ${pod}`,
+    detail:
+      'This pod made room for that one, which has a higher priority and grew beyond its memory request. Unless it leaks, it needs a request that covers its peak, so that the scheduler keeps the room free.',
+  };
 }
 
 /** The pods that were seen to grow: in the minute before, or else by a forecast. Fastest first. */

@@ -84,7 +84,7 @@ function shortageText({
   const { signal, type, value } = threshold;
   const limit = `its ${type} threshold of ${valueText(signal, value)}`;
   if (cacheInUseBytes !== undefined)
-    return `${signal}, minus the ${humanBytes(cacheInUseBytes)} of page cache that other pods were using, was below ${limit}`;
+    return `${signal}, minus the ${humanBytes(cacheInUseBytes)} of page cache in use, was below ${limit}`;
   const counted = isHonest === true ? ', counted as free or reclaimable memory,' : '';
   return `${signal}${counted} ${expectedGrowthBytes === undefined ? 'met' : 'was about to meet'} ${limit}`;
 }

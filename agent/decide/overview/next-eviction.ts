@@ -6,6 +6,7 @@ import type { Signal } from '#config/signal.ts';
 import { type Headroom, kubeletThresholdBytes } from '../eviction/protect/headroom.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
 import { criticalBytes } from '../eviction/thresholds/confirmation.ts';
+import { availableToKubelet } from '../signals/own-pages.ts';
 import { amountText } from '../signals/usage.ts';
 import { type ThresholdOutlook, untilDueAt } from './signals.ts';
 
@@ -77,7 +78,7 @@ function withoutCache(outlook: ThresholdOutlook, { cacheInUseBytes }: Headroom):
   const { signal } = outlook.threshold;
   return cacheInUseBytes === 0n
     ? withReserve(outlook)
-    : `${signal}, minus the ${amountText(signal, cacheInUseBytes)} of page cache that pods are using,`;
+    : `${signal}, minus the ${amountText(signal, cacheInUseBytes)} of page cache in use,`;
 }
 
 function withReserve({ threshold: { signal }, reserve }: ThresholdOutlook): string {
@@ -111,8 +112,8 @@ export function kubeletCaveat(
     const reading = readings.get(signal);
     if (severity === 'met' || reading === undefined) continue;
     const knownBytes = threshold.basis && kubeletThresholdBytes(threshold.basis);
-    if (reading.available >= (knownBytes ?? amount)) continue;
-    const counts = `the kubelet counts only ${amountText(signal, reading.available)} of ${signal}`;
+    if (availableToKubelet(reading) >= (knownBytes ?? amount)) continue;
+    const counts = `the kubelet counts only ${amountText(signal, availableToKubelet(reading))} of ${signal}`;
     if (knownBytes !== undefined)
       return `${counts}, below its hard threshold of ${amountText(signal, knownBytes)}, so it evicts now`;
     const when = gracePeriodMs === 0 ? 'now' : `within ${humanDuration(gracePeriodMs)}`;

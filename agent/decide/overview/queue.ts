@@ -165,6 +165,7 @@ export function whyBefore(
 ): string {
   if (after === undefined) return position === 1 ? 'the only one in line' : 'last in line';
   const other = `#${position + 1}`;
+  if (own.roomFor !== undefined) return `makes room for ${podName(own.roomFor.pod)}`;
   if (own.firstBy === 'growth' && after.firstBy !== 'growth') return PROMOTIONS.growth;
   if (evictionOrder(signal)(own, after) > 0) return `chosen ahead of ${other}`;
   const isUnmeasured = own.usage === undefined && after.usage !== undefined;

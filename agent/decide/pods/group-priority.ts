@@ -11,7 +11,7 @@ import {
   MAX_GROUP_DEPTH,
 } from './group-tree.ts';
 import { podName } from './pod.ts';
-import { priorityOf, type Resolved, resolvePriority } from './priority.ts';
+import { hasUnresolvedClass, priorityOf, type Resolved, resolvePriority } from './priority.ts';
 import { HIGHEST_PRIORITY } from './priority-class.ts';
 import type { Compatibility } from './resources.ts';
 
@@ -63,7 +63,12 @@ export function withGroupPriority(pod: Pod, tree: GroupTree): Pod {
   const root = groups.at(-1);
   if (own === undefined || root === undefined) return pod;
   const broken = tree.brokenAbove(own);
-  const group = { name: podName(own), root: podName(root), priority: effectivePriority(pod, groups) };
+  const group = {
+    name: podName(own),
+    root: podName(root),
+    priority: effectivePriority(pod, groups),
+    ...(hasUnresolvedClass(root) && { missingClass: root.priorityClassName }),
+  };
   return { ...pod, group: broken === undefined ? group : { ...group, broken } };
 }
 

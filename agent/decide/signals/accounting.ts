@@ -12,7 +12,11 @@ import type { Compatibility } from '../pods/resources.ts';
 import { MEMORY_SIGNALS } from './memory-trend.ts';
 
 /** The settings that determine how memory is counted. Where they are undefined, memory is counted as the kubelet does. */
-export type MemoryAccounting = Pick<NodeQosSettings['eviction'], 'availability' | 'swap' | 'stall'>;
+export interface MemoryAccounting
+  extends Pick<NodeQosSettings['eviction'], 'availability' | 'swap' | 'stall'> {
+  /** Set by `profile: protect`: the slab that a pod has in use is part of its usage. */
+  readonly countsSlabInUse?: true;
+}
 
 /** The settings for counting memory; empty if memory is counted as the kubelet does. */
 export function accountingRules(
@@ -80,18 +84,29 @@ export function residentOnly(accounting: MemoryAccounting | undefined): MemoryAc
  * which already count as available, and huge pages, which return to their pool.
  */
 export function countedMemoryBytes(
-  {
+  usage: PodUsage,
+  accounting: Omit<MemoryAccounting, 'stall'> | undefined,
+): bigint | undefined {
+  const {
     memoryWorkingSetBytes,
     activeFileBytes = 0n,
-    reclaimableSlabBytes = 0n,
     hugetlbBytes = 0n,
     unflushedBytes = 0n,
     swapBytes = 0n,
-  }: PodUsage,
-  accounting: Omit<MemoryAccounting, 'stall'> | undefined,
-): bigint | undefined {
+  } = usage;
   if (memoryWorkingSetBytes === undefined || accounting === undefined) return memoryWorkingSetBytes;
-  const uncountedBytes = activeFileBytes + reclaimableSlabBytes + hugetlbBytes + unflushedBytes;
+  const uncountedBytes =
+    activeFileBytes + (freeableSlabBytes(usage, accounting) ?? 0n) + hugetlbBytes + unflushedBytes;
   const resident = memoryWorkingSetBytes - (accounting.availability === 'honest' ? uncountedBytes : 0n);
   return (resident > 0n ? resident : 0n) + (accounting.swap === 'count' ? swapBytes : 0n);
+}
+
+/** The part of a pod's slab that counts as reclaimable; undefined if it was not measured. */
+export function freeableSlabBytes(
+  { reclaimableSlabBytes, slabInUseBytes = 0n }: PodUsage,
+  accounting: Pick<MemoryAccounting, 'countsSlabInUse'> | undefined,
+): bigint | undefined {
+  return reclaimableSlabBytes !== undefined && accounting?.countsSlabInUse === true
+    ? reclaimableSlabBytes - slabInUseBytes
+    : reclaimableSlabBytes;
 }

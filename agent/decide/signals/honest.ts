@@ -9,7 +9,9 @@ import { type MemoryTrend, NOISE_BYTES, timeLeftMs, URGENT_MS } from './memory-t
 import { usable } from './own-pages.ts';
 
 /** The details of a memory signal that need a scan of the cgroup tree. */
-export interface ScannedSignal extends ProtectedCache, Pick<MemoryDetails, 'newlyProtectedBytes'> {
+export interface ScannedSignal
+  extends ProtectedCache,
+    Pick<MemoryDetails, 'newlyProtectedBytes' | 'servicesCacheBytes'> {
   /** How much more the pods could swap out (`roomBytes`), and SwapFree at the time of the scan (`freeBytes`). */
   readonly swap?: { readonly roomBytes: bigint; readonly freeBytes: bigint };
 }
@@ -119,7 +121,7 @@ function nodeDetails(
 function detailsOf(
   freeable: bigint,
   { swapFreeBytes, psi, slabInUseBytes }: MemoryTotals,
-  { minBytes, lowBytes, newlyProtectedBytes, swap }: ScannedSignal,
+  { minBytes, lowBytes, newlyProtectedBytes, servicesCacheBytes, swap }: ScannedSignal,
 ): Details {
   // Subtract only the larger of the two, since the slab that is in use may also be part of what memory.min protects.
   const obtainable = within(freeable - greatest(minBytes, slabInUseBytes ?? 0n), freeable);
@@ -127,7 +129,7 @@ function detailsOf(
   const details = {
     honestBytes: obtainable - lowProtectedBytes,
     ...(lowProtectedBytes === 0n ? {} : { lowProtectedBytes }),
-    ...defined({ slabInUseBytes, newlyProtectedBytes, stallUs: psi?.full?.totalUs }),
+    ...defined({ slabInUseBytes, newlyProtectedBytes, servicesCacheBytes, stallUs: psi?.full?.totalUs }),
   };
   if (swap === undefined || swapFreeBytes === undefined) return details;
   const swappedSince = within(swap.freeBytes - swapFreeBytes, swap.roomBytes);

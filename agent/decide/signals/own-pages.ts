@@ -19,6 +19,11 @@ export function availableInForce({ available, honestBytes, isHonest }: Availabil
   return isHonest === true ? (honestBytes ?? available) : available;
 }
 
+/** The available amount as this node's kubelet counts it. */
+export function availableToKubelet({ available, kubeletHugepagesBytes = 0n }: Availability): bigint {
+  return available + kubeletHugepagesBytes;
+}
+
 /**
  * The amount that thresholds are compared with: what is available, minus what is already spoken for. That can be the agent's own
  * protected page cache, growth predicted by eviction.lookahead, or page cache that pods are using.

@@ -8,6 +8,7 @@ import type {
   SignalReading,
 } from '#agent/model/node.ts';
 import { workingSetBytes } from '#cgroup/tree/parse.ts';
+import { least } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
 
 /** The root cgroup's counters that make up the node's usage. */
@@ -166,10 +167,11 @@ export function withoutHugepages(readings: Readings, reservation: HugepageReserv
   const memory = readings.get('memory.available');
   if (memory === undefined || reservation === undefined) return readings;
   if (memory.available <= 0n || !includesHugepages(memory, reservation)) return readings;
-  const left = memory.available - reservation.reservedBytes;
+  const takenBytes = least(memory.available, reservation.reservedBytes);
   return new Map(readings).set('memory.available', {
     ...memory,
-    available: left > 0n ? left : 0n,
+    available: memory.available - takenBytes,
+    kubeletHugepagesBytes: reservation.isIgnoredByKubelet && takenBytes,
     source: `${memory.source}, less huge pages`,
   });
 }

@@ -1,6 +1,7 @@
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
 import type { Compatibility } from '#agent/decide/pods/resources.ts';
+import { NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
 import type { Pod, PodUsage, UsageByUid, UsageDetail } from '#agent/model/pod.ts';
 import { type DirectoryRead, type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
@@ -14,6 +15,7 @@ import {
 import { isPopulated } from '#cgroup/tree/placement.ts';
 import { podWarning, type Warning } from '#cgroup/warning.ts';
 import { defined } from '#config/text/defined.ts';
+import { readSlabInUseBytes } from './available-memory.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import type { SwapUse } from './node-counters.ts';
 import { CHARGE_KEYS, readMaxLagBytes, unflushedBytes } from './stat-lag.ts';
@@ -33,6 +35,8 @@ interface UsageOptions {
   readonly detail?: UsageDetail;
   /** The kubelet measures a pod without processes like any other. */
   readonly compat?: Compatibility;
+  /** The node's /proc is below this. Without it, all of a pod's reclaimable slab is taken to be unused. */
+  readonly files?: FileTree;
 }
 
 /**
@@ -43,7 +47,7 @@ export function readCgroupUsage(
   cgroups: FileTree,
   layout: CgroupLayout,
   pods: readonly Pod[],
-  { swap = 'none', detail = 'full', compat = 'nodeqos' }: UsageOptions = {},
+  { swap = 'none', detail = 'full', compat = 'nodeqos', files }: UsageOptions = {},
 ): CgroupUsage {
   const usage = new Map<string, PodUsage>();
   const absent: Warning[] = [];
@@ -59,7 +63,7 @@ export function readCgroupUsage(
       continue;
     }
     const reader = new CgroupReader(cgroups);
-    const memory = cgroup === undefined ? {} : readMemory(reader, pod, cgroup, maxLagBytes);
+    const memory = cgroup === undefined ? {} : readMemory(reader, pod, cgroup, { maxLagBytes, files });
     if (cgroup === undefined || (reader.warnings.length > 0 && isMissing(cgroups, cgroup))) {
       absent.push(absentCgroup(pod, cgroup));
       continue;
@@ -124,7 +128,7 @@ function readMemory(
   reader: CgroupReader,
   pod: Pod,
   cgroup: string,
-  maxLagBytes: bigint | undefined,
+  { maxLagBytes, files }: { readonly maxLagBytes?: bigint; readonly files?: FileTree },
 ): PodUsage {
   const name = `${pod.namespace}/${pod.name}`;
   const consequence = 'the working set is not known';
@@ -135,6 +139,7 @@ function readMemory(
     wanted: ['active_file', 'slab_reclaimable', 'hugetlb', ...charges],
   } as const;
   const stat = reader.memoryStat(cgroup, keys, name, consequence);
+  const { slab_reclaimable: slab = 0n, active_file: active = 0n, inactive_file: inactive = 0n } = stat;
   return {
     ...(current === undefined || stat.inactive_file === undefined
       ? {}
@@ -142,6 +147,8 @@ function readMemory(
     ...defined({
       activeFileBytes: stat.active_file,
       reclaimableSlabBytes: stat.slab_reclaimable,
+      slabInUseBytes:
+        slab > NOISE_BYTES ? files && readSlabInUseBytes(files, slab, active + inactive) : undefined,
       hugetlbBytes: stat.hugetlb,
       unflushedBytes: unflushedBytes(current, stat, maxLagBytes),
     }),

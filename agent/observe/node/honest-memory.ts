@@ -56,7 +56,7 @@ export function scanMemory(
   { swapFreeBytes }: MemoryTotals,
   swapOf?: MemoryScan,
 ): MemoryScan {
-  // The memory.low that `protect` gives to pods and services must not bring an eviction forward.
+  // The memory.low that `protect` gives to pods and services leaves their cache available. Only its rule counts the active part as used.
   const except = podsGiveWay || (policy !== undefined && isSafeSoft(policy)) ? layout.kubepods : undefined;
   const lowOnlyIn = policy?.protectsServices === true ? (layout.ancestors[0] ?? layout.kubepods) : '';
   const scan = new ReclaimableScan(root.cgroups, machine.memoryRecursiveProt === true, lowOnlyIn);
@@ -69,8 +69,12 @@ export function scanMemory(
     const roomBytes = maySwap ? scan.swappableBytes(layout.kubepods, target) : 0n;
     return { ...cache, swap: { roomBytes, freeBytes: swapFreeBytes } };
   };
+  const servicesCacheBytes = scan.ignoredActiveCacheBytes();
   return new Map([
-    ['memory.available', of('memory.available', '')],
+    [
+      'memory.available',
+      { ...of('memory.available', ''), ...(servicesCacheBytes > 0n && { servicesCacheBytes }) },
+    ],
     ['allocatableMemory.available', of('allocatableMemory.available', layout.kubepods)],
   ]);
 }

@@ -26,6 +26,8 @@ export interface Machine {
   readonly nodeHugepagesBytes?: bigint;
   /** Its kubelet has HugepageAwareEviction turned off. */
   readonly hugepagesCountAsAvailable?: true;
+  /** Its kubelet is older than that gate. nodeqos then subtracts huge pages from memory.available, and the kubelet does not. */
+  readonly kubeletIgnoresHugepages?: true;
   readonly pageSizeBytes: number;
   readonly kernelRelease?: string;
   /** Whether the cgroup2 mount in use has the option memory_recursiveprot. */
@@ -137,7 +139,7 @@ export function hugepageReservation(meminfo: Meminfo, machine: Machine): Hugepag
   // A capacity below the pools, such as a container's, does not include them; subtracting would meet every threshold for ever.
   return reservedBytes === 0n || reservedBytes > memoryCapacityBytes
     ? undefined
-    : { reservedBytes, memoryCapacityBytes };
+    : { reservedBytes, memoryCapacityBytes, isIgnoredByKubelet: machine.kubeletIgnoresHugepages };
 }
 
 /** The root's boot ID; undefined if it has none, like most fake trees. */

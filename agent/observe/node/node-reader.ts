@@ -47,7 +47,11 @@ export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): 
     unlistedPods: (list) => unlistedPodCount(list, { tree: root.cgroups, layout }),
     usage: (list, detail = 'full') => {
       const meminfo = readMeminfo(root.files);
-      const { usage } = readCgroupUsage(root.cgroups, layout, list, { swap: swapUseIn(meminfo), detail });
+      const { usage } = readCgroupUsage(root.cgroups, layout, list, {
+        swap: swapUseIn(meminfo),
+        detail,
+        files: root.files,
+      });
       return plausiblePodUsage(usage, list, memoryCapacityOf(meminfo, machine)).usage;
     },
     isWithoutStorage: true,

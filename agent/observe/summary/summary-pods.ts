@@ -37,6 +37,7 @@ function podUsage(entry: PlainRecord, volumes: readonly PodVolume[]): PodUsage {
     // A summary does not report the parts of a working set.
     activeFileBytes: undefined,
     reclaimableSlabBytes: undefined,
+    slabInUseBytes: undefined,
     hugetlbBytes: undefined,
     unflushedBytes: undefined,
     isStuck: undefined,

@@ -119,7 +119,7 @@ export function oomKillEvent(
   };
 }
 
-const LEFT_TO_KUBELET = ['no-cause', 'outside-pods', 'cause-stays', 'bounded-growth', 'spared-before'];
+const LEFT_TO_KUBELET = ['no-cause', 'outside-pods', 'cause-stays', 'bounded-growth'];
 
 /** The Event about the Node that says why a shortage is left to the kubelet; none in dry-run. A refusal has an Event of its own. */
 export function causeEvents(

@@ -1,8 +1,6 @@
 import { oomText } from '#agent/decide/explain/oom-figures.ts';
 import { noticeText } from '#agent/decide/forecast/describe.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
-import { availableInForce, usable } from '#agent/decide/signals/own-pages.ts';
-import { amountText, valueText } from '#agent/decide/signals/usage.ts';
 import { taintText } from '#agent/decide/taints/taint.ts';
 import { ladderLine, reclaimLine, stuckLine } from '#agent/mitigation/log-lines.ts';
 import {
@@ -14,12 +12,12 @@ import {
   type ReportedEvictionMode,
   type TimedEvent,
 } from '#agent/model/agent-event.ts';
-import type { Confirmation, Enforced, EvictionCause, EvictionOrder, Kill } from '#agent/model/eviction.ts';
+import type { Enforced, EvictionOrder, Kill } from '#agent/model/eviction.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { visible } from '#agent/text/visible.ts';
-import { amountIn } from '#config/numbers/percent.ts';
+import { orderText } from './eviction-text.ts';
 
 /** Syslog's levels, as far as an agent's lines need them. */
 type LineLevel = 'crit' | 'error' | 'warning' | 'notice' | 'info' | 'debug';
@@ -237,7 +235,7 @@ function evictingLine({ order, evictor, insteadOf }: EventOf<'evicting'>): Line 
 function evictionLine(event: EventOf<'eviction'>): Line {
   const { enforced, warnings = [] } = event;
   const { level, text } = outcomeLine(event);
-  const clauses = [...(enforced === undefined ? [] : enforcedClauses(enforced)), ...warnings];
+  const clauses = [...(enforced === undefined ? [] : enforcedClauses(enforced, event.order)), ...warnings];
   const isRaised = clauses.length > 0 && (level === 'debug' || (level === 'notice' && warnings.length > 0));
   return { level: isRaised ? 'warning' : level, text: [text, ...clauses].join('; ') };
 }
@@ -248,12 +246,16 @@ const KILLS: Readonly<Record<Kill['because'], string>> = {
   overdue: 'because the kubelet had not terminated it',
 };
 
-function enforcedClauses({ frozenMs, killed, alsoFrozen }: Enforced): readonly string[] {
+function enforcedClauses(
+  { frozenMs, killed, alsoFrozen }: Enforced,
+  { roomFor }: EvictionOrder,
+): readonly string[] {
   return [
     ...(frozenMs === undefined ? [] : [`it was frozen for ${humanDuration(frozenMs)}`]),
     ...(killed === undefined ? [] : [`nodeqos killed its containers ${KILLS[killed.because]}`]),
     ...alsoFrozen.map(
-      (one) => `${podName(one.pod)} was growing too, and was frozen for ${humanDuration(one.frozenMs)}`,
+      (one) =>
+        `${podName(one.pod)} ${one.pod === roomFor?.pod ? 'was meanwhile' : 'was growing too, and was'} frozen for ${humanDuration(one.frozenMs)}`,
     ),
   ];
 }
@@ -315,73 +317,6 @@ function graceText({ cause, gracePeriodSeconds, candidates }: EvictionOrder, gra
   return grantedMs === 0
     ? ', with no grace period because memory was running out'
     : `, with its grace period cut to ${humanDuration(grantedMs)} because available memory kept falling`;
-}
-
-function orderText(order: EvictionOrder): string {
-  const own = order.candidates.find(
-    (one) =>
-      one.namespace === order.pod.namespace &&
-      one.name === order.pod.name &&
-      one.uid === (order.pod.uid ?? null),
-  );
-  const { pod, cause, gracePeriodSeconds, evidence } = order;
-  const parts = [
-    `${podName(pod)}, grace ${gracePeriodSeconds} s: ${causeText(cause)}${memAvailableText(order)}`,
-    evidence?.confirmedBy && CONFIRMATIONS[evidence.confirmedBy],
-    own && `The pod ${own.why}`,
-    pod.controllerKind === undefined ? 'The pod has no controller, so it will not be recreated' : undefined,
-  ];
-  return parts.flatMap((part) => (part === undefined ? [] : withoutFullStop(part))).join('. ');
-}
-
-/** Active page cache and kernel memory make MemAvailable differ from the signal, and an on-call engineer needs both. */
-function memAvailableText({ cause, evidence }: EvictionOrder): string {
-  const bytes = evidence?.memAvailableBytes;
-  if (cause.kind !== 'threshold' || cause.threshold.signal !== 'memory.available' || bytes === undefined)
-    return '';
-  return ` (MemAvailable is ${amountText('memory.available', bytes)})`;
-}
-
-const CONFIRMATIONS: Readonly<Record<Confirmation, string>> = {
-  stall: 'The node keeps stalling',
-  'running-out': 'Memory is running out',
-  floor: 'Memory is critically low',
-  'no-psi': 'This kernel has no PSI to confirm the shortage',
-  'no-swap': 'Swap cannot make up for it',
-};
-
-function causeText(cause: EvictionCause): string {
-  if (cause.kind !== 'threshold') return cause.message;
-  const { threshold, available, capacity, ownProtectedBytes, expectedGrowthBytes } = cause;
-  const { signal, type, value } = threshold;
-  const amount = amountIn(value, capacity);
-  const shortBy = amount - usable(cause);
-  // Rounded, a signal that has just crossed reads the same as its threshold.
-  const margin =
-    expectedGrowthBytes === undefined &&
-    amountText(signal, availableInForce(cause)) === amountText(signal, amount)
-      ? `${amountText(signal, shortBy)} `
-      : '';
-  const where =
-    shortBy > 0n
-      ? `${margin}below its ${type} threshold of ${valueText(signal, value)}`
-      : `not yet above its ${type} threshold of ${valueText(signal, value)} by the minimum reclaim`;
-  if (cause.isHonest === true) {
-    const inUse =
-      cause.cacheInUseBytes === undefined
-        ? ', '
-        : `. Without the ${amountText(signal, cause.cacheInUseBytes)} of page cache that pods are using, it is `;
-    const soon =
-      expectedGrowthBytes === undefined
-        ? inUse
-        : `. Expected growth of ${amountText(signal, expectedGrowthBytes)} (eviction.lookahead) would take it `;
-    return `honest ${signal} is ${amountText(signal, availableInForce(cause))} (${amountText(signal, available)} as the kubelet counts)${soon}${where}`;
-  }
-  const own =
-    ownProtectedBytes === undefined
-      ? ''
-      : ` less ${amountText(signal, ownProtectedBytes)} of nodeqos' own protected pages`;
-  return `${signal} is ${amountText(signal, available)}${own}, ${where}`;
 }
 
 function failureLine({ part, sentence, over }: EventOf<'trouble'>): Line {

@@ -149,7 +149,7 @@ export function trialMetrics(metrics: MetricSet): void {
   metrics.scraped(
     WORKLOAD_SERIES.trial,
     `When dry-run would last have evicted a pod of a workload, in seconds since the epoch; the latest ${MAX_VICTIMS} series.`,
-    [...WORKLOAD_LABELS, 'signal', 'reason'],
+    [...WORKLOAD_LABELS, 'signal', 'reason', 'room_for'],
     () => [...victims.values()],
   );
   metrics.on('eviction', ({ order, outcome }, wallMs) => {
@@ -162,6 +162,7 @@ export function trialMetrics(metrics: MetricSet): void {
       ...workloadLabels(workloadContainer(order.pod, '')),
       signal: signalOf(order.cause),
       reason: reasonOf(order),
+      ...(order.roomFor && { room_for: workloadText(workloadContainer(order.roomFor.pod, '')) }),
     };
     const key = JSON.stringify(labels);
     victims.delete(key);
@@ -170,8 +171,13 @@ export function trialMetrics(metrics: MetricSet): void {
   });
 }
 
-function reasonOf({ pod, cause, candidates }: EvictionOrder): TrialReason {
+function workloadText({ kind, namespace, workload }: WorkloadContainer): string {
+  return `${kind} ${namespace}/${workload}`;
+}
+
+function reasonOf({ pod, cause, roomFor, candidates }: EvictionOrder): TrialReason {
   if (cause.kind !== 'threshold') return cause.kind;
+  if (roomFor !== undefined) return roomFor.reason;
   const own = candidates.find(({ namespace, name }) => namespace === pod.namespace && name === pod.name);
   if (own?.firstBy === undefined) return (own?.overRequest ?? 0n) > 0n ? 'over-request' : 'ranking';
   return own.firstBy === 'annotation' || own.firstBy === 'rule' ? 'marked-first' : own.firstBy;

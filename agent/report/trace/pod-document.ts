@@ -26,14 +26,16 @@ export function groupDocuments(pods: readonly Pod[]): readonly PlainRecord[] {
   const documents = new Map<string, PlainRecord>();
   for (const { group } of pods) {
     if (group === undefined) continue;
-    const { name, root, priority } = group;
+    const { name, root, priority, missingClass } = group;
+    const ofRoot: PlainRecord =
+      missingClass === undefined ? { priority } : { priorityClassName: missingClass };
     const isAlone = name === root;
     documents.set(
       `PodGroup ${name}`,
-      groupDocument('PodGroup', name, isAlone ? { priority } : { parentCompositePodGroupName: nameOf(root) }),
+      groupDocument('PodGroup', name, isAlone ? ofRoot : { parentCompositePodGroupName: nameOf(root) }),
     );
     if (!isAlone)
-      documents.set(`CompositePodGroup ${root}`, groupDocument('CompositePodGroup', root, { priority }));
+      documents.set(`CompositePodGroup ${root}`, groupDocument('CompositePodGroup', root, ofRoot));
   }
   return [...documents.values()];
 }

@@ -1,5 +1,12 @@
 import { childController, finishesWithin, timedController } from '#agent/deadline.ts';
-import { killDueAfterMs, killReason, leaksAlongside, wouldRunOut } from '#agent/decide/eviction/grace.ts';
+import {
+  EXIT_WITHIN_MS,
+  killDueAfterMs,
+  killReason,
+  leaksAlongside,
+  wouldRunOut,
+} from '#agent/decide/eviction/grace.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
 import { bytesLeft, type MemoryTrend } from '#agent/decide/signals/memory-trend.ts';
 import type { Enforced, Kill } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
@@ -7,8 +14,8 @@ import type { Clock, Freezer, PlacedPod } from '#agent/ports.ts';
 import type { Signal } from '#config/signal.ts';
 
 /**
- * The longest freeze of the evicted pod and of other leaking pods. Both are short, so that a pod that is thawed again has not
- * lost a leader-election lease or been restarted meanwhile.
+ * The longest freeze of the evicted pod or the one that it makes room for, and of other leaking pods. Both are short, so that a
+ * pod that is thawed again has not lost a leader-election lease or been restarted meanwhile.
  */
 const MAX_FREEZE_MS = { victim: 5000, others: 3000 } as const;
 /**
@@ -18,8 +25,6 @@ const MAX_FREEZE_MS = { victim: 5000, others: 3000 } as const;
 const RECORD_WITHIN_MS = 100;
 /** How often to check whether other pods are growing, and whether killed containers have exited. */
 const WATCH_INTERVAL_MS = 20;
-/** How long killed containers may take to exit before other leakers are thawed regardless. */
-const EXIT_WITHIN_MS = 1000;
 
 export interface EnforcementDependencies {
   readonly freezer: Freezer;
@@ -46,8 +51,12 @@ export interface EnforcedEviction extends PlacedPod {
   /** The pod was already terminating. The kubelet keeps to its original grace period, so only a kill can shorten that. */
   readonly cutsGrace: boolean;
   readonly isSlow?: boolean;
+  /** The pod is not growing, so it is not frozen. */
+  readonly isSteady: boolean;
+  /** The fast-growing pod that this one makes room for. */
+  readonly cause: PlacedPod | undefined;
   readonly next: NextInLine;
-  /** Asks for permission to freeze the pod. Returns true at most once per pod and memory shortage. */
+  /** Asks for permission to freeze pods. Returns true at most once per evicted pod and memory shortage. */
   takeFreeze(): boolean;
 }
 
@@ -59,16 +68,18 @@ interface Freeze {
 
 /**
  * Frees one pod's memory in time when the kubelet would be too slow. If memory is running out, it freezes the pod during the
- * eviction request. It kills the containers when it can wait no longer, but never before the API server shows the pod as
- * terminating. The rules are in decide/eviction/grace.ts.
+ * eviction request, or the pod that it makes room for until the memory is back. It kills the containers when it can wait no
+ * longer, but never before the API server shows the pod as terminating. The rules are in decide/eviction/grace.ts.
  */
 export class Enforcement {
   readonly #eviction: EnforcedEviction;
   readonly #deps: EnforcementDependencies;
   readonly #over: AbortController;
-  /** Aborting `#own` thaws the evicted pod, and aborting `#others` thaws the other leaking pods. */
+  /** Aborting these thaws the evicted pod, the pod that it makes room for, and the other leaking pods. */
   #own: AbortController | undefined;
+  #cause: AbortController | undefined;
   #others: AbortController | undefined;
+  #frozenAtMs = 0;
   #trend: MemoryTrend = new Map();
   #isAllowed = true;
   #acceptedAtMs: number | undefined;
@@ -88,12 +99,12 @@ export class Enforcement {
     return this.#over.signal.aborted;
   }
 
-  /** True from the decision to freeze the pod until the thaw, even if the freeze has failed or has not taken effect yet. */
-  get isFrozen(): boolean {
-    return this.#own?.signal.aborted === false;
+  /** Whether the pod, or the one that it makes room for, is frozen or about to be. */
+  get holdsGrowth(): boolean {
+    return isHeld(this.#own) || isHeld(this.#cause);
   }
 
-  /** When the containers that nodeqos killed were first seen to have exited; undefined until then. */
+  /** When the containers that nodeqos killed or waited for were first seen to have exited; undefined until then. */
   get emptiedAtMs(): number | undefined {
     return this.#emptiedAtMs;
   }
@@ -104,21 +115,17 @@ export class Enforcement {
     this.#isAllowed = isAllowed;
     if (!isAllowed) this.thaw();
     else if (this.#acceptedAtMs !== undefined) this.#killIfDue();
-    else if (
-      wouldRunOut(trend, this.#eviction.signal, 0, this.#eviction.isSlow) &&
-      !this.#over.signal.aborted &&
-      this.#eviction.takeFreeze()
-    )
+    else if (this.#needsFreeze() && !this.isOver && this.#eviction.takeFreeze())
       await finishesWithin(this.#freeze(), RECORD_WITHIN_MS, this.#deps.clock);
   }
 
   /**
-   * While the pod is frozen, checks the pod list for its deletion, which can show there before a busy API server answers the
+   * During a freeze, checks the pod list for the deletion, which can show there before a busy API server answers the
    * eviction request.
    */
   listed(pods: readonly Pod[]): void {
     const { uid } = this.#eviction.pod;
-    if (!this.isFrozen || this.#acceptedAtMs !== undefined) return;
+    if (!this.holdsGrowth || this.#acceptedAtMs !== undefined) return;
     if (pods.some((pod) => pod.uid === uid && pod.terminating)) this.accepted();
   }
 
@@ -133,9 +140,10 @@ export class Enforcement {
     });
   }
 
-  /** Thaws the victim and the other leakers, synchronously. */
+  /** Thaws every pod that this eviction froze, synchronously. */
   thaw(): void {
     this.#own?.abort();
+    this.#cause?.abort();
     this.#others?.abort();
   }
 
@@ -154,14 +162,47 @@ export class Enforcement {
     };
   }
 
+  #needsFreeze(): boolean {
+    const { signal, isSteady, isSlow, cause } = this.#eviction;
+    return cause !== undefined || (!isSteady && wouldRunOut(this.#trend, signal, 0, isSlow));
+  }
+
   async #freeze(): Promise<void> {
-    const [own, others] = [this.#holdFor(MAX_FREEZE_MS.victim), this.#holdFor(MAX_FREEZE_MS.others)];
-    [this.#own, this.#others] = [own, others];
-    const frozen = this.#freezeUntil(this.#eviction, own.signal);
-    for (const pod of this.#eviction.next.growing) this.#freezeOther(pod, others.signal);
-    const failure = await frozen;
-    if (failure === undefined) void this.#freezeOtherLeakers(others.signal);
-    else this.#failures.add(`it was not frozen: ${failure}`);
+    const { isSteady, cause, next } = this.#eviction;
+    const others = this.#holdFor(MAX_FREEZE_MS.others);
+    this.#others = others;
+    this.#frozenAtMs = this.#deps.clock.nowMs();
+    const freezes: Promise<void>[] = [];
+    if (cause !== undefined) {
+      this.#cause = this.#holdFor(MAX_FREEZE_MS.victim);
+      freezes.push(this.#hold(cause, this.#cause, podName(cause.pod)));
+      void this.#awaitRoom(this.#cause.signal);
+    }
+    if (!isSteady) {
+      this.#own = this.#holdFor(MAX_FREEZE_MS.victim);
+      freezes.push(this.#hold(this.#eviction, this.#own, 'it'));
+    }
+    for (const pod of next.growing) this.#freezeOther(pod, others.signal);
+    await Promise.all(freezes);
+    if (this.holdsGrowth) void this.#freezeOtherLeakers(others.signal);
+  }
+
+  /** A pod whose freeze has failed keeps running, so the trend decides whether there is time for SIGTERM. */
+  async #hold(target: PlacedPod, hold: AbortController, name: string): Promise<void> {
+    const failure = await this.#freezeUntil(target, hold.signal);
+    if (failure === undefined) return;
+    hold.abort();
+    this.#failures.add(`${name} was not frozen: ${failure}`);
+  }
+
+  /** Thaws the cause as soon as the evicted pod's containers have exited, and kills them if that takes too long. */
+  async #awaitRoom(release: AbortSignal): Promise<void> {
+    for (;;) {
+      await this.#deps.clock.sleep(WATCH_INTERVAL_MS, release);
+      if (release.aborted) return;
+      if (this.#acceptedAtMs !== undefined && this.#hasExited()) this.thaw();
+      else this.#killIfDue();
+    }
   }
 
   #holdFor(ms: number): AbortController {
@@ -211,10 +252,13 @@ export class Enforcement {
     if (this.#acceptedAtMs === undefined || !this.#isAllowed) return;
     if (this.#over.signal.aborted || this.#killing !== undefined) return;
     const sinceAcceptedMs = Math.max(waitedMs, clock.nowMs() - this.#acceptedAtMs);
-    const { isFrozen } = this;
+    const isFrozen = isHeld(this.#own);
+    const thawsInMs = this.#frozenAtMs + MAX_FREEZE_MS.victim - clock.nowMs();
+    const frozenCause = isHeld(this.#cause) ? { sinceMs: this.#frozenAtMs, thawsInMs } : undefined;
     // Kill again if the kubelet has restarted a container before it saw the deletion.
     const because =
-      this.#killed?.because ?? killReason({ ...this.#eviction, sinceAcceptedMs, isFrozen }, this.#trend);
+      this.#killed?.because ??
+      killReason({ ...this.#eviction, sinceAcceptedMs, isFrozen, frozenCause }, this.#trend);
     if (because === undefined) return;
     if (!freezer.isRunning(this.#eviction)) {
       if (this.#killed !== undefined) this.#emptiedAtMs ??= clock.nowMs();
@@ -249,4 +293,8 @@ export class Enforcement {
     this.#deps.wake();
     return true;
   }
+}
+
+function isHeld(hold: AbortController | undefined): boolean {
+  return hold?.signal.aborted === false;
 }

@@ -4,7 +4,7 @@ import { countedMemoryBytes } from '#agent/decide/signals/accounting.ts';
 import type { MemoryTrend } from '#agent/decide/signals/memory-trend.ts';
 import type { EvictionOrder, ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import type { CgroupIdentity, Evictor, Freezer, NodeReader } from '#agent/ports.ts';
+import type { CgroupIdentity, Evictor, Freezer, NodeReader, PlacedPod } from '#agent/ports.ts';
 import { Enforcement, type EnforcementDependencies, type NextInLine } from './enforcement.ts';
 import type { EvictionRules } from './rules.ts';
 
@@ -78,10 +78,9 @@ export class Enforcements {
     const signal = hardMemorySignal(order.cause);
     if (freezer === undefined || tick === undefined || !isAllowed(tick)) return undefined;
     if (evictor.name !== 'api' || signal === undefined || place === undefined) return undefined;
-    const { pod } = order;
+    const { pod, roomFor } = order;
     const key = podKey(pod);
-    const takeFreeze = (): boolean =>
-      order.isSteady !== true && !this.#frozenOnce.has(key) && this.#frozenOnce.add(key).has(key);
+    const takeFreeze = (): boolean => !this.#frozenOnce.has(key) && this.#frozenOnce.add(key).has(key);
     const enforcement = new Enforcement(
       {
         pod,
@@ -89,6 +88,8 @@ export class Enforcements {
         signal,
         takeFreeze,
         isSlow: order.isSlow,
+        isSteady: order.isSteady === true,
+        cause: roomFor?.isFast === true ? placed(roomFor.pod, tick.reader) : undefined,
         // A resumed eviction's pod is terminating because of that eviction, so it has no earlier grace period to cut short.
         cutsGrace: pod.terminating && !isResumed,
         next: this.#nextInLine(order, tick),
@@ -109,23 +110,26 @@ export class Enforcements {
    * been frozen as victims in this shortage.
    */
   #nextInLine(
-    { pod: victim, candidates, alsoGrowing = [] }: EvictionOrder,
+    { pod: victim, roomFor, candidates, alsoGrowing = [] }: EvictionOrder,
     tick: EnforcementTick,
   ): NextInLine {
     const { reader, rules } = tick;
     const keys = new Set(
       candidates.flatMap(({ uid, evictable, overRequest }) =>
-        evictable && overRequest !== null && overRequest > 0n && uid !== victim.uid ? [uid] : [],
+        evictable &&
+        overRequest !== null &&
+        overRequest > 0n &&
+        uid !== victim.uid &&
+        uid !== roomFor?.pod.uid
+          ? [uid]
+          : [],
       ),
     );
     const pods = tick.pods.filter((pod) => keys.has(podKey(pod)) && !this.#frozenOnce.has(podKey(pod)));
     return {
       pods,
       growing: pods.filter((pod) => alsoGrowing.map(podKey).includes(podKey(pod))),
-      placed: (pod) => {
-        const place = reader.placeOf(pod);
-        return place && { pod, place };
-      },
+      placed: (pod) => placed(pod, reader),
       usedBytes: () => {
         const usage = reader.usage(pods, 'memory');
         return new Map(
@@ -141,4 +145,9 @@ export class Enforcements {
 
 function isAllowed({ rules, stopFile }: EnforcementTick): boolean {
   return rules.mayKill === true && stopFile === undefined;
+}
+
+function placed(pod: Pod, reader: NodeReader): PlacedPod | undefined {
+  const place = reader.placeOf(pod);
+  return place && { pod, place };
 }

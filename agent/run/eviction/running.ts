@@ -7,6 +7,9 @@ import type { Enforced, EvictionCause, EvictionOrder, EvictionOutcome } from '#a
 import type { CgroupIdentity, Clock, EvictionTarget, Evictor } from '#agent/ports.ts';
 import type { Enforcement } from './enforcement.ts';
 
+/** How long a request to make room is repeated. It ends before the growing pod is thawed, so that it can be evicted instead. */
+const ROOM_RETRY_MS = 3500;
+
 /** An eviction that is handed to an evictor. */
 export interface StartedEviction {
   readonly order: EvictionOrder;
@@ -111,7 +114,10 @@ export class RunningEvictions {
         run.isAnswered = true;
       },
       onDeleted: () => enforcement?.accepted(),
-      isFrozen: () => enforcement?.isFrozen === true,
+      mayRetry: () =>
+        order.roomFor === undefined
+          ? enforcement?.holdsGrowth === true
+          : this.#deps.clock.nowMs() - started.startedAtMs < ROOM_RETRY_MS,
       onWarning: (message) => warnings.push(message),
     };
     const outcome = await evictor

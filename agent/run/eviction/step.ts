@@ -14,6 +14,7 @@ import {
 import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
 import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
 import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
+import { withSpared } from '#agent/decide/eviction/protect/spared.ts';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import {
@@ -338,7 +339,10 @@ export class EvictionStep {
       }
       if (rules.newKubelet?.() !== undefined) continue;
       confirmed.push(order);
-      if (rules.evictions !== 'on') continue;
+      if (rules.evictions !== 'on') {
+        this.#state = withSpared(this.#state, order, observation.atMs);
+        continue;
+      }
       this.#state = evictionCounted(this.#state, order.pod, observation, rules.policy);
       await this.#start(order, reader, rules, decision.thresholds);
     }
@@ -364,7 +368,7 @@ export class EvictionStep {
     const { enforcement, frozen } = this.#enforcements.begin({ order, evictor, place }) ?? {};
     if (mayKill === true) {
       await frozen;
-      const isFrozen = enforcement?.isFrozen === true;
+      const isFrozen = enforcement?.holdsGrowth === true;
       reporter.hurry(isFrozen ? MIN_DISK_BUDGET_MS : diskBudgetMs(this.#trend, policy.thresholds));
     }
     // Write the audit record before saving the pending eviction. A restarted agent can resume a saved eviction, but cannot write

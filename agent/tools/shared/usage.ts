@@ -87,6 +87,7 @@ function readUsage(node: LoadedNode, compat: Compatibility): UncheckedUsage {
   const read = readCgroupUsage(root.cgroups, layout, pods, {
     swap: swapUseIn(readMeminfo(root.files)),
     compat,
+    files: root.files,
   });
   return {
     ...read,

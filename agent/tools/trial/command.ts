@@ -100,10 +100,11 @@ function subjectOf({ namespace, workload }: TrialEviction): string {
   return `${workload.kind} ${namespace}/${workload.name}`;
 }
 
-function accountOf({ times, nodes, signal, why, last }: TrialEviction): string {
+function accountOf({ times, nodes, signal, why, roomFor, last }: TrialEviction): string {
   const often = times === 1 ? 'Once' : `${times} times`;
   const where = nodes.map((node) =>
     nodes.length > 1 && node.times > 1 ? `${node.name} (${node.times})` : node.name,
   );
-  return `${often} for ${signal}: ${why}. On ${truncatedList(where)}; ${times === 1 ? '' : 'last '}at ${last.replace('.000', '')}.`;
+  const room = roomFor === undefined ? '' : ` The room was for ${truncatedList(roomFor)}.`;
+  return `${often} for ${signal}: ${why}.${room} On ${truncatedList(where)}; ${times === 1 ? '' : 'last '}at ${last.replace('.000', '')}.`;
 }

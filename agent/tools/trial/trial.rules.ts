@@ -20,7 +20,7 @@ type Query = 'times' | 'last' | 'nodes' | 'steps' | 'uptime' | 'blind' | 'plain'
 export function trialQueries(cluster: Scope, namespace: string | undefined): Record<Query, string> {
   const scope = { ...cluster, workload_namespace: namespace };
   const evicted = selector(SERIES.trial, scope);
-  const each = `max by (${WORKLOAD_LABELS.join(', ')}, ${TARGET}, signal, reason)`;
+  const each = `max by (${WORKLOAD_LABELS.join(', ')}, ${TARGET}, signal, reason, room_for)`;
   const dry = selector('nodeqos_agent_info', { ...cluster, evictions: 'dry' });
   // An agent of 0.2.0 was in dry-run too, but did not say whom it would have evicted.
   const exporting = selector(SERIES.omitted, cluster);
@@ -45,6 +45,8 @@ export interface TrialEviction {
   readonly signal: string;
   readonly reason: string;
   readonly why: string;
+  /** The growing workloads that it would have made room for, as `Kind namespace/name`. */
+  readonly roomFor?: readonly string[];
   readonly times: number;
   /** RFC 3339. */
   readonly last: string;
@@ -95,6 +97,7 @@ function evictionOf(first: Row, rows: readonly Row[], nodeOf: NodeOf): TrialEvic
     name: node,
     times: new Set(own.map(({ value }) => Math.floor(value))).size,
   }));
+  const roomFor = [...new Set(rows.flatMap(({ labels }) => labels['room_for'] ?? []))].toSorted();
   const lastSeconds = rows.reduce((latest, { value }) => Math.max(latest, value), 0);
   return {
     namespace,
@@ -103,6 +106,7 @@ function evictionOf(first: Row, rows: readonly Row[], nodeOf: NodeOf): TrialEvic
     reason,
     // A newer agent may have a reason that is not known here.
     why: Object.entries(TRIAL_REASONS).find(([known]) => known === reason)?.[1] ?? reason,
+    roomFor: roomFor.length === 0 ? undefined : roomFor,
     times: nodes.reduce((sum, node) => sum + node.times, 0),
     last: new Date(Math.floor(lastSeconds) * 1000).toJSON(),
     nodes: nodes.toSorted(

@@ -67,9 +67,7 @@ describe('the derived threshold', () => {
       const { stdout } = await node.run(command, ...configured(node, settings), ...PROTECT);
       const text = stdout.replaceAll(/\s+/g, ' ');
       expect(text).toContain('Below it, a pod over its request that has grown by 100Mi is evicted once');
-      expect(text).toContain(
-        'page cache that pods are using within their requests does not count as available',
-      );
+      expect(text).toContain('or pods within their requests, does not count as available');
       expect(text.includes('nodeqos also enforces the soft threshold of 1Gi')).toBe(isSoftEnforced);
     }
   });

@@ -109,7 +109,7 @@ describe.concurrent('run on a node with a NoExecute taint', () => {
         'evictions for taints (taints.evict) are dry-run only: the mode is dry-run',
       );
       expect(agent.stdout).toContain(
-        'would evict bakery/flour-report-28841760-kk8dp, grace 30 s: The node has the taint maintenance=now:NoExecute, which the pod does not tolerate. The pod has no controller',
+        'would evict bakery/flour-report-28841760-kk8dp: The node has the taint maintenance=now:NoExecute, which the pod does not tolerate. The pod has 30 s to shut down',
       );
     }),
   );

@@ -224,6 +224,7 @@ const ranked = fields({
   overRequest: bytes.nullable(),
   firstBecause: text.optional(),
   firstBy: z.enum(['annotation', 'rule', 'stuck', 'growth', 'stand-in']).optional(),
+  roomFor: z.strictObject({ pod: text, reason: z.enum(['lower-priority', 'spared-before']) }).optional(),
   isPriorityUnknown: z.literal(true).optional(),
   pageCacheBytes: bytes.optional(),
   critical: z.boolean(),

@@ -1,4 +1,5 @@
 // Plays the eviction decision of the profile protect on pods whose usage is a function of time.
+
 import { expect } from 'vitest';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
@@ -7,6 +8,7 @@ import { evictionQueue, situationOf, verdictEntry } from '#agent/decide/overview
 import { neededUsage } from '#agent/decide/pacing/pod-usage.ts';
 import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import type { PressureOrder } from '#agent/model/eviction.ts';
+import type { SignalReading } from '#agent/model/node.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { verdictSentence } from '#agent/text/verdict.ts';
 import { derivedThresholds } from '#config/eviction/derived.ts';
@@ -57,6 +59,8 @@ export interface Life {
   readonly isStalled?: boolean;
   /** Notes what `top` shows below the threshold, until the first eviction. */
   readonly isWatched?: boolean;
+  /** Replaces parts of the reading, given what is left. */
+  readonly reading?: (leftBytes: bigint) => Partial<SignalReading>;
   readonly policy?: Partial<EvictionPolicy>;
 }
 
@@ -140,7 +144,13 @@ export function live({
     );
     const stallUs = BigInt(life.isStalled === true ? ms * 500 : 0);
     const available = {
-      [SIGNAL]: { available: mi(left - cache), honestBytes: mi(left), activeCacheBytes: mi(cache), stallUs },
+      [SIGNAL]: {
+        available: mi(left - cache),
+        honestBytes: mi(left),
+        activeCacheBytes: mi(cache),
+        stallUs,
+        ...life.reading?.(mi(left)),
+      },
     };
     const readings = countedReadings(readingsOf(available, second * 1000), accounting);
     const hasUsage = neededUsage(story.state, readings, story.policy, second * 1000) !== undefined;

@@ -27,6 +27,7 @@ export interface Racer {
   usedMib: number;
   mibPerSecond: number;
   readonly requestMib?: number;
+  readonly priority?: number;
   /** When its kubelet ends it; set once it is terminating. */
   endsAtMs?: number;
 }
@@ -254,7 +255,7 @@ function deletionOf({ endsAtMs }: Racer): { readonly deletionTimestamp?: string 
 }
 
 function podOfRacer({ uid, racer }: Placed): Pod {
-  const { name, requestMib = 10 } = racer;
+  const { name, requestMib = 10, priority = 0 } = racer;
   return podOf({
     metadata: {
       name,
@@ -262,7 +263,7 @@ function podOfRacer({ uid, racer }: Placed): Pod {
       uid,
       ...deletionOf(racer),
     },
-    spec: { containers: [container('app', { memory: `${requestMib}Mi` })] },
+    spec: { priority, containers: [container('app', { memory: `${requestMib}Mi` })] },
     status: { phase: 'Running', containerStatuses: [{ name: 'app', containerID: 'containerd://app' }] },
   });
 }

@@ -3,7 +3,7 @@
 
 import type { Sample } from '#agent/decide/signals/memory-trend.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import { MIB } from '#config/numbers/bytes.ts';
+import { least, MIB } from '#config/numbers/bytes.ts';
 import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
 import type { Signal } from '#config/signal.ts';
 import type { GrowthSample } from './history.ts';
@@ -49,23 +49,28 @@ export function podHistory(samples: readonly GrowthSample[], { cgroupUid = '' }:
   const latest = samples.at(-1);
   const start = latest?.starts.get(cgroupUid);
   if (start === undefined || latest?.heldBytes.has(cgroupUid) !== true) return [];
-  const history: Sample[] = [start];
+  // It shows only late that slab is in use. What the pod already had of it at an earlier sample is no gain.
+  const inUseBytes = latest.slabs.get(cgroupUid)?.inUseBytes ?? 0n;
+  const withSlab = (bytes: bigint, slabBytes = 0n): bigint =>
+    inUseBytes === 0n ? bytes : bytes + least(slabBytes, inUseBytes);
+  const history: Sample[] = [{ atMs: start.atMs, bytes: withSlab(start.bytes, start.slabBytes) }];
   let previousMs = start.atMs;
-  for (const { atMs, heldBytes, peakBytes } of samples) {
+  for (const { atMs, heldBytes, peakBytes, slabs } of samples) {
     // Ignore a peak from an interval in which the pod restarted, since it may be the old container's.
     const peak = previousMs >= start.atMs ? peakBytes?.get(cgroupUid) : undefined;
     const bytes = peak ?? heldBytes.get(cgroupUid);
-    if (atMs > start.atMs && bytes !== undefined) history.push({ atMs, bytes });
+    if (atMs > start.atMs && bytes !== undefined)
+      history.push({ atMs, bytes: withSlab(bytes, slabs.get(cgroupUid)?.bytes) });
     previousMs = atMs;
   }
   return history;
 }
 
-/** The usage outside the pods, oldest first. It has an arbitrary offset, so only differences between points are meaningful. */
+/** The usage outside the pods, oldest first. */
 export function outsideHistory(samples: readonly GrowthSample[], signal: Signal): readonly Sample[] {
-  return samples.flatMap(({ atMs, leftBytes, podsBytes }) => {
-    const bytes = leftBytes.get(signal);
-    return bytes === undefined ? [] : { atMs, bytes: -bytes - podsBytes };
+  return samples.flatMap(({ atMs, outside }) => {
+    const bytes = outside.get(signal)?.bytes;
+    return bytes === undefined ? [] : { atMs, bytes };
   });
 }
 
@@ -123,10 +128,8 @@ export function estimatedBytes(uid: string, earlier: GrowthSample, later: Growth
   return (wasKnown ? later.heldBytes.get(uid) : later.starts.get(uid)?.bytes) ?? 0n;
 }
 
-/** How fast a pod has recently grown above its earlier peak. */
-export function gainBytesPerMs(pod: Pod, samples: readonly GrowthSample[]): number {
-  const history = podHistory(samples, pod);
-  const gains = SHORT_WINDOWS.map((window) => gainIn(history, window));
+/** The pace of the fastest of these gains. */
+export function fastestBytesPerMs(gains: readonly Gain[]): number {
   return Math.max(
     ...gains.map(({ gainedBytes, overMs }) => Number(gainedBytes) / Math.max(PACE.minSpanMs, overMs)),
   );

@@ -26,6 +26,16 @@ export const NO_HISTORY: History = { trend: new Map(), samples: [], stalls: new 
 /** The first point of a pod's usage history, with an estimated time and usage. A restart can begin a new history. */
 export interface PodStart extends Sample {
   readonly restarts: number;
+  readonly slabBytes: bigint | undefined;
+  /** Since when the pod has been missing from the pod list. */
+  readonly unlistedSinceMs?: number;
+}
+
+export interface OutsideUsage {
+  /** It has an arbitrary offset, so only differences between samples are meaningful. */
+  readonly bytes: bigint;
+  /** What the pods without a reading are assumed to hold. */
+  readonly unreadBytes: bigint;
 }
 
 /** The memory of the node and its pods at one moment, from which growth is measured. */
@@ -35,8 +45,11 @@ export interface GrowthSample {
   readonly leftBytes: ReadonlyMap<Signal, bigint>;
   /** Each pod's unreclaimable memory, including swap, by cgroup UID. */
   readonly heldBytes: ReadonlyMap<string, bigint>;
-  /** The sum of `heldBytes`. */
+  /** The reclaimable slab of the pods that have much of it, and the part that is in use. Neither is in `heldBytes`. */
+  readonly slabs: ReadonlyMap<string, { readonly bytes: bigint; readonly inUseBytes: bigint }>;
+  /** The sum of `heldBytes` and the slab in use. */
   readonly podsBytes: bigint;
+  readonly outside: ReadonlyMap<Signal, OutsideUsage>;
   /**
    * When old samples are thinned out, each pod's peak usage in them is carried over to the next remaining sample, in this field.
    */

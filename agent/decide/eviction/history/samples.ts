@@ -10,15 +10,19 @@ import type { SignalReading } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { Pod, PodUsage } from '#agent/model/pod.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
+import { MINUTE_MS } from '#config/numbers/duration.ts';
 import type { Signal } from '#config/signal.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { usageOf } from '../state/state.ts';
 import { LONGEST_PEAK_MS } from './gain.ts';
 import type { GrowthSample, PodStart } from './history.ts';
+import { outsideUsage } from './outside.ts';
 import { RISE_WINDOW_MS } from './rise.ts';
 
 /** A pod is taken to have started at most this long before it is first sampled, even if the previous sample is a minute old. */
 const MAX_BACKDATING_MS = 5000;
+/** A pod keeps its history while it is missing from the pod list for up to this long, as when a kubelet restarts. */
+const MAX_UNLISTED_MS = 10 * MINUTE_MS;
 
 /**
  * Appends a sample of this tick's pod usage, and thins out the history in proportion to age. For example, a 10-minute-old sample
@@ -30,7 +34,7 @@ export function withGrowthSample(
   { evictsCause, lookaheadMs = 0 }: EvictionPolicy,
 ): readonly GrowthSample[] {
   const { atMs } = observation;
-  const sample = sampleOf(observation, samples.at(-1));
+  const sample = sampleOf(observation, samples);
   if (sample === undefined && evictsCause === true) return samples;
   const keptMs = evictsCause === true ? LONGEST_PEAK_MS : Math.max(RISE_WINDOW_MS, lookaheadMs);
   const recent = samples.filter((one) => one.atMs < atMs && atMs - one.atMs <= keptMs);
@@ -60,7 +64,7 @@ function withPeaksOf(dropped: GrowthSample, next: GrowthSample): GrowthSample {
 
 function sampleOf(
   { atMs, readings, pods, usage, usageNow = usage }: Observation,
-  before: GrowthSample | undefined,
+  earlier: readonly GrowthSample[],
 ): GrowthSample | undefined {
   if (usageNow === undefined) return undefined;
   const leftBytes = new Map<Signal, bigint>();
@@ -69,21 +73,26 @@ function sampleOf(
     if (reading !== undefined) leftBytes.set(signal, usableWithReserve(reading));
   }
   const heldBytes = new Map<string, bigint>();
+  const slabs = new Map<string, { bytes: bigint; inUseBytes: bigint }>();
   let podsBytes = 0n;
   for (const [uid, one] of usageNow) {
     const bytes = countedMemoryBytes(one, { availability: 'honest', swap: 'count' });
-    if (bytes !== undefined) heldBytes.set(uid, bytes);
-    podsBytes += bytes ?? 0n;
+    if (bytes === undefined) continue;
+    const { reclaimableSlabBytes = 0n, slabInUseBytes: inUseBytes = 0n } = one;
+    heldBytes.set(uid, bytes);
+    if (reclaimableSlabBytes > NOISE_BYTES) slabs.set(uid, { bytes: reclaimableSlabBytes, inUseBytes });
+    podsBytes += bytes + inUseBytes;
   }
   const cacheInUseBytes = pods.reduce(
     (sum, pod) => sum + cacheWithinRequest(pod, usageOf(pod, usageNow)),
     0n,
   );
-  const sample = { atMs, leftBytes, heldBytes, podsBytes, cacheInUseBytes };
-  return { ...sample, starts: startsOf(pods, sample, before) };
+  const amounts = { atMs, leftBytes, heldBytes, slabs, podsBytes, cacheInUseBytes };
+  const sample = { ...amounts, starts: startsOf(pods, amounts, earlier.at(-1)) };
+  return { ...sample, outside: outsideUsage(sample, earlier) };
 }
 
-type Amounts = Omit<GrowthSample, 'starts'>;
+type Amounts = Omit<GrowthSample, 'starts' | 'outside'>;
 
 /** Where each pod's history begins. The previous sample's map is reused if nothing in it has changed. */
 function startsOf(
@@ -92,14 +101,22 @@ function startsOf(
   before: GrowthSample | undefined,
 ): GrowthSample['starts'] {
   const starts = new Map<string, PodStart>();
-  let isSame = true;
   for (const pod of pods) {
-    const { cgroupUid = '' } = pod;
     const start = startOf(pod, now, before);
-    if (start !== undefined) starts.set(cgroupUid, start);
-    isSame &&= start === before?.starts.get(cgroupUid);
+    if (start === undefined) continue;
+    const isBack = start.unlistedSinceMs !== undefined;
+    starts.set(pod.cgroupUid ?? '', isBack ? { ...start, unlistedSinceMs: undefined } : start);
   }
-  return isSame && starts.size === before?.starts.size ? before.starts : starts;
+  if (before === undefined) return starts;
+  for (const [uid, start] of before.starts) {
+    if (starts.has(uid) || now.heldBytes.has(uid)) continue;
+    if (start.unlistedSinceMs === undefined) starts.set(uid, { ...start, unlistedSinceMs: now.atMs });
+    else if (now.atMs - start.unlistedSinceMs < MAX_UNLISTED_MS) starts.set(uid, start);
+  }
+  const isSame =
+    starts.size === before.starts.size &&
+    [...starts].every(([uid, start]) => before.starts.get(uid) === start);
+  return isSame ? before.starts : starts;
 }
 
 /**
@@ -119,11 +136,12 @@ function startOf(
   // Start no history while the pod waits for its image. Growth is measured over up to half of the history, so after a 10-minute
   // pull, the pod's startup would count as growth for another 10 minutes.
   if (phase === 'Pending' && bytes < NOISE_BYTES) return undefined;
-  if (before === undefined) return { atMs: now.atMs, bytes, restarts };
+  const slabBytes = now.slabs.get(cgroupUid)?.bytes;
+  if (before === undefined) return { atMs: now.atMs, bytes, slabBytes, restarts };
   if (known !== undefined && known.restarts >= restarts) return known;
   const earlierBytes = before.heldBytes.get(cgroupUid) ?? newlyListedBytes(before, now);
   const atMs = Math.max(before.atMs, now.atMs - MAX_BACKDATING_MS);
-  return { atMs, bytes: least(bytes, earlierBytes), restarts };
+  return { atMs, bytes: least(bytes, earlierBytes), slabBytes, restarts };
 }
 
 /**
@@ -145,12 +163,13 @@ function cacheWithinRequest(pod: Pod, usage: PodUsage | undefined): bigint {
 }
 
 /**
- * How much of the available memory is really active page cache that pods are using within their requests. It is 0 with the
- * kubelet's formula, which does not count active cache as available.
+ * How much of the available memory is really active page cache that system services are using, or pods within their requests.
+ * It is 0 with the kubelet's formula, which does not count active cache as available.
  */
 export function cacheInUseBytes(samples: readonly GrowthSample[], reading: SignalReading): bigint {
-  const { isHonest, activeCacheBytes = 0n } = reading;
-  return isHonest === true ? least(samples.at(-1)?.cacheInUseBytes ?? 0n, activeCacheBytes) : 0n;
+  const { isHonest, activeCacheBytes = 0n, servicesCacheBytes = 0n } = reading;
+  const inUseBytes = (samples.at(-1)?.cacheInUseBytes ?? 0n) + servicesCacheBytes;
+  return isHonest === true ? least(inUseBytes, activeCacheBytes) : 0n;
 }
 
 /** How much more a pod can allocate under its limit once its page cache is reclaimed; undefined without a limit. */
@@ -159,6 +178,7 @@ export function roomToLimitBytes(pod: Pod, usage: PodUsage | undefined): bigint 
   return limitBytes === null ? undefined : greatest(0n, limitBytes - podUnreclaimableBytes(usage));
 }
 
-function podUnreclaimableBytes(usage: PodUsage = {}): bigint {
-  return countedMemoryBytes(usage, { availability: 'honest', swap: 'ignore' }) ?? 0n;
+/** A pod's memory in RAM that reclaim cannot take. */
+export function podUnreclaimableBytes(usage: PodUsage = {}): bigint {
+  return countedMemoryBytes(usage, { availability: 'honest', swap: 'ignore', countsSlabInUse: true }) ?? 0n;
 }

@@ -20,7 +20,7 @@ export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs
 }
 
 function pendingEviction(
-  { pod, cause, gracePeriodSeconds, usage, podUsage }: EvictionOrder,
+  { pod, cause, gracePeriodSeconds, usage, podUsage, roomFor }: EvictionOrder,
   atMs: number,
 ): PendingEviction {
   const { namespace, name, uid, cgroupUid } = pod;
@@ -42,6 +42,7 @@ function pendingEviction(
     gracePeriodSeconds,
     usage,
     shortage,
+    makesRoom: roomFor && true,
   };
 }
 
@@ -75,12 +76,11 @@ export function evictionEnded(
   const isUnharmed =
     outcome.kind === 'refused' || (outcome.kind === 'unreachable' && outcome.wasAccepted !== true);
   return {
-    ...state,
+    ...(outcome.kind === 'gone' ? withSpared(state, order, atMs) : state),
     pending: [...others(state, order.pod), ...settling],
     backOffUntilMs,
     failures: failuresAfter(state.failures, order, end),
     outage: outageAfter(state.outage, order, end),
-    sparedAtMs: outcome.kind === 'gone' ? withSpared(state, order, atMs) : state.sparedAtMs,
     recent: isUnharmed && order.cause.kind !== 'taint' ? uncounted(state.recent, order.pod) : state.recent,
   };
 }

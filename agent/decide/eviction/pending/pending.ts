@@ -118,8 +118,18 @@ function hasSettled(
   { accounting }: EvictionPolicy,
 ): boolean {
   if (shortage === undefined || goneAtMs === undefined || atMs - goneAtMs >= SETTLING_MS) return true;
-  const used = measuredUsage(usage, { signal: shortage.signal, layout, compat: 'nodeqos', accounting }) ?? 0n;
-  return shortage.back >= used;
+  return shortage.back >= freedBy(usage, shortage.signal, { layout, accounting });
+}
+
+/** How much a signal rises when a pod with this usage is gone. Its swap does not return as memory. */
+function freedBy(
+  usage: PodUsage | undefined,
+  signal: Signal,
+  { layout, accounting }: Pick<Outlook, 'layout' | 'accounting'>,
+): bigint {
+  return (
+    measuredUsage(usage, { signal, layout, compat: 'nodeqos', accounting: residentOnly(accounting) }) ?? 0n
+  );
 }
 
 /** Whether the eviction has timed out: the pod is still not gone CLEAN_UP_MS after the end of its grace period. */
@@ -142,10 +152,9 @@ interface Outlook {
 
 /** How much the pending evictions have yet to add to a signal. A pod whose usage is unknown is assumed to free nothing. */
 export function pendingAmount(signal: Signal, { reading, pending, layout, accounting }: Outlook): bigint {
-  const rules = { signal, layout, compat: 'nodeqos', accounting } as const;
   return pending.reduce((sum, eviction) => {
-    const owed = unfreedUsage(eviction, measuredUsage(eviction.usage, rules) ?? 0n, rules.signal);
-    const expected = eviction.shortage?.signal === rules.signal ? eviction.shortage.expected : undefined;
+    const owed = unfreedUsage(eviction, freedBy(eviction.usage, signal, { layout, accounting }), signal);
+    const expected = eviction.shortage?.signal === signal ? eviction.shortage.expected : undefined;
     const lagging = expected === undefined ? owed : expected - availableInForce(reading);
     return lagging <= 0n ? sum : sum + (lagging < owed ? lagging : owed);
   }, 0n);

@@ -2,11 +2,11 @@
 
 import { NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
 import { requestFor } from '#agent/decide/signals/usage.ts';
-import type { Observation } from '#agent/model/observation.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
 import {
+  fastestBytesPerMs,
   GAIN_WINDOWS,
   type Gain,
   type GainWindow,
@@ -18,17 +18,28 @@ import {
 import type { GrowthSample } from '../history/history.ts';
 import { roomToLimitBytes } from '../history/samples.ts';
 import { usageOf } from '../state/state.ts';
+import type { Context } from '../verdict/context.ts';
+import { isBlocked } from '../verdict/pod-checks.ts';
 
 /** A pod's growth counts as substantial only if it takes the pod at least this far above its earlier peak. */
 export const MIN_GAIN_BYTES = 100n * MIB;
 /** Growth is substantial only if it is at least a quarter of the largest: beside a 2Gi leak, a pod needs 512Mi. */
 const MAX_TIMES_SMALLER = 4n;
 
-interface PodGain extends Gain {
+export interface PodGain extends Gain {
   readonly pod: Pod;
+  /**
+   * The gain by which pods are compared. A pod is entitled to its request, so at most 100Mi counts below it: a pod that grew by
+   * 1Gi and is now 10Mi over its request counts with 110Mi.
+   */
+  readonly countedBytes: bigint;
+  /** Its largest gain in any window, counted in the same way. */
+  readonly largestBytes: bigint;
+  /** How fast it has gained in the last minutes. */
+  readonly bytesPerMs: number;
 }
 
-/** What is using up the memory, judged over the shortest time window that shows substantial growth. */
+/** What is using up the memory. */
 export interface Growth {
   /** The pods that exceed their requests and have grown substantially. */
   readonly causes: readonly PodGain[];
@@ -43,8 +54,92 @@ export interface Growth {
   readonly untilLimitsBytes?: bigint;
 }
 
+/**
+ * Judges growth over the shortest window in which it is substantial. If no pod can be evicted for the growth in that window, a
+ * longer window may still show a cause that has gained more.
+ */
+export function growthOf(
+  signal: Signal,
+  context: Context,
+  { minBytes, windows } = { minBytes: MIN_GAIN_BYTES, windows: GAIN_WINDOWS },
+): Growth {
+  const outside = outsideHistory(context.state.history.samples, signal);
+  let shortest: Growth | undefined;
+  let withinRequest: Pod | undefined;
+  let blockedBytes = 0n;
+  for (const window of windows) {
+    const growth = growthIn(window, { minBytes, outsideBytes: gainIn(outside, window).gainedBytes }, context);
+    withinRequest ??= growth.withinRequest;
+    if (!isSubstantial(growth)) continue;
+    const blocked = growth.causes.filter(({ pod }) => isBlocked(pod, context));
+    const causes = growth.causes.filter((one) => blocked.includes(one) || one.countedBytes > blockedBytes);
+    if (causes.length > blocked.length) return { ...growth, causes };
+    shortest ??= growth;
+    const outsideBytes = growth.isOutside ? largestOf(GAIN_WINDOWS.map((one) => gainIn(outside, one))) : 0n;
+    blockedBytes = greatest(blockedBytes, outsideBytes, ...blocked.map(({ largestBytes }) => largestBytes));
+  }
+  return shortest ?? { causes: [], isOutside: false, withinRequest };
+}
+
+/**
+ * Like `growthOf`, but for a threshold that the user configured. Such a threshold evicts a pod in any case, so if nothing has
+ * grown substantially, small recent growth is used to choose the pod.
+ */
+export function growthAtStatedThreshold(signal: Signal, context: Context): Growth {
+  const growth = growthOf(signal, context);
+  return isSubstantial(growth)
+    ? growth
+    : growthOf(signal, context, { minBytes: NOISE_BYTES, windows: SHORT_WINDOWS });
+}
+
+function isSubstantial({ causes, isOutside }: Growth): boolean {
+  return causes.length > 0 || isOutside;
+}
+
+function growthIn(
+  window: GainWindow,
+  { minBytes, outsideBytes }: { readonly minBytes: bigint; readonly outsideBytes: bigint },
+  { state, observation: { pods, usage } }: Context,
+): Growth {
+  const gains = pods.map((pod) => {
+    const { excessBytes, gainOver } = measured(state.history.samples, pod);
+    const gain = gainOver(window);
+    const countableBytes = excessBytes > 0n ? excessBytes + minBytes : 0n;
+    return { ...gain, pod, countedBytes: least(gain.gainedBytes, countableBytes), countableBytes, gainOver };
+  });
+  const mostBytes = greatest(outsideBytes, ...gains.map(({ countedBytes }) => countedBytes));
+  if (mostBytes < minBytes)
+    return {
+      causes: [],
+      isOutside: false,
+      withinRequest: gains.find(({ gainedBytes }) => gainedBytes >= minBytes)?.pod,
+    };
+  const notableBytes = mostBytes / MAX_TIMES_SMALLER;
+  const substantialBytes = greatest(minBytes, notableBytes);
+  const isOutside = outsideBytes >= substantialBytes;
+  const rooms = gains
+    .filter(({ gainedBytes }) => gainedBytes >= notableBytes)
+    .map(({ pod }) => roomToLimitBytes(pod, usage && usageOf(pod, usage)));
+  const isBounded = rooms.every((bytes) => bytes !== undefined) && !isOutside;
+  return {
+    causes: gains
+      .filter(({ countedBytes }) => countedBytes >= substantialBytes)
+      .map(({ gainOver, countableBytes, ...gain }) => ({
+        ...gain,
+        largestBytes: least(largestOf(GAIN_WINDOWS.map(gainOver)), countableBytes),
+        bytesPerMs: fastestBytesPerMs(SHORT_WINDOWS.map(gainOver)),
+      })),
+    isOutside,
+    untilLimitsBytes: isBounded ? rooms.reduce((sum, bytes) => sum + bytes, 0n) : undefined,
+  };
+}
+
+function largestOf(gains: readonly Gain[]): bigint {
+  return greatest(0n, ...gains.map(({ gainedBytes }) => gainedBytes));
+}
+
 interface MeasuredPod {
-  readonly nowBytes: bigint;
+  readonly excessBytes: bigint;
   readonly gainOver: (window: GainWindow) => Gain;
 }
 
@@ -57,7 +152,7 @@ function measured(samples: readonly GrowthSample[], pod: Pod): MeasuredPod {
     const history = podHistory(samples, pod);
     const gains = new Map<GainWindow, Gain>();
     return {
-      nowBytes: history.at(-1)?.bytes ?? 0n,
+      excessBytes: (history.at(-1)?.bytes ?? 0n) - (requestFor(pod, 'memory.available', 'nodeqos') ?? 0n),
       gainOver: (window: GainWindow) => cached(gains, window, () => gainIn(history, window)),
     };
   });
@@ -67,63 +162,4 @@ function cached<K extends object, V>(results: WeakMap<K, V>, key: K, compute: ()
   const result = results.get(key) ?? compute();
   results.set(key, result);
   return result;
-}
-
-export function growthOf(
-  samples: readonly GrowthSample[],
-  signal: Signal,
-  { pods, usage }: Observation,
-  { minBytes, windows } = { minBytes: MIN_GAIN_BYTES, windows: GAIN_WINDOWS },
-): Growth {
-  const histories = pods.map((pod) => {
-    const { nowBytes, gainOver } = measured(samples, pod);
-    return { pod, gainOver, excessBytes: nowBytes - (requestFor(pod, signal, 'nodeqos') ?? 0n) };
-  });
-  const outside = outsideHistory(samples, signal);
-  let withinRequest: Pod | undefined;
-  for (const window of windows) {
-    const gains = histories.map(({ pod, gainOver, excessBytes }) => ({
-      pod,
-      excessBytes,
-      ...gainOver(window),
-    }));
-    // A pod is entitled to its request, so at most `minBytes` of its growth below the request counts. With a `minBytes` of 100Mi,
-    // a pod that grew by 1Gi and is now 10Mi over its request counts as having grown by 110Mi.
-    const overRequest = gains
-      .filter(({ excessBytes }) => excessBytes > 0n)
-      .map((one) => ({ ...one, gainedBytes: least(one.gainedBytes, one.excessBytes + minBytes) }));
-    const outsideBytes = gainIn(outside, window).gainedBytes;
-    const largestBytes = greatest(outsideBytes, ...overRequest.map(({ gainedBytes }) => gainedBytes));
-    if (largestBytes < minBytes) {
-      withinRequest ??= gains.find(({ gainedBytes }) => gainedBytes >= minBytes)?.pod;
-      continue;
-    }
-    const notableBytes = largestBytes / MAX_TIMES_SMALLER;
-    const substantialBytes = greatest(minBytes, notableBytes);
-    const isOutside = outsideBytes >= substantialBytes;
-    const rooms = gains
-      .filter(({ gainedBytes }) => gainedBytes >= notableBytes)
-      .map(({ pod }) => roomToLimitBytes(pod, usage && usageOf(pod, usage)));
-    const isBounded = rooms.every((bytes) => bytes !== undefined) && !isOutside;
-    return {
-      causes: overRequest.filter(({ gainedBytes }) => gainedBytes >= substantialBytes),
-      isOutside,
-      untilLimitsBytes: isBounded ? rooms.reduce((sum, bytes) => sum + bytes, 0n) : undefined,
-    };
-  }
-  return { causes: [], isOutside: false, withinRequest };
-}
-
-/**
- * Like `growthOf`, but for a threshold that the user configured. Such a threshold evicts a pod in any case, so if nothing has
- * grown substantially, small recent growth is used to choose the pod.
- */
-export function growthAtStatedThreshold(
-  samples: readonly GrowthSample[],
-  signal: Signal,
-  observation: Observation,
-): Growth {
-  const growth = growthOf(samples, signal, observation);
-  if (growth.causes.length > 0 || growth.isOutside) return growth;
-  return growthOf(samples, signal, observation, { minBytes: NOISE_BYTES, windows: SHORT_WINDOWS });
 }

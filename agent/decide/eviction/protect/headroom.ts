@@ -1,6 +1,6 @@
 // Computes how far available memory is from each level at which the kernel, the kubelet or `profile: protect` acts.
 
-import { usableWithReserve } from '#agent/decide/signals/own-pages.ts';
+import { availableToKubelet, usableWithReserve } from '#agent/decide/signals/own-pages.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import { atRest } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';
@@ -10,7 +10,7 @@ import { cacheInUseBytes } from '../history/samples.ts';
 
 /** The distances from available memory to several levels. Each is negative once memory is below that level. */
 export interface Headroom {
-  /** The page cache that pods are using within their requests. `toOomBytes` and `toThresholdBytes` count it as used. */
+  /** The page cache that pods and system services are using. `toOomBytes` and `toThresholdBytes` count it as used. */
   readonly cacheInUseBytes: bigint;
   readonly toOomBytes: bigint;
   readonly toThresholdBytes: bigint;
@@ -37,7 +37,7 @@ export function headroomOf(
     cacheInUseBytes: cacheBytes,
     toOomBytes: leftBytes - cacheBytes,
     toThresholdBytes: leftBytes - cacheBytes - amountIn(threshold.value, reading.capacity),
-    toKubeletBytes: kubeletBytes === 0n ? undefined : reading.available + freedBytes - kubeletBytes,
+    toKubeletBytes: kubeletBytes === 0n ? undefined : availableToKubelet(reading) + freedBytes - kubeletBytes,
     toFloorBytes: leftBytes - amountIn(atRest(threshold).value, reading.capacity),
   };
 }

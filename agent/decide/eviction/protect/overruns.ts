@@ -23,11 +23,11 @@ export function overrunSignals(context: Context): readonly Signal[] {
     // Low memory alone is not enough: a pod must be growing, or the kubelet's own threshold must be crossed.
     const kubeletEvicts = policy.isLastResort !== true && (headroom.toKubeletBytes ?? 0n) < 0n;
     const { signal } = threshold;
-    return kubeletEvicts || growthOf(samples, signal, observation).causes.length > 0 ? signal : [];
+    return kubeletEvicts || growthOf(signal, context).causes.length > 0 ? signal : [];
   });
 }
 
-/** The thresholds of `profile: protect` that are crossed once active page cache within the pods' requests counts as used. */
+/** The thresholds of `profile: protect` that are crossed once the page cache in use counts as used. */
 export function withinMargin(
   samples: readonly GrowthSample[],
   readings: Readings,

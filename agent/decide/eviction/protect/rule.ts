@@ -1,17 +1,70 @@
-// The eviction rule of `profile: protect`.
+// The eviction rule of `profile: protect`: whether an eviction is due, which pod goes, and why.
 //
-// When: the kernel or the kubelet is about to kill a pod anyway, or the node stalls (../thresholds/confirmation.ts).
-// Who: a pod that is over its request and at least 100Mi above its earlier peak (causes.ts). If there are several, the one that
-// has grown the most, although pods marked `evict: first` or stuck at memory.high go before the rest.
-//
-// Every other shortage is left to the kubelet, if there is one. ../verdict/by-cause.ts applies this rule.
+// It starts from the cause of a shortage: a pod that is over its request and at least 100Mi above its earlier peak (causes.ts).
+// A shortage without a cause is left to the kubelet. ../verdict/by-cause.ts applies the result to the ranking.
 
+import type { RoomReason } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Candidate } from '../ranking/candidate.ts';
-import type { Growth } from './causes.ts';
+import type { Growth, PodGain } from './causes.ts';
 import type { Headroom } from './headroom.ts';
+
+export interface MemoryShortage {
+  readonly growth: Growth;
+  readonly headroom: Headroom;
+  /** How fast the pods' total usage is rising right now. */
+  readonly podsBytesPerMs: number;
+  /** Whether the node stalls for lack of memory, and no eviction is under way that may end that. */
+  readonly isStalled: boolean;
+  /** Whether an eviction has just been refused, which has cost time. */
+  readonly followsRefusal: boolean;
+  /** The pods that are over their requests and may be evicted, in the kubelet's order. */
+  readonly evictable: readonly Candidate[];
+  /** A pod's memory that reclaim cannot take. */
+  readonly heldBytes: (pod: Pod) => bigint;
+  /** Whether a pod was spared in an earlier shortage, and no other such pod has been evicted in this one (spared.ts). */
+  readonly wasSpared: (pod: Pod) => boolean;
+}
+
+export type Cause = Candidate & PodGain;
+
+export type Assessment = { readonly isDue: boolean } & (
+  | { readonly reason: 'no-cause'; readonly victim?: undefined }
+  | { readonly reason: 'bounded-growth'; readonly victim?: undefined; readonly cause: Cause }
+  | { readonly reason: RoomReason; readonly victim: Candidate; readonly cause: Cause }
+  | {
+      readonly reason: 'growth';
+      readonly victim: Candidate;
+      readonly cause: Cause;
+      readonly spared: readonly Pod[];
+    }
+);
+
+export function assess(shortage: MemoryShortage): Assessment {
+  // An eviction is due when the kernel or the kubelet is about to take a pod anyway, or the node stalls.
+  const isDue = shortage.isStalled || untilDue(shortage.headroom, shortage.podsBytesPerMs).bytes < 0n;
+  const cause = mainCause(shortage);
+  if (cause === undefined) return { isDue, reason: 'no-cause' };
+
+  // 1. Limits end all present growth within what is left: nobody goes.
+  const { toOomBytes, toKubeletBytes = toOomBytes } = shortage.headroom;
+  const leftBytes = least(toOomBytes, toKubeletBytes);
+  if (endsWithin(leftBytes, shortage.growth)) return { isDue, reason: 'bounded-growth', cause };
+
+  // 2. A pod of lower priority can make room for the cause.
+  const lower = lowerPriorityVictim(cause, shortage, leftBytes);
+  if (lower !== undefined) return { isDue, reason: 'lower-priority', victim: lower, cause };
+
+  // 3. A pod would be spared a second time. If it has leaked, one job after another would otherwise be evicted in its place.
+  const spared = alternativesTo(cause, shortage).filter(({ over }) => over > cause.over);
+  const again = spared.find(({ pod }) => shortage.wasSpared(pod));
+  if (again !== undefined) return { isDue, reason: 'spared-before', victim: again, cause };
+
+  // 4. Otherwise the cause goes.
+  return { isDue, reason: 'growth', victim: cause, cause, spared: spared.map(({ pod }) => pod) };
+}
 
 /** An eviction is due if less than 50Mi would be left in 200 ms. Below that, the agent itself stalls for lack of memory. */
 const OOM_MARGIN = { bytes: 50n * MIB, ms: 200 } as const;
@@ -20,8 +73,8 @@ const OOM_MARGIN = { bytes: 50n * MIB, ms: 200 } as const;
  * kubelet evicts another pod.
  */
 const KUBELET_MARGIN_BYTES = 32n * MIB;
-/** The kubelet checks its thresholds every 10 s, so it can evict in time if memory lasts this long. */
-const TWO_KUBELET_CHECKS_MS = 20_000;
+/** After a refusal, another pod is asked to make room only if memory would last this long. */
+const ANOTHER_REQUEST_MS = 500;
 
 /**
  * How much further available memory may fall before an eviction is due (negative once it is), and whether the OOM killer or the
@@ -39,66 +92,50 @@ export function untilDue(
   };
 }
 
-export interface MemoryShortage {
-  readonly growth: Growth;
-  readonly headroom: Headroom;
-  readonly podsBytesPerMs: number;
-  readonly isStalled: boolean;
-  /** The pods that may be evicted, in the order of ranking/rank.ts, which ignores growth. */
-  readonly evictable: readonly Candidate[];
-  /** Whether, in an earlier shortage within the last day, a growing pod was evicted instead of this one (spared.ts). */
-  readonly wasSpared: (pod: Pod) => boolean;
-}
-
-export type Ruling =
-  /**
-   * `cause` is the growing pod to evict. `spared` are the pods that keep running although the kubelet would evict them first and
-   * they exceed their requests by more than `cause` does.
-   */
-  | { readonly kind: 'evict'; readonly cause: Candidate; readonly spared: readonly Pod[] }
-  | { readonly kind: 'spared-before'; readonly cause: Candidate; readonly spared: Pod }
-  | { readonly kind: 'bounded-growth'; readonly cause: Candidate }
-  | { readonly kind: 'no-cause' };
-
-export function assess(shortage: MemoryShortage): Ruling & { readonly isDue: boolean } {
-  const { isStalled, headroom, podsBytesPerMs } = shortage;
-  return { ...rulingOn(shortage), isDue: isStalled || untilDue(headroom, podsBytesPerMs).bytes < 0n };
-}
-
-/** Which pod to evict once an eviction is due, or why the shortage is left to the kubelet. */
-function rulingOn(shortage: MemoryShortage): Ruling {
-  const { growth, evictable, wasSpared } = shortage;
-  const gains = new Map(growth.causes.map(({ pod, gainedBytes }) => [pod, gainedBytes]));
-  const [cause] = evictable
-    .filter(({ pod, exceeds }) => exceeds && gains.has(pod))
+/** The evictable cause that has grown the most, although those marked `evict: first` or stuck at memory.high go before the rest. */
+function mainCause({ growth, evictable }: MemoryShortage): Cause | undefined {
+  return evictable
+    .flatMap((one) => growth.causes.filter(({ pod }) => pod === one.pod).map((gain) => ({ ...one, ...gain })))
     .toSorted(
       orderedBy(
         whereFirst(({ firstBy }) => firstBy !== undefined),
-        byNumber(({ pod }) => -(gains.get(pod) ?? 0n)),
+        byNumber(({ countedBytes }) => -countedBytes),
       ),
-    );
-  if (cause === undefined) return { kind: 'no-cause' };
-  if (isBounded(cause, shortage)) return { kind: 'bounded-growth', cause };
-  // A pod that once leaked can keep the node nearly full, so that one new job after another is evicted in its place. So if such a
-  // pod has already been spared within a day, leave this shortage to the kubelet, which will evict it.
-  const spared = evictable
-    .slice(0, evictable.indexOf(cause))
-    .flatMap(({ pod, over }) => (over > cause.over ? pod : []));
-  const again = spared.find(wasSpared);
-  return again === undefined
-    ? { kind: 'evict', cause, spared }
-    : { kind: 'spared-before', cause, spared: again };
+    )[0];
 }
 
-/** Whether the growing pods will be stopped by their own memory limits before the node runs short. */
-function isBounded(cause: Candidate, { growth, headroom, evictable }: MemoryShortage): boolean {
-  if (growth.untilLimitsBytes === undefined) return false;
-  const { toOomBytes, toKubeletBytes = toOomBytes } = headroom;
-  const bytesPerMs = growth.causes.reduce((sum, one) => sum + Number(one.gainedBytes) / one.overMs, 0);
-  const isSlow = Number(toOomBytes) > bytesPerMs * TWO_KUBELET_CHECKS_MS;
-  // During slow growth, the kubelet has time to make room by evicting pods of lower priority.
-  const lowerPriorityBytes = evictable
-    .filter(({ exceeds, priority }) => exceeds && priority < cause.priority)
-    .reduce((sum, { over }) => sum + over, 0n);
-  return growth.untilLimitsBytes <= least(toOomBytes, toKubeletBytes) + (isSlow ? lowerPriorityBytes : 0n);
+/** Whether the growing pods reach their memory limits before they have taken more than this. */
+function endsWithin(bytes: bigint, { untilLimitsBytes }: Growth): boolean {
+  return untilLimitsBytes !== undefined && untilLimitsBytes <= bytes;
+}
+
+/**
+ * The first pod of lower priority that holds as much as the cause has gained. A leak has soon gained more than any neighbour
+ * holds, so it seldom costs a second one. Smaller pods qualify only if together they let the growth reach its limits.
+ */
+export function lowerPriorityVictim(
+  cause: Cause,
+  shortage: MemoryShortage,
+  leftBytes: bigint,
+): Candidate | undefined {
+  const lower = alternativesTo(cause, shortage).filter((one) => hasLowerPriority(one, cause));
+  const large = lower.find(({ pod }) => shortage.heldBytes(pod) >= cause.largestBytes);
+  const excessBytes = lower.reduce((sum, { over }) => sum + over, 0n);
+  return large ?? (endsWithin(leftBytes + excessBytes, shortage.growth) ? lower[0] : undefined);
+}
+
+function hasLowerPriority(one: Candidate, other: Candidate): boolean {
+  return one.isPriorityUnknown !== true && other.isPriorityUnknown !== true && one.priority < other.priority;
+}
+
+/** The pods that the kubelet would evict before the cause. There are none once refusals have used up the time for asking. */
+function alternativesTo(
+  cause: Cause,
+  { evictable, headroom, followsRefusal }: MemoryShortage,
+): readonly Candidate[] {
+  if (followsRefusal && Number(headroom.toOomBytes) < cause.bytesPerMs * ANOTHER_REQUEST_MS) return [];
+  return evictable.slice(
+    0,
+    evictable.findIndex(({ pod }) => pod === cause.pod),
+  );
 }

@@ -10,19 +10,26 @@ import { type EvictionState, podKey } from '../state/state.ts';
 const SAME_SHORTAGE_MS = 2 * MINUTE_MS;
 const REMEMBERED_MS = 24 * HOUR_MS;
 
-/** Records the pods that this eviction spared. A pod that is already recorded keeps its timestamp until that is a day old. */
-export function withSpared(
-  { sparedAtMs }: EvictionState,
-  { spared = [] }: EvictionOrder,
-  nowMs: number,
-): EvictionState['sparedAtMs'] {
-  return new Map([
-    ...spared.map((pod) => [podKey(pod), nowMs] as const),
-    ...[...sparedAtMs].filter(([, atMs]) => nowMs - atMs < REMEMBERED_MS),
-  ]);
+/**
+ * Records an eviction that has succeeded, or that dry-run or a replay takes for successful. These two leave the victim running and
+ * choose it again, which is still the same eviction.
+ */
+export function withSpared(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
+  const victim = podKey(order.pod);
+  const spared = new Set(order.spared?.map(podKey));
+  const wasSpared = order.roomFor?.reason === 'spared-before';
+  if (spared.size === 0 && !wasSpared) return state;
+  const others = state.sparings.filter((one) => one.victim !== victim && atMs - one.atMs < REMEMBERED_MS);
+  return { ...state, sparings: [...others, { atMs, victim, spared, wasSpared }] };
 }
 
-export function wasSparedEarlier({ sparedAtMs }: EvictionState, pod: Pod, nowMs: number): boolean {
-  const ageMs = nowMs - (sparedAtMs.get(podKey(pod)) ?? nowMs);
-  return ageMs > SAME_SHORTAGE_MS && ageMs < REMEMBERED_MS;
+/** Whether a pod was spared in an earlier shortage within a day, and no other such pod has been evicted in this one. */
+export function wasSparedEarlier({ sparings }: EvictionState, pod: Pod, nowMs: number): boolean {
+  const key = podKey(pod);
+  const present = sparings.filter(({ atMs }) => nowMs - atMs <= SAME_SHORTAGE_MS);
+  const earlier = sparings.filter((one) => !present.includes(one) && nowMs - one.atMs < REMEMBERED_MS);
+  return (
+    earlier.some(({ spared }) => spared.has(key)) &&
+    !present.some(({ wasSpared, victim }) => wasSpared && victim !== key)
+  );
 }

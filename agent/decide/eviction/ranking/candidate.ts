@@ -1,9 +1,9 @@
 import { overrideOf } from '#agent/decide/overrides/resolve.ts';
 import { effectiveGroup, type GroupRules, rankingPriority } from '#agent/decide/pods/group-priority.ts';
 import { hasUnresolvedClass } from '#agent/decide/pods/priority.ts';
-import type { MemoryAccounting } from '#agent/decide/signals/accounting.ts';
+import { freeableSlabBytes, type MemoryAccounting } from '#agent/decide/signals/accounting.ts';
 import { measuredUsage, requestFor, starvedResource, storageRequest } from '#agent/decide/signals/usage.ts';
-import type { Promoter } from '#agent/model/eviction.ts';
+import type { Promoter, RoomFor } from '#agent/model/eviction.ts';
 import type { FilesystemLayout } from '#agent/model/node.ts';
 import type { GroupPriority, Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
 import type { OverrideSettings } from '#config/nodeqos/overrides.ts';
@@ -42,6 +42,7 @@ export interface Candidate {
   /** Why the pod was moved to the front of the ranking, as by `evict: first`; absent if it was not. */
   readonly firstBecause?: string;
   readonly firstBy?: Promoter;
+  readonly roomFor?: RoomFor;
   /** Usage minus the request, which orders pods of equal priority; 0 if unmeasured. */
   readonly over: bigint;
 }
@@ -58,7 +59,7 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
     group,
     usage,
     ...pageCacheOf(podUsage, rules),
-    reclaimableSlabBytes: podUsage?.reclaimableSlabBytes,
+    reclaimableSlabBytes: podUsage && freeableSlabBytes(podUsage, rules.accounting),
     hugetlbBytes: podUsage?.hugetlbBytes,
     swapBytes: podUsage?.swapBytes,
     ...processesOf(podUsage, rules),
@@ -72,6 +73,11 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
 /** Whether the pod is known to use no more than its request; never true for PIDs, which have no request. */
 export function isWithinRequest({ usage, request, exceeds }: Candidate): boolean {
   return usage !== undefined && request !== undefined && !exceeds;
+}
+
+/** Whether the pod's growth is a cause of the shortage. */
+export function isCause({ firstBy }: Candidate): boolean {
+  return firstBy === 'growth';
 }
 
 function promotionOf(
@@ -91,7 +97,9 @@ function promotionOf(
 
 function priorityFields(pod: Pod, rules: RankingRules): Pick<Candidate, 'priority' | 'isPriorityUnknown'> {
   const priority = rankingPriority(pod, rules);
-  const isUnknown = rules.compat === 'nodeqos' && priority === 0 && hasUnresolvedClass(pod);
+  const group = effectiveGroup(pod, rules);
+  const isKnownByGroup = group !== undefined && group.missingClass === undefined;
+  const isUnknown = rules.compat === 'nodeqos' && hasUnresolvedClass(pod) && !isKnownByGroup;
   return isUnknown ? { priority, isPriorityUnknown: true } : { priority };
 }
 

@@ -1,6 +1,6 @@
 // Turns the eviction queue into the entries that commands and records show.
 
-import { isCritical } from '#agent/decide/pods/pod.ts';
+import { isCritical, podName } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
 import { type StarvedResource, starvedResource } from '#agent/decide/signals/usage.ts';
@@ -57,7 +57,7 @@ function rankedPod(
   rules: RankingRules,
   why: string,
 ): RankedPod {
-  const { pod, usage, request, firstBecause, firstBy, isPriorityUnknown } = candidate;
+  const { pod, usage, request, firstBecause, firstBy, roomFor, isPriorityUnknown } = candidate;
   const pageCacheBytes =
     rules.accounting?.availability === 'honest'
       ? undefined
@@ -77,6 +77,7 @@ function rankedPod(
     overRequest: hasExcess ? candidate.over : null,
     firstBecause,
     firstBy,
+    roomFor: roomFor && { pod: podName(roomFor.pod), reason: roomFor.reason },
     isPriorityUnknown,
     pageCacheBytes,
     critical: isCritical(pod),

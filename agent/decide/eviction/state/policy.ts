@@ -68,15 +68,17 @@ export function evictionPolicy(
 ): EvictionPolicy {
   const { lookaheadMs, availability, swap, stall, thresholds, budgetRefused, evictor } = nodeqos.eviction;
   const evictsCause = nodeqos.profile === 'protect' && compat === 'nodeqos' ? true : undefined;
+  // `profile: protect` needs the eviction.stall settings even if memory is counted as the kubelet does.
+  const accounting =
+    compat === 'nodeqos' && derivesThresholds(nodeqos)
+      ? { availability, swap, stall }
+      : accountingRules(nodeqos.eviction, compat).accounting;
   return {
     evictsCause,
     isLastResort: node.hasKubelet ? undefined : evictsCause,
     thresholds:
       compat === 'kubelet' ? statedThresholds(kubelet, nodeqos) : evictionThresholds(kubelet, nodeqos, node),
-    // `profile: protect` needs the eviction.stall settings even if memory is counted as the kubelet does.
-    ...(compat === 'nodeqos' && derivesThresholds(nodeqos)
-      ? { accounting: { availability, swap, stall } }
-      : accountingRules(nodeqos.eviction, compat)),
+    ...(accounting && { accounting: { ...accounting, countsSlabInUse: evictsCause } }),
     lookaheadMs: lookaheadMs > 0 && compat === 'nodeqos' ? lookaheadMs : undefined,
     pressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),
     maxPodGracePeriodSeconds: maxPodGracePeriodSeconds(kubelet, nodeqos),

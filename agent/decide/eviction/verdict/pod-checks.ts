@@ -14,9 +14,9 @@ import { isEmptied, isMemoryBack } from '../pending/emptied.ts';
 import { graceLeftMs } from '../pending/in-time.ts';
 import { isSuccessor, ownerOf, within } from '../pending/limits.ts';
 import { isRefusalOld } from '../pending/retry.ts';
+import { isCause } from '../ranking/candidate.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { podKey, usageOf } from '../state/state.ts';
-import { isCause } from './by-cause.ts';
 import type { Backlog, Context, PodContext, Shortage } from './context.ts';
 import type { Protection, SkipReason } from './reasons.ts';
 
@@ -38,6 +38,20 @@ export function possiblyCritical({ mayBeCritical }: Pod): SkipReason | undefined
 export function protectedPod(pod: Pod, { policy }: Context): SkipReason | undefined {
   const by = protectionOf(pod, policy);
   return by && { kind: 'protected', by };
+}
+
+/** Whether the pod is never evicted. */
+export function isExempt(pod: Pod, context: Context): boolean {
+  return [critical, possiblyCritical, protectedPod].some((check) => check(pod, context) !== undefined);
+}
+
+/** Whether the pod will keep running for the time being, however much it grows. */
+export function isBlocked(pod: Pod, context: Context): boolean {
+  return (
+    isExempt(pod, context) ||
+    lastAttemptFailed(pod, context)?.kind === 'refused' ||
+    ownerLimit(pod, context) !== undefined
+  );
 }
 
 function protectionOf(pod: Pod, policy: EvictionPolicy): Protection | undefined {

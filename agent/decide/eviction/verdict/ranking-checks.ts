@@ -9,11 +9,10 @@ import { isHardMemory } from '../grace.ts';
 import { MAX_SLOWER, recentlyGrownBytes } from '../history/rise.ts';
 import { roomToLimitBytes } from '../history/samples.ts';
 import { hasLongGrace } from '../pending/in-time.ts';
-import { type Candidate, isWithinRequest } from '../ranking/candidate.ts';
+import { type Candidate, isCause, isWithinRequest } from '../ranking/candidate.ts';
 import { podKey, usageOf } from '../state/state.ts';
-import { isCause } from './by-cause.ts';
 import type { RankingContext, Shortage, SkippedEntry } from './context.ts';
-import { critical, isRunning, leaving, possiblyCritical, protectedPod, usageIn } from './pod-checks.ts';
+import { isExempt, isRunning, leaving, usageIn } from './pod-checks.ts';
 import type { SkipReason } from './reasons.ts';
 
 /**
@@ -112,10 +111,6 @@ export function tooSmall(next: Candidate, context: RankingContext): SkipReason |
     return !isAwaited(one, context) && (isOutgrown(next, one, context) || wouldFreeTooLittle(next, context));
   });
   return ahead && { kind: 'too-small', pod: podName(ahead.candidate.pod), behind: ahead.skipReason };
-}
-
-function isExempt(pod: Pod, context: RankingContext): boolean {
-  return [critical, possiblyCritical, protectedPod].some((check) => check(pod, context) !== undefined);
 }
 
 function isAwaited({ candidate: { pod } }: SkippedEntry, { awaited }: RankingContext): boolean {

@@ -22,7 +22,7 @@ type NodeSkipReason =
   | { readonly kind: 'rate-limit'; readonly limit: 'perMinute' | 'perHour'; readonly count: number }
   | { readonly kind: 'no-statistics' | 'page-cache' | 'host-short' }
   | { readonly kind: 'outside-pods' }
-  | (UnhandledShortage & { readonly isLastResort?: boolean })
+  | UnhandledShortage
   /** `pod` is causing the shortage, but cannot be evicted. `behind` says why not. */
   | { readonly kind: 'cause-stays'; readonly pod: string; readonly behind: SkipReason }
   /** Every pod is skipped, each for its own reason. */
@@ -38,14 +38,17 @@ type UnhandledShortage =
    * No pod over its request has grown substantially. `withinRequest` names a pod that has grown but is still within its request,
    * and `furthestOver` the pod that exceeds its request the most.
    */
-  | { readonly kind: 'no-cause'; readonly withinRequest?: string; readonly furthestOver?: string }
+  | {
+      readonly kind: 'no-cause';
+      readonly withinRequest?: string;
+      readonly furthestOver?: string;
+      readonly leftTo: LeftTo;
+    }
   /** `pod` is growing, but may stop before an eviction is due (`may-fit`), or will reach its limit first (`bounded-growth`). */
-  | { readonly kind: 'may-fit' | 'bounded-growth'; readonly pod: string }
-  /**
-   * `pod` is growing, but the kubelet would evict `spared` first, and nodeqos already passed over `spared` in an earlier
-   * shortage.
-   */
-  | { readonly kind: 'spared-before'; readonly pod: string; readonly spared: string };
+  | { readonly kind: 'may-fit' | 'bounded-growth'; readonly pod: string };
+
+/** Who handles a shortage that has no cause. The last resort is nodeqos itself, on a host without a kubelet. */
+export type LeftTo = 'kubelet' | 'oom-killer' | 'last-resort';
 
 type PodSkipReason =
   | { readonly kind: 'critical'; readonly by: Criticality }
@@ -130,19 +133,16 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
   'host-short': () => ({
     why: "this node is a container that is within its own limit; other processes have used up the host's memory",
   }),
-  'no-cause': ({ withinRequest, furthestOver, isLastResort }) => {
+  'no-cause': ({ withinRequest, furthestOver, leftTo }) => {
     const growth =
       withinRequest === undefined
         ? 'no pod over its request has grown substantially'
         : `${withinRequest} is growing within its request`;
     const remedy = furthestOver && `; raise the memory request of ${furthestOver}, which exceeds it the most`;
-    return { why: `${growth}, ${consequence(isLastResort)}${remedy ?? ''}` };
+    return { why: `${growth}, so ${CONSEQUENCES[leftTo]}${remedy ?? ''}` };
   },
-  'bounded-growth': ({ pod, isLastResort }) => ({
-    why: `${pod} is growing, but there is room for it to reach its limit, or pods of lower priority can make room, ${consequence(isLastResort)}; raise the memory request of ${pod}`,
-  }),
-  'spared-before': ({ pod, spared, isLastResort }) => ({
-    why: `${pod} is growing, but ${spared} is further over its request and was already spared in an earlier shortage, ${consequence(isLastResort)}; if ${spared} has leaked, restart it, and otherwise raise its memory request`,
+  'bounded-growth': ({ pod }) => ({
+    why: `${pod} is growing, but there is room for it to reach its limit; raise the memory request of ${pod}`,
   }),
   'may-fit': ({ pod }) => ({
     why: `${pod} is using up the memory, but may stop in time, so no pod is evicted yet`,
@@ -223,6 +223,12 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
   'taint-lapsed': ({ found }) => ({ why: TAINT_RECHECKS[found] }),
 };
 
+const CONSEQUENCES: Readonly<Record<LeftTo, string>> = {
+  kubelet: 'the shortage is left to the kubelet',
+  'oom-killer': 'the shortage is left to the OOM killer, since no hard threshold of the kubelet comes first',
+  'last-resort': 'no pod is evicted yet',
+};
+
 const TAINT_RECHECKS = {
   nothing: 'taints and pods could not be read again',
   gone: 'it was gone on recheck',
@@ -252,10 +258,6 @@ export function skipLabel(skipReason: SkipReason): string {
   return wordingOf(skipReason).label ?? skipReason.kind;
 }
 
-function consequence(isLastResort = false): string {
-  return isLastResort ? 'so no pod is evicted yet' : 'so the shortage is left to the kubelet';
-}
-
 function shieldedBy({ pod, behind }: SkipReasonOf<'stand-in'>): Wording {
   if (behind.kind !== 'evicted' && behind.kind !== 'backoff' && behind.kind !== 'terminating')
     return wordingOf(behind);
@@ -271,7 +273,7 @@ function causeOf(skipReason: SkipReason): string {
 
 function failure({ pod, why }: SkipReasonOf<'refused' | 'still-there'>): Wording {
   return {
-    why: `${pod} is first in line, and no other pod is evicted in its place, even if that leads to an OOM kill: ${withoutFullStop(why)}`,
+    why: `${pod} is first in line, and none of the remaining pods may be evicted in its place, even if that leads to an OOM kill: ${withoutFullStop(why)}`,
     ofPod: 'it is in backoff after a failed eviction (eviction.backOff)',
     label: 'in backoff',
   };

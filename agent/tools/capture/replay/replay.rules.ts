@@ -3,6 +3,7 @@ import { areSamplesTooRare } from '#agent/decide/eviction/lookahead.ts';
 import { evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
 import { withoutUnlisted } from '#agent/decide/eviction/pending/pending.ts';
+import { withSpared } from '#agent/decide/eviction/protect/spared.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
 import { Announcer } from '#agent/decide/forecast/announcer.ts';
@@ -147,11 +148,11 @@ function withReleases(
   observation: Observation,
   policy: EvictionPolicy,
 ): EvictionState {
-  return evictions.reduce(
-    (before, order) =>
-      evictionStarted(evictionCounted(before, order.pod, observation, policy), order, observation.atMs),
-    state,
-  );
+  const { atMs } = observation;
+  return evictions.reduce((before, order) => {
+    const counted = evictionCounted(before, order.pod, observation, policy);
+    return withSpared(evictionStarted(counted, order, atMs), order, atMs);
+  }, state);
 }
 
 function replayed({ atMs, wallMs }: Observation, decision: EvictionDecision): ReplayedTick {

@@ -39,12 +39,15 @@ it.each([
     atMs: (index - 5) * 1000,
     bytes: BigInt(2700 + mib) * MI,
   }));
-  const memory = { trend: new Map([['memory.available', lastSeconds] as const]), isStalled: false };
+  const history = {
+    ...INITIAL_EVICTION_STATE.history,
+    trend: new Map([['memory.available', lastSeconds] as const]),
+  };
   const samples = [3350n, 2700n].map((mib, index) => ({
     atMs: (index - 1) * 60_000,
     values: new Map([['memory.available', mib * MI]]),
   }));
-  const state = { ...INITIAL_EVICTION_STATE, memory };
+  const state = { ...INITIAL_EVICTION_STATE, history };
   const { signals } = nodeOverview({
     ...overviewInputs(PODS, '2700Mi'),
     policy: policyOf([HARD]),

@@ -7,7 +7,7 @@ import { evictionOrder, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 const ALONE = podOf({ metadata: { namespace: 'shop', name: 'cache', uid: 'uid-cache' } });
 const { pod: CONTROLLED } = evictionOrder();
-const LOST = 'The pod has no controller, so it will not be recreated';
+const LOST = 'No controller will recreate the pod';
 const TAINT: EvictionCause = {
   kind: 'taint',
   taint: { key: 'a', value: '', effect: 'NoExecute' },
@@ -26,7 +26,7 @@ describe('a line that goes on after a whole sentence has no stray full stop', ()
   ])('about why a pod is evicted', (cause, why) => {
     const order = { ...evictionOrder(), cause, candidates: [] };
     const [evicting, evictor] = ['evicting', 'cgroup'] as const;
-    const line = `evicting shop/cache, grace 1 s: `;
+    const line = `evicting shop/cache: `;
     expect(told({ kind: evicting, evictor, order: { ...order, pod: ALONE } })).toBe(`${line}${why}. ${LOST}`);
     expect(told({ kind: evicting, evictor, order: { ...order, pod: CONTROLLED } })).toBe(`${line}${why}`);
   });

@@ -6,19 +6,17 @@ import { evictionOrder, WALL_MS } from '#test/fakes/program/tick-records.ts';
 
 const ORDER = { ...evictionOrder(), candidates: [] };
 const ALONE = { ...ORDER, pod: podOf({ metadata: { namespace: 'shop', name: 'cache', uid: 'uid-cache' } }) };
-const WHY = 'shop/cache, grace 1 s: memory.available is 48Mi, below its hard threshold of 100Mi';
+const WHY = "shop/cache: The node's memory.available is 48Mi, below its hard threshold of 100Mi";
 
 describe('the line of an eviction', () => {
   it('says of a pod that nothing controls it, and what that means', () => {
-    expect(lineOf(ALONE)).toBe(`evicting ${WHY}. The pod has no controller, so it will not be recreated`);
+    expect(lineOf(ALONE)).toBe(`evicting ${WHY}. No controller will recreate the pod`);
     expect(lineOf(ORDER)).toBe(`evicting ${WHY}`);
   });
 
   it('says so before anything happens too', () => {
     const outcome = { kind: 'dry-run' } as const;
-    expect(lineOf(ALONE, outcome)).toBe(
-      `would evict ${WHY}. The pod has no controller, so it will not be recreated`,
-    );
+    expect(lineOf(ALONE, outcome)).toBe(`would evict ${WHY}. No controller will recreate the pod`);
     expect(lineOf(ORDER, outcome)).toBe(`would evict ${WHY}`);
   });
 });

@@ -44,7 +44,7 @@ const DRIFT = {
   found: '0',
 } as const;
 const WHY =
-  'memory.available is 48Mi, below its hard threshold of 100Mi. The pod uses 70Mi and has no request; priority -5; first to be evicted';
+  "it uses 70Mi and has no request; priority -5; first to be evicted. The node's memory.available is 48Mi, below its hard threshold of 100Mi";
 
 const DRY = { evictions: 'dry', because: 'a kubelet runs here' } as const;
 
@@ -204,24 +204,24 @@ describe('the line of an event', () => {
       'an eviction that begins',
       { kind: 'evicting', order: ORDER, evictor: 'cgroup' },
       'notice',
-      `evicting shop/cache, grace 1 s: ${WHY}`,
+      `evicting shop/cache: ${WHY}`,
     ],
     [
-      "an eviction for memory with the kernel's number beside the kubelet's",
+      'an eviction that a stall confirms',
       {
         kind: 'evicting',
-        order: { ...ORDER, evidence: { memAvailableBytes: 300n * 1024n * 1024n } },
+        order: { ...ORDER, evidence: { confirmedBy: 'stall' } },
         evictor: 'cgroup',
       },
       'notice',
-      `evicting shop/cache, grace 1 s: ${WHY.replace('. The pod', ' (MemAvailable is 300Mi). The pod')}`,
+      `evicting shop/cache: ${WHY}. The node keeps stalling`,
     ],
     ['a pod that went', eviction({}), 'notice', 'evicted shop/cache: gone after 1.2 s (evictor cgroup)'],
     [
       'an eviction that dry-run holds back',
       eviction({ outcome: { kind: 'dry-run' } }),
       'notice',
-      `would evict shop/cache, grace 1 s: ${WHY}`,
+      `would evict shop/cache: ${WHY}`,
     ],
     [
       'a pod that stays',
@@ -247,7 +247,7 @@ describe('the line of an event', () => {
         },
       },
       'notice',
-      'evicting shop/cache, grace 1 s: emptyDir "a" is over 1Gi',
+      'evicting shop/cache: emptyDir "a" is over 1Gi',
     ],
     [
       'a threshold that only its minimum reclaim still meets',
@@ -261,7 +261,7 @@ describe('the line of an event', () => {
         },
       },
       'notice',
-      'evicting shop/cache, grace 1 s: memory.available is 100Mi, not yet above its hard threshold of 100Mi by the minimum reclaim',
+      "evicting shop/cache: The node's memory.available is 100Mi, not yet above its hard threshold of 100Mi by the minimum reclaim",
     ],
     [
       'a threshold that counts inodes',
@@ -276,7 +276,7 @@ describe('the line of an event', () => {
         },
       },
       'notice',
-      'evicting shop/cache, grace 30 s: nodefs.inodesFree is 90, below its soft threshold of 10%',
+      "evicting shop/cache: The node's nodefs.inodesFree is 90, below its soft threshold of 10%. The pod has 30 s to shut down",
     ],
     [
       'a signal that rounds to its threshold',
@@ -295,7 +295,7 @@ describe('the line of an event', () => {
         },
       },
       'notice',
-      'evicting shop/cache, grace 1 s: memory.available is 1.3Gi, 11.2Mi below its hard threshold of 1.3Gi',
+      "evicting shop/cache: The node's memory.available is 1.3Gi, 11.2Mi below its hard threshold of 1.3Gi",
     ],
     [
       'the wait for an eviction to free its memory',

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { BUDGET } from '#test/fakes/api-server/scripted-eviction.ts';
 import { hard, soft } from '#test/fakes/eviction/eviction.ts';
 import { policyOf } from '#test/fakes/eviction/policy.ts';
 import { type Racer, RacingNode } from '#test/fakes/eviction/racing-node.ts';
@@ -100,6 +101,14 @@ describe('a leak that the kubelet would end too late', () => {
     });
     expect(record).toHaveProperty('frozenMs', undefined);
     expect(node.done).not.toContain('freeze leaker');
+  });
+
+  it('keeps its SIGTERM if the freeze has failed and it stops growing', async () => {
+    const node = Object.assign(leakAt(100), { recordFailure: 'the disk is full', answerMs: 3000 });
+    await untilAsked(node);
+    node.pod('leaker').racer.mibPerSecond = 0;
+    expect(await untilRecorded(node)).toMatchObject({ outcome: 'gone' });
+    expect(node.done).not.toContain('kill leaker/app');
   });
 
   it('is left to the kubelet where cgroups cannot be written', async () => {
@@ -366,6 +375,7 @@ describe('a busy API server', () => {
     ['a 429 whose Retry-After outlasts the freeze', failure(429, '', 32_000), 1600],
     ['a 500', failure(500, 'etcdserver: leader changed'), 1100],
     ['a 503', failure(503), 1100],
+    ["a budget's request to retry", { ...BUDGET, retryAfterMs: 10_000 }, 1600],
   ])('is asked again after %s while the pod stays frozen', async (_, fault, frozenMs) => {
     const node = leakAt(1000);
     node.faults = [fault];

@@ -63,7 +63,7 @@ async function readerIsShown(node: TestNode, notes: Notes): Promise<void> {
   assert.ok(grownMib > 30, `both numbers fell: they parted by ${Math.round(grownMib)} MiB`);
   assert.equal(record['psi'] !== null, HAS_PSI);
   assert.ok(Date.parse(String(record['metSince'])) <= Date.parse(String(record['time'])));
-  await agent.says(/would evict shop\/batch.* \(MemAvailable is \d/);
+  await agent.says(/would evict shop\/batch: it uses .* memory.available is \d/);
   const { order } = await node.document<RankingDocument>('rank');
   assert.match(order[0]?.why ?? '', / of it active page cache, which the kernel can reclaim/);
   const explained = await node.nodeqos('explain', 'shop/batch');

@@ -1,0 +1,43 @@
+// The memory usage outside the pods. It is not read, but inferred: what is neither available nor in a pod.
+
+import { greatest, least } from '#config/numbers/bytes.ts';
+import type { Signal } from '#config/signal.ts';
+import type { GrowthSample, OutsideUsage } from './history.ts';
+
+/** What a pod releases can take this long to show in available memory, as after an OOM kill. */
+const RELEASE_LAG_MS = 2000;
+
+type Amounts = Omit<GrowthSample, 'outside'>;
+
+/**
+ * The usage outside the pods at a new sample, for each signal. Memory that has left the pods' sum without becoming available is
+ * not growth there: its pod has no reading, or has only just released it.
+ */
+export function outsideUsage(now: Amounts, earlier: readonly GrowthSample[]): GrowthSample['outside'] {
+  const before = earlier.at(-1);
+  const recent = earlier.filter((one) => one === before || now.atMs - one.atMs <= RELEASE_LAG_MS);
+  const releasedBytes = greatest(0n, ...recent.map(({ podsBytes }) => podsBytes - now.podsBytes));
+  const vanishedBytes = before === undefined ? 0n : onlyIn(before, now) - onlyIn(now, before);
+  const outside = new Map<Signal, OutsideUsage>(before?.outside);
+  for (const [signal, leftBytes] of now.leftBytes) {
+    const apparentBytes = -leftBytes - now.podsBytes;
+    const previous = outside.get(signal) ?? { bytes: apparentBytes, unreadBytes: 0n };
+    const riseBytes = greatest(0n, apparentBytes - previous.bytes);
+    const lastSeenBytes = greatest(0n, previous.unreadBytes + vanishedBytes);
+    // Once most of their memory has become available, the pods without a reading have really exited.
+    const unreadBytes = riseBytes * 2n < lastSeenBytes ? riseBytes : lastSeenBytes;
+    outside.set(signal, {
+      bytes: apparentBytes - least(riseBytes, unreadBytes + releasedBytes),
+      unreadBytes,
+    });
+  }
+  return outside;
+}
+
+/** The usage of the pods that both samples know, but that have a reading only in the first. */
+function onlyIn(one: Amounts, other: Amounts): bigint {
+  let sumBytes = 0n;
+  for (const [uid, bytes] of one.heldBytes)
+    if (!other.heldBytes.has(uid) && other.starts.has(uid)) sumBytes += bytes;
+  return sumBytes;
+}

@@ -1,0 +1,130 @@
+import { describe, expect, it } from 'vitest';
+import { gainIn, outsideHistory, podHistory } from '#agent/decide/eviction/history/gain.ts';
+import type { GrowthSample } from '#agent/decide/eviction/history/history.ts';
+import { withGrowthSample } from '#agent/decide/eviction/history/samples.ts';
+import { observationOf } from '#test/fakes/eviction/eviction.ts';
+import { policyOf } from '#test/fakes/eviction/policy.ts';
+import { MI, used } from '#test/fakes/eviction/ranking.ts';
+
+const POLICY = policyOf([], { evictsCause: true });
+const { pod } = used('app');
+const mi = (count: number) => BigInt(count) * MI;
+
+/** What is left and what the one pod holds, with its slab and the part of that in use, all in Mi. */
+type Moment = readonly [left: number, held: number | 'unread' | 'unlisted', slab?: number, inUse?: number];
+
+function historyOf(moments: readonly Moment[], stepSeconds = 60) {
+  return moments.reduce<readonly GrowthSample[]>((samples, [left, held, slab = 0, inUse = 0], at) => {
+    const usage =
+      typeof held === 'number'
+        ? {
+            memoryWorkingSetBytes: mi(held + slab),
+            reclaimableSlabBytes: mi(slab),
+            slabInUseBytes: mi(inUse),
+          }
+        : {};
+    const pods = held === 'unlisted' ? [] : [{ pod, usage }];
+    return withGrowthSample(
+      samples,
+      observationOf(at * stepSeconds, { 'memory.available': `${left}Mi` }, { pods }),
+      POLICY,
+    );
+  }, []);
+}
+
+const times = (count: number, moment: Moment) => new Array<Moment>(count).fill(moment);
+const gainMi = (moments: readonly Moment[]) =>
+  Number(
+    gainIn(podHistory(historyOf(moments), pod), { lengthMs: 300_000, peakMs: Infinity }).gainedBytes / MI,
+  );
+
+function outsideMi(moments: readonly Moment[], stepSeconds?: number) {
+  const points = outsideHistory(historyOf(moments, stepSeconds), 'memory.available').map(({ bytes }) =>
+    Number(bytes / MI),
+  );
+  return (points.at(-1) ?? Number.NaN) - (points[0] ?? Number.NaN);
+}
+
+describe("a pod's gain", () => {
+  const CALM = times(60, [900, 100]);
+
+  it.each<[string, Moment[], number]>([
+    ['is what it holds above its earlier usage', [[600, 400]], 300],
+    ['starts at a peak whose sample was thinned out', [[650, 350], ...CALM, [600, 400]], 50],
+    [
+      'outlasts a missing reading',
+      [
+        [600, 400],
+        [600, 'unread'],
+        [600, 400],
+      ],
+      300,
+    ],
+    [
+      'outlasts a gap in the pod list',
+      [
+        [600, 400],
+        [600, 'unlisted'],
+        [600, 400],
+      ],
+      300,
+    ],
+    ['includes slab in use', [[600, 100, 300, 300]], 300],
+    ['leaves out other slab', [[900, 100, 300]], 0],
+    [
+      'leaves out old slab that only now shows to be in use',
+      [...times(60, [900, 100, 300]), [600, 100, 300, 300]],
+      0,
+    ],
+  ])('%s', (_, moments, gain) => {
+    expect(gainMi([...CALM, ...moments])).toBe(gain);
+  });
+});
+
+describe('the usage outside the pods', () => {
+  it.each<[string, Moment[], number]>([
+    ['rises by what no pod has taken', [[500, 3100]], 300],
+    ['stays while a pod is unreadable', times(30, [900, 'unread']), 0],
+    ['stays while it is unlisted', times(30, [900, 'unlisted']), 0],
+    [
+      'stays when it is back',
+      [
+        [900, 'unread'],
+        [900, 3000],
+      ],
+      0,
+    ],
+    [
+      'rises meanwhile if memory falls',
+      [
+        [900, 'unread'],
+        [900, 'unread'],
+        [600, 'unread'],
+      ],
+      300,
+    ],
+    [
+      'rises after a pod has exited',
+      [
+        [3900, 'unlisted'],
+        [3900, 'unlisted'],
+        [3600, 'unlisted'],
+      ],
+      300,
+    ],
+    ['stays for slab that a pod has in use', [[600, 3000, 300, 300]], 0],
+  ])('%s', (_, moments, rise) => {
+    expect(outsideMi([[900, 3000], ...moments])).toBe(rise);
+  });
+
+  it("stays while a killed pod's memory has yet to become available, but not for good", () => {
+    expect(outsideMi([[10, 3000], ...times(4, [10, 1])], 0.25)).toBe(0);
+    expect(outsideMi([[10, 3000], ...times(20, [10, 1])], 0.25)).toBe(2999);
+  });
+});
+
+it('the history stays small over days, and forgets a pod that is gone', () => {
+  const samples = historyOf([...times(5000, [900, 100]), ...times(12, [1000, 'unlisted'])]);
+  expect(samples.length).toBeLessThan(40);
+  expect(samples.at(-1)?.starts.size).toBe(0);
+});

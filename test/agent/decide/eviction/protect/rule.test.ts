@@ -1,0 +1,126 @@
+import { describe, expect, it } from 'vitest';
+import { assess, type MemoryShortage } from '#agent/decide/eviction/protect/rule.ts';
+import { rankCandidates } from '#agent/decide/eviction/ranking/rank.ts';
+import { observationOf } from '#test/fakes/eviction/eviction.ts';
+import { MI, memoryPod, rules, type UsedPod } from '#test/fakes/eviction/ranking.ts';
+
+const mi = (count: number) => BigInt(count) * MI;
+const UNKNOWN = { spec: { priorityClassName: 'missing' } };
+const low = (name: string, holds: number, priority = -1) => memoryPod(name, holds, { priority });
+const peer = (name: string, holds: number) => memoryPod(name, holds, { priority: 100 });
+
+interface Scene extends Partial<MemoryShortage> {
+  readonly cause?: UsedPod;
+  readonly left?: number;
+  readonly untilLimits?: number;
+  readonly miPerSecond?: number;
+}
+
+/** `db`, of priority 100, has gained 300Mi. The kubelet's threshold of 100Mi is 20Mi away. */
+function assessed(others: readonly UsedPod[], scene: Scene = {}) {
+  const { cause = peer('db', 400), left = 120, untilLimits, miPerSecond = 10 } = scene;
+  const { pods, usage = new Map() } = observationOf(0, {}, { pods: [cause, ...others] });
+  const evictable = rankCandidates(pods, usage, rules('memory.available'));
+  const bytesPerMs = Number(mi(miPerSecond)) / 1000;
+  const gain = {
+    gainedBytes: mi(110),
+    countedBytes: mi(110),
+    largestBytes: mi(300),
+    overMs: 5000,
+    bytesPerMs,
+  };
+  return assess({
+    growth: {
+      causes: [{ pod: cause.pod, ...gain }],
+      isOutside: false,
+      untilLimitsBytes: untilLimits === undefined ? undefined : mi(untilLimits),
+    },
+    headroom: {
+      cacheInUseBytes: 0n,
+      toOomBytes: mi(left),
+      toThresholdBytes: mi(left - 300),
+      toKubeletBytes: mi(left - 100),
+      toFloorBytes: mi(left - 100),
+    },
+    podsBytesPerMs: bytesPerMs,
+    isStalled: false,
+    followsRefusal: false,
+    evictable,
+    heldBytes: (pod) => evictable.find((one) => one.pod === pod)?.usage ?? 0n,
+    wasSpared: ({ name }) => name === 'old',
+    ...scene,
+  });
+}
+
+describe('the rule of protect', () => {
+  it.each<[string, UsedPod[], Scene, string]>([
+    [
+      'limits end the growth within what is left',
+      [low('batch', 900)],
+      { untilLimits: 20 },
+      'nobody: bounded-growth',
+    ],
+    ['they end it just beyond that', [], { untilLimits: 21 }, 'db: growth'],
+    ['a lower priority holds as much as the gain', [low('batch', 300)], {}, 'batch: lower-priority'],
+    ['it holds less', [low('batch', 299)], {}, 'db: growth'],
+    ['most of its usage can be reclaimed', [low('batch', 900)], { heldBytes: () => mi(50) }, 'db: growth'],
+    [
+      'several do',
+      [low('small', 50, -9), low('batch', 300, -5), low('web', 900)],
+      {},
+      'batch: lower-priority',
+    ],
+    ['the large pod has the same priority', [peer('web', 900)], {}, 'db: growth'],
+    ['its priority is unknown', [memoryPod('web', 900, UNKNOWN)], {}, 'db: growth'],
+    [
+      "the cause's priority is unknown",
+      [low('batch', 900)],
+      { cause: memoryPod('db', 400, UNKNOWN) },
+      'db: growth',
+    ],
+    [
+      'small pods together cover what the limits lack',
+      [low('a', 50), low('b', 40)],
+      { untilLimits: 110 },
+      'a: lower-priority',
+    ],
+    ['they fall short of it', [low('a', 50), low('b', 40)], { untilLimits: 111 }, 'db: growth'],
+    ['a pod would be spared again', [peer('web', 900), peer('old', 401)], {}, 'old: spared-before'],
+    ['it is no longer further over its request', [low('old', 200)], {}, 'db: growth'],
+    ['it has a higher priority', [low('old', 900, 101)], {}, 'db: growth'],
+    [
+      'a lower priority can make room as well',
+      [peer('old', 900), low('batch', 300)],
+      {},
+      'batch: lower-priority',
+    ],
+    ['a refusal has left time', [low('batch', 900)], { followsRefusal: true }, 'batch: lower-priority'],
+    [
+      'it has left none',
+      [low('batch', 900), peer('old', 900)],
+      { followsRefusal: true, miPerSecond: 300 },
+      'db: growth',
+    ],
+    ['the cause may not be evicted', [low('batch', 900)], { evictable: [] }, 'nobody: no-cause'],
+  ])('names the victim if %s', (_, others, scene, expected) => {
+    const { victim, reason } = assessed(others, scene);
+    expect(`${victim?.pod.name ?? 'nobody'}: ${reason}`).toBe(expected);
+  });
+
+  it('counts as spared only the pods that rank before the cause and are further over their requests', () => {
+    expect(assessed([low('small', 50), peer('web', 900), low('vip', 900, 101)])).toMatchObject({
+      spared: [{ name: 'web' }],
+    });
+  });
+
+  it.each<[Scene, boolean]>([
+    [{ left: 132 }, false],
+    [{ left: 131 }, true],
+    [{ left: 251, miPerSecond: 1000 }, false],
+    [{ left: 249, miPerSecond: 1000 }, true],
+    [{ left: 301, miPerSecond: 9000 }, false],
+    [{ left: 290, isStalled: true }, true],
+  ])('at %j, an eviction is due: %s', (scene, isDue) => {
+    expect(assessed([], scene).isDue).toBe(isDue);
+  });
+});
