@@ -66,6 +66,8 @@ export interface Measurement {
   readonly lowestMib: number;
   /** The longest time from memory's fall below the threshold until it was above it again; null unless both happened. */
   readonly backMs: number | null;
+  /** For how long less than STALL_MIB was left. */
+  readonly stallMs: number;
   /** How fast memory fell until it was below the threshold; null if it never was. */
   readonly mibPerSecond: number | null;
   /** The beginnings of nodeqos' audit records, and its log's warnings and errors. They explain a loss, and decide nothing. */
@@ -108,7 +110,18 @@ export function measure(evidence: Evidence): Measurement {
     ...briefRecords(linesAfter('record', noted)),
     ...linesAfter('log', noted).filter((line) => !line.includes(' info: ')),
   ];
-  return { pods, oomKills, ...memoryFigures(trace.filter(({ what }) => what === 'left')), records };
+  const left = trace.filter(({ what }) => what === 'left');
+  return { pods, oomKills, ...memoryFigures(left), stallMs: stallMs(left), records };
+}
+
+/** Below this, the node is rereading the code that it runs. */
+const STALL_MIB = 90;
+
+function stallMs(left: readonly TraceLine[]): number {
+  const spansMs = left.map(({ atMs, value }, index) =>
+    value < STALL_MIB ? (left[index + 1]?.atMs ?? atMs) - atMs : 0,
+  );
+  return spansMs.reduce((sum, ms) => sum + ms, 0);
 }
 
 /** Two rounds as one run. The later one has the neighbours that survived the earlier one. */

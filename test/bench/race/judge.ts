@@ -177,6 +177,12 @@ function alsoCell(runs: readonly Result[]): string {
   const [first] = runs;
   const { aim, also }: Partial<Story> = first === undefined ? {} : STORIES[first.story];
   if (aim === 'loop') return loopCell(runs);
+  if (first?.story === 'stall')
+    return `stalled for ${spread(
+      runs.map(({ stallMs }) => stallMs / 1000),
+      Math.max,
+      1,
+    )} s`;
   if (also === undefined) return '';
   const count = `${also}: ${runs.filter(holdsAlso).length} of ${runs.length}`;
   if (!also.includes('frozen')) return count;

@@ -6,7 +6,7 @@ import type { Result } from './evidence.ts';
 import { byMachine, holdsAlso, remainingEntries, resultTable, type Selection, verdict } from './judge.ts';
 import { RaceNode } from './race-node.ts';
 import { CONTESTANTS, STORIES, type StoryName } from './stories.ts';
-import { interruption, lackOfStoryNode } from './story-node.ts';
+import { interruption, lackOfStoryNode, type StoryNodeOptions } from './story-node.ts';
 
 const STORY_NAMES = Object.keys(STORIES) as StoryName[];
 
@@ -16,6 +16,12 @@ const OPTIONS = {
   runs: {
     type: 'number',
     describe: 'Runs of each story; 0 only prints the table [default: 1 to 20, by story]',
+  },
+  linux: {
+    choices: ['6.1', 'psi'],
+    type: 'string',
+    default: '6.1',
+    describe: 'The kernel; psi is that of the twin runs, 6.12',
   },
   from: { type: 'number', default: 1, describe: 'The seed of the first run' },
   results: {
@@ -46,15 +52,20 @@ export async function main(args: readonly string[]): Promise<number> {
       return EXIT.unavailable;
     }
     const interrupt = interruption();
-    for (const selection of selections) if (!interrupt.aborted) await race(selection, results, interrupt);
+    for (const selection of selections)
+      if (!interrupt.aborted) await race(selection, { file: results, linux: options.linux }, interrupt);
   }
   console.log(resultTable(readResults(results)));
   return EXIT.ok;
 }
 
 /** Each selection has a cluster and a machine of its own. */
-async function race(selection: Selection, file: string, interrupt: AbortSignal): Promise<void> {
-  await RaceNode.use(selection.contestant, selection.stories, async (node) => {
+async function race(
+  selection: Selection,
+  { file, linux }: { readonly file: string } & Pick<StoryNodeOptions, 'linux'>,
+  interrupt: AbortSignal,
+): Promise<void> {
+  await RaceNode.use(selection, linux, async (node) => {
     const entries = remainingEntries(selection, readResults(file));
     for (const [index, entry] of entries.entries()) {
       if (interrupt.aborted) return;

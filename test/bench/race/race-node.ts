@@ -9,9 +9,9 @@ import {
   type RacePod,
   type Result,
 } from './evidence.ts';
+import type { Selection } from './judge.ts';
 import { seededStory } from './plans.ts';
 import {
-  type ContestantName,
   type Entry,
   NEIGHBOURS,
   NODE_MIB,
@@ -19,10 +19,9 @@ import {
   RESERVED_MIB,
   STORIES,
   type Story,
-  type StoryName,
   THRESHOLD_MIB,
 } from './stories.ts';
-import { isPodOf, StoryNode } from './story-node.ts';
+import { isPodOf, StoryNode, type StoryNodeOptions } from './story-node.ts';
 import { BUDGETS, heldMibOf, JOBS, type Workload } from './workloads.ts';
 
 /** nodeqos remembers a fall of memory for this long, so an earlier one would give it a head start. */
@@ -53,13 +52,13 @@ export class RaceNode {
 
   /** Boots one for `act`, which starts over if the machine breaks. */
   static async use(
-    contestant: ContestantName,
-    stories: readonly StoryName[],
+    { contestant, stories }: Selection,
+    linux: StoryNodeOptions['linux'],
     act: (node: RaceNode) => Promise<void>,
   ): Promise<void> {
     const options = {
       contestant,
-      linux: '6.1',
+      linux,
       lru: 'classic',
       reservedMib: RESERVED_MIB,
       hasJava: stories.includes('jvm'),

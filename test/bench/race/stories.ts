@@ -155,6 +155,15 @@ export const STORIES = {
     pods: [{ ...LEAKER, owner: 'Deployment', hasBudget: true }],
     also: 'frozen once',
   },
+  stall: {
+    ...STEADY,
+    aim: 'spare',
+    pods: [
+      { ...LEAKER, owner: 'Deployment', hasBudget: true, requestMib: 128, heldMib: 600, mibPerSecond: 30 },
+    ],
+    neighbours: ALL_BUT_LARGE.filter(({ limitMib }) => limitMib !== undefined),
+    leadMib: 20,
+  },
   kubepods: { ...STEADY, limit: 'kubepods' },
   'kubepods-unpaced': {
     ...STEADY,

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { ContainerHistory } from '#agent/model/sizing.ts';
 import { createMetrics, type Metrics } from '#agent/report/metrics/metrics.ts';
+import { trialResult } from '#agent/tools/trial/trial.rules.ts';
 import { podOf } from '#test/fakes/cluster/pods.ts';
 import { exported } from '#test/fakes/cluster/sizes.ts';
 
@@ -30,12 +31,17 @@ async function decide(
   metrics: Metrics,
   name: string,
   minute: number,
-  candidate: object = {},
+  candidate: Record<string, unknown> = {},
   kind = 'dry-run',
 ) {
   const pod = podOf({ name });
   const cause = { kind: 'threshold', threshold: { signal: 'memory.available' } };
-  const order = { pod, cause, candidates: [{ ...pod, ...candidate }] } as unknown as EvictionOrder;
+  const order = {
+    pod,
+    cause,
+    roomFor: candidate['roomFor'],
+    candidates: [{ ...pod, ...candidate }],
+  } as unknown as EvictionOrder;
   const outcome = { kind } as { kind: 'dry-run' };
   const event = { kind: 'eviction', order, evictor: 'dry', outcome, reactionMs: 0, tookMs: 0 } as const;
   await metrics.event({ event, wallMs: minute * 60_000, mode: 'dry-run' });
@@ -67,6 +73,27 @@ it.each([
   expect(await decide(await nodeOf(0), 'a', 1, candidate)).toEqual([
     expect.stringContaining(`reason="${reason}"`),
   ]);
+});
+
+it('tells a trial for which workload a pod would have made room', async () => {
+  const roomFor = { pod: podOf({ name: 'db' }), reason: 'lower-priority' };
+  const [series = ''] = await decide(await nodeOf(0), 'batch', 1, { roomFor });
+  const labels = Object.fromEntries(
+    [...series.matchAll(/(\w+)="([^"]*)"/g)].map(([, key = '', value = '']) => [key, value]),
+  );
+  const rows = {
+    last: [{ labels, value: 60 }],
+    times: [],
+    nodes: [],
+    steps: [],
+    uptime: [],
+    blind: [],
+    plain: [],
+    workloads: [],
+  };
+  const [eviction] = trialResult(rows, () => true, { nodeOf: () => 'n1', nowSeconds: 90 }).evictions;
+  expect(eviction).toMatchObject({ reason: 'lower-priority', roomFor: ['Pod default/db'] });
+  expect(eviction?.why).toContain('whose request is too small');
 });
 
 it('shows only dry-run, and its latest 100 victims', async () => {

@@ -176,6 +176,13 @@ describe("the owner's report", () => {
     );
   });
 
+  it('names the pod that it made room for', async () => {
+    const [own] = (EVICTION as unknown as { rank: object[] }).rank;
+    const rank = [{ ...own, firstBy: 'stand-in', roomFor: { pod: 'a/db', reason: 'lower-priority' } }];
+    const { stdout } = await (await nodeWith({ ...EVICTION, rank })).run('explain', EVICTED);
+    expect(stdout).toMatch(/What to change\n {2}- Tell the owner of a\/db.*made\s+room/s);
+  });
+
   it('suggests no amount and no priority to a pod that was growing', async () => {
     const report = await reportOf(EVICTION);
     expect(report).toContain('What to change\n  - Find out why its memory grew');
