@@ -1,3 +1,4 @@
+import type { Capacities } from '#config/eviction/capacity.ts';
 import { formatFinding, type TextFile } from '#config/finding.ts';
 import { readDocuments } from '#config/text/document.ts';
 import type { PlainValue } from '#config/text/plain-value.ts';
@@ -5,6 +6,7 @@ import { type ExpectedNode, foreignStatistics } from '../decide/node/node-name.t
 import { EXIT, Failure } from '../exit.ts';
 import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
 import { type CachedSummary, type SummaryCache, summaryCache } from '../peers/kubelet/kubelet-summary.ts';
+import { withReadings } from './possible-amounts.ts';
 import type { RemoteClients } from './remote-clients.ts';
 import type { StatsSource } from './stats-source.ts';
 
@@ -54,4 +56,12 @@ export function documentIn(input: TextFile): PlainValue {
   const reading = readDocuments(input);
   if ('finding' in reading) throw new Failure(EXIT.badData, formatFinding(reading.finding));
   return reading.documents[0]?.value ?? null;
+}
+
+/** A summary's capacities override the machine's. A malformed summary is left to the command that reads it. */
+export function withSummaryCapacities(ofMachine: Capacities, summary: TextFile | undefined): Capacities {
+  const parsed = summary && readDocuments(summary);
+  if (parsed === undefined || 'finding' in parsed) return ofMachine;
+  const statistics = readSummary(parsed.documents[0]?.value ?? null, []);
+  return statistics.ok ? withReadings(ofMachine, statistics.value.readings) : ofMachine;
 }

@@ -160,8 +160,9 @@ function derive(configuration: PlainRecord): Derived {
     ...(isActDefault ? [] : actFaults(document)),
   ];
   const warnings = [
-    ...(reading?.warnings ?? []),
-    ...shadowedSoftThresholds(reading?.thresholds ?? [], NODEQOS_THRESHOLD_PATHS),
+    ...(reading === undefined
+      ? []
+      : [...reading.warnings, ...shadowedSoftThresholds(reading.thresholds, NODEQOS_THRESHOLD_PATHS)]),
     ...ineffectiveSettings(document),
     ...(isActDefault ? [] : actWarnings(document)),
     ...halfProfileFaults(document, configuration),

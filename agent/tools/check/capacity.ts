@@ -17,9 +17,7 @@ export function capacityFindings(
   files: ConfigurationFiles,
 ): { readonly errors: readonly Finding[]; readonly warnings: readonly Finding[] } {
   if (kubelet === undefined) return { errors: [], warnings: [] };
-  const named =
-    files.kubeletText ?? (files.areMounted === true ? undefined : (files.kubelet ?? files.kubeletDropIns));
-  const mayBeOtherNode = node.root?.kind === 'host' && (named ?? files.nodeqos) !== undefined;
+  const mayBeOtherNode = node.root?.kind === 'host' && namesFiles(files);
   const hasNode = node.nodeObject?.memoryCapacityBytes !== undefined;
   const capacities = readCapacities(mayBeOtherNode && hasNode ? { ...node, root: undefined } : node);
   const possible = withinCapacity({ kubelet, nodeqos: node.nodeqos }, capacities);
@@ -33,4 +31,11 @@ export function capacityFindings(
     message: `${finding.message}. If the file is not for this machine, give --node FILE`,
   }));
   return { errors: [], warnings };
+}
+
+/** The files that the DaemonSet mounts are the node's own. */
+function namesFiles(files: ConfigurationFiles): boolean {
+  const named =
+    files.kubeletText ?? (files.areMounted === true ? undefined : (files.kubelet ?? files.kubeletDropIns));
+  return (named ?? files.nodeqos) !== undefined;
 }

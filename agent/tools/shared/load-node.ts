@@ -11,7 +11,6 @@ import {
   impossibleAmountWarnings,
   readCapacities,
   withPossibleAmounts,
-  withReadings,
 } from '#agent/inputs/possible-amounts.ts';
 import {
   askPublishedKubelet,
@@ -19,18 +18,16 @@ import {
   withPublishedKubelet,
 } from '#agent/inputs/published-kubelet.ts';
 import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
+import { withSummaryCapacities } from '#agent/inputs/summary.ts';
 import { treeWarnings } from '#agent/inputs/tree-warnings.ts';
 import { reportWarnings } from '#agent/io.ts';
 import type { Pod, PodSnapshot, UsageByUid } from '#agent/model/pod.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
 import { requireCgroup2 } from '#agent/observe/node/root.ts';
 import { podCgroups, podsInTree } from '#agent/observe/pods/pods-in-tree.ts';
-import { readSummary } from '#agent/observe/summary/summary.ts';
 import { kubeletSummaryText } from '#agent/peers/kubelet/kubelet-summary.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
-import type { Capacities } from '#config/eviction/capacity.ts';
 import type { TextFile } from '#config/finding.ts';
-import { readDocuments } from '#config/text/document.ts';
 import { agentProfileWarnings, differingAgentProfile } from './agent-profile.ts';
 import { listPodsOnce, podsNotKnown, withClients } from './list-pods.ts';
 
@@ -128,7 +125,7 @@ async function readNode(
   const isOptional = needs.statistics === 'optional' && params.stats === undefined;
   const summary = fetchedSummary ?? (needs.statistics && (await loadSummary(setup, isOptional, context)));
   const needsUids = (needs.cgroupPaths ?? root ?? summary) !== undefined;
-  const possible = withPossibleAmounts(setup, capacitiesOf(setup, summary));
+  const possible = withPossibleAmounts(setup, withSummaryCapacities(readCapacities(setup), summary));
   return {
     ...possible,
     podSnapshot,
@@ -146,15 +143,6 @@ async function readNode(
       ...setup.driverWarnings,
     ],
   };
-}
-
-/** A malformed summary is left to the command that reads it. */
-function capacitiesOf(setup: NodeSetup, summary: TextFile | undefined): Capacities {
-  const ofMachine = readCapacities(setup);
-  const parsed = summary && readDocuments(summary);
-  if (parsed === undefined || 'finding' in parsed) return ofMachine;
-  const statistics = readSummary(parsed.documents[0]?.value ?? null, []);
-  return statistics.ok ? withReadings(ofMachine, statistics.value.readings) : ofMachine;
 }
 
 /** The kubelet as the agent takes it. Files that an option names may be a what-if, and stand as they are. */
