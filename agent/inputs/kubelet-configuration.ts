@@ -127,7 +127,7 @@ function versionOf(
   if (kubeletMinor !== undefined) return { minor: kubeletMinor, source: 'option' };
   const captured = root?.captured?.kubeletStartup?.version;
   if (captured?.source === 'option') return captured;
-  const minor = parseMinor(node?.kubeletVersion ?? '') ?? publishedMinor;
+  const minor = node === undefined ? publishedMinor : parseMinor(node.kubeletVersion ?? '');
   if (minor !== undefined) return { minor, source: 'node' };
   return running?.minor === undefined ? captured : { minor: running.minor, source: 'process' };
 }

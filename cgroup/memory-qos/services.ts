@@ -105,7 +105,7 @@ function planCgroup(usage: ServiceUsage, inputs: ServiceInputs): CgroupPlan | re
   const floorBytes = claimOfFloor(usage, text, inputs);
   const current = known?.desired ?? parseCounter(text);
   const lowBytes = typeof current === 'bigint' ? current : 0n;
-  if (cgroup.includes('/') && lowBytes + floorBytes === 0n && mappedBytes < MIN_MAPPED_BYTES) return [];
+  if (lowBytes + floorBytes === 0n && isMinorService(usage)) return [];
   // Give each service its own memory.low, or memory_recursiveprot would give most of the parent's to one that streams files.
   const children = usage.services.flatMap((child) => planCgroup(child, inputs));
   const demand = demandOf({ cgroup, usage, children }, inputs);
@@ -117,6 +117,10 @@ function planCgroup(usage: ServiceUsage, inputs: ServiceInputs): CgroupPlan | re
   const claimedBytes = greatest(least(desired, currentBytes), floorBytes);
   const foreignBytes = greatest(floorBytes - desired, 0n) + sumOf(children, 'foreignBytes');
   return { cgroup, usage, claimedBytes, foreignBytes, value, children };
+}
+
+function isMinorService({ cgroup, mappedBytes }: ServiceUsage): boolean {
+  return cgroup.includes('/') && mappedBytes < MIN_MAPPED_BYTES;
 }
 
 /** Another writer's value stays, so the parent has to cover it: the kernel scales down all claims if their sum exceeds the parent's. */

@@ -239,11 +239,8 @@ export function updateDrift(
   for (const { write, outcome } of results) {
     const key = targetKey(write);
     const history = histories.get(key);
-    if (outcome === 'failed') {
-      unconfirmed.add(key);
-    } else {
-      unconfirmed.delete(key);
-    }
+    if (outcome === 'failed') unconfirmed.add(key);
+    else unconfirmed.delete(key);
     if (outcome === 'written' && history !== undefined) {
       histories.set(key, { ...history, found: undefined });
     }

@@ -27,6 +27,8 @@ export interface Restorations {
   readonly lifted: readonly JournalRecord[];
 }
 
+const NOT_READ: LimitRead = { kind: 'vanished', error: 'the file was not read' };
+
 const REASONS: Readonly<Record<Original['source'], string>> = {
   first: "the value before nodeqos' first write",
   'present-size': "the kubelet's value for the pod's present size",
@@ -46,7 +48,7 @@ const REASONS: Readonly<Record<Original['source'], string>> = {
 export function restorations(
   journal: Journal,
   reads: ReadonlyMap<string, LimitRead>,
-  files: Pick<LimitFiles, 'readMemoryMax'> = {},
+  files: Pick<LimitFiles, 'readMemoryMax'>,
 ): Restorations {
   const writes: Prepared<ResetWrite>[] = [];
   // These go first: restoring the memory.min of a reserved slice makes systemd store the memory.low that it has then.
@@ -56,17 +58,17 @@ export function restorations(
   const lifted: JournalRecord[] = [];
   let unchanged = 0;
   for (const [key, record] of journal.records) {
-    const read = reads.get(key);
+    const read = reads.get(key) ?? NOT_READ;
     const original = originalOf(record, read, files);
-    if (read?.kind === 'failed') {
+    if (read.kind === 'failed') {
       const write = restoration(record, null, original);
       writes.push({ kind: 'over', result: { write, outcome: 'failed', error: read.error, code: read.code } });
-    } else if (read?.kind !== 'read' || read.inode !== record.inode) {
+    } else if (read.kind !== 'read' || read.inode !== record.inode) {
       done.push(record);
     } else if (isUntouched(record, read.text, original)) {
       done.push(record);
       unchanged += 1;
-    } else if (record.isService === true && !isOwnValue(record, read.text)) {
+    } else if (isAdministrators(record, read.text)) {
       done.push(record);
       changedByOthers.push(record);
     } else {
@@ -88,12 +90,16 @@ export function restorations(
 
 function originalOf(
   record: JournalRecord,
-  read: LimitRead | undefined,
+  read: LimitRead,
   files: Pick<LimitFiles, 'readMemoryMax'>,
 ): Original {
-  return read?.kind === 'read'
+  return read.kind === 'read'
     ? presentOriginal(record, read.text, files.readMemoryMax?.(record.cgroup))
     : recordedOriginal(record);
+}
+
+function isAdministrators(record: JournalRecord, text: string): boolean {
+  return record.isService === true && !isOwnValue(record, text);
 }
 
 function isUntouched({ before, writer }: JournalRecord, text: string, original: Original): boolean {

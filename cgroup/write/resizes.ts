@@ -37,15 +37,20 @@ export function outdatedThrottles(
     const { cgroup, current, desired } = entry;
     const key = entryKey(entry);
     const record = journal?.records.get(key);
-    const size = sizes.sizeOf?.(cgroup);
     const isRaised = current !== 'max' && isAbove(current, desired) && current !== record?.written;
     // A larger request shows only in the kubelet's new value.
-    if (size?.isRaisePending === true || (isRaised && sizes.ofKubelet?.get(key) === desired)) return true;
+    if (isRaised && sizes.ofKubelet?.get(key) === desired) return true;
     const max = memoryMaxOf(cgroup, tree);
-    const isAbovePlan = size !== undefined && max !== 'max' && isAbove(max, `${size.limitBytes}`);
-    return isAbovePlan && (isRaised || isOutgrown(record ?? {}, max));
+    // Without a sign of a resize, a memory.max that is slightly above the limit may be there to stay.
+    return isGrowing(sizes.sizeOf?.(cgroup), isRaised || isOutgrown(record ?? {}, max) ? max : undefined);
   };
   return new Set(differing.filter((entry) => isThrottle(entry) && isOutdated(entry)).map(entryKey));
+}
+
+function isGrowing(size: PlannedSize | undefined, newMax: string | undefined): boolean {
+  return (
+    size !== undefined && (size.isRaisePending || (newMax !== 'max' && isAbove(newMax, `${size.limitBytes}`)))
+  );
 }
 
 function isThrottle(entry: PlanEntry): entry is LocatedEntry {

@@ -214,7 +214,7 @@ export class LimitGuarantees implements LimitObserver {
       if (group !== undefined) looks.set(key, { kind: 'read', text: group.files[file], inode: group.inode });
     }
     const writes = new Map<string, string>();
-    for (const prepared of restorations(journal, looks).writes) {
+    for (const prepared of restorations(journal, looks, {}).writes) {
       if (prepared.kind === 'ready') writes.set(ownKey(prepared.target), prepared.text);
     }
     for (const [cgroup, { inode, files }] of node.limitGroups) {

@@ -9,25 +9,24 @@ import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
 import { unlistedPods, unlistedSums } from '#agent/decide/memory-qos/plan-warnings.ts';
 import { qosPods } from '#agent/decide/memory-qos/qos-pods.ts';
 import { skippedContainerWarnings } from '#agent/decide/memory-qos/skipped-containers.ts';
-import { kubeletValues, type WritingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
+import type { WritingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { oncePerPod } from '#agent/decide/pods/per-pod.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import type { MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
+import type { Desired, MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
 import { protectionClaims, type Shortfall, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
 import { nodeValues, podValues } from '#cgroup/memory-qos/desired.ts';
-import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import type { DesiredValue, QosPod } from '#cgroup/memory-qos/model.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
-import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import type { PlannedSize, PodSizes } from '#cgroup/write/resizes.ts';
 import { followsUsage } from '#config/policy.ts';
+import { besideKubelet } from '../memory-qos/beside-kubelet.ts';
 import { UsageFollower } from '../memory-qos/followed-usage.ts';
 import { SoftFollower } from '../memory-qos/soft-follower.ts';
 
 type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
-type Desired = ReturnType<MemoryQosRules['desired']>;
 
 interface PlannedPod {
   readonly qos: QosPod;
@@ -50,7 +49,7 @@ const LIMIT_TTL_MS = 25_000;
 export function desiredLimits(
   configured: Configured,
   tree: FileTree,
-  runningKubelet?: () => WritingKubelet | undefined,
+  runningKubelet: () => WritingKubelet | undefined = () => undefined,
 ): MemoryQosRules['desired'] {
   const { layout, policy, machine } = configured;
   const inputsOf = (snapshot?: CgroupSnapshot) =>
@@ -59,23 +58,7 @@ export function desiredLimits(
   // Without the capacity such a value would be `max`, which means unlimited and not unknown.
   const isWritable = ({ cgroup, needsCapacity }: DesiredValue): boolean =>
     cgroup !== machine.ownNamespaceRoot && needsCapacity !== true;
-  const plan = (listed: QosPod, readAtMs: number, before?: PlannedPod): PlannedPod => {
-    const { pod: qos, warnings } = withCgroupLimits(listed, { inputs: podInputs, tree });
-    const values = qos === before?.qos ? before.values : podValues(qos, podInputs).filter(isWritable);
-    // In every resize the cgroup is ahead of the status for a moment.
-    return {
-      qos,
-      isAdjusted: qos !== listed,
-      readAtMs,
-      values,
-      warnings: listed.isResizing === true ? [] : warnings,
-      ineffective: ineffectiveValueWarnings(qos, {
-        inputs: podInputs,
-        tree,
-        isRecursive: machine.memoryRecursiveProt,
-      }),
-    };
-  };
+  const plan = podPlanner({ inputs: podInputs, tree, isRecursive: machine.memoryRecursiveProt }, isWritable);
   const resolve = (pod: Pod, snapshot?: CgroupSnapshot) => resolvePod(pod, configured, tree, snapshot);
   const cached = oncePerPod((pod) => resolve(pod));
   const warningsOf = planWarner(layout.kubepods, tree);
@@ -122,27 +105,26 @@ export function desiredLimits(
         follower && ((nowMs, nowSpare) => follower.follow(values, { atMs: nowMs, spareBytes: nowSpare })),
       isOverdrawn: hard && ((nowSpare) => hard.isOverdrawn(nowSpare)),
     };
-    return besideKubelet(desired, runningKubelet?.(), summed, podInputs);
+    return besideKubelet(desired, runningKubelet(), summed, podInputs);
   };
 }
 
-/** Leaves a writing kubelet its sums, and adds its values of the pods for the journal. */
-function besideKubelet(
-  desired: Desired,
-  kubelet: WritingKubelet | undefined,
-  pods: readonly QosPod[],
-  inputs: QosInputs,
-): Desired {
-  if (kubelet === undefined) return desired;
-  const { policy, sums, warnings } = kubelet;
-  const isOurs = ({ pod, cgroup, file }: DesiredValue): boolean =>
-    pod !== null || !sums.has(targetKey({ cgroup: cgroup ?? '', file }));
-  return {
-    ...desired,
-    values: desired.values.filter(isOurs),
-    followUsage: (atMs, spareBytes) => desired.followUsage?.(atMs, spareBytes)?.filter(isOurs),
-    warnings: [...warnings, ...(desired.warnings ?? [])],
-    ofKubelet: new Map(pods.flatMap((pod) => kubeletValues(pod, { ...inputs, policy }))),
+function podPlanner(
+  context: Parameters<typeof ineffectiveValueWarnings>[1],
+  isWritable: (value: DesiredValue) => boolean,
+) {
+  return (listed: QosPod, readAtMs: number, before?: PlannedPod): PlannedPod => {
+    const { pod: qos, warnings } = withCgroupLimits(listed, context);
+    const values = qos === before?.qos ? before.values : podValues(qos, context.inputs).filter(isWritable);
+    // In every resize the cgroup is ahead of the status for a moment.
+    return {
+      qos,
+      isAdjusted: qos !== listed,
+      readAtMs,
+      values,
+      warnings: listed.isResizing === true ? [] : warnings,
+      ineffective: ineffectiveValueWarnings(qos, context),
+    };
   };
 }
 

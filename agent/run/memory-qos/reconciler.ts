@@ -50,7 +50,7 @@ import {
 } from './write-events.ts';
 
 /** The desired values for a pod list, and whether the list is complete. */
-interface Desired extends PodSizes {
+export interface Desired extends PodSizes {
   readonly values: readonly DesiredValue[];
   /** The warning about pods that run on the node but are not in the list; undefined if there are none. */
   readonly unlisted: string | undefined;

@@ -6,7 +6,9 @@ import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { parsePodCgroup } from '#cgroup/tree/layout.ts';
 import { type LimitRead, targetKey } from '#cgroup/tree/limit-port.ts';
 import { formatLimit, kernelDefault, limitText, MEMORY_FILES } from '#cgroup/tree/memory-files.ts';
-import { changeOf, type ResetWrite } from '#cgroup/write/reset.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
+import { type JournalRecord } from '#cgroup/write/journal-record.ts';
+import { changeOf, type ResetWrite, type Restorations } from '#cgroup/write/reset.ts';
 
 /**
  * The writes of `reset --neutral`, in write order: the kernel's defaults (min and low 0, high `max`) for every existing
@@ -92,4 +94,22 @@ function levelOf(cgroup: string): CgroupLevel {
     return { level: 'qos', qosClass: 'BestEffort' };
   }
   return { level: 'node', qosClass: null };
+}
+
+export function restoreWarnings({
+  changedByOthers,
+  lifted,
+}: Pick<Restorations, 'changedByOthers' | 'lifted'>): readonly Warning[] {
+  return [...changedByOthers.map(changedByOther), ...lifted.map(liftedWarning)];
+}
+
+function changedByOther(record: JournalRecord): Warning {
+  const outcome = record.isService === true ? 'it is left as it is' : 'the original value is restored anyway';
+  const message = `${record.cgroup}/${record.file} was changed by another writer since nodeqos wrote it; ${outcome}`;
+  return { ...warning('changed-by-others', message), cgroup: record.cgroup };
+}
+
+function liftedWarning({ cgroup }: JournalRecord): Warning {
+  const message = `${cgroup}/memory.high gets max, because its pod may have been resized and the old value could stall it; a kubelet that throttles sets it again when the container restarts`;
+  return { ...warning('original-not-known', message), cgroup };
 }

@@ -24,10 +24,9 @@ import { MEMORY_FILES } from '#cgroup/tree/memory-files.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { applyWrites, type WriteResult } from '#cgroup/write/apply.ts';
 import { emptyJournal, type Journal } from '#cgroup/write/journal.ts';
-import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 import { optionalRecords, type ResetWrite, restorations } from '#cgroup/write/reset.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
-import { cgroupsAtAndBelow, neutralWrites, resetEntry } from './reset.rules.ts';
+import { cgroupsAtAndBelow, neutralWrites, resetEntry, restoreWarnings } from './reset.rules.ts';
 
 interface ResetParams extends OnNodeParams {
   /** Write the kernel's defaults instead of the journalled values. */
@@ -149,7 +148,7 @@ async function planRestore(journal: Journal, files: LimitFiles): Promise<ResetPl
   return {
     writes: found.writes.map((one) => (one.kind === 'ready' ? one.write : one.result.write)),
     others: { unchanged: found.unchanged },
-    warnings: [...found.changedByOthers.map(changedByOther), ...found.lifted.map(liftedWarning)],
+    warnings: restoreWarnings(found),
   };
 }
 
@@ -174,7 +173,7 @@ async function restore(session: WriteSession, io: Io): Promise<ResetOutcome> {
   return {
     results,
     others: { unchanged, stale: session.journal.stale },
-    warnings: [...changedByOthers.map(changedByOther), ...lifted.map(liftedWarning)],
+    warnings: restoreWarnings({ changedByOthers, lifted }),
     status: notForgotten === undefined ? statusOfResults(results) : statusOf(notForgotten.code),
   };
 }
@@ -209,7 +208,7 @@ async function makeNeutral(
   return {
     results,
     others: {},
-    warnings: [...warnings, ...optional.changedByOthers.map(changedByOther)],
+    warnings: [...warnings, ...restoreWarnings(optional)],
     status: failure === undefined ? statusOfResults(results) : statusOf(failure.code),
   };
 }
@@ -238,15 +237,4 @@ async function planNeutral(
     })),
   ];
   return { cgroups, writes: neutralWrites(cgroups, await readLimits(targets, files)), others: {}, warnings };
-}
-
-function changedByOther(record: JournalRecord): Warning {
-  const outcome = record.isService === true ? 'it is left as it is' : 'the original value is restored anyway';
-  const message = `${record.cgroup}/${record.file} was changed by another writer since nodeqos wrote it; ${outcome}`;
-  return { ...warning('changed-by-others', message), cgroup: record.cgroup };
-}
-
-function liftedWarning({ cgroup }: JournalRecord): Warning {
-  const message = `${cgroup}/memory.high gets max, because its pod may have been resized and the old value could stall it; a kubelet that throttles sets it again when the container restarts`;
-  return { ...warning('original-not-known', message), cgroup };
 }

@@ -19,7 +19,7 @@ function read(text: string, inode = 1n): LimitRead {
 }
 
 function restored(records: readonly JournalRecord[], looks: Readonly<Record<string, LimitRead>>) {
-  return restorations(recordWrites(emptyJournal(null), records), new Map(Object.entries(looks)));
+  return restorations(recordWrites(emptyJournal(null), records), new Map(Object.entries(looks)), {});
 }
 
 describe('what reset puts back', () => {
