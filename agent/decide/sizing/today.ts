@@ -115,11 +115,6 @@ export class Today {
     const growth = nextGrowth(known?.growth, need.heldBytes, latest.atMs);
     const intake = nextIntake(known?.intake, one);
     const { refaultedBytes, stalledUs, highEvents } = riseBetween(known?.sample ?? latest, latest);
-    const sinceMs = Math.max(known?.atMs ?? atMs, this.#watchedUntilMs.get(key) ?? 0);
-    if (known !== undefined) this.#watchedUntilMs.set(key, atMs);
-    const endsByItself = (isJob(seen) || container.type === 'init') && pod.disruption === undefined;
-    const hasEnded = one.endedAtMs !== undefined && !endsByItself;
-    const hasEndedGrowing = hasEnded && grewToItsEnd(growth, latest.atMs);
     const hasStart = known === undefined && one.isNew === true;
     this.#add(key, {
       ...seen,
@@ -127,15 +122,20 @@ export class Today {
       mostBytes: hasStart ? greatest(need.mostBytes ?? 0n, need.peakBytes ?? 0n) : need.mostBytes,
       settledBytes: this.lru === 'classic' ? undefined : settledBytes(intake, one, atMs),
       hasStart: hasStart || undefined,
-      watchedMs: atMs - sinceMs > LONGEST_GAP_MS ? 0 : Math.round(atMs - sinceMs),
-      isGrowing: hasEnded ? hasEndedGrowing : isGrowing(growth, atMs),
-      // One that a rollout ends while it warms up, within its request, is no sign of a leak.
-      wasCutShort: (hasEndedGrowing && growth.stepBytes > (seen.requestBytes ?? 0n)) || undefined,
+      watchedMs: this.#countWatchedMs(key, known, atMs),
+      ...signsOfLeak(one, seen, growth, atMs),
       refaultedBytes,
       stalledUs,
       highEvents,
     });
     return { key, pod: pod.name, container, sample: latest, growth, intake, atMs };
+  }
+
+  /** The time since a container was last noted, less what another replica has counted. */
+  #countWatchedMs(key: string, known: Noted | undefined, atMs: number): number {
+    const sinceMs = Math.max(known?.atMs ?? atMs, this.#watchedUntilMs.get(key) ?? 0);
+    if (known !== undefined) this.#watchedUntilMs.set(key, atMs);
+    return atMs - sinceMs > LONGEST_GAP_MS ? 0 : Math.round(atMs - sinceMs);
   }
 
   #add(key: string, addition: ContainerHistory): void {
@@ -168,4 +168,19 @@ function whoseLimit(
   // The limit of a pod is the sum of its containers', unless it has one of its own.
   if (ownBytes === undefined || (limit.of !== 'container' && podLevel !== undefined)) return 'other';
   return (limit.bytes ?? ownBytes) + LARGEST_PAGE_BYTES > ownBytes ? 'own' : 'other';
+}
+
+function signsOfLeak(
+  { pod, container, latest, endedAtMs }: WatchedContainer,
+  seen: ContainerHistory,
+  growth: Growth,
+  atMs: number,
+): Pick<ContainerHistory, 'isGrowing' | 'wasCutShort'> {
+  const endsByItself = (isJob(seen) || container.type === 'init') && pod.disruption === undefined;
+  if (endedAtMs === undefined || endsByItself)
+    return { isGrowing: isGrowing(growth, atMs), wasCutShort: undefined };
+  const wasGrowing = grewToItsEnd(growth, latest.atMs);
+  // One that a rollout ends while it warms up, within its request, is no sign of a leak.
+  const isOverRequest = growth.stepBytes > (seen.requestBytes ?? 0n);
+  return { isGrowing: wasGrowing, wasCutShort: (wasGrowing && isOverRequest) || undefined };
 }

@@ -79,10 +79,6 @@ export function sizeOf(pod: Pod, container: Container): Size {
   const hasClaim =
     container.claimed?.requests.has('memory') === true || container.claimed?.limits.has('memory') === true;
   const isShared = pod.podLevel?.requests.has('memory') === true;
-  const { controllerKind, controllerName, controllerUid, controllerApiVersion = '', labels } = pod;
-  const group = controllerApiVersion.slice(0, Math.max(0, controllerApiVersion.indexOf('/')));
-  const isReplica =
-    controllerKind !== undefined || isStaticOrMirror(pod) || CONTROLLER_LABELS.some((key) => labels.has(key));
   const startMs = Date.parse(pod.startTime ?? '');
   return {
     pod: bounded(pod.name),
@@ -90,15 +86,30 @@ export function sizeOf(pod: Pod, container: Container): Size {
     limitBytes: hasClaim ? undefined : (memoryLimitBytes(container) ?? undefined),
     isGuaranteed: qosClassInForce(pod) === 'Guaranteed',
     isCritical: isCritical(pod) || undefined,
-    ownerGroup: BUILT_IN_GROUPS.includes(group) ? undefined : bounded(group, LABEL_LENGTH),
-    isOnlyReplica: !isReplica || undefined,
+    ownerGroup: customOwnerGroup(pod),
+    isOnlyReplica: !isReplica(pod) || undefined,
     podStartMs: startMs > 0 ? startMs : undefined,
     isInit: container.type === 'init' || container.type === 'sidecar' || undefined,
     template: templateOf(pod),
     isFromHelm: isFromHelm(pod) || undefined,
-    run:
-      controllerKind === 'Job'
-        ? bounded(controllerUid ?? controllerName?.slice(-LABEL_LENGTH) ?? '', LABEL_LENGTH)
-        : undefined,
+    run: jobRunOf(pod),
   };
+}
+
+function customOwnerGroup({ controllerApiVersion = '' }: Pod): string | undefined {
+  const group = controllerApiVersion.slice(0, Math.max(0, controllerApiVersion.indexOf('/')));
+  return BUILT_IN_GROUPS.includes(group) ? undefined : bounded(group, LABEL_LENGTH);
+}
+
+function isReplica(pod: Pod): boolean {
+  return (
+    pod.controllerKind !== undefined ||
+    isStaticOrMirror(pod) ||
+    CONTROLLER_LABELS.some((key) => pod.labels.has(key))
+  );
+}
+
+function jobRunOf({ controllerKind, controllerName = '', controllerUid }: Pod): string | undefined {
+  if (controllerKind !== 'Job') return undefined;
+  return bounded(controllerUid ?? controllerName.slice(-LABEL_LENGTH), LABEL_LENGTH);
 }

@@ -52,7 +52,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'write':
       return writeLine(event);
     case 'forecast':
-      return { level: event.over ? 'notice' : 'warning', text: noticeText(event) };
+      return forecastLine(event);
     case 'oom-kill':
       return { level: 'warning', text: oomText(event) };
     case 'reclaim':
@@ -85,6 +85,10 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'stop':
       return { level: 'info', text: `nodeqos is stopping: ${event.reason}` };
   }
+}
+
+function forecastLine(event: EventOf<'forecast'>): Line {
+  return { level: event.over ? 'notice' : 'warning', text: noticeText(event) };
 }
 
 type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;

@@ -110,16 +110,14 @@ function checkFiles(
   const inputs = kubeletInputs(params.files, root, nodeqos, nodeObject);
   warnWithoutKubelet(inputs, context);
   const kubelet = readKubeletInputs(inputs, 'strict');
-  const driver = root && detectDriver(root.cgroups, kubelet.settings?.cgroupRoot ?? '/');
+  const cgroupRoot = kubelet.settings?.cgroupRoot ?? '/';
+  const driver = root && detectDriver(root.cgroups, cgroupRoot);
   // The memory of a workstation on which a file is checked says nothing about the node that it is for.
   const node = root?.kind === 'host' && driver === undefined ? undefined : root;
-  const missing =
-    node === undefined || driver === undefined || kubelet.settings === undefined
-      ? []
-      : missingCgroups(kubelet.settings, driver, node);
+  const missing = missingCgroups(kubelet.settings, driver, node);
   const sources = {
     root: node,
-    layout: cgroupLayout(driver ?? 'systemd', kubelet.settings?.cgroupRoot ?? '/'),
+    layout: cgroupLayout(driver ?? 'systemd', cgroupRoot),
     machine: machineOf(params.machine, node, nodeObject, root?.captured),
     nodeqos: withPodsFromApi(nodeqos, root, context.env),
     nodeObject,
@@ -127,8 +125,6 @@ function checkFiles(
   const facts = readNodeFacts(sources);
   const texts = { kubelet: inputs, nodeqos: own };
   const ofCapacity = capacityFindings({ ...sources, texts }, kubelet.settings, params.files);
-  const useless =
-    kubelet.settings === undefined ? [] : thresholdsBehindKubelet(kubelet.settings, nodeqos, facts);
   // Only a live node can show that it has no kubelet.
   const mayHaveKubelet = facts.hasKubelet || node?.kind !== 'host';
   const soft = mayHaveKubelet
@@ -144,8 +140,8 @@ function checkFiles(
       ...nodeqosReading,
       warnings: [
         ...nodeqosReading.warnings,
-        ...(root === undefined ? [] : taintWarnings(nodeqos.taints, root, own)),
-        ...useless.map((one) => ({ ...one, file: own.main?.file ?? own.dropIns[0]?.file ?? 'nodeqos.yaml' })),
+        ...taintWarnings(nodeqos.taints, root, own),
+        ...behindKubeletFindings(kubelet.settings, nodeqos, facts, own),
       ],
     },
     node && readHiddenMemory(node),
@@ -158,6 +154,17 @@ function checkFiles(
     },
     paths: configurationPaths(params, inputs.paths),
   };
+}
+
+function behindKubeletFindings(
+  kubelet: KubeletSettings | undefined,
+  nodeqos: NodeQosSettings,
+  facts: NodeFacts,
+  own: ConfigurationTexts,
+): readonly Finding[] {
+  if (kubelet === undefined) return [];
+  const file = own.main?.file ?? own.dropIns[0]?.file ?? 'nodeqos.yaml';
+  return thresholdsBehindKubelet(kubelet, nodeqos, facts).map((one) => ({ ...one, file }));
 }
 
 /** Names the source that sets evictionSoft last: the flags, a drop-in, or the main file. */
@@ -184,10 +191,12 @@ function versionReport(version: KubeletVersion, settings: KubeletSettings | unde
 
 /** The kubelet creates no reserved cgroup, and does not start if one that it must enforce is missing. */
 function missingCgroups(
-  kubelet: KubeletSettings,
-  driver: CgroupDriver,
-  { cgroups }: NodeRoot,
+  kubelet: KubeletSettings | undefined,
+  driver: CgroupDriver | undefined,
+  node: NodeRoot | undefined,
 ): readonly Finding[] {
+  if (kubelet === undefined || driver === undefined || node === undefined) return [];
+  const { cgroups } = node;
   const layout = cgroupLayout(driver, kubelet.cgroupRoot);
   return (['kube', 'system'] as const).flatMap((owner) => {
     const path = `${owner}ReservedCgroup` as const;
@@ -206,9 +215,13 @@ function missingCgroups(
 }
 
 /** A configuration can be valid before its Node file exists, but `run` does not start without it: hence a warning. */
-function taintWarnings(settings: TaintSettings, root: NodeRoot, own: ConfigurationTexts): readonly Finding[] {
+function taintWarnings(
+  settings: TaintSettings,
+  root: NodeRoot | undefined,
+  own: ConfigurationTexts,
+): readonly Finding[] {
   const file = own.main?.file ?? own.dropIns.at(-1)?.file;
-  if (file === undefined) return [];
+  if (root === undefined || file === undefined) return [];
   const taints = new WatchedTaints(settings, { root, nodeName: undefined });
   try {
     taints.first(0);

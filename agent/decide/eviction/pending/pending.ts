@@ -174,28 +174,38 @@ export function shortfall(threshold: Threshold, reading: SignalReading): bigint 
  */
 function withExpected(
   eviction: PendingEviction,
-  { usage, usageNow = usage }: Observation,
+  observation: Observation,
   { accounting }: EvictionPolicy,
 ): PendingEviction {
-  const { shortage, cgroupUid } = eviction;
+  const { shortage } = eviction;
   if (shortage?.podUsage === undefined || starvedResource(shortage.signal) !== 'memory') return eviction;
-  const isEmpty =
-    eviction.goneAtMs !== undefined ||
-    (cgroupUid !== undefined &&
-      (usage?.has(cgroupUid) === false || isMemoryBack(eviction.usage, usageNow?.get(cgroupUid))));
   const resident = residentOnly(accounting);
   let expected = shortage.available;
   for (const [uid, atEviction] of shortage.podUsage) {
     const before = countedMemoryBytes(atEviction, resident);
-    // tmpfs or a restarted container can keep memory in use after the pod is gone. Only a reading from the cgroup (which has a
-    // `taskCount`) can show that, since the kubelet's summary may predate the exit.
-    const stays = eviction.goneAtMs !== undefined && usage?.get(uid)?.taskCount !== undefined;
-    const isLeaving = uid === cgroupUid && (!stays || eviction.awaitsUnmount === true);
-    const now = isLeaving ? undefined : countedMemoryBytes(usage?.get(uid) ?? {}, resident);
+    const usage = observation.usage?.get(uid) ?? {};
+    const isLeaving = uid === eviction.cgroupUid && !leavesMemoryBehind(eviction, usage);
+    const now = isLeaving ? undefined : countedMemoryBytes(usage, resident);
     // Count an unreadable pod as empty. That raises the prediction, so the agent waits rather than evicting another pod.
     if (before !== undefined) expected += before - (now ?? 0n);
   }
+  const isEmpty = isGoneOrEmpty(eviction, observation);
   return { ...eviction, shortage: { ...shortage, expected: isEmpty ? expected : undefined } };
+}
+
+/**
+ * tmpfs or a restarted container can keep memory in use after the pod is gone. Only a reading from the cgroup (which has a
+ * `taskCount`) can show that, since the kubelet's summary may predate the exit.
+ */
+function leavesMemoryBehind({ goneAtMs, awaitsUnmount }: PendingEviction, { taskCount }: PodUsage): boolean {
+  return goneAtMs !== undefined && taskCount !== undefined && awaitsUnmount !== true;
+}
+
+function isGoneOrEmpty(eviction: PendingEviction, { usage, usageNow = usage }: Observation): boolean {
+  const { goneAtMs, cgroupUid } = eviction;
+  if (goneAtMs !== undefined) return true;
+  if (cgroupUid === undefined) return false;
+  return usage?.has(cgroupUid) === false || isMemoryBack(eviction.usage, usageNow?.get(cgroupUid));
 }
 
 /**

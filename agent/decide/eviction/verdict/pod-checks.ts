@@ -90,18 +90,25 @@ export function leaving(pod: Pod, context: Context): SkipReason | undefined {
   const key = podKey(pod);
   const eviction = pending.find((one) => podKey(one) === key);
   if (eviction !== undefined && eviction.goneAtMs === undefined) return { kind: 'evicted' };
-  const { taskCount } = usageIn(context, pod) ?? {};
-  const hasEnded = taskCount === 0n || (taskCount === 1n && isEmptied(usageNowIn(context, pod)));
+  const containers = containersState(pod, context);
   // An evicted pod whose containers were restarted can be evicted again.
-  const runsAgain = !pod.terminating && taskCount !== undefined && !hasEnded;
+  const runsAgain = !pod.terminating && containers === 'running';
   if (eviction !== undefined && !runsAgain) return { kind: 'backoff' };
-  const mayBeGone = failures.has(key) ? failures.get(key)?.kind !== 'refused' : !runsAgain;
+  const failure = failures.get(key);
+  const mayBeGone = failure === undefined ? !runsAgain : failure.kind !== 'refused';
   if (backOffUntilMs.has(key) && mayBeGone) return { kind: 'backoff' };
   const wasEvicted = recent.some((one) => one.key === key);
   if (pod.terminating)
-    return { kind: wasEvicted || failures.get(key)?.outlived !== undefined ? 'evicted' : 'terminating' };
+    return { kind: wasEvicted || failure?.outlived !== undefined ? 'evicted' : 'terminating' };
   // Do not evict a pod again once its containers have exited. Only its sandbox or tmpfs is left, and neither would be freed.
-  return wasEvicted && hasEnded ? { kind: 'backoff' } : undefined;
+  return wasEvicted && containers === 'exited' ? { kind: 'backoff' } : undefined;
+}
+
+/** A single task in an emptied pod is its sandbox. */
+function containersState(pod: Pod, context: Context): 'running' | 'exited' | 'unknown' {
+  const taskCount = usageIn(context, pod)?.taskCount;
+  if (taskCount === undefined) return 'unknown';
+  return taskCount === 0n || (taskCount === 1n && isEmptied(usageNowIn(context, pod))) ? 'exited' : 'running';
 }
 
 /** How long after the grace period the kubelet should have stopped a pod, including its preStop hook. */

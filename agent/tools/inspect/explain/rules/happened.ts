@@ -97,25 +97,47 @@ function oomParagraph(name: string | null, pod: Pod | undefined, past: PodPast):
   const record = records.at(-1);
   const container = pod?.containers.find((one) => one.name === name);
   const exit = container && oomExit(container);
-  const gapMs = Date.parse(exit?.finishedAt ?? '') - Date.parse(record?.time ?? '');
-  const hasOutlived = exit?.reason === 'OOMKilled' && exit.exitCode !== KILLED_EXIT_CODE;
-  const isOfThatRun =
-    hasOutlived &&
-    gapMs >= -SAME_KILL_MS &&
-    Date.parse(record?.time ?? '') >= Date.parse(exit.startedAt ?? '');
-  if (record === undefined || (gapMs > SAME_KILL_MS && !isOfThatRun)) {
-    if (exit === undefined || container === undefined || pod === undefined) return [];
-    return [[...statusLines(exit, container.name, pod), ...earlierKills(records)].join(' ')];
+  if (record !== undefined && !isLaterKill(exit, record)) {
+    const opening = recordedKillSentence(record, exit, pod);
+    return [[opening, ...oomFigureSentences(record), ...earlierKills(records.slice(0, -1))].join(' ')];
   }
-  const isOneProcess = isOfThatRun || record.limit?.of === 'inner';
+  if (exit === undefined || container === undefined || pod === undefined) return [];
+  return [[...statusLines(exit, container.name, pod), ...earlierKills(records)].join(' ')];
+}
+
+/** NaN if the status does not say when the container exited. */
+function exitDelayMs(exit: ContainerExit, record: RecordedOomKill): number {
+  return Date.parse(exit.finishedAt ?? '') - Date.parse(record.time);
+}
+
+function isLaterKill(exit: ContainerExit | undefined, record: RecordedOomKill): boolean {
+  return exit !== undefined && exitDelayMs(exit, record) > SAME_KILL_MS && !hasOutlived(exit, record);
+}
+
+/** Whether the kill happened during the run that ended with `exit`, and spared its first process. */
+function hasOutlived(exit: ContainerExit | undefined, record: RecordedOomKill): boolean {
+  return (
+    exit?.reason === 'OOMKilled' &&
+    exit.exitCode !== KILLED_EXIT_CODE &&
+    exitDelayMs(exit, record) >= -SAME_KILL_MS &&
+    Date.parse(record.time) >= Date.parse(exit.startedAt ?? '')
+  );
+}
+
+function recordedKillSentence(
+  record: RecordedOomKill,
+  exit: ContainerExit | undefined,
+  pod: Pod | undefined,
+): string {
+  const { container: name, limit } = record;
+  const isOneProcess = hasOutlived(exit, record) || limit?.of === 'inner';
   const subject =
     name === null
       ? 'A process of the pod'
       : `${isOneProcess ? 'A process of container' : 'Container'} ${name}`;
   const whose = isOfEarlierPod(record, pod) ? ' in an earlier pod of this name' : '';
-  const ran = exit !== undefined && Math.abs(gapMs) <= SAME_KILL_MS ? ranText(exit) : '';
-  const opening = `${subject} was OOM-killed${whose}${atText(record.time)}${ran}.`;
-  return [[opening, ...oomFigureSentences(record), ...earlierKills(records.slice(0, -1))].join(' ')];
+  const ran = exit !== undefined && Math.abs(exitDelayMs(exit, record)) <= SAME_KILL_MS ? ranText(exit) : '';
+  return `${subject} was OOM-killed${whose}${atText(record.time)}${ran}.`;
 }
 
 function statusLines(exit: ContainerExit, name: string, pod: Pod): readonly string[] {
