@@ -17,7 +17,7 @@ import { memoryPod } from '#test/fakes/eviction/ranking.ts';
 import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
 import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
-import { MEMORY_HARD, tickRecord } from '#test/fakes/program/tick-records.ts';
+import { tickRecord } from '#test/fakes/program/tick-records.ts';
 
 const NOW = Date.UTC(2026, 0, 2, 3, 4, 5);
 let node: NodeFolder;
@@ -51,9 +51,10 @@ function lock(command = 'run'): void {
 /** A tick of an agent with the PID of this process, which holds the lock. */
 function ownRecord(): TickRecord {
   const record = tickRecord({ wallMs: Date.now() - 300 });
-  const { evictionsBecause, ...agent } = record.agent;
-  expect(evictionsBecause).toBe('a kubelet runs here');
-  return { ...record, agent: { ...agent, pid: process.pid, evictions: 'on' } };
+  return {
+    ...record,
+    agent: { ...record.agent, pid: process.pid, evictions: 'on', evictionsBecause: undefined },
+  };
 }
 
 async function serve(
@@ -122,10 +123,14 @@ describe('status of a node on which an agent runs', () => {
       withheld: record.decision.withheld,
     });
     expect(seen.conditions).toEqual(['DiskPressure', 'MemoryPressure']);
-    expect(seen.thresholds[2]?.metSinceMs).toBe(record.wallMs - record.tookMs - 2500);
+    expect(seen.thresholds[2]).toMatchObject({
+      signal: 'memory.available',
+      type: 'hard',
+      value: { quantity: 104857600 },
+      metSinceMs: record.wallMs - record.tookMs - 2500,
+    });
     expect(seen.thresholds[0]).not.toHaveProperty('metSinceMs');
     expect(seen.warnings).toEqual([]);
-    expect(MEMORY_HARD.value).toEqual({ quantity: 104857600n });
   });
 
   it('says why no pod is evicted', async () => {
