@@ -97,17 +97,22 @@ export async function withClusterObjects(params: NodeParams, context: LoadContex
   return await withNodeAndPods(params, params.cluster, context);
 }
 
+async function readSetup(params: NodeParams, needs: NodeNeeds, context: LoadContext): Promise<NodeSetup> {
+  const root = params.location && (await loadRoot(params.location));
+  if (root !== undefined && needs.cgroups === 'required') requireCgroups(root, params);
+  const setup = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
+  if (root !== undefined && needs.cgroups === 'unless-summary' && setup.stats.kind === 'cgroup')
+    requireCgroups(root, params);
+  return setup;
+}
+
 async function readNode(
   params: NodeParams,
   needs: NodeNeeds,
   context: LoadContext,
   fetchedSummary?: TextFile,
 ): Promise<LoadedNode> {
-  const root = params.location && (await loadRoot(params.location));
-  if (root !== undefined && needs.cgroups === 'required') requireCgroups(root, params);
-  const read = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
-  if (root !== undefined && needs.cgroups === 'unless-summary' && read.stats.kind === 'cgroup')
-    requireCgroups(root, params);
+  const read = await readSetup(params, needs, context);
   const profile = params.files.profile === undefined ? differingAgentProfile(read) : undefined;
   if (profile !== undefined && needs.usesAgentProfile === true)
     return await readNode({ ...params, files: { ...params.files, profile } }, needs, context);
@@ -124,7 +129,7 @@ async function readNode(
 
   const isOptional = needs.statistics === 'optional' && params.stats === undefined;
   const summary = fetchedSummary ?? (needs.statistics && (await loadSummary(setup, isOptional, context)));
-  const needsUids = (needs.cgroupPaths ?? root ?? summary) !== undefined;
+  const needsUids = (needs.cgroupPaths ?? read.root ?? summary) !== undefined;
   const possible = withPossibleAmounts(setup, withSummaryCapacities(readCapacities(setup), summary));
   return {
     ...possible,
