@@ -25,7 +25,7 @@ export interface MemoryDetails {
   readonly activeCacheBytes?: bigint;
   /** Set for the eviction of a pod that grows beyond its request: the page cache that others keep reading. It counts as used. */
   readonly cacheInUseBytes?: bigint;
-  /** The system services' active page cache under the memory.low that nodeqos gives them. It is part of `honestBytes`. */
+  /** The mapped files that system services keep using, such as their code. */
   readonly servicesCacheBytes?: bigint;
   /** Reserved huge pages that are not part of `available`, although this node's kubelet counts them as available. */
   readonly kubeletHugepagesBytes?: bigint;

@@ -62,7 +62,7 @@ export function planServices(groups: readonly string[], inputs: ServiceInputs): 
   const plans = groups
     .flatMap((cgroup) => readUsage(cgroup, inputs))
     .flatMap((usage) => planCgroup(usage, inputs));
-  const capBytes = cacheCapBytes(inputs);
+  const capBytes = cacheCapBytes(inputs.node.capacityBytes);
   const all = plans.flatMap(withDescendants);
   return {
     values: all.map(({ value }) => value),
@@ -75,6 +75,19 @@ export function planServices(groups: readonly string[], inputs: ServiceInputs): 
       return isExposed ? { ...warning('services-capped', message), cgroup } : [];
     }),
   };
+}
+
+/** The page cache that the services in these top-level cgroups keep using: their active mapped files, up to the cap. */
+export function servicesCacheBytes(
+  tree: FileTree,
+  groups: readonly string[],
+  capacityBytes?: bigint,
+): bigint {
+  return groups.reduce((sum, cgroup) => {
+    const stat = textOf(tree, `${cgroup}/memory.stat`);
+    const amounts = ['active_file', 'file_mapped'].map((key) => flatKeyedValue(stat, key) ?? 0n);
+    return sum + least(cacheCapBytes(capacityBytes), ...amounts);
+  }, 0n);
 }
 
 /** The fields that mark a DesiredValue as the memory.low of this system service. */
@@ -149,7 +162,7 @@ function demandOf(
   return {
     neededBytes: least(
       greatest(unreclaimableBytes + mappedBytes, claimedBytes),
-      unreclaimableBytes + cacheCapBytes(inputs) + sumOf(children, 'foreignBytes'),
+      unreclaimableBytes + cacheCapBytes(inputs.node.capacityBytes) + sumOf(children, 'foreignBytes'),
     ),
     roomBytes: greatest(
       cgroup.includes('/') ? SERVICE_ROOM_BYTES : GROUP_ROOM_BYTES,
@@ -181,6 +194,6 @@ function readUsage(cgroup: string, inputs: ServiceInputs): ServiceUsage | readon
   };
 }
 
-function cacheCapBytes({ node }: ServiceInputs): bigint {
-  return greatest(CACHE_CAP.minBytes, (node.capacityBytes ?? 0n) / CACHE_CAP.capacityDivisor);
+function cacheCapBytes(capacityBytes = 0n): bigint {
+  return greatest(CACHE_CAP.minBytes, capacityBytes / CACHE_CAP.capacityDivisor);
 }

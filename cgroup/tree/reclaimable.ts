@@ -57,19 +57,6 @@ export class ReclaimableScan {
     return { minBytes, lowBytes, cacheUnderMin };
   }
 
-  /** The active page cache under the memory.low that `protectedCache` ignores. Only the top-level cgroups are read. */
-  ignoredActiveCacheBytes(): bigint {
-    let sumBytes = 0n;
-    for (const cgroup of this.#children('').filter((one) => !one.startsWith(this.#lowOnlyIn))) {
-      const [min, low] = [this.#limit(cgroup, 'memory.min'), this.#limit(cgroup, 'memory.low')];
-      if (low <= min) continue;
-      const activeBytes = flatKeyedValue(this.#text(cgroup, 'memory.stat'), 'active_file') ?? 0n;
-      const heldBytes = this.#usage(cgroup) - this.#onLists(cgroup, 'file');
-      sumBytes += within(low - heldBytes, activeBytes) - within(min - heldBytes, activeBytes);
-    }
-    return sumBytes;
-  }
-
   /** The memory below `top` that memory.swap.max and memory.min allow to be swapped out when `target` runs out. */
   swappableBytes(top: string, target: string): bigint {
     const mins = new Map(this.#protectedLeaves(target).map(({ cgroup, min }) => [cgroup, min]));

@@ -3,14 +3,11 @@ import { describe, expect, it } from 'vitest';
 import { memoryPoll } from '#agent/decide/pacing/memory-poll.ts';
 import { nodeReader } from '#agent/observe/node/node-reader.ts';
 import { openRoot } from '#agent/observe/node/root.ts';
-import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
-import { ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
 import { hard } from '../fakes/eviction/eviction.ts';
 import { live, rising } from '../fakes/eviction/growing-pods.ts';
 import { MI } from '../fakes/eviction/ranking.ts';
 import { type Answer, BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
-import { NodeFolder } from '../fakes/node/node-folder.ts';
 import { tickRecord } from '../fakes/program/tick-records.ts';
 
 function honest(node: BuiltNode): string {
@@ -121,18 +118,19 @@ describe.each([
   });
 });
 
-it("the services' protected page cache does not let the kubelet act first", () => {
-  const folder = new NodeFolder(
-    {
-      'system.slice/memory.current': `${1400n * MI}`,
-      'system.slice/memory.stat': `active_file ${800n * MI}\ninactive_file ${100n * MI}\n`,
-      'system.slice/memory.min': '0',
-      'system.slice/memory.low': `${1100n * MI}`,
-    },
-    {},
+it("the services' code does not let the kubelet act first", async () => {
+  const node = await BuiltNode.of({
+    pods: [runningPod('db', '1Gi')],
+    usage: { 'db/app': '2Gi' },
+    kubelet: { evictionHard: { 'memory.available': '15Gi' } },
+  });
+  mkdirSync(`${node.root}/sys/fs/cgroup/system.slice`, { recursive: true });
+  writeFileSync(`${node.root}/sys/fs/cgroup/system.slice/memory.low`, '0');
+  writeFileSync(
+    `${node.root}/sys/fs/cgroup/system.slice/memory.stat`,
+    `active_file ${800n * MI}\nfile_mapped ${600n * MI}\n`,
   );
-  const bytes = new ReclaimableScan(diskTree(folder.mount), false, 'kubepods').ignoredActiveCacheBytes();
-  folder.remove();
+  const bytes = BigInt(((await node.eviction()) as { servicesCacheBytes?: number }).servicesCacheBytes ?? 0);
   expect(bytes).toBe(600n * MI);
   const reading = (left: bigint) => ({
     available: left - bytes,

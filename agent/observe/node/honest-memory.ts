@@ -13,9 +13,12 @@ import { type HostSample, withHostSample } from '#agent/decide/signals/host-shar
 import { type MemoryTrend, withSamples } from '#agent/decide/signals/memory-trend.ts';
 import type { MemoryTotals, Readings } from '#agent/model/node.ts';
 import type { NodeReader } from '#agent/ports.ts';
+import { servicesCacheBytes } from '#cgroup/memory-qos/services.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
+import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { isSafeSoft, type MemoryQosPolicy } from '#config/policy.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 import type { Machine } from './machine.ts';
@@ -25,6 +28,7 @@ interface ScannedNode {
   readonly root: NodeRoot;
   readonly layout: CgroupLayout;
   readonly machine: Machine;
+  readonly kubelet?: KubeletSettings;
   readonly policy?: MemoryQosPolicy;
   /** The agent lowers the pods' protection before memory runs out. */
   readonly podsGiveWay?: boolean;
@@ -52,7 +56,7 @@ const FIRST_SCAN_AGE_MS = 5000;
 
 /** Walks the cgroup tree for protected page cache, and for swap if the node has any, unless `swapOf` has that. Throws nothing. */
 export function scanMemory(
-  { root, layout, machine, policy, podsGiveWay = false }: ScannedNode,
+  { root, layout, machine, kubelet, policy, podsGiveWay = false }: ScannedNode,
   { swapFreeBytes }: MemoryTotals,
   swapOf?: MemoryScan,
 ): MemoryScan {
@@ -69,11 +73,12 @@ export function scanMemory(
     const roomBytes = maySwap ? scan.swappableBytes(layout.kubepods, target) : 0n;
     return { ...cache, swap: { roomBytes, freeBytes: swapFreeBytes } };
   };
-  const servicesCacheBytes = scan.ignoredActiveCacheBytes();
+  const services = kubelet === undefined ? [] : serviceCgroups(root.cgroups, layout, kubelet);
+  const inUseBytes = servicesCacheBytes(root.cgroups, services, machine.memoryCapacityBytes);
   return new Map([
     [
       'memory.available',
-      { ...of('memory.available', ''), ...(servicesCacheBytes > 0n && { servicesCacheBytes }) },
+      { ...of('memory.available', ''), ...(inUseBytes > 0n && { servicesCacheBytes: inUseBytes }) },
     ],
     ['allocatableMemory.available', of('allocatableMemory.available', layout.kubepods)],
   ]);
