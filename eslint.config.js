@@ -40,10 +40,11 @@ export default tseslint.config(
     },
     linterOptions: { reportUnusedDisableDirectives: 'error' },
     rules: {
-      complexity: ['warn', 12],
-      'max-lines': ['warn', { max: 250, skipBlankLines: false, skipComments: false }],
-      'max-lines-per-function': ['warn', { max: 70, skipBlankLines: true, skipComments: true }],
-      'max-params': ['warn', 4],
+      // CONTRIBUTING.md states these four limits. The modified complexity counts a whole switch as one branch.
+      complexity: ['error', { max: 18, variant: 'modified' }],
+      'max-lines': ['error', 500],
+      'max-lines-per-function': ['error', { max: 70, skipBlankLines: true, skipComments: true }],
+      'max-params': ['error', 5],
       'no-console': 'error',
       'no-param-reassign': 'error',
       'no-restricted-syntax': [
@@ -93,7 +94,8 @@ export default tseslint.config(
   {
     files: ['test/**/*.ts', '**/*.js', '*.ts'],
     rules: {
-      'max-lines': ['warn', { max: 400, skipBlankLines: true, skipComments: true }],
+      // A table of cases passes each column as a parameter.
+      'max-params': ['error', 6],
       'max-lines-per-function': 'off',
       'no-console': 'off',
       '@typescript-eslint/explicit-module-boundary-types': 'off',
@@ -101,6 +103,11 @@ export default tseslint.config(
       '@typescript-eslint/no-generated-empty-object-type': 'off',
       '@typescript-eslint/no-unsafe-class-instance-assignment': 'off',
     },
+  },
+  {
+    // The reference model states each rule in one piece, and the fake plays a whole node in one loop.
+    files: ['test/simulation/{reference,reference-restraints}.ts', 'test/fakes/eviction/growing-pods.ts'],
+    rules: { complexity: ['error', 36] },
   },
   { files: ['**/*.js'], ...tseslint.configs.disableTypeChecked },
   ...(process.env.NODEQOS_FULL === '1' ? [] : [testsWithoutTypes]),

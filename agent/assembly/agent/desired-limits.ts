@@ -68,12 +68,7 @@ export function desiredLimits(
   const follower = soft ?? hard;
   return (pods, atMs, spareBytes) => {
     const entries = pods.map(cached);
-    const resolved = new Set(entries.map(({ listed, needsTree }) => (needsTree ? null : listed[0]?.cgroup)));
-    const snapshot = readCgroupSnapshot(without(resolved, tree), {
-      layout,
-      reserved: [],
-      workingSets: false,
-    });
+    const snapshot = unresolvedCgroups(entries, configured, tree);
     for (const entry of entries) {
       if (entry.needsTree) Object.assign(entry, resolve(entry.pod, snapshot));
       else if (entry.isAwaited && entry.planned.some((one) => !isCurrent(one, atMs)))
@@ -96,10 +91,7 @@ export function desiredLimits(
           planned.flatMap((pod) => pod.warnings),
         ),
         ...(soft?.warnings ?? []),
-        ...ineffectiveValueSummaries([
-          ...entries.flatMap((entry) => entry.warnings),
-          ...planned.flatMap((pod) => pod.ineffective),
-        ]),
+        ...ineffectiveWarnings(entries),
       ],
       followUsage:
         follower && ((nowMs, nowSpare) => follower.follow(values, { atMs: nowMs, spareBytes: nowSpare })),
@@ -107,6 +99,22 @@ export function desiredLimits(
     };
     return besideKubelet(desired, runningKubelet(), summed, podInputs);
   };
+}
+
+function unresolvedCgroups(
+  entries: readonly ResolvedPod[],
+  { layout }: Configured,
+  tree: FileTree,
+): CgroupSnapshot {
+  const resolved = new Set(entries.map(({ listed, needsTree }) => (needsTree ? null : listed[0]?.cgroup)));
+  return readCgroupSnapshot(without(resolved, tree), { layout, reserved: [], workingSets: false });
+}
+
+function ineffectiveWarnings(entries: readonly ResolvedPod[]): readonly string[] {
+  return ineffectiveValueSummaries([
+    ...entries.flatMap(({ warnings }) => warnings),
+    ...entries.flatMap(({ planned }) => planned.flatMap((pod) => pod.ineffective)),
+  ]);
 }
 
 function podPlanner(
