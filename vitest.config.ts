@@ -3,7 +3,7 @@ import { configDefaults, defineConfig, type Plugin } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { OWN_RUN, OWN_RUNS, PART, REPORT } from './test/tools/reports.js';
 
-/** What `npm test` leaves to `npm run check`, by the script `test:NAME` that runs it. */
+/** What `npm test` leaves to `npm run check`, by the script `test:NAME` that runs it. A file belongs to the first part that matches it. */
 const NOT_QUICK: Readonly<Record<string, string[]>> = {
   // These need a program beyond Node.js and the base system, or download one.
   installed: [
@@ -14,10 +14,35 @@ const NOT_QUICK: Readonly<Record<string, string[]>> = {
     'test/e2e/run/{dry-run,promtool,slow-reads}.test.ts',
   ],
   simulation: ['test/simulation/many-seeds.test.ts'],
+  // These start many processes, wait for real timers, or try many inputs.
+  slow: [
+    'test/{e2e,properties,simulation}/**/*.test.ts',
+    'test/agent/cli/{input-limits,peer-hints}.test.ts',
+    'test/agent/observe/{files/list-file,pods/manifest-directory-churn}.test.ts',
+    'test/agent/peers/{*/disconnects,api/pod-informer}.test.ts',
+    'test/agent/report/audit/audit-file.test.ts',
+    'test/agent/report/cluster/{cluster-events,node-status}.test.ts',
+    'test/agent/run/history-step.test.ts',
+    'test/agent/tools/whatif/read/large-snapshot.test.ts',
+    'test/scenarios/{incomplete-list,pods-within-requests,runtimes}.test.ts',
+    'test/tools/steps.test.ts',
+  ],
 };
 
+const ALL = ['test/**/*.test.ts'];
+
+function filesOf(part: string | undefined): { include: string[]; exclude: string[] } {
+  const exclude = [...configDefaults.exclude, ...OWN_RUNS.map((name) => `test/${name}/**`)];
+  if (part === undefined) return { include: ALL, exclude };
+  for (const [name, include] of Object.entries({ ...NOT_QUICK, quick: ALL })) {
+    if (name === part) return { include, exclude };
+    exclude.push(...include);
+  }
+  throw new Error(`NODEQOS_PART is "${part}"; use one of quick, ${Object.keys(NOT_QUICK).join(', ')}`);
+}
+
 /** In a fresh clone vitest begins with the largest files. These are small and slow, and would run alone at the end. */
-const SLOW = /\/test\/(?:simulation\/|package\/npm\.)/;
+const SLOW = /\/test\/(?:simulation\/|package\/npm\.|docs\/rehearsal\.)/;
 
 class SlowFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -49,16 +74,11 @@ const bundleSimulations: Plugin = {
 
 const ordinaryRun = {
   sequence: { sequencer: SlowFirst },
-  include: NOT_QUICK[PART ?? ''] ?? ['test/**/*.test.ts'],
-  exclude: [
-    ...configDefaults.exclude,
-    ...OWN_RUNS.map((name) => `test/${name}/**`),
-    ...(PART === 'quick' ? Object.values(NOT_QUICK).flat() : []),
-  ],
+  ...filesOf(PART),
   // No test mocks a module, so a worker imports the program once instead of once per file.
   isolate: false,
-  // More than two processors, since tests of the agent often wait. `npm run check` has other suites beside its parts.
-  maxWorkers: PART === 'quick' ? 4 : 3,
+  // More than two processors, since tests of the agent often wait. `npm run check` has other suites beside the rest.
+  maxWorkers: PART === 'quick' || PART === 'slow' ? 4 : 3,
 };
 
 export default defineConfig({

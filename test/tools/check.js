@@ -17,8 +17,9 @@ if (await steps.run('build')) {
     inTurn(['test:simulation', 'check:types', 'check:architecture', 'check:dead-code'], IDLE),
     (async () => {
       // The tests against real servers mostly wait. The machines with real kernels need the processors to themselves.
+      // The slow tests wait for running agents, which would starve in an idle step.
       await Promise.all([
-        inTurn(['test:installed', 'test:peers']),
+        inTurn(['test:installed', 'test:peers', 'test:slow']),
         steps.run('test:cluster', { background: true }),
       ]);
       await inTurn(['test:kubelet', 'test:uml', 'test:kernel']);

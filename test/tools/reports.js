@@ -8,7 +8,16 @@ export const OWN_RUN = OWN_RUNS.find((name) => process.env[`NODEQOS_${name.toUpp
 export const PART = process.env.NODEQOS_PART;
 
 /** The suites of `npm run check`. Each is the script `test:NAME`. */
-export const CHECKED_SUITES = ['installed', 'simulation', 'cluster', 'peers', 'kubelet', 'uml', 'kernel'];
+export const CHECKED_SUITES = [
+  'slow',
+  'installed',
+  'simulation',
+  'cluster',
+  'peers',
+  'kubelet',
+  'uml',
+  'kernel',
+];
 
 export const reportOf = (suite) => `reports/${suite}-tests.json`;
 

@@ -48,6 +48,6 @@ it('tells a suite that passed from one that ran nothing and one that failed, wha
 
   const count = node(resolve('test/tools/count-tests.js'));
   expect(count.stdout).toContain('FAILED reports/peers-tests.json: this report is missing\n');
-  expect(count.stdout).toMatch(/\ntests: 2 passed, 6 failed, 2 skipped\n$/);
+  expect(count.stdout).toMatch(/\ntests: 2 passed, 7 failed, 2 skipped\n$/);
   expect(count.status).toBe(1);
 });
