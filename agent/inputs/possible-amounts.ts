@@ -48,9 +48,10 @@ export function locatedFault(fault: SettingFault, { kubelet, nodeqos }: Configur
 
 export function impossibleAmountWarnings({ amounts, texts }: NodeSetup): readonly Warning[] {
   return (amounts?.impossible ?? []).map((fault) =>
-    warning(
-      'impossible-amount',
-      `${formatFinding(locatedFault(fault, texts))}. Until then, nodeqos ignores every amount named here, and evicts no pod for it`,
-    ),
+    warning('impossible-amount', impossibleAmountText(fault, texts)),
   );
+}
+
+export function impossibleAmountText(fault: SettingFault, texts: Configuration['texts']): string {
+  return `${formatFinding(locatedFault(fault, texts))}. Until then, nodeqos ignores every amount named here, and evicts no pod for it`;
 }

@@ -75,7 +75,7 @@ it.concurrent.for([
       .replaceAll('/dev/shm/node', place.path('tree'))
       .replace('$ nodeqos run', profile === 'protect' ? '$& --profile protect' : '$&');
     const output = await typed(stepsOf(mode === 'enforce' ? readme : inDryRun(readme)));
-    expect(output).not.toMatch(/\b(?:error|crit): |^nodeqos: /m);
+    expect(output).not.toMatch(/\b(?:error|crit): |^nodeqos: |drift in /m);
     expect(new Set(output.match(/(?<=(?:evicting|would evict) default\/)\w+/g))).toEqual(new Set(['batch']));
     expect(output.includes('this node has no kubelet')).toBe(profile === 'protect');
     expect(JSON.parse(readFileSync(place.path('tree/pods.json'), 'utf8'))).toMatchObject({

@@ -122,7 +122,7 @@ it("the services' code does not let the kubelet act first", async () => {
   const node = await BuiltNode.of({
     pods: [runningPod('db', '1Gi')],
     usage: { 'db/app': '2Gi' },
-    kubelet: { evictionHard: { 'memory.available': '15Gi' } },
+    kubelet: { evictionHard: { 'memory.available': '15Gi' }, enforceNodeAllocatable: ['none'] },
   });
   mkdirSync(`${node.root}/sys/fs/cgroup/system.slice`, { recursive: true });
   writeFileSync(`${node.root}/sys/fs/cgroup/system.slice/memory.low`, '0');

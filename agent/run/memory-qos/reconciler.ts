@@ -160,11 +160,11 @@ export class MemoryQosReconciler {
     this.#alarm.clear();
     const recorded = this.#recordResults(atMs);
     const writes = this.#opened();
-    const inFlight = this.#inFlight();
     const wanted = this.#desiredFor(pods, atMs, spareBytes);
     const { lasting, differences, held } = this.#compare(wanted, atMs);
     // Start lowering any memory.min that the node cannot spare before the first await, since reporting can block on the disk.
     const others = this.#recall(differences.differing, wanted, atMs);
+    const inFlight = this.#inFlight();
     this.#desired = wanted;
     this.#differences = differences;
     await recorded;

@@ -8,12 +8,13 @@ import {
   plausibleReadings,
 } from '#agent/decide/signals/plausibility.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
-import { loadConfiguration } from '#agent/inputs/configuration.ts';
+import { type Configuration, loadConfiguration } from '#agent/inputs/configuration.ts';
 import type { ConfigurationFiles } from '#agent/inputs/params.ts';
+import { impossibleAmountText, withReadings } from '#agent/inputs/possible-amounts.ts';
 import type { Io } from '#agent/io.ts';
 import type { Observation } from '#agent/model/observation.ts';
+import { type Capacities, withinCapacity } from '#config/eviction/capacity.ts';
 import { hasLadder } from '#config/nodeqos/mitigation-settings.ts';
-import { derivesThresholds } from '#config/policy.ts';
 import { isDiskThresholdMet } from './compare.rules.ts';
 import { LazyMap } from './lazy-map.ts';
 import { Replay, type ReplayedTick } from './replay.rules.ts';
@@ -83,30 +84,50 @@ export async function replayTrace(params: ReplayParams, output: ReplayOutput, io
 
 /** Decides on one observation after another under the configuration in `files`. */
 function replayer(files: ConfigurationFiles, { compare, compat }: ReplayParams, io: Io): Replay['tick'] {
-  const { kubelet, nodeqos } = loadConfiguration(files, undefined, io);
+  const configuration = loadConfiguration(files, undefined, io);
+  const { nodeqos } = configuration;
   if (compare !== undefined && nodeqos.eviction.thresholds !== undefined) {
     io.warn(
       `${files.nodeqos ?? 'nodeqos.yaml'}: its eviction.thresholds override those of both KubeletConfigurations`,
     );
   }
-  const policyAt = ({
-    readings,
-    node = { hasKubelet: false },
-  }: Pick<Observation, 'readings' | 'node'>): EvictionPolicy =>
-    evictionPolicy(kubelet, nodeqos, compat, withCapacities(node, readings));
+  const policyAt = policies(configuration, compat, io);
   const policy = policyAt({ readings: new Map() });
   const hasMitigations = hasLadder(nodeqos.reclaim) || nodeqos.stuckContainers.withoutRoom === 'evict-first';
   if (hasMitigations && compat === 'nodeqos') io.warn(NO_MITIGATIONS);
   const replay = new Replay(policy, nodeqos.forecast);
   return (observation, onDecided) => {
-    const hasLimit = observation.readings.get('memory.available')?.limitBytes !== undefined;
-    if (derivesThresholds(nodeqos) || hasLimit) replay.use(policyAt(observation));
+    replay.use(policyAt(observation));
     const tick = replay.tick(observation, onDecided);
     const memory = policy.accounting && observation.readings.get('memory.available');
     if (memory !== undefined && memory.honestBytes === undefined) io.warn(NO_HONEST_NUMBERS);
     if (replay.isTooCoarse(observation)) io.warn(TOO_COARSE);
     if (isDiskThresholdMet(tick)) io.warn(NO_GARBAGE_COLLECTION);
     return tick;
+  };
+}
+
+/** The policy for each observation. Like the agent's, it follows the node's capacities and leaves out amounts above them. */
+function policies(
+  stated: Configuration,
+  compat: Compatibility,
+  io: Io,
+): (observation: Pick<Observation, 'readings' | 'node'>) => EvictionPolicy {
+  const reported = new Set<string>();
+  let capacities: Capacities = { bySignal: new Map() };
+  let last: { readonly key: string; readonly policy: EvictionPolicy } | undefined;
+  return ({ readings, node = { hasKubelet: false } }) => {
+    if (compat === 'nodeqos') capacities = withReadings(capacities, readings);
+    const facts = withCapacities(node, readings);
+    const key = [...Object.entries(facts), ...capacities.bySignal].join();
+    if (key === last?.key) return last.policy;
+    const { kubelet, nodeqos, impossible } = withinCapacity(stated, capacities);
+    for (const fault of impossible.filter(({ id }) => !reported.has(id))) {
+      reported.add(fault.id);
+      io.warn(impossibleAmountText(fault, stated.texts));
+    }
+    last = { key, policy: evictionPolicy(kubelet, nodeqos, compat, facts) };
+    return last.policy;
   };
 }
 

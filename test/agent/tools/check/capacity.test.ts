@@ -38,6 +38,7 @@ describe('check, on a node of 16Gi', () => {
     expect(status).toBe(1);
     for (const command of ['plan', 'rank'])
       expect(codesOf(await node.ask(command))).toContain('impossible-amount');
+    expect(await node.replayed()).toMatchObject({ evict: null });
   });
 
   it('accepts a sum of exactly the capacity, as a kubelet does', async () => {
