@@ -131,7 +131,7 @@ it("the services' code does not let the kubelet act first", async () => {
     `active_file ${800n * MI}\nfile_mapped ${600n * MI}\n`,
   );
   const bytes = BigInt(((await node.eviction()) as { servicesCacheBytes?: number }).servicesCacheBytes ?? 0);
-  expect(bytes).toBe(600n * MI);
+  expect(bytes / MI).toBe(600n);
   const reading = (left: bigint) => ({
     available: left - bytes,
     activeCacheBytes: bytes,

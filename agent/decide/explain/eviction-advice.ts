@@ -94,7 +94,7 @@ function otherGrowerAdvice(eviction: RecordedEviction): readonly EvictionAdvice[
       change: 'node',
       title: `Tell the owner of ${podName(fastest)}`,
       detail:
-        'That pod grew fastest before the shortage. Unless it stops growing or gets a memory limit, a change to this pod only passes the eviction on to another.',
+        'That pod grew fastest before the shortage. Unless it stops growing or has a memory limit that fits the node, a change to this pod only passes the eviction on to another.',
     },
   ];
 }

@@ -40,7 +40,9 @@ function shortageText(shortage: Shortage): string {
     amountText(signal, left),
     `its ${type} threshold of ${valueText(signal, value)}`,
   ];
-  const subject = `The node's ${signal} is ${leftText}`;
+  const ownBytes = shortage.isHonest === true ? undefined : shortage.ownProtectedBytes;
+  const own = ownBytes === undefined ? '' : ` without the ${humanBytes(ownBytes)} that nodeqos holds`;
+  const subject = `The node's ${signal} is ${leftText}${own}`;
   if (expectedGrowthBytes !== undefined)
     return `${subject}, and expected growth of ${humanBytes(expectedGrowthBytes)} (eviction.lookahead) would take it below ${limit}`;
   if (basis !== undefined)

@@ -49,7 +49,8 @@ export const fakeTreeCommand = defineCommand({
       type: 'string',
       demandOption: true,
       requiresArg: true,
-      describe: 'Target directory: empty, or an existing fake node, which keeps what no option changes',
+      describe:
+        'Target directory: empty, or an existing fake node, which keeps its settings; --pods resets its usage',
     },
     driver: {
       choices: ['systemd', 'cgroupfs'],

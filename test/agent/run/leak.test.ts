@@ -167,7 +167,7 @@ describe('a leaker that ignores SIGTERM', () => {
       killMs: 600,
       records: [{ available: 140n * MI, ownProtectedBytes: 50n * MI }],
     });
-    expect(result.lines.join('\n')).toMatch(/is 140.* less 50.* own protected pages, below its hard/);
+    expect(result.lines.join('\n')).toMatch(/is 90Mi without the 50Mi that nodeqos holds, below its hard/);
   });
 
   it.each([80, 900])(

@@ -169,7 +169,7 @@ describe('groups beside pods', () => {
     const classed = group('PodGroup', 'w', { priorityClassName: 'high' });
     expect(positions(member, classed, high)).toEqual([[{ name: 'ml/w', root: 'ml/w', priority: 1000 }]]);
     expect(positions(member, classed)).toEqual([
-      [{ name: 'ml/w', root: 'ml/w', priority: 0 }],
+      [{ name: 'ml/w', root: 'ml/w', priority: 0, missingClass: 'high' }],
       'PodGroup ml/w: no priority is given for its priority class high, so 0 is assumed; add the PriorityClass objects to have it resolved',
     ]);
   });

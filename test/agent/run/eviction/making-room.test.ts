@@ -34,7 +34,7 @@ describe('while a pod makes room', () => {
     expect(await deeds(node)).toBe('freeze db, POST batch, thaw db');
     expect(node.timeOf('thaw db') - node.timeOf('accept batch')).toBeCloseTo(2000, -2);
     expect(node.lines.join('\n')).toMatch(
-      /^evicting shop\/batch: it makes room for shop\/db, which has a higher priority and grew by \S+ in .* that pod's memory request is \S+ too small\. The node has only \S+ of memory to spare/m,
+      /^evicting shop\/batch: it makes room for shop\/db, which has a higher priority and grew by \S+ in .* its request is \S+ too small\. The node has only \S+ of memory to spare/m,
     );
     expect(node.lines.at(-1)).toContain('shop/db was meanwhile frozen for 2.3 s');
   });
