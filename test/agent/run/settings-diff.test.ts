@@ -86,7 +86,7 @@ it.each([
     name: 'looks into maps, and into those in lists',
     before: { m: new Map([['x', 1]]), l: [new Map([['y', 1n]])] },
     after: { m: new Map([['x', 2]]), l: [new Map([['y', 2n]])] },
-    lines: ['l: [{"y":1}] -> [{"y":2}]', 'm.x: 1 -> 2'],
+    lines: ['l[0].y: 1 -> 2', 'm.x: 1 -> 2'],
   },
   { name: 'sorts by key', before: {}, after: { b: 1, a: 1 }, lines: ['a: none -> 1', 'b: none -> 1'] },
 ])('$name', ({ before, after, lines }) => {
