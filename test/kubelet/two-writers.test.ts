@@ -178,7 +178,7 @@ async function expectNoFight(node: KubeletNode): Promise<string> {
       .filter((line) => /warn|err|crit/.test(line))
       .join('\n')}`,
   );
-  expect.soft(log.match(/the kubelet protects requests itself/g)).toHaveLength(1);
+  expect.soft(log.match(/warning: .*kubelet.*/g)).toHaveLength(1);
   return records.find(({ part }) => part === 'plan')?.sentence ?? '';
 }
 

@@ -1,6 +1,6 @@
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { likelyWriter, writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
-import { writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
+import { leavesSums, writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { ladderInForce } from '#agent/mitigation/ladder.rules.ts';
 import type { MitigationRules } from '#agent/mitigation/mitigations.ts';
 import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
@@ -99,9 +99,11 @@ export function readerFor(
   const { root } = env;
   const { node, settings } = inputs;
   // The kubelet's memory.min of kubepods pins the pods' page cache, however far the agent lowers their own.
-  const leavesSums = inputs.resolvedMode.node.hasKubelet && (writingKubelet(node)?.sums.size ?? 0) > 0;
   const isBounded =
-    followsUsage(node.policy) && !leavesSums && settings.mode === 'enforce' && settings.memoryQos.enabled;
+    followsUsage(node.policy) &&
+    !leavesSums(node, inputs.resolvedMode.node) &&
+    settings.mode === 'enforce' &&
+    settings.memoryQos.enabled;
   const reader = withHonestMemory(
     countingOwnPages(withStrayNotice(createReader(inputs, env), root.cgroups), root),
     { ...node, root, podsGiveWay: isBounded },

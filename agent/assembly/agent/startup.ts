@@ -4,6 +4,7 @@ import { alwaysMetWarnings } from '#agent/decide/eviction/thresholds/thresholds.
 import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { planWarnings } from '#agent/decide/memory-qos/plan-warnings.ts';
 import { missingServicesWarnings } from '#agent/decide/memory-qos/service-plan.ts';
+import { leavesSums } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { thresholdsBehindKubelet } from '#agent/decide/node/behind-kubelet.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
 import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
@@ -137,6 +138,9 @@ export async function reportStart(daemon: Daemon): Promise<void> {
   await daemon.reportConfiguration();
 }
 
+/** Where the reconciler leaves the sums to the kubelet, its own warning says the same as these, with all the steps. */
+const HAND_OVER_CODES: readonly string[] = ['memory-qos-gate', 'older-kubelet-rules'];
+
 /** The warnings beyond those that loading the configuration has printed. */
 function startWarnings(
   { node, settings, pods, taints, resolvedMode }: AgentInputs,
@@ -155,7 +159,9 @@ function startWarnings(
   };
   const ofPlan = settings.memoryQos.enabled
     ? [
-        ...planWarnings(inputs, undefined),
+        ...planWarnings(inputs, undefined).filter(
+          ({ code }) => !(HAND_OVER_CODES.includes(code) && leavesSums(node, resolvedMode.node)),
+        ),
         ...lruWarnings(machine, policy),
         ...missingServicesWarnings(node, root.cgroups),
         ...capacityWarning(machine.memoryCapacityBytes),

@@ -65,3 +65,8 @@ export function kubeletValues(pod: QosPod, inputs: QosInputs): readonly (readonl
     },
   );
 }
+
+/** Whether the node has a kubelet that keeps rewriting sums. */
+export function leavesSums(node: ConfiguredNode, { hasKubelet }: { readonly hasKubelet: boolean }): boolean {
+  return hasKubelet && (writingKubelet(node)?.sums.size ?? 0) > 0;
+}
