@@ -34,7 +34,7 @@ export function presentOriginal(
   const isSet = (value: string): boolean =>
     (parseLimit(value) ?? kernelDefault(file)) !== kernelDefault(file);
   const isForeign = !isOwnValue(record, text) && limitText(text) !== null;
-  if (isResized(record, memoryMax)) {
+  if (isResized(record, text, memoryMax)) {
     if (isForeign) return { text, source: 'other-writer' };
     return file === 'memory.high' && isSet(recorded.text) ? UNKNOWN : recorded;
   }
@@ -48,7 +48,7 @@ type Tracked = Pick<JournalRecord, 'memoryMax' | 'ofKubelet' | 'afterResize'>;
 /** What a record knows of the original after a further write, whose `before` is the content that it replaces. */
 export function trackOriginal(earlier: JournalRecord, write: JournalRecord): Tracked {
   const { memoryMax = earlier.memoryMax, ofKubelet } = write;
-  const hasNewLimit = isResized(earlier, memoryMax);
+  const hasNewLimit = isResized(earlier, write.before, memoryMax);
   if (ofKubelet !== undefined) {
     const isStale =
       hasNewLimit || earlier.afterResize !== undefined || (earlier.ofKubelet ?? ofKubelet) !== ofKubelet;
@@ -60,10 +60,12 @@ export function trackOriginal(earlier: JournalRecord, write: JournalRecord): Tra
   return { memoryMax, afterResize: source === 'unknown' ? null : text.trimEnd() };
 }
 
-/** Releases up to 0.4.0 recorded no memory.max, so a memory.high that they found may be that of any size. */
-function isResized({ file, before, memoryMax: then }: JournalRecord, now: string | undefined): boolean {
-  if (now === undefined) return false;
-  return then === undefined ? file === 'memory.high' && typeof parseLimit(before) === 'bigint' : then !== now;
+/** Releases up to 0.4.0 recorded no memory.max. There, any change of a memory.high since the first write may have been a resize. */
+function isResized(record: JournalRecord, text: string, memoryMax: string | undefined): boolean {
+  if (memoryMax === undefined) return false;
+  if (record.memoryMax !== undefined) return record.memoryMax !== memoryMax;
+  const hasChanged = record.previous !== undefined || limitText(text) !== record.written;
+  return hasChanged && record.file === 'memory.high' && typeof parseLimit(record.before) === 'bigint';
 }
 
 /** Whether the cgroup's limit has been raised since the record's last write. */

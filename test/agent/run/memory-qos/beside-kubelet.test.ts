@@ -180,14 +180,22 @@ describe('reset', () => {
     expect([await reset(), get(HIGH)]).toEqual([['original-not-known'], Infinity]);
   });
 
-  it('does the same for a journal without sizes, as those up to 0.4.0 are', async () => {
-    const { node, tick, get, reset } = await beside('none', OWN_FACTOR);
-    await tick();
-    node.edit('var/lib/nodeqos/journal.jsonl', (text) =>
-      text.replaceAll(/,"(memoryMax|ofKubelet)":"\w+"/g, ''),
-    );
-    expect([await reset(), get(HIGH)]).toEqual([['original-not-known'], Infinity]);
-  });
+  it.each([
+    [400, [], 380],
+    [600, ['original-not-known'], Infinity],
+  ])(
+    'handles a journal without sizes, as up to 0.4.0, at a limit of %d',
+    async (limitMib, codes, highMib) => {
+      const { node, tick, resize, get, reset } = await beside('none', OWN_FACTOR);
+      await tick();
+      resize(200, limitMib);
+      await tick(web(200, limitMib));
+      node.edit('var/lib/nodeqos/journal.jsonl', (text) =>
+        text.replaceAll(/,"(memoryMax|ofKubelet)":"\w+"/g, ''),
+      );
+      expect([await reset(), get(HIGH)]).toEqual([codes, highMib]);
+    },
+  );
 });
 
 it('a removed swap setting gives way to the value for the present size', async () => {
