@@ -1,6 +1,6 @@
 import type { ForecastSettings } from '#config/nodeqos/settings.ts';
 import { nextSampleInMs } from '../decide/eviction/lookahead.ts';
-import { hasRoom, spareBytes } from '../decide/memory-qos/spare.ts';
+import { hasRoom, type MemoryLeft, memoryLeft } from '../decide/memory-qos/spare.ts';
 import { nextTickInMs, type TickIntervals } from '../decide/pacing/tick-interval.ts';
 import type { AgentMode, OomKill } from '../model/agent-event.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
@@ -69,7 +69,7 @@ export interface AgentDependencies {
 /** What a tick has read of the node. */
 interface Observed extends TickInput {
   readonly oomKills: readonly OomKill[];
-  readonly spareBytes: bigint | undefined;
+  readonly left: MemoryLeft;
   readonly haveContainersChanged: boolean;
 }
 
@@ -136,14 +136,15 @@ export class Agent {
     const signals = reader.signals(atMs);
     const pods = reader.pods(atMs);
     await this.#visibility.update({ atMs, signals, pods }, eviction, remoteInputs);
-    const spare = spareBytes(signals.readings, eviction.policy.thresholds);
+    const left = memoryLeft(signals.readings, eviction.policy.thresholds);
     return {
       atMs,
       signals,
       pods,
-      spareBytes: spare,
+      left,
       haveContainersChanged:
-        pods.pods !== undefined && this.#deps.watchContainers?.(pods.pods, atMs, hasRoom(spare)) === true,
+        pods.pods !== undefined &&
+        this.#deps.watchContainers?.(pods.pods, atMs, hasRoom(left.spareBytes)) === true,
       oomKills: this.#deps.oomKills?.(pods.pods ?? [], atMs) ?? [],
       grownPods: this.#deps.grownPods,
     };
@@ -157,8 +158,8 @@ export class Agent {
     return decision;
   }
 
-  async #reconcile({ atMs, pods: { pods }, spareBytes }: Observed): Promise<void> {
-    await this.#memoryQos.run({ atMs, pods, spareBytes }, this.#config.intervals);
+  async #reconcile({ atMs, pods: { pods }, left }: Observed): Promise<void> {
+    await this.#memoryQos.run({ atMs, pods, left }, this.#config.intervals);
     if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
   }
 

@@ -90,6 +90,28 @@ export function servicesCacheBytes(
   }, 0n);
 }
 
+/** The services lose their protection below `liftBytes` of freeable memory, and get it back at `restoreBytes`. */
+const LAST_MEMORY = { liftBytes: 128n * MIB, restoreBytes: 160n * MIB } as const;
+
+/**
+ * Whether the node is so nearly out of memory that protecting the services would only prolong its stall. kswapd takes nothing from
+ * under memory.low, so once their code is all the page cache that is left, every allocation has to reclaim a few pages itself.
+ */
+export function isProtectionFutile(freeableBytes: bigint | undefined, wasFutile: boolean): boolean {
+  return (
+    freeableBytes !== undefined &&
+    freeableBytes < (wasFutile ? LAST_MEMORY.restoreBytes : LAST_MEMORY.liftBytes)
+  );
+}
+
+/** A top-level memory.low of 0 lifts the protection of all services below it. */
+export function withoutProtection(values: readonly DesiredValue[]): readonly DesiredValue[] {
+  const reason = 'system services: the node is almost out of memory, and protection would prolong its stall';
+  return values.map((value) =>
+    value.cgroup?.includes('/') === true ? value : { ...value, desired: 0n, reason },
+  );
+}
+
 /** The fields that mark a DesiredValue as the memory.low of this system service. */
 export function serviceOwner(cgroup: string): Omit<DesiredValue, 'desired' | 'reason'> {
   return { ...NO_POD, level: 'node', cgroup, file: 'memory.low', isService: true };

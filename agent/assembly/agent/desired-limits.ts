@@ -66,7 +66,7 @@ export function desiredLimits(
     policy.memoryReservationPolicy === 'Soft' ? new SoftFollower(configured, podInputs, tree) : undefined;
   const hard = soft === undefined && followsUsage(policy) ? new UsageFollower(podInputs, tree) : undefined;
   const follower = soft ?? hard;
-  return (pods, atMs, spareBytes) => {
+  return (pods, atMs, left) => {
     const entries = pods.map(cached);
     const snapshot = unresolvedCgroups(entries, configured, tree);
     for (const entry of entries) {
@@ -83,7 +83,7 @@ export function desiredLimits(
       .concat(...planned.map((pod) => pod.values));
     const desired: Desired = {
       sizeOf: sizesIn(entries),
-      values: follower?.adjust(values, summed, { atMs, spareBytes }) ?? values,
+      values: follower?.adjust(values, summed, { atMs, ...left }) ?? values,
       ...unlistedSums(unlistedPods({ pods, snapshot, layout, tree })?.message, policy, layout),
       warnings: [
         ...warningsOf(
@@ -93,8 +93,7 @@ export function desiredLimits(
         ...(soft?.warnings ?? []),
         ...ineffectiveWarnings(entries),
       ],
-      followUsage:
-        follower && ((nowMs, nowSpare) => follower.follow(values, { atMs: nowMs, spareBytes: nowSpare })),
+      followUsage: follower && ((nowMs, nowLeft) => follower.follow(values, { atMs: nowMs, ...nowLeft })),
       isOverdrawn: hard && ((nowSpare) => hard.isOverdrawn(nowSpare)),
     };
     return besideKubelet(desired, runningKubelet(), summed, podInputs);

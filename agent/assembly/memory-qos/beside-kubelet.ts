@@ -17,7 +17,7 @@ export function besideKubelet(
   return {
     ...desired,
     values: desired.values.filter(isOurs),
-    followUsage: (atMs, spareBytes) => desired.followUsage?.(atMs, spareBytes)?.filter(isOurs),
+    followUsage: (atMs, left) => desired.followUsage?.(atMs, left)?.filter(isOurs),
     warnings: [...warnings, ...(desired.warnings ?? [])],
     ofKubelet: new Map(pods.flatMap((pod) => kubeletValues(pod, { ...inputs, policy }))),
   };

@@ -23,7 +23,7 @@ const REST_MS = 30_000;
 /** When a pass is made, and what the node can spare then. */
 interface Moment {
   readonly atMs: number;
-  readonly spareBytes: bigint | undefined;
+  readonly spareBytes?: bigint;
 }
 
 export class UsageFollower {

@@ -1,8 +1,13 @@
 import { protectedServices, type ServiceNode } from '#agent/decide/memory-qos/service-plan.ts';
-import { hasRoom } from '#agent/decide/memory-qos/spare.ts';
+import { hasRoom, type MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import type { CacheUse } from '#cgroup/memory-qos/need.ts';
-import { planServices, type ServicePlan } from '#cgroup/memory-qos/services.ts';
+import {
+  isProtectionFutile,
+  planServices,
+  type ServicePlan,
+  withoutProtection,
+} from '#cgroup/memory-qos/services.ts';
 import { softParents } from '#cgroup/memory-qos/soft-parents.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
@@ -21,6 +26,7 @@ export class SoftFollower {
   readonly #tree: FileTree;
   #pods: readonly QosPod[] = [];
   #hasRoom = false;
+  #isFutile = false;
   #groups: readonly string[] = [];
   #parents: ReturnType<typeof softParents> | undefined;
   #services: ServicePlan = { values: [], warnings: [] };
@@ -38,17 +44,24 @@ export class SoftFollower {
   }
 
   /** The planned values with those of the parents replaced, and those of the services added. */
-  adjust(planned: Values, pods: readonly QosPod[]): Values {
+  adjust(planned: Values, pods: readonly QosPod[], left?: MemoryLeft): Values {
     this.#pods = pods;
     this.#groups = protectedServices(this.#node, this.#tree);
     this.#usage.clear();
-    return this.follow(planned) ?? this.#merged(planned);
+    return this.follow(planned, left) ?? this.#merged(planned);
   }
 
   /** The same for the pods of the last `adjust`; undefined if no value has changed. */
-  follow(planned: Values, { spareBytes }: { readonly spareBytes?: bigint } = {}): Values | undefined {
+  follow(planned: Values, { spareBytes, freeableBytes }: MemoryLeft = {}): Values | undefined {
     this.#hasRoom = hasRoom(spareBytes);
-    return [this.#updateParents(), this.#updateServices()].includes(true) ? this.#merged(planned) : undefined;
+    const wasFutile = this.#isFutile;
+    this.#isFutile = isProtectionFutile(freeableBytes, wasFutile);
+    const changes = [
+      this.#isFutile !== wasFutile,
+      this.#updateParents(),
+      !this.#isFutile && this.#updateServices(),
+    ];
+    return changes.includes(true) ? this.#merged(planned) : undefined;
   }
 
   #updateParents(): boolean {
@@ -96,6 +109,7 @@ export class SoftFollower {
         ? value
         : { ...value, desired: low.limit, reason: low.reason, followsUsage: true };
     });
-    return [...values, ...this.#services.values];
+    const services = this.#services.values;
+    return [...values, ...(this.#isFutile ? withoutProtection(services) : services)];
   }
 }

@@ -7,6 +7,21 @@ import { MEMORY_SIGNALS } from '../signals/memory-trend.ts';
 /** Where no threshold is higher: the kubelet's default. */
 const LEAST_LEFT_BYTES = 100n * MIB;
 
+/** How much memory the node has left, as far as Memory QoS values depend on it. An absent amount is not known. */
+export interface MemoryLeft {
+  readonly spareBytes?: bigint;
+  /** All that the kernel can still free on the whole node, by reclaim or by swapping. */
+  readonly freeableBytes?: bigint;
+}
+
+export function memoryLeft(readings: Readings, thresholds: readonly Threshold[]): MemoryLeft {
+  const { honestBytes, swappableBytes = 0n } = readings.get('memory.available') ?? {};
+  return {
+    spareBytes: spareBytes(readings, thresholds),
+    freeableBytes: honestBytes === undefined ? undefined : honestBytes + swappableBytes,
+  };
+}
+
 /** What both the node and kubepods have available above their highest thresholds; undefined if the node's is not known. */
 export function spareBytes(readings: Readings, thresholds: readonly Threshold[]): bigint | undefined {
   const [ofNode, ofPods] = MEMORY_SIGNALS.map((signal) => {

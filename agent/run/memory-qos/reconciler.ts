@@ -1,5 +1,6 @@
 import { LimitWrites, type WritableLimits } from '#agent/act/memory-qos/limit-writes.ts';
 import { likelyResetter } from '#agent/decide/memory-qos/likely-writer.ts';
+import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { MemoryQosStats } from '#agent/model/tick.ts';
@@ -59,7 +60,7 @@ export interface Desired extends PodSizes {
   /** Warnings about these values, for the log and the agent's status. */
   readonly warnings?: readonly string[];
   /** Returns all desired values if one that depends on pod usage has changed since the last call; otherwise undefined. */
-  readonly followUsage?: (atMs: number, spareBytes?: bigint) => readonly DesiredValue[] | undefined;
+  readonly followUsage?: (atMs: number, left?: MemoryLeft) => readonly DesiredValue[] | undefined;
   /** Whether memory.min now pins more page cache than the node can spare. */
   readonly isOverdrawn?: (spareBytes: bigint | undefined) => boolean;
 }
@@ -68,7 +69,7 @@ export interface MemoryQosRules {
   readonly mode: AgentMode;
   /** How many writes one tick may start, not counting urgent lowerings of memory.min (recalls.ts). */
   readonly maxWritesPerTick: number;
-  desired(pods: readonly Pod[], atMs: number, spareBytes?: bigint): Desired;
+  desired(pods: readonly Pod[], atMs: number, left?: MemoryLeft): Desired;
   /** Describes the other program that probably writes this cgroup's limits. */
   likelyWriter(cgroup: string): string;
 }
@@ -155,12 +156,12 @@ export class MemoryQosReconciler {
   }
 
   /** Reconciles all managed files once. Resolves once the writes have been started. */
-  async reconcile(pods: readonly Pod[], atMs: number, spareBytes?: bigint): Promise<MemoryQosStats> {
+  async reconcile(pods: readonly Pod[], atMs: number, left?: MemoryLeft): Promise<MemoryQosStats> {
     this.#hasStartedWrites = false;
     this.#alarm.clear();
     const recorded = this.#recordResults(atMs);
     const writes = this.#opened();
-    const wanted = this.#desiredFor(pods, atMs, spareBytes);
+    const wanted = this.#desiredFor(pods, atMs, left);
     const { lasting, differences, held } = this.#compare(wanted, atMs);
     // Start lowering any memory.min that the node cannot spare before the first await, since reporting can block on the disk.
     const others = this.#recall(differences.differing, wanted, atMs);
@@ -292,7 +293,7 @@ export class MemoryQosReconciler {
     return this.#writes;
   }
 
-  #desiredFor(pods: readonly Pod[], atMs: number, spareBytes: bigint | undefined): CachedDesired {
+  #desiredFor(pods: readonly Pod[], atMs: number, left: MemoryLeft | undefined): CachedDesired {
     const known = this.#desired;
     const isValid =
       known?.pods === pods &&
@@ -301,10 +302,10 @@ export class MemoryQosReconciler {
       known.atMs >= (this.#unlistedDueMs ?? known.atMs) &&
       atMs - known.atMs < DESIRED_TTL_MS;
     if (isValid) {
-      const values = known.followUsage?.(atMs, spareBytes);
+      const values = known.followUsage?.(atMs, left);
       return values === undefined ? known : { ...known, values, valueAt: lazyIndex(values) };
     }
-    const desired = this.#rules.desired(pods, atMs, spareBytes);
+    const desired = this.#rules.desired(pods, atMs, left);
     return { ...desired, pods, rules: this.#rules, atMs, valueAt: lazyIndex(desired.values) };
   }
 

@@ -1,3 +1,4 @@
+import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import type { TickIntervals } from '#agent/decide/pacing/tick-interval.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { MemoryQosStats } from '#agent/model/tick.ts';
@@ -11,7 +12,7 @@ interface MemoryQosInput {
   readonly atMs: number;
   /** Undefined if there is no pod list. Nothing is reconciled then, whereas an empty list means that the node has no pods. */
   readonly pods: readonly Pod[] | undefined;
-  readonly spareBytes: bigint | undefined;
+  readonly left?: MemoryLeft;
 }
 
 /**
@@ -48,7 +49,7 @@ export class MemoryQosStep {
   }
 
   async run(input: MemoryQosInput, intervals: TickIntervals): Promise<void> {
-    const { atMs, pods, spareBytes } = input;
+    const { atMs, pods, left } = input;
     const reconciler = this.#reconciler;
     if (reconciler === undefined || pods === undefined) {
       reconciler?.halt();
@@ -59,7 +60,7 @@ export class MemoryQosStep {
     if (!this.#isDue(reconciler, input, intervals)) return;
     this.#lastPass = input;
     const startedMs = this.#clock.nowMs();
-    this.#stats = await reconciler.reconcile(pods, atMs, spareBytes);
+    this.#stats = await reconciler.reconcile(pods, atMs, left);
     const endedMs = this.#clock.nowMs();
     // Pause the reconciler for as long as it just took, up to MAX_PAUSE_MS, so that it cannot slow down every tick. Do not pause
     // if writes are waiting.
@@ -86,17 +87,17 @@ export class MemoryQosStep {
       await reconciler.idle(atMs);
       const { pods } = reader.pods(atMs);
       if (pods === undefined) return;
-      this.#stats = await reconciler.reconcile(pods, atMs, this.#lastPass?.spareBytes);
+      this.#stats = await reconciler.reconcile(pods, atMs, this.#lastPass?.left);
     }
   }
 
   #isDue(
     reconciler: MemoryQosReconciler,
-    { atMs, pods, spareBytes }: MemoryQosInput,
+    { atMs, pods, left }: MemoryQosInput,
     { intervalMs }: TickIntervals,
   ): boolean {
     const last = this.#lastPass;
-    if (last === undefined || reconciler.mustRecall(spareBytes)) return true;
+    if (last === undefined || reconciler.mustRecall(left?.spareBytes)) return true;
     if (atMs < this.#pausedUntilMs) return false;
     // Accept 90% of the interval, because a timer can fire a little early.
     return atMs - last.atMs >= intervalMs * 0.9 || pods !== last.pods || reconciler.hasDrift;

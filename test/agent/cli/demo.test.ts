@@ -50,7 +50,7 @@ describe('the demo', () => {
     expect(page?.memory.length).toBeGreaterThan(20);
     expect(page?.overview.next).toMatchObject({
       pod: 'shop/recommender-0',
-      when: "now: memory.available, minus the 232Mi of page cache in use, is close to the kubelet's hard threshold",
+      when: "now: memory.available, minus the 290Mi of page cache in use, is close to the kubelet's hard threshold",
     });
   });
 

@@ -52,7 +52,7 @@ const HINTS: readonly (readonly [string, string, Inputs, ...Inputs[]])[] = [
   ],
   [
     'doctor',
-    `${MOVE}, or leave Memory QoS to the kubelet (memoryQos.enabled: false)`,
+    `${MOVE}; then restart the kubelet`,
     { kubelet: FACTOR + TIERED },
     { kubelet: '', nodeqos: MOVED },
     { nodeqos: 'memoryQos: {enabled: false}' },

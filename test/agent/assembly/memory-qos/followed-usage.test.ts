@@ -97,9 +97,12 @@ class Node {
     for (let second = 0; second < seconds; second += 1) {
       this.#atMs += 1000;
       const followUsage = this.#wanted?.followUsage;
-      if (followUsage === undefined) this.#wanted = this.#desired(this.pods, this.#atMs, this.#spareBytes);
+      if (followUsage === undefined)
+        this.#wanted = this.#desired(this.pods, this.#atMs, { spareBytes: this.#spareBytes });
       const values =
-        followUsage === undefined ? this.#wanted?.values : followUsage(this.#atMs, this.#spareBytes);
+        followUsage === undefined
+          ? this.#wanted?.values
+          : followUsage(this.#atMs, { spareBytes: this.#spareBytes });
       for (const { cgroup, file, desired } of values ?? []) {
         if (cgroup === null || this.#text(cgroup, file) === `${desired}\n`) continue;
         this.tree.write(`${cgroup}/${file}`, `${desired}\n`);
