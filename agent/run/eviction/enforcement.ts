@@ -1,6 +1,7 @@
 import { childController, finishesWithin, timedController } from '#agent/deadline.ts';
 import {
   EXIT_WITHIN_MS,
+  isSlowLeak,
   killDueAfterMs,
   killReason,
   leaksAlongside,
@@ -53,8 +54,8 @@ export interface EnforcedEviction extends PlacedPod {
   readonly isSlow?: boolean;
   /** The pod is not growing, so it is not frozen. */
   readonly isSteady: boolean;
-  /** The fast-growing pod that this one makes room for. */
-  readonly cause: PlacedPod | undefined;
+  /** The growing pod that this one makes room for. */
+  readonly cause: (PlacedPod & { readonly bytesPerMs: number }) | undefined;
   readonly next: NextInLine;
   /** Asks for permission to freeze pods. Returns true at most once per evicted pod and memory shortage. */
   takeFreeze(): boolean;
@@ -114,9 +115,9 @@ export class Enforcement {
     this.#trend = trend;
     this.#isAllowed = isAllowed;
     if (!isAllowed) this.thaw();
-    else if (this.#acceptedAtMs !== undefined) this.#killIfDue();
     else if (this.#needsFreeze() && !this.isOver && this.#eviction.takeFreeze())
       await finishesWithin(this.#freeze(), RECORD_WITHIN_MS, this.#deps.clock);
+    else this.#killIfDue();
   }
 
   /**
@@ -164,7 +165,13 @@ export class Enforcement {
 
   #needsFreeze(): boolean {
     const { signal, isSteady, isSlow, cause } = this.#eviction;
-    return cause !== undefined || (!isSteady && wouldRunOut(this.#trend, signal, 0, isSlow));
+    if (cause === undefined)
+      return this.#acceptedAtMs === undefined && !isSteady && wouldRunOut(this.#trend, signal, 0, isSlow);
+    // A cause that was slow enough at first becomes too fast if the pod is late to exit.
+    const leftBytes = bytesLeft(this.#trend, signal);
+    const isFast =
+      cause.bytesPerMs > 0 && leftBytes !== undefined && !isSlowLeak(cause.bytesPerMs, leftBytes);
+    return isFast && this.#deps.freezer.isRunning(this.#eviction);
   }
 
   async #freeze(): Promise<void> {
@@ -283,8 +290,9 @@ export class Enforcement {
       }
     } else {
       this.#failures.add(`it was not killed: ${failure}`);
+      this.#cause?.abort();
     }
-    this.thaw();
+    this.#others?.abort();
   }
 
   #hasExited(): boolean {

@@ -79,6 +79,7 @@ export class Enforcements {
     if (freezer === undefined || tick === undefined || !isAllowed(tick)) return undefined;
     if (evictor.name !== 'api' || signal === undefined || place === undefined) return undefined;
     const { pod, roomFor } = order;
+    const cause = roomFor && placed(roomFor.pod, tick.reader);
     const key = podKey(pod);
     const takeFreeze = (): boolean => !this.#frozenOnce.has(key) && this.#frozenOnce.add(key).has(key);
     const enforcement = new Enforcement(
@@ -89,7 +90,7 @@ export class Enforcements {
         takeFreeze,
         isSlow: order.isSlow,
         isSteady: order.isSteady === true,
-        cause: roomFor?.isFast === true ? placed(roomFor.pod, tick.reader) : undefined,
+        cause: roomFor && cause && { ...cause, bytesPerMs: roomFor.bytesPerMs },
         // A resumed eviction's pod is terminating because of that eviction, so it has no earlier grace period to cut short.
         cutsGrace: pod.terminating && !isResumed,
         next: this.#nextInLine(order, tick),

@@ -9,10 +9,8 @@ import { IMMEDIATE_GRACE_SECONDS } from '../grace.ts';
 const MAX_WAIT_MS = 10_000;
 /** How long it may take to kill a pod and release its pages. */
 const RELEASE_MS = 2000;
-/** A pod that is more than `lateMs` past its grace period is waited for only while available memory will last `lastsMs`. */
-const PATIENCE = { lateMs: RELEASE_MS, lastsMs: 5000 } as const;
-/** Giving up on a pod that makes room costs the pod that it was meant to save. So wait until it has been killed (../grace.ts). */
-const PATIENCE_FOR_ROOM = { lateMs: 4000, lastsMs: 1000 } as const;
+/** A pod that is late to exit is waited for only while available memory will last at least this long. */
+const LAST_MOMENT_MS = 5000;
 
 /** How much of an evicted pod's grace period is left; negative once it is over. */
 export function graceLeftMs({ evictedAtMs, gracePeriodSeconds }: PendingEviction, atMs: number): number {
@@ -33,6 +31,6 @@ export function comesInTime(
   if (type === 'soft' || eviction.goneAtMs !== undefined) return true;
   const [dueInMs, lastsMs] = [graceLeftMs(eviction, atMs), timeLeftMs(trend, signal)];
   if (hasLongGrace(eviction, atMs)) return dueInMs <= MAX_WAIT_MS && dueInMs + RELEASE_MS <= lastsMs;
-  const patience = eviction.makesRoom === true ? PATIENCE_FOR_ROOM : PATIENCE;
-  return dueInMs >= -patience.lateMs || lastsMs >= patience.lastsMs;
+  // Giving up on a pod that makes room would cost the very pod that it was evicted to save.
+  return eviction.makesRoom === true || dueInMs >= -RELEASE_MS || lastsMs >= LAST_MOMENT_MS;
 }

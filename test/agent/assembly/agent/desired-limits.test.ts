@@ -101,3 +101,19 @@ it("finds crun's sub-cgroup of a container that was listed before its cgroup exi
   tree.write('kubepods/besteffort/poda/abc/container/memory.min', '0\n');
   expect(desired(pods, 30_000).values.at(-1)?.cgroup).toBe('kubepods/besteffort/poda/abc/container');
 });
+
+it("lifts the services' protection while the node is almost out of memory", () => {
+  const tree = treeOf([])
+    .write('system.slice/memory.low', '0\n')
+    .write('system.slice/memory.current', `${300 << 20}\n`)
+    .write('system.slice/memory.stat', `file_mapped ${100 << 20}\ninactive_file ${100 << 20}\n`);
+  const inputs = planInputs([]);
+  const policy = { ...inputs.policy, memoryReservationPolicy: 'Soft', protectsServices: true } as const;
+  const desired = desiredLimits({ ...inputs, policy }, tree)([], 0);
+  let { values } = desired;
+  const lows = [128n, 127n, 159n, 160n].map((mi, second) => {
+    values = desired.followUsage?.(second * 1000, { freeableBytes: mi << 20n }) ?? values;
+    return values.find(({ cgroup }) => cgroup === 'system.slice')?.desired;
+  });
+  expect(lows).toEqual([332n << 20n, 0n, 0n, 332n << 20n]);
+});

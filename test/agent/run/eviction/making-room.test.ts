@@ -53,8 +53,15 @@ describe('while a pod makes room', () => {
     },
   );
 
-  it('a slow kubelet does not cost a slow cause', async () => {
-    expect(await deeds(Object.assign(growingAt(20), { kubeletMs: 7000 }))).toBe('POST batch, kill batch/app');
+  it('a cause is frozen later if the pod is too late for its pace', async () => {
+    const node = Object.assign(growingAt(15), { kubeletMs: 6000 });
+    expect(await deeds(node)).toBe('POST batch, freeze db, thaw db');
+  });
+
+  it('the cause is not evicted while the pod is still dying', async () => {
+    const node = Object.assign(growingAt(10), { kubeletMs: 20_000, mayKill: false });
+    await node.runUntil(() => node.records.length > 0);
+    expect(node.done).toEqual(['POST batch', 'accept batch']);
   });
 
   it('it is killed if a pod within its request takes the rest', async () => {
