@@ -141,7 +141,10 @@ export class Judge {
 
   get #isDue(): boolean {
     const { kernel, kubelet, time, leftMi } = this.#twin;
-    const soonMi = sumOf(kernel.pods, (pod) => 4 * pod.grownMi(time.nowMs, 300) + pod.swingMiPerSecond);
+    const soonMi = sumOf(
+      kernel.pods,
+      (pod) => 4 * (pod.grownMi(time.nowMs, 300) + pod.leapMi) + pod.swingMiPerSecond,
+    );
     return (
       leftMi - kernel.ofPods('activeMi') - soonMi < 51 ||
       kubelet.aboveThresholdMi < 33 ||
