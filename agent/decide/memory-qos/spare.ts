@@ -23,7 +23,7 @@ export function memoryLeft(readings: Readings, thresholds: readonly Threshold[])
 }
 
 /** What both the node and kubepods have available above their highest thresholds; undefined if the node's is not known. */
-export function spareBytes(readings: Readings, thresholds: readonly Threshold[]): bigint | undefined {
+function spareBytes(readings: Readings, thresholds: readonly Threshold[]): bigint | undefined {
   const [ofNode, ofPods] = MEMORY_SIGNALS.map((signal) => {
     const reading = readings.get(signal);
     if (reading?.honestBytes === undefined) return undefined;

@@ -2,8 +2,8 @@ import type { Workload } from '../race/workloads.ts';
 
 export const RESERVED_MIB = 300;
 
-export type Step = { readonly atSeconds: number } & /** It waits until the pods in `after` are gone. */
-(
+/** A start waits until the pods in `after` are gone. */
+export type Step = { readonly atSeconds: number } & (
   | { readonly kind: 'start'; readonly workload: Workload; readonly after?: readonly string[] }
   | { readonly kind: 'delete' | 'roll'; readonly name: string }
   /** A step of race-node.sh, and how long what it sets going takes. */
