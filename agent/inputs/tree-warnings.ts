@@ -4,6 +4,7 @@ import { textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { humanBytes } from '#config/numbers/bytes.ts';
+import { NOISE_BYTES } from '../decide/signals/memory-trend.ts';
 import { handMadeGaps, isPlainDirectory } from '../observe/node/cgroup2.ts';
 import { podCgroups } from '../observe/pods/pods-in-tree.ts';
 import type { NodeSetup } from './node-setup.ts';
@@ -22,7 +23,9 @@ export function treeWarnings({ root, layout, stats }: NodeSetup): readonly Warni
   const unsummed = `the pods use ${humanBytes(podsBytes)}, but ${layout.kubepods} only ${humanBytes(totalBytes)}, and no kernel adds up their usage here; for a shortage, run nodeqos fake-tree --grow POD, or also raise anon in the root's memory.stat`;
   return [
     ...(gaps === undefined ? [] : [warning('tree-incomplete', gaps)]),
-    // A tenth allows for files that are being rewritten.
-    ...(podsBytes * 10n > totalBytes * 11n ? [warning('tree-inconsistent', unsummed)] : []),
+    // A tenth allows for files that are being rewritten, and a few Mi hide no shortage.
+    ...(podsBytes - totalBytes > totalBytes / 10n + NOISE_BYTES
+      ? [warning('tree-inconsistent', unsummed)]
+      : []),
   ];
 }

@@ -20,6 +20,7 @@ const FREE_VALUES = [
   'enable-admission-plugins',
   'from-cluster',
   'group',
+  'grow',
   'interval',
   'kernel',
   'kubelet',
