@@ -9,9 +9,8 @@ import { held, ONE_LOOK_MS, takenBack } from '../systemd-resets.ts';
 import { unitOf } from '../unit-node.ts';
 
 const LIMIT_MIB = 64;
-const RAISED_MIB = 96;
 
-/** An update sets all that the runtime knows of the unit, and memory.high is not of that. */
+/** An update sets all that the runtime knows of the unit, but not memory.high. It keeps the limit, or it would be a resize. */
 async function taken(node: ContainerNode, notes: Notes): Promise<void> {
   const wish = { name: 'cart', class: 'Burstable', request: '32Mi', limit: `${LIMIT_MIB}Mi` } as const;
   const { pod, container } = await node.run(wish, LIMIT_MIB);
@@ -21,12 +20,11 @@ async function taken(node: ContainerNode, notes: Notes): Promise<void> {
   await comesAndGoes(node);
   assert.deepEqual(one.agent.records('drift'), [], 'nobody is to know of a unit what he would write again');
   const places = await takenBack(one, async () => {
-    await container.update(RAISED_MIB);
+    await container.update(LIMIT_MIB);
   });
   notes(`an update by the runtime took back ${places.size} values of the container`);
   assert.ok(places.has(`${pod.container}/memory.high`));
   for (const place of places) assert.ok(place.startsWith(`${pod.container}/memory.`), place);
-  assert.equal(readCgroup(pod.container, 'memory.max'), String(RAISED_MIB * MIB), 'what the runtime set');
   assert.equal(await container.status(), 'RUNNING');
 }
 

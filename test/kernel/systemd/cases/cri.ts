@@ -8,7 +8,6 @@ import { type CriNode, onCri, shimsOf } from '../cri-node.ts';
 import { takenBack } from '../systemd-resets.ts';
 
 const LIMIT_MIB = 64;
-const RAISED_MIB = 96;
 /** 0.9 of the limit, since the request is not known, in whole pages. */
 const HIGH = String(Math.floor((0.9 * LIMIT_MIB * MIB) / 4096) * 4096);
 
@@ -36,12 +35,11 @@ async function governed(node: CriNode, notes: Notes): Promise<void> {
   await agent.settled();
   const { pod } = cart;
   const places = await takenBack({ node, pod, agent, wanted: node.limits(pod) }, async () => {
-    const linux = { memory_limit_in_bytes: RAISED_MIB * MIB };
+    const linux = { memory_limit_in_bytes: LIMIT_MIB * MIB };
     await node.runtime.call('UpdateContainerResources', { container_id: cart.containerId, linux });
   });
   notes(`an update through CRI took back ${places.size} values`);
   assert.deepEqual([...places], [`${pod.container}/memory.high`]);
-  assert.equal(readCgroup(pod.container, 'memory.max'), String(RAISED_MIB * MIB), 'what the runtime set');
 
   await systemctl('stop', 'containerd.service');
   await agent.state(
