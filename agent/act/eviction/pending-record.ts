@@ -61,6 +61,7 @@ const PENDING = z.object({
   evictedAtMs: z.number(),
   gracePeriodSeconds: z.number(),
   goneAtMs: lenient(z.number()),
+  makesRoom: lenient(z.literal(true)),
   awaitsUnmount: lenient(z.literal(true)),
   shortage: z.object({ signal, available: integer, back: integer }).optional(),
   usage: z.object(each(USAGE_NUMBERS, integer.optional())).optional(),

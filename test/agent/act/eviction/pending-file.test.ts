@@ -14,6 +14,7 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PendingFile, pendingPath } from '#agent/act/eviction/pending-file.ts';
 import { parsePending, printPending } from '#agent/act/eviction/pending-record.ts';
+import { comesInTime } from '#agent/decide/eviction/pending/in-time.ts';
 import type { EvictionCause, PendingEviction } from '#agent/model/eviction.ts';
 import { SIGNALS, type Threshold } from '#config/signal.ts';
 
@@ -69,6 +70,17 @@ describe('pending evictions on disk', () => {
     expect(new PendingFile(folder, 'boot-1').read()).toEqual({ pending: [WEB, BARE] });
     expect(statSync(pendingPath(folder)).mode & 0o777).toBe(0o600);
     expect(readdirSync(folder)).toEqual(['pending.json']);
+  });
+
+  it('tell the next run to keep waiting for a late pod that makes room', async () => {
+    await new PendingFile(folder, 'boot-1').save([{ ...BARE, makesRoom: true }, BARE]);
+    const falling = [
+      { atMs: 5000, bytes: 150n << 20n },
+      { atMs: 6000, bytes: 100n << 20n },
+    ];
+    const now = { atMs: 6000, trend: new Map([[THRESHOLD.signal, falling]]) };
+    const { pending } = new PendingFile(folder, 'boot-1').read();
+    expect(pending.map((one) => comesInTime(one, THRESHOLD, now))).toEqual([true, false]);
   });
 
   it('are saved for a threshold that the profile has derived', async () => {
