@@ -11,12 +11,12 @@ import {
   type LimitWriteResult,
   type PinnedLimitTarget,
 } from '../tree/limit-port.ts';
-import { isProtectionFile, limitText, parseLimit } from '../tree/memory-files.ts';
+import { greatestLimitBytes, limitText, parseLimit } from '../tree/memory-files.ts';
 import { accessFailure, failed, type Mount, openCgroup, openFileIn } from './mount.ts';
 
 /** A limit file contains one short number; anything longer is not one. */
 const MAX_LIMIT_BYTES = 1024;
-const LARGEST_PAGE_BYTES = 65_536n;
+const LARGEST_PAGE_BYTES = 65_536;
 
 /**
  * The only syntax passed to the kernel, which accepts more with surprising results: a bare newline is 0, a leading zero
@@ -86,7 +86,7 @@ export async function writeLimit(
     }
     const found = readWhole(mount, fd);
     throwIfRemoved(mount, fd);
-    return found !== undefined && (isSameLimit(found, text) || isResetSince(target, found, text))
+    return found !== undefined && (isSameLimit(found, text) || isOverwritten(found, text))
       ? { kind: 'written' }
       : readBackFailure(nameOf(mount, target), found, text);
   });
@@ -118,11 +118,16 @@ function isSameLimit(found: string, wanted: string): boolean {
   return found === wanted || (parseLimit(found) !== undefined && parseLimit(found) === parseLimit(wanted));
 }
 
-/** Protection of a page or more that reads 0 was written, and has been reset since. As a failure, its repair would be delayed. */
-function isResetSince({ file }: LimitTarget, found: string, wanted: string): boolean {
-  const limit = parseLimit(wanted);
-  const isWholePage = typeof limit === 'bigint' && limit >= LARGEST_PAGE_BYTES;
-  return isProtectionFile(file) && isWholePage && parseLimit(found) === 0n;
+/**
+ * The kernel only rounds a value to a page, so a larger difference means that the write succeeded and another writer followed. That
+ * is drift; as a failure, its repair would be delayed.
+ */
+function isOverwritten(found: string, wanted: string): boolean {
+  const [foundBytes, wantedBytes] = [found, wanted]
+    .map(parseLimit)
+    .map((limit) => (limit === 'max' ? greatestLimitBytes(LARGEST_PAGE_BYTES) : limit));
+  if (foundBytes === undefined || wantedBytes === undefined) return false;
+  return foundBytes - wantedBytes >= LARGEST_PAGE_BYTES || wantedBytes - foundBytes >= LARGEST_PAGE_BYTES;
 }
 
 /** Opens a limit file, passes it to `use`, closes it, and converts system errors into results. */

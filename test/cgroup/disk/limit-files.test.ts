@@ -104,7 +104,6 @@ describe('writing a limit', () => {
 
   it.each([
     ['8192\n', '"8192"'],
-    ['max\n', '"max"'],
     ['\n', '""'],
     ['9'.repeat(5000), 'something else'],
   ])('fails when another value is read back: %j', async (found, shown) => {
@@ -119,15 +118,18 @@ describe('writing a limit', () => {
   });
 
   it.each([
-    ['memory.low', '65536', 'written'],
-    ['memory.low', '4096', 'failed'],
-    ['memory.high', '65536', 'failed'],
+    ['memory.low', '65536', '0', 'written'],
+    ['memory.min', '0', '33554432', 'written'],
+    ['memory.high', '33554432', 'max', 'written'],
+    ['memory.high', 'max', '33554432', 'written'],
+    ['memory.low', '4096', '0', 'failed'],
+    ['memory.high', '9223372036854767616', 'max', 'failed'],
   ] as const)(
-    'tells a reset from a failure when 0 is read back: %s of %s is %s',
-    async (file, bytes, kind) => {
+    'tells another writer from rounding: %s of %s that reads back as %s is %s',
+    async (file, bytes, found, kind) => {
       writeFileSync(`${mountPath}/kubepods/pod1/${file}`, '0\n');
       const read = (_: number, buffer: Uint8Array): number =>
-        Buffer.from(buffer.buffer, buffer.byteOffset, buffer.length).write('0\n');
+        Buffer.from(buffer.buffer, buffer.byteOffset, buffer.length).write(`${found}\n`);
       const place = { ...target('kubepods/pod1'), file };
       expect(await writeLimit(mountWith({ read }), place, `${bytes}\n`)).toMatchObject({ kind });
     },
