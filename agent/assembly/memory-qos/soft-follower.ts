@@ -59,7 +59,8 @@ export class SoftFollower {
     const changes = [
       this.#isFutile !== wasFutile,
       this.#updateParents(),
-      !this.#isFutile && this.#updateServices(),
+      // Lifted values need no updates, but an agent that starts in a shortage has to find the ones to lift.
+      (!this.#isFutile || this.#services.byCgroup === undefined) && this.#updateServices(),
     ];
     return changes.includes(true) ? this.#merged(planned) : undefined;
   }

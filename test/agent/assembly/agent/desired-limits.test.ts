@@ -102,18 +102,26 @@ it("finds crun's sub-cgroup of a container that was listed before its cgroup exi
   expect(desired(pods, 30_000).values.at(-1)?.cgroup).toBe('kubepods/besteffort/poda/abc/container');
 });
 
-it("lifts the services' protection while the node is almost out of memory", () => {
+/** The memory.low of system.slice in Mi, from an agent's first tick on, while this much can be freed. */
+function servicesLowMi([first, ...later]: bigint[]) {
   const tree = treeOf([])
     .write('system.slice/memory.low', '0\n')
     .write('system.slice/memory.current', `${300 << 20}\n`)
     .write('system.slice/memory.stat', `file_mapped ${100 << 20}\ninactive_file ${100 << 20}\n`);
   const inputs = planInputs([]);
   const policy = { ...inputs.policy, memoryReservationPolicy: 'Soft', protectsServices: true } as const;
-  const desired = desiredLimits({ ...inputs, policy }, tree)([], 0);
+  const desired = desiredLimits({ ...inputs, policy }, tree)([], 0, { freeableBytes: first << 20n });
   let { values } = desired;
-  const lows = [128n, 127n, 159n, 160n].map((mi, second) => {
+  return [first, ...later].map((mi, second) => {
     values = desired.followUsage?.(second * 1000, { freeableBytes: mi << 20n }) ?? values;
-    return values.find(({ cgroup }) => cgroup === 'system.slice')?.desired;
+    return Number(values.find(({ cgroup }) => cgroup === 'system.slice')?.desired) / 2 ** 20;
   });
-  expect(lows).toEqual([332n << 20n, 0n, 0n, 332n << 20n]);
+}
+
+it("lifts the services' protection while the node is almost out of memory", () => {
+  expect(servicesLowMi([128n, 127n, 159n, 160n])).toEqual([332, 0, 0, 332]);
+});
+
+it("lifts the services' protection if it starts on such a node", () => {
+  expect(servicesLowMi([100n, 160n])).toEqual([0, 332]);
 });
