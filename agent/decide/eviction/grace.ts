@@ -93,6 +93,12 @@ export function isSlowLeak(bytesPerMs: number, leftBytes: bigint): boolean {
   return bytesPerMs * KUBELET_ENDS_WITHIN_MS < Number(leftBytes);
 }
 
+/** Whether to freeze a cause while another pod makes room. One that was slow enough at first becomes too fast if that pod is late. */
+export function mustFreezeCause(bytesPerMs: number, trend: MemoryTrend, signal: Signal): boolean {
+  const leftBytes = bytesLeft(trend, signal);
+  return bytesPerMs > 0 && leftBytes !== undefined && !isSlowLeak(bytesPerMs, leftBytes);
+}
+
 /**
  * Whether memory would run out before the kubelet has stopped the evicted pod. If that pod leaks slowly (`isSlow`), this looks
  * only MIN_LASTING_MS ahead, because a quick drop in memory is then usually just another pod's short spike.

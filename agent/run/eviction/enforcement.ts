@@ -1,10 +1,10 @@
 import { childController, finishesWithin, timedController } from '#agent/deadline.ts';
 import {
   EXIT_WITHIN_MS,
-  isSlowLeak,
   killDueAfterMs,
   killReason,
   leaksAlongside,
+  mustFreezeCause,
   wouldRunOut,
 } from '#agent/decide/eviction/grace.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
@@ -167,11 +167,9 @@ export class Enforcement {
     const { signal, isSteady, isSlow, cause } = this.#eviction;
     if (cause === undefined)
       return this.#acceptedAtMs === undefined && !isSteady && wouldRunOut(this.#trend, signal, 0, isSlow);
-    // A cause that was slow enough at first becomes too fast if the pod is late to exit.
-    const leftBytes = bytesLeft(this.#trend, signal);
-    const isFast =
-      cause.bytesPerMs > 0 && leftBytes !== undefined && !isSlowLeak(cause.bytesPerMs, leftBytes);
-    return isFast && this.#deps.freezer.isRunning(this.#eviction);
+    return (
+      mustFreezeCause(cause.bytesPerMs, this.#trend, signal) && this.#deps.freezer.isRunning(this.#eviction)
+    );
   }
 
   async #freeze(): Promise<void> {

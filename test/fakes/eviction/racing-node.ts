@@ -1,5 +1,6 @@
 import { type ApiEvictorOptions, createApiEvictor } from '#agent/act/eviction/evict-api.ts';
 import { CgroupFreezer } from '#agent/act/eviction/freezer.ts';
+import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
@@ -233,9 +234,13 @@ export class RacingNode {
   #reader(): NodeReader {
     const listed = (): readonly Placed[] => this.#placed.filter(({ racer }) => !this.#isGone(racer));
     const bytes = (mib: number): bigint => BigInt(Math.round(mib * MIB));
+    const left = () => ({
+      available: bytes(this.#leftMib),
+      honestBytes: this.policy.accounting && bytes(this.#leftMib),
+    });
     return {
       signals: (nowMs) => ({
-        readings: readingsOf({ 'memory.available': { available: bytes(this.#leftMib) } }, nowMs),
+        readings: countedReadings(readingsOf({ 'memory.available': left() }, nowMs), this.policy.accounting),
         layout: 'single',
         unavailableReasons: [],
       }),

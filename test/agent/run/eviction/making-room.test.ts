@@ -43,6 +43,20 @@ describe('while a pod makes room', () => {
     expect(await deeds(growingAt(10))).toBe('POST batch');
   });
 
+  it.each([
+    ['takes a cause of equal priority early', 0, 'POST db', true],
+    ['does not override priority', 1000, 'POST batch', false],
+  ])('a lookahead %s', async (_, priority, request, isEarly) => {
+    const node = growingAt(40);
+    const accounting = { availability: 'honest', swap: 'ignore', stall: { share: 0.1, durationMs: 5000 } };
+    node.policy = { ...node.policy, accounting, lookaheadMs: 5000 };
+    node.pod('db').racer.priority = priority;
+    await deeds(node);
+    await node.runFor(5000);
+    expect(node.done.filter((what) => what.startsWith('POST'))).toEqual([request]);
+    expect(node.leastLeftMib > 300).toBe(isEarly);
+  });
+
   it.each([{ kubeletMs: 20_000 }, { answerMs: 4000 }])(
     'it is killed before the freeze would end, at %j',
     async (delay) => {
