@@ -16,7 +16,10 @@ export interface GainWindow {
 
 export const LONGEST_PEAK_MS = 72 * HOUR_MS;
 
-/** Short windows remember a pod's peak usage for only 3 hours, so that yesterday's startup spike does not hide a fast leak. */
+/**
+ * Short windows forget a peak after 3 hours, so that yesterday's startup spike does not hide a fast leak. Thinning passes a peak on
+ * to a later sample (samples.ts), which can double that time.
+ */
 export const SHORT_WINDOWS: readonly GainWindow[] = [1000, 5000, 30_000, 5 * MINUTE_MS].map((lengthMs) => ({
   lengthMs,
   peakMs: 3 * HOUR_MS,

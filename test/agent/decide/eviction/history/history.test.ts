@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { gainIn, outsideHistory, podHistory } from '#agent/decide/eviction/history/gain.ts';
+import { gainIn, outsideHistory, podHistory, SHORT_WINDOWS } from '#agent/decide/eviction/history/gain.ts';
 import type { GrowthSample } from '#agent/decide/eviction/history/history.ts';
 import { withGrowthSample } from '#agent/decide/eviction/history/samples.ts';
 import { observationOf } from '#test/fakes/eviction/eviction.ts';
@@ -78,6 +78,19 @@ describe("a pod's gain", () => {
     ],
   ])('%s', (_, moments, gain) => {
     expect(gainMi([...CALM, ...moments])).toBe(gain);
+  });
+
+  it.each([1, 17, 100, 333])('is hidden for 3 to 6 hours by a peak in minute %d', (minute) => {
+    const gainAfter = (minutes: number) => {
+      const moments = [
+        ...times(minute, [900, 100]),
+        [600, 400],
+        ...times(minutes - 1, [900, 100]),
+        [600, 400],
+      ];
+      return gainIn(podHistory(historyOf(moments), pod), SHORT_WINDOWS[0]).gainedBytes;
+    };
+    expect([gainAfter(180), gainAfter(360)]).toEqual([0n, mi(300)]);
   });
 });
 
