@@ -98,6 +98,29 @@ describe('the twin runs beside a kubelet', () => {
     expect(remainingEntries(selection, []).map(({ seed }) => seed)).toEqual([31, 32]);
   });
 
+  it('adds up the first run of each pair, even an invalid one', () => {
+    const table = resultTable([
+      run('priority', 'kubelet', { noted: 'oom leaker_uid\noom api_2_uid\n' }),
+      run('priority', 'protect', { after: [...without('batch'), pod('batch', exited(1))] }),
+      run('priority', 'protect'),
+      run('priority', 'protect', evicting('batch'), { seed: 2 }),
+    ]);
+    expect(table).toContain(
+      '| Lost | 2 | 1 |\n| Healthy pods of high priority | 0 | 0 |\n| OOM-killed | 2 | 0 |',
+    );
+  });
+
+  it('counts the healthy pods of high priority', () => {
+    const { pods, leaker } = storyOf({ story: 'life', seed: 1 });
+    const important = pods.find(({ name, priority }) => priority === 'high' && name !== leaker);
+    const ordinary = pods.find(({ priority }) => priority === undefined);
+    const table = resultTable([
+      run('life', 'kubelet', {}, { deaths: [{ of: important.name, by: 'kernel' }] }),
+      run('life', 'protect', {}, { deaths: [{ of: ordinary.name, by: 'nodeqos' }] }),
+    ]);
+    expect(table).toContain('| Healthy pods of high priority | 1 | 0 |');
+  });
+
   it('compares only runs that have a twin', () => {
     const table = resultTable([
       run('unpack', 'kubelet'),

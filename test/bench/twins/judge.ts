@@ -1,6 +1,6 @@
 import { markdownTable, spread } from '../support/figures.ts';
 import type { Death, Result } from './deaths.ts';
-import { type Entry, LRUS, STORY_NAMES, type StoryName, storyOf } from './stories.ts';
+import { type Entry, LRUS, STORY_NAMES, type StoryName, storyOf, TWINS } from './stories.ts';
 
 /** A run counts unless a workload crashed, or the story stood still although nobody died. */
 export function isValid({ deaths, isPlayedOut }: Result): boolean {
@@ -72,7 +72,7 @@ export function resultTable(results: readonly Result[]): string {
     Math.max,
     1,
   );
-  return `Valid runs: ${valid.length} of ${results.length}. Load of the host: ${load}.\n\n${markdownTable(HEAD, rows)}`;
+  return `Valid runs: ${valid.length} of ${results.length}. Load of the host: ${load}.\n\n${markdownTable(HEAD, rows)}\n\n${totalsTable(results)}`;
 }
 
 function cells(runs: readonly Result[]): readonly string[] {
@@ -88,4 +88,37 @@ function cells(runs: readonly Result[]): readonly string[] {
     died(guarded),
     `${pairs.filter((extra) => extra.length > 0).length} of ${pairs.length}`,
   ];
+}
+
+function isHealthyAndImportant({ of }: Death, entry: Entry): boolean {
+  const { pods, steps = [], leaker } = storyOf(entry);
+  const all = [...pods, ...steps.flatMap((step) => (step.kind === 'start' ? step.workload : []))];
+  const priority = all.find(({ name }) => name === of)?.priority;
+  return of !== leaker && priority !== undefined && priority !== 'low';
+}
+
+const TOTALS: Readonly<Record<string, (death: Death, entry: Entry) => boolean>> = {
+  Lost: () => true,
+  'Healthy pods of high priority': isHealthyAndImportant,
+  'OOM-killed': ({ by }) => by === 'kernel',
+  'Evicted by the kubelet': ({ by }) => by === 'kubelet',
+  'Evicted by nodeqos': ({ by }) => by === 'nodeqos',
+  'Failed otherwise': ({ by }) => by === 'itself',
+};
+
+/** Adds up the first run of each story that both twins have played, valid or not, so that a repetition hides no death. */
+function totalsTable(results: readonly Result[]): string {
+  const firstRuns = (entry: Entry): readonly Result[] =>
+    TWINS.flatMap((twin) => results.find((one) => one.twin === twin && isSamePlay(one, entry)) ?? []);
+  const counted = results.filter(
+    (one) => firstRuns(one).length === TWINS.length && firstRuns(one).includes(one),
+  );
+  const byTwin = TWINS.map((twin) => counted.filter((one) => one.twin === twin));
+  const rows = Object.entries(TOTALS).map(([name, counts]) => [
+    name,
+    ...byTwin.map((runs) =>
+      String(runs.flatMap((run) => run.deaths.filter((one) => counts(one, run))).length),
+    ),
+  ]);
+  return markdownTable([`Pairs: ${counted.length / TWINS.length}`, 'Kubelet alone', '`protect`'], rows);
 }
