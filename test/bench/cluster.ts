@@ -21,7 +21,7 @@ export function benchGroup(nodes: number): BenchCluster {
  * anti-affinity and a spread constraint.
  */
 export function benchCluster(nodes: number): BenchCluster {
-  const items = [...busyNodes(nodes), ...PRIORITIES.map(priorityClass), pending()];
+  const items = [...busyNodes(nodes), ...PRIORITIES.map(priorityClass), priorityClass(4000), pending()];
   return { text: textOf(items), pending: { namespace: 'team-0', name: 'pending' } };
 }
 
@@ -203,7 +203,7 @@ function pending(): object {
   const labels = { app: 'application-0', tier: 'back' };
   const labelSelector = { matchLabels: { tier: 'back' } };
   const spec = {
-    priority: 4000,
+    priorityClassName: 'class-4000',
     affinity: {
       podAffinity: { [REQUIRED]: [{ labelSelector, namespaceSelector: {}, topologyKey: 'zone' }] },
       podAntiAffinity: { [REQUIRED]: [{ labelSelector: { matchLabels: labels }, topologyKey: HOSTNAME }] },
