@@ -79,6 +79,7 @@ function shields({ candidate: ahead, skipReason: { kind } }: SkippedEntry, next:
     case 'evicted':
     case 'backoff':
     case 'terminating':
+    case 'not-carried-out':
       return ahead.exceeds && isWithinRequest(next);
     case 'still-there':
     case 'too-small':
