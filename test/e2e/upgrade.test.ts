@@ -43,68 +43,67 @@ async function nodeLeftBy(release: string) {
 }
 
 // 0.1.0-first is commit 345df62, and 0.1.0 is commit 820011e.
-describe.each(['0.1.0-first', '0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0'])(
-  'after an upgrade from %s',
-  (release) => {
-    const stored = `${FIXTURES}/${release}`;
+const RELEASES = ['0.1.0-first', '0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0'];
 
-    it('the agent starts with the old nodeqos.yaml and continues the eviction, and reset restores the limits', async () => {
-      const { root, state, limits, originalLimits } = await nodeLeftBy(release);
-      const [leftLimits, oldRecords] = [limits(), linesOf(`${state}/audit.jsonl`)];
-      const agent = new RunningNodeqos([
-        ...['run', '--enforce', '--root', root, '--pods', `${root}/pods.json`],
-        ...['--config', `${stored}/nodeqos.yaml`, '--listen', 'none'],
-      ]);
-      onTestFinished(async () => {
-        await agent.kill();
-      });
-      const newRecords = (): readonly string[] => linesOf(`${state}/audit.jsonl`).slice(oldRecords.length);
-      await agent.until(
-        () => newRecords().some((line) => line.includes('"kind":"no-eviction"')),
-        'it waits for the pod',
-      );
-      expect((await agent.kill('SIGTERM')).code).toBe(0);
+describe.each(RELEASES)('after an upgrade from %s', (release) => {
+  const stored = `${FIXTURES}/${release}`;
 
-      expect(linesOf(`${state}/audit.jsonl`).slice(0, oldRecords.length)).toEqual(oldRecords);
-      const actions = newRecords()
-        .map((line) => JSON.parse(line) as { readonly kind: string })
-        .filter(({ kind }) => ['evicting', 'eviction', 'drift', 'trouble'].includes(kind));
-      expect(actions).toMatchObject([{ kind: 'eviction', name: 'leak', handedOver: true }]);
-      expect(leftLimits).not.toEqual(originalLimits);
-      expect((await run('reset', '--root', root)).status).toBe(0);
-      expect(limits()).toEqual(originalLimits);
+  it('the agent starts with the old nodeqos.yaml and continues the eviction, and reset restores the limits', async () => {
+    const { root, state, limits, originalLimits } = await nodeLeftBy(release);
+    const [leftLimits, oldRecords] = [limits(), linesOf(`${state}/audit.jsonl`)];
+    const agent = new RunningNodeqos([
+      ...['run', '--enforce', '--root', root, '--pods', `${root}/pods.json`],
+      ...['--config', `${stored}/nodeqos.yaml`, '--listen', 'none'],
+    ]);
+    onTestFinished(async () => {
+      await agent.kill();
     });
+    const newRecords = (): readonly string[] => linesOf(`${state}/audit.jsonl`).slice(oldRecords.length);
+    await agent.until(
+      () => newRecords().some((line) => line.includes('"kind":"no-eviction"')),
+      'it waits for the pod',
+    );
+    expect((await agent.kill('SIGTERM')).code).toBe(0);
 
-    it('explain finds the eviction in the audit log', async () => {
-      const { status, stdout, warnings } = await run(
-        'explain',
-        'shop/leak',
-        '--audit-log',
-        `${stored}/state/audit.jsonl`,
-      );
-      expect([status, warnings]).toEqual([0, []]);
-      expect(stdout).toMatch(/shop\/leak.*256Mi/s);
-    });
+    expect(linesOf(`${state}/audit.jsonl`).slice(0, oldRecords.length)).toEqual(oldRecords);
+    const actions = newRecords()
+      .map((line) => JSON.parse(line) as { readonly kind: string })
+      .filter(({ kind }) => ['evicting', 'eviction', 'drift', 'trouble'].includes(kind));
+    expect(actions).toMatchObject([{ kind: 'eviction', name: 'leak', handedOver: true }]);
+    expect(leftLimits).not.toEqual(originalLimits);
+    expect((await run('reset', '--root', root)).status).toBe(0);
+    expect(limits()).toEqual(originalLimits);
+  });
 
-    it('replay of the trace evicts the same pod', async () => {
-      const { stdout } = await run(
-        'replay',
-        `${stored}/state/trace.jsonl`,
-        '--kubelet-config',
-        `${FIXTURES}/kubelet.yaml`,
-      );
-      expect(new Set(stdout.match(/shop\/\w+/g))).toEqual(new Set(['shop/leak']));
-    });
+  it('explain finds the eviction in the audit log', async () => {
+    const { status, stdout, warnings } = await run(
+      'explain',
+      'shop/leak',
+      '--audit-log',
+      `${stored}/state/audit.jsonl`,
+    );
+    expect([status, warnings]).toEqual([0, []]);
+    expect(stdout).toMatch(/shop\/leak.*256Mi/s);
+  });
 
-    it('the capture gives the same ranking, and a plan with nothing left to write', async () => {
-      const answer = async (command: string): Promise<unknown> =>
-        JSON.parse((await run(command, '--root', `${stored}/capture.tar.gz`, '-o', 'json')).stdout);
-      expect(await answer('rank')).toMatchObject({ order: [{ name: 'leak' }, { name: 'db' }] });
-      const { entries } = (await answer('plan')) as { readonly entries: readonly { action: string }[] };
-      expect(new Set(entries.map(({ action }) => action))).toEqual(new Set(['keep']));
-    });
-  },
-);
+  it('replay of the trace evicts the same pod', async () => {
+    const { stdout } = await run(
+      'replay',
+      `${stored}/state/trace.jsonl`,
+      '--kubelet-config',
+      `${FIXTURES}/kubelet.yaml`,
+    );
+    expect(new Set(stdout.match(/shop\/\w+/g))).toEqual(new Set(['shop/leak']));
+  });
+
+  it('the capture gives the same ranking, and a plan with nothing left to write', async () => {
+    const answer = async (command: string): Promise<unknown> =>
+      JSON.parse((await run(command, '--root', `${stored}/capture.tar.gz`, '-o', 'json')).stdout);
+    expect(await answer('rank')).toMatchObject({ order: [{ name: 'leak' }, { name: 'db' }] });
+    const { entries } = (await answer('plan')) as { readonly entries: readonly { action: string }[] };
+    expect(new Set(entries.map(({ action }) => action))).toEqual(new Set(['keep']));
+  });
+});
 
 describe.each([
   ['0.2.0', 9839],
