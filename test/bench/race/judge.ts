@@ -24,12 +24,13 @@ const ENDERS: Readonly<Record<Exclude<Story['aim'], 'loop'>, readonly (Ender | n
 /** A run is invalid if its story did not take place, such as a leaker that never leaked. Nobody wins that. */
 export function verdict(result: Result): Verdict {
   const { story, pods, oomKills } = result;
-  const { aim } = STORIES[story];
+  const { aim, makeRoom }: Story = STORIES[story];
   const actors = pods.filter(({ isActor }) => isActor);
   const lost = pods.filter(({ isActor, endedBy }) => !isActor && endedBy !== null);
   if (aim === 'loop') return verdictOfLoop(result, lost);
   if (pods.some(({ endedBy }) => endedBy === 'itself')) return 'invalid';
-  if (lost.length > 1 || lost.some(({ name }) => !mayBeLost(STORIES[story]).includes(name))) return 'lost';
+  if (lost.length > (makeRoom?.length ?? 1)) return 'lost';
+  if (lost.some(({ name }) => !mayBeLost(STORIES[story]).includes(name))) return 'lost';
   if (oomKills.length > actors.filter(({ endedBy }) => endedBy === 'kernel').length) return 'lost';
   if (actors.every(({ endedBy }) => endedBy === null)) return verdictIfAllLive(result, actors);
   const isRight = ({ notes, endedBy, hasHitOwnLimit }: PodFate): boolean =>
@@ -37,9 +38,9 @@ export function verdict(result: Result): Verdict {
   return actors.every(isRight) ? 'won' : 'lost';
 }
 
-/** The neighbours of which a run may cost one. */
+/** The neighbours that a run may cost. */
 function mayBeLost(story: Story): readonly string[] {
-  if (story.makesRoom !== undefined) return [story.makesRoom];
+  if (story.makeRoom !== undefined) return story.makeRoom;
   if (story.aim !== 'end' || story.pods.some(({ priority }) => priority !== 'high')) return [];
   return neighboursOf(story).flatMap(({ name, priority }) => (priority === 'high' ? [] : name));
 }
@@ -57,10 +58,10 @@ function verdictIfAllLive(
   { story, pods, lowestMib, unusedMib }: Result,
   actors: readonly PodFate[],
 ): Verdict {
-  const { aim, makesRoom }: Story = STORIES[story];
+  const { aim, makeRoom }: Story = STORIES[story];
   if (aim !== 'survive') return lowestMib < THRESHOLD_MIB ? 'lost' : 'invalid';
   // The peak has fitted after all.
-  if (pods.some(({ name, endedBy }) => name === makesRoom && endedBy === null)) return 'invalid';
+  if (makeRoom !== undefined && pods.every(({ endedBy }) => endedBy === null)) return 'invalid';
   const isDone = actors.every(({ notes }) => notes.includes('done'));
   return isDone && (unusedMib === null || unusedMib < THRESHOLD_MIB) ? 'won' : 'invalid';
 }
@@ -177,7 +178,7 @@ function alsoCell(runs: readonly Result[]): string {
   const [first] = runs;
   const { aim, also }: Partial<Story> = first === undefined ? {} : STORIES[first.story];
   if (aim === 'loop') return loopCell(runs);
-  if (first?.story === 'stall')
+  if (first?.story === 'stall' || first?.story === 'killed-agent')
     return `stalled for ${spread(
       runs.map(({ stallMs }) => stallMs / 1000),
       Math.max,

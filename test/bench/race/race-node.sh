@@ -106,6 +106,23 @@ trace_until() {
   done
 }
 
+# Kills the agent, if there is one, as soon as the next such trace shows a frozen pod.
+kill_agent_at_freeze() {
+  local process words agent='' text='' idle _
+  for process in /proc/[0-9]*; do
+    if mapfile -d '' -t words 2>/dev/null <"$process/cmdline" && [[ ${words[*]} == *nodeqos*' run'* ]]; then agent=${process##*/}; fi
+  done
+  [[ $agent ]] || return 0
+  : >$notes/.trace
+  {
+    exec {idle}<> <(:)
+    while [[ -e /proc/$agent && $text != *frozen* ]]; do
+      read -r -t 0.05 -u "$idle" _ || read -r -d '' text <$notes/.trace || true
+    done
+    kill -KILL "$agent"
+  } &>/dev/null &
+}
+
 # Prints that trace once it has ended.
 whole_trace() {
   while [[ -e /proc/$(<$notes/.tracer)/exe ]]; do sleep 1; done

@@ -31,8 +31,8 @@ const NOTICEABLE_MIB = 50;
 const AFTERMATH_MS = 10_000;
 /** nodeqos takes evictions within two minutes for one shortage. */
 const BETWEEN_ROUNDS_MS = 120_000;
-/** How long a peak is held once it is reached. */
-const PEAK_MS = 3000;
+/** How long a peak is held once it is reached: until the kubelet has looked at it. */
+const PEAK_MS = 12_000;
 const LOOP_POLL_MS = 1000;
 
 type Run = Entry & { readonly startMs: number };
@@ -74,6 +74,8 @@ export class RaceNode {
     const story = seededStory<Story>(STORIES[entry.story], entry);
     const kept = (story.neighbours ?? NEIGHBOURS).filter((one) => this.#reusable.includes(one));
     await this.#clear(kept);
+    // A container that was killed before would be restarted later each time.
+    if (story.killsAgent && entry.contestant === 'protect') await this.#node.replaceAgent();
     const startMs = Date.now();
     const neighbours = await this.#neighbours(story, kept);
     if (story.aim === 'loop') return await this.#loop(story, neighbours, { ...entry, startMs });
@@ -153,11 +155,13 @@ export class RaceNode {
     return { contestant, after, noted, evictions: node.evictionsSince(startMs) };
   }
 
-  async #trace({ timeoutMs, apiPauseMs, makesRoom }: Story, actors: readonly RacePod[]): Promise<string> {
+  async #trace(story: Story, actors: readonly RacePod[]): Promise<string> {
+    const { timeoutMs, apiPauseMs, makeRoom, killsAgent } = story;
     const node = this.#node;
     const args = [timeoutMs, ...actors.map(containerId)];
     const [first] = actors;
-    if (makesRoom !== undefined && first !== undefined) {
+    if (makeRoom !== undefined && first !== undefined) {
+      if (killsAgent) await node.step('kill_agent_at_freeze');
       await node.step('trace_until', first.metadata.name, 'done', 1, ...args);
       await sleep(PEAK_MS);
       return await node.step('finish');
@@ -207,7 +211,7 @@ export class RaceNode {
     const actors = await this.#start(story.pods.map((plan) => ({ ...plan, ...sizes })));
     const others = [...neighbours, ...(await this.#start(newcomersOf(story)))];
     if (!isPods) await fill(leftMib);
-    if (story.pods.some(({ hasBudget }) => hasBudget))
+    if ([...story.pods, ...neighboursOf(story)].some(({ hasBudget }) => hasBudget))
       await node.until('the budget counts its pod', () => this.#isBudgetKnown());
     await sleep(Math.max(0, this.#quietSinceMs + QUIET_MS - performance.now()));
     return { actors, others };

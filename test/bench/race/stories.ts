@@ -16,8 +16,10 @@ export interface Story {
    * In a loop they come back for all of `timeoutMs`, and only the neighbours count.
    */
   readonly aim: 'end' | 'survive' | 'spare' | 'loop';
-  /** The neighbour that has to go for them to survive. The story ends at their goal. */
-  readonly makesRoom?: string;
+  /** The neighbours that may go for them to survive, of which at least one has to. The story ends at their goal. */
+  readonly makeRoom?: readonly string[];
+  /** The agent gets SIGKILL as soon as a pod is frozen. */
+  readonly killsAgent?: true;
   readonly pods: readonly Workload[];
   /** In place of the usual ones. */
   readonly neighbours?: readonly Workload[];
@@ -117,9 +119,31 @@ function peak(mibPerSecond: number, limitMib?: number): Story {
       { ...SERVICE, name: 'important', requestMib: 256, limitMib, heldMib: 250, mibPerSecond, goalMib: 360 },
     ],
     neighbours: [...ALL_BUT_LARGE, SCAVENGER],
-    makesRoom: SCAVENGER.name,
+    makeRoom: [SCAVENGER.name],
     leadMib: 40,
     timeoutMs: 300_000,
+  };
+}
+
+function lowPods(count: number, heldMib: number): readonly Workload[] {
+  return Array.from({ length: count }, (_, at) => ({ ...SCAVENGER, name: `low-${at + 1}`, heldMib }));
+}
+
+const SIX_SMALL = lowPods(6, 100);
+const THREE_LEVELS = [...lowPods(3, 110), { ...LARGE, name: 'middle', requestMib: 300, heldMib: 350 }];
+const HELD_BY_BUDGET = [{ ...SCAVENGER, hasBudget: true }] as const;
+const NOT_LOW = ALL_BUT_LARGE.filter(({ priority }) => priority !== 'low');
+
+/** A peak that takes all that is left, 260 MiB if it is slow and 320 if it is fast. Only pods of low priority may go for it. */
+function peakBeside(others: readonly Workload[], mibPerSecond: 5 | 40): Story {
+  const [leftMib, goalMib] = mibPerSecond === 5 ? [260, 260] : [300, 320];
+  const story = peak(mibPerSecond);
+  return {
+    ...story,
+    pods: story.pods.map((pod) => ({ ...pod, goalMib })),
+    neighbours: [...NOT_LOW, ...others],
+    makeRoom: others.flatMap(({ name, priority }) => (priority === 'low' ? name : [])),
+    leadMib: leftMib - THRESHOLD_MIB,
   };
 }
 
@@ -196,6 +220,12 @@ export const STORIES = {
   'slow-peak-limited': peak(4, 700),
   'fast-peak': peak(40),
   'fast-peak-limited': peak(40, 700),
+  'slow-small-pods': peakBeside(SIX_SMALL, 5),
+  'fast-small-pods': peakBeside(SIX_SMALL, 40),
+  'slow-levels': peakBeside(THREE_LEVELS, 5),
+  'fast-levels': peakBeside(THREE_LEVELS, 40),
+  'slow-peak-budget': peakBeside(HELD_BY_BUDGET, 5),
+  'killed-agent': { ...peakBeside([SCAVENGER], 40), killsAgent: true },
   'slow-burst': burst(20, 32_000),
   'fast-burst': burst(100, 16_000),
   // Its file is sized at the start. It is reread for longer than the kubelet's interval.

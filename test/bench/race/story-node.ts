@@ -169,6 +169,16 @@ export class StoryNode {
     });
   }
 
+  async replaceAgent(): Promise<void> {
+    const before = (await this.api.list<RacePod>(AGENTS)).map(({ metadata }) => metadata.uid);
+    await this.api.send('DELETE', AGENTS);
+    await this.until('the new agent is ready', async () =>
+      (await this.api.list<RacePod>(AGENTS)).some(
+        (pod) => isRunning(pod) && !before.includes(pod.metadata.uid),
+      ),
+    );
+  }
+
   async untilAgentIsReady(): Promise<void> {
     await this.until('the agent is ready', async () =>
       (await this.api.list<RacePod>(AGENTS)).some(isRunning),
