@@ -2,6 +2,7 @@ import { daysOf } from './long-stories.ts';
 import { type Plot, recordedOf } from './recorded-stories.ts';
 import { readRecordings } from './recordings.ts';
 import { type Life, lifeOf } from './short-stories.ts';
+import { smallPodsOf } from './small-pod-stories.ts';
 
 export type Family = (seed: number) => Life;
 
@@ -11,6 +12,7 @@ const RECORDINGS = readRecordings();
 export const FAMILIES = new Map<string, Family | undefined>([
   ['minutes', (seed) => lifeOf(seed)],
   ['days', daysOf],
+  ['small-pods', smallPodsOf],
   ['peaks', recorded({ hasLeak: false, isCrowded: false })],
   ['leaks', recorded({ hasLeak: true, isCrowded: false })],
   ['crowded-peaks', recorded({ hasLeak: false, isCrowded: true })],
