@@ -150,6 +150,8 @@ export interface EvictionTarget {
   readonly onDeleted?: () => void;
   /** Whether the API evictor should repeat a request at once if the server is busy, as it must while a pod is frozen. */
   readonly mayRetry?: () => boolean;
+  /** Whether the eviction is no longer wanted, as once the stop file exists. The API evictor then sends no further request. */
+  readonly isCancelled?: () => boolean;
   /** Called with what went wrong without ending the eviction. */
   readonly onWarning?: (message: string) => void;
 }
@@ -164,6 +166,8 @@ export interface PlacedPod {
 export interface Freezer {
   /** Puts the pod on record, then freezes it until `release` aborts, and those of other calls for the same pod. */
   freeze(target: PlacedPod, release: AbortSignal): Promise<string | undefined>;
+  /** Freezes a pod again if something else has thawed it meanwhile. */
+  refreeze(): void;
   /** Kills its containers, and leaves the sandbox to the kubelet. Does not wait for them to exit. */
   kill(target: PlacedPod): Promise<string | undefined>;
   /** Whether a container of it has a process, or that cannot be told. */

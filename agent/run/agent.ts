@@ -211,14 +211,15 @@ export class Agent {
 
   /**
    * The time until the next tick. It is shorter while a signal is approaching or past its threshold, or if a sample of pod usage,
-   * an eviction for a taint or a reconciliation is due sooner.
+   * an eviction for a taint, a step of making room or a reconciliation is due sooner.
    */
   #nextWakeMs({ atMs, signals, pods }: Observed, { thresholds }: EvictionDecision): number {
     const { eviction, intervals } = this.#config;
-    const { state, taints } = this.#deps.evictions;
+    const { state, taints, isMakingRoom } = this.#deps.evictions;
     const now = { atMs, readings: signals.readings, memAvailableBytes: signals.memAvailableBytes };
     const untilDueMs = Math.min(
       nextSampleInMs(state.history, now, eviction.policy),
+      isMakingRoom ? 0 : Infinity,
       taints.nextAtMs - atMs,
       this.#memoryQos.nextAtMs(pods.pods) - atMs,
     );

@@ -142,10 +142,11 @@ class ApiEviction {
   /** A frozen pod has stopped growing, so no tick would choose it again, and thawing it would use up the last memory. */
   async #askWithRetries(): Promise<Verdict> {
     const { clock, budgetRefused } = this.#options;
-    const mayRetry = (): boolean => this.#target.mayRetry?.() === true && !this.#signal.aborted;
+    const mayRetry = (): boolean => this.#target.mayRetry?.() === true && this.#isWanted();
     for (;;) {
       const first = await this.#send('eviction');
-      const verdict = first.kind === 'budget' && budgetRefused === 'delete' ? await this.#delete() : first;
+      const deletes = first.kind === 'budget' && budgetRefused === 'delete' && this.#isWanted();
+      const verdict = (deletes ? await this.#delete() : undefined) ?? first;
       // A budget that really refuses sends no Retry-After. With one, the budget or the pod has only just changed.
       const isTransient =
         verdict.kind === 'busy' || (verdict.kind === 'budget' && verdict.retryAfterMs !== undefined);
@@ -156,8 +157,15 @@ class ApiEviction {
     }
   }
 
-  /** Sets the condition that the Eviction API would have set, by which a Job tells a disruption from a failure. */
-  async #delete(): Promise<Verdict> {
+  #isWanted(): boolean {
+    return this.#target.isCancelled?.() !== true && !this.#signal.aborted;
+  }
+
+  /**
+   * First sets the condition that the Eviction API would have set, by which a Job tells a disruption from a failure. Returns
+   * undefined if the eviction was cancelled meanwhile.
+   */
+  async #delete(): Promise<Verdict | undefined> {
     const { client, clock } = this.#options;
     const condition = {
       type: 'DisruptionTarget',
@@ -176,6 +184,7 @@ class ApiEviction {
       typeof answer === 'string'
         ? { kind: 'unreachable', why: answer }
         : readVerdict(answer, { client, verb: 'patch', resource: 'pods/status' });
+    if (!this.#isWanted()) return undefined;
     const verdict = await this.#send('deletion');
     if (verdict.kind === 'accepted' && 'why' in marked) {
       this.#target.onWarning?.(`it was deleted without the condition DisruptionTarget: ${marked.why}`);

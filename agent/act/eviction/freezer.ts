@@ -32,6 +32,8 @@ interface Frozen {
 export class CgroupFreezer implements Freezer {
   readonly #options: FreezerOptions;
   readonly #frozen = new Map<bigint, Frozen>();
+  /** Those of `#frozen` whose freeze has taken effect. */
+  readonly #held = new Set<CgroupHandle>();
   /** The removal of a pod's last record, which must not overtake its next one. */
   readonly #removals = new Map<bigint, Promise<void>>();
 
@@ -44,6 +46,14 @@ export class CgroupFreezer implements Freezer {
     if (typeof frozen === 'string') return frozen;
     frozen.holders.add(release);
     return await frozen.failure;
+  }
+
+  /** systemd 252 to 255 thaws every slice above a unit that it stops, such as the scope of a sidecar that has ended. */
+  refreeze(): void {
+    for (const whole of this.#held) {
+      const state = whole.read('cgroup.freeze');
+      if (state.kind === 'read' && state.text.trim() === '0') void whole.write('cgroup.freeze', '1');
+    }
   }
 
   async kill(target: PlacedPod): Promise<string | undefined> {
@@ -109,11 +119,13 @@ export class CgroupFreezer implements Freezer {
   #thawWhenReleased(whole: CgroupHandle, holders: Set<AbortSignal>): void {
     const holder = [...holders].find(({ aborted }) => !aborted);
     if (holder !== undefined) {
+      this.#held.add(whole);
       holder.addEventListener('abort', () => {
         this.#thawWhenReleased(whole, holders);
       });
       return;
     }
+    this.#held.delete(whole);
     const thawing = whole.write('cgroup.freeze', '0');
     this.#frozen.delete(whole.inode);
     void thawing.then((thawed) => {

@@ -1,16 +1,25 @@
 import * as z from 'zod';
 import type { PendingEviction, RecentEviction } from '#agent/model/eviction.ts';
+import type { Room } from '#agent/model/room.ts';
 import { readTextFile } from '#cgroup/disk/bounded-read.ts';
 import { failureOf, makeStateDirectory, replaceDurably } from '#cgroup/disk/state-files.ts';
 import { errorCode, systemErrorMessage } from '#cgroup/disk/system-error.ts';
 import { lenient, parseAs } from '#config/text/json-schemas.ts';
-import { parsePending, parseRecent, printPending, printRecent } from './pending-record.ts';
+import {
+  parsePending,
+  parseRecent,
+  parseRoom,
+  printPending,
+  printRecent,
+  printRoom,
+} from './pending-record.ts';
 
 /** What a previous run left. `error`: the file was unusable, so its evictions may be unknown. */
 export interface PendingRead {
   readonly pending: readonly PendingEviction[];
   /** What counts towards the limits; absent if nothing does. */
   readonly recent?: readonly RecentEviction[];
+  readonly rooms?: readonly Room[];
   readonly error?: string;
 }
 
@@ -20,6 +29,7 @@ const CONTENT = z.object({
   bootId: z.unknown().optional(),
   pending: z.array(z.unknown().transform(parsePending)),
   recent: lenient(z.array(z.unknown()).transform((all) => all.flatMap((one) => parseRecent(one) ?? []))),
+  rooms: lenient(z.array(z.unknown()).transform((all) => all.flatMap((one) => parseRoom(one) ?? []))),
 });
 
 /** The file of pending evictions in a state directory. */
@@ -59,18 +69,19 @@ export class PendingFile {
     });
     const content = parseAs(CONTENT, text);
     if (content === undefined) return unusable('is damaged');
-    const { schemaVersion, bootId, pending, recent } = content;
+    const { schemaVersion, bootId, pending, recent, rooms } = content;
     if (schemaVersion !== SCHEMA_VERSION) return unusable('was written by another version of nodeqos');
     if (!pending.every((one) => one !== undefined)) return unusable('is damaged');
-    return bootId === this.#bootId ? { pending, recent } : { pending: [] };
+    return bootId === this.#bootId ? { pending, recent, rooms } : { pending: [] };
   }
 
   /** Replaces the file durably if its content has changed; calls are serialised. Returns an error message on failure. */
   save(
     pending: readonly PendingEviction[],
     recent: readonly RecentEviction[] = [],
+    rooms: readonly Room[] = [],
   ): Promise<string | undefined> {
-    const saved = this.#queue.then(() => this.#replace(pending, recent));
+    const saved = this.#queue.then(() => this.#replace(pending, recent, rooms));
     this.#queue = saved;
     return saved;
   }
@@ -78,12 +89,14 @@ export class PendingFile {
   async #replace(
     pending: readonly PendingEviction[],
     recent: readonly RecentEviction[],
+    rooms: readonly Room[],
   ): Promise<string | undefined> {
     const content = {
       schemaVersion: SCHEMA_VERSION,
       bootId: this.#bootId,
       pending: pending.map(printPending),
       ...(recent.length === 0 ? {} : { recent: recent.map(printRecent) }),
+      ...(rooms.length === 0 ? {} : { rooms: rooms.map(printRoom) }),
     };
     const text = `${JSON.stringify(content)}\n`;
     if (text === this.#saved) {

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { type PendingEviction, type RecentEviction, STORAGE_LIMITS } from '#agent/model/eviction.ts';
 import { MEMORY_DETAILS } from '#agent/model/node.ts';
 import { USAGE_NUMBERS } from '#agent/model/pod.ts';
+import { ROOM_STEPS, type Room } from '#agent/model/room.ts';
 import { SIGNALS } from '#config/signal.ts';
 import { digits, lenient } from '#config/text/json-schemas.ts';
 
@@ -61,7 +62,6 @@ const PENDING = z.object({
   evictedAtMs: z.number(),
   gracePeriodSeconds: z.number(),
   goneAtMs: lenient(z.number()),
-  makesRoom: lenient(z.literal(true)),
   awaitsUnmount: lenient(z.literal(true)),
   shortage: z.object({ signal, available: integer, back: integer }).optional(),
   usage: z.object(each(USAGE_NUMBERS, integer.optional())).optional(),
@@ -70,6 +70,19 @@ const PENDING = z.object({
 
 /** Without the replicas: the file is written on the way to a signal and has to stay small. */
 const RECENT = z.object({ key: z.string(), atMs: z.number(), owner: lenient(z.string()), isSuccessor: flag });
+
+const ROOM = z.object({
+  cause: z.string(),
+  since: z.object({ atMs: z.number(), bytes: integer }),
+  signal,
+  bytesPerMs: z.number(),
+  frozenMs: z.number(),
+  frozenSinceMs: lenient(z.number()),
+  victims: z.array(
+    z.object({ key: z.string(), askedAtMs: z.number(), heldBytes: integer, hasMemoryVolume: flag }),
+  ),
+  step: z.enum(ROOM_STEPS),
+});
 
 /** Never throws, since it runs on the way to a signal. */
 export function printPending(pending: PendingEviction): object | undefined {
@@ -88,4 +101,12 @@ export function printRecent(recent: RecentEviction): object | undefined {
 
 export function parseRecent(value: unknown): RecentEviction | undefined {
   return RECENT.safeParse(value).data;
+}
+
+export function printRoom(room: Room): object | undefined {
+  return ROOM.safeEncode({ ...room, victims: [...room.victims] }).data;
+}
+
+export function parseRoom(value: unknown): Room | undefined {
+  return ROOM.safeParse(value).data;
 }

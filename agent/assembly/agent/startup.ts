@@ -132,7 +132,7 @@ export async function reportStart(daemon: Daemon): Promise<void> {
   await reporter.event({ kind: 'start', pid: process.pid, version: VERSION, host, evictionMode });
   await daemon.modeReporter.report(agent.config);
   const left = daemon.pending.read();
-  daemon.evictions.adopt(left.pending, left.recent);
+  daemon.evictions.adopt(left.pending, left.recent, left.rooms);
   await daemon.access.ensure(agent.config.mode);
   await reporter.reportFailure('pending', left.error);
   await daemon.reportConfiguration();

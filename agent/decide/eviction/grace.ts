@@ -93,11 +93,11 @@ export function isSlowLeak(bytesPerMs: number, leftBytes: bigint): boolean {
   return bytesPerMs * KUBELET_ENDS_WITHIN_MS < Number(leftBytes);
 }
 
-/** Whether to freeze a cause while another pod makes room. One that was slow enough at first becomes too fast if that pod is late. */
-export function mustFreezeCause(bytesPerMs: number, trend: MemoryTrend, signal: Signal): boolean {
-  const leftBytes = bytesLeft(trend, signal);
-  return bytesPerMs > 0 && leftBytes !== undefined && !isSlowLeak(bytesPerMs, leftBytes);
-}
+/**
+ * The longest freeze of a pod for its own eviction, and of a cause for all the room that is made for it in one shortage. It is
+ * short, so that a pod that is thawed again has not lost a leader-election lease or been restarted meanwhile.
+ */
+export const MAX_FREEZE_MS = 5000;
 
 /**
  * Whether memory would run out before the kubelet has stopped the evicted pod. If that pod leaks slowly (`isSlow`), this looks
@@ -129,8 +129,8 @@ export interface AcceptedEviction {
   /** The pod was already terminating. The kubelet keeps to its original grace period, so only a kill can shorten that. */
   readonly cutsGrace: boolean;
   readonly isSlow?: boolean;
-  /** Set if the pod makes room for another, which was frozen at `sinceMs` and will grow again in `thawsInMs`. */
-  readonly frozenCause?: { readonly sinceMs: number; readonly thawsInMs: number };
+  /** Set while the cause that the pod makes room for is frozen. The trend then says nothing, and protect/room.ts decides. */
+  readonly isOutOfTime?: boolean;
 }
 
 /** How long killed containers may take to exit. */
@@ -138,20 +138,10 @@ export const EXIT_WITHIN_MS = 1000;
 
 /** Why nodeqos has to kill the pod's containers now; undefined if the kubelet can still do it in time. */
 export function killReason(eviction: AcceptedEviction, trend: MemoryTrend): Kill['because'] | undefined {
-  const { sinceAcceptedMs, isFrozen, cutsGrace } = eviction;
-  if (isFrozen || !memoryLasts(eviction, trend)) return 'running-out';
+  const { signal, sinceAcceptedMs, isFrozen, cutsGrace, isSlow, isOutOfTime } = eviction;
+  if (isFrozen || (isOutOfTime ?? wouldRunOut(trend, signal, sinceAcceptedMs, isSlow))) return 'running-out';
   if (sinceAcceptedMs < killDueAfterMs(cutsGrace)) return undefined;
   return cutsGrace ? 'grace-cut' : 'overdue';
-}
-
-function memoryLasts(
-  { signal, sinceAcceptedMs, isSlow, frozenCause }: AcceptedEviction,
-  trend: MemoryTrend,
-): boolean {
-  if (frozenCause === undefined) return !wouldRunOut(trend, signal, sinceAcceptedMs, isSlow);
-  // What the cause took before it was frozen no longer matters, but the memory must be back before it is thawed.
-  const since = trend.get(signal)?.filter(({ atMs }) => atMs > frozenCause.sinceMs) ?? [];
-  return frozenCause.thawsInMs > EXIT_WITHIN_MS && !wouldRunOut(new Map([[signal, since]]), signal, 0, true);
 }
 
 /** The longest time from the API server's acceptance to the kill, even if memory is not running out. */

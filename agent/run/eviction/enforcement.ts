@@ -4,26 +4,18 @@ import {
   killDueAfterMs,
   killReason,
   leaksAlongside,
-  mustFreezeCause,
+  MAX_FREEZE_MS,
   wouldRunOut,
 } from '#agent/decide/eviction/grace.ts';
-import { podName } from '#agent/decide/pods/pod.ts';
 import { bytesLeft, type MemoryTrend } from '#agent/decide/signals/memory-trend.ts';
 import type { Enforced, Kill } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { Clock, Freezer, PlacedPod } from '#agent/ports.ts';
 import type { Signal } from '#config/signal.ts';
+import { RECORD_WITHIN_MS, type RoomView } from './room-keeper.ts';
 
-/**
- * The longest freeze of the evicted pod or the one that it makes room for, and of other leaking pods. Both are short, so that a
- * pod that is thawed again has not lost a leader-election lease or been restarted meanwhile.
- */
-const MAX_FREEZE_MS = { victim: 5000, others: 3000 } as const;
-/**
- * How long the eviction request waits for the pod to be frozen. Freezing can be slow, because it is recorded on disk first. After
- * this time the request is sent, and the freeze takes effect later.
- */
-const RECORD_WITHIN_MS = 100;
+/** The longest freeze of other leaking pods. */
+const MAX_OTHERS_FREEZE_MS = 3000;
 /** How often to check whether other pods are growing, and whether killed containers have exited. */
 const WATCH_INTERVAL_MS = 20;
 
@@ -54,8 +46,8 @@ export interface EnforcedEviction extends PlacedPod {
   readonly isSlow?: boolean;
   /** The pod is not growing, so it is not frozen. */
   readonly isSteady: boolean;
-  /** The growing pod that this one makes room for. */
-  readonly cause: (PlacedPod & { readonly bytesPerMs: number }) | undefined;
+  /** Set if the pod makes room for a cause. */
+  readonly room: RoomView | undefined;
   readonly next: NextInLine;
   /** Asks for permission to freeze pods. Returns true at most once per evicted pod and memory shortage. */
   takeFreeze(): boolean;
@@ -69,18 +61,19 @@ interface Freeze {
 
 /**
  * Frees one pod's memory in time when the kubelet would be too slow. If memory is running out, it freezes the pod during the
- * eviction request, or the pod that it makes room for until the memory is back. It kills the containers when it can wait no
- * longer, but never before the API server shows the pod as terminating. The rules are in decide/eviction/grace.ts.
+ * eviction request. It kills the containers when it can wait no longer, but never before the API server shows the pod as
+ * terminating. The rules are in decide/eviction/grace.ts.
  */
 export class Enforcement {
   readonly #eviction: EnforcedEviction;
   readonly #deps: EnforcementDependencies;
   readonly #over: AbortController;
-  /** Aborting these thaws the evicted pod, the pod that it makes room for, and the other leaking pods. */
+  /** Aborting these thaws the evicted pod, and the other leaking pods. */
   #own: AbortController | undefined;
-  #cause: AbortController | undefined;
   #others: AbortController | undefined;
-  #frozenAtMs = 0;
+  #ownEndsAtMs = 0;
+  /** The pod was thawed for a reload, and is to be frozen again. */
+  #isPaused = false;
   #trend: MemoryTrend = new Map();
   #isAllowed = true;
   #acceptedAtMs: number | undefined;
@@ -102,7 +95,7 @@ export class Enforcement {
 
   /** Whether the pod, or the one that it makes room for, is frozen or about to be. */
   get holdsGrowth(): boolean {
-    return isHeld(this.#own) || isHeld(this.#cause);
+    return isHeld(this.#own) || this.#eviction.room?.hold() !== undefined;
   }
 
   /** When the containers that nodeqos killed or waited for were first seen to have exited; undefined until then. */
@@ -114,9 +107,15 @@ export class Enforcement {
   async review(trend: MemoryTrend, isAllowed: boolean): Promise<void> {
     this.#trend = trend;
     this.#isAllowed = isAllowed;
-    if (!isAllowed) this.thaw();
-    else if (this.#needsFreeze() && !this.isOver && this.#eviction.takeFreeze())
-      await finishesWithin(this.#freeze(), RECORD_WITHIN_MS, this.#deps.clock);
+    const { clock } = this.#deps;
+    const restMs = this.#isPaused ? this.#ownEndsAtMs - clock.nowMs() : 0;
+    this.#isPaused = false;
+    if (!isAllowed) this.#thaw();
+    else if (this.isOver) return;
+    else if (restMs > 0) await this.#freezeOwn(restMs);
+    else if (this.#needsFreeze() && this.#eviction.takeFreeze())
+      await finishesWithin(this.#freeze(), RECORD_WITHIN_MS, clock);
+    else if (this.#isAwaitedByFrozenCause && this.#hasExited()) this.#thaw();
     else this.#killIfDue();
   }
 
@@ -141,11 +140,10 @@ export class Enforcement {
     });
   }
 
-  /** Thaws every pod that this eviction froze, synchronously. */
-  thaw(): void {
-    this.#own?.abort();
-    this.#cause?.abort();
-    this.#others?.abort();
+  /** Thaws every pod that this eviction froze, synchronously. The next review freezes the evicted one for the rest of its time. */
+  pause(): void {
+    this.#isPaused ||= isHeld(this.#own);
+    this.#thaw();
   }
 
   /** Thaws the pods that this eviction froze, and returns what was frozen and killed. */
@@ -153,61 +151,55 @@ export class Enforcement {
     this.#over.abort();
     await this.#killing;
     const msOf = ({ sinceMs, untilMs = this.#deps.clock.nowMs() }: Freeze): number => untilMs - sinceMs;
-    const own = this.#freezes.find(({ pod }) => pod === this.#eviction.pod);
-    const others = this.#freezes.filter((one) => one !== own);
+    const own = this.#freezes.filter(({ pod }) => pod === this.#eviction.pod);
+    const others = this.#freezes.filter((one) => !own.includes(one));
+    const { alsoFrozen = [], failures = [] } = this.#eviction.room?.report() ?? {};
     return {
-      frozenMs: own && msOf(own),
+      frozenMs: own.length === 0 ? undefined : own.reduce((sum, one) => sum + msOf(one), 0),
       killed: this.#killed,
-      alsoFrozen: others.map((one) => ({ pod: one.pod, frozenMs: msOf(one) })),
-      failures: [...this.#failures],
+      alsoFrozen: [...alsoFrozen, ...others.map((one) => ({ pod: one.pod, frozenMs: msOf(one) }))],
+      failures: [...failures, ...this.#failures],
     };
   }
 
+  #thaw(): void {
+    this.#own?.abort();
+    this.#others?.abort();
+  }
+
+  get #isAwaitedByFrozenCause(): boolean {
+    const isAwaited = this.#acceptedAtMs !== undefined && this.#emptiedAtMs === undefined;
+    return isAwaited && this.#eviction.room?.hold() !== undefined;
+  }
+
   #needsFreeze(): boolean {
-    const { signal, isSteady, isSlow, cause } = this.#eviction;
-    if (cause === undefined)
-      return this.#acceptedAtMs === undefined && !isSteady && wouldRunOut(this.#trend, signal, 0, isSlow);
-    return (
-      mustFreezeCause(cause.bytesPerMs, this.#trend, signal) && this.#deps.freezer.isRunning(this.#eviction)
-    );
+    const { signal, isSteady, isSlow, room } = this.#eviction;
+    if (room !== undefined) return room.hold() !== undefined;
+    return this.#acceptedAtMs === undefined && !isSteady && wouldRunOut(this.#trend, signal, 0, isSlow);
   }
 
   async #freeze(): Promise<void> {
-    const { isSteady, cause, next } = this.#eviction;
-    const others = this.#holdFor(MAX_FREEZE_MS.others);
+    const { isSteady, room, next } = this.#eviction;
+    const others = this.#holdFor(MAX_OTHERS_FREEZE_MS);
     this.#others = others;
-    this.#frozenAtMs = this.#deps.clock.nowMs();
-    const freezes: Promise<void>[] = [];
-    if (cause !== undefined) {
-      this.#cause = this.#holdFor(MAX_FREEZE_MS.victim);
-      freezes.push(this.#hold(cause, this.#cause, podName(cause.pod)));
-      void this.#awaitRoom(this.#cause.signal);
-    }
-    if (!isSteady) {
-      this.#own = this.#holdFor(MAX_FREEZE_MS.victim);
-      freezes.push(this.#hold(this.#eviction, this.#own, 'it'));
-    }
+    room?.hold()?.addEventListener('abort', () => {
+      others.abort();
+    });
+    const own = isSteady ? undefined : this.#freezeOwn(MAX_FREEZE_MS);
     for (const pod of next.growing) this.#freezeOther(pod, others.signal);
-    await Promise.all(freezes);
+    await own;
     if (this.holdsGrowth) void this.#freezeOtherLeakers(others.signal);
   }
 
   /** A pod whose freeze has failed keeps running, so the trend decides whether there is time for SIGTERM. */
-  async #hold(target: PlacedPod, hold: AbortController, name: string): Promise<void> {
-    const failure = await this.#freezeUntil(target, hold.signal);
+  async #freezeOwn(ms: number): Promise<void> {
+    const hold = this.#holdFor(ms);
+    this.#own = hold;
+    this.#ownEndsAtMs = this.#deps.clock.nowMs() + ms;
+    const failure = await this.#freezeUntil(this.#eviction, hold.signal);
     if (failure === undefined) return;
     hold.abort();
-    this.#failures.add(`${name} was not frozen: ${failure}`);
-  }
-
-  /** Thaws the cause as soon as the evicted pod's containers have exited, and kills them if that takes too long. */
-  async #awaitRoom(release: AbortSignal): Promise<void> {
-    for (;;) {
-      await this.#deps.clock.sleep(WATCH_INTERVAL_MS, release);
-      if (release.aborted) return;
-      if (this.#acceptedAtMs !== undefined && this.#hasExited()) this.thaw();
-      else this.#killIfDue();
-    }
+    this.#failures.add(`it was not frozen: ${failure}`);
   }
 
   #holdFor(ms: number): AbortController {
@@ -258,16 +250,16 @@ export class Enforcement {
     if (this.#over.signal.aborted || this.#killing !== undefined) return;
     const sinceAcceptedMs = Math.max(waitedMs, clock.nowMs() - this.#acceptedAtMs);
     const isFrozen = isHeld(this.#own);
-    const thawsInMs = this.#frozenAtMs + MAX_FREEZE_MS.victim - clock.nowMs();
-    const frozenCause = isHeld(this.#cause) ? { sinceMs: this.#frozenAtMs, thawsInMs } : undefined;
+    const { room } = this.#eviction;
+    const isOutOfTime = room?.hold() && room.step() === 'kill';
     // Kill again if the kubelet has restarted a container before it saw the deletion.
     const because =
       this.#killed?.because ??
-      killReason({ ...this.#eviction, sinceAcceptedMs, isFrozen, frozenCause }, this.#trend);
+      killReason({ ...this.#eviction, sinceAcceptedMs, isFrozen, isOutOfTime }, this.#trend);
     if (because === undefined) return;
     if (!freezer.isRunning(this.#eviction)) {
       if (this.#killed !== undefined) this.#emptiedAtMs ??= clock.nowMs();
-      this.thaw();
+      this.#thaw();
       return;
     }
     this.#killing = this.#kill({ because, graceMs: isFrozen ? 0 : sinceAcceptedMs }).finally(() => {
@@ -288,7 +280,6 @@ export class Enforcement {
       }
     } else {
       this.#failures.add(`it was not killed: ${failure}`);
-      this.#cause?.abort();
     }
     this.#others?.abort();
   }

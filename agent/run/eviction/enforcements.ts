@@ -6,6 +6,7 @@ import type { EvictionOrder, ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { CgroupIdentity, Evictor, Freezer, NodeReader, PlacedPod } from '#agent/ports.ts';
 import { Enforcement, type EnforcementDependencies, type NextInLine } from './enforcement.ts';
+import type { RoomView } from './room-keeper.ts';
 import type { EvictionRules } from './rules.ts';
 
 /**
@@ -25,12 +26,15 @@ export interface EnforcementTick {
   readonly reader: NodeReader;
   readonly rules: EvictionRules;
   readonly stopFile: string | undefined;
+  /** Whether room is being made for this pod. Only its room may freeze it then. */
+  hasRoom(pod: Pod): boolean;
 }
 
 interface Candidate {
   readonly order: EvictionOrder;
   readonly evictor: Evictor;
   readonly place: CgroupIdentity | undefined;
+  readonly room?: RoomView;
 }
 
 /** Tracks the evictions that may freeze and kill, and makes sure that a victim is frozen at most once per shortage. */
@@ -48,11 +52,17 @@ export class Enforcements {
   /** Passes the readings of a new tick to every enforcement in progress. */
   review(tick: EnforcementTick): void {
     this.#tick = tick;
+    this.#deps.freezer?.refreeze();
     for (const enforcement of this.#running) {
       if (enforcement.isOver) this.#running.delete(enforcement);
       else void enforcement.review(tick.trend, isAllowed(tick));
       enforcement.listed(tick.pods);
     }
+  }
+
+  /** Call when a room has changed, so that its victims are frozen or killed at once. */
+  reviewAgain(): void {
+    if (this.#tick !== undefined) this.review(this.#tick);
   }
 
   /** Notes whether the shortage continues. Once it is over, pods may be frozen again. */
@@ -70,7 +80,7 @@ export class Enforcements {
    * once any freeze has taken effect, or after a short timeout.
    */
   begin(
-    { order, evictor, place }: Candidate,
+    { order, evictor, place, room }: Candidate,
     isResumed = false,
   ): { readonly enforcement: Enforcement; readonly frozen: Promise<void> } | undefined {
     const { freezer } = this.#deps;
@@ -78,8 +88,7 @@ export class Enforcements {
     const signal = hardMemorySignal(order.cause);
     if (freezer === undefined || tick === undefined || !isAllowed(tick)) return undefined;
     if (evictor.name !== 'api' || signal === undefined || place === undefined) return undefined;
-    const { pod, roomFor } = order;
-    const cause = roomFor && placed(roomFor.pod, tick.reader);
+    const { pod } = order;
     const key = podKey(pod);
     const takeFreeze = (): boolean => !this.#frozenOnce.has(key) && this.#frozenOnce.add(key).has(key);
     const enforcement = new Enforcement(
@@ -90,7 +99,7 @@ export class Enforcements {
         takeFreeze,
         isSlow: order.isSlow,
         isSteady: order.isSteady === true,
-        cause: roomFor && cause && { ...cause, bytesPerMs: roomFor.bytesPerMs },
+        room,
         // A resumed eviction's pod is terminating because of that eviction, so it has no earlier grace period to cut short.
         cutsGrace: pod.terminating && !isResumed,
         next: this.#nextInLine(order, tick),
@@ -103,7 +112,7 @@ export class Enforcements {
 
   /** Thaws every frozen pod, synchronously. */
   thaw(): void {
-    for (const enforcement of this.#running) enforcement.thaw();
+    for (const enforcement of this.#running) enforcement.pause();
   }
 
   /**
@@ -111,22 +120,18 @@ export class Enforcements {
    * been frozen as victims in this shortage.
    */
   #nextInLine(
-    { pod: victim, roomFor, candidates, alsoGrowing = [] }: EvictionOrder,
+    { pod: victim, candidates, alsoGrowing = [] }: EvictionOrder,
     tick: EnforcementTick,
   ): NextInLine {
     const { reader, rules } = tick;
     const keys = new Set(
       candidates.flatMap(({ uid, evictable, overRequest }) =>
-        evictable &&
-        overRequest !== null &&
-        overRequest > 0n &&
-        uid !== victim.uid &&
-        uid !== roomFor?.pod.uid
-          ? [uid]
-          : [],
+        evictable && overRequest !== null && overRequest > 0n && uid !== victim.uid ? [uid] : [],
       ),
     );
-    const pods = tick.pods.filter((pod) => keys.has(podKey(pod)) && !this.#frozenOnce.has(podKey(pod)));
+    const pods = tick.pods.filter(
+      (pod) => keys.has(podKey(pod)) && !this.#frozenOnce.has(podKey(pod)) && !tick.hasRoom(pod),
+    );
     return {
       pods,
       growing: pods.filter((pod) => alsoGrowing.map(podKey).includes(podKey(pod))),
@@ -144,7 +149,7 @@ export class Enforcements {
   }
 }
 
-function isAllowed({ rules, stopFile }: EnforcementTick): boolean {
+export function isAllowed({ rules, stopFile }: Pick<EnforcementTick, 'rules' | 'stopFile'>): boolean {
   return rules.mayKill === true && stopFile === undefined;
 }
 

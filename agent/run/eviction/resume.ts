@@ -3,6 +3,7 @@
 import { graceLeftMs } from '#agent/decide/eviction/pending/in-time.ts';
 import { adoptPending } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { isOverdue } from '#agent/decide/eviction/pending/pending.ts';
+import { hasVictim } from '#agent/decide/eviction/protect/room.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { type EvictionState, podKey } from '#agent/decide/eviction/state/state.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
@@ -11,6 +12,7 @@ import type { EvictionOutcome, PendingEviction } from '#agent/model/eviction.ts'
 import type { Observation } from '#agent/model/observation.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { NodeReader } from '#agent/ports.ts';
+import type { RoomView } from './room-keeper.ts';
 import type { EvictionRules, PodListAt } from './rules.ts';
 import type { StartedEviction } from './running.ts';
 
@@ -30,6 +32,7 @@ interface ResumeContext {
   readonly observation: Observation;
   readonly reader: NodeReader;
   readonly rules: EvictionRules;
+  viewOf(cause: Pod): RoomView;
 }
 
 /**
@@ -88,6 +91,8 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
   if (isOverdue(pending, atMs) || pending.goneAtMs !== undefined) return undefined;
 
   const place = context.reader.placeOf(pod);
+  const room = context.state.rooms.find((one) => hasVictim(one, podKey(pod)));
+  const cause = pods.find((one) => podKey(one) === room?.cause);
   const eviction: StartedEviction = {
     order: {
       pod,
@@ -96,7 +101,9 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
       candidates: [],
       message: RESUMED_MESSAGE,
       cause: unfinished.cause,
+      isSteady: cause && true,
     },
+    room: cause && context.viewOf(cause),
     evictor,
     place,
     gracePeriodSeconds: Math.max(0, Math.ceil(graceLeftMs(pending, atMs) / 1000)),

@@ -6,9 +6,9 @@ import type { OomKill } from '#agent/model/agent-event.ts';
 import type { Enforced, EvictionCause, EvictionOrder, EvictionOutcome } from '#agent/model/eviction.ts';
 import type { CgroupIdentity, Clock, EvictionTarget, Evictor } from '#agent/ports.ts';
 import type { Enforcement } from './enforcement.ts';
+import type { RoomView } from './room-keeper.ts';
 
-/** How long a request to make room is repeated. It ends before the growing pod is thawed, so that it can be evicted instead. */
-const ROOM_RETRY_MS = 3500;
+const NOT_IN_TIME = 'the request got no answer before the OOM killer was near';
 
 /** An eviction that is handed to an evictor. */
 export interface StartedEviction {
@@ -24,6 +24,8 @@ export interface StartedEviction {
   /** An earlier run of the agent began the eviction, but the API server never accepted it, so it is cancelled. */
   readonly isWithdrawn?: true;
   readonly timeoutMs?: number;
+  /** Set if the pod makes room for a cause. */
+  readonly room?: RoomView;
   /**
    * The time from when the threshold was met (and its grace period over) until the evictor was called. Undefined if no threshold
    * was met, and for a retried or resumed eviction.
@@ -60,6 +62,7 @@ interface Run {
   readonly enforcement: Enforcement | undefined;
   readonly warnings: string[];
   isAnswered: boolean;
+  isGivenUp: boolean;
   isOomKilled: boolean;
   isEmptied: boolean;
 }
@@ -73,6 +76,7 @@ export class RunningEvictions {
   #ended: EndedEviction[] = [];
   /** The pods in which this tick has found an OOM kill. */
   #oomKilled: ReadonlySet<string> = new Set();
+  #mayEvict = true;
 
   constructor(deps: RunningDependencies) {
     this.#deps = deps;
@@ -94,6 +98,7 @@ export class RunningEvictions {
           : new GraceTimer(order.cause, gracePeriodSeconds * 1000, trend, this.#deps.clock),
       warnings: [],
       isAnswered: evictor.name !== 'api' && evictor.name !== 'cri',
+      isGivenUp: false,
       isOomKilled: this.#oomKilled.has(key),
       isEmptied: false,
     };
@@ -106,7 +111,7 @@ export class RunningEvictions {
 
   async #evict(run: Run): Promise<void> {
     const { started, grace, enforcement, over, warnings } = run;
-    const { evictor, order, place, gracePeriodSeconds, timeoutMs } = started;
+    const { evictor, order, place, gracePeriodSeconds, timeoutMs, room } = started;
     const target: EvictionTarget = {
       ...{ pod: order.pod, place, gracePeriodSeconds, timeoutMs },
       graceCut: grace && grace.cut,
@@ -114,15 +119,15 @@ export class RunningEvictions {
         run.isAnswered = true;
       },
       onDeleted: () => enforcement?.accepted(),
-      mayRetry: () =>
-        order.roomFor === undefined
-          ? enforcement?.holdsGrowth === true
-          : this.#deps.clock.nowMs() - started.startedAtMs < ROOM_RETRY_MS,
+      isCancelled: () => !this.#mayEvict || room?.step() === 'end',
+      mayRetry: () => (room === undefined ? enforcement?.holdsGrowth === true : room.step() === 'ask'),
       onWarning: (message) => warnings.push(message),
     };
-    const outcome = await evictor
+    const returned = await evictor
       .evict(target, over.signal)
       .catch((error: unknown) => failed(evictor, error));
+    const outcome: EvictionOutcome =
+      run.isGivenUp && returned.kind !== 'gone' ? { kind: 'refused', why: NOT_IN_TIME } : returned;
     over.abort();
     const enforced = enforcement === undefined ? undefined : await enforcement.end();
     if (this.#runs.get(podKey(order.pod)) !== run) return;
@@ -144,6 +149,16 @@ export class RunningEvictions {
    */
   reviewGraces(trend: MemoryTrend): void {
     for (const { grace } of this.#runs.values()) grace?.update(trend);
+  }
+
+  /** Breaks off the requests that their rooms have given up. Unless `mayEvict`, no eviction sends a further request. */
+  reviewRequests(mayEvict: boolean): void {
+    this.#mayEvict = mayEvict;
+    for (const run of this.#runs.values()) {
+      if (run.isAnswered || run.started.room?.step() !== 'evict-cause') continue;
+      run.isGivenUp = true;
+      run.over.abort();
+    }
   }
 
   /** Marks the evictions whose pods had an OOM kill since the previous tick, including any that this tick is about to start. */

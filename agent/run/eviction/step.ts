@@ -14,6 +14,7 @@ import {
 import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
 import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
 import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
+import { followRooms, type Means, roomOf, withVictim } from '#agent/decide/eviction/protect/room.ts';
 import { withSpared } from '#agent/decide/eviction/protect/spared.ts';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
@@ -46,14 +47,16 @@ import type {
   ThresholdStatus,
 } from '#agent/model/eviction.ts';
 import type { Observation } from '#agent/model/observation.ts';
-import type { UsageByUid } from '#agent/model/pod.ts';
+import type { Pod, UsageByUid } from '#agent/model/pod.ts';
+import type { Room } from '#agent/model/room.ts';
 import type { NodeReader } from '#agent/ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { DeferredTrace } from './deferred-trace.ts';
-import { Enforcements, type EnforcementsDependencies } from './enforcements.ts';
+import { Enforcements, type EnforcementsDependencies, isAllowed } from './enforcements.ts';
 import { withEvidence } from './evidence.ts';
 import { EvictionNotices } from './notices.ts';
 import { InheritedEvictions } from './resume.ts';
+import { RoomKeeper, type RoomView } from './room-keeper.ts';
 import type { EvictionRules, PodListAt, TickInput } from './rules.ts';
 import { type RunningDependencies, RunningEvictions } from './running.ts';
 import { TaintEvictionStep } from './taint-step.ts';
@@ -61,7 +64,11 @@ import { TaintEvictionStep } from './taint-step.ts';
 /** Persists started evictions, so that a restarted agent does not evict more pods for the same shortage. */
 interface PendingStore {
   /** Resolves once the evictions are on disk, or with an error message. */
-  save(pending: readonly PendingEviction[], recent: readonly RecentEviction[]): Promise<string | undefined>;
+  save(
+    pending: readonly PendingEviction[],
+    recent: readonly RecentEviction[],
+    rooms: readonly Room[],
+  ): Promise<string | undefined>;
 }
 
 export interface EvictionDependencies extends RunningDependencies, EnforcementsDependencies {
@@ -73,6 +80,12 @@ export interface EvictionDependencies extends RunningDependencies, EnforcementsD
   stopFile?(): string | undefined;
   /** Appends an observation to the trace; returns an error message on failure. */
   trace(observation: Observation): string | undefined;
+}
+
+interface Tick {
+  readonly observation: Observation;
+  readonly reader: NodeReader;
+  readonly rules: EvictionRules;
 }
 
 /** How long an eviction waits for its pending record to reach the disk. */
@@ -89,6 +102,7 @@ export class EvictionStep {
   readonly #notices: EvictionNotices;
   readonly #running: RunningEvictions;
   readonly #enforcements: Enforcements;
+  readonly #rooms: RoomKeeper;
   /** Evictions for NoExecute taints. */
   readonly taints: TaintEvictionStep;
   #inherited = new InheritedEvictions([]);
@@ -99,6 +113,7 @@ export class EvictionStep {
     this.#notices = new EvictionNotices(deps.reporter);
     this.#running = new RunningEvictions(deps);
     this.#enforcements = new Enforcements(deps);
+    this.#rooms = new RoomKeeper(deps);
     this.taints = new TaintEvictionStep(deps);
   }
 
@@ -116,19 +131,29 @@ export class EvictionStep {
     return [...this.#inherited.awaitingPodList, ...this.#state.pending];
   }
 
+  /** Whether room is being made for a pod. Its next step then depends on the time, so ticks must be frequent. */
+  get isMakingRoom(): boolean {
+    return this.#state.rooms.some(({ step }) => step !== 'end');
+  }
+
   /** Sets `isStuck` on the pods that are to be evicted first because they are stalled at memory.high. */
   markStuck(usage: UsageByUid): UsageByUid {
     return this.#deps.mitigations?.relief.markStuck(usage) ?? usage;
   }
 
-  /** Thaws every frozen pod at once, without cancelling its eviction. */
+  /** Thaws every frozen pod at once, as for a reload. The next tick freezes it again for the rest of its time. */
   thaw(): void {
+    this.#rooms.thaw();
     this.#enforcements.thaw();
   }
 
   /** Takes the evictions that an earlier run of the agent stored. */
-  adopt(pending: readonly PendingEviction[], recent: readonly RecentEviction[] = []): void {
-    this.#state = { ...this.#state, recent };
+  adopt(
+    pending: readonly PendingEviction[],
+    recent: readonly RecentEviction[] = [],
+    rooms: readonly Room[] = [],
+  ): void {
+    this.#state = { ...this.#state, recent, rooms };
     this.#inherited = new InheritedEvictions(pending);
   }
 
@@ -140,7 +165,18 @@ export class EvictionStep {
     // 1. React to falling memory, before anything is awaited.
     const isUrgent = this.#followMemory(input, rules);
     const stopFile = this.#deps.stopFile?.();
-    this.#enforcements.review({ trend: this.#trend, pods: input.pods.pods ?? [], reader, rules, stopFile });
+    const means = this.#means(rules, stopFile);
+    const hasRoom = (pod: Pod): boolean => roomOf(pod, this.#state) !== undefined;
+    if (!isAllowed({ rules, stopFile })) this.#rooms.thaw();
+    this.#running.reviewRequests(means.mayEvict);
+    this.#enforcements.review({
+      trend: this.#trend,
+      pods: input.pods.pods ?? [],
+      reader,
+      rules,
+      stopFile,
+      hasRoom,
+    });
 
     // 2. Catch up on evictions that are under way, an earlier run's included.
     this.#running.noteOomKills(input.oomKills ?? []);
@@ -155,12 +191,14 @@ export class EvictionStep {
     if (rules.isTraced) await reporter.reportFailure('trace', this.#trace.add(observation, isUrgent));
 
     // 4. Decide, and report overdue pods and changed conditions.
-    const { state, decision, failed } = decideEviction(this.#state, observation, policy);
+    const { state, decision, failed } = decideEviction(this.#state, observation, policy, means);
+    const isSaveDue = failed.length > 0 || freezesOf(state) !== freezesOf(this.#state);
     this.#state = state;
     this.#observation = observation;
+    void this.#keepRooms(observation, reader, means);
     this.#enforcements.follow(decision.thresholds);
     await this.#notices.overdue(this.#withoutRunning(failed), state);
-    if (failed.length > 0) await this.#save();
+    if (isSaveDue) await this.#save();
     await this.#notices.conditions(decision);
 
     // 5. Recheck and evict, unless reclaiming memory is tried first.
@@ -189,7 +227,7 @@ export class EvictionStep {
       rules.evictions === 'on' && (result.evictions.length > 0 || unanswered(context) !== undefined);
     const order = await this.taints.run({ ...input, reader, rules, context, isSlotTaken });
     if (order !== undefined && rules.newKubelet?.() === undefined)
-      await this.#start(order, reader, rules, []);
+      await this.#start(order, { observation, reader, rules }, []);
     return result;
   }
 
@@ -222,6 +260,41 @@ export class EvictionStep {
     return budgetMs !== undefined;
   }
 
+  #means(rules: EvictionRules, stopFile: string | undefined): Means {
+    const mayFreeze = isAllowed({ rules, stopFile }) && rules.evictor.name === 'api';
+    return {
+      mayEvict: rules.evictions === 'on' && stopFile === undefined,
+      mayFreeze: (cause) => mayFreeze && this.#rooms.canFreeze(cause),
+    };
+  }
+
+  /** Carries out what the rooms say. Resolves once a cause that is to be frozen is, or after a short timeout. */
+  #keepRooms({ pods }: Observation, reader: NodeReader, { mayEvict }: Means): Promise<void> {
+    const frozen = this.#rooms.follow(this.#state.rooms, pods, reader);
+    if (this.#state.rooms.length > 0) {
+      this.#running.reviewRequests(mayEvict);
+      this.#enforcements.reviewAgain();
+    }
+    return frozen;
+  }
+
+  /** Adds a victim to its cause's room, and takes the room's first step for it. */
+  #askForRoom(
+    order: EvictionOrder,
+    { observation, reader, rules }: Tick,
+  ): { readonly room: RoomView; readonly held: Promise<void> } | undefined {
+    if (order.roomFor === undefined) return undefined;
+    const atMs = this.#deps.clock.nowMs();
+    const state = withVictim(this.#state, order, atMs);
+    const asking = { ...observation, atMs, unanswered: podName(order.pod) };
+    const means = this.#means(rules, observation.stopFile);
+    this.#state = {
+      ...state,
+      rooms: followRooms({ state, observation: asking, policy: rules.policy }, means),
+    };
+    return { room: this.#rooms.viewOf(order.roomFor.pod), held: this.#keepRooms(asking, reader, means) };
+  }
+
   #resumeInherited(
     input: TickInput,
     reader: NodeReader,
@@ -233,7 +306,8 @@ export class EvictionStep {
     if (rules.evictions !== 'on') return;
     const { readings, layout } = input.signals;
     const observation = { ...podList(input), readings, layout, usage: undefined, stopFile };
-    const context = { state: this.#state, observation, reader, rules };
+    const viewOf = (cause: Pod): RoomView => this.#rooms.viewOf(cause);
+    const context = { state: this.#state, observation, reader, rules, viewOf };
     for (const { eviction, outcome } of this.#inherited.resume(context)) {
       if (outcome !== undefined) this.#running.end(eviction, outcome);
       else this.#running.start(eviction, this.#trend, this.#enforcements.begin(eviction, true)?.enforcement);
@@ -344,19 +418,15 @@ export class EvictionStep {
         continue;
       }
       this.#state = evictionCounted(this.#state, order.pod, observation, rules.policy);
-      await this.#start(order, reader, rules, decision.thresholds);
+      await this.#start(order, { observation, reader, rules }, decision.thresholds);
     }
     return { ...decision, evictions: confirmed, withheld };
   }
 
-  async #start(
-    decided: EvictionOrder,
-    reader: NodeReader,
-    { evictor: configured, fallbacks = [], policy, mayKill }: EvictionRules,
-    thresholds: readonly ThresholdStatus[],
-  ): Promise<void> {
+  async #start(decided: EvictionOrder, tick: Tick, thresholds: readonly ThresholdStatus[]): Promise<void> {
     const { clock, reporter } = this.#deps;
-    const place = reader.placeOf(decided.pod);
+    const { evictor: configured, fallbacks = [], policy, mayKill } = tick.rules;
+    const place = tick.reader.placeOf(decided.pod);
     const startedAtMs = clock.nowMs();
     const { order, fallback, timeoutMs } = planAttempt(this.#state, decided, {
       atMs: startedAtMs,
@@ -365,8 +435,10 @@ export class EvictionStep {
     const isFallback = fallback !== undefined;
     const evictor = (isFallback ? fallbacks[fallback] : undefined) ?? configured;
     this.#state = withResumeInfo(evictionStarted(this.#state, order, startedAtMs), order, place);
-    const { enforcement, frozen } = this.#enforcements.begin({ order, evictor, place }) ?? {};
+    const { room, held } = this.#askForRoom(order, tick) ?? {};
+    const { enforcement, frozen } = this.#enforcements.begin({ order, evictor, place, room }) ?? {};
     if (mayKill === true) {
+      await held;
       await frozen;
       const isFrozen = enforcement?.holdsGrowth === true;
       reporter.hurry(isFrozen ? MIN_DISK_BUDGET_MS : diskBudgetMs(this.#trend, policy.thresholds));
@@ -384,7 +456,7 @@ export class EvictionStep {
     const { gracePeriodSeconds } = order;
     this.#running.start(
       {
-        ...{ order, evictor, place, gracePeriodSeconds, startedAtMs, isFallback, timeoutMs },
+        ...{ order, evictor, place, gracePeriodSeconds, startedAtMs, isFallback, timeoutMs, room },
         evictedAtMs: startedAtMs,
         reactionMs: order.retry === undefined ? reactionMs(order, thresholds, clock.nowMs()) : undefined,
       },
@@ -403,12 +475,17 @@ export class EvictionStep {
   async #saveOrWarn(): Promise<void> {
     const { pending, reporter, clock } = this.#deps;
     const saving = pending
-      .save(this.#state.pending, this.#state.recent)
+      .save(this.#state.pending, this.#state.recent, this.#state.rooms)
       .then((error) => reporter.reportFailure('pending', error));
     if (!(await finishesWithin(saving, SAVE_TIMEOUT_MS, clock))) {
       await reporter.reportFailure('pending', 'pending evictions are not saved yet: the disk is slow');
     }
   }
+}
+
+/** Changes when a cause is frozen or thawed, which a restarted agent has to know. */
+function freezesOf({ rooms }: EvictionState): string {
+  return rooms.flatMap(({ cause, frozenSinceMs }) => (frozenSinceMs === undefined ? [] : cause)).join();
 }
 
 /** Reads per-container usage for the eviction message, only for the pods that are about to be evicted. */

@@ -31,6 +31,5 @@ export function comesInTime(
   if (type === 'soft' || eviction.goneAtMs !== undefined) return true;
   const [dueInMs, lastsMs] = [graceLeftMs(eviction, atMs), timeLeftMs(trend, signal)];
   if (hasLongGrace(eviction, atMs)) return dueInMs <= MAX_WAIT_MS && dueInMs + RELEASE_MS <= lastsMs;
-  // Giving up on a pod that makes room would cost the very pod that it was evicted to save.
-  return eviction.makesRoom === true || dueInMs >= -RELEASE_MS || lastsMs >= LAST_MOMENT_MS;
+  return dueInMs >= -RELEASE_MS || lastsMs >= LAST_MOMENT_MS;
 }

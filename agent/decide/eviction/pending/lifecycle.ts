@@ -20,7 +20,7 @@ export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs
 }
 
 function pendingEviction(
-  { pod, cause, gracePeriodSeconds, usage, podUsage, roomFor }: EvictionOrder,
+  { pod, cause, gracePeriodSeconds, usage, podUsage }: EvictionOrder,
   atMs: number,
 ): PendingEviction {
   const { namespace, name, uid, cgroupUid } = pod;
@@ -42,7 +42,6 @@ function pendingEviction(
     gracePeriodSeconds,
     usage,
     shortage,
-    makesRoom: roomFor && true,
   };
 }
 

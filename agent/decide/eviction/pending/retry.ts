@@ -135,15 +135,16 @@ export function failuresAfter(
   const wasAccepted =
     outcome.kind === 'still-there' || (outcome.kind === 'unreachable' && outcome.wasAccepted === true);
   const outlived = before.get(podKey(pod))?.outlived ?? (wasAccepted ? { sinceMs: atMs, usage } : undefined);
+  const budget = outcome.kind === 'refused' ? outcome.budget : undefined;
   const failure = {
     kind,
+    ...(budget && { byBudget: true as const }),
     pod: podName(pod),
     why: outcome.why,
     atMs,
     attempts: retry?.attempt ?? 1,
     outlived,
   };
-  const budget = outcome.kind === 'refused' ? outcome.budget : undefined;
   const delayMs = Math.max(1000, budget?.retryAfterMs ?? BUDGET_RETRY_DELAY_MS);
   const hasTime = failure.attempts * delayMs <= Math.max(gracePeriodSeconds * 1000, MIN_BUDGET_RETRY_MS);
   return failures.set(podKey(pod), budget && hasTime ? { ...failure, retryAtMs: atMs + delayMs } : failure);

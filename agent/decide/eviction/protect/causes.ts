@@ -1,6 +1,6 @@
 // Which pods are causing a memory shortage.
 
-import { NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
+import { NOISE_BYTES, type Sample } from '#agent/decide/signals/memory-trend.ts';
 import { requestFor } from '#agent/decide/signals/usage.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
@@ -90,6 +90,12 @@ export function growthAtStatedThreshold(signal: Signal, context: Context): Growt
   return isSubstantial(growth)
     ? growth
     : growthOf(signal, context, { minBytes: NOISE_BYTES, windows: SHORT_WINDOWS });
+}
+
+/** When a cause began its gain, and what it held then. */
+export function beforeGain({ pod, gainedBytes, overMs }: PodGain, samples: readonly GrowthSample[]): Sample {
+  const { atMs = 0, bytes = 0n } = podHistory(samples, pod).at(-1) ?? {};
+  return { atMs: atMs - overMs, bytes: bytes - gainedBytes };
 }
 
 function isSubstantial({ causes, isOutside }: Growth): boolean {

@@ -3,6 +3,7 @@
 import { availableToKubelet, usableWithReserve } from '#agent/decide/signals/own-pages.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import { atRest } from '#config/eviction/derived.ts';
+import { MIB } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold, ThresholdBasis } from '#config/signal.ts';
 import type { GrowthSample } from '../history/history.ts';
@@ -40,6 +41,14 @@ export function headroomOf(
     toKubeletBytes: kubeletBytes === 0n ? undefined : availableToKubelet(reading) + freedBytes - kubeletBytes,
     toFloorBytes: leftBytes - amountIn(atRest(threshold).value, reading.capacity),
   };
+}
+
+/** The OOM killer is near if less than 50Mi would be left in 200 ms. Below that, the agent itself stalls for lack of memory. */
+const OOM_MARGIN = { bytes: 50n * MIB, ms: 200 } as const;
+
+/** How much further available memory may fall at this pace before the OOM killer is near; negative once it is. */
+export function untilOomMarginBytes({ toOomBytes }: Headroom, bytesPerMs: number): bigint {
+  return toOomBytes - OOM_MARGIN.bytes - BigInt(Math.round(bytesPerMs * OOM_MARGIN.ms));
 }
 
 /**

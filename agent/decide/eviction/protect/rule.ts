@@ -9,7 +9,7 @@ import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Candidate } from '../ranking/candidate.ts';
 import type { Growth, PodGain } from './causes.ts';
-import type { Headroom } from './headroom.ts';
+import { type Headroom, untilOomMarginBytes } from './headroom.ts';
 
 export interface MemoryShortage {
   readonly growth: Growth;
@@ -18,8 +18,8 @@ export interface MemoryShortage {
   readonly podsBytesPerMs: number;
   /** Whether the node stalls for lack of memory, and no eviction is under way that may end that. */
   readonly isStalled: boolean;
-  /** Whether an eviction has just been refused, which has cost time. */
-  readonly followsRefusal: boolean;
+  /** Whether the time for making room for this cause has run out (room.ts). */
+  readonly isOutOfTime: (cause: Pod) => boolean;
   /** The pods that are over their requests and may be evicted, in the kubelet's order. */
   readonly evictable: readonly Candidate[];
   /** A pod's memory that reclaim cannot take. */
@@ -66,25 +66,22 @@ export function assess(shortage: MemoryShortage): Assessment {
   return { isDue, reason: 'growth', victim: cause, cause, spared: spared.map(({ pod }) => pod) };
 }
 
-/** An eviction is due if less than 50Mi would be left in 200 ms. Below that, the agent itself stalls for lack of memory. */
-const OOM_MARGIN = { bytes: 50n * MIB, ms: 200 } as const;
 /**
  * nodeqos evicts this far above the kubelet's threshold, so that a slowly leaking pod has time to handle SIGTERM before the
  * kubelet evicts another pod.
  */
 const KUBELET_MARGIN_BYTES = 32n * MIB;
-/** After a refusal, another pod is asked to make room only if memory would last this long. */
-const ANOTHER_REQUEST_MS = 500;
 
 /**
  * How much further available memory may fall before an eviction is due (negative once it is), and whether the OOM killer or the
  * kubelet would act first if nodeqos did not. An eviction is never due above the threshold of `profile: protect`.
  */
 export function untilDue(
-  { toOomBytes, toKubeletBytes, toThresholdBytes }: Headroom,
+  headroom: Headroom,
   bytesPerMs: number,
 ): { readonly bytes: bigint; readonly before: 'oom-killer' | 'kubelet' } {
-  const oomBytes = toOomBytes - OOM_MARGIN.bytes - BigInt(Math.round(bytesPerMs * OOM_MARGIN.ms));
+  const { toKubeletBytes, toThresholdBytes } = headroom;
+  const oomBytes = untilOomMarginBytes(headroom, bytesPerMs);
   const kubeletBytes = toKubeletBytes === undefined ? oomBytes : toKubeletBytes - KUBELET_MARGIN_BYTES;
   return {
     bytes: greatest(toThresholdBytes, least(oomBytes, kubeletBytes)),
@@ -128,12 +125,9 @@ function hasLowerPriority(one: Candidate, other: Candidate): boolean {
   return one.isPriorityUnknown !== true && other.isPriorityUnknown !== true && one.priority < other.priority;
 }
 
-/** The pods that the kubelet would evict before the cause. There are none once refusals have used up the time for asking. */
-function alternativesTo(
-  cause: Cause,
-  { evictable, headroom, followsRefusal }: MemoryShortage,
-): readonly Candidate[] {
-  if (followsRefusal && Number(headroom.toOomBytes) < cause.bytesPerMs * ANOTHER_REQUEST_MS) return [];
+/** The pods that the kubelet would evict before the cause. There are none once the time for asking has run out. */
+function alternativesTo(cause: Cause, { evictable, isOutOfTime }: MemoryShortage): readonly Candidate[] {
+  if (isOutOfTime(cause.pod)) return [];
   return evictable.slice(
     0,
     evictable.findIndex(({ pod }) => pod === cause.pod),

@@ -3,11 +3,10 @@
 
 import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
+import { HOUR_MS } from '#config/numbers/duration.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
+import { SAME_SHORTAGE_MS } from './room.ts';
 
-/** Evictions within this time belong to one shortage, as when several pods leak at once. */
-const SAME_SHORTAGE_MS = 2 * MINUTE_MS;
 const REMEMBERED_MS = 24 * HOUR_MS;
 
 /**

@@ -1,18 +1,22 @@
 // The checks that block an eviction whichever pod it is for. verdict.ts has their order, and the causes that each applies to.
 
 import { podName } from '#agent/decide/pods/pod.ts';
+import type { PendingEviction } from '#agent/model/eviction.ts';
 import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 import { comesInTime } from '../pending/in-time.ts';
 import { within } from '../pending/limits.ts';
 import { pendingAmount, shortfall } from '../pending/pending.ts';
+import { hasVictim } from '../protect/room.ts';
 import { isMet } from '../thresholds/thresholds.ts';
 import type { Context, Outlook, Shortage } from './context.ts';
 import type { SkipReason } from './reasons.ts';
 
 /** Blocks evictions while an eviction request is in flight, or until the next retry if the API server or the runtime is down. */
-export function unanswered({ state: { outage }, observation }: Context): SkipReason | undefined {
-  const isBackingOff = outage !== undefined && observation.atMs < outage.retryAtMs;
+export function unanswered({ state: { outage, rooms }, observation }: Context): SkipReason | undefined {
+  // A webhook may fail only for the pod that was to make room, so the cause is tried when it can wait no longer.
+  const isGivenUp = rooms.some((room) => room.step === 'evict-cause' && hasVictim(room, outage?.key ?? ''));
+  const isBackingOff = outage !== undefined && observation.atMs < outage.retryAtMs && !isGivenUp;
   const pod = observation.unanswered ?? (isBackingOff ? outage.pod : undefined);
   return pod === undefined ? undefined : { kind: 'unanswered', pod };
 }
@@ -23,14 +27,18 @@ export function beingFreed({ awaited, missing }: Outlook): SkipReason | undefine
   return { kind: 'being-freed', pods: awaited.map(podName), areGone };
 }
 
+/** The evictions in `regardless` are awaited even if they are late. */
 export function outlookOf(
   signal: Signal,
   threshold: Threshold | undefined,
   { state, observation, policy }: Context,
+  regardless: readonly PendingEviction[] = [],
 ): Outlook {
   const { atMs, layout, readings } = observation;
   const now = { trend: state.history.trend, atMs };
-  const awaited = state.pending.filter((one) => comesInTime(one, threshold ?? { signal, type: 'hard' }, now));
+  const awaited = state.pending.filter(
+    (one) => regardless.includes(one) || comesInTime(one, threshold ?? { signal, type: 'hard' }, now),
+  );
   const reading = readings.get(signal);
   const { accounting } = policy;
   const freed =
