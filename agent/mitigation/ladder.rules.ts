@@ -45,6 +45,8 @@ export interface LadderObservation {
   /** The pods that may be evicted, in that order. */
   readonly candidates: readonly Candidate[];
   readonly victim: Pod;
+  /** The victim is to make room for another pod. */
+  readonly makesRoom?: boolean;
 }
 
 /** What the ladder has done in the present shortage. */
@@ -169,14 +171,17 @@ function cacheOffers(
   return [...offersOf('bestEffort', 'BestEffort'), ...offersOf('burstable', 'Burstable')];
 }
 
-/** The victim is never throttled below its request, or by more than half. */
+/**
+ * The victim is never throttled below its request, or by more than half. Nor is it if it makes room, since that would stall it while
+ * the cause grows on.
+ */
 function throttleOffer(
-  { candidates, victim }: LadderObservation,
+  { candidates, victim, makesRoom = false }: LadderObservation,
   settings: ReclaimSettings,
 ): readonly LadderAction[] {
   const { over = 0n, usage = 0n } = candidates.find(({ pod }) => pod === victim) ?? {};
   const bytes = least(over, usage / 2n, MAX_THROTTLE_BYTES);
-  const isAllowed = settings.throttle === 'enforce' && qosClassInForce(victim) !== 'Guaranteed';
+  const isAllowed = settings.throttle === 'enforce' && !makesRoom && qosClassInForce(victim) !== 'Guaranteed';
   return isAllowed && bytes > 0n ? [{ step: 'throttle', pod: victim, bytes }] : [];
 }
 

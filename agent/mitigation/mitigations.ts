@@ -7,7 +7,7 @@ import {
   type StuckSettings,
 } from '#config/nodeqos/mitigation-settings.ts';
 import type { Threshold } from '#config/signal.ts';
-import { candidateOf } from '../decide/eviction/ranking/candidate.ts';
+import { type Candidate, candidateOf } from '../decide/eviction/ranking/candidate.ts';
 import type { EvictionPolicy } from '../decide/eviction/state/policy.ts';
 import type { EvictionState } from '../decide/eviction/state/state.ts';
 import { type SkipReason, withheldFor } from '../decide/eviction/verdict/reasons.ts';
@@ -18,7 +18,6 @@ import type { AgentMode } from '../model/agent-event.ts';
 import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../model/eviction.ts';
 import type { MemoryTotals } from '../model/node.ts';
 import type { Observation } from '../model/observation.ts';
-import type { Pod } from '../model/pod.ts';
 import type { NodeReader } from '../ports.ts';
 import { growthBytesPerMs } from './ladder.rules.ts';
 import { Ladder, type LadderPorts } from './ladder.ts';
@@ -88,10 +87,14 @@ export class Mitigations {
   }
 
   /** In place of an eviction: why it has to wait for the ladder, or undefined if it goes ahead. */
-  reclaimFirst({ pod, cause, evidence }: PressureOrder, tick: EvictingTick): SkipReason | undefined {
+  reclaimFirst({ pod, cause, evidence, roomFor }: PressureOrder, tick: EvictingTick): SkipReason | undefined {
     // A pod that is evicted early leaks too fast for the ladder.
     if (cause.kind !== 'threshold' || isEarly(cause)) return undefined;
-    return this.#round(cause.threshold, { ...tick, memAvailableBytes: evidence?.memAvailableBytes }, pod);
+    return this.#round(
+      cause.threshold,
+      { ...tick, memAvailableBytes: evidence?.memAvailableBytes },
+      { pod, roomFor },
+    );
   }
 
   /** The decision's reasons for not evicting. Where page cache is one, the ladder may take it, which ends the pressure. */
@@ -105,13 +108,17 @@ export class Mitigations {
     });
   }
 
-  #round(threshold: Threshold, tick: ReclaimingTick, chosen?: Pod): SkipReason | undefined {
+  #round(
+    threshold: Threshold,
+    tick: ReclaimingTick,
+    chosen?: Pick<Candidate, 'pod' | 'roomFor'>,
+  ): SkipReason | undefined {
     const { reclaim } = this.#settings;
     if (!isForMemory(threshold) || !hasLadder(reclaim) || this.#ladder.isSpent) return undefined;
     const { signal } = threshold;
     const { usage = new Map(), readings } = tick.observation;
     const { queue, next, rules } = verdict(signal, threshold, tick);
-    const victim = chosen ?? next?.pod;
+    const { pod: victim, roomFor } = chosen ?? next ?? {};
     if (victim === undefined) return undefined;
     const resident = { ...rules, accounting: residentOnly(rules.accounting) };
     const node = {
@@ -123,6 +130,7 @@ export class Mitigations {
         .filter(({ skipReason }) => skipReason === undefined)
         .map(({ candidate }) => candidateOf(candidate.pod, usage, resident)),
       victim,
+      makesRoom: roomFor !== undefined,
     };
     return this.#ladder.round(node, signal, reclaim, tick.reader) ? { kind: 'reclaiming' } : undefined;
   }

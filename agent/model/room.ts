@@ -22,6 +22,8 @@ export interface RoomVictim {
   readonly askedAtMs: number;
   /** Its memory that reclaim could not take, when it was asked. */
   readonly heldBytes: bigint;
+  /** That was less than the cause had gained, so it went as one of several small pods. */
+  readonly isSmall: boolean;
   readonly hasMemoryVolume: boolean;
 }
 

@@ -79,7 +79,13 @@ const ROOM = z.object({
   frozenMs: z.number(),
   frozenSinceMs: lenient(z.number()),
   victims: z.array(
-    z.object({ key: z.string(), askedAtMs: z.number(), heldBytes: integer, hasMemoryVolume: flag }),
+    z.object({
+      key: z.string(),
+      askedAtMs: z.number(),
+      heldBytes: integer,
+      isSmall: flag,
+      hasMemoryVolume: flag,
+    }),
   ),
   step: z.enum(ROOM_STEPS),
 });

@@ -109,7 +109,10 @@ export function aboutToBeCrossed(
   );
 }
 
-/** An early eviction of the next pod in line, if it is growing beyond its request and a threshold is about to be crossed. */
+/**
+ * An early eviction of the next pod in line, if a threshold is about to be crossed, and that pod or the one that it makes room for
+ * is growing beyond its request.
+ */
 export function earlyEviction(context: Context): PressureOrder | undefined {
   const { state, observation, policy } = context;
   if (state.history.samples.at(-1)?.atMs !== observation.atMs) return undefined;
@@ -124,8 +127,8 @@ export function earlyEviction(context: Context): PressureOrder | undefined {
 }
 
 /**
- * The next pod to evict, if it is growing beyond its request, and the growth that is expected of all such pods together within
- * eviction.lookahead.
+ * The next pod to evict, if it or the pod that it makes room for is growing beyond its request, and the growth that is expected of
+ * all such pods together within eviction.lookahead.
  */
 function leakOfFirstInLine(
   threshold: Threshold,
@@ -142,7 +145,7 @@ function leakOfFirstInLine(
     // Be cautious: a pod that has grown by 200Mi so far is expected to add at most another 200Mi.
     return least(withinLookahead(bytesPerMs), takenBytes, roomBytes ?? takenBytes);
   };
-  if (next?.exceeds !== true || expectedOf(next.pod) === 0n) return undefined;
+  if (next?.exceeds !== true || expectedOf(next.roomFor?.pod ?? next.pod) === 0n) return undefined;
   const evicted = new Set(state.pending.map(podKey));
   const ofPodsBytes = queue
     .filter(({ candidate }) => candidate.exceeds && !evicted.has(podKey(candidate.pod)))

@@ -43,9 +43,7 @@ export function evictingEvents({ event, mode, wallMs }: TimedEvent): readonly Ku
   if (mode !== 'enforce' || event.kind !== 'evicting') return [];
   const { order, evictor } = event;
   if (evictor === 'dry' || order.retry !== undefined) return [];
-  const { firstBecause } = order.candidates.find(({ uid }) => uid === order.pod.uid) ?? {};
-  const because = firstBecause === undefined ? '' : `: ${forOwner(firstBecause, order)}`;
-  const message = `nodeqos is evicting this pod${because}. ${order.message}`;
+  const message = `nodeqos is evicting this pod${becauseText(order)}. ${order.message}`;
   return aboutPodAndController(order.pod, {
     reason: 'Evicting',
     message,
@@ -67,10 +65,16 @@ export function evictionEvents({ event, mode, wallMs }: TimedEvent): readonly Ku
   return aboutPodAndController(order.pod, { reason, message, annotations: annotationsOf(event), wallMs });
 }
 
-/** Why a pod goes in place of another, without the name of that one if it is in another namespace. */
+/** Why this pod of all was chosen, after a colon; empty if it was simply first in the kubelet's order. */
+function becauseText(order: EvictionOrder): string {
+  const { firstBecause } = order.candidates.find(({ uid }) => uid === order.pod.uid) ?? {};
+  return firstBecause === undefined ? '' : `: ${forOwner(firstBecause, order)}`;
+}
+
+/** A reason that may name other pods, without the names of those in other namespaces. */
 function forOwner(text: string, { pod, candidates }: EvictionOrder): string {
-  const isStandIn = candidates.some(({ uid, firstBy }) => uid === pod.uid && firstBy === 'stand-in');
-  if (!isStandIn) return visible(text);
+  const { firstBy } = candidates.find(({ uid }) => uid === pod.uid) ?? {};
+  if (firstBy !== 'stand-in' && firstBy !== 'growth') return visible(text);
   return visible(text).replaceAll(/([a-z0-9-]+)\/[a-z0-9.-]*[a-z0-9]/g, (name, namespace) =>
     namespace === pod.namespace ? name : 'a pod of another namespace',
   );
@@ -216,7 +220,7 @@ function reasonAndMessage({
     case 'unreachable':
       return [
         'EvictionFailed',
-        `nodeqos cannot evict this pod, and keeps trying: ${withoutFullStop(outcome.why)}. ${order.message}`,
+        `${outcome.wasAccepted === true ? 'nodeqos cannot tell whether this pod has terminated' : 'nodeqos cannot evict this pod, and keeps trying'}: ${withoutFullStop(outcome.why)}. ${order.message}`,
       ];
     case 'still-there':
       return [
@@ -231,13 +235,17 @@ function reasonAndMessage({
           `The kernel's OOM killer killed this pod before its eviction completed. ${order.message}`,
         ];
       }
-      return [
-        'Evicted',
-        enforced?.killed === undefined
-          ? order.message
-          : `${order.message.trimEnd()} ${KILLED[enforced.killed.because]}`,
-      ];
+      return ['Evicted', evictedMessage(order, enforced?.killed)];
   }
+}
+
+/** It begins with the kubelet's own message, which programs may match. */
+function evictedMessage(order: EvictionOrder, killed: Kill | undefined): string {
+  const because = becauseText(order);
+  const added = [because && `nodeqos chose this pod${because}.`, killed && KILLED[killed.because]].filter(
+    Boolean,
+  );
+  return added.length === 0 ? order.message : [order.message.trimEnd(), ...added].join(' ');
 }
 
 function involvedPod({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 'uid'>): Involved {

@@ -301,6 +301,11 @@ function outcomeLine({
         text: `${name} is still running after its eviction: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
       };
     case 'unreachable':
+      if (outcome.wasAccepted === true)
+        return {
+          level: 'warning',
+          text: `it is not known whether ${name} has terminated: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
+        };
       // The outage has its lines as the failure `evictor`.
       return {
         level: isFallback === true ? 'error' : 'debug',

@@ -15,7 +15,7 @@ import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
 import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
 import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
 import { followRooms, type Means, roomOf, withVictim } from '#agent/decide/eviction/protect/room.ts';
-import { withSpared } from '#agent/decide/eviction/protect/spared.ts';
+import { withoutImagined, withSpared } from '#agent/decide/eviction/protect/spared.ts';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import {
@@ -90,6 +90,8 @@ interface Tick {
 
 /** How long an eviction waits for its pending record to reach the disk. */
 const SAVE_TIMEOUT_MS = 1000;
+/** A save is reported if it takes this much longer still. */
+const SLOW_SAVE_MS = 10_000;
 
 /** The part of a tick that evicts. It starts at most one new eviction and never waits for it to end. See `run`. */
 export class EvictionStep {
@@ -179,6 +181,7 @@ export class EvictionStep {
     });
 
     // 2. Catch up on evictions that are under way, an earlier run's included.
+    if (rules.evictions === 'on') this.#state = withoutImagined(this.#state);
     this.#running.noteOomKills(input.oomKills ?? []);
     this.#resumeInherited(input, reader, rules, stopFile);
     await this.#recordOutcomes(policy);
@@ -414,7 +417,7 @@ export class EvictionStep {
       if (rules.newKubelet?.() !== undefined) continue;
       confirmed.push(order);
       if (rules.evictions !== 'on') {
-        this.#state = withSpared(this.#state, order, observation.atMs);
+        this.#state = withSpared(this.#state, order, observation.atMs, true);
         continue;
       }
       this.#state = evictionCounted(this.#state, order.pod, observation, rules.policy);
@@ -477,9 +480,12 @@ export class EvictionStep {
     const saving = pending
       .save(this.#state.pending, this.#state.recent, this.#state.rooms)
       .then((error) => reporter.reportFailure('pending', error));
-    if (!(await finishesWithin(saving, SAVE_TIMEOUT_MS, clock))) {
-      await reporter.reportFailure('pending', 'pending evictions are not saved yet: the disk is slow');
-    }
+    if (await finishesWithin(saving, SAVE_TIMEOUT_MS, clock)) return;
+    // A shortage often stalls the disk for a second or two, which is not worth an error.
+    void finishesWithin(saving, SLOW_SAVE_MS, clock).then(async (isSaved) => {
+      if (!isSaved)
+        await reporter.reportFailure('pending', 'pending evictions are not saved yet: the disk is slow');
+    });
   }
 }
 

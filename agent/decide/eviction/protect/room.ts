@@ -16,6 +16,7 @@ import { type EvictionFailure, type EvictionState, podKey } from '../state/state
 import { hardMemoryThresholds } from '../thresholds/thresholds.ts';
 import type { Context } from '../verdict/context.ts';
 import { type Headroom, headroomOf, untilOomMarginBytes } from './headroom.ts';
+import type { RoomSoFar } from './rule.ts';
 
 /** Evictions within this time belong to one shortage. */
 export const SAME_SHORTAGE_MS = 2 * MINUTE_MS;
@@ -175,10 +176,12 @@ export function withVictim(state: EvictionState, order: EvictionOrder, atMs: num
   if (roomFor === undefined || trigger.kind !== 'threshold') return state;
   const before = roomOf(roomFor.pod, state);
   const key = podKey(pod);
+  const heldBytes = podUnreclaimableBytes(usage);
   const victim = {
     key,
     askedAtMs: atMs,
-    heldBytes: podUnreclaimableBytes(usage),
+    heldBytes,
+    isSmall: heldBytes < roomFor.gainedBytes,
     hasMemoryVolume: pod.volumes.some(({ memoryBacked }) => memoryBacked),
   };
   const room: Room = {
@@ -193,6 +196,14 @@ export function withVictim(state: EvictionState, order: EvictionOrder, atMs: num
 
 export function roomOf(cause: Pod, { rooms }: Pick<EvictionState, 'rooms'>): Room | undefined {
   return rooms.find((room) => room.cause === podKey(cause));
+}
+
+/** What the rule has to know of a cause's room. */
+export function roomSoFar(cause: Pod, state: EvictionState): RoomSoFar {
+  const { victims = [], step } = roomOf(cause, state) ?? {};
+  // Only the evictions that took effect, or still may, count towards eviction.limits.
+  const made = victims.filter(({ key }) => state.recent.some((one) => one.key === key));
+  return { made, isOutOfTime: step === 'evict-cause' };
 }
 
 export function hasVictim({ victims }: Room, key: string): boolean {

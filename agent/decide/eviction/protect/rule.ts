@@ -5,9 +5,12 @@
 
 import type { RoomReason } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import type { RoomVictim } from '#agent/model/room.ts';
 import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
+import { isSlowLeak } from '../grace.ts';
 import type { Candidate } from '../ranking/candidate.ts';
+import { podKey } from '../state/state.ts';
 import type { Growth, PodGain } from './causes.ts';
 import { type Headroom, untilOomMarginBytes } from './headroom.ts';
 
@@ -18,14 +21,23 @@ export interface MemoryShortage {
   readonly podsBytesPerMs: number;
   /** Whether the node stalls for lack of memory, and no eviction is under way that may end that. */
   readonly isStalled: boolean;
-  /** Whether the time for making room for this cause has run out (room.ts). */
-  readonly isOutOfTime: (cause: Pod) => boolean;
+  readonly roomOf: (cause: Pod) => RoomSoFar;
   /** The pods that are over their requests and may be evicted, in the kubelet's order. */
   readonly evictable: readonly Candidate[];
+  /** The same, and the pods that a PodDisruptionBudget has just refused. */
+  readonly evictableDespiteBudgets: readonly Candidate[];
   /** A pod's memory that reclaim cannot take. */
   readonly heldBytes: (pod: Pod) => bigint;
   /** Whether a pod was spared in an earlier shortage, and no other such pod has been evicted in this one (spared.ts). */
   readonly wasSpared: (pod: Pod) => boolean;
+}
+
+/** What has been done for a cause in this shortage (room.ts). */
+export interface RoomSoFar {
+  /** The pods that were evicted for it. */
+  readonly made: readonly Pick<RoomVictim, 'key' | 'heldBytes' | 'isSmall'>[];
+  /** It cannot wait any longer for room. */
+  readonly isOutOfTime: boolean;
 }
 
 export type Cause = Candidate & PodGain;
@@ -33,12 +45,20 @@ export type Cause = Candidate & PodGain;
 export type Assessment = { readonly isDue: boolean } & (
   | { readonly reason: 'no-cause'; readonly victim?: undefined }
   | { readonly reason: 'bounded-growth'; readonly victim?: undefined; readonly cause: Cause }
+  | {
+      readonly reason: 'budget';
+      readonly victim?: undefined;
+      readonly cause: Cause;
+      readonly held: Candidate;
+    }
   | { readonly reason: RoomReason; readonly victim: Candidate; readonly cause: Cause }
   | {
       readonly reason: 'growth';
       readonly victim: Candidate;
       readonly cause: Cause;
       readonly spared: readonly Pod[];
+      /** The pod that would have made room if its budget had allowed that. */
+      readonly held: Candidate | undefined;
     }
 );
 
@@ -53,9 +73,12 @@ export function assess(shortage: MemoryShortage): Assessment {
   const leftBytes = least(toOomBytes, toKubeletBytes);
   if (endsWithin(leftBytes, shortage.growth)) return { isDue, reason: 'bounded-growth', cause };
 
-  // 2. A pod of lower priority can make room for the cause.
+  // 2. Pods of lower priority can make room for the cause. If budgets prevent that, the kubelet may still do it.
   const lower = lowerPriorityVictim(cause, shortage, leftBytes);
   if (lower !== undefined) return { isDue, reason: 'lower-priority', victim: lower, cause };
+  const held = heldByBudget(cause, shortage, leftBytes);
+  if (held !== undefined && kubeletComesInTime(cause, shortage))
+    return { isDue, reason: 'budget', cause, held };
 
   // 3. A pod would be spared a second time. If it has leaked, one job after another would otherwise be evicted in its place.
   const spared = alternativesTo(cause, shortage).filter(({ over }) => over > cause.over);
@@ -63,7 +86,7 @@ export function assess(shortage: MemoryShortage): Assessment {
   if (again !== undefined) return { isDue, reason: 'spared-before', victim: again, cause };
 
   // 4. Otherwise the cause goes.
-  return { isDue, reason: 'growth', victim: cause, cause, spared: spared.map(({ pod }) => pod) };
+  return { isDue, reason: 'growth', victim: cause, cause, held, spared: spared.map(({ pod }) => pod) };
 }
 
 /**
@@ -106,30 +129,68 @@ function endsWithin(bytes: bigint, { untilLimitsBytes }: Growth): boolean {
   return untilLimitsBytes !== undefined && untilLimitsBytes <= bytes;
 }
 
+/** So many pods of the lowest priority count together in row 2, and so many a leak can cost before it goes itself. */
+const FEW_PODS = 3;
+
 /**
- * The first pod of lower priority that holds as much as the cause has gained. A leak has soon gained more than any neighbour
- * holds, so it seldom costs a second one. Smaller pods qualify only if together they let the growth reach its limits.
+ * Row 2. The first few pods of the lowest priority go one by one, as long as together they hold what the cause has gained. Otherwise
+ * the first pod goes that holds that much alone. A leak has soon gained more than either. Smaller pods qualify only if together
+ * they let the growth reach its limits.
  */
 export function lowerPriorityVictim(
   cause: Cause,
   shortage: MemoryShortage,
   leftBytes: bigint,
 ): Candidate | undefined {
+  const { heldBytes, growth } = shortage;
   const lower = alternativesTo(cause, shortage).filter((one) => hasLowerPriority(one, cause));
-  const large = lower.find(({ pod }) => shortage.heldBytes(pod) >= cause.largestBytes);
-  const excessBytes = lower.reduce((sum, { over }) => sum + over, 0n);
-  return large ?? (endsWithin(leftBytes + excessBytes, shortage.growth) ? lower[0] : undefined);
+  const { made } = shortage.roomOf(cause.pod);
+  // A pod that is making room already is in line only if its grace period is too long. That is cut before another pod goes.
+  const lingering = lower.find(({ pod }) => made.some(({ key }) => key === podKey(pod)));
+  if (lingering !== undefined) return lingering;
+  const gone = made.filter(({ isSmall }) => isSmall);
+  const lowest = lower.filter(({ priority }) => priority === lower[0]?.priority);
+  const few = [...gone.map((one) => one.heldBytes), ...lowest.map(({ pod }) => heldBytes(pod))].slice(
+    0,
+    FEW_PODS,
+  );
+  if (few.length > gone.length && sum(few) >= cause.largestBytes) return lowest[0];
+  const large = lower.find(({ pod }) => heldBytes(pod) >= cause.largestBytes);
+  return large ?? (endsWithin(leftBytes + sum(lower.map(({ over }) => over)), growth) ? lower[0] : undefined);
+}
+
+/** The pod that would make room if its budget allowed that. */
+function heldByBudget(cause: Cause, shortage: MemoryShortage, leftBytes: bigint): Candidate | undefined {
+  const { evictableDespiteBudgets: evictable, roomOf } = shortage;
+  const inTime = (pod: Pod): RoomSoFar => ({ ...roomOf(pod), isOutOfTime: false });
+  const victim = lowerPriorityVictim(cause, { ...shortage, evictable, roomOf: inTime }, leftBytes);
+  return victim !== undefined && shortage.evictable.includes(victim) ? undefined : victim;
+}
+
+/** Whether the kubelet, which ignores budgets, can be expected to evict a pod before the cause has used up the memory. */
+function kubeletComesInTime(cause: Cause, { headroom, isStalled, roomOf }: MemoryShortage): boolean {
+  const { toOomBytes, toKubeletBytes } = headroom;
+  if (toKubeletBytes === undefined || roomOf(cause.pod).isOutOfTime) return false;
+  // A node that stalls above the kubelet's threshold may never reach it.
+  return isSlowLeak(cause.bytesPerMs, toOomBytes - toKubeletBytes) && !(isStalled && toKubeletBytes >= 0n);
+}
+
+function sum(amounts: readonly bigint[]): bigint {
+  return amounts.reduce((total, bytes) => total + bytes, 0n);
 }
 
 function hasLowerPriority(one: Candidate, other: Candidate): boolean {
   return one.isPriorityUnknown !== true && other.isPriorityUnknown !== true && one.priority < other.priority;
 }
 
-/** The pods that the kubelet would evict before the cause. There are none once the time for asking has run out. */
-function alternativesTo(cause: Cause, { evictable, isOutOfTime }: MemoryShortage): readonly Candidate[] {
-  if (isOutOfTime(cause.pod)) return [];
+/**
+ * The pods that the kubelet would evict before the cause. There are none for a cause that is terminating anyway, or once the time
+ * for asking has run out.
+ */
+function alternativesTo({ pod }: Cause, { evictable, roomOf }: MemoryShortage): readonly Candidate[] {
+  if (pod.terminating || roomOf(pod).isOutOfTime) return [];
   return evictable.slice(
     0,
-    evictable.findIndex(({ pod }) => pod === cause.pod),
+    evictable.findIndex((one) => one.pod === pod),
   );
 }

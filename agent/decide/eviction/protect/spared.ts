@@ -13,13 +13,24 @@ const REMEMBERED_MS = 24 * HOUR_MS;
  * Records an eviction that has succeeded, or that dry-run or a replay takes for successful. These two leave the victim running and
  * choose it again, which is still the same eviction.
  */
-export function withSpared(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
+export function withSpared(
+  state: EvictionState,
+  order: EvictionOrder,
+  atMs: number,
+  isImagined = false,
+): EvictionState {
   const victim = podKey(order.pod);
   const spared = new Set(order.spared?.map(podKey));
   const wasSpared = order.roomFor?.reason === 'spared-before';
   if (spared.size === 0 && !wasSpared) return state;
   const others = state.sparings.filter((one) => one.victim !== victim && atMs - one.atMs < REMEMBERED_MS);
-  return { ...state, sparings: [...others, { atMs, victim, spared, wasSpared }] };
+  return { ...state, sparings: [...others, { atMs, victim, spared, wasSpared, isImagined }] };
+}
+
+/** Forgets dry-run's evictions. They spared nobody, so they must not cost a pod once evictions are on. */
+export function withoutImagined(state: EvictionState): EvictionState {
+  const sparings = state.sparings.filter(({ isImagined }) => !isImagined);
+  return sparings.length === state.sparings.length ? state : { ...state, sparings };
 }
 
 /** Whether a pod was spared in an earlier shortage within a day, and no other such pod has been evicted in this one. */

@@ -45,7 +45,10 @@ type UnhandledShortage =
       readonly leftTo: LeftTo;
     }
   /** `pod` is growing, but may stop before an eviction is due (`may-fit`), or will reach its limit first (`bounded-growth`). */
-  | { readonly kind: 'may-fit' | 'bounded-growth'; readonly pod: string };
+  | { readonly kind: 'may-fit' | 'bounded-growth'; readonly pod: string }
+  /** A disruption budget keeps `held` from making room for `pod`, which grows slowly enough to wait for the kubelet. */
+  | { readonly kind: 'room-refused'; readonly pod: string; readonly held: string }
+  | { readonly kind: 'room-awaited'; readonly pod: string; readonly victim: string };
 
 /** Who handles a shortage that has no cause. The last resort is nodeqos itself, on a host without a kubelet. */
 export type LeftTo = 'kubelet' | 'oom-killer' | 'last-resort';
@@ -146,6 +149,13 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
   }),
   'may-fit': ({ pod }) => ({
     why: `${pod} is using up the memory, but may stop in time, so no pod is evicted yet`,
+  }),
+  'room-refused': ({ pod, held }) => ({
+    why: `a PodDisruptionBudget keeps ${held} from making room for ${pod}, so the shortage is left to the kubelet, which ignores budgets; ${pod} is evicted only if the OOM killer comes near`,
+  }),
+  'room-awaited': ({ pod, victim }) => ({
+    why: `${victim} is making room for ${pod}, and its grace period has not ended yet`,
+    waitsFor: 'release',
   }),
   'outside-pods': () => ({
     why: 'memory usage is growing outside the pods, so evicting a pod would not help; check the system services',

@@ -125,7 +125,9 @@ export async function podHistory(
   const ofKubelet = pod && kubeletEvictionReport(pod, sentences);
   const eviction = happened.evictions.findLast(({ uid }) => pod === undefined || uid === pod.uid);
   const own = eviction && evictionReport(eviction, params.pods.nodeName);
-  const others = happenedLines(pod, { ...happened, evictions: [] });
+  // The report is about one pod, and a StatefulSet gives the same name to others.
+  const oomKills = happened.oomKills.filter(({ uid }) => uid === null || uid === eviction?.uid);
+  const others = happenedLines(pod, { ...happened, evictions: [], oomKills });
   const report = ofKubelet ?? (own && { ...own, happened: [...own.happened, ...others] });
   const lines = report === undefined ? [...sentences, ...whereToLook(pod, params)] : sentences;
   return { pod: name, phase: pod?.phase ?? null, happened, sentences: lines, report: report ?? null };

@@ -12,6 +12,7 @@ import type { Container, Pod } from '#agent/model/pod.ts';
 import type { ContainerExit, Disruption } from '#agent/model/pod-status.ts';
 import type { RecordedEviction, RecordedOomKill, RecordedStall } from '#agent/model/recorded-eviction.ts';
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
+import { byNumber } from '#agent/text/ordered-by.ts';
 import { listed } from '#agent/text/sentences.ts';
 import type { ContainerStrain, PodPast } from './pod-past.ts';
 
@@ -37,11 +38,14 @@ export function happenedLines(pod: Pod | undefined, past: PodPast): readonly str
   const { disruption, evictions, oomKills, stalls, strain, events } = past;
   const eviction = evictions.at(-1);
   const containers = pod?.containers.map(({ name }) => name) ?? [];
+  // Of a pod that is gone, the latest record tells which pod of that name is meant.
+  const latest = [...evictions, ...oomKills].toSorted(byNumber(({ time }) => Date.parse(time))).at(-1);
+  const subject = { pod, uid: pod === undefined ? (latest?.uid ?? undefined) : pod.uid };
   const killed = new Set([...containers, ...oomKills.map(({ container }) => container)]);
   return [
     ...(disruption === null ? [] : [disruptionLine(disruption)]),
-    ...(eviction === undefined ? [] : evictionLines(eviction, pod)),
-    ...[...killed].flatMap((name) => oomParagraph(name, pod, past)),
+    ...(eviction === undefined ? [] : evictionLines(eviction, subject)),
+    ...[...killed].flatMap((name) => oomParagraph(name, subject, past)),
     ...strain.flatMap((one) => countedKillLine(one, pod, oomKills)),
     ...past.containers.flatMap(restartLine),
     ...strain.flatMap(strainLine),
@@ -77,13 +81,22 @@ function disruptionLine({ reason, message, time }: Disruption): string {
   return `${what}${atText(time)}${message === undefined ? '' : `: ${quotedMessage(message)}`}.`;
 }
 
-/** A StatefulSet gives a replacement the same name. */
-function isOfEarlierPod({ uid }: { readonly uid: string | null }, pod: Pod | undefined): boolean {
-  return uid !== null && pod?.uid !== undefined && uid !== pod.uid;
+/** The pod that is explained; only its UID if it is gone. */
+interface Subject {
+  readonly pod: Pod | undefined;
+  readonly uid: string | undefined;
 }
 
-function evictionLines(eviction: RecordedEviction, pod: Pod | undefined): readonly string[] {
-  const subject = isOfEarlierPod(eviction, pod) ? 'An earlier pod of this name' : 'It';
+/** A StatefulSet gives a replacement the same name. */
+function isOfEarlierPod(
+  { uid }: { readonly uid: string | null },
+  subject: Pick<Pod, 'uid'> | undefined,
+): boolean {
+  return uid !== null && subject?.uid !== undefined && uid !== subject.uid;
+}
+
+function evictionLines(eviction: RecordedEviction, explained: Subject): readonly string[] {
+  const subject = isOfEarlierPod(eviction, explained) ? 'An earlier pod of this name' : 'It';
   const { happened, advice } = evictionReport(eviction);
   const change = advice
     .slice(0, 1)
@@ -92,17 +105,20 @@ function evictionLines(eviction: RecordedEviction, pod: Pod | undefined): readon
 }
 
 /** A container's last kill: from the audit log, unless the status has a later one. */
-function oomParagraph(name: string | null, pod: Pod | undefined, past: PodPast): readonly string[] {
+function oomParagraph(name: string | null, subject: Subject, past: PodPast): readonly string[] {
+  const { pod } = subject;
   const records = distinctKills(past.oomKills.filter(({ container }) => container === name));
   const record = records.at(-1);
   const container = pod?.containers.find((one) => one.name === name);
   const exit = container && oomExit(container);
   if (record !== undefined && !isLaterKill(exit, record)) {
-    const opening = recordedKillSentence(record, exit, pod);
-    return [[opening, ...oomFigureSentences(record), ...earlierKills(records.slice(0, -1))].join(' ')];
+    const opening = recordedKillSentence(record, exit, subject);
+    return [
+      [opening, ...oomFigureSentences(record), ...earlierKills(records.slice(0, -1), subject)].join(' '),
+    ];
   }
   if (exit === undefined || container === undefined || pod === undefined) return [];
-  return [[...statusLines(exit, container.name, pod), ...earlierKills(records)].join(' ')];
+  return [[...statusLines(exit, container.name, pod), ...earlierKills(records, subject)].join(' ')];
 }
 
 /** NaN if the status does not say when the container exited. */
@@ -127,7 +143,7 @@ function hasOutlived(exit: ContainerExit | undefined, record: RecordedOomKill): 
 function recordedKillSentence(
   record: RecordedOomKill,
   exit: ContainerExit | undefined,
-  pod: Pod | undefined,
+  explained: Subject,
 ): string {
   const { container: name, limit } = record;
   const isOneProcess = hasOutlived(exit, record) || limit?.of === 'inner';
@@ -135,7 +151,7 @@ function recordedKillSentence(
     name === null
       ? 'A process of the pod'
       : `${isOneProcess ? 'A process of container' : 'Container'} ${name}`;
-  const whose = isOfEarlierPod(record, pod) ? ' in an earlier pod of this name' : '';
+  const whose = isOfEarlierPod(record, explained) ? ' in an earlier pod of this name' : '';
   const ran = exit !== undefined && Math.abs(exitDelayMs(exit, record)) <= SAME_KILL_MS ? ranText(exit) : '';
   return `${subject} was OOM-killed${whose}${atText(record.time)}${ran}.`;
 }
@@ -172,11 +188,19 @@ function distinctKills(records: readonly RecordedOomKill[]): readonly RecordedOo
   );
 }
 
-function earlierKills(records: readonly RecordedOomKill[]): readonly string[] {
-  const last = records.at(-1);
-  return last === undefined
-    ? []
-    : [`It had been OOM-killed ${timesText(records.length)} before, last${atText(last.time)}.`];
+function earlierKills(records: readonly RecordedOomKill[], subject: Subject): readonly string[] {
+  const sentence = (opening: string, kills: readonly RecordedOomKill[]): readonly string[] =>
+    kills.length === 0
+      ? []
+      : [`${opening} ${timesText(kills.length)} before, last${atText(kills.at(-1)?.time)}.`];
+  const ofEarlier = records.filter((one) => isOfEarlierPod(one, subject));
+  return [
+    ...sentence(
+      'It had been OOM-killed',
+      records.filter((one) => !ofEarlier.includes(one)),
+    ),
+    ...sentence('In earlier pods of this name, it had been OOM-killed', ofEarlier),
+  ];
 }
 
 /** The status says OOMKilled whoever's limit it was. */
