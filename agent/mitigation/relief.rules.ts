@@ -143,7 +143,7 @@ export function relievedStart(
 }
 
 /** Whether the node can afford a step. */
-export function hasRoom(roomBytes: bigint): boolean {
+export function canRaise(roomBytes: bigint): boolean {
   return roomBytes / 2n >= MIN_STEP_BYTES;
 }
 
@@ -222,7 +222,7 @@ function remedyFor(
 ): Remedy {
   if (high === 'max' || compareLimits(high, max) >= 0) return { action: 'at-limit' };
   const mostBytes = roomBytes / 2n;
-  if (!hasRoom(roomBytes)) {
+  if (!canRaise(roomBytes)) {
     if (heldSinceMs !== undefined && atMs - heldSinceMs >= MAX_HOLD_MS)
       return { action: 'release', raiseTo: max };
     return { action: withoutRoom === 'evict-first' && mode === 'enforce' ? 'evict-first' : 'no-room' };

@@ -8,8 +8,8 @@ import type { Pod, UsageByUid } from '../model/pod.ts';
 import { humanLimit } from '../text/human.ts';
 import type { MitigationReader, Throttleable } from './reader.ts';
 import {
+  canRaise,
   decideStuck,
-  hasRoom,
   relievedStart,
   type StuckVerdict,
   type ThrottleHistory,
@@ -144,7 +144,7 @@ export class Relief {
     for (const verdict of verdicts) this.#act(verdict);
     for (const cgroup of this.#marked.keys()) {
       const isStuck = relieved.has(cgroup) || histories.get(cgroup)?.stall !== undefined;
-      if (!isStuck || hasRoom(roomBytes)) this.#marked.delete(cgroup);
+      if (!isStuck || canRaise(roomBytes)) this.#marked.delete(cgroup);
     }
   }
 

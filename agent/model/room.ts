@@ -3,11 +3,15 @@ import type { Signal } from '#config/signal.ts';
 /** The room that other pods make for one cause in one shortage. Pods are given by `podKey`, and times are monotonic. */
 export interface Room {
   readonly cause: string;
-  /** When the cause began to gain, and what it held then. A restarted agent has no other record of its growth. */
+  /** When the cause began to gain, and what it held then. A freeze or a restart of the agent would otherwise hide that gain. */
   readonly since: { readonly atMs: number; readonly bytes: bigint };
   readonly signal: Signal;
   /** How fast the cause was growing when the last victim was chosen; 0 if it had stopped. */
   readonly bytesPerMs: number;
+  /** Since when pods have been asked without success; absent once an eviction is accepted. */
+  readonly askingSinceMs?: number;
+  /** A disruption budget has refused one of those requests. */
+  readonly isHeldByBudget?: true;
   /** The length of the freezes that have ended. */
   readonly frozenMs: number;
   /** Set while the cause is to be frozen. */

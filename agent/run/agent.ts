@@ -1,6 +1,6 @@
 import type { ForecastSettings } from '#config/nodeqos/settings.ts';
 import { nextSampleInMs } from '../decide/eviction/lookahead.ts';
-import { hasRoom, type MemoryLeft, memoryLeft } from '../decide/memory-qos/spare.ts';
+import { isFarFromThresholds, type MemoryLeft, memoryLeft } from '../decide/memory-qos/spare.ts';
 import { nextTickInMs, type TickIntervals } from '../decide/pacing/tick-interval.ts';
 import type { AgentMode, OomKill } from '../model/agent-event.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
@@ -55,10 +55,10 @@ export interface AgentDependencies {
   readonly evictions: EvictionStep;
   processStatus(): ProcessStatus;
   /**
-   * Updates the memory readings of the containers, and returns whether any has changed. `hasRoom` means that the node is far from
+   * Updates the memory readings of the containers, and returns whether any has changed. `isFarFromThresholds` means that the node is far from
    * its memory thresholds, so containers can be read less often.
    */
-  watchContainers?(pods: readonly Pod[], atMs: number, hasRoom: boolean): boolean;
+  watchContainers?(pods: readonly Pod[], atMs: number, isFarFromThresholds: boolean): boolean;
   /** Absent with `--once`. */
   readonly history?: HistoryStep;
   /** OOM kills since the previous call. */
@@ -144,7 +144,7 @@ export class Agent {
       left,
       haveContainersChanged:
         pods.pods !== undefined &&
-        this.#deps.watchContainers?.(pods.pods, atMs, hasRoom(left.spareBytes)) === true,
+        this.#deps.watchContainers?.(pods.pods, atMs, isFarFromThresholds(left.spareBytes)) === true,
       oomKills: this.#deps.oomKills?.(pods.pods ?? [], atMs) ?? [],
       grownPods: this.#deps.grownPods,
     };

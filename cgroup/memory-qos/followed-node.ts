@@ -95,7 +95,7 @@ export function followNode(
     atMs,
     isRunningOut: before !== undefined && isRunningOut(before.reading, reading, cacheBytes),
   };
-  const hasRoom = before === undefined || spareBytes === undefined || spareBytes > cacheBytes;
+  const fitsCache = before === undefined || spareBytes === undefined || spareBytes > cacheBytes;
   const inForce = before === undefined ? protectionInForce(reading.pods, written) : undefined;
   const followed = reading.pods.flatMap((pod) => {
     const { cgroup, plannedBytes, use } = pod;
@@ -103,7 +103,7 @@ export function followNode(
     const known = before?.pods.get(cgroup);
     const shown = needOf(known, { use, plannedBytes, inForceBytes: inForce?.(cgroup) }, atMs);
     // Protect newly read page cache only while memory is plentiful, or reclaim would take the pages of system services instead.
-    const need = hasRoom && !moment.isRunningOut ? shown : { ...shown, freshBytes: 0n };
+    const need = fitsCache && !moment.isRunningOut ? shown : { ...shown, freshBytes: 0n };
     const from =
       known?.plannedBytes === plannedBytes
         ? known.value

@@ -56,11 +56,11 @@ function hardProtection(
   }
   // A memory.min equal to memory.max causes OOM kills, so `protection: safe` stays below the limit, by default by 10%.
   const { headroom } = inputs.policy;
-  const spared = BigInt(Math.floor(Number(limitBytes) * (1 - headroom)));
-  const bytes = spared < requestBytes ? spared : requestBytes;
+  const belowLimitBytes = BigInt(Math.floor(Number(limitBytes) * (1 - headroom)));
+  const bytes = belowLimitBytes < requestBytes ? belowLimitBytes : requestBytes;
   const limit = toKernelLimit(bytes, inputs.node.pageSizeBytes);
   const reason =
-    spared < requestBytes
+    belowLimitBytes < requestBytes
       ? `limit ${humanLimit(limitBytes)} less ${Number((headroom * 100).toFixed(6))}% headroom`
       : `${what} ${humanLimit(requestBytes)}`;
   return { limit, reason };

@@ -49,10 +49,11 @@ export class ReclaimableScan {
       // MemAvailable includes nearly all reclaimable slab, and what is freeable under a limit half of it.
       const slab = flatKeyedValue(this.#text(cgroup, 'memory.stat'), 'slab_reclaimable') ?? 0n;
       const cache = this.#onLists(cgroup, 'file') + (target === '' ? slab : slab / 2n);
-      const spared = (protection: bigint): bigint => cache - within(this.#usage(cgroup) - protection, cache);
-      minBytes += spared(min);
+      const protectedCache = (protection: bigint): bigint =>
+        cache - within(this.#usage(cgroup) - protection, cache);
+      minBytes += protectedCache(min);
       if (min > 0n) cacheUnderMin.set(cgroup, cache);
-      if (low > min) lowBytes += spared(low) - spared(min);
+      if (low > min) lowBytes += protectedCache(low) - protectedCache(min);
     }
     return { minBytes, lowBytes, cacheUnderMin };
   }

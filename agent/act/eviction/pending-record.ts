@@ -76,6 +76,8 @@ const ROOM = z.object({
   since: z.object({ atMs: z.number(), bytes: integer }),
   signal,
   bytesPerMs: z.number(),
+  askingSinceMs: lenient(z.number()),
+  isHeldByBudget: lenient(z.literal(true)),
   frozenMs: z.number(),
   frozenSinceMs: lenient(z.number()),
   victims: z.array(

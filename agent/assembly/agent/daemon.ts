@@ -262,13 +262,13 @@ export class Daemon {
           psiTrigger: this.isPressureTriggerArmed,
           ...this.reload.status,
         }),
-        watchContainers: (pods, atMs, hasRoom) => {
+        watchContainers: (pods, atMs, isFarFromThresholds) => {
           const { layout, machine } = this.inputs.node;
           return containers.update(
             { tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes },
             pods,
             atMs,
-            hasRoom,
+            isFarFromThresholds,
           );
         },
         oomKills: (pods, atMs) => {

@@ -15,10 +15,14 @@ export function readCacheUse(tree: FileTree, cgroup: string, pageSizeBytes: numb
 }
 
 /** Usage alone cannot tell: on a full node it stays the same while reclaim moves memory from one child to another. */
-export function isAtRest(then: CacheUse | undefined, now: CacheUse | undefined, hasRoom = false): boolean {
+export function isAtRest(
+  then: CacheUse | undefined,
+  now: CacheUse | undefined,
+  isFarFromThresholds = false,
+): boolean {
   if (then === undefined || now === undefined) return false;
   const noiseBytes = greatest(now.currentBytes / NOISE_DIVISOR, MIN_NOISE_BYTES);
-  const isCalm = hasRoom && now.reclaimedBytes === then.reclaimedBytes;
+  const isCalm = isFarFromThresholds && now.reclaimedBytes === then.reclaimedBytes;
   return [
     (now.currentBytes - then.currentBytes) / (isCalm ? CALM_FACTOR : 1n),
     now.activeBytes - then.activeBytes,

@@ -1,5 +1,5 @@
 import { protectedServices, type ServiceNode } from '#agent/decide/memory-qos/service-plan.ts';
-import { hasRoom, type MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
+import { isFarFromThresholds, type MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import type { CacheUse } from '#cgroup/memory-qos/need.ts';
 import {
@@ -25,7 +25,7 @@ export class SoftFollower {
   readonly #inputs: QosInputs;
   readonly #tree: FileTree;
   #pods: readonly QosPod[] = [];
-  #hasRoom = false;
+  #isFarFromThresholds = false;
   #isFutile = false;
   #groups: readonly string[] = [];
   #parents: ReturnType<typeof softParents> | undefined;
@@ -53,7 +53,7 @@ export class SoftFollower {
 
   /** The same for the pods of the last `adjust`; undefined if no value has changed. */
   follow(planned: Values, { spareBytes, freeableBytes }: MemoryLeft = {}): Values | undefined {
-    this.#hasRoom = hasRoom(spareBytes);
+    this.#isFarFromThresholds = isFarFromThresholds(spareBytes);
     const wasFutile = this.#isFutile;
     this.#isFutile = isProtectionFutile(freeableBytes, wasFutile);
     const changes = [
@@ -93,7 +93,7 @@ export class SoftFollower {
 
   #hasMoved(cgroup: string): boolean {
     const usage = readCacheUse(this.#tree, cgroup, this.#inputs.node.pageSizeBytes);
-    if (isAtRest(this.#usage.get(cgroup), usage, this.#hasRoom)) return false;
+    if (isAtRest(this.#usage.get(cgroup), usage, this.#isFarFromThresholds)) return false;
     this.#usage.set(cgroup, usage);
     return true;
   }

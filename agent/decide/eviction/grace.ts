@@ -1,4 +1,4 @@
-import type { EvictionCause, Kill } from '#agent/model/eviction.ts';
+import type { EvictionTrigger, Kill } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 import {
@@ -32,7 +32,7 @@ const KILL_MARGIN_MS = 500;
 
 /** A grace period that is running or about to start. */
 export interface RunningGrace {
-  readonly cause: EvictionCause;
+  readonly cause: EvictionTrigger;
   readonly remainingMs: number;
   /** The recent samples of available memory when the grace period started. */
   readonly atStart: MemoryTrend;
@@ -51,7 +51,7 @@ export function mustCutGrace({ cause, remainingMs, atStart }: RunningGrace, tren
 }
 
 /** The signal of a hard memory threshold; undefined for every other cause. */
-export function hardMemorySignal(cause: EvictionCause): Signal | undefined {
+export function hardMemorySignal(cause: EvictionTrigger): Signal | undefined {
   return cause.kind === 'threshold' && isHardMemory(cause.threshold) ? cause.threshold.signal : undefined;
 }
 

@@ -38,6 +38,6 @@ function spareBytes(readings: Readings, thresholds: readonly Threshold[]): bigin
 const ROOM_BYTES = 2048n * MIB;
 
 /** Whether the node is far enough from every memory threshold for its pods to be read less often. */
-export function hasRoom(spare: bigint | undefined): boolean {
+export function isFarFromThresholds(spare: bigint | undefined): boolean {
   return spare !== undefined && spare >= ROOM_BYTES;
 }

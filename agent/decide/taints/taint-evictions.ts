@@ -1,4 +1,4 @@
-import type { EvictionOrder, TaintCause, WithheldForTaint } from '#agent/model/eviction.ts';
+import type { EvictionOrder, TaintTrigger, WithheldForTaint } from '#agent/model/eviction.ts';
 import type { Taint } from '#agent/model/node.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { WaitingForTaint } from '#agent/model/tick.ts';
@@ -110,13 +110,13 @@ export interface TaintChoiceRules {
   readonly taints: readonly Taint[];
   readonly context: Context;
   /** False for a pod that does not run here or has already been reported. */
-  isWanted(order: EvictionOrder<TaintCause>): boolean;
+  isWanted(order: EvictionOrder<TaintTrigger>): boolean;
 }
 
 /** One tick's taint eviction, and those withheld. */
 export interface TaintChoice {
   /** One pod at most. */
-  readonly order: EvictionOrder<TaintCause> | undefined;
+  readonly order: EvictionOrder<TaintTrigger> | undefined;
   readonly withheld: readonly WithheldForTaint[];
   /** Whether more pods can be evicted at the next tick. */
   readonly isMoreDue: boolean;
@@ -128,7 +128,7 @@ const SILENT: readonly SkipReason['kind'][] = ['evicted', 'backoff', 'refused', 
 /** Picks the first due pod that nothing spares. */
 export function chooseForTaints(due: readonly Pod[], rules: TaintChoiceRules): TaintChoice {
   const withheld: WithheldForTaint[] = [];
-  const orders: EvictionOrder<TaintCause>[] = [];
+  const orders: EvictionOrder<TaintTrigger>[] = [];
   for (const pod of due) {
     const order = taintOrder(pod, rules.taints);
     if (order === undefined || !rules.isWanted(order)) continue;
@@ -141,7 +141,7 @@ export function chooseForTaints(due: readonly Pod[], rules: TaintChoiceRules): T
 }
 
 /** The eviction order for the deciding taint; undefined if no taint evicts the pod. */
-function taintOrder(pod: Pod, taints: readonly Taint[]): EvictionOrder<TaintCause> | undefined {
+function taintOrder(pod: Pod, taints: readonly Taint[]): EvictionOrder<TaintTrigger> | undefined {
   const { noExecute, decidedBy } = noExecuteOutcome(pod, taints);
   if (noExecute === 'stay' || decidedBy === null) return undefined;
   const { taint, toleration } = decidedBy;
@@ -171,7 +171,7 @@ export interface FreshTaints {
  * NoExecute taint still evicts it. As with the deadline, a toleration extended since then changes nothing.
  */
 export function recheckTaintEviction(
-  { pod }: EvictionOrder<TaintCause>,
+  { pod }: EvictionOrder<TaintTrigger>,
   fresh: FreshTaints,
 ): SkipReason | undefined {
   const { taints, pods } = fresh;

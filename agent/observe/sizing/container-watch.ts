@@ -78,7 +78,7 @@ export class ContainerWatch {
   }
 
   /** Returns whether `all` has changed. Throws nothing. */
-  update(node: SampledNode, pods: readonly Pod[], atMs: number, hasRoom = false): boolean {
+  update(node: SampledNode, pods: readonly Pod[], atMs: number, isFarFromThresholds = false): boolean {
     if (atMs - this.#scannedAtMs < SCAN_EVERY_MS) return false;
     this.#scannedAtMs = atMs;
     const hasJumped = this.#readKubepods(node, atMs);
@@ -91,7 +91,7 @@ export class ContainerWatch {
       node,
       atMs,
       outdatedBeforeMs: outdatedBeforeMs(this.#activity, atMs),
-      checksAll: hasJumped || isViewed || !hasRoom,
+      checksAll: hasJumped || isViewed || !isFarFromThresholds,
       isViewed,
     });
     return this.all !== before;

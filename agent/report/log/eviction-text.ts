@@ -3,13 +3,13 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import { usable } from '#agent/decide/signals/own-pages.ts';
 import { amountText, valueText } from '#agent/decide/signals/usage.ts';
-import type { EvictionCandidate, EvictionCause, EvictionOrder } from '#agent/model/eviction.ts';
+import type { EvictionCandidate, EvictionOrder, EvictionTrigger } from '#agent/model/eviction.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 
-type Shortage = Extract<EvictionCause, { kind: 'threshold' }>;
+type Shortage = Extract<EvictionTrigger, { kind: 'threshold' }>;
 
 export function orderText({ pod, cause, candidates, gracePeriodSeconds, evidence }: EvictionOrder): string {
   const own = candidates.find((one) => podName(one) === podName(pod) && one.uid === (pod.uid ?? null));

@@ -1,6 +1,6 @@
 // The metrics that count events. Each function declares some, and says which event feeds them.
 
-import { EVICTION_LIMITS, type EvictionCause } from '#agent/model/eviction.ts';
+import { EVICTION_LIMITS, type EvictionTrigger } from '#agent/model/eviction.ts';
 import { LADDER_OUTCOMES, STUCK_ACTIONS } from '#agent/model/mitigation-events.ts';
 import { LADDER_STEPS } from '#config/nodeqos/mitigation-settings.ts';
 import { containerLabels } from './container-metrics.ts';
@@ -62,7 +62,7 @@ function evictionMetrics(metrics: MetricSet): void {
   });
 }
 
-export function signalOf(cause: EvictionCause): string {
+export function signalOf(cause: EvictionTrigger): string {
   if (cause.kind === 'taint') return TAINT;
   return cause.kind === 'threshold' ? cause.threshold.signal : cause.limit;
 }

@@ -1,7 +1,7 @@
 import { podKey } from '#agent/decide/eviction/state/state.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { type AgentEvent, isRoutine, type TimedEvent } from '#agent/model/agent-event.ts';
-import { type EvictionCause, isEarly } from '#agent/model/eviction.ts';
+import { type EvictionTrigger, isEarly } from '#agent/model/eviction.ts';
 import type { OverviewEviction } from '#agent/model/overview.ts';
 import type { PageDecision } from '#agent/model/page.ts';
 import { conditionOf, type NodeCondition } from '#config/signal.ts';
@@ -73,7 +73,7 @@ export class DecisionRecorder {
   }
 }
 
-function causeName(cause: EvictionCause): string {
+function causeName(cause: EvictionTrigger): string {
   if (cause.kind === 'threshold') return cause.threshold.signal;
   return cause.kind === 'taint' ? `taint ${cause.taint.key}` : cause.limit;
 }

@@ -3,7 +3,7 @@ import { apiGraceMs, mustCutGrace } from '#agent/decide/eviction/grace.ts';
 import { podKey } from '#agent/decide/eviction/state/state.ts';
 import type { MemoryTrend } from '#agent/decide/signals/memory-trend.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
-import type { Enforced, EvictionCause, EvictionOrder, EvictionOutcome } from '#agent/model/eviction.ts';
+import type { Enforced, EvictionOrder, EvictionOutcome, EvictionTrigger } from '#agent/model/eviction.ts';
 import type { CgroupIdentity, Clock, EvictionTarget, Evictor } from '#agent/ports.ts';
 import type { Enforcement } from './enforcement.ts';
 import type { RoomView } from './room-keeper.ts';
@@ -218,13 +218,13 @@ function failed(evictor: Evictor, error: unknown): EvictionOutcome {
 /** The grace period of one running eviction. Signals the evictor when it is cut short. */
 class GraceTimer {
   readonly #cut = new AbortController();
-  readonly #cause: EvictionCause;
+  readonly #cause: EvictionTrigger;
   readonly #atStart: MemoryTrend;
   readonly #clock: Clock;
   readonly #startedAtMs: number;
   #grantedMs: number;
 
-  constructor(cause: EvictionCause, graceMs: number, trend: MemoryTrend, clock: Clock) {
+  constructor(cause: EvictionTrigger, graceMs: number, trend: MemoryTrend, clock: Clock) {
     this.#cause = cause;
     this.#atStart = trend;
     this.#clock = clock;

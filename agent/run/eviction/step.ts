@@ -14,7 +14,7 @@ import {
 import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
 import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
 import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
-import { followRooms, type Means, roomOf, withVictim } from '#agent/decide/eviction/protect/room.ts';
+import { followRooms, type Means, withVictim } from '#agent/decide/eviction/protect/room.ts';
 import { withoutImagined, withSpared } from '#agent/decide/eviction/protect/spared.ts';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
@@ -22,6 +22,7 @@ import {
   type EvictionState,
   INITIAL_EVICTION_STATE,
   podKey,
+  roomOf,
   usageOf,
 } from '#agent/decide/eviction/state/state.ts';
 import { hasStorageLimits } from '#agent/decide/eviction/storage-limits.ts';

@@ -13,7 +13,7 @@ import {
   updateTaintDeadlines,
   waitingForTaints,
 } from '#agent/decide/taints/taint-evictions.ts';
-import type { EvictionOrder, TaintCause, WithheldForTaint } from '#agent/model/eviction.ts';
+import type { EvictionOrder, TaintTrigger, WithheldForTaint } from '#agent/model/eviction.ts';
 import type { Taint } from '#agent/model/node.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { TaintEvictionStatus } from '#agent/model/tick.ts';
@@ -36,7 +36,7 @@ export interface TaintStepInput extends TickInput {
   readonly isSlotTaken: boolean;
 }
 
-type TaintOrder = EvictionOrder<TaintCause>;
+type TaintOrder = EvictionOrder<TaintTrigger>;
 
 /**
  * The part of a tick that evicts pods for NoExecute taints. tolerationSeconds counts from when the agent first sees both the pod

@@ -1,5 +1,6 @@
 import { type ApiEvictorOptions, createApiEvictor } from '#agent/act/eviction/evict-api.ts';
 import { CgroupFreezer } from '#agent/act/eviction/freezer.ts';
+import { childController } from '#agent/deadline.ts';
 import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
@@ -29,6 +30,8 @@ export interface Racer {
   mibPerSecond: number;
   readonly requestMib?: number;
   readonly priority?: number;
+  /** It holds its memory in a memory-backed volume, which stays charged after its container has exited, for `unmountMs`. */
+  readonly hasVolume?: boolean;
   /** When its kubelet ends it; set once it is terminating. */
   endsAtMs?: number;
 }
@@ -43,7 +46,7 @@ export class RacingNode {
   readonly kernel: FakeKernel;
   readonly clock = new FakeClock();
   readonly stopping = new AbortController();
-  readonly step: EvictionStep;
+  step: EvictionStep;
   /** Audit records of kind `eviction`. */
   readonly records: object[] = [];
   readonly lines: string[] = [];
@@ -53,6 +56,8 @@ export class RacingNode {
   readonly protectedPods = new Set<string>();
   /** The pods whose evictions a webhook turns into dry runs. */
   readonly dryRunPods = new Set<string>();
+  /** The pods whose evictions a webhook holds for so many milliseconds, and then answers so. */
+  readonly webhooks = new Map<string, readonly [number, ApiAnswer]>();
   policy = policyOf([hard('memory.available', '300Mi')], { withinRequests: 'never' });
   budgetRefused: ApiEvictorOptions['budgetRefused'] = 'pass-over';
   answerMs = 300;
@@ -65,27 +70,48 @@ export class RacingNode {
   /** How long an audit record or the pending file takes. */
   diskMs = 0;
   recordFailure: string | undefined;
+  unmountMs = 1500;
   mayKill = true;
+  evictions: 'on' | 'dry' = 'on';
   stopFile: string | undefined;
   oomKills: readonly OomKill[] = [];
   leastLeftMib = Number.POSITIVE_INFINITY;
   readonly #capacityMib: number;
   readonly #placed: readonly Placed[];
+  readonly #exitedAtMs = new Map<Racer, number>();
   #ticking: Promise<void> | undefined;
+  /** Ends the agent's present process. */
+  #process = childController(this.stopping.signal);
+  #stored: Parameters<EvictionStep['adopt']> = [[]];
+  #startsAtMs = 0;
 
   constructor(leftMib: number, racers: readonly Racer[], limits: KernelLimits = {}) {
-    const { clock, stopping, onRecord } = this;
     const kernel = new FakeKernel(limits);
     this.kernel = kernel;
     this.#capacityMib = racers.reduce((sum, { usedMib }) => sum + usedMib, leftMib);
     this.#placed = racers.map((racer, index) => {
-      const uid = `00000000-0000-4000-8000-00000000000${index}`;
+      const uid = `00000000-0000-4000-8000-${String(index).padStart(12, '0')}`;
       const cgroup = `kubepods/burstable/pod${uid}`;
       const inode = kernel.cgroup(cgroup);
       kernel.cgroup(`${cgroup}/sandbox`, { pid: 10 + index });
       kernel.cgroup(`${cgroup}/app`, { pid: 20 + index, diesInMs: 100 });
       return { racer: { ...racer }, uid, cgroup, inode };
     });
+    this.step = this.#newStep();
+  }
+
+  /** The agent ends without saving anything more, and its successor starts so much later. */
+  restart(downMs: number): void {
+    this.#process.abort();
+    this.#process = childController(this.stopping.signal);
+    this.#startsAtMs = this.clock.nowMs() + downMs;
+    this.step = this.#newStep();
+    this.step.adopt(...this.#stored);
+  }
+
+  #newStep(): EvictionStep {
+    const { clock, stopping, onRecord, kernel } = this;
+    const { signal } = this.#process;
     const disk = () => clock.sleep(this.diskMs, stopping.signal).then(() => undefined);
     const event = async (timed: Parameters<typeof auditRecord>[0]): Promise<void> => {
       if (timed.event.kind === 'eviction') this.records.push(auditRecord(timed));
@@ -106,10 +132,14 @@ export class RacingNode {
       },
       onThawFailure: (why) => this.lines.push(why),
     });
-    this.step = evictionStep({
-      ...{ clock, freezer, signal: stopping.signal },
+    const save = (...stored: Parameters<EvictionStep['adopt']>) => {
+      if (!signal.aborted) this.#stored = stored;
+      return this.diskMs > 0 ? disk() : Promise.resolve(undefined);
+    };
+    return evictionStep({
+      ...{ clock, freezer, signal },
       reporter: new EventReporter([{ name: 'audit', event }], clock, 'enforce'),
-      pending: { save: () => (this.diskMs > 0 ? disk() : Promise.resolve(undefined)) },
+      pending: { save },
       stopFile: () => this.stopFile,
     });
   }
@@ -142,7 +172,7 @@ export class RacingNode {
       if (this.clock.nowMs() > 120_000) throw new Error(`it never came to that: ${this.done.join(', ')}`);
       await this.kernel.sleep(STEP_MS, new AbortController().signal);
       for (const placed of this.#placed) this.#live(placed);
-      this.leastLeftMib = Math.min(this.leastLeftMib, this.#leftMib);
+      this.leastLeftMib = Math.min(this.leastLeftMib, this.leftMib);
       await this.clock.advance(STEP_MS);
     }
   }
@@ -152,7 +182,7 @@ export class RacingNode {
     await this.runUntil(() => this.clock.nowMs() >= endMs);
   }
 
-  get #leftMib(): number {
+  get leftMib(): number {
     return this.#placed.reduce((left, { racer }) => left - racer.usedMib, this.#capacityMib);
   }
 
@@ -162,10 +192,14 @@ export class RacingNode {
 
   #live({ racer, cgroup }: Placed): void {
     const { kernel } = this;
+    const nowMs = this.clock.nowMs();
     if (this.#isGone(racer)) kernel.remove(cgroup);
-    if (!kernel.isPopulated(`${cgroup}/app`)) racer.usedMib = 0;
-    else if (!kernel.isFrozen(cgroup) && !kernel.log.some((line) => line.endsWith(`kill ${cgroup}/app`)))
-      racer.usedMib += Math.min((racer.mibPerSecond * STEP_MS) / 1000, this.#leftMib);
+    if (!kernel.isPopulated(`${cgroup}/app`)) {
+      const exitedAtMs = this.#exitedAtMs.get(racer) ?? nowMs;
+      this.#exitedAtMs.set(racer, exitedAtMs);
+      if (racer.hasVolume !== true || nowMs - exitedAtMs >= this.unmountMs) racer.usedMib = 0;
+    } else if (!kernel.isFrozen(cgroup) && !kernel.log.some((line) => line.endsWith(`kill ${cgroup}/app`)))
+      racer.usedMib += Math.min((racer.mibPerSecond * STEP_MS) / 1000, this.leftMib);
   }
 
   #isGone({ endsAtMs = Number.POSITIVE_INFINITY }: Racer): boolean {
@@ -176,14 +210,16 @@ export class RacingNode {
     const { clock, stopping } = this;
     const reader = this.#reader();
     while (!stopping.signal.aborted) {
-      const { policy, mayKill, budgetRefused, oomKills } = this;
+      if (clock.nowMs() < this.#startsAtMs)
+        await clock.sleep(this.#startsAtMs - clock.nowMs(), stopping.signal);
+      const { policy, mayKill, evictions, budgetRefused, oomKills } = this;
       this.oomKills = [];
       const evictor = createApiEvictor({ client: this.#client(), clock, budgetRefused });
       const rules = {
         policy,
         evictor,
-        mayKill,
-        evictions: 'on',
+        mayKill: mayKill && evictions === 'on',
+        evictions,
         maxSampleAgeMs: 3000,
         isTraced: false,
       } as const;
@@ -211,11 +247,12 @@ export class RacingNode {
           ? podNotFound(racer.name)
           : answered({ metadata: { uid, ...deletionOf(racer) } });
       this.#note(`${method} ${cgroup}`);
-      await this.clock.sleep(this.answerMs, signal);
+      const [answerMs = this.answerMs, ofWebhook] = this.webhooks.get(racer.name) ?? [];
+      await this.clock.sleep(answerMs, signal);
       if (signal.aborted) throw noAnswer('it was broken off');
       if (method === 'PATCH') return TOLD;
       if (method === 'POST' && this.protectedPods.has(racer.name)) return BUDGET;
-      const fault = this.faults.shift();
+      const fault = ofWebhook ?? this.faults.shift();
       if (fault instanceof Error) throw fault;
       if (fault !== undefined) return fault;
       if (this.dryRunPods.has(racer.name)) return TOLD;
@@ -235,8 +272,8 @@ export class RacingNode {
     const listed = (): readonly Placed[] => this.#placed.filter(({ racer }) => !this.#isGone(racer));
     const bytes = (mib: number): bigint => BigInt(Math.round(mib * MIB));
     const left = () => ({
-      available: bytes(this.#leftMib),
-      honestBytes: this.policy.accounting && bytes(this.#leftMib),
+      available: bytes(this.leftMib),
+      honestBytes: this.policy.accounting && bytes(this.leftMib),
     });
     return {
       signals: (nowMs) => ({
@@ -260,7 +297,7 @@ function deletionOf({ endsAtMs }: Racer): { readonly deletionTimestamp?: string 
 }
 
 function podOfRacer({ uid, racer }: Placed): Pod {
-  const { name, requestMib = 10, priority = 0 } = racer;
+  const { name, requestMib = 10, priority = 0, hasVolume } = racer;
   return podOf({
     metadata: {
       name,
@@ -268,7 +305,11 @@ function podOfRacer({ uid, racer }: Placed): Pod {
       uid,
       ...deletionOf(racer),
     },
-    spec: { priority, containers: [container('app', { memory: `${requestMib}Mi` })] },
+    spec: {
+      priority,
+      containers: [container('app', { memory: `${requestMib}Mi` })],
+      volumes: hasVolume ? [{ name: 'shm', emptyDir: { medium: 'Memory' } }] : [],
+    },
     status: { phase: 'Running', containerStatuses: [{ name: 'app', containerID: 'containerd://app' }] },
   });
 }

@@ -94,6 +94,12 @@ export class FakeKernel implements Clock {
     if (cgroup !== undefined) cgroup.freeze = '1';
   }
 
+  /** Thaws from outside. */
+  thaw(path: string): void {
+    const cgroup = this.#cgroups.get(path);
+    if (cgroup !== undefined) cgroup.freeze = '0';
+  }
+
   isFrozen(path: string): boolean {
     return this.#cgroups.get(path)?.freeze === '1';
   }

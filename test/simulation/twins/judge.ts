@@ -26,7 +26,7 @@ export class Judge {
   /** The pods that the agent must have noted as spared, and those that it may have. */
   readonly #sparedAtMs = new Map<PodWorkload, number>();
   #maybeSpared: { readonly pod: PodWorkload; readonly atMs: number }[] = [];
-  readonly #evicted: { readonly heldMi: number; readonly atMs: number }[] = [];
+  #evictedAtMs = -Infinity;
   #sparedPodWentAtMs = -Infinity;
   #agentSinceMs = 0;
 
@@ -55,7 +55,7 @@ export class Judge {
       return 'it is critical, or within its request';
     const violation = this.#makesRoomFor(victim).length > 0 ? this.#ofMoment() : this.#ofCause(victim);
     const { kernel, time } = this.#twin;
-    this.#evicted.push({ heldMi: victim.heldMi, atMs: time.nowMs });
+    this.#evictedAtMs = time.nowMs;
     if (this.#mayHaveBeenSpared(victim)) this.#sparedPodWentAtMs = time.nowMs;
     for (const pod of kernel.pods)
       if (mayBeSparedFor(pod, victim)) this.#maybeSpared.push({ pod, atMs: time.nowMs });
@@ -87,21 +87,21 @@ export class Judge {
   }
 
   /**
-   * A lower priority goes if it holds what the cause gained, alone or with two others that are there or have just gone, or if all of
+   * A lower priority goes if it holds what the cause gained, alone or with two others, or if all of
    * them together make room up to the cause's limit.
    */
   #yieldsTo(victim: PodWorkload, cause: PodWorkload): boolean {
     const { kernel, leftMi, time } = this.#twin;
     const lower = kernel.pods.filter((pod) => pod.spec.priority < cause.spec.priority && pod.excessMi > 0);
     const lackingMi = cause.limitMi - cause.heldMi - cause.cacheMi - leftMi;
-    const others = [
-      ...lower.filter((pod) => pod !== victim && pod.spec.priority === victim.spec.priority),
-      ...this.#evicted.filter(({ atMs }) => time.nowMs - atMs < 2 * SAME_SHORTAGE_MS.most),
-    ];
+    const others = lower.filter((pod) => pod !== victim && pod.spec.priority === victim.spec.priority);
     const largest = others.toSorted((a, b) => b.heldMi - a.heldMi).slice(0, FEW_PODS - 1);
+    // Once the first of them has gone, the others follow without a new comparison.
+    const follows = time.nowMs - this.#evictedAtMs < SAME_SHORTAGE_MS.most;
     return (
       lower.includes(victim) &&
-      (sumOf([victim, ...largest], (pod) => pod.heldMi) >= this.#leastGainMi(cause) ||
+      (follows ||
+        sumOf([victim, ...largest], (pod) => pod.heldMi) >= this.#leastGainMi(cause) ||
         sumOf(lower, (pod) => pod.excessMi) >= lackingMi)
     );
   }

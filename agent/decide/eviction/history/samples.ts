@@ -9,12 +9,11 @@ import { requestFor } from '#agent/decide/signals/usage.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { Pod, PodUsage } from '#agent/model/pod.ts';
-import type { Room } from '#agent/model/room.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import type { Signal } from '#config/signal.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
-import { podKey, usageOf } from '../state/state.ts';
+import { usageOf } from '../state/state.ts';
 import { LONGEST_PEAK_MS } from './gain.ts';
 import type { GrowthSample, PodStart } from './history.ts';
 import { outsideUsage } from './outside.ts';
@@ -33,12 +32,10 @@ export function withGrowthSample(
   samples: readonly GrowthSample[],
   observation: Observation,
   { evictsCause, lookaheadMs = 0 }: EvictionPolicy,
-  rooms: readonly Room[] = [],
 ): readonly GrowthSample[] {
   const { atMs } = observation;
   const sample = sampleOf(observation, samples);
   if (sample === undefined && evictsCause === true) return samples;
-  if (sample !== undefined && samples.length === 0) return [withKnownGains(sample, observation.pods, rooms)];
   const keptMs = evictsCause === true ? LONGEST_PEAK_MS : Math.max(RISE_WINDOW_MS, lookaheadMs);
   const recent = samples.filter((one) => one.atMs < atMs && atMs - one.atMs <= keptMs);
   const kept: GrowthSample[] = [];
@@ -50,17 +47,6 @@ export function withGrowthSample(
     if (dropped === undefined) kept.push(one);
   }
   return sample === undefined ? kept : [...kept, sample];
-}
-
-/** An agent that restarts while room is being made would take the cause for a pod at rest. Its history begins before its gain. */
-function withKnownGains(first: GrowthSample, pods: readonly Pod[], rooms: readonly Room[]): GrowthSample {
-  const starts = new Map(first.starts);
-  for (const { cause, since } of rooms) {
-    const uid = pods.find((pod) => podKey(pod) === cause)?.cgroupUid ?? '';
-    const start = starts.get(uid);
-    if (start !== undefined) starts.set(uid, { ...start, ...since });
-  }
-  return { ...first, starts };
 }
 
 /**
@@ -187,7 +173,7 @@ export function cacheInUseBytes(samples: readonly GrowthSample[], reading: Signa
 }
 
 /** How much more a pod can allocate under its limit once its page cache is reclaimed; undefined without a limit. */
-export function roomToLimitBytes(pod: Pod, usage: PodUsage | undefined): bigint | undefined {
+export function untilLimitBytes(pod: Pod, usage: PodUsage | undefined): bigint | undefined {
   const limitBytes = podMemoryLimitBytes(withStatusLimits(pod).pod);
   return limitBytes === null ? undefined : greatest(0n, limitBytes - podUnreclaimableBytes(usage));
 }

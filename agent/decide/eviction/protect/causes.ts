@@ -3,6 +3,7 @@
 import { NOISE_BYTES, type Sample } from '#agent/decide/signals/memory-trend.ts';
 import { requestFor } from '#agent/decide/signals/usage.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import type { Room } from '#agent/model/room.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
 import {
@@ -16,8 +17,8 @@ import {
   SHORT_WINDOWS,
 } from '../history/gain.ts';
 import type { GrowthSample } from '../history/history.ts';
-import { roomToLimitBytes } from '../history/samples.ts';
-import { usageOf } from '../state/state.ts';
+import { untilLimitBytes } from '../history/samples.ts';
+import { roomOf, usageOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
 import { isBlocked } from '../verdict/pod-checks.ts';
 
@@ -108,7 +109,7 @@ function growthIn(
   { state, observation: { pods, usage } }: Context,
 ): Growth {
   const gains = pods.map((pod) => {
-    const { excessBytes, gainOver } = measured(state.history.samples, pod);
+    const { excessBytes, gainOver } = withKnownGain(measured(state.history.samples, pod), roomOf(pod, state));
     const gain = gainOver(window);
     const countableBytes = excessBytes > 0n ? excessBytes + minBytes : 0n;
     return { ...gain, pod, countedBytes: least(gain.gainedBytes, countableBytes), countableBytes, gainOver };
@@ -125,7 +126,7 @@ function growthIn(
   const isOutside = outsideBytes >= substantialBytes;
   const rooms = gains
     .filter(({ gainedBytes }) => gainedBytes >= notableBytes)
-    .map(({ pod }) => roomToLimitBytes(pod, usage && usageOf(pod, usage)));
+    .map(({ pod }) => untilLimitBytes(pod, usage && usageOf(pod, usage)));
   const isBounded = rooms.every((bytes) => bytes !== undefined) && !isOutside;
   return {
     causes: gains
@@ -145,8 +146,20 @@ function largestOf(gains: readonly Gain[]): bigint {
 }
 
 interface MeasuredPod {
+  readonly now: Sample | undefined;
   readonly excessBytes: bigint;
   readonly gainOver: (window: GainWindow) => Gain;
+}
+
+/** A pod for which room is being made keeps its gain, in the window of minutes, however long it is frozen or unwatched. */
+function withKnownGain(pod: MeasuredPod, room: Room | undefined): MeasuredPod {
+  if (room === undefined || pod.now === undefined) return pod;
+  const known = { gainedBytes: pod.now.bytes - room.since.bytes, overMs: pod.now.atMs - room.since.atMs };
+  const gainOver = (window: GainWindow): Gain => {
+    const gain = pod.gainOver(window);
+    return window === SHORT_WINDOWS.at(-1) && known.gainedBytes > gain.gainedBytes ? known : gain;
+  };
+  return { ...pod, gainOver };
 }
 
 /** Caches each pod's measured growth, since a tick needs it several times for the same samples. */
@@ -158,6 +171,7 @@ function measured(samples: readonly GrowthSample[], pod: Pod): MeasuredPod {
     const history = podHistory(samples, pod);
     const gains = new Map<GainWindow, Gain>();
     return {
+      now: history.at(-1),
       excessBytes: (history.at(-1)?.bytes ?? 0n) - (requestFor(pod, 'memory.available', 'nodeqos') ?? 0n),
       gainOver: (window: GainWindow) => cached(gains, window, () => gainIn(history, window)),
     };

@@ -12,10 +12,10 @@ import { podsBytesPerMs } from '../history/gain.ts';
 import { podUnreclaimableBytes } from '../history/samples.ts';
 import { hasLongGrace } from '../pending/in-time.ts';
 import { listedKeys } from '../pending/pending.ts';
-import { type EvictionFailure, type EvictionState, podKey } from '../state/state.ts';
+import { type EvictionFailure, type EvictionState, podKey, roomOf } from '../state/state.ts';
 import { hardMemoryThresholds } from '../thresholds/thresholds.ts';
 import type { Context } from '../verdict/context.ts';
-import { type Headroom, headroomOf, untilOomMarginBytes } from './headroom.ts';
+import { canAwaitKubelet, type Headroom, headroomOf, untilOomMarginBytes } from './headroom.ts';
 import type { RoomSoFar } from './rule.ts';
 
 /** Evictions within this time belong to one shortage. */
@@ -54,42 +54,78 @@ export function followRooms(context: Context, means: Means): readonly Room[] {
 function followRoom(room: Room, context: Context, means: Means): Room {
   const { atMs } = context.observation;
   const frozenMs = frozenSoFarMs(room, atMs);
-  const thawed = (step: RoomStep): Room => ({ ...room, step, frozenMs, frozenSinceMs: undefined });
-  const frozen = (step: RoomStep): Room => ({ ...room, step, frozenSinceMs: room.frozenSinceMs ?? atMs });
-  if (!means.mayEvict || hasCauseGone(room, context)) return thawed('end');
-
-  const { going, asked, failure } = progressOf(room, context);
-  if (going.length === 0 && asked === undefined && failure === undefined) return thawed('end');
-  const { isFast, isOomNear, isRunningOut, lastsMs, isKubeletDue } = urgencyOf(room, context);
+  const progress = progressOf(room, context);
   const freezeLeftMs = means.mayFreeze(room.cause) ? MAX_FREEZE_MS - frozenMs : 0;
-  const canFreeze = freezeLeftMs > LAST_TICK_MS;
-  const isFrozen = room.frozenSinceMs !== undefined;
-  const waiting = asked !== undefined && atMs - asked.askedAtMs < REPEAT_MS ? 'ask' : 'wait';
-  // The victim is killed early enough for its memory to be back when the freeze ends.
-  const hurried = (victims: readonly RoomVictim[]): RoomStep =>
-    isRunningOut || victims.some((one) => freezeLeftMs <= releaseMs(one)) ? 'kill' : waiting;
+  const isWanted = means.mayEvict && !hasCauseGone(room, context);
+  const isHeldByBudget = room.isHeldByBudget ?? progress.failure?.byBudget;
+  const [step, cause] = isWanted
+    ? nextMove({ ...room, isHeldByBudget }, { ...progress, freezeLeftMs }, context)
+    : END;
+  const asking =
+    step === 'end' || progress.going.length > 0
+      ? { askingSinceMs: undefined, isHeldByBudget: undefined }
+      : { askingSinceMs: room.askingSinceMs ?? atMs, isHeldByBudget };
+  return cause === 'frozen'
+    ? { ...room, step, ...asking, frozenSinceMs: room.frozenSinceMs ?? atMs }
+    : { ...room, step, ...asking, frozenMs, frozenSinceMs: undefined };
+}
 
-  // A victim is on its way out. A cause that would not last that long is frozen until the memory is back.
-  if (going.length > 0) {
-    const pending = going.flatMap(({ key }) => pendingOf(key, context.state) ?? []);
-    const hasRunning = pending.some((one) => one.goneAtMs === undefined);
-    const isUrgent = pending.some((one) => !hasLongGrace(one, atMs));
-    return canFreeze && isUrgent && (isFast || (isFrozen && hasRunning))
-      ? frozen(hurried(going))
-      : thawed(waiting);
-  }
+type Move = readonly [RoomStep, 'frozen' | 'running'];
 
-  // No room is coming so far. Once the OOM killer is near, only a freeze can buy more time.
-  const isLate = isOomNear && atMs - (asked?.askedAtMs ?? failure?.atMs ?? atMs) >= ANSWER_MS;
-  if ((isOomNear && room.step === 'evict-cause') || (isLate && isRunningOut)) return thawed('evict-cause');
-  if (asked !== undefined) {
-    if (canFreeze && (isFast || isFrozen || isLate)) return frozen(hurried([asked]));
-    return thawed(isLate ? 'evict-cause' : waiting);
-  }
-  // The kubelet ignores budgets, and looks every 10 s.
-  if (canFreeze && isOomNear && isKubeletDue && failure?.byBudget === true && lastsMs >= ANSWER_MS)
-    return frozen('wait');
-  return thawed(isLate || lastsMs < ANSWER_MS ? 'evict-cause' : 'wait');
+const END: Move = ['end', 'running'];
+
+interface Situation extends Progress, Urgency {
+  readonly atMs: number;
+  readonly isFrozen: boolean;
+  /** How much longer the cause may be frozen in this shortage. */
+  readonly freezeLeftMs: number;
+}
+
+function nextMove(room: Room, known: Progress & Pick<Situation, 'freezeLeftMs'>, context: Context): Move {
+  if (known.going.length === 0 && known.asked === undefined && known.failure === undefined) return END;
+  const { atMs } = context.observation;
+  const now = { ...known, ...urgencyOf(room, context), atMs, isFrozen: room.frozenSinceMs !== undefined };
+  return now.going.length > 0 ? whileVictimsGo(now, context.state) : whileNoRoomComes(now, room);
+}
+
+/** A cause that would not last until the victims' memory is back is frozen for that long. */
+function whileVictimsGo(now: Situation, state: EvictionState): Move {
+  const pending = now.going.flatMap(({ key }) => pendingOf(key, state) ?? []);
+  const isUrgent = pending.some((one) => !hasLongGrace(one, now.atMs));
+  const needsFreeze = now.isFast || (now.isFrozen && pending.some((one) => one.goneAtMs === undefined));
+  return canFreeze(now) && isUrgent && needsFreeze ? frozenFor(now.going, now) : [askOrWait(now), 'running'];
+}
+
+/** A request has no answer yet, or has failed. Once the OOM killer is near, only a freeze can buy more time. */
+function whileNoRoomComes(now: Situation, { step, askingSinceMs = now.atMs, isHeldByBudget }: Room): Move {
+  const { asked, isOomNear } = now;
+  const giveUp: Move = ['evict-cause', 'running'];
+  const isLate = isOomNear && now.atMs - askingSinceMs >= ANSWER_MS;
+  if ((isOomNear && step === 'evict-cause') || (isLate && now.isRunningOut)) return giveUp;
+  if (asked !== undefined && canFreeze(now) && (now.isFast || now.isFrozen || (isLate && !isHeldByBudget)))
+    return frozenFor([asked], now);
+  if (asked === undefined && now.lastsMs < ANSWER_MS) return giveUp;
+  if (awaitsKubelet(now)) return ['wait', 'frozen'];
+  return isLate && !(isHeldByBudget && now.canAwaitKubelet) ? giveUp : [askOrWait(now), 'running'];
+}
+
+/** The kubelet ignores budgets. It looks only every 10 s, so a freeze can give it the time to get there first. */
+function awaitsKubelet(now: Situation): boolean {
+  return now.failure?.byBudget === true && now.isKubeletDue && now.isOomNear && canFreeze(now);
+}
+
+/** The victims are killed early enough for their memory to be back when the freeze ends. */
+function frozenFor(victims: readonly RoomVictim[], now: Situation): Move {
+  const mustKill = now.isRunningOut || victims.some((one) => now.freezeLeftMs <= releaseMs(one));
+  return [mustKill ? 'kill' : askOrWait(now), 'frozen'];
+}
+
+function askOrWait({ asked, atMs }: Situation): RoomStep {
+  return asked !== undefined && atMs - asked.askedAtMs < REPEAT_MS ? 'ask' : 'wait';
+}
+
+function canFreeze({ freezeLeftMs }: Situation): boolean {
+  return freezeLeftMs > LAST_TICK_MS;
 }
 
 /** How long the cause has been frozen in this shortage. A pod that a killed agent left frozen has stayed so meanwhile. */
@@ -146,6 +182,8 @@ interface Urgency {
   readonly lastsMs: number;
   /** The kubelet's hard threshold is crossed. */
   readonly isKubeletDue: boolean;
+  /** `budgetRefused: retry` waits for the budget instead, and keeps the usual margin. */
+  readonly canAwaitKubelet: boolean;
 }
 
 function urgencyOf({ signal, bytesPerMs, frozenSinceMs = Infinity }: Room, context: Context): Urgency {
@@ -153,7 +191,14 @@ function urgencyOf({ signal, bytesPerMs, frozenSinceMs = Infinity }: Room, conte
   const headroom = headroomFor(signal, context);
   const leftBytes = bytesLeft(trend, signal);
   if (headroom === undefined || leftBytes === undefined)
-    return { isFast: false, isOomNear: false, isRunningOut: false, lastsMs: Infinity, isKubeletDue: false };
+    return {
+      isFast: false,
+      isOomNear: false,
+      isRunningOut: false,
+      lastsMs: Infinity,
+      isKubeletDue: false,
+      canAwaitKubelet: false,
+    };
   const sinceFreeze = trend.get(signal)?.filter(({ atMs }) => atMs > frozenSinceMs + LAST_TICK_MS / 4) ?? [];
   return {
     isFast: bytesPerMs > 0 && !isSlowLeak(bytesPerMs, leftBytes),
@@ -161,6 +206,7 @@ function urgencyOf({ signal, bytesPerMs, frozenSinceMs = Infinity }: Room, conte
     isRunningOut: wouldRunOut(new Map([[signal, sinceFreeze]]), signal, 0, true),
     lastsMs: bytesPerMs > 0 ? Number(headroom.toOomBytes) / bytesPerMs : Infinity,
     isKubeletDue: (headroom.toKubeletBytes ?? 0n) < 0n,
+    canAwaitKubelet: context.policy.retriesBudgets !== true && canAwaitKubelet(headroom, bytesPerMs),
   };
 }
 
@@ -192,10 +238,6 @@ export function withVictim(state: EvictionState, order: EvictionOrder, atMs: num
     step: 'ask',
   };
   return { ...state, rooms: [...state.rooms.filter((one) => one !== before), room] };
-}
-
-export function roomOf(cause: Pod, { rooms }: Pick<EvictionState, 'rooms'>): Room | undefined {
-  return rooms.find((room) => room.cause === podKey(cause));
 }
 
 /** What the rule has to know of a cause's room. */

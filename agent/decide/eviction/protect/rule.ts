@@ -7,12 +7,11 @@ import type { RoomReason } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { RoomVictim } from '#agent/model/room.ts';
 import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
-import { greatest, least, MIB } from '#config/numbers/bytes.ts';
-import { isSlowLeak } from '../grace.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
 import type { Candidate } from '../ranking/candidate.ts';
 import { podKey } from '../state/state.ts';
 import type { Growth, PodGain } from './causes.ts';
-import { type Headroom, untilOomMarginBytes } from './headroom.ts';
+import { canAwaitKubelet, type Headroom, KUBELET_MARGIN_BYTES, untilOomMarginBytes } from './headroom.ts';
 
 export interface MemoryShortage {
   readonly growth: Growth;
@@ -35,7 +34,7 @@ export interface MemoryShortage {
 /** What has been done for a cause in this shortage (room.ts). */
 export interface RoomSoFar {
   /** The pods that were evicted for it. */
-  readonly made: readonly Pick<RoomVictim, 'key' | 'heldBytes' | 'isSmall'>[];
+  readonly made: readonly Pick<RoomVictim, 'key' | 'isSmall'>[];
   /** It cannot wait any longer for room. */
   readonly isOutOfTime: boolean;
 }
@@ -90,12 +89,6 @@ export function assess(shortage: MemoryShortage): Assessment {
 }
 
 /**
- * nodeqos evicts this far above the kubelet's threshold, so that a slowly leaking pod has time to handle SIGTERM before the
- * kubelet evicts another pod.
- */
-const KUBELET_MARGIN_BYTES = 32n * MIB;
-
-/**
  * How much further available memory may fall before an eviction is due (negative once it is), and whether the OOM killer or the
  * kubelet would act first if nodeqos did not. An eviction is never due above the threshold of `profile: protect`.
  */
@@ -133,9 +126,9 @@ function endsWithin(bytes: bigint, { untilLimitsBytes }: Growth): boolean {
 const FEW_PODS = 3;
 
 /**
- * Row 2. The first few pods of the lowest priority go one by one, as long as together they hold what the cause has gained. Otherwise
- * the first pod goes that holds that much alone. A leak has soon gained more than either. Smaller pods qualify only if together
- * they let the growth reach its limits.
+ * Row 2. If the first few pods of the lowest priority together hold what the cause has gained, they go one by one, as the cause needs
+ * them. Otherwise the first pod goes that holds that much alone, and a leak has soon gained more than that. Smaller pods qualify
+ * only if together they let the growth reach its limits.
  */
 export function lowerPriorityVictim(
   cause: Cause,
@@ -148,31 +141,29 @@ export function lowerPriorityVictim(
   // A pod that is making room already is in line only if its grace period is too long. That is cut before another pod goes.
   const lingering = lower.find(({ pod }) => made.some(({ key }) => key === podKey(pod)));
   if (lingering !== undefined) return lingering;
-  const gone = made.filter(({ isSmall }) => isSmall);
-  const lowest = lower.filter(({ priority }) => priority === lower[0]?.priority);
-  const few = [...gone.map((one) => one.heldBytes), ...lowest.map(({ pod }) => heldBytes(pod))].slice(
-    0,
-    FEW_PODS,
-  );
-  if (few.length > gone.length && sum(few) >= cause.largestBytes) return lowest[0];
+  const few = lower.filter(({ priority }) => priority === lower[0]?.priority).slice(0, FEW_PODS);
+  const isEnough =
+    made.some(({ isSmall }) => isSmall) || sum(few.map(({ pod }) => heldBytes(pod))) >= cause.largestBytes;
+  if (isEnough && made.length < FEW_PODS) return few[0];
   const large = lower.find(({ pod }) => heldBytes(pod) >= cause.largestBytes);
   return large ?? (endsWithin(leftBytes + sum(lower.map(({ over }) => over)), growth) ? lower[0] : undefined);
 }
 
-/** The pod that would make room if its budget allowed that. */
+/** The pod that would make room if its budget allowed that, or if there were more time. */
 function heldByBudget(cause: Cause, shortage: MemoryShortage, leftBytes: bigint): Candidate | undefined {
   const { evictableDespiteBudgets: evictable, roomOf } = shortage;
   const inTime = (pod: Pod): RoomSoFar => ({ ...roomOf(pod), isOutOfTime: false });
   const victim = lowerPriorityVictim(cause, { ...shortage, evictable, roomOf: inTime }, leftBytes);
-  return victim !== undefined && shortage.evictable.includes(victim) ? undefined : victim;
+  const isFree =
+    victim !== undefined && shortage.evictable.includes(victim) && !roomOf(cause.pod).isOutOfTime;
+  return isFree ? undefined : victim;
 }
 
 /** Whether the kubelet, which ignores budgets, can be expected to evict a pod before the cause has used up the memory. */
 function kubeletComesInTime(cause: Cause, { headroom, isStalled, roomOf }: MemoryShortage): boolean {
-  const { toOomBytes, toKubeletBytes } = headroom;
-  if (toKubeletBytes === undefined || roomOf(cause.pod).isOutOfTime) return false;
   // A node that stalls above the kubelet's threshold may never reach it.
-  return isSlowLeak(cause.bytesPerMs, toOomBytes - toKubeletBytes) && !(isStalled && toKubeletBytes >= 0n);
+  const isStuck = isStalled && (headroom.toKubeletBytes ?? 0n) >= 0n;
+  return canAwaitKubelet(headroom, cause.bytesPerMs) && !isStuck && !roomOf(cause.pod).isOutOfTime;
 }
 
 function sum(amounts: readonly bigint[]): bigint {

@@ -1,4 +1,4 @@
-// The checks that block an eviction whichever pod it is for. verdict.ts has their order, and the causes that each applies to.
+// The checks that block an eviction whichever pod it is for. verdict.ts has their order, and the triggers that each applies to.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { PendingEviction } from '#agent/model/eviction.ts';

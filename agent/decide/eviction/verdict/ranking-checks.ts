@@ -7,7 +7,7 @@ import { starvedResource } from '#agent/decide/signals/usage.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { isHardMemory } from '../grace.ts';
 import { MAX_SLOWER, recentlyGrownBytes } from '../history/rise.ts';
-import { roomToLimitBytes } from '../history/samples.ts';
+import { untilLimitBytes } from '../history/samples.ts';
 import { hasLongGrace } from '../pending/in-time.ts';
 import { type Candidate, isCause, isWithinRequest } from '../ranking/candidate.ts';
 import { podKey, usageOf } from '../state/state.ts';
@@ -125,7 +125,7 @@ function isOutgrown(
   context: RankingContext,
 ): boolean {
   if (timeToFallMs(context.state.history.trend, context.signal, Number(usage)) >= USEFUL_MS) return false;
-  const roomBytes = roomToLimitBytes(pod, usageIn(context, pod));
+  const roomBytes = untilLimitBytes(pod, usageIn(context, pod));
   return roomBytes === undefined || roomBytes > usage;
 }
 

@@ -166,7 +166,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
       : {
           why: `${pod} is using up the memory, but cannot be evicted: ${causeOf(behind)}`,
         },
-  'all-spared': (skipReason) => ({ why: allSpared(skipReason) }),
+  'all-spared': (skipReason) => ({ why: allSkipped(skipReason) }),
 
   critical: ({ by }) => ({ why: criticalText(by), label: 'critical' }),
   'unknown-priority': () => ({
@@ -289,7 +289,7 @@ function failure({ pod, why }: SkipReasonOf<'refused' | 'still-there'>): Wording
   };
 }
 
-function allSpared({ skipReasons, unlistedPods }: SkipReasonOf<'all-spared'>): string {
+function allSkipped({ skipReasons, unlistedPods }: SkipReasonOf<'all-spared'>): string {
   if (skipReasons.length === 0)
     return unlistedPods === 0
       ? 'there is no pod on this node'

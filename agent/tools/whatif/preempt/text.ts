@@ -29,7 +29,7 @@ export function preemptionText(
       ? ''
       : `\n${title}\n${items.map((item) => paragraph(`  ${item}`, screen, 4)).join('')}`;
   const { victims, advice = [], queue = [], featureGates = [], assumptions = [] } = plan;
-  const spared = sparedOf(params, plan);
+  const reprieved = reprievedOf(params, plan);
   return [
     line(`${preemptorText(params, plan)} ${VERDICTS[plan.outcome]}: ${plan.reason}.`),
     ...summaryLines(plan).map(line),
@@ -43,7 +43,7 @@ export function preemptionText(
       'Why these pods were chosen:',
       folded(victims.flatMap((pod) => (pod.why === undefined ? [] : [[podName(pod), pod.why]]))),
     ),
-    podSection('Reprieved pods, in the order tried:', spared, WHY_SPARED, screen),
+    podSection('Reprieved pods, in the order tried:', reprieved, WHY_REPRIEVED, screen),
     section('Placement of the members:', PLACES, placesOf(plan), screen),
     ...('placement' in plan ? groupLists(plan).map(([title, items]) => list(title, firstOf(items))) : []),
     list('Scores, best first:', firstOf(scoreLines(plan))),
@@ -194,7 +194,7 @@ function orderOf({ kind }: PreemptionParams): string {
 }
 
 /** The reprieved pods on the nominated node, or on all nodes of a group's plan. */
-function sparedOf(
+function reprievedOf(
   params: PreemptionParams,
   { candidates, nominatedNode }: PreemptionPlan,
 ): readonly ListedPod[] {
@@ -206,7 +206,7 @@ function sparedOf(
 type PodColumn = readonly [head: string, cell: (pod: ListedPod) => string];
 
 const BUDGET: PodColumn = ['BUDGET', ({ violatesPdb }) => (violatesPdb ? 'violated' : '-')];
-const WHY_SPARED: PodColumn = [
+const WHY_REPRIEVED: PodColumn = [
   'WHY',
   ({ why, violatesPdb }) =>
     why ?? `the preemptor still fits${violatesPdb ? '; it was tried first because of its PDB' : ''}`,

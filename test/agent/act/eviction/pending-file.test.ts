@@ -15,7 +15,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PendingFile, pendingPath } from '#agent/act/eviction/pending-file.ts';
 import { parsePending, printPending } from '#agent/act/eviction/pending-record.ts';
 import { comesInTime } from '#agent/decide/eviction/pending/in-time.ts';
-import type { EvictionCause, PendingEviction } from '#agent/model/eviction.ts';
+import type { EvictionTrigger, PendingEviction } from '#agent/model/eviction.ts';
 import { SIGNALS, type Threshold } from '#config/signal.ts';
 
 const THRESHOLD: Threshold = {
@@ -28,7 +28,7 @@ const THRESHOLD: Threshold = {
   derived: false,
 };
 
-const CAUSE: EvictionCause = {
+const CAUSE: EvictionTrigger = {
   kind: 'threshold',
   threshold: THRESHOLD,
   available: -1n,

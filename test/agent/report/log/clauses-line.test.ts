@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { AgentEvent } from '#agent/model/agent-event.ts';
-import type { EvictionCause, EvictionOutcome } from '#agent/model/eviction.ts';
+import type { EvictionOutcome, EvictionTrigger } from '#agent/model/eviction.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';
 import { podOf } from '#test/fakes/cluster/pods.ts';
 import { evictionOrder, WALL_MS } from '#test/fakes/program/tick-records.ts';
@@ -8,12 +8,12 @@ import { evictionOrder, WALL_MS } from '#test/fakes/program/tick-records.ts';
 const ALONE = podOf({ metadata: { namespace: 'shop', name: 'cache', uid: 'uid-cache' } });
 const { pod: CONTROLLED } = evictionOrder();
 const LOST = 'No controller will recreate the pod';
-const TAINT: EvictionCause = {
+const TAINT: EvictionTrigger = {
   kind: 'taint',
   taint: { key: 'a', value: '', effect: 'NoExecute' },
   message: 'The node has the taint a:NoExecute, which the pod does not tolerate.',
 };
-const STORAGE: EvictionCause = {
+const STORAGE: EvictionTrigger = {
   kind: 'storage-limit',
   limit: 'emptydirfs.limit',
   message: 'Usage of EmptyDir volume "a" exceeds the limit "1Gi". ',

@@ -6,7 +6,7 @@ import { type Obstacle, obstaclesText, podList } from '../fit/filter.ts';
 import { feasible, infeasible } from '../preempt/candidate.ts';
 import type { ExplainedPod, PreemptionCandidate } from '../preempt/preemption-plan.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
-import { explainSpared } from '../preempt/victim-reasons.ts';
+import { explainReprieved } from '../preempt/victim-reasons.ts';
 import { tryGroup } from './attempt.ts';
 import type { ClusterVictims } from './cluster-victims.ts';
 import type { CandidateNode, ClusterPlacer } from './placement.ts';
@@ -20,7 +20,7 @@ export function placedCandidates(
   const members = groupedBy(found.placed, ({ host }) => host.occupied.node.name);
   const units = unitsByNode(found.victims);
   const victims = groupedBy(explained, ({ node }) => node);
-  const spared = groupedBy(explainSpared(found), ({ node }) => node);
+  const spared = groupedBy(explainReprieved(found), ({ node }) => node);
   const [first] = found.placed;
   const obstacles = first === undefined ? [] : placer.obstacles(first.pod);
   return placer.nodes.map(({ index, occupied }) => {

@@ -8,7 +8,7 @@ import { infeasible } from './candidate.ts';
 import { type Cycle, type FittingCycle, type PreemptingCycle, victimsOf } from './cycle.ts';
 import type { VictimSearch } from './node-victims.ts';
 import { emptyPlan, type PlanCore, type PreemptionCandidate, type RejectedNode } from './preemption-plan.ts';
-import { explainSpared, explainVictims, roomFreeAfterSeconds } from './victim-reasons.ts';
+import { explainReprieved, explainVictims, roomFreeAfterSeconds } from './victim-reasons.ts';
 
 /** Puts the result of a cycle into words: why this node, why these victims, and what is in the way elsewhere. */
 export function explainCycle(cycle: Cycle): PlanCore {
@@ -96,7 +96,7 @@ function preemptingPlan(cycle: PreemptingCycle): PlanCore {
     if (candidate === undefined) return infeasibleCandidate(one, cycle, search);
     return {
       ...candidate,
-      ...(one === node ? { victims, spared: explainSpared(found) } : {}),
+      ...(one === node ? { victims, spared: explainReprieved(found) } : {}),
       obstacles: filters.obstacles(one),
     };
   });

@@ -63,7 +63,7 @@ export function explainVictims(found: NodeVictims, preemptor: Preemptor): readon
 }
 
 /** The reprieved pods, in the order tried. */
-export function explainSpared(found: NodeVictims): readonly ExplainedPod[] {
+export function explainReprieved(found: NodeVictims): readonly ExplainedPod[] {
   return found.spared.flatMap((unit) => {
     const why = `the preemptor still fits${isViolating(unit, found) ? '; it was tried first because of its PDB' : ''}`;
     return unit.pods.map((pod) => ({ ...factsOf(pod, unit, found), why }));

@@ -1,0 +1,10 @@
+import { expect, it } from 'vitest';
+import { sized } from '#test/tools/sizes.ts';
+import { play } from './play.ts';
+import { storyOf } from './story.ts';
+
+const SEEDS = Array.from({ length: sized(60, 400) }, (_, at) => at + 1);
+
+it.each(SEEDS)('making room keeps its guarantees: seed %i', async (seed) => {
+  expect(await play(storyOf(seed))).toBeUndefined();
+});
