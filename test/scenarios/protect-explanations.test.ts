@@ -67,7 +67,7 @@ describe('what the views say under the profile protect', () => {
       'who makes room',
       9,
       {},
-      /default\/search is evicted first.*makes room for default\/leaker.*request is \S+ too small/,
+      /default\/search is evicted first.*makes room for default\/leaker.*request at least \S+ higher/,
     ],
     [
       'nobody, if it may not go',

@@ -1,6 +1,9 @@
+import { withContainerUsage } from '#agent/decide/eviction/message.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { usageOf } from '#agent/decide/eviction/state/state.ts';
 import { starvedResource } from '#agent/decide/signals/usage.ts';
 import type { EvictionDecision, EvictionEvidence, EvictionOrder } from '#agent/model/eviction.ts';
-import type { Clock, SignalObservation } from '#agent/ports.ts';
+import type { Clock, NodeReader, SignalObservation } from '#agent/ports.ts';
 
 /** The readings of the tick that made the decision. */
 interface TickReadings {
@@ -46,4 +49,18 @@ function evidenceOf(
         ? undefined
         : Math.round(clock.wallMs() - (clock.nowMs() - status.metSinceMs)),
   };
+}
+
+/** Reads per-container usage for the eviction message, only for the pods that are about to be evicted. */
+export function withVictimsInFull(
+  decision: EvictionDecision,
+  reader: NodeReader,
+  { compat }: EvictionPolicy,
+): EvictionDecision {
+  const evictions = decision.evictions.map((order) =>
+    order.cause.kind === 'threshold' && order.usage?.containerMemoryBytes === undefined
+      ? withContainerUsage(order, usageOf(order.pod, reader.usage([order.pod], 'full')), compat)
+      : order,
+  );
+  return { ...decision, evictions };
 }

@@ -53,3 +53,11 @@ export interface TickInput {
 
 /** The part of an observation that describes the pod list. */
 export type PodListAt = Pick<Observation, 'atMs' | 'pods' | 'podsAgeMs' | 'podsError'>;
+
+/**
+ * The tick's pod list and its age. A list that was never received counts as infinitely old, so that no pod is taken to be gone.
+ */
+export function podList({ atMs, pods: { pods, ageMs, whyUnavailable } }: TickInput): PodListAt {
+  const list = { atMs, pods: pods ?? [], podsAgeMs: pods === undefined ? Number.POSITIVE_INFINITY : ageMs };
+  return whyUnavailable === undefined ? list : { ...list, podsError: whyUnavailable };
+}

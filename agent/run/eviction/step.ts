@@ -3,7 +3,6 @@ import { signalOf } from '#agent/decide/eviction/choose.ts';
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { isHardMemory, wouldRunOut } from '#agent/decide/eviction/grace.ts';
 import { isLookingAhead } from '#agent/decide/eviction/lookahead.ts';
-import { withContainerUsage } from '#agent/decide/eviction/message.ts';
 import {
   evictionEnded,
   evictionStarted,
@@ -23,7 +22,6 @@ import {
   INITIAL_EVICTION_STATE,
   podKey,
   roomOf,
-  usageOf,
 } from '#agent/decide/eviction/state/state.ts';
 import { hasStorageLimits } from '#agent/decide/eviction/storage-limits.ts';
 import { reactionMs } from '#agent/decide/eviction/thresholds/evaluate.ts';
@@ -54,11 +52,11 @@ import type { NodeReader } from '#agent/ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { DeferredTrace } from './deferred-trace.ts';
 import { Enforcements, type EnforcementsDependencies, isAllowed } from './enforcements.ts';
-import { withEvidence } from './evidence.ts';
+import { withEvidence, withVictimsInFull } from './evidence.ts';
 import { EvictionNotices } from './notices.ts';
 import { InheritedEvictions } from './resume.ts';
 import { RoomKeeper, type RoomView } from './room-keeper.ts';
-import type { EvictionRules, PodListAt, TickInput } from './rules.ts';
+import { type EvictionRules, podList, type TickInput } from './rules.ts';
 import { type RunningDependencies, RunningEvictions } from './running.ts';
 import { TaintEvictionStep } from './taint-step.ts';
 
@@ -493,26 +491,4 @@ export class EvictionStep {
 /** Changes when a cause is frozen or thawed, which a restarted agent has to know. */
 function freezesOf({ rooms }: EvictionState): string {
   return rooms.flatMap(({ cause, frozenSinceMs }) => (frozenSinceMs === undefined ? [] : cause)).join();
-}
-
-/** Reads per-container usage for the eviction message, only for the pods that are about to be evicted. */
-function withVictimsInFull(
-  decision: EvictionDecision,
-  reader: NodeReader,
-  { compat }: EvictionPolicy,
-): EvictionDecision {
-  const evictions = decision.evictions.map((order) =>
-    order.cause.kind === 'threshold' && order.usage?.containerMemoryBytes === undefined
-      ? withContainerUsage(order, usageOf(order.pod, reader.usage([order.pod], 'full')), compat)
-      : order,
-  );
-  return { ...decision, evictions };
-}
-
-/**
- * The tick's pod list and its age. A list that was never received counts as infinitely old, so that no pod is taken to be gone.
- */
-function podList({ atMs, pods: { pods, ageMs, whyUnavailable } }: TickInput): PodListAt {
-  const list = { atMs, pods: pods ?? [], podsAgeMs: pods === undefined ? Number.POSITIVE_INFINITY : ageMs };
-  return whyUnavailable === undefined ? list : { ...list, podsError: whyUnavailable };
 }

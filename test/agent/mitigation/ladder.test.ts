@@ -197,6 +197,12 @@ describe('the reclaim ladder', () => {
     const { reclaim } = settingsOf({ reclaim: CACHE });
     expect(decideLadder(node({}), start, reclaim).kind).toBe('wait');
     expect(decideLadder(node({ isHonest: true }), start, reclaim).kind).toBe('evict');
+    // Nor is a pod throttled that makes room, since the cause would grow on.
+    const throttling = settingsOf({ reclaim: { throttle: 'enforce' } }).reclaim;
+    const kinds = [false, true].map(
+      (makesRoom) => decideLadder({ ...node({}), makesRoom }, start, throttling).kind,
+    );
+    expect(kinds).toEqual(['wait', 'evict']);
   });
 
   it('starts nothing while the stop file exists', async () => {

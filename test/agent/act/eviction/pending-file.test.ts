@@ -14,7 +14,6 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PendingFile, pendingPath } from '#agent/act/eviction/pending-file.ts';
 import { parsePending, printPending } from '#agent/act/eviction/pending-record.ts';
-import { comesInTime } from '#agent/decide/eviction/pending/in-time.ts';
 import type { EvictionTrigger, PendingEviction } from '#agent/model/eviction.ts';
 import { SIGNALS, type Threshold } from '#config/signal.ts';
 
@@ -72,15 +71,32 @@ describe('pending evictions on disk', () => {
     expect(readdirSync(folder)).toEqual(['pending.json']);
   });
 
-  it('tell the next run to keep waiting for a late pod that makes room', async () => {
-    await new PendingFile(folder, 'boot-1').save([{ ...BARE, makesRoom: true }, BARE]);
-    const falling = [
-      { atMs: 5000, bytes: 150n << 20n },
-      { atMs: 6000, bytes: 100n << 20n },
-    ];
-    const now = { atMs: 6000, trend: new Map([[THRESHOLD.signal, falling]]) };
-    const { pending } = new PendingFile(folder, 'boot-1').read();
-    expect(pending.map((one) => comesInTime(one, THRESHOLD, now))).toEqual([true, false]);
+  it('keep the room that is being made for a cause', async () => {
+    const victim = {
+      key: 'batch',
+      askedAtMs: 900,
+      heldBytes: 100n << 20n,
+      isSmall: true,
+      hasMemoryVolume: false,
+    };
+    const room = {
+      ...{
+        cause: 'db',
+        since: { atMs: 100, bytes: 500n << 20n },
+        signal: THRESHOLD.signal,
+        bytesPerMs: 41_943.04,
+      },
+      ...{
+        askingSinceMs: 900,
+        isHeldByBudget: true,
+        frozenMs: 2300,
+        frozenSinceMs: 950,
+        victims: [victim],
+        step: 'ask',
+      },
+    };
+    await new PendingFile(folder, 'boot-1').save([BARE], [], [room]);
+    expect(new PendingFile(folder, 'boot-1').read()).toEqual({ pending: [BARE], rooms: [room] });
   });
 
   it('are saved for a threshold that the profile has derived', async () => {

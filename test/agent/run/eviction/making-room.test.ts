@@ -241,13 +241,7 @@ describe('if a budget refuses the pod that should make room', () => {
     ['the next one goes', 100, 300, [REPORT], `${REFUSED}, POST report, thaw db`],
     ['the cause goes if there is no other', 100, 300, [], `${REFUSED}, POST db, kill db/app, thaw db`],
     ['the cause goes if time runs out', 1000, 300, [REPORT], `${REFUSED}, POST db, kill db/app, thaw db`],
-    [
-      'a slow refusal does not hide the pace',
-      100,
-      3000,
-      [],
-      `freeze db, POST batch, thaw db, POST db, freeze db, kill db/app, thaw db`,
-    ],
+    ['a slow refusal does not hide the pace', 100, 3000, [], `${REFUSED}, POST db, kill db/app, thaw db`],
   ])('%s', async (_, rate, answerMs, others, expected) => {
     const node = Object.assign(growingAt(rate, ...others), { answerMs });
     node.protectedPods.add('batch');

@@ -82,6 +82,29 @@ describe('explain begins with what happened', () => {
     expect((await sentences(node.ask('explain', 'odd')))[0]).toContain('No OOM kill');
   });
 
+  it('without mixing two pods of one name', async () => {
+    const ofEarlier = {
+      ...KILL,
+      ...{ namespace: EVICTION.namespace, name: EVICTION.name },
+      time: '2020-01-01T00:00:00.000Z',
+      uid: 'earlier',
+    };
+    const node = await nodeWith(
+      ofEarlier,
+      EVICTION,
+      { ...ofEarlier, namespace: 'default', name: 'api' },
+      KILL,
+    );
+    const gone = (await node.ask('explain', EVICTED)) as { report: object; sentences: string[] };
+    expect(JSON.stringify(gone.report)).not.toContain('OOM-killed');
+    expect(gone.sentences).toContainEqual(
+      expect.stringContaining('OOM-killed in an earlier pod of this name'),
+    );
+    expect((await sentences(node.ask('explain', 'api')))[0]).toMatch(
+      /UTC.* In earlier pods of this name, it had been OOM-killed once/,
+    );
+  });
+
   it('with the figures of the audit log, for the same kill only', async () => {
     const earlier = { ...KILL, time: '2026-03-01T00:00:00.000Z' };
     const node = await nodeWith(earlier, { ...KILL, limit: { of: 'pod', bytes: 2 * GI } }, KILL, {

@@ -7,6 +7,11 @@ import { MI, memoryPod, rules, type UsedPod } from '#test/fakes/eviction/ranking
 const mi = (count: number) => BigInt(count) * MI;
 const UNKNOWN = { spec: { priorityClassName: 'missing' } };
 const low = (name: string, holds: number, priority = -1) => memoryPod(name, holds, { priority });
+const small = (count: number, holds: number) =>
+  Array.from({ length: count }, (_, at) => low(`small-${at}`, holds));
+const after = (count: number, isSmall: boolean) => ({
+  roomOf: () => ({ made: new Array(count).fill({ key: 'gone', isSmall }), isOutOfTime: false }),
+});
 const peer = (name: string, holds: number) => memoryPod(name, holds, { priority: 100 });
 
 interface Scene extends Partial<MemoryShortage> {
@@ -44,8 +49,9 @@ function assessed(others: readonly UsedPod[], scene: Scene = {}) {
     },
     podsBytesPerMs: bytesPerMs,
     isStalled: false,
-    followsRefusal: false,
-    evictable,
+    roomOf: () => ({ made: [], isOutOfTime: false }),
+    evictable: evictable.filter(({ pod }) => pod.name !== 'budgeted'),
+    evictableDespiteBudgets: evictable,
     heldBytes: (pod) => evictable.find((one) => one.pod === pod)?.usage ?? 0n,
     wasSpared: ({ name }) => name === 'old',
     ...scene,
@@ -94,11 +100,30 @@ describe('the rule of protect', () => {
       {},
       'batch: lower-priority',
     ],
-    ['a refusal has left time', [low('batch', 900)], { followsRefusal: true }, 'batch: lower-priority'],
     [
-      'it has left none',
+      'three small pods hold the gain together',
+      [...small(6, 100), low('web', 900, 0)],
+      {},
+      'small-0: lower-priority',
+    ],
+    ['it takes four', [...small(6, 99), low('web', 900, 0)], {}, 'web: lower-priority'],
+    ['they have different priorities', [...small(2, 100), low('web', 200, 0)], {}, 'db: growth'],
+    ['two of the three have gone', small(1, 50), after(2, true), 'small-0: lower-priority'],
+    ['three have gone', small(3, 100), after(3, true), 'db: growth'],
+    ['a large pod has gone', small(1, 50), after(1, false), 'db: growth'],
+    ['a budget holds the only lower pod', [low('budgeted', 900)], {}, 'nobody: budget'],
+    [
+      'the cause is too fast to wait for the kubelet',
+      [low('budgeted', 900)],
+      { miPerSecond: 60 },
+      'db: growth',
+    ],
+    ['the kubelet is far from its threshold', [low('budgeted', 900)], { left: 132 }, 'db: growth'],
+    ['the node stalls above that threshold', [low('budgeted', 900)], { isStalled: true }, 'db: growth'],
+    [
+      'the time for making room has run out',
       [low('batch', 900), peer('old', 900)],
-      { followsRefusal: true, miPerSecond: 300 },
+      { roomOf: () => ({ made: [], isOutOfTime: true }) },
       'db: growth',
     ],
     ['the cause may not be evicted', [low('batch', 900)], { evictable: [] }, 'nobody: no-cause'],
