@@ -44,6 +44,11 @@ class Play {
     if (node.kernel.isFrozen(node.pod('cause').cgroup) && !this.#has('POST cause')) this.#frozenMs += STEP_MS;
     if (this.#frozenMs > MAX_FROZEN_MS) this.broken ??= 'the cause is frozen for more than 5 s';
     if (node.leftMib <= 0) this.broken ??= this.#ofNoMemory();
+    return this.#isOver(nowMs);
+  }
+
+  #isOver(nowMs: number): boolean {
+    const { node } = this;
     const isCalm = ['cause', 'second']
       .map((name) => node.pod(name).racer)
       .every((one) => one.usedMib === 0 || one.mibPerSecond === 0);

@@ -95,7 +95,10 @@ export class Judge {
     const lower = kernel.pods.filter((pod) => pod.spec.priority < cause.spec.priority && pod.excessMi > 0);
     const lackingMi = cause.limitMi - cause.heldMi - cause.cacheMi - leftMi;
     const others = lower.filter((pod) => pod !== victim && pod.spec.priority === victim.spec.priority);
-    const largest = others.toSorted((a, b) => b.heldMi - a.heldMi).slice(0, FEW_PODS - 1);
+    const isFirst = !others.some(
+      (pod) => this.#mayBeEvicted(pod) && pod.excessMi - pod.activeMi > victim.excessMi + 1,
+    );
+    const largest = others.toSorted((a, b) => b.heldMi - a.heldMi).slice(0, isFirst ? FEW_PODS - 1 : 0);
     // Once the first of them has gone, the others follow without a new comparison.
     const follows = time.nowMs - this.#evictedAtMs < SAME_SHORTAGE_MS.most;
     return (

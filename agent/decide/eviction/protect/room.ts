@@ -102,11 +102,15 @@ function whileNoRoomComes(now: Situation, { step, askingSinceMs = now.atMs, isHe
   const giveUp: Move = ['evict-cause', 'running'];
   const isLate = isOomNear && now.atMs - askingSinceMs >= ANSWER_MS;
   if ((isOomNear && step === 'evict-cause') || (isLate && now.isRunningOut)) return giveUp;
-  if (asked !== undefined && canFreeze(now) && (now.isFast || now.isFrozen || (isLate && !isHeldByBudget)))
-    return frozenFor([asked], now);
+  if (asked !== undefined && awaitsAnswer(now, isLate && !isHeldByBudget)) return frozenFor([asked], now);
   if (asked === undefined && now.lastsMs < ANSWER_MS) return giveUp;
   if (awaitsKubelet(now)) return ['wait', 'frozen'];
   return isLate && !(isHeldByBudget && now.canAwaitKubelet) ? giveUp : [askOrWait(now), 'running'];
+}
+
+/** A fast cause is frozen while a request is open, and a slow one once the answer is late. */
+function awaitsAnswer(now: Situation, isLate: boolean): boolean {
+  return canFreeze(now) && (now.isFast || now.isFrozen || isLate);
 }
 
 /** The kubelet ignores budgets. It looks only every 10 s, so a freeze can give it the time to get there first. */
