@@ -85,7 +85,7 @@ describe('a cause', () => {
     });
     expect(frozenMs).toBeCloseTo(4800, -2.5);
     // The first pod was given up early enough to ask a second.
-    expect(new Set(node.done.filter((what) => what.startsWith('POST'))).size).toBeGreaterThan(2);
+    expect(node.timeOf('POST b') - node.timeOf('POST a')).toBeLessThan(4500);
   });
 
   it.each([5, 30, 300])('of %i MiB/s goes in time if a webhook hangs for the victim', async (pace) => {
@@ -275,6 +275,13 @@ describe('if a budget refuses the pod that should make room', () => {
     expect(node.lines.join('\n')).toMatch(
       /^evicting shop\/db: .*shop\/batch could not make room for it: a PodDisruptionBudget refuses it: .*disruption budget cache/m,
     );
+  });
+
+  it('a request that keeps being put off is given up for the next pod', async () => {
+    const node = beside([BATCH, REPORT], 10, 250);
+    node.webhooks.set('batch', [20, IN_PROGRESS]);
+    await node.runUntil(() => node.done.includes('POST report') || node.done.includes('POST db'));
+    expect(node.timeOf('POST report') - node.timeOf('POST batch')).toBeLessThan(4500);
   });
 
   it('a request to retry does not cost the cause', async () => {
