@@ -1,11 +1,16 @@
 import type { Signal } from '#config/signal.ts';
 
-/** The room that other pods make for one cause in one shortage. Pods are given by `podKey`, and times are monotonic. */
+/**
+ * The room that other pods make for one cause in one shortage. That of a cause which is evicted at once has no victims, and only
+ * keeps its gain. Pods are given by `podKey`, and times are monotonic.
+ */
 export interface Room {
   readonly cause: string;
   /** When the cause began to gain, and what it held then. A freeze or a restart of the agent would otherwise hide that gain. */
   readonly since: { readonly atMs: number; readonly bytes: bigint };
   readonly signal: Signal;
+  /** When the last eviction for this cause began. */
+  readonly lastEvictionAtMs: number;
   /** How fast the cause was growing when the last victim was chosen; 0 if it had stopped. */
   readonly bytesPerMs: number;
   /** Since when pods have been asked without success; absent once an eviction is accepted. */

@@ -75,6 +75,7 @@ const ROOM = z.object({
   cause: z.string(),
   since: z.object({ atMs: z.number(), bytes: integer }),
   signal,
+  lastEvictionAtMs: z.number(),
   bytesPerMs: z.number(),
   askingSinceMs: lenient(z.number()),
   isHeldByBudget: lenient(z.literal(true)),

@@ -82,12 +82,19 @@ export class Daemon {
   readonly agent: Agent;
   readonly reload: Reload;
   readonly nodeWatch: NodeWatch;
+  /** Thaws the pods that a killed run left frozen, once. */
+  readonly thawLeftFrozen: () => Promise<void>;
   /** Clients of replaced configurations, kept open while an eviction may still need them. */
   readonly #formerClients: RemoteClients[] = [];
   readonly #preparations: ((sources: AgentSources) => Promise<void>)[] = [];
 
   /** Takes the lock. Throws Failure if the agent cannot start. */
-  constructor(env: AgentEnvironment, stated: AgentInputs, nodeWatch: NodeWatch) {
+  constructor(
+    env: AgentEnvironment,
+    stated: AgentInputs,
+    nodeWatch: NodeWatch,
+    thawLeftFrozen: () => Promise<void>,
+  ) {
     this.capacities = readCapacities(stated.node);
     const inputs = fittedTo(this.capacities, stated);
     const { root, io, clock, params, native } = env;
@@ -96,6 +103,7 @@ export class Daemon {
     this.env = env;
     this.inputs = inputs;
     this.nodeWatch = nodeWatch;
+    this.thawLeftFrozen = thawLeftFrozen;
     this.createdAtMs = clock.nowMs();
     this.stateDirectory = paths.stateDirectory;
     this.sinks = openSinks(settings, this.stateDirectory, io, ({ message, over }) => {

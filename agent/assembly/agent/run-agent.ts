@@ -24,7 +24,9 @@ export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {
   const takeHangup = ownsProcess({ params, io }) ? deferHangup() : undefined;
   if (ownsProcess({ params, io })) tuneV8ForDaemon();
   const daemon = await createDaemon(params, io);
-  return await runDaemon(daemon, () => (params.once ? runOnce(daemon) : runUntilStopped(daemon, takeHangup)));
+  const runTicks = (): Promise<void> => (params.once ? runOnce(daemon) : runUntilStopped(daemon, takeHangup));
+  // A start that fails must not keep a pod frozen.
+  return await runDaemon(daemon, runTicks).finally(daemon.thawLeftFrozen);
 }
 
 /** Whether the process is the agent's for longer than a tick. */
@@ -88,6 +90,7 @@ export async function runDaemon(daemon: Daemon, runTicks: () => Promise<void>): 
 async function runOnce(daemon: Daemon): Promise<void> {
   const { access, agent } = daemon;
   await access.ensure(agent.config.mode);
+  await daemon.thawLeftFrozen();
   await mitigationUpdate(daemon)();
   await agent.tick();
   await agent.writeAll();
@@ -102,6 +105,7 @@ async function runUntilStopped(daemon: Daemon, takeHangup: (() => boolean) | und
   lockProgramInPod(daemon);
   keepHeapTrimmed(daemon);
   await warmUp(agent.config, env, access.control);
+  await daemon.thawLeftFrozen();
   await runLoop({
     agent,
     manager,

@@ -1,5 +1,7 @@
 import { statSync } from 'node:fs';
 import { hostProcesses } from '#agent/act/eviction/processes.ts';
+import { childController } from '#agent/deadline.ts';
+import { MAX_FREEZE_MS } from '#agent/decide/eviction/grace.ts';
 import { alwaysMetWarnings } from '#agent/decide/eviction/thresholds/thresholds.ts';
 import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { planWarnings } from '#agent/decide/memory-qos/plan-warnings.ts';
@@ -78,9 +80,8 @@ export async function createDaemon(params: RunParams, io: Io, clock: Clock = sys
   };
   await takeBackLeftLoans(env);
   const read = await readOrThaw(env);
+  const thaw = deferredThaw(env, read.settings);
   try {
-    // Before any peer is waited for: a frozen pod neither terminates nor serves.
-    await thawLeftFrozen(env, read.settings);
     const nodeWatch = new NodeWatch(env);
     const [failure] = await Promise.all([
       read.pods.first(),
@@ -93,10 +94,11 @@ export async function createDaemon(params: RunParams, io: Io, clock: Clock = sys
       throw new Failure(EXIT.badData, whyUnavailable);
     read.taints.first(clock.nowMs());
     const inputs = { ...read, node: withPublishedKubelet(read.node, nodeWatch.published, params) };
-    return new Daemon(env, withEvictionMode(inputs, env), nodeWatch);
+    return new Daemon(env, withEvictionMode(inputs, env), nodeWatch, thaw);
   } catch (error) {
     // An open watch would keep the process from exiting, for example when another run holds the lock.
     closeClients(read);
+    await thaw();
     throw error;
   }
 }
@@ -112,6 +114,21 @@ async function readOrThaw(env: AgentEnvironment): Promise<AgentInputs> {
     });
     throw error;
   }
+}
+
+/**
+ * A pod that a killed agent froze was using up the memory, so it stays frozen until this run is ready to evict. If the start is slow,
+ * as without an API server, the pod is thawed before the returned function is called.
+ */
+function deferredThaw(env: AgentEnvironment, settings: AgentInputs['settings']): () => Promise<void> {
+  const timer = childController(env.io.signal);
+  const thawed = env.clock.sleep(MAX_FREEZE_MS, timer.signal).then(() => thawLeftFrozen(env, settings));
+  // The caller gets the failure.
+  thawed.catch(() => undefined);
+  return () => {
+    timer.abort();
+    return thawed;
+  };
 }
 
 /** Dry-run only names the pods. */

@@ -62,3 +62,8 @@ export function oomExit({ past }: Container): ContainerExit | undefined {
 export function wasOomKilled(container: Container): boolean {
   return oomExit(container) !== undefined;
 }
+
+/** Such a volume holds its memory after the containers have exited, until the kubelet unmounts it. */
+export function hasMemoryVolume({ volumes }: Pod): boolean {
+  return volumes.some(({ memoryBacked }) => memoryBacked);
+}

@@ -13,7 +13,7 @@ import {
 import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
 import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
 import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
-import { followRooms, type Means, withVictim } from '#agent/decide/eviction/protect/room.ts';
+import { followRooms, type Means, withEviction } from '#agent/decide/eviction/protect/room.ts';
 import { withoutImagined, withSpared } from '#agent/decide/eviction/protect/spared.ts';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
@@ -28,7 +28,7 @@ import { reactionMs } from '#agent/decide/eviction/thresholds/evaluate.ts';
 import { unanswered } from '#agent/decide/eviction/verdict/node-checks.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { neededUsage } from '#agent/decide/pacing/pod-usage.ts';
-import { podName } from '#agent/decide/pods/pod.ts';
+import { hasMemoryVolume, podName } from '#agent/decide/pods/pod.ts';
 import {
   diskBudgetMs,
   type MemoryTrend,
@@ -167,7 +167,7 @@ export class EvictionStep {
     const isUrgent = this.#followMemory(input, rules);
     const stopFile = this.#deps.stopFile?.();
     const means = this.#means(rules, stopFile);
-    const hasRoom = (pod: Pod): boolean => roomOf(pod, this.#state) !== undefined;
+    const hasRoom = (pod: Pod): boolean => roomOf(pod, this.#state)?.victims[0] !== undefined;
     if (!isAllowed({ rules, stopFile })) this.#rooms.thaw();
     this.#running.reviewRequests(means.mayEvict);
     this.#enforcements.review({
@@ -280,20 +280,18 @@ export class EvictionStep {
     return frozen;
   }
 
-  /** Adds a victim to its cause's room, and takes the room's first step for it. */
+  /** Records the eviction in its cause's room. If the pod is to make room, takes the room's first step. */
   #askForRoom(
     order: EvictionOrder,
     { observation, reader, rules }: Tick,
   ): { readonly room: RoomView; readonly held: Promise<void> } | undefined {
-    if (order.roomFor === undefined) return undefined;
     const atMs = this.#deps.clock.nowMs();
-    const state = withVictim(this.#state, order, atMs);
+    this.#state = withEviction(this.#state, order, atMs);
+    if (order.roomFor === undefined) return undefined;
     const asking = { ...observation, atMs, unanswered: podName(order.pod) };
     const means = this.#means(rules, observation.stopFile);
-    this.#state = {
-      ...state,
-      rooms: followRooms({ state, observation: asking, policy: rules.policy }, means),
-    };
+    const rooms = followRooms({ state: this.#state, observation: asking, policy: rules.policy }, means);
+    this.#state = { ...this.#state, rooms };
     return { room: this.#rooms.viewOf(order.roomFor.pod), held: this.#keepRooms(asking, reader, means) };
   }
 
@@ -322,7 +320,7 @@ export class EvictionStep {
     // clean up, so that its memory no longer counts as about to be freed.
     const emptied = this.#running.takeEmptied();
     for (const { order, startedAtMs, emptiedAtMs: atMs } of emptied) {
-      const awaitsUnmount = order.pod.volumes.some(({ memoryBacked }) => memoryBacked);
+      const awaitsUnmount = hasMemoryVolume(order.pod);
       const end = { outcome: { kind: 'gone' }, atMs, startedAtMs, awaitsUnmount } as const;
       this.#state = evictionEnded(this.#state, order, end, policy);
     }

@@ -214,16 +214,22 @@ export class RaceNode {
     if ([...story.pods, ...neighboursOf(story)].some(({ hasBudget }) => hasBudget))
       await node.until('the budget counts its pod', () => this.#isBudgetKnown());
     await sleep(Math.max(0, this.#quietSinceMs + QUIET_MS - performance.now()));
+    await this.#requireRunning(others);
     return { actors, others };
   }
 
   async #start(workloads: readonly Workload[]): Promise<readonly RacePod[]> {
     const started = await this.#node.start(workloads);
-    const pods = await this.#node.pods();
-    const failed = started.find((pod) => isEnded(pod, pods));
-    if (failed !== undefined) throw new Error(`a pod ended as it started: ${JSON.stringify(failed)}`);
+    await this.#requireRunning(started);
     if (heldMibOf(workloads) > NOTICEABLE_MIB) this.#quietSinceMs = performance.now();
     return started;
+  }
+
+  async #requireRunning(started: readonly RacePod[]): Promise<void> {
+    const pods = await this.#node.pods();
+    const failed = started.find((pod) => isEnded(pod, pods));
+    if (failed !== undefined)
+      throw new Error(`a pod ended before the story began: ${JSON.stringify(failed)}`);
   }
 
   async #isBudgetKnown(): Promise<boolean> {

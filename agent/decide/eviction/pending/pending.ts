@@ -81,7 +81,7 @@ function gone(eviction: PendingEviction, atMs: number): PendingEviction {
 }
 
 /** Whether a pod is presumed to be on the node. Absence from a stale list proves nothing. */
-function listedPods(
+export function listedPods(
   { pods, podsAgeMs = 0 }: Observation,
   { maxPodListAgeMs }: EvictionPolicy,
 ): (key: string) => boolean {

@@ -1,7 +1,7 @@
 // Making room: everything between the request to evict another pod for a cause and the return of that pod's memory. rule.ts names
 // the victims. `followRoom` says at each tick what happens meanwhile, and run/eviction/room-keeper.ts carries that out.
 
-import { podName } from '#agent/decide/pods/pod.ts';
+import { hasMemoryVolume, podName } from '#agent/decide/pods/pod.ts';
 import { bytesLeft } from '#agent/decide/signals/memory-trend.ts';
 import type { EvictionOrder, PendingEviction } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
@@ -11,7 +11,7 @@ import { EXIT_WITHIN_MS, isSlowLeak, MAX_FREEZE_MS, wouldRunOut } from '../grace
 import { podsBytesPerMs } from '../history/gain.ts';
 import { podUnreclaimableBytes } from '../history/samples.ts';
 import { hasLongGrace } from '../pending/in-time.ts';
-import { listedKeys } from '../pending/pending.ts';
+import { listedPods } from '../pending/pending.ts';
 import { type EvictionFailure, type EvictionState, podKey, roomOf } from '../state/state.ts';
 import { hardMemoryThresholds } from '../thresholds/thresholds.ts';
 import type { Context } from '../verdict/context.ts';
@@ -26,6 +26,8 @@ const REPEAT_MS = 3500;
 const ANSWER_MS = 500;
 /** A freeze ends this early, so that a tick ends it and can act on the thaw at once. */
 const LAST_TICK_MS = 200;
+/** Memory that falls this soon after a freeze was decided may still be the cause's doing. */
+const FREEZE_TAKES_MS = 50;
 /** How long the kubelet may take to unmount a memory-backed volume after the pod's containers have exited. */
 const UNMOUNT_MS = 2000;
 
@@ -43,10 +45,9 @@ export function followRooms(context: Context, means: Means): readonly Room[] {
   const { state, observation } = context;
   return state.rooms
     .map((room) => followRoom(room, context, means))
-    .filter(({ step, victims }) => {
-      const askedAtMs = Math.max(...victims.map((one) => one.askedAtMs));
+    .filter(({ step, victims, lastEvictionAtMs }) => {
       const isBusy = victims.some(({ key }) => pendingOf(key, state) !== undefined) && step !== 'end';
-      return isBusy || observation.atMs - askedAtMs < SAME_SHORTAGE_MS;
+      return isBusy || observation.atMs - lastEvictionAtMs < SAME_SHORTAGE_MS;
     });
 }
 
@@ -85,7 +86,8 @@ function nextMove(room: Room, known: Progress & Pick<Situation, 'freezeLeftMs'>,
   if (known.going.length === 0 && known.asked === undefined && known.failure === undefined) return END;
   const { atMs } = context.observation;
   const now = { ...known, ...urgencyOf(room, context), atMs, isFrozen: room.frozenSinceMs !== undefined };
-  return now.going.length > 0 ? whileVictimsGo(now, context.state) : whileNoRoomComes(now, room);
+  if (now.going.length > 0) return whileVictimsGo(now, context.state);
+  return now.asked === undefined && !now.isShort ? END : whileNoRoomComes(now, room);
 }
 
 /** A cause that would not last until the victims' memory is back is frozen for that long. */
@@ -137,12 +139,10 @@ export function frozenSoFarMs({ frozenMs, frozenSinceMs }: Room, atMs: number): 
   return frozenMs + (frozenSinceMs === undefined ? 0 : atMs - frozenSinceMs);
 }
 
-/** Whether the cause has left the node or is about to. Absence from a stale list proves nothing. */
+/** Whether the cause has left the node or is about to. */
 function hasCauseGone({ cause }: Room, { state, observation, policy }: Context): boolean {
-  const { pods, podsAgeMs = 0 } = observation;
-  if (pendingOf(cause, state) !== undefined) return true;
-  if (podsAgeMs > policy.maxPodListAgeMs) return false;
-  return !listedKeys(pods).has(cause) || isTerminating(cause, pods);
+  const isEnding = pendingOf(cause, state) !== undefined || isTerminating(cause, observation.pods);
+  return isEnding || !listedPods(observation, policy)(cause);
 }
 
 interface Progress {
@@ -161,22 +161,24 @@ function progressOf({ victims }: Room, { state, observation }: Context): Progres
   });
   const going = victims.filter((one) => {
     const pending = pendingOf(one.key, state);
-    return pending !== undefined && one !== asked && !isMemoryBack(one, pending);
+    return pending !== undefined && one !== asked && !hasReleased(one, pending);
   });
   return { going, asked, failure: state.failures.get(victims.at(-1)?.key ?? '') };
 }
 
 /** A container's memory is freed as it exits. That of a volume shows only in the signal, once the kubelet has unmounted it. */
-function isMemoryBack(victim: RoomVictim, { goneAtMs, shortage }: PendingEviction): boolean {
+function hasReleased(victim: RoomVictim, { goneAtMs, shortage }: PendingEviction): boolean {
   if (goneAtMs === undefined) return false;
   return !victim.hasMemoryVolume || (shortage?.back ?? 0n) * 10n >= victim.heldBytes * 9n;
 }
 
-function releaseMs({ hasMemoryVolume }: RoomVictim): number {
-  return EXIT_WITHIN_MS + (hasMemoryVolume ? UNMOUNT_MS : 0);
+function releaseMs(victim: RoomVictim): number {
+  return EXIT_WITHIN_MS + (victim.hasMemoryVolume ? UNMOUNT_MS : 0);
 }
 
 interface Urgency {
+  /** The hard threshold is met, or the OOM killer is near. */
+  readonly isShort: boolean;
   /** The cause would use up the memory before the kubelet has ended a pod. */
   readonly isFast: boolean;
   readonly isOomNear: boolean;
@@ -196,6 +198,7 @@ function urgencyOf({ signal, bytesPerMs, frozenSinceMs = Infinity }: Room, conte
   const leftBytes = bytesLeft(trend, signal);
   if (headroom === undefined || leftBytes === undefined)
     return {
+      isShort: false,
       isFast: false,
       isOomNear: false,
       isRunningOut: false,
@@ -203,10 +206,12 @@ function urgencyOf({ signal, bytesPerMs, frozenSinceMs = Infinity }: Room, conte
       isKubeletDue: false,
       canAwaitKubelet: false,
     };
-  const sinceFreeze = trend.get(signal)?.filter(({ atMs }) => atMs > frozenSinceMs + LAST_TICK_MS / 4) ?? [];
+  const sinceFreeze = trend.get(signal)?.filter(({ atMs }) => atMs > frozenSinceMs + FREEZE_TAKES_MS) ?? [];
+  const isOomNear = untilOomMarginBytes(headroom, Math.max(bytesPerMs, podsBytesPerMs(samples))) < 0n;
   return {
+    isShort: isOomNear || headroom.toThresholdBytes < 0n,
     isFast: bytesPerMs > 0 && !isSlowLeak(bytesPerMs, leftBytes),
-    isOomNear: untilOomMarginBytes(headroom, Math.max(bytesPerMs, podsBytesPerMs(samples))) < 0n,
+    isOomNear,
     isRunningOut: wouldRunOut(new Map([[signal, sinceFreeze]]), signal, 0, true),
     lastsMs: bytesPerMs > 0 ? Number(headroom.toOomBytes) / bytesPerMs : Infinity,
     isKubeletDue: (headroom.toKubeletBytes ?? 0n) < 0n,
@@ -220,28 +225,29 @@ function headroomFor(signal: Room['signal'], { state, observation, policy }: Con
   return threshold && reading && headroomOf(threshold, reading, state.history.samples);
 }
 
-/** Records that a pod is being asked to make room. The cause keeps the room that it already has in this shortage. */
-export function withVictim(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
-  const { pod, cause: trigger, roomFor, usage } = order;
-  if (roomFor === undefined || trigger.kind !== 'threshold') return state;
-  const before = roomOf(roomFor.pod, state);
+/** Records an eviction of a cause, or for one. The cause keeps the room that it already has in this shortage. */
+export function withEviction(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
+  const { pod, cause: trigger, roomFor, gainSince: since } = order;
+  if (since === undefined || trigger.kind !== 'threshold') return state;
+  const cause = roomFor?.pod ?? pod;
+  const before = roomOf(cause, state);
+  const room: Room = {
+    ...{ cause: podKey(cause), since, bytesPerMs: 0, frozenMs: 0, victims: [], step: 'end', ...before },
+    signal: trigger.threshold.signal,
+    lastEvictionAtMs: atMs,
+  };
+  const others = state.rooms.filter((one) => one !== before);
+  return { ...state, rooms: [...others, withVictim(room, order, atMs)] };
+}
+
+function withVictim(room: Room, { pod, roomFor, usage }: EvictionOrder, askedAtMs: number): Room {
+  if (roomFor === undefined) return room;
   const key = podKey(pod);
   const heldBytes = podUnreclaimableBytes(usage);
-  const victim = {
-    key,
-    askedAtMs: atMs,
-    heldBytes,
-    isSmall: heldBytes < roomFor.gainedBytes,
-    hasMemoryVolume: pod.volumes.some(({ memoryBacked }) => memoryBacked),
-  };
-  const room: Room = {
-    ...{ cause: podKey(roomFor.pod), since: roomFor.since, frozenMs: 0, ...before },
-    signal: trigger.threshold.signal,
-    bytesPerMs: roomFor.bytesPerMs,
-    victims: [...(before?.victims.filter((one) => one.key !== key) ?? []), victim],
-    step: 'ask',
-  };
-  return { ...state, rooms: [...state.rooms.filter((one) => one !== before), room] };
+  const isSmall = heldBytes < roomFor.gainedBytes;
+  const victim = { key, askedAtMs, heldBytes, isSmall, hasMemoryVolume: hasMemoryVolume(pod) };
+  const victims = [...room.victims.filter((one) => one.key !== key), victim];
+  return { ...room, bytesPerMs: roomFor.bytesPerMs, victims, step: 'ask' };
 }
 
 /** What the rule has to know of a cause's room. */

@@ -56,7 +56,7 @@ export type Assessment = { readonly isDue: boolean } & (
       readonly victim: Candidate;
       readonly cause: Cause;
       readonly spared: readonly Pod[];
-      /** The pod that would have made room if its budget had allowed that. */
+      /** The pod that would have made room if its budget had allowed that, or if there had been time. */
       readonly held: Candidate | undefined;
     }
 );
@@ -75,7 +75,7 @@ export function assess(shortage: MemoryShortage): Assessment {
   // 2. Pods of lower priority can make room for the cause. If budgets prevent that, the kubelet may still do it.
   const lower = lowerPriorityVictim(cause, shortage, leftBytes);
   if (lower !== undefined) return { isDue, reason: 'lower-priority', victim: lower, cause };
-  const held = heldByBudget(cause, shortage, leftBytes);
+  const held = heldBack(cause, shortage, leftBytes);
   if (held !== undefined && kubeletComesInTime(cause, shortage))
     return { isDue, reason: 'budget', cause, held };
 
@@ -150,7 +150,7 @@ export function lowerPriorityVictim(
 }
 
 /** The pod that would make room if its budget allowed that, or if there were more time. */
-function heldByBudget(cause: Cause, shortage: MemoryShortage, leftBytes: bigint): Candidate | undefined {
+function heldBack(cause: Cause, shortage: MemoryShortage, leftBytes: bigint): Candidate | undefined {
   const { evictableDespiteBudgets: evictable, roomOf } = shortage;
   const inTime = (pod: Pod): RoomSoFar => ({ ...roomOf(pod), isOutOfTime: false });
   const victim = lowerPriorityVictim(cause, { ...shortage, evictable, roomOf: inTime }, leftBytes);

@@ -89,6 +89,7 @@ describe('pending evictions on disk', () => {
       ...{
         askingSinceMs: 900,
         isHeldByBudget: true,
+        lastEvictionAtMs: 900,
         frozenMs: 2300,
         frozenSinceMs: 950,
         victims: [victim],

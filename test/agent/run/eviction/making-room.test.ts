@@ -111,12 +111,28 @@ describe('a cause', () => {
     expect(evicted(node)).toEqual(['batch']);
   });
 
-  it('is still known to an agent that restarts before the request is accepted', async () => {
-    const node = growingAt(100);
-    await asked(node);
-    node.restart(300);
-    await node.runFor(4000);
-    expect([evicted(node), node.leastLeftMib > 50]).toEqual([['batch'], true]);
+  it.each([
+    ['batch', [BATCH]],
+    ['db', []],
+  ])(
+    'is still known to an agent that restarts before the request for %s is accepted',
+    async (name, others) => {
+      const node = beside(others, 100);
+      await asked(node);
+      node.restart(300);
+      await node.runFor(4000);
+      expect([evicted(node), node.leastLeftMib > 50]).toEqual([[name], true]);
+    },
+  );
+
+  it('needs no frequent ticks once a shortage in which its victim was refused is over', async () => {
+    const node = growingAt(10);
+    node.policy = { ...node.policy, retriesBudgets: true };
+    node.protectedPods.add('batch');
+    await node.runUntil(() => node.records.length > 0);
+    Object.assign(node.pod('db').racer, { mibPerSecond: 0, usedMib: 500 });
+    await node.runFor(3000);
+    expect(node.step.isMakingRoom).toBe(false);
   });
 });
 
