@@ -38,6 +38,8 @@ export interface Fault {
   readonly message: string;
   /** The path to point at if `path` has a default value and so appears in no file. */
   readonly cause?: KeyPath;
+  /** Other fields that could mend it, by their dotted names. A platform may set those that a patch leaves out. */
+  readonly needs?: readonly string[];
   /** The first kubelet release of which the tables cannot say that it is a fault, 39 for 1.39. */
   readonly unverifiedFromMinor?: number;
 }
@@ -49,6 +51,12 @@ export interface Faults {
 }
 
 /** One fault if the rule is broken, else none. `field` is a dotted name or a path. */
-export function faultIf(isBroken: boolean, field: string | KeyPath, message: string): readonly Fault[] {
-  return isBroken ? [{ path: typeof field === 'string' ? field.split('.') : field, message }] : [];
+export function faultIf(
+  isBroken: boolean,
+  field: string | KeyPath,
+  message: string,
+  needs?: Fault['needs'],
+): readonly Fault[] {
+  const path = typeof field === 'string' ? field.split('.') : field;
+  return isBroken ? [{ path, message, ...(needs && { needs }) }] : [];
 }

@@ -15,6 +15,7 @@ import {
 } from '../observe/files/configuration-files.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '../peers/https.ts';
 import { type KubeletInputs, kubeletInputs, readKubeletInputs } from './kubelet-configuration.ts';
+import { missingKubeletFiles } from './named-files.ts';
 import { type ConfigurationFiles, type LoadContext, type NodeParams } from './params.ts';
 import { knowsApi } from './remote-clients.ts';
 import { type InputRoot } from './root.ts';
@@ -49,6 +50,9 @@ export function loadConfiguration(
     context.env,
   );
 
+  const [missing] = missingKubeletFiles({ nodeqos, texts: { nodeqos: nodeqosTexts }, root }, files);
+  if (missing !== undefined && files.areAwaited !== true)
+    throw new Failure(EXIT.noInput, formatFinding(missing.finding));
   const kubeletTexts = kubeletInputs(files, root, nodeqos, node);
   const kubeletReading = readKubeletInputs(kubeletTexts, 'lenient');
   const kubelet = validSettings(kubeletReading.settings, kubeletReading.errors);
@@ -63,8 +67,9 @@ export function loadConfiguration(
   for (const finding of [...nodeqosReading.warnings, ...(awaitsFlags ? [] : kubeletReading.warnings)])
     context.warn(formatFinding(finding));
   // Otherwise the Node may stand in, and `withPublishedKubelet` says so.
-  if (files.areMounted !== true && (root?.capture !== undefined || nodeqos.pods.source !== 'api'))
-    warnWithoutKubelet(kubeletTexts, context);
+  const hasStandIn =
+    files.areMounted === true || (root?.capture === undefined && nodeqos.pods.source === 'api');
+  if (!hasStandIn && missing === undefined) warnWithoutKubelet(kubeletTexts, context);
   return {
     kubelet,
     nodeqos,

@@ -1,6 +1,6 @@
 import { type Stats, statSync } from 'node:fs';
 import { posix } from 'node:path';
-import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { type FileTree, rootRelative } from '#cgroup/tree/file-tree.ts';
 import { CONFIGZ_REMEDY } from '#config/kubelet/nested.ts';
 import { PLATFORMS } from '#config/kubelet/platforms.ts';
 import {
@@ -20,7 +20,7 @@ import {
 } from '../observe/files/configuration-files.ts';
 import { type RunningKubelet, runningKubelet } from '../observe/node/running-kubelet.ts';
 import type { ConfigurationFiles } from './params.ts';
-import { type InputRoot, rootRelative } from './root.ts';
+import { type InputRoot } from './root.ts';
 
 /** Everything that a kubelet's settings follow from. */
 export interface KubeletInputs extends KubeletFiles, KubeletReadOptions {

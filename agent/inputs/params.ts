@@ -69,6 +69,8 @@ export interface ConfigurationFiles {
   readonly kubeletDropIns?: string;
   /** Those two are the node's own, as the DaemonSet mounts them: the kubelet's flags count, and either may be missing. */
   readonly areMounted?: boolean;
+  /** The caller waits for files that nodeqos.yaml names, so a missing one is no reason to fail. */
+  readonly areAwaited?: boolean;
   /** The kubelet release that the files are for, 34 for 1.34; overrides the detected one. */
   readonly kubeletMinor?: number;
   /** The release that the API server reports for this node. */

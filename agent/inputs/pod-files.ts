@@ -1,3 +1,4 @@
+import { rootRelative } from '#cgroup/tree/file-tree.ts';
 import { formatFinding, type TextFile } from '#config/finding.ts';
 import { withoutManifestCopies } from '../decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '../exit.ts';
@@ -6,7 +7,6 @@ import { PODS_FILE } from '../observe/node/root.ts';
 import { readPodDocuments } from '../observe/pods/pod-documents.ts';
 import { readPods } from '../observe/pods/pod-files.ts';
 import type { PodOrigin, PodSetup } from './pods.ts';
-import { rootRelative } from './root.ts';
 
 /** The pods of the named source, else of the capture, else undefined. Throws Failure 65, 66 and 77. */
 export function podsNamed({ namedSource, moreFiles, root, nodeName }: PodOrigin): PodSnapshot | undefined {

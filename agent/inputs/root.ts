@@ -1,3 +1,4 @@
+import { rootRelative } from '#cgroup/tree/file-tree.ts';
 import { type CapturedTexts, capturedTexts } from '../observe/captured/captured-inputs.ts';
 import { type NodeRoot, openRoot, type RootOptions } from '../observe/node/root.ts';
 
@@ -11,11 +12,6 @@ export interface InputRoot extends NodeRoot {
 export async function loadRoot(location: RootOptions): Promise<InputRoot> {
   const root = await openRoot(location);
   return { ...root, captured: capturedTexts(root) };
-}
-
-/** A configured path without its leading slashes, as a FileTree takes it. */
-export function rootRelative(path: string): string {
-  return path.replace(/^\/+/, '');
 }
 
 /** Paths in a node's configuration are inside its root; this returns the path on this machine. */

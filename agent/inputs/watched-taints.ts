@@ -1,3 +1,4 @@
+import { rootRelative } from '#cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { TaintSettings } from '#config/nodeqos/settings.ts';
 import { defined } from '#config/text/defined.ts';
@@ -9,7 +10,7 @@ import { LastGood } from '../observe/files/last-good.ts';
 import { readNodeText } from '../observe/manifests/node-object.ts';
 import type { NodeRoot } from '../observe/node/root.ts';
 import type { TaintReading } from '../ports.ts';
-import { hostPath, rootRelative } from './root.ts';
+import { hostPath } from './root.ts';
 
 /** Where this node's taints are to be found. */
 interface ThisNode {

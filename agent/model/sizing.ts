@@ -15,6 +15,8 @@ export interface ContainerSample {
   /** Page tables, socket buffers and the slab that cannot be reclaimed. */
   readonly kernelBytes: bigint;
   readonly swapBytes: bigint;
+  /** Huge pages, if the mount charges them. They count against the limit, but have a request of their own. */
+  readonly hugetlbBytes?: bigint;
   /** The page cache that reclaim could take, and the part of it that is active or mapped. */
   readonly cacheBytes: bigint;
   readonly activeCacheBytes: bigint;
@@ -102,6 +104,8 @@ export interface ContainerHistory extends WorkloadContainer, Size {
    * is from a source that does not count everything: the kubelet's statistics, or nodeqos 0.2.0.
    */
   readonly mostBytes?: bigint;
+  /** The peak of the huge pages that count against its limit. */
+  readonly hugetlbBytes?: bigint;
   /** The highest memory.peak. */
   readonly peakBytes?: bigint;
   /** The page cache of which the kernel did not show whether it is in use, at its peak. */

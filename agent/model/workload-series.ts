@@ -33,6 +33,7 @@ export const PEAKS = {
   most: 'mostBytes',
   kernel: 'peakBytes',
   'unjudged-cache': 'unjudgedCacheBytes',
+  hugetlb: 'hugetlbBytes',
   settled: 'settledBytes',
   thrashing: 'thrashedAtBytes',
   'oom-limit': 'oomLimitBytes',

@@ -36,7 +36,9 @@ export class Reload {
   #loadedAtMs: number;
   #error: string | undefined;
 
-  constructor(deps: ReloadDependencies, settings: object) {
+  /** `error` is what is wrong with the configuration at the start. */
+  constructor(deps: ReloadDependencies, settings: object, error?: string) {
+    this.#error = error;
     this.#deps = deps;
     this.#settings = settings;
     this.#loadedAtMs = deps.clock.wallMs();

@@ -13,6 +13,8 @@ export interface QosContainer {
   readonly cgroup: string | null;
   /** The parent of `cgroup`; set only if crun runs the container in a sub-cgroup. */
   readonly outerCgroup?: string;
+  /** The huge pages in its memory.current. */
+  readonly hugetlbBytes?: bigint;
 }
 
 /** The pod fields that Memory QoS needs. */
@@ -37,6 +39,9 @@ export interface QosPod {
   /** The cgroup in which gVisor or Kata runs all containers; it may be the pod's own. */
   readonly sandbox?: string;
   readonly workingSetBytes?: bigint;
+  /** It asks for huge pages. Only a mount with memory_hugetlb_accounting charges them, and `hugetlbBytes` has those. */
+  readonly hasHugePages?: true;
+  readonly hugetlbBytes?: bigint;
   /** The pod is a static or mirror pod, or has a system-critical priority. */
   readonly isCritical?: true;
   /** The kubelet has accepted a resize, but has not applied it yet. */

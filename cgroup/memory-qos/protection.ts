@@ -26,6 +26,7 @@ export interface Claimant {
   readonly requestBytes: bigint;
   /** null without a limit. `protection: safe` keeps memory.min below this. */
   readonly limitBytes: bigint | null;
+  readonly hugetlbBytes?: bigint;
 }
 
 /** memory.min of a pod or container. Under TieredReservation (KEP-2570), Guaranteed pods get their request and others 0. */
@@ -46,24 +47,31 @@ export function minProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs
     : { ...value, reason: `${value.reason}; ${override.source} says ${override.value}` };
 }
 
-function hardProtection(
-  { requestBytes, limitBytes, what }: Claimant,
-  isSafe: boolean,
-  inputs: QosInputs,
-): ExplainedLimit {
-  if (!isSafe || limitBytes === null) {
-    return floored(what, requestBytes, inputs);
-  }
+function hardProtection(claimant: Claimant, isSafe: boolean, inputs: QosInputs): ExplainedLimit {
+  const { limitBytes } = claimant;
+  const whole = wholeClaim(claimant, inputs);
+  if (!isSafe || limitBytes === null) return whole;
   // A memory.min equal to memory.max causes OOM kills, so `protection: safe` stays below the limit, by default by 10%.
   const { headroom } = inputs.policy;
   const belowLimitBytes = BigInt(Math.floor(Number(limitBytes) * (1 - headroom)));
-  const bytes = belowLimitBytes < requestBytes ? belowLimitBytes : requestBytes;
+  if (belowLimitBytes >= claimedBytes(claimant, inputs)) return whole;
+  return {
+    limit: toKernelLimit(belowLimitBytes, inputs.node.pageSizeBytes),
+    reason: `limit ${humanLimit(limitBytes)} less ${Number((headroom * 100).toFixed(6))}% headroom`,
+  };
+}
+
+/** Huge pages that count in memory.current would use up the protection, so `protection: safe` adds them to the request. */
+export function claimedBytes({ requestBytes, hugetlbBytes = 0n }: Claimant, { policy }: QosInputs): bigint {
+  return requestBytes + (policy.protection === 'safe' ? hugetlbBytes : 0n);
+}
+
+function wholeClaim(claimant: Claimant, inputs: QosInputs): ExplainedLimit {
+  const { what, requestBytes } = claimant;
+  const bytes = claimedBytes(claimant, inputs);
+  const huge = bytes === requestBytes ? '' : ` + ${humanLimit(bytes - requestBytes)} of huge pages`;
   const limit = toKernelLimit(bytes, inputs.node.pageSizeBytes);
-  const reason =
-    belowLimitBytes < requestBytes
-      ? `limit ${humanLimit(limitBytes)} less ${Number((headroom * 100).toFixed(6))}% headroom`
-      : `${what} ${humanLimit(requestBytes)}`;
-  return { limit, reason };
+  return { limit, reason: `${what} ${humanLimit(requestBytes)}${huge}` };
 }
 
 /**
@@ -80,7 +88,7 @@ export function lowProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs
   }
   return pod.qosClass === 'Guaranteed' && inputs.policy.memoryReservationPolicy !== 'Soft'
     ? LOW_OF_GUARANTEED
-    : floored(claimant.what, claimant.requestBytes, inputs);
+    : wholeClaim(claimant, inputs);
 }
 
 export function noLow({ policy }: QosInputs): ExplainedLimit {
@@ -110,13 +118,16 @@ export function floored(what: string, bytes: bigint, inputs: QosInputs): Explain
   return { limit, reason: `${what} ${humanLimit(bytes)}` };
 }
 
-export function podClaimant({ requestBytes, limitBytes }: QosPod): Claimant {
-  return { what: 'pod request', requestBytes, limitBytes };
+export function podClaimant({ requestBytes, limitBytes, hugetlbBytes }: QosPod): Claimant {
+  return { what: 'pod request', requestBytes, limitBytes, hugetlbBytes };
 }
 
 /** The request and limit of a container. One without a limit of its own inherits the pod-level limit. */
-export function containerClaimant(pod: QosPod, { requestBytes, limitBytes }: QosContainer): Claimant {
-  return { what: 'request', requestBytes, limitBytes: limitBytes ?? pod.podLevelLimitBytes };
+export function containerClaimant(
+  pod: QosPod,
+  { requestBytes, limitBytes, hugetlbBytes }: QosContainer,
+): Claimant {
+  return { what: 'request', requestBytes, limitBytes: limitBytes ?? pod.podLevelLimitBytes, hugetlbBytes };
 }
 
 /** The memory.min and memory.low of a pod's own cgroup, before any adjustment to usage. At least one of them is 0. */

@@ -2,7 +2,7 @@ import { humanLimit } from '#config/numbers/bytes.ts';
 import { protectsRequests } from '#config/policy.ts';
 import { toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
-import { floored, NO_POLICY, noLow, ONLY_LOW } from './protection.ts';
+import { claimedBytes, floored, NO_POLICY, noLow, ONLY_LOW, podClaimant } from './protection.ts';
 import { releaseRules } from './releases.ts';
 import { keptBurstableSum, safeRootMin, safeSoftParents } from './safe-plan.ts';
 import type { ExplainedLimit } from './throttling.ts';
@@ -27,7 +27,7 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
   }
   const rules = releaseRules(inputs.policy);
   const pods = all.filter(({ overrides }) => overrides?.protection?.value !== 'none');
-  const burstable = floored('Burstable requests', requestsBytes(pods, 'Burstable'), inputs);
+  const burstable = floored('Burstable requests', requestsBytes(pods, 'Burstable', inputs), inputs);
   const { layout, node, policy } = inputs;
   // `protection: safe` counts only what pods use of their requests, since memory_recursiveprot gives any surplus to other pods.
   const isSafe = policy.protection === 'safe';
@@ -48,13 +48,16 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
 }
 
 function allRequests(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
-  const guaranteedBytes = requestsBytes(pods, 'Guaranteed');
-  const burstableBytes = requestsBytes(pods, 'Burstable');
+  const guaranteedBytes = requestsBytes(pods, 'Guaranteed', inputs);
+  const burstableBytes = requestsBytes(pods, 'Burstable', inputs);
   const limit = toKernelLimit(guaranteedBytes + burstableBytes, inputs.node.pageSizeBytes);
   const reason = `Guaranteed requests ${humanLimit(guaranteedBytes)} + Burstable requests ${humanLimit(burstableBytes)}`;
   return { limit, reason };
 }
 
-function requestsBytes(pods: readonly QosPod[], qosClass: QosPod['qosClass']): bigint {
-  return pods.reduce((sum, pod) => (pod.qosClass === qosClass ? sum + pod.requestBytes : sum), 0n);
+function requestsBytes(pods: readonly QosPod[], qosClass: QosPod['qosClass'], inputs: QosInputs): bigint {
+  return pods.reduce(
+    (sum, pod) => (pod.qosClass === qosClass ? sum + claimedBytes(podClaimant(pod), inputs) : sum),
+    0n,
+  );
 }

@@ -29,6 +29,16 @@ export interface FileTree {
   nameOf(path: string): string;
 }
 
+/** A configured path as a FileTree takes it: without leading slashes, `.` or `..`. */
+export function rootRelative(path: string): string {
+  const parts: string[] = [];
+  for (const part of path.split('/')) {
+    if (part === '..') parts.pop();
+    else if (part !== '' && part !== '.') parts.push(part);
+  }
+  return parts.join('/');
+}
+
 /** Empty if the file cannot be read, which every parser takes as unknown. Not for a reader that has to say why. */
 export function textOf(tree: Pick<FileTree, 'readFile'>, path: string): string {
   const read = tree.readFile(path);

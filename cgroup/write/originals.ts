@@ -52,12 +52,21 @@ export function trackOriginal(earlier: JournalRecord, write: JournalRecord): Tra
   if (ofKubelet !== undefined) {
     const isStale =
       hasNewLimit || earlier.afterResize !== undefined || (earlier.ofKubelet ?? ofKubelet) !== ofKubelet;
-    return { memoryMax, ofKubelet, afterResize: isStale ? ofKubelet : undefined };
+    const raised =
+      hasNewLimit || earlier.ofKubelet !== ofKubelet ? undefined : raisedValue(earlier, write.before);
+    return { memoryMax, ofKubelet, afterResize: raised ?? (isStale ? ofKubelet : undefined) };
   }
   if (!hasNewLimit) return { memoryMax, ofKubelet: earlier.ofKubelet, afterResize: earlier.afterResize };
   const { text, source } = presentOriginal(earlier, write.before, memoryMax);
   if (source === 'first') return { memoryMax };
   return { memoryMax, afterResize: source === 'unknown' ? null : text.trimEnd() };
+}
+
+/** A larger request that the pod list does not show yet shows only in the higher value that the kubelet has written. */
+function raisedValue(earlier: JournalRecord, found: string): string | undefined {
+  const { text, source } = presentOriginal(earlier, found, undefined);
+  const isRaised = source !== 'first' && text !== 'max\n' && isAbove(text, earlier.ofKubelet);
+  return isRaised ? text.trimEnd() : undefined;
 }
 
 /** Releases up to 0.4.0 recorded no memory.max. There, any change of a memory.high since the first write may have been a resize. */

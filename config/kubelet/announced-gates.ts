@@ -32,3 +32,49 @@ export const ANNOUNCED_STAGES: Readonly<Record<string, string>> = {
 export const ANNOUNCED_DEPENDENCIES: Readonly<Record<string, string>> = {
   NodeMemoryReservationPolicy: 'MemoryQoS',
 };
+
+/** Gates that the source code has gained during the cycle of 1.38. Their stages and defaults are not known. */
+export const EXPECTED_GATES: readonly string[] = [
+  'AllocatorPoolBufferCap',
+  'CSIGlobalMountReconstruction',
+  'CertificateSigningRequestMLDSA',
+  'CloudNodeAdditionalLabelsReconciliation',
+  'ConditionalAuthorization',
+  'ConsistentGetFromCache',
+  'DynamicNodeLocalEphemeralVolumes',
+  'KubeAPIServerWorkloadsTrust',
+  'LegacyCgroupDriverFallback',
+  'ManagedFieldsOptOut',
+  'OpenAPIV2LazyBuild',
+  'PodCertificateMLDSA',
+  'PodFailurePolicyName',
+  'RequestCostAggregation',
+  'SecurityProfileOCI',
+  'ServiceAccountTokenMLDSA',
+  'WatchCacheStallResume',
+  'WatchFromStorageWithoutPrevKV',
+];
+
+/** Gates that it has lost. The release may still differ, so they only get a warning. */
+export const EXPECTED_REMOVALS: readonly string[] = [
+  'AllowOverwriteTerminationGracePeriodSeconds',
+  'DisableAllocatorDualWrite',
+  'ExecProbeTimeout',
+  'InPlacePodVerticalScaling',
+  'JobManagedBy',
+  'MultiCIDRServiceAllocator',
+  'NFTablesProxyMode',
+  'NodeSwap',
+  'PodGroupPreemptionPolicy',
+  'PodSchedulingReadiness',
+  'PreferSameTrafficDistribution',
+  'RecoverVolumeExpansionFailure',
+  'RecursiveReadOnlyMounts',
+  'ServiceAccountTokenJTI',
+  'ServiceAccountTokenNodeBinding',
+  'ServiceAccountTokenNodeBindingValidation',
+  'SupplementalGroupsPolicy',
+  'SystemdWatchdog',
+  'WinDSR',
+  'WinOverlay',
+];

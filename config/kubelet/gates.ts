@@ -1,9 +1,14 @@
 import { type Fault, faultIf } from '../finding.ts';
 import { asBoolean, asRecord, type PlainRecord, valueAt } from '../text/plain-value.ts';
-import { ANNOUNCED_DEPENDENCIES, ANNOUNCED_STAGES } from './announced-gates.ts';
+import {
+  ANNOUNCED_DEPENDENCIES,
+  ANNOUNCED_STAGES,
+  EXPECTED_GATES,
+  EXPECTED_REMOVALS,
+} from './announced-gates.ts';
 import GENERATED_DEPENDENCIES from './gate-dependencies.json' with { type: 'json' };
 import GENERATED_STAGES from './gate-stages.json' with { type: 'json' };
-import { entriesAt } from './values.ts';
+import { entriesAt, textAt } from './values.ts';
 import { NEWEST_MINOR } from './version.ts';
 
 /** For each gate, the minor releases in which its entry changes. test/tools/kubelet-gates.js generates both tables. */
@@ -68,6 +73,7 @@ export function isGateOn(configuration: PlainRecord, gate: string, minor: number
 export function unknownGates(configuration: PlainRecord, minor: number): readonly Fault[] {
   return entriesAt(configuration, 'featureGates')
     .filter(([gate]) => gateSpec(gate, minor) === undefined)
+    .filter(([gate]) => minor < NEWEST_MINOR || !EXPECTED_GATES.includes(gate))
     .map(([gate]) => {
       const path = ['featureGates', gate];
       if (minor === NEWEST_MINOR && gateInAnyCase(gate) === undefined) {
@@ -77,6 +83,27 @@ export function unknownGates(configuration: PlainRecord, minor: number): readonl
       const message = `unknown feature gate, so kubelet 1.${minor} will not start; ${unknownGateRemedy(gate, minor)}`;
       return { path, message };
     });
+}
+
+/** What 1.38 is expected to refuse in the files and flags that are `stated`. It is not released, so these are warnings. */
+export function expectedRefusals(stated: readonly PlainRecord[], minor: number): readonly Fault[] {
+  if (minor < NEWEST_MINOR) return [];
+  const expected = `kubelet 1.${NEWEST_MINOR} is expected not to start with`;
+  const removed = EXPECTED_REMOVALS.filter((gate) =>
+    stated.some((one) => statedGate(one, gate) !== undefined),
+  );
+  const hasFallback = stated.some((one) => statedGate(one, 'LegacyCgroupDriverFallback') === true);
+  return [
+    ...removed.map((gate) => ({
+      path: ['featureGates', gate],
+      message: `${expected} this feature gate, which is being removed; remove it`,
+    })),
+    ...faultIf(
+      !hasFallback && stated.some((one) => textAt(one, 'cgroupDriver') !== ''),
+      'cgroupDriver',
+      `${expected} this field, and to take the driver from the container runtime; remove it, or turn on the feature gate LegacyCgroupDriverFallback`,
+    ),
+  ];
 }
 
 function gateInAnyCase(gate: string): string | undefined {

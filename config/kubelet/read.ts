@@ -1,4 +1,4 @@
-import type { Fault, Finding, TextFile } from '../finding.ts';
+import type { Fault, Faults, Finding, TextFile } from '../finding.ts';
 import { findingIn, type Source, sortFindings } from '../source.ts';
 import { defined } from '../text/defined.ts';
 import type { PlainRecord } from '../text/plain-value.ts';
@@ -22,6 +22,7 @@ import { type CheckedFile, checkFile } from './sources.ts';
 import { startupFaults } from './validate.ts';
 import { fieldAt } from './values.ts';
 import { type KubeletVersion, rulesMinor } from './version.ts';
+import { asFaultsOfPatch } from './wrappers.ts';
 
 export interface KubeletReading {
   readonly errors: readonly Finding[];
@@ -71,8 +72,9 @@ export function readKubeletConfiguration(
   // Files may have been edited since the kubelet started, so `check` does not take its word for them.
   const isRunning = isLenient && (flags !== undefined || mainFile.wrapper?.kind === 'running');
   const reader: Reader = { version, isLenient, hasKubelet: hasKubelet || isRunning };
-  const derived = derivedFor(reader, layers, [...sources.map(({ record }) => record), layers.flags]);
-  const startup = startupFaults(layers, { version, isLenient, isRunning, isRedacted });
+  const whole = derivedFor(reader, layers, [...sources.map(({ record }) => record), layers.flags]);
+  const derived = { ...whole, ...judged(whole, mainFile) };
+  const startup = judged(startupFaults(layers, { version, isLenient, isRunning, isRedacted }), mainFile);
 
   const order = [main, ...dropIns, flags].flatMap((input) => input?.file ?? []);
   const findings = (own: readonly Finding[], faults: readonly Fault[]): readonly Finding[] =>
@@ -127,6 +129,10 @@ export function kubeletFinding(
   );
   const finding = locate(fault, sources, flags);
   return finding.file === '' ? { ...finding, file: "the kubelet's defaults" } : finding;
+}
+
+function judged(faults: Faults, { source, wrapper }: CheckedFile): Faults {
+  return source && wrapper?.kind === 'patch' ? asFaultsOfPatch(faults, source.record, wrapper) : faults;
 }
 
 function checkInAnyApiVersion(file: TextFile, role: 'main' | 'drop-in', minor: number): CheckedFile {

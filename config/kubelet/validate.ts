@@ -1,6 +1,6 @@
 import { type Fault, type Faults, faultIf } from '../finding.ts';
 import { addedAfter, withoutLaterFields } from './fields.ts';
-import { gateConflicts, unknownGates } from './gates.ts';
+import { expectedRefusals, gateConflicts, unknownGates } from './gates.ts';
 import { type Layers, mergeLayers } from './merge.ts';
 import { featureFaults } from './rules/features.ts';
 import { managerFaults } from './rules/managers.ts';
@@ -26,11 +26,13 @@ export function startupFaults(layers: Layers, circumstances: Circumstances): Fau
   const { version, isLenient, isRunning, isRedacted } = circumstances;
   const minor = rulesMinor(version);
   const { unknown, broken } = faultsIn(layers, minor, isRedacted);
-  const warnings = faultIf(
+  const stated = [layers.main ?? {}, ...(layers.dropIns ?? []), layers.flags];
+  const ofLogs = faultIf(
     !isRedacted && /^[^/]/.test(textAt(layers.main, 'podLogsDir')),
     'podLogsDir',
     "is relative, so pod logs are written under this file's directory (in a drop-in, the kubelet would fail to start); write an absolute path",
   );
+  const warnings = [...ofLogs, ...(isRunning || isRedacted ? [] : expectedRefusals(stated, minor))];
   if ((isRunning || isRedacted) && version?.source !== 'option')
     return { errors: [], warnings: [...warnings, ...unknown, ...broken] };
   if (version?.minor === minor) return { errors: [...unknown, ...broken], warnings };

@@ -1,4 +1,4 @@
-import type { Finding, TextFile } from '../finding.ts';
+import type { Fault, Faults, Finding, TextFile } from '../finding.ts';
 import { findingIn, readSource, type Source } from '../source.ts';
 import { readDocuments } from '../text/document.ts';
 import { isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
@@ -13,6 +13,8 @@ export interface Wrapper {
   readonly description: string;
   /** `running`: what a kubelet reports. `patch`: settings that a platform adds to its own. */
   readonly kind: 'file' | 'running' | 'patch';
+  /** The platform's own hard thresholds, if it merges those of the patch into them by key. */
+  readonly evictionHard?: PlainRecord;
 }
 
 /** The fields at which a configuration is embedded as a map. */
@@ -20,7 +22,11 @@ const EMBEDDED: Readonly<Record<string, Wrapper>> = {
   kubeletconfig: { description: "a kubelet's /configz", kind: 'running' },
   'spec.kubeletConfig': { description: 'an OpenShift KubeletConfig', kind: 'patch' },
   'machine.kubelet.extraConfig': { description: 'a Talos machine configuration', kind: 'patch' },
-  'spec.kubelet.config': { description: 'an EKS NodeConfig', kind: 'patch' },
+  'spec.kubelet.config': {
+    description: 'an EKS NodeConfig',
+    kind: 'patch',
+    evictionHard: { 'memory.available': '100Mi', 'nodefs.available': '10%', 'nodefs.inodesFree': '5%' },
+  },
 };
 
 type Opened =
@@ -93,10 +99,10 @@ function candidatesIn(source: Source, fileText: string): readonly Candidate[] {
   if (record['kind'] === IDENTITY.kind)
     return [{ source, wrapper: { description: 'the KubeletConfiguration document', kind: 'file' } }];
   return [
-    ...Object.entries(EMBEDDED).flatMap(([field, { description, kind }]) =>
+    ...Object.entries(EMBEDDED).flatMap(([field, wrapper]) =>
       below(source, field.split('.'), fieldAt(record, field)).map((inner) => ({
-        source: kind === 'running' ? { ...inner, record: asRunning(inner.record) } : inner,
-        wrapper: { description: `${field} of ${description}`, kind },
+        source: { ...inner, record: completed(inner.record, wrapper) },
+        wrapper: { ...wrapper, description: `${field} of ${wrapper.description}` },
       })),
     ),
     ...listAt(record, 'items')
@@ -114,6 +120,14 @@ function candidatesIn(source: Source, fileText: string): readonly Candidate[] {
         })),
     ),
   ];
+}
+
+function completed(record: PlainRecord, { kind, evictionHard }: Wrapper): PlainRecord {
+  if (kind === 'running') return asRunning(record);
+  const stated = record['evictionHard'];
+  return evictionHard && isRecord(stated)
+    ? { ...record, evictionHard: { ...evictionHard, ...stated } }
+    : record;
 }
 
 /**
@@ -196,4 +210,27 @@ function parseEmbedded(outer: Source, path: KeyPath, text: string, fileText: str
 export function unwrappedConfiguration(input: TextFile): PlainRecord | undefined {
   const opened = openKubeletFile(input, 'main');
   return 'wrapper' in opened ? { ...opened.source.record, ...IDENTITY } : undefined;
+}
+
+/**
+ * The faults of a patch. One that the platform may mend with a field that the patch leaves out is only a warning, and loses its
+ * advice: that was worked out from the kubelet's defaults, and could keep the real kubelet from starting.
+ */
+export function asFaultsOfPatch({ errors, warnings }: Faults, patch: PlainRecord, wrapper: Wrapper): Faults {
+  const omitted = ({ needs = [] }: Fault): readonly string[] =>
+    needs.filter((field) => fieldAt(patch, field) === undefined);
+  const softened = (fault: Fault): Fault => {
+    const fields = omitted(fault).join(', ');
+    const [rule] = fault.message.split('; ');
+    const message = `${rule ?? ''}; the platform may set ${fields}, so ${CONFIGZ_REMEDY}`;
+    return fields === '' ? fault : { ...fault, message };
+  };
+  const isOfLostDefaults = ({ path }: Fault): boolean => formatPath(path) === 'evictionHard';
+  return {
+    errors: errors.filter((fault) => omitted(fault).length === 0),
+    warnings: [
+      ...warnings.filter((fault) => wrapper.evictionHard === undefined || !isOfLostDefaults(fault)),
+      ...errors.filter((fault) => omitted(fault).length > 0),
+    ].map(softened),
+  };
 }

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { MEMORY_SIGNALS } from '#agent/decide/signals/memory-trend.ts';
 import { driverOf, machineOf, withKubeletsCapacity } from '#agent/inputs/machine.ts';
+import { isMissing } from '#agent/inputs/named-files.ts';
 import { readCapacities, withReadings } from '#agent/inputs/possible-amounts.ts';
 import { isInferenceOutdated } from '#agent/inputs/published-kubelet.ts';
 import { interruptibly } from '#agent/io.ts';
@@ -39,6 +40,7 @@ export function betweenTicks(daemon: Daemon): () => Promise<boolean> {
   let prepared: Evictor | undefined;
   return async () => {
     await checkMachine();
+    if (daemon.awaited.some(({ path }) => !isMissing(path))) reload.request();
     const isReloaded = await reload.applyIfRequested();
     if (isReloaded) await daemon.reportConfiguration();
     if (evictions.pending.length === 0) daemon.closeFormerClients();

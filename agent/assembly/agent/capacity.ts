@@ -8,7 +8,8 @@ import type { AgentSettings } from './inputs.ts';
 /** The inputs without their impossible amounts. */
 export function fittedTo<Inputs extends AgentSettings>(capacities: Capacities, inputs: Inputs): Inputs {
   const node = withPossibleAmounts(inputs.node, capacities);
-  return { ...inputs, node, settings: { ...inputs.settings, eviction: node.nodeqos.eviction } };
+  const eviction = { ...node.nodeqos.eviction, enabled: inputs.settings.eviction.enabled };
+  return { ...inputs, node, settings: { ...inputs.settings, eviction } };
 }
 
 export function impossibleIds({ node }: AgentSettings): readonly string[] {

@@ -4,6 +4,7 @@ import { FrozenRecords } from '#agent/act/eviction/frozen-records.ts';
 import { PendingFile } from '#agent/act/eviction/pending-file.ts';
 import { grownPods } from '#agent/decide/node/last-minute.ts';
 import { Failure } from '#agent/exit.ts';
+import type { MissingFile } from '#agent/inputs/named-files.ts';
 import { impossibleAmountWarnings, readCapacities } from '#agent/inputs/possible-amounts.ts';
 import { KUBELET_DIFFERS } from '#agent/inputs/published-kubelet.ts';
 import type { RemoteClients } from '#agent/inputs/remote-clients.ts';
@@ -34,6 +35,7 @@ import { failed } from '#cgroup/disk/mount.ts';
 import { writeReclaim } from '#cgroup/disk/reclaim-file.ts';
 import { codeOf } from '#cgroup/disk/system-error.ts';
 import type { Capacities } from '#config/eviction/capacity.ts';
+import { formatFinding } from '#config/finding.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import { fittedTo, impossibleIds, newImpossibleAmount } from './capacity.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
@@ -50,6 +52,7 @@ import { activeConfiguration, memoryQosRules, mitigationRules } from './setup.ts
 import { openSinks, type RunSinks } from './sinks.ts';
 import { NodeWriteAccess } from './write-access.ts';
 
+const ON_HOLD = 'Until it appears, nodeqos changes no value and evicts no pod';
 const UPGRADED =
   'the new settings need a part of nodeqos that is no longer on disk, as after an upgrade; restart the agent';
 
@@ -60,6 +63,8 @@ export class Daemon {
   inputs: AgentInputs;
   /** The latest that are known; with statistics from a summary, those of the summary. */
   capacities: Capacities;
+  /** The missing files that hold up the start or the last reload. The configuration is read again when one appears. */
+  awaited: readonly MissingFile[];
   isPressureTriggerArmed = false;
   /** Set once tracing is enabled. Returns an error message when a write fails. */
   trace: ((observation: Observation) => string | undefined) | undefined;
@@ -102,6 +107,7 @@ export class Daemon {
     const paths = writablePaths(root, settings.stateDir);
     this.env = env;
     this.inputs = inputs;
+    this.awaited = inputs.missing;
     this.nodeWatch = nodeWatch;
     this.thawLeftFrozen = thawLeftFrozen;
     this.createdAtMs = clock.nowMs();
@@ -139,6 +145,7 @@ export class Daemon {
     this.reload = new Reload(
       { agent: this.agent, reporter, manager: this.manager, clock, load: () => this.#load() },
       comparable(inputs),
+      inputs.missing[0] && formatFinding(inputs.missing[0].finding),
     );
   }
 
@@ -165,14 +172,14 @@ export class Daemon {
     await this.reportConfiguration();
   }
 
-  /** Begins or ends the failures of impossible amounts, and of a kubelet that is not what was read of it. */
+  /** Begins or ends the failures of missing files, of impossible amounts, and of a kubelet that is not what was read of it. */
   async reportConfiguration(): Promise<void> {
     const { kubeletWarning } = this.inputs.node;
-    const impossible = impossibleAmountWarnings(this.inputs.node).map(({ message }) => message);
-    await this.reporter.reportFailure(
-      'configuration',
-      impossible.length === 0 ? undefined : impossible.join('. '),
-    );
+    const faults = [
+      ...this.inputs.missing.map(({ finding }) => `${formatFinding(finding)}. ${ON_HOLD}`),
+      ...impossibleAmountWarnings(this.inputs.node).map(({ message }) => message),
+    ];
+    await this.reporter.reportFailure('configuration', faults.length === 0 ? undefined : faults.join('. '));
     await this.reporter.reportFailure(
       'kubelet',
       kubeletWarning?.code === KUBELET_DIFFERS ? kubeletWarning.message : undefined,
@@ -297,8 +304,12 @@ export class Daemon {
     const { env, evictions, nodeWatch } = this;
     // Reading may block, and a signal ends it without cleaning up.
     evictions.thaw();
+    this.awaited = [];
     try {
       const read = await interruptibly(env.io, () => readSettings(env, nodeWatch.published));
+      this.awaited = read.missing;
+      const [missing] = read.missing;
+      if (missing !== undefined) return { kind: 'refused', message: formatFinding(missing.finding) };
       const settings = fittedTo(
         read.node.stats.kind === 'cgroup' ? readCapacities(read.node) : this.capacities,
         read,

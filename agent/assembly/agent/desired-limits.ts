@@ -30,7 +30,7 @@ type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
 
 interface PlannedPod {
   readonly qos: QosPod;
-  /** Whether a memory.max stands in for one of its limits. */
+  /** Whether it depends on what its cgroups show: a memory.max in place of a limit, or huge pages. */
   readonly isAdjusted: boolean;
   readonly readAtMs: number;
   readonly values: readonly DesiredValue[];

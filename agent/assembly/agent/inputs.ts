@@ -10,6 +10,7 @@ import {
 } from '#agent/decide/node/eviction-mode.ts';
 import { type TaintEvictionMode, taintEvictionMode } from '#agent/decide/taints/mode.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
+import { type MissingFile, missingFiles } from '#agent/inputs/named-files.ts';
 import { loadSetup, type NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { RunParams } from '#agent/inputs/params.ts';
 import { createClients } from '#agent/inputs/pods.ts';
@@ -26,10 +27,11 @@ import type { KubeletDetector } from '#agent/observe/node/kubelet-process.ts';
 import type { Clock } from '#agent/ports.ts';
 import type { Wakeup } from '#agent/run/wakeup.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
+import { formatFinding } from '#config/finding.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import type { SampleTimes } from './sample-times.ts';
-import { loadRunConfiguration, rejectPathsInCgroupfs, settingsInForce } from './settings.ts';
+import { loadRunConfiguration, onHold, rejectPathsInCgroupfs, settingsInForce } from './settings.ts';
 import type { SummarySource } from './summary-reader.ts';
 
 /** What every configuration is built with. It lasts for the whole run. */
@@ -52,6 +54,8 @@ export interface AgentInputs {
   readonly node: NodeSetup;
   /** nodeqos.yaml with the command line's overrides. */
   readonly settings: NodeQosSettings;
+  /** The files that nodeqos.yaml names and the node lacks. If there is one, `settings` are on hold. */
+  readonly missing: readonly MissingFile[];
   readonly pods: WatchedPods;
   /** The clients that list and evict pods. */
   readonly peers: RemoteClients;
@@ -77,7 +81,7 @@ export interface AgentEvictionMode extends EvictionMode {
   readonly node: NodeFacts;
 }
 
-export type AgentSettings = Pick<AgentInputs, 'node' | 'settings'>;
+export type AgentSettings = Pick<AgentInputs, 'node' | 'settings' | 'missing'>;
 export type AgentSources = Omit<AgentInputs, 'resolvedMode'>;
 
 /**
@@ -92,12 +96,15 @@ export function readSettings(
   const node = withPublishedKubelet(read, published, params);
   const settings = settingsInForce(node.nodeqos, params);
   rejectPathsInCgroupfs(settings, params, writablePaths(root, settings.stateDir), node.files.nodeqos);
-  return { node, settings };
+  const missing = missingFiles(node, params);
+  const [first] = missing;
+  if (first !== undefined && params.once) throw new Failure(EXIT.noInput, formatFinding(first.finding));
+  return { node, settings: first === undefined ? settings : onHold(settings), missing };
 }
 
 /** Imports and creates the configured sources, without reading them. Throws Failure 64 and 78. */
 export async function openSources(
-  { node, settings }: AgentSettings,
+  { node, settings, missing }: AgentSettings,
   { params, root, io, clock, wakeup, times }: AgentEnvironment,
 ): Promise<AgentSources> {
   const peers = createClients(node, io.env, clock);
@@ -108,6 +115,7 @@ export async function openSources(
     return {
       node,
       settings,
+      missing,
       peers,
       taints,
       pods,

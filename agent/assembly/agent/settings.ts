@@ -24,6 +24,18 @@ export function settingsInForce(nodeqos: NodeQosSettings, params: RunParams): No
   };
 }
 
+/** The settings of an agent that has started without a file that nodeqos.yaml names. It changes nothing until that appears. */
+export function onHold(settings: NodeQosSettings): NodeQosSettings {
+  const { memoryQos, eviction, taints } = settings;
+  return {
+    ...settings,
+    mode: 'dry-run',
+    memoryQos: { ...memoryQos, enabled: false },
+    eviction: { ...eviction, enabled: false },
+    taints: { ...taints, evict: false },
+  };
+}
+
 /** Loads the configuration. An invalid one fails with the status that services use for it (sysexits: EX_CONFIG). */
 export function loadRunConfiguration(
   params: RunParams,
@@ -33,7 +45,7 @@ export function loadRunConfiguration(
 ): Configuration {
   const optionDropIns = params.stats === undefined ? [] : [statsOption(params.stats)];
   try {
-    return loadConfiguration({ ...params.files, optionDropIns }, root, io, node);
+    return loadConfiguration({ ...params.files, optionDropIns, areAwaited: true }, root, io, node);
   } catch (error) {
     if (error instanceof Failure && error.status === EXIT.badData) {
       throw new Failure(EXIT.badConfiguration, error.message);

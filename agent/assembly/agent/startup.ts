@@ -57,11 +57,12 @@ import {
 } from './inputs.ts';
 import { NodeWatch } from './node-watch.ts';
 import { SampleTimes } from './sample-times.ts';
+import { settingsInForce } from './settings.ts';
 
 /**
  * Reads the configuration and the first pod list, whose source determines the evictor, and builds the agent. Pod files that
- * cannot be read are an error. A remote source may become available later, so the agent starts without it, except with
- * `--once`. Throws Failure.
+ * cannot be read are an error. A remote source or a file that nodeqos.yaml names may become available later, so the agent starts
+ * without it, except with `--once`. Throws Failure.
  */
 export async function createDaemon(params: RunParams, io: Io, clock: Clock = systemClock): Promise<Daemon> {
   const root = polledRoot(await loadRoot(params.location));
@@ -80,7 +81,7 @@ export async function createDaemon(params: RunParams, io: Io, clock: Clock = sys
   };
   await takeBackLeftLoans(env);
   const read = await readOrThaw(env);
-  const thaw = deferredThaw(env, read.settings);
+  const thaw = deferredThaw(env, settingsInForce(read.node.nodeqos, params));
   try {
     const nodeWatch = new NodeWatch(env);
     const [failure] = await Promise.all([
@@ -88,7 +89,8 @@ export async function createDaemon(params: RunParams, io: Io, clock: Clock = sys
       read.summary?.watched?.first(),
       nodeWatch.ask(read, io.signal),
     ]);
-    if (failure !== undefined && (params.once || !read.pods.isRemote)) throw failure;
+    const mayCome = read.pods.isRemote || read.missing.length > 0;
+    if (failure !== undefined && (params.once || !mayCome)) throw failure;
     const { pods, whyUnavailable } = read.pods.list.read(clock.nowMs());
     if (params.once && pods === undefined && whyUnavailable !== undefined)
       throw new Failure(EXIT.badData, whyUnavailable);

@@ -7,6 +7,7 @@ import type { QosContainer, QosInputs, QosPod } from '#cgroup/memory-qos/model.t
 import { containerHigh, podHigh } from '#cgroup/memory-qos/throttling-overrides.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
+import { flatKeyedValue } from '#cgroup/tree/parse.ts';
 import { podWarning, type Warning } from '#cgroup/warning.ts';
 import type { PlannedSize } from '#cgroup/write/resizes.ts';
 import { isPositive, type Quantity, quantityToInteger } from '#config/numbers/quantity.ts';
@@ -88,9 +89,10 @@ export interface CgroupLimitInputs {
 /**
  * The pod with the memory.max of each throttled cgroup as its limit, where that is well above: something that the pod does not
  * show has raised it, or the list of pods is behind. `max` counts only during a resize, when a kubelet may report a first limit
- * that it has not set. The same object if nothing differs.
+ * that it has not set. It also gets the huge pages that it is charged. The same object if nothing differs.
  */
-export function withCgroupLimits(pod: QosPod, { inputs, tree }: CgroupLimitInputs): InForce<QosPod> {
+export function withCgroupLimits(listed: QosPod, { inputs, tree }: CgroupLimitInputs): InForce<QosPod> {
+  const pod = withHugePages(listed, tree);
   const warnings: Warning[] = [];
   const inForce = <T extends QosPod | QosContainer>(part: T, whose: string): T => {
     const { cgroup, limitBytes } = part;
@@ -108,6 +110,15 @@ export function withCgroupLimits(pod: QosPod, { inputs, tree }: CgroupLimitInput
   );
   const whole = podHigh(pod, inputs).limit === 'max' ? pod : inForce(pod, 'the pod');
   return { pod: warnings.length === 0 ? pod : { ...whole, containers }, warnings };
+}
+
+function withHugePages(pod: QosPod, tree: CgroupLimitInputs['tree']): QosPod {
+  if (pod.hasHugePages !== true) return pod;
+  const charged = <T extends QosPod | QosContainer>(part: T): T => {
+    const stat = part.cgroup === null ? '' : textOf(tree, `${part.cgroup}/memory.stat`);
+    return { ...part, hugetlbBytes: flatKeyedValue(stat, 'hugetlb') };
+  };
+  return { ...charged(pod), containers: pod.containers.map(charged) };
 }
 
 /** The size of each cgroup that has a limit. `planned` is `granted` with the limits in force. */

@@ -39,6 +39,8 @@ export interface PlanInputs {
   readonly journal?: Journal;
   /** The kubelet's statistics, for usage that the tree does not give. */
   readonly reportedMemory?: ReportedMemory;
+  /** All that the kernel can still free on the node. Below some amount, the services lose their protection. */
+  readonly freeableBytes?: bigint;
   /** Whether `run` would relieve a container that stalls at memory.high. */
   readonly hasRelief?: boolean;
   /** `pods` is missing some running pods, so the plan lowers no protection. */

@@ -15,6 +15,7 @@ import { limitOverrides } from '../overrides/resolve.ts';
 import { comparePods, isCritical, podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import {
+  isHugePages,
   memoryLimitBytes,
   memoryOverheadBytes,
   memoryRequestBytes,
@@ -87,11 +88,16 @@ function qosPod(allocated: Pod, context: Context): QosPod {
     cgroup,
     containers: planned,
     sandbox,
+    ...(hasHugePages(pod) ? { hasHugePages: true } : {}),
     ...(isCritical(pod) ? { isCritical: true } : {}),
     ...(pod.isResizeInProgress === true ? { isResizing: true } : {}),
     overrides: context.overrides && limitOverrides(pod, context.overrides),
     workingSetBytes: reading?.workingSetBytes,
   };
+}
+
+function hasHugePages({ containers, podLevel }: Pod): boolean {
+  return [...containers, podLevel].some((one) => [...(one?.limits.keys() ?? [])].some(isHugePages));
 }
 
 function isPlannedFor({ type, terminated }: Container): boolean {

@@ -16,7 +16,11 @@ export type ResourceKind = 'requests' | 'limits';
 
 /** Whether a resource may be stated for a whole pod: cpu, memory and huge pages (KEP-2837). */
 export function isPodLevelResource(resource: string): boolean {
-  return resource === 'cpu' || resource === 'memory' || resource.startsWith('hugepages-');
+  return resource === 'cpu' || resource === 'memory' || isHugePages(resource);
+}
+
+export function isHugePages(resource: string): boolean {
+  return resource.startsWith('hugepages-');
 }
 
 /**

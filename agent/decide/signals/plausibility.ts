@@ -77,6 +77,14 @@ export function memoryCapacityIn(readings: Readings): bigint | undefined {
   return readings.get('memory.available')?.capacity;
 }
 
+/**
+ * Whether the pods' usage is fresh enough to evict on. It comes with the readings, and is as old as that of memory.available, or as
+ * the oldest if there is none of that.
+ */
+export function isUsageFresh(readings: Readings, fresh: Readings): boolean {
+  return readings.has('memory.available') ? fresh.has('memory.available') : fresh.size === readings.size;
+}
+
 /** Drops readings older than `maxAgeMs`. A reading without a timestamp counts as fresh. */
 export function freshReadings(readings: Readings, nowMs: number, maxAgeMs: number): Readings {
   const isOld = (atMs: number | undefined): boolean => atMs !== undefined && nowMs - atMs > maxAgeMs;

@@ -60,6 +60,7 @@ export function joined(earlier: ContainerHistory, later: ContainerHistory): Cont
       | 'thrashedAtBytes'
       | 'peakBytes'
       | 'unjudgedCacheBytes'
+      | 'hugetlbBytes'
       | 'settledBytes'
       | 'oomLimitBytes'
       | 'refaultedBytes'
@@ -86,6 +87,7 @@ export function joined(earlier: ContainerHistory, later: ContainerHistory): Cont
         : greatest(earlier.mostBytes, later.mostBytes),
     peakBytes: both('peakBytes', greatest),
     unjudgedCacheBytes: both('unjudgedCacheBytes', greatest),
+    hugetlbBytes: both('hugetlbBytes', greatest),
     settledBytes: both('settledBytes', greatest),
     hasStart: earlier.hasStart ?? later.hasStart,
     hasRunAgain: earlier.hasRunAgain ?? later.hasRunAgain ?? (isAnotherRun || undefined),

@@ -19,6 +19,7 @@ export type ContainerNeed = Pick<
   | 'mostBytes'
   | 'peakBytes'
   | 'unjudgedCacheBytes'
+  | 'hugetlbBytes'
   | 'hasOtherOomKill'
   | 'isFromSummary'
 >;
@@ -38,6 +39,7 @@ export function needOf(container: WatchedContainer, lru: Lru | undefined): Conta
     ...shown,
     mostBytes: greatest(shown.neededBytes, keptBytes + missedBytes) + inheritedBytes,
     peakBytes,
+    hugetlbBytes: latest.hugetlbBytes === 0n ? undefined : latest.hugetlbBytes,
     unjudgedCacheBytes: lru === 'classic' ? undefined : inactiveBytes,
     hasOtherOomKill: (latest.oomKills ?? 0n) > 0n || undefined,
   };

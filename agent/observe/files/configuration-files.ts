@@ -1,6 +1,6 @@
 import { lstatSync } from 'node:fs';
 import { EXIT, Failure } from '#agent/exit.ts';
-import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import { type FileTree, rootRelative } from '#cgroup/tree/file-tree.ts';
 import type { Finding, TextFile } from '#config/finding.ts';
 import { failedRead, HOST_PATHS, type InputTree, readInputFile } from './input-file.ts';
 
@@ -57,7 +57,7 @@ export function withNodeQosDropIns(main: TextFile): ConfigurationTexts {
 export function readKubeletFiles(options: ConfigurationFileOptions, places: KubeletFilePaths): KubeletFiles {
   const { root, kubeletConfig, kubeletConfigDir } = options;
   const own = (): TextFile | undefined =>
-    places.file === undefined ? undefined : root && readIfThere(root, inRoot(places.file));
+    places.file === undefined ? undefined : root && readIfThere(root, rootRelative(places.file));
   const texts = withMain(kubeletConfig === undefined ? own() : readInputFile(kubeletConfig), []);
   if (kubeletConfigDir !== undefined) {
     const named = kubeletDropIns(HOST_PATHS, kubeletConfigDir);
@@ -67,15 +67,11 @@ export function readKubeletFiles(options: ConfigurationFileOptions, places: Kube
   }
   return root === undefined || places.dropInDir === undefined
     ? texts
-    : { ...texts, ...kubeletDropIns(root, inRoot(places.dropInDir)) };
+    : { ...texts, ...kubeletDropIns(root, rootRelative(places.dropInDir)) };
 }
 
 function withMain(main: TextFile | undefined, dropIns: readonly TextFile[]): ConfigurationTexts {
   return main === undefined ? { dropIns } : { main, dropIns };
-}
-
-function inRoot(path: string): string {
-  return path.replace(/^\/+/, '');
 }
 
 function readIfThere(tree: InputTree, path: string): TextFile | undefined {

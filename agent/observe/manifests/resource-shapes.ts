@@ -14,6 +14,7 @@ import { readContainers } from '../pods/container-spec.ts';
 import { type Check, doubt, likely, type Mistake, mistake, repeated, type Shape } from './shape.ts';
 
 const STANDARD_RESOURCES = ['cpu', 'memory', 'ephemeral-storage'];
+const ANNOUNCED_LIMITS = ['pids', 'swap'];
 const HUGE_PAGES = 'hugepages-';
 const MEBIBYTE = 1n << 20n;
 
@@ -39,6 +40,12 @@ export const AMOUNTS: Check = (owner, key) => {
   return [...owner.quantities(key)].flatMap(([name, amount]) => {
     if (name === 'memory' || name === 'ephemeral-storage') return BYTES(amounts, name);
     if (name === 'cpu') return doubt(amounts, name, cpuDoubt(amount));
+    if (key === 'limits' && ANNOUNCED_LIMITS.includes(name))
+      return doubt(
+        amounts,
+        name,
+        'this limit is announced for Kubernetes 1.38 as an alpha feature, and earlier releases reject it',
+      );
     const meant = name.includes('/') ? undefined : likely(name, STANDARD_RESOURCES);
     return mistake(amounts, name, nameFault(name) ?? amountFault(name, amount)).map((one) => ({
       ...one,
@@ -143,7 +150,7 @@ const POD_AMOUNTS: Check = (owner, key) => {
   const misplaced = owner
     .map(key)
     .keys()
-    .find((name) => !isPodLevelResource(name));
+    .find((name) => !isPodLevelResource(name) && !(key === 'limits' && ANNOUNCED_LIMITS.includes(name)));
   return misplaced === undefined
     ? found
     : mistake(

@@ -1,4 +1,5 @@
 import { lstatSync, statSync } from 'node:fs';
+import { rootRelative } from '#cgroup/tree/file-tree.ts';
 import { DEFAULT_SOCKETS } from '#cgroup/tree/runtimes.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { RuntimeAccess } from '#config/nodeqos/settings.ts';
@@ -13,7 +14,7 @@ export function runtimeSocket(
   { containerRuntimeEndpoint }: Pick<KubeletSettings, 'containerRuntimeEndpoint'>,
   { files }: Pick<NodeRoot, 'files'>,
 ): string | undefined {
-  const inRoot = (path: string): string => files.nameOf(path.replace(/^\/+/, ''));
+  const inRoot = (path: string): string => files.nameOf(rootRelative(path));
   const named = endpoint ?? containerRuntimeEndpoint;
   if (named === undefined) return DEFAULT_SOCKETS.map(({ path }) => inRoot(path)).find(isSocket);
   return socketPath(named, inRoot);

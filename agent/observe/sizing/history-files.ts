@@ -51,6 +51,7 @@ const LINE: z.ZodType<ContainerHistory> = z.object({
   mostBytes: amount.optional(),
   peakBytes: amount.optional(),
   unjudgedCacheBytes: amount.optional(),
+  hugetlbBytes: amount.optional(),
   settledBytes: amount.optional(),
   hasStart: flag,
   hasRunAgain: flag,

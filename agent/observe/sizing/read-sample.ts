@@ -109,6 +109,7 @@ export function readSample(
     lockedBytes,
     sharedBytes: flatKeyedValue(stat, 'shmem') ?? 0n,
     kernelBytes: kernelBytesIn(stat),
+    hugetlbBytes: flatKeyedValue(stat, 'hugetlb'),
     // Only reclaim puts pages in swap.
     swapBytes: use.reclaimedBytes === 0n ? 0n : swappedBytes(text('memory.swap.current'), stat),
     stalledUs: parsePressure(text('memory.pressure'))?.some?.totalUs,

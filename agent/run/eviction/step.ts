@@ -35,7 +35,7 @@ import {
   MIN_DISK_BUDGET_MS,
   withSamples,
 } from '#agent/decide/signals/memory-trend.ts';
-import { freshReadings } from '#agent/decide/signals/plausibility.ts';
+import { freshReadings, isUsageFresh } from '#agent/decide/signals/plausibility.ts';
 import type { Mitigations } from '#agent/mitigation/mitigations.ts';
 import type {
   EvictionDecision,
@@ -361,7 +361,7 @@ export class EvictionStep {
     const needed = rules.isTraced ? 'full' : neededUsage(this.#state, readings, rules.policy, atMs);
     const checksStorage = reader.isWithoutStorage !== true && hasStorageLimits(list ?? [], rules.policy);
     const detail = checksStorage && needed !== 'full' ? 'totals' : needed;
-    const readsUsage = detail !== undefined && list !== undefined;
+    const readsUsage = detail !== undefined && list !== undefined && isUsageFresh(signals.readings, readings);
     const asked = this.#running.unanswered?.order.pod;
     const unlistedPods = readsUsage && detail !== 'memory' ? (reader.unlistedPods?.(list) ?? 0) : 0;
     const usageNow = readsUsage ? this.markStuck(reader.usage(list, detail)) : undefined;

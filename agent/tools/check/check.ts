@@ -8,6 +8,7 @@ import { Failure } from '#agent/exit.ts';
 import { configurationPaths, warnWithoutKubelet, withPodsFromApi } from '#agent/inputs/configuration.ts';
 import { type KubeletInputs, kubeletInputs, readKubeletInputs } from '#agent/inputs/kubelet-configuration.ts';
 import { machineOf, nodeObjectOf } from '#agent/inputs/machine.ts';
+import { missingFiles } from '#agent/inputs/named-files.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
 import { readNodeFacts } from '#agent/inputs/thresholds.ts';
@@ -108,7 +109,9 @@ function checkFiles(
   const nodeqos = nodeqosReading.settings ?? defaultSettings();
   const nodeObject = nodeObjectOf(params.machine, root?.captured);
   const inputs = kubeletInputs(params.files, root, nodeqos, nodeObject);
-  warnWithoutKubelet(inputs, context);
+  const texts = { kubelet: inputs, nodeqos: own };
+  const unfound = missingFiles({ nodeqos, texts, root }, params).map(({ finding }) => finding);
+  if (unfound.length === 0) warnWithoutKubelet(inputs, context);
   const kubelet = readKubeletInputs(inputs, 'strict');
   const cgroupRoot = kubelet.settings?.cgroupRoot ?? '/';
   const driver = root && detectDriver(root.cgroups, cgroupRoot);
@@ -123,7 +126,6 @@ function checkFiles(
     nodeObject,
   };
   const facts = readNodeFacts(sources);
-  const texts = { kubelet: inputs, nodeqos: own };
   const ofCapacity = capacityFindings({ ...sources, texts }, kubelet.settings, params.files);
   // Only a live node can show that it has no kubelet.
   const mayHaveKubelet = facts.hasKubelet || node?.kind !== 'host';
@@ -136,14 +138,10 @@ function checkFiles(
       errors: [...kubelet.errors, ...ofCapacity.errors],
       warnings: [...kubelet.warnings, ...ofCapacity.warnings, ...missing, ...softFindings(inputs, soft)],
     },
-    {
-      ...nodeqosReading,
-      warnings: [
-        ...nodeqosReading.warnings,
-        ...taintWarnings(nodeqos.taints, root, own),
-        ...behindKubeletFindings(kubelet.settings, nodeqos, facts, own),
-      ],
-    },
+    withFindings(nodeqosReading, unfound, node === undefined && params.files.nodeqos !== undefined, [
+      ...(unfound.some(({ path }) => path === 'taints.node') ? [] : taintWarnings(nodeqos.taints, root, own)),
+      ...behindKubeletFindings(kubelet.settings, nodeqos, facts, own),
+    ]),
     node && readHiddenMemory(node),
     facts,
   );
@@ -154,6 +152,22 @@ function checkFiles(
     },
     paths: configurationPaths(params, inputs.paths),
   };
+}
+
+/** A nodeqos.yaml that is checked away from its node names files that this machine need not have. */
+function withFindings(
+  reading: NodeQosReading,
+  unfound: readonly Finding[],
+  isAway: boolean,
+  more: readonly Finding[],
+): NodeQosReading {
+  const warnings = [...reading.warnings, ...more];
+  if (!isAway) return { ...reading, errors: [...reading.errors, ...unfound], warnings };
+  const ifHere = unfound.map((one) => ({
+    ...one,
+    message: `${one.message}, if the file is for this machine`,
+  }));
+  return { ...reading, warnings: [...warnings, ...ifHere] };
 }
 
 function behindKubeletFindings(
@@ -214,7 +228,7 @@ function missingCgroups(
   });
 }
 
-/** A configuration can be valid before its Node file exists, but `run` does not start without it: hence a warning. */
+/** The Node file is no part of the configuration, but `run` does not start with a bad one: hence a warning. */
 function taintWarnings(
   settings: TaintSettings,
   root: NodeRoot | undefined,

@@ -30,7 +30,7 @@ export const checkCommand = defineCommand({
     file: {
       type: 'string',
       describe:
-        "A kubelet configuration, a directory of its drop-ins, or a nodeqos.yaml [default: this node's]",
+        "A kubelet configuration, a directory of its drop-ins, a nodeqos.yaml, or one of its drop-ins [default: this node's]",
     },
   },
   options: {

@@ -1,3 +1,4 @@
+import { basename } from 'node:path';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { nodeqosConfigurationTexts, withProfileOption } from '#agent/inputs/configuration.ts';
 import type { ConfigurationFiles } from '#agent/inputs/params.ts';
@@ -17,8 +18,8 @@ interface CheckInputs {
 }
 
 /**
- * What `check FILE` stands for: a directory of kubelet drop-ins, a nodeqos.yaml, or else a kubelet configuration. The
- * node's nodeqos.yaml is left out then, since it would override what the file says. Throws Failure 64, 66 and 77.
+ * What `check FILE` stands for: a directory of kubelet drop-ins, a nodeqos.yaml or one of its drop-ins, or else a kubelet
+ * configuration. The node's nodeqos.yaml is left out then, since it would override what the file says. Throws Failure 64, 66 and 77.
  */
 export function checkInputs(
   path: string | undefined,
@@ -37,25 +38,27 @@ export function checkInputs(
   }
   // Read once, since it may be a pipe.
   const text = readInputFile(path);
-  if (isNodeQosFile(text)) {
+  const role = nodeqosRole(text);
+  if (role !== undefined) {
     rejectOption('--config', files.nodeqos);
     return {
       files: { ...files, nodeqos: path },
-      nodeqos: withProfileOption(withNodeQosDropIns(text), files),
+      nodeqos: withProfileOption(role === 'main' ? withNodeQosDropIns(text) : { dropIns: [text] }, files),
     };
   }
   rejectOption('--kubelet-config', files.kubelet);
   return { files: { ...files, kubeletText: text }, nodeqos };
 }
 
-function isNodeQosFile(input: TextFile): boolean {
+/** What the file is to nodeqos' own configuration, if anything. Only a drop-in may leave out apiVersion and kind. */
+function nodeqosRole(input: TextFile): 'main' | 'drop-in' | undefined {
   const reading = readFirstDocument(input);
   const value = 'finding' in reading ? undefined : reading.document?.value;
   const identity = textAt(value, 'apiVersion') + textAt(value, 'kind');
-  if (identity !== '') return /nodeqos/i.test(identity);
+  if (identity !== '') return /nodeqos/i.test(identity) ? 'main' : undefined;
+  if (basename(input.file).includes('nodeqos.yaml')) return 'main';
   const keys = Object.keys(asRecord(value) ?? {});
-  return (
-    input.file.includes('nodeqos.yaml') ||
-    (keys.length > 0 && keys.every((key) => key in NODEQOS_SCHEMA.shape))
-  );
+  const known = keys.filter((key) => key in NODEQOS_SCHEMA.shape);
+  const isMostlyKnown = known.length > 0 && known.length * 2 >= keys.length;
+  return isMostlyKnown || input.file.includes('nodeqos.yaml.d/') ? 'drop-in' : undefined;
 }

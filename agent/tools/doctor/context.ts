@@ -4,6 +4,7 @@ import { Failure } from '#agent/exit.ts';
 import { nodeqosConfigurationTexts, withPodsFromApi } from '#agent/inputs/configuration.ts';
 import { type KubeletInputs, kubeletInputs, readKubeletInputs } from '#agent/inputs/kubelet-configuration.ts';
 import { driverOf, machineOf, nodeObjectOf, withKubeletsCapacity } from '#agent/inputs/machine.ts';
+import { missingFiles } from '#agent/inputs/named-files.ts';
 import type { OnNodeParams } from '#agent/inputs/params.ts';
 import { hostPath, type InputRoot, loadRoot } from '#agent/inputs/root.ts';
 import type { Io } from '#agent/io.ts';
@@ -54,7 +55,12 @@ export async function loadContext(params: OnNodeParams, env: Io['env']): Promise
   const nodeObject = nodeObjectOf(params.machine, root.captured);
   const own = lenient(
     () => nodeqosConfigurationTexts(params.files, root),
-    ({ main, dropIns }) => readNodeQosConfiguration(main, dropIns),
+    (texts) => {
+      const reading = readNodeQosConfiguration(texts.main, texts.dropIns);
+      const { settings: nodeqos } = reading;
+      const missing = nodeqos && missingFiles({ nodeqos, texts: { nodeqos: texts }, root }, params);
+      return { ...reading, errors: [...reading.errors, ...(missing ?? []).map(({ finding }) => finding)] };
+    },
     { place: root.files.nameOf('etc/nodeqos/nodeqos.yaml'), defaults: readNodeQosConfiguration },
   );
   const { settings: kubelet, facts: kubeletFacts } = lenient(
@@ -119,7 +125,7 @@ function lenient<T extends Pick<KubeletInputs, 'main' | 'dropIns' | 'flags'>, S>
   if (settings === undefined || first !== undefined) {
     const message = first === undefined ? `${place} is refused` : formatFinding(first);
     return {
-      settings: defaultsOf(defaults),
+      settings: settings ?? defaultsOf(defaults),
       facts: { kind: 'refused', message, more: Math.max(0, errors.length - 1) },
     };
   }

@@ -1,5 +1,5 @@
 import { Failure } from '#agent/exit.ts';
-import { hostPath, rootRelative } from '#agent/inputs/root.ts';
+import { hostPath } from '#agent/inputs/root.ts';
 import { statsSource } from '#agent/inputs/stats-source.ts';
 import { liveKubelet } from '#agent/observe/node/kubelet-process.ts';
 import { PODS_FILE } from '#agent/observe/node/root.ts';
@@ -11,6 +11,7 @@ import { kubeletAddress } from '#agent/peers/kubelet/address.ts';
 import { hasKubeletCredentials, kubeletFiles } from '#agent/peers/kubelet/credentials.ts';
 import { PODS_API_REMEDY } from '#agent/peers/pods-api/failures.ts';
 import { PODS_API_SOCKET } from '#agent/peers/pods-api/pods-api.ts';
+import { rootRelative } from '#cgroup/tree/file-tree.ts';
 import type { DoctorContext } from './context.ts';
 import { type NamedSocket, readAccessError, runtimeSockets, writeAccessError } from './probes/access.ts';
 import type { CredentialFacts, SocketFacts, SourceFacts } from './rules/facts.ts';

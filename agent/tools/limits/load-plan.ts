@@ -1,4 +1,5 @@
 import { type MemoryQosPlan, memoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import { memoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import { foreignListWarnings } from '#agent/decide/pods/list-coverage.ts';
 import { ownerName } from '#agent/decide/pods/pod.ts';
 import { strayWarnings } from '#agent/decide/pods/stray-processes.ts';
@@ -18,7 +19,7 @@ import { type Journal, pruneJournal } from '#cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords } from '#cgroup/write/temporary.ts';
 import { memoryQosPolicy, statedThresholds } from '#config/policy.ts';
 import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../shared/load-node.ts';
-import { loadReportedMemory, warnIfStale } from '../shared/usage.ts';
+import { loadReadings, loadReportedMemory, warnIfStale } from '../shared/usage.ts';
 
 /** A plan, and what it was made from; the snapshot is undefined offline. */
 export interface PlanOfNode {
@@ -135,6 +136,7 @@ export function planOfNode(node: LoadedNode & { readonly hasAgent?: boolean }): 
     hasAgent: node.hasAgent,
     isFake: root?.isFake,
     reportedMemory: loadReportedMemory(node),
+    freeableBytes: freeableBytesOf(node),
     hasRelief: nodeqos.stuckContainers.mode === 'enforce',
     isListIncomplete: coverage.unlisted.length > 0,
     warnings: [
@@ -149,6 +151,12 @@ export function planOfNode(node: LoadedNode & { readonly hasAgent?: boolean }): 
     requireCapacity(node);
   }
   return { plan, snapshot };
+}
+
+/** As the agent measures it. Only the services' protection depends on it. */
+function freeableBytesOf(node: LoadedNode): bigint | undefined {
+  if (node.root === undefined || node.policy.protectsServices !== true) return undefined;
+  return memoryLeft(loadReadings(node).readings, []).freeableBytes;
 }
 
 /** The journal of this boot, from which a plan takes the original values of removed overrides. A plan also works without it. */

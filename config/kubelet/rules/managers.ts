@@ -125,6 +125,7 @@ function cpuManagerFaults(configuration: PlainRecord, minor: number): readonly F
       entriesAt(configuration, field).length > 0,
       field,
       'needs cpuManagerPolicy: static; set that or remove the options',
+      ['cpuManagerPolicy'],
     );
   }
   const isOn = (option: string): boolean =>
@@ -136,6 +137,7 @@ function cpuManagerFaults(configuration: PlainRecord, minor: number): readonly F
       !isReserved,
       'cpuManagerPolicy',
       'static needs reserved CPU; set reservedSystemCPUs, or cpu in kubeReserved or systemReserved',
+      ['reservedSystemCPUs', 'kubeReserved.cpu', 'systemReserved.cpu'],
     ),
     ...optionFaults(configuration, minor, CPU_MANAGER),
     ...EXCLUSIVE_CPU_OPTIONS.flatMap(([one, other]) =>
@@ -192,5 +194,6 @@ function staticMemoryFaults(configuration: PlainRecord): readonly Fault[] {
   const amount =
     dependsOnCapacity || !isPositive(wanted) ? 'that sum, which must be above 0' : formatQuantity(wanted);
   const message = `adds up to ${formatQuantity(total)}, but the Static memory manager needs kubeReserved + systemReserved + the hard memory.available threshold; reserve ${amount}`;
-  return [{ path: ['reservedMemory'], message, cause: ['memoryManagerPolicy'] }];
+  const needs = ['kubeReserved.memory', 'systemReserved.memory', 'evictionHard'];
+  return [{ path: ['reservedMemory'], message, cause: ['memoryManagerPolicy'], needs }];
 }

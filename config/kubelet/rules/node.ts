@@ -37,7 +37,7 @@ export function checkRules(configuration: PlainRecord): Faults {
 function cgroupFaults(configuration: PlainRecord): readonly Fault[] {
   const isEmpty = (value: PlainValue | undefined): boolean => (value ?? '') === '';
   return !isEmpty(configuration['systemCgroups']) && isEmpty(configuration['cgroupRoot'])
-    ? [{ path: ['systemCgroups'], message: 'needs cgroupRoot; set that too' }]
+    ? [{ path: ['systemCgroups'], message: 'needs cgroupRoot; set that too', needs: ['cgroupRoot'] }]
     : [];
 }
 
@@ -107,10 +107,12 @@ function allocatableFaults(configuration: PlainRecord): readonly Fault[] {
   const list = asList(configuration['enforceNodeAllocatable']) ?? [];
   const keys = enforcedKeys(configuration);
   const faults = list.flatMap((key, index): Fault[] => {
-    const message = typeof key === 'string' ? keyFault(key, index, keys, configuration) : undefined;
-    return message === undefined
+    if (typeof key !== 'string') return [];
+    const message = keyFault(key, index, keys, configuration);
+    const fault = message === undefined ? cgroupFault(key, configuration) : { message };
+    return fault === undefined
       ? []
-      : [{ path: ['enforceNodeAllocatable', index], message, cause: ['cgroupsPerQOS'] }];
+      : [{ ...fault, path: ['enforceNodeAllocatable', index], cause: ['cgroupsPerQOS'] }];
   });
   return [...faults, ...cpuSetFaults(configuration)];
 }
@@ -129,7 +131,7 @@ function keyFault(
   if (configuration['cgroupsPerQOS'] === false) {
     return 'needs cgroupsPerQOS: true; set that, or write ["none"] here';
   }
-  return compressibleFault(key, keys) ?? cgroupFault(key, configuration);
+  return compressibleFault(key, keys);
 }
 
 function compressibleFault(key: string, keys: readonly string[]): string | undefined {
@@ -138,10 +140,10 @@ function compressibleFault(key: string, keys: readonly string[]): string | undef
     : undefined;
 }
 
-function cgroupFault(key: string, configuration: PlainRecord): string | undefined {
+function cgroupFault(key: string, configuration: PlainRecord): Omit<Fault, 'path'> | undefined {
   const field = key.startsWith('system') ? 'systemReservedCgroup' : 'kubeReservedCgroup';
-  return key !== 'pods' && (configuration[field] ?? '') === ''
-    ? `${key} needs ${field}; set that field or remove ${key}`
+  return key.includes('reserved') && (configuration[field] ?? '') === ''
+    ? { message: `${key} needs ${field}; set that field or remove ${key}`, needs: [field] }
     : undefined;
 }
 

@@ -56,13 +56,18 @@ function imageFaults(configuration: PlainRecord): readonly Fault[] {
       path: ['imageGCLowThresholdPercent'],
       message,
       cause: ['imageGCHighThresholdPercent'],
+      needs: ['imageGCLowThresholdPercent', 'imageGCHighThresholdPercent'],
     });
   }
   const oldest = durationMsAt(configuration, 'imageMaximumGCAge') ?? 0;
   const youngest = durationMsAt(configuration, 'imageMinimumGCAge') ?? 0;
   if (oldest !== 0 && oldest <= Math.max(0, youngest)) {
     const message = 'must be longer than imageMinimumGCAge; raise it, or write 0s for no limit';
-    faults.push({ path: ['imageMaximumGCAge'], message });
+    faults.push({
+      path: ['imageMaximumGCAge'],
+      message,
+      needs: oldest > 0 ? ['imageMinimumGCAge'] : undefined,
+    });
   }
   return faults;
 }
@@ -73,6 +78,7 @@ function pullFaults(configuration: PlainRecord): readonly Fault[] {
     parallel > 1 && configuration['serializeImagePulls'] === true,
     'maxParallelImagePulls',
     'cannot be above 1 while serializeImagePulls is true; set that to false',
+    ['serializeImagePulls'],
   );
 }
 
@@ -82,7 +88,10 @@ function shutdownFaults(configuration: PlainRecord): readonly Fault[] {
   const faults = [...periodFaults('shutdownGracePeriod', all)];
   if (critical > all) {
     const message = 'must not be longer than shutdownGracePeriod; adjust one of them';
-    return [...faults, { path: ['shutdownGracePeriodCriticalPods'], message }];
+    return [
+      ...faults,
+      { path: ['shutdownGracePeriodCriticalPods'], message, needs: ['shutdownGracePeriod'] },
+    ];
   }
   return [...faults, ...periodFaults('shutdownGracePeriodCriticalPods', critical)];
 }

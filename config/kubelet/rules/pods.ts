@@ -105,6 +105,7 @@ function imageFaults(configuration: PlainRecord, minor: number): readonly Fault[
       patterns.length > 0 && configuration['imagePullCredentialsVerificationPolicy'] !== ALLOWLIST_POLICY,
       field,
       `needs imagePullCredentialsVerificationPolicy: ${ALLOWLIST_POLICY}; set that or remove the list`,
+      ['imagePullCredentialsVerificationPolicy'],
     ),
     ...patterns.flatMap((pattern, index) =>
       faultIf(

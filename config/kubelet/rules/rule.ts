@@ -31,5 +31,6 @@ export function needsGate(
   const message = `needs the feature gate ${gate}, which is off in kubelet 1.${minor} with this configuration; turn it on or remove the setting`;
   if (isGateOn(configuration, gate, minor)) return [];
   const unverifiedFromMinor = gateUnverifiedFrom(gate);
-  return [{ path: field.split('.'), message, cause: ['featureGates', gate], unverifiedFromMinor }];
+  const needs = [`featureGates.${gate}`];
+  return [{ path: field.split('.'), message, cause: ['featureGates', gate], needs, unverifiedFromMinor }];
 }

@@ -6,11 +6,45 @@ import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import { nodeQosJsonSchema } from '#config/nodeqos/schema.ts';
 
 const SCHEMA_FILE = new URL('../../../config/nodeqos/nodeqos.schema.json', import.meta.url);
+const CHART_SCHEMA_FILE = new URL('../../../systemd/helm/nodeqos/values.schema.json', import.meta.url);
 const DEFAULT_FILE = new URL('../../../config/nodeqos/nodeqos.yaml', import.meta.url);
+const FRACTION = '^(0[.][0-9]*[1-9][0-9]*|1([.]0+)?)$';
+
+interface Schema {
+  type?: string;
+  anyOf?: Schema[];
+  enum?: unknown[];
+  minimum?: number;
+  maximum?: number;
+  properties?: Record<string, Schema>;
+  additionalProperties?: Schema | false;
+  items?: Schema;
+}
+
+/** The keys, types and ranges of a drop-in, in which null deletes a key. The chart converts the fractions that `--set` quotes. */
+function forHelm(schema: Schema): object {
+  const { type, anyOf = [schema], minimum, maximum, properties, additionalProperties, items } = schema;
+  if (schema.enum !== undefined) return { enum: [...schema.enum, null] };
+  if (type === 'number')
+    return { type: ['number', 'string', 'null'], exclusiveMinimum: 0, maximum, pattern: FRACTION };
+  return {
+    type: [...new Set(anyOf.map((one) => one.type)), 'null'],
+    minimum: minimum === Number.MIN_SAFE_INTEGER ? undefined : minimum,
+    maximum: maximum === Number.MAX_SAFE_INTEGER ? undefined : maximum,
+    properties:
+      properties && Object.fromEntries(Object.entries(properties).map(([key, one]) => [key, forHelm(one)])),
+    additionalProperties:
+      typeof additionalProperties === 'object' ? forHelm(additionalProperties) : additionalProperties,
+    items: items && forHelm(items),
+  };
+}
 
 if (process.env['UPDATE'] === '1') {
-  // Biome gives it its final form: npx biome check --write config.
+  // Biome gives it its final form: npx biome check --write config systemd.
   writeFileSync(SCHEMA_FILE, `${JSON.stringify(nodeQosJsonSchema(), null, 2)}\n`);
+  const chart = readFileSync(CHART_SCHEMA_FILE, 'utf8').replace(/,\n {2}"definitions".*|\n}\n$/s, '');
+  const definitions = JSON.stringify({ config: forHelm(nodeQosJsonSchema()) });
+  writeFileSync(CHART_SCHEMA_FILE, `${chart},\n  "definitions": ${definitions}\n}\n`);
 }
 
 /** The comments that hold a key without default, not a sentence. */
@@ -27,6 +61,11 @@ describe('the JSON schema of nodeqos.yaml', () => {
 
   it('is what the code says; UPDATE=1 regenerates it', () => {
     expect(schema).toEqual(nodeQosJsonSchema());
+  });
+
+  it("is the schema of the chart's config too", () => {
+    const chart = JSON.parse(readFileSync(CHART_SCHEMA_FILE, 'utf8')) as object;
+    expect(chart).toHaveProperty('definitions.config', forHelm(nodeQosJsonSchema()));
   });
 
   it('takes the commented default file', () => {

@@ -108,6 +108,7 @@ function historyOf(
     mostBytes: saw('uncounted-memory') === undefined ? peak('most') : undefined,
     peakBytes: saw('no-kernel-peak') === undefined ? peak('kernel') : undefined,
     unjudgedCacheBytes: peak('unjudged-cache'),
+    hugetlbBytes: peak('hugetlb'),
     settledBytes: peak('settled'),
     thrashedAtBytes: peak('thrashing'),
     oomLimitBytes: peak('oom-limit'),

@@ -73,21 +73,24 @@ function oomKilled(history: ContainerHistory): Finding | undefined {
   };
 }
 
-function nearLimit({ heldBytes, limitBytes }: ContainerHistory): Finding | undefined {
-  if (limitBytes === undefined || heldBytes < percentOf(limitBytes, NEAR_LIMIT_PERCENT)) return undefined;
+function nearLimit({ heldBytes, hugetlbBytes = 0n, limitBytes }: ContainerHistory): Finding | undefined {
+  const chargedBytes = heldBytes + hugetlbBytes;
+  if (limitBytes === undefined || chargedBytes < percentOf(limitBytes, NEAR_LIMIT_PERCENT)) return undefined;
   return {
     code: 'limit-too-low',
     severity: 'high',
-    what: `held ${size(heldBytes)} that cannot be reclaimed, and would be OOM-killed at ${size(limitBytes)}`,
-    limitBytes: percentOf(heldBytes, MARGINS.limit),
+    what: `held ${size(chargedBytes)} that cannot be reclaimed${ofHugePages(hugetlbBytes)}, and would be OOM-killed at ${size(limitBytes)}`,
+    limitBytes: percentOf(chargedBytes, MARGINS.limit),
   };
 }
 
 function thrashesAtLimit({
   thrashedAtBytes = 0n,
-  neededBytes,
+  neededBytes: ownBytes,
+  hugetlbBytes = 0n,
   limitBytes,
 }: ContainerHistory): Finding | undefined {
+  const neededBytes = ownBytes + hugetlbBytes;
   if (
     limitBytes === undefined ||
     thrashedAtBytes < percentOf(limitBytes, NEAR_LIMIT_PERCENT) ||
@@ -97,9 +100,13 @@ function thrashesAtLimit({
   return {
     code: 'thrashing',
     severity: 'high',
-    what: `kept rereading its files from disk at its limit of ${size(limitBytes)}, and needs about ${size(neededBytes)} with their page cache`,
+    what: `kept rereading its files from disk at its limit of ${size(limitBytes)}, and needs about ${size(neededBytes)} with their page cache${ofHugePages(hugetlbBytes)}`,
     limitBytes: percentOf(neededBytes, MARGINS.limit),
   };
+}
+
+function ofHugePages(bytes: bigint): string {
+  return bytes === 0n ? '' : `, ${size(bytes)} of it in huge pages`;
 }
 
 function overRequest(history: ContainerHistory): Finding | undefined {

@@ -50,7 +50,8 @@ function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
       `the tree is laid out by ${found}, KubeletConfiguration says ${configured}`,
       {
         consequence: `nodeqos uses ${used}; pods of the other one are not seen`,
-        remedy: 'set cgroupDriver of the kubelet and of the runtime to the same value',
+        remedy:
+          'choose the driver in the container runtime, and remove cgroupDriver; only a runtime that does not report its driver, such as containerd 1.7, needs the same value there',
       },
     );
   }

@@ -58,7 +58,8 @@
       budgetRefused: delete
   {{- end }}
   {{- with .Values.config }}
-  80-own.yaml: {{ toJson . | quote }}
+  {{- /* --set makes a string of a fraction. */}}
+  80-own.yaml: {{ regexReplaceAll `([tT]hrottling(?:F|-f)actor"):"([0-9.]+)"` (toJson .) "${1}:${2}" | quote }}
   {{- end }}
   {{- if .Values.reset }}
   zz-reset.yaml: |

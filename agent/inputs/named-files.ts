@@ -1,0 +1,109 @@
+// Checks that the files which nodeqos.yaml names exist. Without this, a mistyped path would leave the defaults in force, and an
+// enforcing agent would remove the protection that the real file asks for.
+
+import { statSync } from 'node:fs';
+import { codeOf } from '#cgroup/disk/system-error.ts';
+import type { Finding } from '#config/finding.ts';
+import { PLATFORMS } from '#config/kubelet/platforms.ts';
+import { nodeqosFinding } from '#config/nodeqos/read.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import type { ConfigurationTexts } from '../observe/files/configuration-files.ts';
+import { socketPath } from '../observe/node/runtime-socket.ts';
+import { parseSourceName } from '../observe/pods/source-name.ts';
+import type { ConfigurationFiles, NodeParams } from './params.ts';
+import { hostPath, type InputRoot } from './root.ts';
+
+/** A file, directory or socket that a setting names. Those that nodeqos creates, such as `stateDir`, are not among them. */
+interface NamedFile {
+  readonly key: string;
+  /** On this machine; undefined if the setting names none, or an option overrides it. */
+  readonly path: string | undefined;
+  readonly noun: string;
+}
+
+export interface MissingFile {
+  /** On this machine. */
+  readonly path: string;
+  readonly finding: Finding;
+}
+
+/** nodeqos.yaml, and the node that its paths are on. */
+interface Naming {
+  readonly nodeqos: NodeQosSettings;
+  readonly texts: { readonly nodeqos: ConfigurationTexts };
+  readonly root: InputRoot | undefined;
+}
+
+/** All that the agent would miss. */
+export function missingFiles(naming: Naming, params: NodeParams): readonly MissingFile[] {
+  return missingOf(naming, [...kubeletFiles(naming, params.files), ...peerFiles(naming, params)]);
+}
+
+/** All that a command has to check. Any other file fails when it is read, but the kubelet's would give way to its defaults. */
+export function missingKubeletFiles(naming: Naming, files: ConfigurationFiles): readonly MissingFile[] {
+  return missingOf(naming, kubeletFiles(naming, files));
+}
+
+/** A path that this user may not look at is not known to be missing. */
+export function isMissing(path: string): boolean {
+  try {
+    return statSync(path, { throwIfNoEntry: false }) === undefined;
+  } catch (error) {
+    return codeOf(error) === 'ENOTDIR';
+  }
+}
+
+function missingOf({ root, texts }: Naming, named: readonly NamedFile[]): readonly MissingFile[] {
+  // A capture has its inputs in other places.
+  if (root === undefined || root.capture !== undefined) return [];
+  const { main, dropIns } = texts.nodeqos;
+  return named.flatMap(({ key, path, noun }) => {
+    if (path === undefined || !isMissing(path)) return [];
+    const fault = { path: key.split('.'), message: `there is no ${noun} ${path}; check the path` };
+    return { path, finding: nodeqosFinding(fault, main, dropIns) };
+  });
+}
+
+/** The default file need not exist. */
+function kubeletFiles({ nodeqos, root }: Naming, files: ConfigurationFiles): readonly NamedFile[] {
+  if (files.areMounted === true) return [];
+  const { file, dropInDir } = nodeqos.kubeletConfiguration;
+  const isRead = (files.kubelet ?? files.kubeletText) === undefined && file !== PLATFORMS.kubeadm.file;
+  return [
+    inRoot(root, 'kubeletConfiguration.file', isRead ? file : undefined),
+    inRoot(root, 'kubeletConfiguration.dropInDir', files.kubeletDropIns ? undefined : dropInDir, 'directory'),
+  ];
+}
+
+const KUBELET_CREDENTIALS = ['tokenFile', 'caFile', 'clientCertificateFile', 'clientKeyFile'] as const;
+
+function peerFiles({ nodeqos, root }: Naming, params: NodeParams): readonly NamedFile[] {
+  const { pods, stats, kubelet, api, runtime, taints } = nodeqos;
+  const summary = params.stats === undefined ? /^summary:(.+)$/s.exec(stats.source)?.[1] : undefined;
+  const endpoint = runtime.endpoint && socketPath(runtime.endpoint, (path) => hostPath(root, path));
+  return [
+    ...(params.pods.source === undefined ? podFiles(pods.source, root) : []),
+    inRoot(root, 'stats.source', summary),
+    ...KUBELET_CREDENTIALS.map((key) => inRoot(root, `kubelet.${key}`, kubelet[key])),
+    inRoot(root, 'api.kubeconfig', api.kubeconfig),
+    { key: 'runtime.endpoint', path: endpoint, noun: 'socket' },
+    inRoot(root, 'taints.node', taints.evict ? taints.node : undefined),
+  ];
+}
+
+function podFiles(name: string, root: InputRoot | undefined): readonly NamedFile[] {
+  const key = 'pods.source';
+  const source = parseSourceName(name);
+  if ('path' in source) return [inRoot(root, key, source.path, source.kind === 'dir' ? 'directory' : 'file')];
+  if (!('socket' in source)) return [];
+  return [{ key, path: socketPath(source.socket), noun: 'socket' }];
+}
+
+function inRoot(
+  root: InputRoot | undefined,
+  key: string,
+  path: string | undefined,
+  noun = 'file',
+): NamedFile {
+  return { key, path: path && hostPath(root, path), noun };
+}
