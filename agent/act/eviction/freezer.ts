@@ -1,3 +1,5 @@
+import type { Pod } from '#agent/model/pod.ts';
+import type { Room } from '#agent/model/room.ts';
 import type { Clock, Freezer, PlacedPod } from '#agent/ports.ts';
 import type { CgroupHandle, ControlFiles } from '#cgroup/tree/control-port.ts';
 import type { FrozenRecords } from './frozen-records.ts';
@@ -9,6 +11,7 @@ export interface FreezerOptions {
   /** undefined while the cgroup mount is not open. */
   control(): ControlFiles | undefined;
   readonly records: Pick<FrozenRecords, 'add' | 'remove'>;
+  roomOf?(pod: Pod): Room | undefined;
   /** undefined on a fake tree. */
   readonly processes: Processes | undefined;
   readonly clock: Clock;
@@ -102,14 +105,20 @@ export class CgroupFreezer implements Freezer {
         : `${whole.cgroup} has no cgroup.freeze`;
     }
     const holders = new Set([release]);
-    const frozen = { whole, holders, failure: this.#recordAndFreeze(whole, holders) };
+    const frozen = { whole, holders, failure: this.#recordAndFreeze(whole, holders, target.pod) };
     this.#frozen.set(whole.inode, frozen);
     return frozen;
   }
 
-  async #recordAndFreeze(whole: CgroupHandle, holders: Set<AbortSignal>): Promise<string | undefined> {
+  async #recordAndFreeze(
+    whole: CgroupHandle,
+    holders: Set<AbortSignal>,
+    pod: Pod,
+  ): Promise<string | undefined> {
     await this.#removals.get(whole.inode);
-    const failure = (await this.#options.records.add(whole)) ?? (await freezeUnlessReleased(whole, holders));
+    const room = this.#options.roomOf?.(pod);
+    const failure =
+      (await this.#options.records.add(whole, room)) ?? (await freezeUnlessReleased(whole, holders));
     if (failure === undefined) this.#thawWhenReleased(whole, holders);
     else this.#forget(whole, true);
     return failure;

@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { CgroupFreezer } from '#agent/act/eviction/freezer.ts';
 import { FrozenRecords } from '#agent/act/eviction/frozen-records.ts';
 import { PendingFile } from '#agent/act/eviction/pending-file.ts';
+import { roomOf } from '#agent/decide/eviction/state/state.ts';
 import { grownPods } from '#agent/decide/node/last-minute.ts';
 import { Failure } from '#agent/exit.ts';
 import type { MissingFile } from '#agent/inputs/named-files.ts';
@@ -36,6 +37,7 @@ import { writeReclaim } from '#cgroup/disk/reclaim-file.ts';
 import { codeOf } from '#cgroup/disk/system-error.ts';
 import type { Capacities } from '#config/eviction/capacity.ts';
 import { formatFinding } from '#config/finding.ts';
+import type { LeftFrozen } from '../limits/thaw.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import { fittedTo, impossibleIds, newImpossibleAmount } from './capacity.ts';
 import { EvictionModeReporter } from './eviction-mode.ts';
@@ -87,19 +89,13 @@ export class Daemon {
   readonly agent: Agent;
   readonly reload: Reload;
   readonly nodeWatch: NodeWatch;
-  /** Thaws the pods that a killed run left frozen, once. */
-  readonly thawLeftFrozen: () => Promise<void>;
+  readonly leftFrozen: LeftFrozen;
   /** Clients of replaced configurations, kept open while an eviction may still need them. */
   readonly #formerClients: RemoteClients[] = [];
   readonly #preparations: ((sources: AgentSources) => Promise<void>)[] = [];
 
   /** Takes the lock. Throws Failure if the agent cannot start. */
-  constructor(
-    env: AgentEnvironment,
-    stated: AgentInputs,
-    nodeWatch: NodeWatch,
-    thawLeftFrozen: () => Promise<void>,
-  ) {
+  constructor(env: AgentEnvironment, stated: AgentInputs, nodeWatch: NodeWatch, leftFrozen: LeftFrozen) {
     this.capacities = readCapacities(stated.node);
     const inputs = fittedTo(this.capacities, stated);
     const { root, io, clock, params, native } = env;
@@ -109,7 +105,7 @@ export class Daemon {
     this.inputs = inputs;
     this.awaited = inputs.missing;
     this.nodeWatch = nodeWatch;
-    this.thawLeftFrozen = thawLeftFrozen;
+    this.leftFrozen = leftFrozen;
     this.createdAtMs = clock.nowMs();
     this.stateDirectory = paths.stateDirectory;
     this.sinks = openSinks(settings, this.stateDirectory, io, ({ message, over }) => {
@@ -215,6 +211,7 @@ export class Daemon {
     const freezer = new CgroupFreezer({
       control: () => this.access.control,
       records: new FrozenRecords(this.stateDirectory, bootId),
+      roomOf: (pod) => roomOf(pod, this.evictions.state),
       processes,
       clock,
       onThawFailure: (why) =>

@@ -26,7 +26,7 @@ export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {
   const daemon = await createDaemon(params, io);
   const runTicks = (): Promise<void> => (params.once ? runOnce(daemon) : runUntilStopped(daemon, takeHangup));
   // A start that fails must not keep a pod frozen.
-  return await runDaemon(daemon, runTicks).finally(daemon.thawLeftFrozen);
+  return await runDaemon(daemon, runTicks).finally(daemon.leftFrozen.thaw);
 }
 
 /** Whether the process is the agent's for longer than a tick. */
@@ -90,7 +90,7 @@ export async function runDaemon(daemon: Daemon, runTicks: () => Promise<void>): 
 async function runOnce(daemon: Daemon): Promise<void> {
   const { access, agent } = daemon;
   await access.ensure(agent.config.mode);
-  await daemon.thawLeftFrozen();
+  await daemon.leftFrozen.thaw();
   await mitigationUpdate(daemon)();
   await agent.tick();
   await agent.writeAll();
@@ -105,7 +105,7 @@ async function runUntilStopped(daemon: Daemon, takeHangup: (() => boolean) | und
   lockProgramInPod(daemon);
   keepHeapTrimmed(daemon);
   await warmUp(agent.config, env, access.control);
-  await daemon.thawLeftFrozen();
+  await daemon.leftFrozen.thaw();
   await runLoop({
     agent,
     manager,

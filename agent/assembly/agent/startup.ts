@@ -1,7 +1,6 @@
 import { statSync } from 'node:fs';
 import { hostProcesses } from '#agent/act/eviction/processes.ts';
-import { childController } from '#agent/deadline.ts';
-import { MAX_FREEZE_MS } from '#agent/decide/eviction/grace.ts';
+import { newestRooms } from '#agent/decide/eviction/protect/room.ts';
 import { alwaysMetWarnings } from '#agent/decide/eviction/thresholds/thresholds.ts';
 import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { planWarnings } from '#agent/decide/memory-qos/plan-warnings.ts';
@@ -41,8 +40,7 @@ import {
 import type { Signal } from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
 import { chooseLimitWriter, type LimitWriterChoice } from '../limits/limit-writer.ts';
-import { thawLeftovers } from '../limits/thaw.ts';
-import { writablePaths } from '../limits/write-session.ts';
+import { findLeftFrozen, thawLeftFrozen } from '../limits/thaw.ts';
 import { takeBackLeftLoans } from '../memory-qos/left-loans.ts';
 import { Daemon } from './daemon.ts';
 import { reportedEvictionMode } from './eviction-mode.ts';
@@ -81,7 +79,7 @@ export async function createDaemon(params: RunParams, io: Io, clock: Clock = sys
   };
   await takeBackLeftLoans(env);
   const read = await readOrThaw(env);
-  const thaw = deferredThaw(env, settingsInForce(read.node.nodeqos, params));
+  const leftFrozen = findLeftFrozen(env, settingsInForce(read.node.nodeqos, params));
   try {
     const nodeWatch = new NodeWatch(env);
     const [failure] = await Promise.all([
@@ -96,11 +94,11 @@ export async function createDaemon(params: RunParams, io: Io, clock: Clock = sys
       throw new Failure(EXIT.badData, whyUnavailable);
     read.taints.first(clock.nowMs());
     const inputs = { ...read, node: withPublishedKubelet(read.node, nodeWatch.published, params) };
-    return new Daemon(env, withEvictionMode(inputs, env), nodeWatch, thaw);
+    return new Daemon(env, withEvictionMode(inputs, env), nodeWatch, leftFrozen);
   } catch (error) {
     // An open watch would keep the process from exiting, for example when another run holds the lock.
     closeClients(read);
-    await thaw();
+    await leftFrozen.thaw();
     throw error;
   }
 }
@@ -118,30 +116,6 @@ async function readOrThaw(env: AgentEnvironment): Promise<AgentInputs> {
   }
 }
 
-/**
- * A pod that a killed agent froze was using up the memory, so it stays frozen until this run is ready to evict. If the start is slow,
- * as without an API server, the pod is thawed before the returned function is called.
- */
-function deferredThaw(env: AgentEnvironment, settings: AgentInputs['settings']): () => Promise<void> {
-  const timer = childController(env.io.signal);
-  const thawed = env.clock.sleep(MAX_FREEZE_MS, timer.signal).then(() => thawLeftFrozen(env, settings));
-  // The caller gets the failure.
-  thawed.catch(() => undefined);
-  return () => {
-    timer.abort();
-    return thawed;
-  };
-}
-
-/** Dry-run only names the pods. */
-async function thawLeftFrozen(
-  { root, io }: AgentEnvironment,
-  { mode, stateDir }: Pick<AgentInputs['settings'], 'mode' | 'stateDir'>,
-): Promise<void> {
-  const { warnings } = await thawLeftovers(root, writablePaths(root, stateDir), mode !== 'enforce');
-  reportWarnings(io, warnings);
-}
-
 /** Prints the startup warnings, records the start, and takes over the evictions that an earlier run left pending. */
 export async function reportStart(daemon: Daemon): Promise<void> {
   const { env, inputs, reporter, agent } = daemon;
@@ -151,7 +125,11 @@ export async function reportStart(daemon: Daemon): Promise<void> {
   await reporter.event({ kind: 'start', pid: process.pid, version: VERSION, host, evictionMode });
   await daemon.modeReporter.report(agent.config);
   const left = daemon.pending.read();
-  daemon.evictions.adopt(left.pending, left.recent, left.rooms);
+  daemon.evictions.adopt(
+    left.pending,
+    left.recent,
+    newestRooms([...daemon.leftFrozen.rooms, ...(left.rooms ?? [])]),
+  );
   await daemon.access.ensure(agent.config.mode);
   await reporter.reportFailure('pending', left.error);
   await daemon.reportConfiguration();

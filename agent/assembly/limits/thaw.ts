@@ -1,14 +1,60 @@
 import { FrozenRecords } from '#agent/act/eviction/frozen-records.ts';
 import { PendingFile } from '#agent/act/eviction/pending-file.ts';
 import { thawLeftBehind } from '#agent/act/eviction/terminate.ts';
+import { childController } from '#agent/deadline.ts';
+import { MAX_FREEZE_MS } from '#agent/decide/eviction/grace.ts';
+import { type Io, reportWarnings } from '#agent/io.ts';
+import type { Room } from '#agent/model/room.ts';
 import { readBootId } from '#agent/observe/node/machine.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
-import type { CgroupIdentity } from '#agent/ports.ts';
+import type { CgroupIdentity, Clock } from '#agent/ports.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
 import { closeMount, openMount } from '#cgroup/disk/mount.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
-import type { WritablePaths } from './write-session.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { type WritablePaths, writablePaths } from './write-session.ts';
+
+type Settings = Pick<NodeQosSettings, 'mode' | 'stateDir'>;
+
+interface Starting {
+  readonly root: NodeRoot;
+  readonly io: Io;
+  readonly clock: Clock;
+}
+
+/** The pods that a starting agent finds frozen. */
+export interface LeftFrozen {
+  /** The rooms of those that were causes. */
+  readonly rooms: readonly Room[];
+  /** Thaws them, once. */
+  readonly thaw: () => Promise<void>;
+}
+
+/**
+ * Such a pod was using up the memory, so it stays frozen until this run is ready to evict and calls `thaw`. If the start is slow,
+ * as without an API server, it is thawed before that. Throws Failure.
+ */
+export function findLeftFrozen(env: Starting, settings: Settings): LeftFrozen {
+  const { root, io, clock } = env;
+  const { stateDirectory } = writablePaths(root, settings.stateDir);
+  const { records } = new FrozenRecords(stateDirectory, readBootId(root.files) ?? null).list();
+  const timer = childController(io.signal);
+  const thawed = clock.sleep(MAX_FREEZE_MS, timer.signal).then(() => thawLeftFrozen(env, settings));
+  return {
+    rooms: records.flatMap(({ room }) => room ?? []),
+    thaw: () => {
+      timer.abort();
+      return thawed;
+    },
+  };
+}
+
+/** Dry-run only names the pods. */
+export async function thawLeftFrozen({ root, io }: Starting, { mode, stateDir }: Settings): Promise<void> {
+  const { warnings } = await thawLeftovers(root, writablePaths(root, stateDir), mode !== 'enforce');
+  reportWarnings(io, warnings);
+}
 
 /** A warning for each pod that was found frozen. */
 export interface ThawReport {

@@ -1,6 +1,7 @@
 import { AGENT_CASES } from './cases/agent.ts';
 import { APPLY_CASES } from './cases/apply.ts';
 import { COMMAND_CASES } from './cases/commands.ts';
+import { CPU_LIST_CASES } from './cases/cpu-lists.ts';
 import { DOCTOR_CASES } from './cases/doctor.ts';
 import { DISTURBED_EVICTION_CASES, EVICTION_CASES } from './cases/eviction.ts';
 import { EVICTION_GUARANTEE_CASES } from './cases/eviction-guarantees.ts';
@@ -31,6 +32,7 @@ function on(kernels: readonly KernelName[], cases: readonly KernelCase[]): reado
 /** The cases of the busybox machine, roughly the longest first. None depends on another. */
 export const KERNEL_CASES: readonly KernelCase[] = [
   ...GUARANTEE_CASES,
+  ...CPU_LIST_CASES,
   ...PRESSURE_CASES,
   ...RELIEF_CASES,
   ...DISTURBED_EVICTION_CASES,

@@ -11,6 +11,8 @@ export interface Hardware {
   readonly root: string;
   readonly app: string;
   readonly memoryMib: number;
+  /** Only for qemu. */
+  readonly cpus?: number;
   readonly kernelArgs: readonly string[];
   /** An empty folder for the files of this boot. */
   readonly folder: string;
@@ -68,7 +70,7 @@ const EMULATED_CPU = 'qemu64,-cx16';
 const QEMU_ARGS = ['psi=1', 'panic=-1', 'mitigations=off', 'norandmaps', 'cryptomgr.notests'];
 
 /** Boots a kernel on emulated CPUs. KVM is not used, because /dev/kvm can exist and hang. */
-export function qemuCommand({ kernel, root, app, memoryMib, kernelArgs }: Hardware): BootCommand {
+export function qemuCommand({ kernel, root, app, memoryMib, cpus = 1, kernelArgs }: Hardware): BootCommand {
   // No machine writes to these files, but qemu would take the read lock of a User-mode Linux for a conflict.
   const disk = (id: number, file: string, how: string): readonly string[] => [
     ...['-drive', `file=${file},if=none,id=d${id},format=raw,cache=unsafe,file.locking=off,${how}`],
@@ -77,7 +79,7 @@ export function qemuCommand({ kernel, root, app, memoryMib, kernelArgs }: Hardwa
   return {
     argv: [
       ...['qemu-system-x86_64', '-accel', 'tcg,tb-size=512', '-cpu', EMULATED_CPU, '-m', String(memoryMib)],
-      ...['-smp', '1', '-display', 'none', '-nodefaults', '-no-reboot', '-monitor', 'none'],
+      ...['-smp', String(cpus), '-display', 'none', '-nodefaults', '-no-reboot', '-monitor', 'none'],
       ...['-serial', 'stdio', '-chardev', 'socket,id=host,fd=3', '-serial', 'chardev:host'],
       ...[
         '-kernel',

@@ -13,6 +13,8 @@ const SYSTEMS = {
   systemd: { root: debianRoot, init: '/sbin/init', memoryMib: 1024 },
 } as const;
 
+const LARGE = { memoryMib: 4096, cpus: 4 } as const;
+
 /** A case that hangs must not keep the others from running. */
 const CASE_TIMEOUT_MS = 900_000;
 
@@ -88,8 +90,8 @@ class Worker {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  async #guestFor({ kernel, system }: Batch): Promise<GuestProcess> {
-    const kind = `${kernel} ${system}`;
+  async #guestFor({ kernel, system, isLarge }: Batch): Promise<GuestProcess> {
+    const kind = `${kernel} ${system} ${isLarge}`;
     if (this.#machine?.kind === kind && this.#machine.guest.end === undefined) return this.#machine.guest;
     await this.stop();
     mkdirSync(this.#folder);
@@ -100,7 +102,7 @@ class Worker {
       kernel: kernelAt,
       root: rootAt,
       app: this.#app,
-      memoryMib,
+      ...(isLarge ? LARGE : { memoryMib }),
       kernelArgs,
       folder: this.#folder,
     };

@@ -250,6 +250,12 @@ function withVictim(room: Room, { pod, roomFor, usage }: EvictionOrder, askedAtM
   return { ...room, bytesPerMs: roomFor.bytesPerMs, victims, step: 'ask' };
 }
 
+/** One room for each cause, of those that an earlier run stored in several places. */
+export function newestRooms(stored: readonly Room[]): readonly Room[] {
+  const oldestFirst = stored.toSorted((a, b) => a.lastEvictionAtMs - b.lastEvictionAtMs);
+  return [...new Map(oldestFirst.map((room) => [room.cause, room])).values()];
+}
+
 /** What the rule has to know of a cause's room. */
 export function roomSoFar(cause: Pod, state: EvictionState): RoomSoFar {
   const { victims = [], step } = roomOf(cause, state) ?? {};
