@@ -19,6 +19,8 @@ export interface MemoryDetails {
   readonly arcBytes?: bigint;
   /** What a raised vm.watermark_scale_factor takes off MemAvailable. It is part of `honestBytes`. */
   readonly watermarkBytes?: bigint;
+  /** The free pages on the per-CPU lists: part of `honestBytes`, and not of MemAvailable. */
+  readonly cpuListBytes?: bigint;
   /** Slab that the kernel calls reclaimable although it is in use. It is not part of `honestBytes`. */
   readonly slabInUseBytes?: bigint;
   /** The active page cache that the kubelet's number counts as used and the honest one does not; absent if there is none. */
@@ -48,6 +50,7 @@ export const MEMORY_DETAILS = [
   'honestAloneBytes',
   'arcBytes',
   'watermarkBytes',
+  'cpuListBytes',
   'slabInUseBytes',
   'activeCacheBytes',
   'cacheInUseBytes',
@@ -180,7 +183,8 @@ export interface NestedMemory {
 }
 
 /** The numbers behind honest availability and the ladder that every tick reads anyway. */
-export interface MemoryTotals extends Pick<MemoryDetails, 'watermarkBytes' | 'slabInUseBytes'> {
+export interface MemoryTotals
+  extends Pick<MemoryDetails, 'watermarkBytes' | 'cpuListBytes' | 'slabInUseBytes'> {
   readonly memAvailableBytes?: bigint;
   /** What the cache of ZFS can give back; undefined without ZFS. */
   readonly arcBytes?: bigint;

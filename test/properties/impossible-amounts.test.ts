@@ -2,14 +2,9 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { betweenTicks } from '#agent/assembly/agent/between-ticks.ts';
 import type { Daemon } from '#agent/assembly/agent/daemon.ts';
-import { runDaemon } from '#agent/assembly/agent/run-agent.ts';
-import { createDaemon } from '#agent/assembly/agent/startup.ts';
-import { onNodeParams } from '#agent/cli/parse-params.ts';
-import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { BuiltNode, runningPod } from '../fakes/node/built-node.ts';
-import { RecordingIo } from '../fakes/program/recording-io.ts';
+import { logOf } from '../fakes/program/ticking-agent.ts';
 
 const PLACES = ['file', 'drop-in', 'flags', 'nodeqos.yaml'] as const;
 const AMOUNTS = ['hard', 'soft', 'reclaim', 'pids', 'kubeReserved', 'systemReserved'] as const;
@@ -73,27 +68,6 @@ function calmNode(): Promise<BuiltNode> {
     pods: [runningPod('web', '100Mi'), runningPod('db', '1Gi')],
     usage: { 'web/app': '2Gi', 'db/app': '900Mi' },
   });
-}
-
-/** Runs the agent through two ticks, a minute apart, after its start and after each change. Returns its log. */
-async function logOf(node: BuiltNode, ...changes: readonly ((daemon: Daemon) => void)[]): Promise<string> {
-  const io = new RecordingIo();
-  io.err = io.out.bind(io);
-  let skippedMs = 0;
-  const clock = { ...systemClock, nowMs: () => systemClock.nowMs() + skippedMs };
-  const unset = { intervalMs: undefined, auditLog: undefined, page: undefined };
-  const params = { ...onNodeParams({ root: node.root }), ...unset, listen: 'none', once: false };
-  const daemon = await createDaemon({ ...params, mode: 'enforce' }, io, clock);
-  await runDaemon(daemon, async () => {
-    const beforeTick = betweenTicks(daemon);
-    for (const change of [undefined, ...changes].flatMap((one) => [one, undefined])) {
-      change?.(daemon);
-      await beforeTick();
-      await daemon.agent.tick();
-      skippedMs += 60_000;
-    }
-  });
-  return io.stdout;
 }
 
 const reloadWith = (node: BuiltNode, setting: Setting, amounts: Amounts) => (daemon: Daemon) => {

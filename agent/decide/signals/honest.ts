@@ -35,14 +35,17 @@ export function withNewlyProtected(before: MemoryScan | undefined, scan: MemoryS
 }
 
 /**
- * MemAvailable, plus two amounts that it omits although the kernel can hand them out: the reclaimable part of the ZFS ARC, and
- * the memory held back by a raised vm.watermark_scale_factor.
+ * MemAvailable, plus what it omits although the kernel can hand it out: the reclaimable part of the ZFS ARC, the memory held
+ * back by a raised vm.watermark_scale_factor, and the per-CPU free lists.
  */
 export function obtainableBytes(
   memAvailableBytes: bigint | undefined,
-  { arcBytes = 0n, watermarkBytes = 0n }: Pick<MemoryTotals, 'arcBytes' | 'watermarkBytes'> = {},
+  omitted: Pick<MemoryTotals, 'arcBytes' | 'watermarkBytes' | 'cpuListBytes'> = {},
 ): bigint | undefined {
-  return memAvailableBytes === undefined ? undefined : memAvailableBytes + arcBytes + watermarkBytes;
+  const { arcBytes = 0n, watermarkBytes = 0n, cpuListBytes = 0n } = omitted;
+  return memAvailableBytes === undefined
+    ? undefined
+    : memAvailableBytes + arcBytes + watermarkBytes + cpuListBytes;
 }
 
 /**
@@ -92,9 +95,9 @@ function nodeDetails(
   scanned: ScannedSignal,
   hostBefore: readonly HostUse[],
 ): Details | undefined {
-  const { nested, arcBytes, watermarkBytes } = totals;
+  const { nested, arcBytes, watermarkBytes, cpuListBytes } = totals;
   const machineBytes = obtainableBytes(totals.memAvailableBytes, totals);
-  const added = defined({ arcBytes, watermarkBytes });
+  const added = defined({ arcBytes, watermarkBytes, cpuListBytes });
   if (nested === undefined)
     return machineBytes === undefined ? undefined : { ...added, ...detailsOf(machineBytes, totals, scanned) };
   const limit = nested.limitBytes === undefined ? {} : { limitBytes: nested.limitBytes };

@@ -1,4 +1,4 @@
-// Two corrections to the kernel's estimate of available memory (si_mem_available).
+// Three corrections to the kernel's estimate of available memory (si_mem_available).
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
@@ -28,6 +28,24 @@ export function readWatermarkBytes(
     countedBytes(meminfo.get('SReclaimable') ?? 0n, lowBytes);
   const reserveBytes = highBytes + reservePages * BigInt(pageSizeBytes);
   return positive(freeBytes + reclaimableBytes - reserveBytes - availableBytes);
+}
+
+/**
+ * The free pages on the per-CPU lists, which MemAvailable omits. From Linux 6.7 they can be an eighth of the memory. /proc/zoneinfo
+ * is long on a large machine, so they count only until an eighth is available, and above that it is not read.
+ */
+export function readCpuListBytes(
+  files: FileTree,
+  meminfo: Meminfo,
+  { pageSizeBytes, nesting }: Machine,
+): bigint | undefined {
+  const [totalBytes = 0n, availableBytes] = [meminfo.get('MemTotal'), meminfo.get('MemAvailable')];
+  if (availableBytes === undefined || nesting?.hasOwnMeminfo === true) return undefined;
+  const mostBytes = totalBytes / 8n - availableBytes;
+  if (mostBytes <= 0n) return undefined;
+  let pages = 0;
+  for (const [, count] of textOf(files, 'proc/zoneinfo').matchAll(/ count: +(\d+)/g)) pages += Number(count);
+  return positive(least(BigInt(pages * pageSizeBytes), mostBytes));
 }
 
 /**

@@ -7,7 +7,12 @@ import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import { parseCounter, parsePressure } from '#cgroup/tree/parse.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
-import { readNodeSlabInUseBytes, readSlabInUseBytes, readWatermarkBytes } from './available-memory.ts';
+import {
+  readCpuListBytes,
+  readNodeSlabInUseBytes,
+  readSlabInUseBytes,
+  readWatermarkBytes,
+} from './available-memory.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import { filesystemsOf } from './disk.ts';
 import { hugepageReservation, type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
@@ -36,6 +41,7 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
     activeFileBytes: stat.active_file,
     arcBytes: readArcBytes(root.files),
     watermarkBytes: readWatermarkBytes(root.files, meminfo, machine),
+    cpuListBytes: readCpuListBytes(root.files, meminfo, machine),
     slabInUseBytes: readNodeSlabInUseBytes(root.files, meminfo),
     swapFreeBytes: swapFreeIn(meminfo),
     cacheTurnoverBytes:

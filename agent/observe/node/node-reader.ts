@@ -33,13 +33,20 @@ export interface NodeReaderOptions {
 
 /** Reads a node from its files: /proc, the cgroup tree and the disks. */
 export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): NodeReader {
+  // A poll between two ticks has to be cheap, so it takes this from the last tick.
+  let cpuListBytes: bigint | undefined;
   return {
-    signals: (nowMs) => readSignals({ root, layout, machine }, nowMs),
+    signals: (nowMs) => {
+      const signals = readSignals({ root, layout, machine }, nowMs);
+      cpuListBytes = signals.cpuListBytes;
+      return signals;
+    },
     memAvailableBytes: () => {
       const meminfo = readMeminfo(root.files);
       return obtainableBytes(meminfo.get('MemAvailable'), {
         arcBytes: readArcBytes(root.files),
         watermarkBytes: readWatermarkBytes(root.files, meminfo, machine),
+        cpuListBytes,
       });
     },
     podsUsageBytes: () => parseCounter(textOf(root.cgroups, `${layout.kubepods}/memory.current`)),
@@ -80,6 +87,7 @@ function readSignals(
     ...defined({ memAvailableBytes }),
     arcBytes: counters.arcBytes,
     watermarkBytes: counters.watermarkBytes,
+    cpuListBytes: counters.cpuListBytes,
     slabInUseBytes: counters.slabInUseBytes,
     podsSlabInUseBytes: counters.podsSlabInUseBytes,
     activeFileBytes: counters.activeFileBytes,

@@ -201,7 +201,9 @@ export class RaceNode {
     };
     // kubepods is filled by the leaker itself, while the node keeps room.
     const isPods = story.limit === 'kubepods';
-    await fill(isPods ? NODE_MIB : heldMibOf([...story.pods, ...newcomersOf(story)]) + leftMib);
+    // A neighbour that has just started counts as growing, and must not be evicted while the story's pods start.
+    const startMib = leftMib + (story.makeRoom === undefined ? 0 : THRESHOLD_MIB);
+    await fill(isPods ? NODE_MIB : heldMibOf([...story.pods, ...newcomersOf(story)]) + startMib);
     const sizes = {
       ...(isPods && { heldMib: Number(await node.step('room')) - leftMib }),
       ...(story.cacheLeavesMib !== undefined && {
@@ -229,7 +231,9 @@ export class RaceNode {
     const pods = await this.#node.pods();
     const failed = started.find((pod) => isEnded(pod, pods));
     if (failed !== undefined)
-      throw new Error(`a pod ended before the story began: ${JSON.stringify(failed)}`);
+      throw new Error(
+        `a pod ended before the story began: ${failed.metadata.name}, ${JSON.stringify(failed.status)}`,
+      );
   }
 
   async #isBudgetKnown(): Promise<boolean> {

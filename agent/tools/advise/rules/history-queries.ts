@@ -59,7 +59,7 @@ export function historyQueries(cluster: Scope, namespace: string | undefined): R
     needed: peaks('needed'),
     most: peaks('most'),
     kernel: peaks('kernel'),
-    occasional: peaks('settled|thrashing|oom-limit'),
+    occasional: peaks('settled|thrashing|oom-limit|hugetlb'),
     unjudged: `max by (${CONTAINER}, of) (${latest(SERIES.peak, 'of="unjudged-cache"')})`,
     seen: byAgent(sightings.join(' or '), 'what'),
     hours: `count_over_time((max by (${CONTAINER}) (${series(SERIES.replicas, 'workload_kind!="CronJob"')}) > 0)[${WEEK}:1h])`,

@@ -177,6 +177,7 @@ function honestNotes(memory: SignalEntry, isNested: boolean): readonly string[] 
   const corrections =
     part('plus', memory.arcBytes, 'of ZFS cache') +
     part('plus', memory.watermarkBytes, 'for vm.watermark_scale_factor') +
+    part('plus', memory.cpuListBytes, 'on the per-CPU free lists') +
     part('less', memory.slabInUseBytes, 'of slab in use');
   const room = limitBytes === undefined ? 'capacity' : `limit of ${humanBytes(limitBytes)}`;
   const what = isNested

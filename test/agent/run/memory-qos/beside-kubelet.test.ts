@@ -198,6 +198,21 @@ describe('reset', () => {
   );
 });
 
+it.each([1, 3])(
+  'reset restores the values of a larger request that the pod list lacked for %i ticks',
+  async (ticks) => {
+    const { tick, resize, get, set, reset } = await beside('tiered', OWN_FACTOR);
+    await tick();
+    resize(390, 400);
+    for (let count = 0; count < ticks; count += 1) {
+      await tick();
+      set(HIGH, count === ticks - 1 ? 300 : Infinity);
+    }
+    await reset();
+    expect([get(HIGH), get(`${APP}/memory.low`)]).toEqual([399, 390]);
+  },
+);
+
 it('a removed swap setting gives way to the value for the present size', async () => {
   const { node, tick, resize, get, set } = await beside('default', { swap: 'NoSwap' });
   const swap = `${APP}/memory.swap.max`;

@@ -6,11 +6,15 @@ import type { KernelCase, Notes } from '../result.ts';
 import { populated, WATCH_MS } from '../shortage.ts';
 import { meminfoBytes } from '../swap.ts';
 import { onNode, type TestNode } from '../test-node.ts';
-import { hog, type Workload } from '../workload.ts';
+import { hog, Workload } from '../workload.ts';
 
 const WORKER_MIB = 160;
-/** What is free before the workers end, and after the burst. The OOM killer counts as near at about 80Mi. */
-const LEFT_MIB = { before: 350, after: 180 };
+/** What is free before the workers end, and after the burst. The OOM killer counts as near at about 110Mi. */
+const LEFT_MIB = { before: 300, after: 220 };
+/** Like `hog`, at about 300 MiB/s. Emulation reaches that only with huge pages, and a slower burst would give the lists time to drain. */
+const BURST = `$| = 1; $mib = <STDIN>;
+for (1 .. $mib / 8) { syscall(9, 0, ${8 * MIB}, 3, 0x8022, -1, 0) != -1 or die; select(undef, undef, undef, 0.01) }
+print "done\\n"; sleep`;
 
 function listedMib(): number {
   const counts = readFileSync('/proc/zoneinfo', 'utf8').matchAll(/count: +(\d+)/g);
@@ -32,18 +36,24 @@ async function burstFits(node: TestNode, notes: Notes): Promise<void> {
   const store = node.add({ name: 'store', class: 'Burstable', request: '4Gi' });
   const pod = node.add({ name: 'burst', class: 'Burstable', request: '16Mi' });
   node.configure({ profile: 'protect', memoryQos: { enabled: false } });
-  const burst = await onCpu(0, pod.container, 1);
-  const workers = await Promise.all([1, 2, 3].map((cpu) => onCpu(cpu, job.container, WORKER_MIB)));
-  const filler = await onCpu(0, store.container, availableMib() - 800);
+  const burst = new Workload(pod.container, ['taskset', '1', 'perl', '-e', BURST]);
+  const workers = await Promise.all([1, 2, 3].map((cpu) => onCpu(cpu, job.container, 1)));
+  const filler = await onCpu(0, store.container, availableMib() - 1200);
   const agent = await node.startAgent('--enforce');
-  await filler.grow(availableMib() + listedMib() - LEFT_MIB.before);
-  await sleep(20_000);
+  await filler.grow(availableMib() + listedMib() - LEFT_MIB.before - 3 * WORKER_MIB);
+  await sleep(10_000);
 
+  // A CPU's list may grow by what that CPU has allocated in the last seconds, so the job is a short one.
+  await Promise.all(workers.map((worker) => worker.grow(WORKER_MIB)));
   for (const { child } of workers) child.kill('SIGKILL');
   await until(() => !populated(job), 'the end of the workers');
   notes(`after the job, MemAvailable is ${availableMib()}Mi, and the lists hold ${listedMib()}Mi`);
-  await burst.grow(availableMib() + listedMib() - LEFT_MIB.after).catch(() => undefined);
-  notes(`after the burst, MemAvailable is ${availableMib()}Mi, and the lists hold ${listedMib()}Mi`);
+  const startMs = performance.now();
+  burst.order(availableMib() + listedMib() - LEFT_MIB.after);
+  await until(() => burst.says('done') || !burst.isRunning, 'the end of the burst');
+  notes(
+    `after a burst of ${Math.round(performance.now() - startMs)} ms, MemAvailable is ${availableMib()}Mi, and the lists hold ${listedMib()}Mi`,
+  );
   await sleep(WATCH_MS);
   assert.deepEqual(agent.records('evicting'), [], agent.said);
   assert.deepEqual([burst.isRunning, counter(node.kubepods, 'memory.events', 'oom_kill')], [true, 0]);
