@@ -12,10 +12,10 @@ export interface Original {
 const UNKNOWN: Original = { text: 'max\n', source: 'unknown' };
 
 /** As of the record's last write. */
-export function recordedOriginal({ file, before, ofKubelet, afterResize }: JournalRecord): Original {
+export function recordedOriginal({ before, ofKubelet, afterResize }: JournalRecord): Original {
   if (afterResize === null) return UNKNOWN;
-  // A container that started under other settings keeps its memory.high, and may need all of it.
-  const keepsFirst = file === 'memory.high' && isAbove(before, ofKubelet);
+  // A higher value is for a larger request than the pod list showed, or for other settings that the container started under.
+  const keepsFirst = isAbove(before, ofKubelet);
   const value = afterResize ?? (keepsFirst ? undefined : ofKubelet);
   return value === undefined || value === limitText(before)
     ? { text: before, source: 'first' }

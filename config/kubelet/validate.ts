@@ -32,7 +32,7 @@ export function startupFaults(layers: Layers, circumstances: Circumstances): Fau
     'podLogsDir',
     "is relative, so pod logs are written under this file's directory (in a drop-in, the kubelet would fail to start); write an absolute path",
   );
-  const warnings = [...ofLogs, ...(isRunning || isRedacted ? [] : expectedRefusals(stated, minor))];
+  const warnings = [...ofLogs, ...(isLenient || isRedacted ? [] : expectedRefusals(stated, minor))];
   if ((isRunning || isRedacted) && version?.source !== 'option')
     return { errors: [], warnings: [...warnings, ...unknown, ...broken] };
   if (version?.minor === minor) return { errors: [...unknown, ...broken], warnings };

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { PLATFORMS } from '#config/kubelet/platforms.ts';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import { beside } from '../e2e/support/agent-on-node.ts';
 import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
@@ -122,6 +123,32 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
       (subjects as { name: string }[]).map(({ name }) => name).join(' '),
     ]);
     expect(Object.fromEntries(bindings)).toEqual(bound);
+  });
+
+  it('gives the agent the numbers of --set as numbers', async () => {
+    const { all } = await rendered(
+      [
+        'config.memoryQos.throttlingFactor=0.8,config.overrides.annotations.maxThrottlingFactor=1.0',
+        'config.overrides.rules[0].namespaces={a},config.overrides.rules[0].set.throttling-factor=0.5',
+        'config.eviction.limits.perHour=7',
+      ].join(),
+    );
+    const text = (all('ConfigMap')[0]?.['data'] as Record<string, string>)['80-own.yaml'] ?? '';
+    expect(readNodeQosConfiguration(undefined, [{ file: '80-own.yaml', text }])).toMatchObject({
+      errors: [],
+      settings: { memoryQos: { throttlingFactor: 0.8 } },
+    });
+  });
+
+  it.each([
+    'memoryQos.throttlingFactor=1.5',
+    'memoryQos.throttlingFactor=80',
+    'memoryQos.throtlingFactor=0.8',
+    'eviction.backOff=60',
+    'eviction.protected.labels.tier=1',
+    'eviction.limits.perHour=0.5',
+  ])('fails to render with config.%s, which would stop the agent', async (value) => {
+    await expect(rendered(`config.${value}`)).rejects.toThrow(/schema/);
   });
 
   it('takes the values that other charts have', async () => {

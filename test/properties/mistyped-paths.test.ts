@@ -29,10 +29,11 @@ const KEYS = Object.keys(PATHS) as Key[];
 
 async function fullNode(): Promise<BuiltNode> {
   const pods = [runningPod('web', '100Mi'), runningPod('db', '1Gi')];
-  const roomy = await BuiltNode.of({ pods, usage: { 'web/app': '2Gi', 'db/app': '900Mi' } });
-  const available = (await roomy.ask('status')).signals[0]?.available ?? 0;
-  const web = `${2048 + Math.round(available / MI) - 40}Mi`;
-  const node = await BuiltNode.of({ pods, usage: { 'web/app': web, 'db/app': '900Mi' } });
+  const node = await BuiltNode.of({ pods, usage: { 'web/app': '2Gi', 'db/app': '900Mi' } });
+  const available = (await node.ask('status')).signals[0]?.available ?? 0;
+  node.edit('sys/fs/cgroup/memory.stat', (text) =>
+    text.replace(/^anon (\d+)/m, (_, bytes) => `anon ${Number(bytes) + available - 40 * MI}`),
+  );
   for (const key of KEYS.slice(3)) node.write(PATHS[key].slice(1), '{}');
   const files = {
     'etc/kubelet/main.yaml': { ...KUBELET, memoryReservationPolicy: 'TieredReservation' },

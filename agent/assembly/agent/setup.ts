@@ -77,6 +77,8 @@ export function activeConfiguration(
   const { node, settings, resolvedMode } = inputs;
   const { root } = env;
   const eviction = evictionRules(inputs, env, access);
+  // A restart would not bring a missing file, any more than an absent peer.
+  const isOnHold = inputs.missing.length > 0;
   return {
     mode: settings.mode,
     reader: readerFor(inputs, env, eviction),
@@ -84,7 +86,10 @@ export function activeConfiguration(
     forecast: settings.forecast,
     evictionsBecause: resolvedMode.because,
     intervals: settings.loop,
-    remoteInputs: { pods: inputs.pods.isRemote, statistics: node.stats.kind === 'kubelet' },
+    remoteInputs: {
+      pods: inputs.pods.isRemote || isOnHold,
+      statistics: node.stats.kind === 'kubelet' || isOnHold,
+    },
     memoryQos: settings.memoryQos.enabled ? memoryQos : undefined,
     tiers: tierReader(root, node.layout),
   };

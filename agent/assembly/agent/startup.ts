@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
 import { hostProcesses } from '#agent/act/eviction/processes.ts';
-import { newestRooms } from '#agent/decide/eviction/protect/room.ts';
+import { inheritedRooms } from '#agent/decide/eviction/protect/room.ts';
 import { alwaysMetWarnings } from '#agent/decide/eviction/thresholds/thresholds.ts';
 import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { planWarnings } from '#agent/decide/memory-qos/plan-warnings.ts';
@@ -128,7 +128,7 @@ export async function reportStart(daemon: Daemon): Promise<void> {
   daemon.evictions.adopt(
     left.pending,
     left.recent,
-    newestRooms([...daemon.leftFrozen.rooms, ...(left.rooms ?? [])]),
+    inheritedRooms(left.rooms ?? [], daemon.leftFrozen.rooms),
   );
   await daemon.access.ensure(agent.config.mode);
   await reporter.reportFailure('pending', left.error);

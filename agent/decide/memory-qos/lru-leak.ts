@@ -14,14 +14,14 @@ export function leaksLow({ lru, kernelRelease = '' }: Kernel): boolean {
 /** What a node's LRU means for protection. */
 export function lruConsequence(kernel: Kernel): string {
   return leaksLow(kernel)
-    ? 'memory.low keeps page cache at the limit of kubepods, but not when the whole node is short'
+    ? 'memory.low keeps page cache at the limit of kubepods, but not when the whole node is short, even with Linux 6.18 or 7.3'
     : 'memory.low keeps page cache';
 }
 
 /** On the classic LRU, protected pods push out the code of unprotected services, so it is not suggested for such a node. */
 export function lruRemedy(areServicesProtected: boolean): string {
   return areServicesProtected
-    ? 'if your databases depend on page cache, switch to the classic LRU at boot or on a drained node: write n to /sys/kernel/mm/lru_gen/enabled; heavy file I/O can get slower'
+    ? 'if your databases depend on page cache, have the node boot with the classic LRU, as "The two LRUs" in the guide describes; never switch a node with running pods, in either direction, because that gets pods OOM-killed'
     : "keep this LRU while the system's services have no memory.low; profile: protect gives them one in enforce mode (memoryQos.protectServices)";
 }
 

@@ -24,11 +24,14 @@ const ENDERS: Readonly<Record<Exclude<Story['aim'], 'loop'>, readonly (Ender | n
 /** A run is invalid if its story did not take place, such as a leaker that never leaked. Nobody wins that. */
 export function verdict(result: Result): Verdict {
   const { story, pods, oomKills } = result;
-  const { aim, makeRoom }: Story = STORIES[story];
+  const { aim, makeRoom, killsAgent }: Story = STORIES[story];
   const actors = pods.filter(({ isActor }) => isActor);
   const lost = pods.filter(({ isActor, endedBy }) => !isActor && endedBy !== null);
   if (aim === 'loop') return verdictOfLoop(result, lost);
   if (pods.some(({ endedBy }) => endedBy === 'itself')) return 'invalid';
+  // The agent is killed only once it has frozen a pod.
+  const isUnfrozen = pods.every(({ freezes }) => freezes.length === 0);
+  if (killsAgent && result.contestant === 'protect' && isUnfrozen) return 'invalid';
   if (lost.length > (makeRoom?.length ?? 1)) return 'lost';
   if (lost.some(({ name }) => !mayBeLost(STORIES[story]).includes(name))) return 'lost';
   if (oomKills.length > actors.filter(({ endedBy }) => endedBy === 'kernel').length) return 'lost';

@@ -116,10 +116,10 @@ kill_agent_at_freeze() {
   : >$notes/.trace
   {
     exec {idle}<> <(:)
-    while [[ -e /proc/$agent && $text != *frozen* ]]; do
+    while [[ -e /proc/$agent && -e $notes/.trace && $text != *frozen* ]]; do
       read -r -t 0.05 -u "$idle" _ || read -r -d '' text <$notes/.trace || true
     done
-    kill -KILL "$agent"
+    [[ $text != *frozen* ]] || kill -KILL "$agent"
   } &>/dev/null &
 }
 

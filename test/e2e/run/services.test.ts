@@ -109,6 +109,21 @@ describe("the memory.low of the system's services", () => {
     ]);
   });
 
+  it('stays lifted after apply while the node is nearly out of memory, and then comes back', async () => {
+    const node = await protectedNode();
+    const leave = (mib: number) => {
+      const path = `${node.mount}/../../../proc/meminfo`;
+      writeFileSync(
+        path,
+        readFileSync(path, 'utf8').replace(/^MemAvailable:.*/m, `MemAvailable: ${mib * 1024} kB`),
+      );
+      return node.after('apply', SLICE);
+    };
+    expect([await leave(1000), await leave(100), await leave(140), await leave(200)]).toEqual([
+      332, 0, 0, 332,
+    ]);
+  });
+
   it('goes to any slice that holds the kubelet, unless the pods are in it too', async () => {
     const node = await protectedNode();
     renameSync(`${node.mount}/${SLICE}`, `${node.mount}/node.slice`);
@@ -206,7 +221,7 @@ describe('the multi-generational LRU', () => {
   it('is to be switched off only once the services are protected', async () => {
     const node = await onKernel('6.12.9');
     const suggestsClassic = async () =>
-      (await node.run('doctor', '-o', 'json')).stdout.includes('lru_gen/enabled');
+      (await node.run('doctor', '-o', 'json')).stdout.includes('boot with the classic LRU');
     expect(await suggestsClassic()).toBe(false);
     await node.after('apply');
     expect(await suggestsClassic()).toBe(true);

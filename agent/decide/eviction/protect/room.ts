@@ -134,7 +134,7 @@ function canFreeze({ freezeLeftMs }: Situation): boolean {
   return freezeLeftMs > LAST_TICK_MS;
 }
 
-/** How long the cause has been frozen in this shortage. A pod that a killed agent left frozen has stayed so meanwhile. */
+/** How long the cause has been frozen in this shortage. */
 export function frozenSoFarMs({ frozenMs, frozenSinceMs }: Room, atMs: number): number {
   return frozenMs + (frozenSinceMs === undefined ? 0 : atMs - frozenSinceMs);
 }
@@ -250,10 +250,19 @@ function withVictim(room: Room, { pod, roomFor, usage }: EvictionOrder, askedAtM
   return { ...room, bytesPerMs: roomFor.bytesPerMs, victims, step: 'ask' };
 }
 
-/** One room for each cause, of those that an earlier run stored in several places. */
-export function newestRooms(stored: readonly Room[]): readonly Room[] {
-  const oldestFirst = stored.toSorted((a, b) => a.lastEvictionAtMs - b.lastEvictionAtMs);
-  return [...new Map(oldestFirst.map((room) => [room.cause, room])).values()];
+/**
+ * The rooms that an earlier run has saved, and those of the causes that it left frozen because it was killed. Such a freeze has
+ * outlasted its bound, but evicting the cause would be worse than freezing it again. It counts as half of the time that was left,
+ * so that repeated kills cannot renew it.
+ */
+export function inheritedRooms(saved: readonly Room[], leftFrozen: readonly Room[]): readonly Room[] {
+  const oldestFirst = [...leftFrozen, ...saved].toSorted((a, b) => a.lastEvictionAtMs - b.lastEvictionAtMs);
+  const rooms = new Map(oldestFirst.map((room) => [room.cause, room]));
+  for (const left of leftFrozen) {
+    const frozenMs = (left.frozenMs + MAX_FREEZE_MS) / 2;
+    rooms.set(left.cause, { ...(rooms.get(left.cause) ?? left), frozenMs, frozenSinceMs: undefined });
+  }
+  return [...rooms.values()];
 }
 
 /** What the rule has to know of a cause's room. */

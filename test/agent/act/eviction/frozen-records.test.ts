@@ -30,6 +30,18 @@ describe('the record of a frozen pod', () => {
     expect(readdirSync(directory)).toEqual([]);
   });
 
+  it("keeps a cause's room for the next agent, in its stored format", async () => {
+    const room =
+      '{"cause":"u1","since":{"atMs":100,"bytes":"524288000"},"signal":"memory.available","lastEvictionAtMs":900,"bytesPerMs":40000,"frozenMs":0,"frozenSinceMs":900,"victims":[{"key":"u2","askedAtMs":900,"heldBytes":"104857600","isSmall":true,"hasMemoryVolume":false}],"step":"ask"}';
+    const sample = SAMPLE.replace('}', `,"room":${room}}`);
+    writeFileSync(path, sample);
+    const [left] = records.list().records;
+    expect(left?.room).toMatchObject({ since: { bytes: 524288000n }, victims: [{ key: 'u2' }] });
+    await records.remove(PLACE);
+    await records.add(PLACE, left?.room);
+    expect(readFileSync(path, 'utf8')).toBe(sample);
+  });
+
   it('serves again if it could not be removed', async () => {
     writeFileSync(path, SAMPLE);
     expect(await records.add(PLACE)).toBeUndefined();

@@ -310,8 +310,12 @@ describe('the profile protect', () => {
 
   it('follows growth and a large drop by the next pass, up to the requests', () => {
     const node = databases();
-    expect(parents(node.use('b', { inactive: 900 }).run(1))).toEqual([916, 500]);
+    expect(parents(node.use('b', { inactive: 400 }).run(1))).toEqual([916, 500]);
     expect(parents(node.use('db', { active: 0 }).run(1))).toEqual([616, 500]);
+  });
+
+  it("gives a pod a third of its neighbours' excess as room to load its cache", () => {
+    expect(parents(databases().use('b', { inactive: 1000 }).run(1))).toEqual([400 + 200 + 500, 500]);
   });
 
   it('writes nothing for a heap that stays within the slack', () => {
@@ -359,7 +363,7 @@ describe('the profile protect', () => {
           node.use('db', { anon: db }).use('b', { inactive: b }).list(node.pods);
           const [root = 0, tier = 0] = parents(node);
           expectBetween(tier, Math.min(b, 500), 500);
-          expectBetween(root - tier, db - 1, db + 90);
+          expectBetween(root - tier, db - 1, db + 90 + Math.max(0, b - 500) / 3);
           expect(node.planned()).toEqual([]);
         }
       }),

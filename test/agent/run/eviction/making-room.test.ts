@@ -1,4 +1,5 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { assert, describe, expect, it, onTestFinished } from 'vitest';
+import { inheritedRooms } from '#agent/decide/eviction/protect/room.ts';
 import { derivedThresholds } from '#config/eviction/derived.ts';
 import { refusal } from '#test/fakes/api-server/scripted-api.ts';
 import { BUDGET } from '#test/fakes/api-server/scripted-eviction.ts';
@@ -124,6 +125,18 @@ describe('a cause', () => {
       expect([evicted(node), node.leastLeftMib > 50]).toEqual([[name], true]);
     },
   );
+
+  it('that a killed agent left frozen keeps its newest room, and half of its time', async () => {
+    const node = growingAt(100);
+    await asked(node);
+    const [saved] = node.step.state.rooms;
+    assert(saved?.frozenSinceMs !== undefined);
+    const newer = { ...saved, lastEvictionAtMs: saved.lastEvictionAtMs + 1, victims: [], frozenMs: 1000 };
+    expect(inheritedRooms([saved], [])).toEqual([saved]);
+    expect(inheritedRooms([saved], [newer])).toEqual([
+      { ...newer, frozenMs: 3000, frozenSinceMs: undefined },
+    ]);
+  });
 
   it('needs no frequent ticks once a shortage in which its victim was refused is over', async () => {
     const node = growingAt(10);
