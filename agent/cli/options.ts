@@ -116,9 +116,9 @@ export const WHAT_IF_OPTIONS = {
     describe: 'memoryThrottlingFactor: above 0, at most 1',
   },
   'reservation-policy': {
-    choices: ['None', 'TieredReservation'],
+    choices: ['None', 'TieredReservation', 'Soft'],
     requiresArg: true,
-    describe: 'memoryReservationPolicy',
+    describe: 'memoryReservationPolicy; Soft protects every request with memory.low, as profile protect does',
   },
   protection: {
     choices: ['kubelet', 'safe'],

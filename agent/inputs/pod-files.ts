@@ -1,5 +1,6 @@
 import { rootRelative } from '#cgroup/tree/file-tree.ts';
 import { formatFinding, type TextFile } from '#config/finding.ts';
+import { asReleaseAdmits } from '../decide/pods/pod-defaults.ts';
 import { withoutManifestCopies } from '../decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { PodSnapshot } from '../model/pod.ts';
@@ -37,7 +38,13 @@ export function podsInManifests({ root, nodeName, kubelet }: PodSetup): PodSnaps
 
 /** The pods of the named files, else of the configured ones; undefined if there is no source. */
 export function podsInFiles(setup: PodSetup): PodSnapshot | undefined {
-  return podsNamed(setup) ?? podsConfigured(setup);
+  const read = podsNamed(setup) ?? podsConfigured(setup);
+  return read && asOfRelease(read, setup.kubelet.version?.minor);
+}
+
+/** The manifests among the pods follow this release, or the newest. */
+export function asOfRelease(read: PodSnapshot, minor: number | undefined): PodSnapshot {
+  return { ...read, pods: read.pods.map((pod) => asReleaseAdmits(pod, minor)) };
 }
 
 /** Throws Failure 65. */

@@ -35,10 +35,8 @@ interface PendingFields {
   readonly spreadConstraints?: readonly SpreadConstraint[];
   /** What it uses that a node has to declare support for (scheduler: NodeDeclaredFeatures). */
   readonly nodeFeatures?: readonly string[];
-  /** It is the template of a StatefulSet, which adds volume claims to each replica. */
-  readonly hasClaimTemplates?: boolean;
-  /** Of a template: how many pods its workload runs at once. Absent for a DaemonSet and a CronJob. */
-  readonly replicas?: number;
+  /** Its controller creates the next pod only once this one runs, so its victims have gone by then. */
+  readonly isAwaited?: true;
   /** One for each container and image volume, with a tag or digest. */
   readonly images?: readonly string[];
 }

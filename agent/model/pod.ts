@@ -134,6 +134,10 @@ export interface Pod extends StatusRequests, Claiming {
   readonly containers: readonly Container[];
   /** spec.resources, if set and not empty. */
   readonly podLevel?: ResourceRequirements;
+  /** spec.resources of a manifest as it is written, even if empty: its defaults depend on the release. */
+  readonly statedPodLevel?: ResourceRequirements;
+  /** Its spec.resources is empty, which before 1.37 makes it BestEffort whatever its containers ask for. */
+  readonly isBestEffortByPodLevel?: true;
   /** `claimed` is from the status field of 1.37, whose kubelet does not count it when it ranks pods. */
   readonly hasUnrankedClaims?: true;
   readonly overhead: Resources;
@@ -239,6 +243,8 @@ export const USAGE_NUMBERS = [
 /** A pod list in input order, with the warnings from reading it. */
 export interface PodSnapshot {
   readonly pods: readonly Pod[];
+  /** How many replicas each of the pods stands for. Absent if that is one for all. */
+  readonly replicas?: readonly number[];
   readonly warnings: readonly Warning[];
 }
 

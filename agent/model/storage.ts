@@ -24,6 +24,8 @@ export interface PersistentVolumeClaim extends VolumeProperties {
   readonly selector: LabelSelector | undefined;
   /** The node for which provisioning has already begun. */
   readonly selectedNode: string | undefined;
+  /** It has no storageClassName, not even an empty one, so the default class applies. */
+  readonly takesDefaultClass: boolean;
 }
 
 export interface PersistentVolume extends VolumeProperties {
@@ -41,6 +43,8 @@ export interface StorageClass {
   /** Undefined if its volumes are created by hand. */
   readonly provisioner: string | undefined;
   readonly waitsForConsumer: boolean;
+  /** Of several default classes the newest counts. Undefined for any other class. */
+  readonly defaultSinceMs: number | undefined;
   /** allowedTopologies; undefined allows every node. */
   readonly nodeTerms: readonly NodeSelectorTerm[] | undefined;
 }

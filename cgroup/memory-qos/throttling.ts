@@ -75,7 +75,7 @@ function kubeletThrottling(
   const { allocatableBytes } = inputs.node;
   return allocatableBytes === undefined
     ? NO_CAPACITY
-    : throttlingLimit(requestBytes, allocatableBytes, rule, '; no limit, so node allocatable');
+    : throttlingLimit(requestBytes, allocatableBytes, rule, '; no limit, so capacity minus reservations');
 }
 
 /**

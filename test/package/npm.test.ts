@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { expectReadmeSession } from '../docs/readme-session.ts';
+import { expectReadmeSession } from '../docs/sessions.ts';
 import { IS_FULL } from '../tools/sizes.ts';
 import { SOURCES, VERSION } from './support/built.ts';
 import { expectDemoAndPlan } from './support/first-commands.ts';

@@ -77,7 +77,13 @@ export interface TaintCase extends RecordedCluster {
   readonly evictedAfterSeconds: number | null;
 }
 
-export type Case = PodCase | GroupCase | TaintCase;
+/** A manifest that was applied to the cluster. `no-candidate`: one of its pods stayed pending. */
+export interface ManifestCase extends RecordedCluster {
+  readonly applied: readonly Manifest[];
+  readonly expected: { readonly outcome: string; readonly victims: readonly string[] };
+}
+
+export type Case = PodCase | GroupCase | TaintCase | ManifestCase;
 
 export const HOSTNAME = 'kubernetes.io/hostname';
 
@@ -125,6 +131,11 @@ export function podManifest(pod: CasePod): Manifest {
 export function snapshotText({ nodes, pods, objects }: CaseCluster): string {
   const items = [...objects, ...nodes.map(nodeManifest), ...pods.map(podManifest)];
   return `{"apiVersion":"v1","kind":"List","items":[\n${items.map((item) => JSON.stringify(item)).join(',\n')}\n]}\n`;
+}
+
+/** The objects as the documents of one file. */
+export function manifestText(objects: readonly Manifest[]): string {
+  return objects.map((object) => JSON.stringify(object)).join('\n---\n');
 }
 
 /** The nodes of the highest score, sorted. */

@@ -1,6 +1,8 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import { noExecuteOutcome } from '#agent/decide/taints/tolerations.ts';
 import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import { simulatePreemption } from '#agent/tools/whatif/preempt/preempt.ts';
+import { preemptorIn } from '#agent/tools/whatif/preempt/preemptor.ts';
 import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
 import { planGroupPreemption } from '#agent/tools/whatif/rules/group/plan-group.ts';
 import { planPodPreemption } from '#agent/tools/whatif/rules/preempt/plan-pod.ts';
@@ -9,6 +11,8 @@ import {
   bestNodes,
   type Case,
   type GroupCase,
+  type ManifestCase,
+  manifestText,
   type PodCase,
   referenceOf,
   type SchedulerAnswer,
@@ -20,14 +24,18 @@ import { ordersOfEqualPods, preemptionCost } from './ties.ts';
 /** The `--compat` for the schedulers that answered. */
 export const RELEASE = '1.36';
 
-/** `tie`: nodeqos gives exactly the scheduler's answer once pods of equal priority and start are in another order. */
+/**
+ * `tie`: nodeqos gives exactly the scheduler's answer once pods of equal priority and start are in another order.
+ * `not known`: it says that it cannot tell what a manifest does.
+ */
 export interface Comparison {
-  readonly verdict: 'same' | 'tie' | 'different';
+  readonly verdict: 'same' | 'tie' | 'not known' | 'different';
   readonly differences: readonly string[];
 }
 
 /** Compares the answer of nodeqos with the recorded one. */
 export function compare(recorded: Case): Comparison {
+  if ('applied' in recorded) return compareManifest(recorded);
   const differences = differencesOf(recorded);
   if (differences.length === 0) return { verdict: 'same', differences };
   const orders = 'pod' in recorded ? ordersOfEqualPods(recorded.pods) : [];
@@ -35,7 +43,22 @@ export function compare(recorded: Case): Comparison {
   return { verdict: isTie ? 'tie' : 'different', differences };
 }
 
-function differencesOf(recorded: Case): readonly string[] {
+function compareManifest(recorded: ManifestCase): Comparison {
+  const manifest = { file: 'manifest', text: manifestText(recorded.applied), isManifest: true };
+  const read = readSnapshotTexts([manifest, { file: recorded.name, text: snapshotText(recorded) }]);
+  const params = { kind: 'pod', pod: preemptorIn(manifest), isManifest: true, release: RELEASE } as const;
+  const { outcome, reason, workloadVictims } = simulatePreemption(params, read, recorded.name, RELEASE).plan;
+  if (workloadVictims === undefined) return { verdict: 'not known', differences: [] };
+  const differences = [
+    ...differ('outcome', [outcome], [recorded.expected.outcome]),
+    ...differ('victims', workloadVictims, recorded.expected.victims),
+  ];
+  return differences.length === 0
+    ? { verdict: 'same', differences }
+    : { verdict: 'different', differences: [...differences, reason] };
+}
+
+function differencesOf(recorded: Exclude<Case, ManifestCase>): readonly string[] {
   const { snapshot } = readSnapshotTexts([{ file: recorded.name, text: snapshotText(recorded) }]);
   if ('group' in recorded) return groupDifferences(snapshot, recorded);
   if (!('pod' in recorded)) return taintDifferences(snapshot, recorded);

@@ -7,6 +7,7 @@ import { readCases, snapshotText } from './case.ts';
 import { compare } from './compare.ts';
 import { NAMESPACES } from './generate/draft.ts';
 import { FAMILIES, type Family, type Params, questionOf } from './generate/families.ts';
+import { withControllers } from './real/controllers.ts';
 import { create } from './real/objects.ts';
 import type { Peer } from './real/peer.ts';
 import { withScheduler } from './real/scheduler.ts';
@@ -32,7 +33,7 @@ interface Options {
   readonly replay: string | undefined;
 }
 
-/** Compares nodeqos with kube-scheduler and the taint-eviction-controller; gives the exit status. */
+/** Compares nodeqos with kube-scheduler, the workload controllers and the taint-eviction-controller; gives the exit status. */
 export async function main(args: string[]): Promise<number> {
   let options: Options;
   try {
@@ -105,6 +106,7 @@ async function askPeers(options: Options, tally: Tally): Promise<void> {
     // One after the other: the controller would evict the pods of the scheduler's cases.
     for (const [name, withPeer] of [
       ['scheduler', withScheduler],
+      ['controllers', withControllers],
       ['taint-controller', withTaintController],
     ] as const) {
       const families = options.families.filter(({ peer }) => peer === name);
@@ -136,7 +138,7 @@ async function check(peer: Peer, params: Params, tally: Tally): Promise<void> {
   const { verdict } = compare(recorded);
   tally.add(recorded, verdict, recorded !== first);
   if (verdict !== 'different') return;
-  if (tally.differences <= MAX_SHRUNK) {
+  if (tally.differences <= MAX_SHRUNK && params.applied === undefined) {
     await shrink(params, async (smaller) => {
       const answer = await peer.ask(smaller, 0);
       const differs = compare(answer).verdict === 'different';

@@ -66,6 +66,13 @@ function commandFor(recorded: Case): string {
     const node = save('-node', JSON.stringify(recorded.nodes.map(nodeManifest)[0]));
     return `nodeqos taints --node ${node} --pods ${save('-pod', JSON.stringify(recorded.pods.map(podManifest)[0]))}`;
   }
+  if ('applied' in recorded) {
+    const manifest = save(
+      '-manifest',
+      JSON.stringify({ apiVersion: 'v1', kind: 'List', items: recorded.applied }),
+    );
+    return `nodeqos preempt --snapshot ${save('', snapshotText(recorded))} --pod ${manifest} --compat ${RELEASE}`;
+  }
   const subject =
     'pod' in recorded
       ? `--pod ${recorded.pod} --compat ${RELEASE}`

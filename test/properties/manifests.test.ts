@@ -86,7 +86,7 @@ it('keeps every workload with its class and request, whatever surrounds, reorder
       const { pods } = reading.value;
       expect(answers(pods)).toEqual(expected);
       expect(new Set(withIdentities(pods).map(({ uid }) => uid)).size).toBe(pods.length);
-      expect(answers(readSnapshotTexts([input]).templates)).toEqual(expected);
+      expect(answers(readSnapshotTexts([input]).workloads.map(({ template }) => template))).toEqual(expected);
     }),
     { seed: 20_261, numRuns: sized(50, 1000) },
   );

@@ -17,6 +17,19 @@ export function withDefaults(pod: Pod): Pod {
   return withResourceDefaults(system === undefined ? pod : { ...pod, priority: system.value });
 }
 
+const POD_LEVEL_FIXES_MINOR = 37;
+
+/**
+ * A manifest as the API server of an older release admits it. That derives no pod-level limit, derives pod-level requests
+ * only if a limit is stated, and takes the QoS class from spec.resources even if it is empty.
+ */
+export function asReleaseAdmits<T extends Pod>(pod: T, minor = POD_LEVEL_FIXES_MINOR): T {
+  const { statedPodLevel: stated, podLevel } = pod;
+  if (stated === undefined || minor >= POD_LEVEL_FIXES_MINOR) return pod;
+  if (podLevel === undefined) return { ...pod, isBestEffortByPodLevel: true };
+  return { ...pod, podLevel: stated.limits.size === 0 ? stated : { ...podLevel, limits: stated.limits } };
+}
+
 function withResourceDefaults(pod: Pod): Pod {
   const containers = pod.containers.map(withRequests);
   if (pod.podLevel === undefined && containers.every((container, at) => container === pod.containers[at])) {

@@ -15,6 +15,7 @@ const CLASSIFYING = ['cpu', 'memory'] as const;
  * override the containers; otherwise all but ephemeral containers count. The pod must be defaulted.
  */
 export function computeQosClass(pod: Pod): QosClass {
+  if (pod.isBestEffortByPodLevel === true) return 'BestEffort';
   const stated =
     pod.podLevel === undefined
       ? pod.containers.filter((container) => container.type !== 'ephemeral')

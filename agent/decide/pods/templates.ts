@@ -10,6 +10,18 @@ const INTERMEDIATE_KINDS: ReadonlyMap<string | undefined, string> = new Map([
   ['CronJob', 'Job'],
 ]);
 
+/** The label by which each kind tells the pods of one template from those of another. A Job's is its UID. */
+export const REVISION_LABELS: ReadonlyMap<string | undefined, string> = new Map([
+  ['Deployment', 'pod-template-hash'],
+  ['StatefulSet', 'controller-revision-hash'],
+  ['DaemonSet', 'controller-revision-hash'],
+  ['Job', 'batch.kubernetes.io/controller-uid'],
+  ['CronJob', 'batch.kubernetes.io/controller-uid'],
+]);
+
+/** The labels that a controller adds, whose values differ from pod to pod. */
+const ADDED_LABEL = /(?:^|\/)(?:[a-z-]+-hash|controller-uid|job-name|pod-name|[a-z-]+-index)$/;
+
 /** Whether the template's workload created the pod. Labels alone do not tell: a chart's test pod has them too. */
 export function isReplicaOf(pod: Pod, template: Pod): boolean {
   const { namespace, controllerKind: kind, controllerName: name = '' } = template;
@@ -29,7 +41,7 @@ export function isReplicaOf(pod: Pod, template: Pod): boolean {
 function hasReplicaLabels({ labels }: Pod, template: Pod): boolean {
   return (
     CONTROLLER_LABELS.some((key) => labels.has(key)) &&
-    [...template.labels].every(([key, value]) => labels.get(key) === value)
+    [...template.labels].every(([key, value]) => ADDED_LABEL.test(key) || labels.get(key) === value)
   );
 }
 

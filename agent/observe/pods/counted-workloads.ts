@@ -30,11 +30,8 @@ export function countWorkloads(
   });
   const counted = fates.get('counted') ?? [];
   const kept = new Set(counted.map(({ template }) => template));
-  const named = withDistinctNames(
-    file,
-    all.filter((pod) => !templates.has(pod) || kept.has(pod)),
-    kept,
-  );
+  const remaining = all.filter((pod) => !templates.has(pod) || kept.has(pod));
+  const named = withDistinctNames(file, remaining, kept);
   const namesOf = (some: readonly Workload[] = []): readonly string[] =>
     some.map(({ template }) => workloadLabel(template));
   const scaled = counted.flatMap(({ template, replicas = 1 }) =>
@@ -42,8 +39,10 @@ export function countWorkloads(
   );
   const note = (code: string, text: string, names: string): readonly Warning[] =>
     names === '' ? [] : [warning(code, `${file}: ${text} (${names})`)];
+  const counts = new Map(counted.map(({ template, replicas = 1 }) => [template, replicas]));
   return {
     pods: named.pods,
+    ...(scaled.length > 0 && { replicas: remaining.map((pod) => counts.get(pod) ?? 1) }),
     warnings: [
       ...note(
         'objects-left-out',

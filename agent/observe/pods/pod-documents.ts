@@ -91,6 +91,7 @@ function snapshotOf(
   const tree = groups.tree(classes);
   const resolved = counted.pods.map((pod) => resolvedPod(pod, classes));
   return {
+    ...counted,
     pods: resolved.map(({ value }) => withGroupPriority(value, tree.value)),
     warnings: [
       ...manifests.warnings,

@@ -85,7 +85,8 @@ function podOf(pod: Fields): Pod {
       controllerApiVersion: controller?.text('apiVersion'),
       templateContainers: controller && readTemplateContainers(metadata.plain('managedFields'), containers),
       reportedQosClass: qosClassOf(status.text('qosClass')),
-      podLevel,
+      podLevel: podLevel && podLevel.requests.size + podLevel.limits.size > 0 ? podLevel : undefined,
+      statedPodLevel: status.has('qosClass') ? undefined : podLevel,
       hostPorts: hostPorts.length === 0 ? undefined : hostPorts,
       isResizeInfeasible: resize === 'Infeasible' || undefined,
       isResizeDeferred: resize === 'Deferred' || undefined,
@@ -146,13 +147,10 @@ function qosClassOf(text: string | undefined): QosClass | undefined {
   return text === 'Guaranteed' || text === 'Burstable' || text === 'BestEffort' ? text : undefined;
 }
 
-/** Pod-level resources; absent if no supported resource is set (kubelet 1.36 and later). */
 function podLevelOf(spec: Fields): ResourceRequirements | undefined {
   if (!spec.has('resources')) return undefined;
   const resources = spec.map('resources');
-  const requests = podLevelOnly(resources, 'requests');
-  const limits = podLevelOnly(resources, 'limits');
-  return requests.size + limits.size > 0 ? { requests, limits } : undefined;
+  return { requests: podLevelOnly(resources, 'requests'), limits: podLevelOnly(resources, 'limits') };
 }
 
 function podLevelOnly(resources: Fields, key: 'requests' | 'limits'): ResourceRequirements['requests'] {

@@ -1,6 +1,10 @@
+// What a controller makes of a workload: its pods, their volume claims and their group. Every reader of manifests goes through here.
+
 import { podName } from '#agent/decide/pods/pod.ts';
+import { REVISION_LABELS } from '#agent/decide/pods/templates.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import { asRecord } from '#config/text/plain-value.ts';
+import { defined } from '#config/text/defined.ts';
+import { asRecord, type PlainRecord, type PlainValue } from '#config/text/plain-value.ts';
 import { Fields } from '../files/fields.ts';
 import { type ManifestObject, namespacedName, unlessMalformed } from '../files/manifest-objects.ts';
 
@@ -12,33 +16,188 @@ const TEMPLATE_PATHS: ReadonlyMap<string, readonly string[]> = new Map<string, r
   ['CronJob', ['spec', 'jobTemplate', 'spec', 'template']],
 ]);
 
+/** Which of a workload's pods is meant. */
+export interface Replica {
+  /** By default that of the workload. */
+  readonly name?: string;
+  /** Counted from 0. */
+  readonly index?: number;
+  /** The value of its label in REVISION_LABELS. By default one that no existing pod has. */
+  readonly revision?: string;
+}
+
+/** A real hash has no vowels. */
+const NEW_REVISION = 'unapplied';
+
 /**
- * The Pod that a workload's controller would create, named after the workload and positioned at its template. Undefined for
- * any other object. Throws FieldFault.
+ * A Pod that a workload's controller would create, positioned at its template. Undefined for any other object. Throws
+ * FieldFault.
  */
-export function templatePod({ kind, value, path }: ManifestObject): ManifestObject | undefined {
-  const workload = new Fields(value, path);
-  const template = TEMPLATE_PATHS.get(kind)?.reduce((fields, key) => fields.map(key), workload);
-  const spec = template?.plain('spec');
-  if (template === undefined || spec === undefined) return undefined;
-  const { namespace, name } = namespacedName(workload, kind);
+export function templatePod(object: ManifestObject, replica: Replica = {}): ManifestObject | undefined {
+  const { kind } = object;
+  const template = templateOf(object);
+  const stated = template?.plain('spec');
+  if (template === undefined || stated === undefined) return undefined;
+  const { namespace, name } = namespacedName(new Fields(object.value, object.path), kind);
+  const labels = template.map('metadata').plain('labels') ?? {};
   const metadata = {
     ...asRecord(template.plain('metadata')),
     namespace,
-    name,
+    name: replica.name ?? name,
+    labels: extended(labels, (own) => ({ ...controllerLabels(object, name, replica), ...own })),
     ownerReferences: [{ kind, name, controller: true }],
   };
+  const spec = extended(stated, (own) => ({
+    ...own,
+    ...withClaimVolumes(object, template, replicaName(object, replica.index ?? 0)),
+    ...(podGroupOf(object) && { schedulingGroup: { podGroupName: name } }),
+  }));
   return { kind: 'Pod', value: { apiVersion: 'v1', kind: 'Pod', metadata, spec }, path: template.path };
 }
 
-/** How many pods a workload runs at once; undefined where its manifest does not tell. Throws FieldFault. */
-export function replicasOf({ kind, value, path }: ManifestObject): number | undefined {
-  if (kind === 'DaemonSet' || kind === 'CronJob') return undefined;
+/** The pod template as it is written. Throws FieldFault. */
+export function templateOf({ kind, value, path }: ManifestObject): Fields | undefined {
+  return TEMPLATE_PATHS.get(kind)?.reduce((fields, key) => fields.map(key), new Fields(value, path));
+}
+
+/** What is not a map stays as it is, for its reader to reject. */
+function extended(value: PlainValue, extend: (record: PlainRecord) => PlainRecord): PlainValue {
+  const record = asRecord(value);
+  return record === undefined ? value : extend(record);
+}
+
+/** The spec that holds the template: for a CronJob, that of its Jobs. */
+function controllerSpec({ kind, value, path }: ManifestObject): Fields {
   const spec = new Fields(value, path).map('spec');
-  const count = (key: string, unstated: number): number => Number(spec.integer(key, 32) ?? unstated);
-  return kind === 'Job'
-    ? Math.min(count('parallelism', 1), count('completions', Infinity))
-    : count('replicas', 1);
+  return kind === 'CronJob' ? spec.map('jobTemplate').map('spec') : spec;
+}
+
+/** A StatefulSet's pod has exactly this name. Other controllers append a random suffix. Throws FieldFault. */
+export function replicaName(object: ManifestObject, index: number): string {
+  return `${namespacedName(new Fields(object.value, object.path), object.kind).name}-${ordinalOf(object, index)}`;
+}
+
+function ordinalOf(object: ManifestObject, index: number): number {
+  return Number(controllerSpec(object).map('ordinals').integer('start', 32) ?? 0n) + index;
+}
+
+function controllerLabels(
+  object: ManifestObject,
+  name: string,
+  { index = 0, revision = NEW_REVISION }: Replica,
+): PlainRecord {
+  const { kind } = object;
+  const key = REVISION_LABELS.get(kind);
+  if (key === undefined) return {};
+  if (kind === 'StatefulSet')
+    return {
+      [key]: revision,
+      'statefulset.kubernetes.io/pod-name': replicaName(object, index),
+      'apps.kubernetes.io/pod-index': String(ordinalOf(object, index)),
+    };
+  if (kind !== 'Job' && kind !== 'CronJob') return { [key]: revision };
+  const spec = controllerSpec(object);
+  const job = kind === 'Job' ? name : `${name}-${NEW_REVISION}`;
+  return {
+    ...(spec.plain('manualSelector') !== true && {
+      [key]: revision,
+      'controller-uid': revision,
+      'batch.kubernetes.io/job-name': job,
+      'job-name': job,
+    }),
+    ...(spec.plain('completionMode') === 'Indexed' && {
+      'batch.kubernetes.io/job-completion-index': String(index),
+    }),
+  };
+}
+
+/** Each of a StatefulSet's volumeClaimTemplates becomes a volume, in place of the template's own of that name. */
+function withClaimVolumes(object: ManifestObject, template: Fields, pod: string): PlainRecord {
+  const names = claimTemplatesOf(object).map(({ name }) => name);
+  if (names.length === 0) return {};
+  const own = template.map('spec').items('volumes');
+  return {
+    volumes: [
+      ...own.filter((volume) => !names.some((name) => name === asRecord(volume)?.['name'])),
+      ...names.map((name) => ({ name, persistentVolumeClaim: { claimName: `${name}-${pod}` } })),
+    ],
+  };
+}
+
+function claimTemplatesOf(object: ManifestObject): readonly { name: string; template: Fields }[] {
+  const templates = object.kind === 'StatefulSet' ? controllerSpec(object).maps('volumeClaimTemplates') : [];
+  return templates.map((template) => ({ name: template.map('metadata').text('name') ?? '', template }));
+}
+
+/**
+ * The PersistentVolumeClaims that are created with a pod: those of its ephemeral volumes, and of a StatefulSet's
+ * volumeClaimTemplates. Throws FieldFault.
+ */
+export function createdClaims(
+  pod: ManifestObject,
+  owner?: ManifestObject,
+  index = 0,
+): readonly ManifestObject[] {
+  const fields = new Fields(pod.value, pod.path);
+  const { namespace, name: ofPod } = namespacedName(fields, 'Pod');
+  const claim = (name: string, template: Fields): ManifestObject => ({
+    kind: 'PersistentVolumeClaim',
+    value: {
+      metadata: { ...asRecord(template.plain('metadata')), namespace, name },
+      spec: template.plain('spec') ?? {},
+    },
+    path: template.path,
+  });
+  const ephemeral = fields
+    .map('spec')
+    .maps('volumes')
+    .filter((volume) => volume.has('ephemeral'))
+    .map((volume) =>
+      claim(`${ofPod}-${volume.text('name') ?? ''}`, volume.map('ephemeral').map('volumeClaimTemplate')),
+    );
+  if (owner === undefined) return ephemeral;
+  const replica = replicaName(owner, index);
+  return [
+    ...ephemeral,
+    ...claimTemplatesOf(owner).map(({ name, template }) => claim(`${name}-${replica}`, template)),
+  ];
+}
+
+/**
+ * The PodGroup that the Job controller of 1.37 creates for `spec.scheduling`, here named after the Job. A gang's minimum is
+ * by default all the pods that run at once. Throws FieldFault.
+ */
+export function podGroupOf(object: ManifestObject): ManifestObject | undefined {
+  if (object.kind !== 'Job' && object.kind !== 'CronJob') return undefined;
+  const scheduling = controllerSpec(object).map('scheduling');
+  const pod = templateOf(object)?.map('spec');
+  if (scheduling.keys().length === 0 || pod === undefined || pod.has('schedulingGroup')) return undefined;
+  const policy = scheduling.map('schedulingPolicy');
+  const minCount = policy.map('gang').plain('minCount') ?? parallelismOf(object);
+  const schedulingPolicy: PlainRecord = policy.has('gang') ? { gang: { minCount } } : { basic: {} };
+  const spec = defined({
+    schedulingPolicy,
+    schedulingConstraints: scheduling.plain('schedulingConstraints'),
+    disruptionMode: scheduling.plain('disruptionMode'),
+    priorityClassName: pod.plain('priorityClassName'),
+    priority: pod.plain('priority'),
+  });
+  const metadata = namespacedName(new Fields(object.value, object.path), object.kind);
+  return { kind: 'PodGroup', value: { metadata, spec }, path: scheduling.path };
+}
+
+/** How many pods a workload runs at once; undefined for a DaemonSet, which has one on each node. Throws FieldFault. */
+export function replicasOf(object: ManifestObject): number | undefined {
+  if (object.kind === 'DaemonSet') return undefined;
+  return object.kind === 'Job' || object.kind === 'CronJob'
+    ? parallelismOf(object)
+    : Number(controllerSpec(object).integer('replicas', 32) ?? 1n);
+}
+
+function parallelismOf(job: ManifestObject): number {
+  const count = (key: string, unstated: number): number =>
+    Number(controllerSpec(job).integer(key, 32) ?? unstated);
+  return Math.min(count('parallelism', 1), count('completions', Infinity));
 }
 
 /** What a warning calls an object that is left out: its kind, and also its name if it looks like a workload. */

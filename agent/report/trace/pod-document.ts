@@ -115,7 +115,7 @@ export function podDocument(pod: Pod): PlainRecord {
     status: defined({
       phase: pod.phase,
       ...(pod.phase === 'Failed' && { reason: pod.disruption?.reason, message: pod.disruption?.message }),
-      qosClass: pod.reportedQosClass,
+      qosClass: pod.isBestEffortByPodLevel === true ? 'BestEffort' : pod.reportedQosClass,
       startTime: pod.startTime,
       ...statusRequests(pod),
       extraNodeAllocatableResources: unlessEmpty(claimedEntries(pod)),

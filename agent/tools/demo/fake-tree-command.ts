@@ -5,7 +5,7 @@ import { podsOfNode } from '#agent/decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { smallCapacityWarnings } from '#agent/inputs/machine.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
-import type { Pod } from '#agent/model/pod.ts';
+import type { Pod, PodSnapshot } from '#agent/model/pod.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
 import { PODS_FILE } from '#agent/observe/node/root.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
@@ -15,6 +15,7 @@ import { shellWord } from '#agent/text/shell-word.ts';
 import { visible } from '#agent/text/visible.ts';
 import { codeOf } from '#cgroup/disk/system-error.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import type { Warning } from '#cgroup/warning.ts';
 import { formatFinding, type TextFile } from '#config/finding.ts';
 import { readKubeletConfiguration } from '#config/kubelet/read.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
@@ -51,6 +52,11 @@ export const fakeTreeCommand = defineCommand({
       requiresArg: true,
       describe:
         'Target directory: empty, or an existing fake node, which keeps its settings; --pods resets its usage',
+    },
+    replicas: {
+      type: 'boolean',
+      default: false,
+      describe: 'Lay out a workload with several replicas as NAME-0, NAME-1 and so on, instead of one pod',
     },
     driver: {
       choices: ['systemd', 'cgroupfs'],
@@ -110,6 +116,7 @@ export const fakeTreeCommand = defineCommand({
 interface FakeTreeParams {
   readonly pods?: string;
   readonly morePods?: readonly string[];
+  readonly replicas?: boolean;
   readonly dir: string;
   readonly driver?: 'systemd' | 'cgroupfs';
   readonly usage?: string;
@@ -126,7 +133,8 @@ export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): Fak
   if (params.pods === undefined && state !== 'fake')
     throw new Failure(EXIT.usage, `${params.dir} is not a fake node yet; give --pods to build one`);
   const source = params.pods ?? join(directory, PODS_FILE);
-  const read = readPods(source, undefined, params.nodeName, params.morePods);
+  const asked = readPods(source, undefined, params.nodeName, params.morePods);
+  const read = params.replicas === true ? withReplicas(asked, source) : withReplicasHint(asked);
   reportWarnings(io, [...read.warnings, ...smallCapacityWarnings(params.memoryCapacityBytes)]);
   const pods = withIdentities(read.pods);
   const counted = podsOfNode(pods, params.nodeName);
@@ -145,6 +153,31 @@ export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): Fak
     writeFakeNode(directory, fakeNodeFiles(inputs), kept);
   });
   return inputs;
+}
+
+/** Far more than a node runs. */
+const MAX_PODS = 5000;
+
+function withReplicas({ pods, replicas = [], warnings }: PodSnapshot, source: string): PodSnapshot {
+  if (replicas.reduce((sum, count) => sum + count, 0) > MAX_PODS)
+    throw new Failure(
+      EXIT.badData,
+      `${source}: the replicas add up to more than ${MAX_PODS} pods, which no node runs; lower them, or leave out --replicas`,
+    );
+  const copies = (pod: Pod, length = 1): readonly Pod[] =>
+    length === 1 ? [pod] : Array.from({ length }, (_, index) => ({ ...pod, name: `${pod.name}-${index}` }));
+  return {
+    pods: pods.flatMap((pod, at) => copies(pod, replicas[at])),
+    warnings: warnings.filter(({ code }) => code !== 'one-replica'),
+  };
+}
+
+function withReplicasHint({ pods, warnings }: PodSnapshot): PodSnapshot {
+  const hinted = (one: Warning): Warning =>
+    one.code === 'one-replica'
+      ? { ...one, message: `${one.message}; add --replicas to lay them all out` }
+      : one;
+  return { pods, warnings: warnings.map(hinted) };
 }
 
 /** The options, then what the node has already, then the defaults. */

@@ -12,7 +12,7 @@ import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import { loadConfiguration } from '#agent/inputs/configuration.ts';
 import { machineOf, nodeObjectOf } from '#agent/inputs/machine.ts';
 import type { ConfigurationFiles, LoadContext, NodeParams } from '#agent/inputs/params.ts';
-import { podsInText, podsNamed } from '#agent/inputs/pod-files.ts';
+import { asOfRelease, podsInText, podsNamed } from '#agent/inputs/pod-files.ts';
 import { type PodOrigin, podOrigin, podSourceName } from '#agent/inputs/pods.ts';
 import { loadRoot } from '#agent/inputs/root.ts';
 import { type Io, reportWarnings, type Screen } from '#agent/io.ts';
@@ -21,6 +21,7 @@ import { isRemote, parseSourceName } from '#agent/observe/pods/source-name.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import { API_VERSION } from '#config/api-version.ts';
+import { parseMinor } from '#config/kubelet/version.ts';
 import { listPodsOnce, podsNotKnown } from '../shared/list-pods.ts';
 import { withClusterObjects } from '../shared/load-node.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS } from '../shared/options.ts';
@@ -124,7 +125,8 @@ async function classifyPods(
   const origin = podOrigin(params.pods, root, nodeObject);
   const { text } = params.pods;
   const read = text === undefined ? await podsOf(origin, params.files, context) : podsInText(text);
-  const pods = listedPods(read.pods, origin.nodeName, podSourceName(origin));
+  const minor = params.files.kubeletMinor ?? parseMinor(nodeObject?.kubeletVersion ?? '');
+  const pods = listedPods(asOfRelease(read, minor).pods, origin.nodeName, podSourceName(origin));
   return {
     pods: pods.map((pod) => podEntry(pod, memoryCapacityBytes)),
     warnings: [

@@ -2,7 +2,7 @@ import { podsOfNode } from '#agent/decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { loadConfiguration } from '#agent/inputs/configuration.ts';
 import type { ConfigurationFiles, LoadContext } from '#agent/inputs/params.ts';
-import { podsInFiles, podsInText } from '#agent/inputs/pod-files.ts';
+import { asOfRelease, podsInFiles, podsInText } from '#agent/inputs/pod-files.ts';
 import { remotePodSource } from '#agent/inputs/pod-source.ts';
 import { createClients, type LoadedPods, type PodSetup } from '#agent/inputs/pods.ts';
 import type { RemoteClients } from '#agent/inputs/remote-clients.ts';
@@ -13,6 +13,7 @@ import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { readPods } from '#agent/observe/pods/pod-files.ts';
 import { isRemote, parseSourceName } from '#agent/observe/pods/source-name.ts';
 import type { TextFile } from '#config/finding.ts';
+import { parseMinor } from '#config/kubelet/version.ts';
 
 /** Runs `request` with clients that are closed afterwards. */
 export async function withClients<T>(
@@ -47,7 +48,10 @@ export async function podsOnNode(
   /** Its name, or a list that was fetched. */
   source: string | TextFile,
   files: ConfigurationFiles,
-  { name: nodeName }: NodeObject,
+  {
+    name: nodeName,
+    kubeletVersion = '',
+  }: Pick<NodeObject, 'kubeletVersion'> & { readonly name: string | undefined },
   context: LoadContext,
   moreFiles?: readonly string[],
 ): Promise<LoadedPods> {
@@ -60,7 +64,7 @@ export async function podsOnNode(
     isRemote(parseSourceName(name)) ? await listRemote(name) : readPods(name, undefined, nodeName, moreFiles);
   const [name, read] =
     typeof source === 'string' ? [source, await listNamed(source)] : [source.file, podsInText(source)];
-  const counted = podsOfNode(read.pods, nodeName);
+  const counted = podsOfNode(asOfRelease(read, parseMinor(kubeletVersion)).pods, nodeName);
   if (!counted.ok) throw new Failure(EXIT.badData, `${name}: ${counted.message}`);
   const warnings = counted.value.warnings.filter(({ code }) => code !== 'pod-without-uid');
   return { pods: counted.value.pods, warnings: [...read.warnings, ...warnings] };

@@ -182,7 +182,7 @@ describe('pods and containers, each value with its reason', () => {
       'pod memory.high max: the pod has no pod-level resources',
       'pod/app memory.min 0: a BestEffort pod is not protected',
       'pod/app memory.low 0: a BestEffort pod is not protected',
-      'pod/app memory.high 14495514624: 0 + 0.9 × (15Gi − 0); no limit, so node allocatable',
+      'pod/app memory.high 14495514624: 0 + 0.9 × (15Gi − 0); no limit, so capacity minus reservations',
     ]);
   });
 
@@ -213,10 +213,10 @@ describe('pods and containers, each value with its reason', () => {
       'pod/app memory.high max: no limit, and node allocatable is not known',
     );
     expect(high(pod('Burstable', 1n), { node: { allocatableBytes: 0n } })).toBe(
-      'pod/app memory.high max: 1Mi + 0.9 × (0 − 1Mi) is not above the request; no limit, so node allocatable',
+      'pod/app memory.high max: 1Mi + 0.9 × (0 − 1Mi) is not above the request; no limit, so capacity minus reservations',
     );
     expect(high(pod('BestEffort', 0n), { node: { allocatableBytes: 4096n } })).toBe(
-      'pod/app memory.high max: 0 + 0.9 × (4Ki − 0) is less than a page; no limit, so node allocatable',
+      'pod/app memory.high max: 0 + 0.9 × (4Ki − 0) is less than a page; no limit, so capacity minus reservations',
     );
   });
 

@@ -1,4 +1,4 @@
-import type { CaseCluster } from '../case.ts';
+import type { CaseCluster, Manifest } from '../case.ts';
 import {
   affinity,
   antiAffinity,
@@ -31,6 +31,7 @@ import {
   withoutRequests,
 } from './pod-states.ts';
 import { exclusiveVolume, unboundClaims, volumeLimits, zonalVolume } from './volumes.ts';
+import { workloadCase } from './workloads.ts';
 
 type Feature = (draft: Draft) => void;
 
@@ -50,10 +51,10 @@ function mix(
 /** A kind of random case. */
 export interface Family {
   readonly name: string;
-  readonly peer: 'scheduler' | 'taint-controller';
+  readonly peer: 'scheduler' | 'controllers' | 'taint-controller';
   /** The number of cases in a full run. */
   readonly fullCount: number;
-  readonly generate: (dice: Dice) => CaseCluster;
+  readonly generate: (dice: Dice) => Omit<Params, 'name'>;
 }
 
 export const FAMILIES: readonly Family[] = [
@@ -154,6 +155,7 @@ export const FAMILIES: readonly Family[] = [
         ],
       ),
   },
+  { name: 'manifests', peer: 'controllers', fullCount: 100, generate: workloadCase },
   { name: 'no-execute', peer: 'taint-controller', fullCount: 400, generate: taintedNode },
 ];
 
@@ -171,6 +173,9 @@ function taintedNode(dice: Dice): CaseCluster {
 /** A cluster that has not been put to a peer yet. */
 export interface Params extends CaseCluster {
   readonly name: string;
+  /** A manifest to apply, whose last object is a workload, and the version of it that is applied beforehand. */
+  readonly applied?: readonly Manifest[];
+  readonly installed?: readonly Manifest[];
 }
 
 /** The same question for the same family and seed. */

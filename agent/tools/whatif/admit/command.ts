@@ -2,6 +2,7 @@ import { type Arguments, defineCommand } from '#agent/cli/console/command.ts';
 import { POD_OPTIONS } from '#agent/cli/options.ts';
 import { configurationFiles } from '#agent/cli/parse-params.ts';
 import { isFinished, podName } from '#agent/decide/pods/pod.ts';
+import { asReleaseAdmits } from '#agent/decide/pods/pod-defaults.ts';
 import { creationRefusal } from '#agent/decide/pods/priority.ts';
 import { isReplicaOf, workloadLabel } from '#agent/decide/pods/templates.ts';
 import { taintText } from '#agent/decide/taints/taint.ts';
@@ -18,6 +19,7 @@ import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, singleValue } from '#agen
 import { drawTable, paragraph, printDocument } from '#agent/tools/shared/print.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import { API_VERSION } from '#config/api-version.ts';
+import { parseMinor } from '#config/kubelet/version.ts';
 import { readSnapshot } from '../read/read-snapshot.ts';
 import { nodeWarnings } from '../rules/fit/node-fit.ts';
 import { affinityWarnings } from '../rules/fit/selectors.ts';
@@ -124,7 +126,7 @@ async function simulateAdmission(args: AdmitArguments, context: LoadContext): Pr
   const node = readNodeFile(args.node, args.nodeName);
   const incoming = incomingPod(args);
   const read = await podsOnNode(args.pods, configurationFiles(args), node, context, args.morePods);
-  const { pod } = incoming;
+  const pod = asReleaseAdmits(incoming.pod, parseMinor(node.kubeletVersion ?? ''));
   const answer = kubeletAdmission(pod, node, read.pods);
   const allocatable = allocatableOf(node);
   const warnings = [
@@ -158,7 +160,8 @@ function incomingPod(args: AdmitArguments): {
   readonly pod: SchedulingPod;
   readonly warnings: readonly Warning[];
 } {
-  const { snapshot, templates, warnings } = readSnapshot([args.pod], POD_HINT);
+  const { snapshot, workloads, warnings } = readSnapshot([args.pod], POD_HINT);
+  const templates = workloads.map(({ template }) => template);
   const pod = onlyPod(args.pod, snapshot.pods, templates);
   if (isFinished(pod)) {
     throw new Failure(

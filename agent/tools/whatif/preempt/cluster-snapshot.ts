@@ -7,7 +7,7 @@ import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { ListFile } from '#agent/observe/files/list-file.ts';
 import { fetchKinds } from '#agent/tools/shared/from-cluster.ts';
 import { warning } from '#cgroup/warning.ts';
-import { readMergedSnapshot, type SnapshotRead } from '../read/read-snapshot.ts';
+import { readSnapshotTexts, type SnapshotFile, type SnapshotRead } from '../read/read-snapshot.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
 
 /** They spread the pods of the namespace, and a workload among them can be asked about. */
@@ -20,9 +20,7 @@ const FOR_PODS: readonly {
 }[] = [
   {
     lists: ['pvc,pv,storageclasses,csinodes,volumeattachments,csidrivers,csistoragecapacities'],
-    isNeeded: (pod) =>
-      pod.nodeName === undefined &&
-      ((pod.volumeClaims ?? pod.inlineStorage) !== undefined || pod.hasClaimTemplates === true),
+    isNeeded: (pod) => pod.nodeName === undefined && (pod.volumeClaims ?? pod.inlineStorage) !== undefined,
   },
   {
     lists: ['resourceclaims,resourceclaimtemplates,resourceslices,deviceclasses', 'devicetaintrules'],
@@ -31,12 +29,9 @@ const FOR_PODS: readonly {
   { lists: ['podgroups', 'compositepodgroups'], isNeeded: (pod) => pod.podGroupName !== undefined },
 ];
 
-/**
- * The cluster with the objects of `files` added. A pod or workload in a file takes the place of the cluster's. Of any other
- * object the cluster's counts, since it has a status. Throws Failure 65, 69 and 77.
- */
+/** The cluster with the objects of `files` added. Throws Failure 65, 69 and 77. */
 export async function clusterSnapshot(
-  files: readonly ListFile[],
+  files: readonly SnapshotFile[],
   preemptor: PodReference,
   access: ClusterAccess,
   context: LoadContext,
@@ -59,15 +54,22 @@ export async function clusterSnapshot(
     await required('pods'),
     ...(await optional(WORKLOADS, preemptor.namespace)),
   ];
-  const first = readMergedSnapshot(inputs);
-  const pods = [
-    ...first.snapshot.pods,
-    ...first.templates.filter((one) => [one.name, qualifiedName(one)].includes(preemptor.name)),
-  ];
+  const first = readSnapshotTexts(inputs);
+  const templates = first.workloads
+    .filter(
+      ({ isToApply, template }) =>
+        [template.name, qualifiedName(template)].includes(preemptor.name) ||
+        (isToApply && template.podGroupName !== undefined),
+    )
+    .map(({ template }) => template);
+  const pods = [...first.snapshot.pods, ...templates];
   const more: ListFile[] = [];
+  // To tell whether the manifest changes it.
+  if (templates.some(({ controllerKind }) => controllerKind === 'DaemonSet'))
+    more.push(...(await optional('daemonsets', preemptor.namespace)));
   for (const kinds of FOR_PODS.filter(({ isNeeded }) => pods.some(isNeeded)).flatMap(({ lists }) => lists))
     more.push(...(await optional(kinds)));
-  const read = more.length === 0 ? first : readMergedSnapshot([...more, ...inputs]);
+  const read = more.length === 0 ? first : readSnapshotTexts([...more, ...inputs]);
   const unread = failures.map(({ message }) => warning('kinds-unavailable', message));
   return { ...read, warnings: [...unread, ...read.warnings] };
 }

@@ -8,11 +8,16 @@ import { OUTPUT_OPTIONS, singleValue, WHOLE_CLUSTER_OPTIONS } from '#agent/tools
 import { printDocument } from '#agent/tools/shared/print.ts';
 import { withProgress } from '#agent/tools/shared/progress.ts';
 import { API_VERSION } from '#config/api-version.ts';
-import { readSnapshotTexts, type SnapshotRead, snapshotFiles } from '../read/read-snapshot.ts';
+import {
+  readSnapshotTexts,
+  type SnapshotFile,
+  type SnapshotRead,
+  snapshotFiles,
+} from '../read/read-snapshot.ts';
 import { parsePlacement } from '../rules/group/given-placement.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
 import { type PreemptionParams, simulatePreemption } from './preempt.ts';
-import { inItsNamespace, preemptorIn } from './preemptor.ts';
+import { groupIn, inItsNamespace, preemptorIn } from './preemptor.ts';
 import { preemptionText } from './text.ts';
 
 const OPTIONS = {
@@ -34,7 +39,8 @@ const OPTIONS = {
     type: 'string',
     requiresArg: true,
     coerce: singleValue<string | undefined>('group'),
-    describe: '[NAMESPACE/]NAME of a PodGroup or CompositePodGroup with pending pods',
+    describe:
+      '[NAMESPACE/]NAME of a PodGroup or CompositePodGroup, or a .yaml or .json file with it and its members',
   },
   kubelet: {
     type: 'string',
@@ -77,13 +83,18 @@ export const preemptCommand = defineCommand({
 /** Prints a PreemptionPlan; status 1 where there is none. Throws Failure 64, 65, 66, 69 and 77. */
 async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
   rejectConflicts(args);
-  const manifest = args.pod !== undefined && isManifest(args.pod) ? readListFile(args.pod) : undefined;
+  const subject = args.pod ?? args.group ?? '';
+  const manifest = isManifest(subject) ? readListFile(subject) : undefined;
   const asked = preemptionParams(args, manifest);
   const read = await snapshotOf(args, asked, manifest === undefined ? [] : [manifest], io);
-  const isBare = manifest === undefined && !(args.pod ?? args.group ?? '').includes('/');
-  const params = isBare ? withNamespace(asked, read) : asked;
+  const isBare = manifest === undefined && !subject.includes('/');
   const source = isCluster(args) ? 'the cluster' : (args.snapshot ?? []).join(', ');
-  const plan = simulatePreemption(params, read, source, args.compat);
+  const { params, plan } = simulatePreemption(
+    isBare ? withNamespace(asked, read) : asked,
+    read,
+    source,
+    args.compat,
+  );
   reportWarnings(io, plan.warnings);
   const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan };
   printDocument(io, args.output, document, () => preemptionText(params, plan, io));
@@ -108,23 +119,27 @@ async function snapshotOf(
   const { snapshot: paths = [], context, kubeconfig } = args;
   if (!isCluster(args))
     return withProgress(io, 'Reading the snapshot', (show) =>
-      readSnapshotTexts([...manifests, ...snapshotFiles(paths, show)]),
+      readSnapshotTexts([...manifests.map(toApply), ...snapshotFiles(paths, show)]),
     );
   const { clusterSnapshot } = await import('./cluster-snapshot.ts');
   const preemptor = params.kind === 'group' ? params.group : params.pod;
   return await clusterSnapshot(
-    [...manifests, ...snapshotFiles(paths)],
+    [...manifests, ...snapshotFiles(paths)].map(toApply),
     preemptor,
     { context, kubeconfig },
     io,
   );
 }
 
+function toApply(file: ListFile): SnapshotFile {
+  return { ...file, isManifest: true };
+}
+
 /** Throws Failure 64 for malformed names, and 65 for a manifest without exactly one pod. */
 function preemptionParams(args: PreemptArguments, manifest: ListFile | undefined): PreemptionParams {
   const release = args.compat === '1.36' ? '1.36' : '1.37';
   if (args.group !== undefined) {
-    const group = referenceOf('group', args.group);
+    const group = manifest === undefined ? referenceOf('group', args.group) : groupIn(manifest);
     const params = { kind: 'group', group, release, schedulerName: args.schedulerName } as const;
     if (args.placement === undefined) return params;
     return { ...params, placement: optionValue('placement', parsePlacement(args.placement)) };
@@ -135,7 +150,8 @@ function preemptionParams(args: PreemptArguments, manifest: ListFile | undefined
     : { kind: 'kubelet', pod, node: args.kubelet };
 }
 
-function withNamespace(params: PreemptionParams, { snapshot, templates }: SnapshotRead): PreemptionParams {
+function withNamespace(params: PreemptionParams, { snapshot, workloads }: SnapshotRead): PreemptionParams {
+  const templates = workloads.map(({ template }) => template);
   return params.kind === 'group'
     ? {
         ...params,

@@ -1,20 +1,24 @@
 import { EXIT, Failure } from '#agent/exit.ts';
-import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import type { ClusterSnapshot } from '#agent/model/cluster.ts';
 import type { Warning } from '#cgroup/warning.ts';
-import type { Parsed } from '#config/result.ts';
+import { type Parsed, parsed } from '#config/result.ts';
+import type { SnapshotWorkload } from '../read/collector.ts';
 import type { SnapshotRead } from '../read/read-snapshot.ts';
+import { changeOf, isChanged, oneMorePod } from '../read/workload-change.ts';
 import { type GroupParams, planGroupPreemption } from '../rules/group/plan-group.ts';
 import { hierarchyWarnings } from '../rules/group/warnings.ts';
 import { planKubeletPreemption } from '../rules/kubelet/plan-preemption.ts';
-import { planDaemonSet } from '../rules/preempt/daemon-set.ts';
 import {
   asNewerSchedulerReads,
   hasNewerScheduler,
   newerSchedulerWarnings,
 } from '../rules/preempt/newer-scheduler.ts';
 import { planPodPreemption } from '../rules/preempt/plan-pod.ts';
+import { planWorkload } from '../rules/preempt/plan-workload.ts';
 import type { PreemptionPlan, SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
-import { missingReplicas, ONE_REPLICA, planReplicas } from '../rules/preempt/replicas.ts';
+import { MAX_REPLICAS, ONE_REPLICA, type Planner } from '../rules/preempt/replicas.ts';
+import { withPods } from '../rules/preempt/workload-change.ts';
+import { planWithMembers, rootGroupOf } from './group-members.ts';
 import { findPreemptor, type PreemptorReference } from './preemptor.ts';
 
 /** Preemption by the scheduler for a pod or a group, or by the kubelet of one node. */
@@ -30,6 +34,12 @@ export type PreemptionParams =
   | ({ readonly kind: 'group' } & GroupParams)
   | { readonly kind: 'kubelet'; readonly pod: PreemptorReference; readonly node: string };
 
+/** A plan, and the question that it answers: a workload in a group is asked about as that group. */
+export interface Simulation {
+  readonly params: PreemptionParams;
+  readonly plan: PreemptionPlan;
+}
+
 /**
  * `nodeqos preempt`: plans on a cluster snapshot, whose warnings are added to the plan's. `source` names it in errors.
  * Without `compat` the nodes tell whether the scheduler is of 1.38. Throws Failure 65.
@@ -39,50 +49,65 @@ export function simulatePreemption(
   read: SnapshotRead,
   source: string,
   compat?: string,
-): PreemptionPlan {
-  const found = asked.kind === 'group' ? undefined : findPreemptor(asked.pod, read);
-  const params = found === undefined ? asked : { ...asked, pod: found.pod };
-  const { template, warnings = [] } = found ?? {};
-  const isNewer = compat === undefined ? hasNewerScheduler(read.snapshot) : compat === '1.38';
-  const planOn = (cluster: ClusterSnapshot): Parsed<PreemptionPlan> =>
-    planFor(params, isNewer ? asNewerSchedulerReads(cluster) : cluster);
-  const snapshot = template === undefined ? read.snapshot : withPods(read.snapshot, [template]);
-  const ofAllPods = template && planWorkload(params, template, read.snapshot, planOn);
-  const plan = ofAllPods ?? planOn(snapshot);
+): Simulation {
+  const { snapshot } = read;
+  const { params, workload, warnings } = questionOf(asked, read);
+  const isNewer = compat === undefined ? hasNewerScheduler(snapshot) : compat === '1.38';
+  const planOn: Planner = (cluster) => planFor(params, isNewer ? asNewerSchedulerReads(cluster) : cluster);
+  const plan =
+    params.kind === 'group'
+      ? planWithMembers(params.group, read, planOn)
+      : planPod(params, workload, snapshot, planOn);
   if (!plan.ok) {
-    const hasPlace = snapshot.pods.some(({ refusal }) => refusal === plan.message);
+    const pods = [...snapshot.pods, ...read.workloads.map(({ template }) => template)];
+    const hasPlace = pods.some(({ refusal }) => refusal === plan.message);
     throw new Failure(EXIT.badData, hasPlace ? plan.message : `${source}: ${plan.message}`);
   }
-  return {
-    ...plan.value,
-    warnings: [
-      ...(template !== undefined && ofAllPods === undefined ? [ONE_REPLICA] : []),
-      ...warnings,
-      ...read.warnings,
-      ...plan.value.warnings,
-      ...groupWarnings(params, snapshot),
-      ...(isNewer && params.kind !== 'kubelet' ? newerSchedulerWarnings(snapshot) : []),
-    ],
-  };
+  const isOneReplica = (one: Warning): boolean => one === ONE_REPLICA;
+  const all = [
+    ...plan.value.warnings.filter(isOneReplica),
+    ...warnings,
+    ...read.warnings,
+    ...plan.value.warnings.filter((one) => !isOneReplica(one)),
+    ...groupWarnings(params, snapshot),
+    ...(isNewer && params.kind !== 'kubelet' ? newerSchedulerWarnings(snapshot) : []),
+  ];
+  return { params, plan: { ...plan.value, warnings: all } };
 }
 
-/** The plan for all the pods that a workload lacks; undefined if the question is about one more pod. */
-function planWorkload(
+function questionOf(
+  asked: PreemptionParams,
+  read: SnapshotRead,
+): { params: PreemptionParams; workload?: SnapshotWorkload; warnings: readonly Warning[] } {
+  if (asked.kind === 'group') return { params: asked, warnings: [] };
+  const { pod, workload, warnings } = findPreemptor(asked.pod, read);
+  const root = workload?.isToApply === true ? rootGroupOf(workload, read.snapshot) : undefined;
+  if (root === undefined || asked.kind === 'kubelet')
+    return { params: { ...asked, pod }, workload, warnings };
+  const { release, schedulerName } = asked;
+  return { params: { kind: 'group', group: root, release, schedulerName }, warnings };
+}
+
+/** A workload that is given by name is asked about one more pod, unless it is an update or a DaemonSet. */
+function planPod(
   params: PreemptionParams,
-  template: SchedulingPod,
+  workload: SnapshotWorkload | undefined,
   snapshot: ClusterSnapshot,
-  planOn: (cluster: ClusterSnapshot) => Parsed<PreemptionPlan>,
-): Parsed<PreemptionPlan> | undefined {
-  if (params.kind !== 'pod') return undefined;
-  if (template.controllerKind === 'DaemonSet') return planDaemonSet(template, snapshot, planOn);
-  const count = params.isManifest ? missingReplicas(template, snapshot) : undefined;
-  return count === undefined
-    ? undefined
-    : planReplicas(template, count, (newPods) => planOn(withPods(snapshot, newPods)));
-}
-
-function withPods(snapshot: ClusterSnapshot, newPods: readonly SchedulingPod[]): ClusterSnapshot {
-  return { ...snapshot, pods: [...snapshot.pods, ...newPods] };
+  planOn: Planner,
+): Parsed<PreemptionPlan> {
+  if (workload === undefined) return planOn(snapshot);
+  const { name, controllerKind } = workload.template;
+  if (params.kind === 'pod' && (params.isManifest === true || isChanged(workload)))
+    return planWorkload(changeOf(workload, snapshot, MAX_REPLICAS), planOn);
+  const change = oneMorePod(workload, snapshot);
+  if (params.kind === 'pod' && controllerKind === 'DaemonSet') return planWorkload(change, planOn);
+  const plan = planOn(
+    withPods(
+      change.snapshot,
+      change.newPods.map((pod) => ({ ...pod, name })),
+    ),
+  );
+  return plan.ok ? parsed({ ...plan.value, warnings: [ONE_REPLICA, ...plan.value.warnings] }) : plan;
 }
 
 function planFor(params: PreemptionParams, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {

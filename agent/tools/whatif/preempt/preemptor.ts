@@ -7,6 +7,7 @@ import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { ListFile } from '#agent/observe/files/list-file.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import type { SnapshotWorkload } from '../read/collector.ts';
 import { readSnapshotTexts, type SnapshotRead } from '../read/read-snapshot.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
 
@@ -17,8 +18,8 @@ export interface PreemptorReference extends PodReference {
 
 interface Preemptor {
   readonly pod: PodReference;
-  /** Set for a workload: its new pod, which is not in the snapshot. */
-  readonly template?: SchedulingPod;
+  /** Set for a workload, whose template then has the name in `pod`. */
+  readonly workload?: SnapshotWorkload;
   readonly warnings: readonly Warning[];
 }
 
@@ -27,7 +28,8 @@ const ALL_REPLICAS =
 
 /** The one pod or workload of a manifest. Throws Failure 65. */
 export function preemptorIn(manifest: ListFile): PreemptorReference {
-  const { snapshot, templates } = readSnapshotTexts([manifest], 'pass the manifest of a pod or a workload');
+  const { snapshot, workloads } = readSnapshotTexts([manifest], 'pass the manifest of a pod or a workload');
+  const templates = workloads.map(({ template }) => template);
   const pods = [...snapshot.pods, ...templates];
   const [pod] = pods;
   if (pod !== undefined && pods.length === 1)
@@ -42,6 +44,20 @@ export function preemptorIn(manifest: ListFile): PreemptorReference {
     pod === undefined
       ? 'the file contains no pod or workload; check its apiVersion and kind'
       : `the file contains ${truncatedList(choices.map(podName))}; pass it with --snapshot, and choose one of them with --pod${templates.length === 0 ? '' : ALL_REPLICAS}`;
+  throw new Failure(EXIT.badData, `${manifest.file}: ${remedy}`);
+}
+
+/** The one group of a manifest that has no parent there. A Job with `spec.scheduling` makes one. Throws Failure 65. */
+export function groupIn(manifest: ListFile): PodReference {
+  const { snapshot } = readSnapshotTexts([manifest], 'pass the manifest of a group and its members');
+  const groups = [...snapshot.podGroups, ...snapshot.compositePodGroups];
+  const roots = groups.filter(({ parent }) => !groups.some(({ name }) => name === parent));
+  const [root] = roots;
+  if (root !== undefined && roots.length === 1) return { namespace: root.namespace, name: root.name };
+  const remedy =
+    root === undefined
+      ? 'the file contains no PodGroup or CompositePodGroup; check its apiVersion and kind, or pass it with --pod'
+      : `the file contains the groups ${truncatedList(roots.map(podName))}; pass it with --snapshot, and choose one of them with --group`;
   throw new Failure(EXIT.badData, `${manifest.file}: ${remedy}`);
 }
 
@@ -69,31 +85,31 @@ export function inItsNamespace(wanted: PodReference, objects: readonly PodRefere
   );
 }
 
-function named(wanted: PreemptorReference, { snapshot, templates }: SnapshotRead): Preemptor | undefined {
+function named(wanted: PreemptorReference, read: SnapshotRead): Preemptor | undefined {
   const { namespace, name, kind } = wanted;
   const isNamed = (one: PodReference): boolean => one.namespace === namespace && one.name === name;
-  const pod = snapshot.pods.find(isNamed);
-  const workloads = templates.filter(
-    (one) => (isNamed(one) || isNamed(qualified(one))) && (kind === undefined || one.controllerKind === kind),
+  const pod = read.snapshot.pods.find(isNamed);
+  const workloads = read.workloads.filter(
+    ({ template: one }) =>
+      (isNamed(one) || isNamed(qualified(one))) && (kind === undefined || one.controllerKind === kind),
   );
-  const optionFor = (one: SchedulingPod): string => `--pod ${podName(qualified(one))}`;
+  const optionFor = ({ template }: SnapshotWorkload): string => `--pod ${podName(qualified(template))}`;
   if (pod !== undefined && (kind ?? 'Pod') === 'Pod') {
     const messages = workloads.map(
-      (one) => `the result is for the Pod; for ${workloadLabel(one)}, use ${optionFor(one)}`,
+      (one) => `the result is for the Pod; for ${workloadLabel(one.template)}, use ${optionFor(one)}`,
     );
     return { pod, warnings: messages.map((message) => warning('name-shared', message)) };
   }
-  const options = [...new Set(workloads.map(optionFor))];
+  const options = workloads.map(optionFor);
   if (options.length > 1)
     throw new Failure(
       EXIT.badData,
       `${options.length} workloads are named ${podName(wanted)}; choose one with ${options.join(' or ')}`,
     );
-  // A manifest is read before the cluster's version of the same workload.
   const [first] = workloads;
   if (first === undefined) return undefined;
-  const template = pod === undefined ? { ...first, name } : qualified(first);
-  return { pod: template, template, warnings: [] };
+  const template = pod === undefined ? { ...first.template, name } : qualified(first.template);
+  return { pod: template, workload: { ...first, template }, warnings: [] };
 }
 
 function qualified(template: SchedulingPod): SchedulingPod {

@@ -70,8 +70,12 @@ function summaryLines({
   roomFreeAfterSeconds = 0,
   advice,
   notModelled,
+  victims,
+  workloadVictims = [],
 }: PreemptionPlan): readonly string[] {
   const lines: string[] = [];
+  if (workloadVictims.length > victims.length)
+    lines.push(`In all, its new pods preempt ${firstOf(workloadVictims).join(', ')}.`);
   if (roomFreeAfterSeconds > 0)
     lines.push(
       `The resources are freed within ${roomFreeAfterSeconds} s, the longest grace period of the pods that it waits for.`,

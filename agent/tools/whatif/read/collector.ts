@@ -1,3 +1,5 @@
+import { podName } from '#agent/decide/pods/pod.ts';
+import { workloadLabel } from '#agent/decide/pods/templates.ts';
 import type {
   ClusterNode,
   CompositePodGroup,
@@ -13,86 +15,97 @@ import { type ManifestObject, namespacedName, requiredName } from '#agent/observ
 import { readClusterNode } from '#agent/observe/manifests/node-object.ts';
 import { readCompositePodGroup, readPodGroup } from '#agent/observe/pods/pod-groups.ts';
 import { readPriorityClass } from '#agent/observe/pods/priority-classes.ts';
-import { replicasOf, templatePod } from '#agent/observe/pods/workloads.ts';
+import { createdClaims, podGroupOf, replicasOf, templatePod } from '#agent/observe/pods/workloads.ts';
 import { withAutomaticTolerations } from '../rules/taints/automatic-tolerations.ts';
 import { DEVICE_KINDS, DeviceCollector } from './device-collector.ts';
+import { isToApply, type Origin, Precedence } from './precedence.ts';
 import { SchedulingPodReader } from './scheduling-pod.ts';
 import { readLabelSelector } from './selectors.ts';
-import { STORAGE_KINDS, StorageCollector } from './storage-collector.ts';
+import { checkedClaims, STORAGE_KINDS, StorageCollector } from './storage-collector.ts';
 
-/** Collects the objects of a snapshot's files, rejecting duplicate names within a kind. */
+/** A workload of the input. */
+export interface SnapshotWorkload {
+  readonly object: ManifestObject;
+  /** The cluster's version, if this is a manifest that replaces it. */
+  readonly installed?: ManifestObject;
+  readonly isToApply: boolean;
+  /** A new pod of it, named after it. */
+  readonly template: SchedulingPod;
+}
+
+/** What became of an object. `unused`: plans do not use its kind. A pod or a workload that counts gives its pod. */
+type Collected = 'unused' | 'superseded' | 'added' | SchedulingPod;
+
+/** Collects the objects of a snapshot's files, one of each kind and name. Maps are keyed by `namespace/name` or by name. */
 export class SnapshotCollector {
-  readonly nodes: ClusterNode[] = [];
-  readonly pods: SchedulingPod[] = [];
-  readonly templates: SchedulingPod[] = [];
-  readonly budgets: PodDisruptionBudget[] = [];
-  /** Each as `namespace/name`. */
-  readonly budgetsWithoutStatus: string[] = [];
-  readonly priorityClasses: PriorityClass[] = [];
-  readonly podGroups: PodGroup[] = [];
-  readonly compositePodGroups: CompositePodGroup[] = [];
+  readonly nodes = new Map<string, ClusterNode>();
+  readonly pods = new Map<string, SchedulingPod>();
+  /** By their labels in messages. */
+  readonly workloads = new Map<string, SnapshotWorkload>();
+  readonly budgets = new Map<string, PodDisruptionBudget>();
+  readonly budgetsWithoutStatus = new Set<string>();
+  readonly priorityClasses = new Map<string, PriorityClass>();
+  readonly podGroups = new Map<string, PodGroup>();
+  readonly compositePodGroups = new Map<string, CompositePodGroup>();
   readonly namespaces = new Map<string, Labels>();
   readonly podSelectors: PodSelector[] = [];
   readonly images = new Map<string, { readonly sizeBytes: number; readonly nodeNames: string[] }>();
   /** They are not applied, only warned of. */
   readonly limitRanges: ManifestObject[] = [];
   readonly storage = new StorageCollector();
+  /** The claims that would be created for the ephemeral volumes of Pod manifests. */
+  readonly createdClaims: ManifestObject[] = [];
   readonly devices = new DeviceCollector();
-  /** Names by kind and namespace. */
-  readonly #names = new Map<string, Set<string>>();
-  readonly #uids = new Set<string>();
+  readonly #precedence = new Precedence();
+  /** The pods' names by UID. */
+  readonly #uids = new Map<string, string>();
   readonly #podReader = new SchedulingPodReader();
 
-  /** Adds an object; returns false for a kind that plans do not use. Throws FieldFault. */
-  add(object: ManifestObject): boolean {
+  /** Throws FieldFault. */
+  add(object: ManifestObject, origin: Origin): Collected {
     const { kind, apiVersion } = object;
     if (kind === 'LimitRange') this.limitRanges.push(object);
     const group = API_GROUPS.get(kind);
-    if (group === undefined) return this.#addWorkload(object);
-    if (apiVersion !== undefined && !isOfGroup(apiVersion, group)) return false;
-    this.#addKnown(object);
-    return true;
+    if (group !== undefined && apiVersion !== undefined && !isOfGroup(apiVersion, group)) return 'unused';
+    const template = templatePod(object);
+    if (template !== undefined) return this.#addWorkload(object, template, origin);
+    if (group === undefined) return 'unused';
+    if (!this.#precedence.admits(object, origin)) return 'superseded';
+    if (kind === 'Pod') return this.#addPod(object, origin);
+    this.#addOther(kind, new Fields(object.value, object.path));
+    return 'added';
   }
 
-  #addKnown(object: ManifestObject): void {
-    const { kind, value, path } = object;
-    const fields = new Fields(value, path);
+  #addOther(kind: string, fields: Fields): void {
+    const id = namespacedName(fields, kind);
     switch (kind) {
-      case 'Pod':
-        this.#addPod(this.#podReader.read(value, path), fields);
-        break;
       case 'Node':
-        this.nodes.push(this.#once('Node', readClusterNode(fields), fields));
+        this.nodes.set(id.name, readClusterNode(fields));
         this.#addImages(fields);
         break;
       case 'PodDisruptionBudget':
-        this.#addBudget(fields);
+        this.budgets.set(podName(id), readBudget(fields));
+        if (fields.has('status')) this.budgetsWithoutStatus.delete(podName(id));
+        else this.budgetsWithoutStatus.add(podName(id));
         break;
       case 'PriorityClass':
-        this.priorityClasses.push(this.#once(kind, readPriorityClass(fields), fields));
+        this.priorityClasses.set(id.name, readPriorityClass(fields));
         break;
       case 'PodGroup':
-        this.podGroups.push(this.#once(kind, readPodGroup(fields), fields));
+        this.podGroups.set(podName(id), readPodGroup(fields));
         break;
       case 'CompositePodGroup':
-        this.compositePodGroups.push(this.#once(kind, readCompositePodGroup(fields), fields));
+        this.compositePodGroups.set(podName(id), readCompositePodGroup(fields));
         break;
-      case 'Namespace': {
-        const { name } = this.#once(kind, { name: requiredName(fields, kind) }, fields);
+      case 'Namespace':
         this.namespaces.set(
-          name,
-          new Map(fields.map('metadata').texts('labels')).set(NAMESPACE_NAME_LABEL, name),
+          id.name,
+          new Map(fields.map('metadata').texts('labels')).set(NAMESPACE_NAME_LABEL, id.name),
         );
         break;
-      }
       default:
-        if (SELECTING_KINDS.has(kind)) {
-          this.podSelectors.push(...readPodSelector(kind, fields));
-          this.#addWorkload(object);
-        } else {
-          this.#once(kind, namespacedName(fields, kind), fields);
-          (STORAGE_KINDS.has(kind) ? this.storage : this.devices).add(kind, fields);
-        }
+        if (SELECTING_KINDS.has(kind)) this.podSelectors.push(...readPodSelector(kind, fields));
+        else (STORAGE_KINDS.has(kind) ? this.storage : this.devices).add(kind, fields);
     }
   }
 
@@ -111,56 +124,43 @@ export class SnapshotCollector {
     }
   }
 
-  #addWorkload(object: ManifestObject): boolean {
-    const template = templatePod(object);
-    if (template === undefined) return false;
-    const pod = this.#podReader.read(template.value, template.path);
-    const hasClaimTemplates =
-      new Fields(object.value, object.path).map('spec').items('volumeClaimTemplates').length > 0;
-    this.templates.push({
-      ...pod,
-      hasClaimTemplates,
-      replicas: replicasOf(object),
-      tolerations: withAutomaticTolerations(pod).tolerations,
-    });
-    return true;
+  #addWorkload(object: ManifestObject, made: ManifestObject, origin: Origin): Collected {
+    const pod = this.#podReader.read(made.value, made.path);
+    const earlier = this.workloads.get(workloadLabel(pod));
+    if (!this.#precedence.admits(object, origin)) {
+      if (earlier !== undefined)
+        this.workloads.set(workloadLabel(pod), { ...earlier, installed: earlier.installed ?? object });
+      return 'superseded';
+    }
+    const fields = new Fields(object.value, object.path);
+    if (SELECTING_KINDS.has(object.kind)) this.podSelectors.push(...readPodSelector(object.kind, fields));
+    // What is malformed is reported now, with its place in the file.
+    replicasOf(object);
+    checkedClaims(createdClaims(made, object));
+    const template = { ...pod, tolerations: withAutomaticTolerations(pod).tolerations };
+    const workload = { object, installed: earlier?.object, isToApply: isToApply(object, origin), template };
+    this.workloads.set(workloadLabel(pod), workload);
+    const group = workload.isToApply ? podGroupOf(object) : undefined;
+    if (group !== undefined)
+      this.podGroups.set(podName(pod), readPodGroup(new Fields(group.value, group.path)));
+    return template;
   }
 
-  #addBudget(fields: Fields): void {
-    const budget = this.#once('PodDisruptionBudget', readBudget(fields), fields);
-    this.budgets.push(budget);
-    if (!fields.has('status')) this.budgetsWithoutStatus.push(`${budget.namespace}/${budget.name}`);
-  }
-
-  #addPod(pod: SchedulingPod, fields: Fields): void {
-    this.pods.push(this.#once('Pod', pod, fields));
-    if (pod.uid === undefined) return;
-    if (this.#uids.has(pod.uid)) {
+  #addPod(object: ManifestObject, origin: Origin): SchedulingPod {
+    const pod = this.#podReader.read(object.value, object.path);
+    const name = podName(pod);
+    if (pod.uid !== undefined && (this.#uids.get(pod.uid) ?? name) !== name) {
       throw new FieldFault(
-        [...fields.path, 'metadata', 'uid'],
+        [...object.path, 'metadata', 'uid'],
         'another pod has the same UID; each pod may appear only once',
       );
     }
-    this.#uids.add(pod.uid);
+    if (pod.uid !== undefined) this.#uids.set(pod.uid, name);
+    if (pod.volumeClaims !== undefined && isToApply(object, origin))
+      this.createdClaims.push(...checkedClaims(createdClaims(object)));
+    this.pods.set(name, pod);
+    return pod;
   }
-
-  #once<T extends Named>(kind: string, object: T, fields: Fields): T {
-    const place = object.namespace === undefined ? kind : `${kind} ${object.namespace}`;
-    const names = this.#names.get(place) ?? new Set();
-    if (names.has(object.name)) {
-      throw new FieldFault(
-        [...fields.path, 'metadata', 'name'],
-        'it is defined twice; each object may appear only once in a snapshot',
-      );
-    }
-    if (names.add(object.name).size === 1) this.#names.set(place, names);
-    return object;
-  }
-}
-
-interface Named {
-  readonly namespace?: string;
-  readonly name: string;
 }
 
 /** The kinds whose selector spreads pods by default, with their API groups. */

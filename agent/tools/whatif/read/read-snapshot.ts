@@ -1,6 +1,11 @@
 import { resolvedGroup } from '#agent/decide/pods/group-priority.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
-import { defaultClassWarnings, knownClasses, resolvedPod } from '#agent/decide/pods/priority.ts';
+import {
+  defaultClassWarnings,
+  knownClasses,
+  type Resolved,
+  resolvedPod,
+} from '#agent/decide/pods/priority.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Pod, Resources } from '#agent/model/pod.ts';
@@ -16,21 +21,23 @@ import { formatFinding } from '#config/finding.ts';
 import { scaledUp } from '#config/numbers/quantity.ts';
 import type { StructuredDocument } from '#config/text/document.ts';
 import { asRecord, asString, valueAt } from '#config/text/plain-value.ts';
-import { SnapshotCollector } from './collector.ts';
+import { SnapshotCollector, type SnapshotWorkload } from './collector.ts';
+import type { Origin } from './precedence.ts';
 import { RefusedPods } from './refused-pods.ts';
 import { InvalidListItem, SNAPSHOT_HINT, snapshotDocuments } from './snapshot-documents.ts';
+import { withCreatedClaims } from './storage-collector.ts';
 
 /** A snapshot with the warnings from reading it. */
 export interface SnapshotRead {
   readonly snapshot: ClusterSnapshot;
-  /** A new pod of each workload, named after it. They are not in the snapshot: none exists unless it is asked about. */
-  readonly templates: readonly SchedulingPod[];
+  /** Their new pods are not in the snapshot: none exists unless it is asked about. */
+  readonly workloads: readonly SnapshotWorkload[];
   readonly warnings: readonly Warning[];
 }
 
 /**
  * Reads the files of a snapshot: objects, Lists or multiple documents, in JSON or YAML. Unused kinds are skipped with a
- * warning. Throws Failure: 66 and 77 for unreadable files, 65 for malformed objects and duplicate names or UIDs.
+ * warning. Throws Failure: 66 and 77 for unreadable files, 65 for malformed objects, and for a name that one file has twice.
  * A pod that the API would reject gets a `refusal` and a warning.
  */
 export function readSnapshot(paths: readonly string[], wanted = SNAPSHOT_HINT): SnapshotRead {
@@ -46,21 +53,15 @@ export function snapshotFiles(
   return paths.map((path, index) => readListFile(path, undefined, progress?.[index]));
 }
 
+/** A file of a snapshot, or a manifest that is read with it. */
+export type SnapshotFile = ListFile & Origin;
+
 /** The same for texts that are already in memory. */
-export function readSnapshotTexts(inputs: readonly ListFile[], wanted = SNAPSHOT_HINT): SnapshotRead {
-  return readByPiecesOrWhole(inputs, { wanted, isMerged: false });
-}
-
-/** The same for inputs that may overlap: the first object of a kind and name counts. */
-export function readMergedSnapshot(inputs: readonly ListFile[]): SnapshotRead {
-  return readByPiecesOrWhole(inputs, { wanted: SNAPSHOT_HINT, isMerged: true });
-}
-
-function readByPiecesOrWhole(inputs: readonly ListFile[], reading: Omit<Reading, 'how'>): SnapshotRead {
+export function readSnapshotTexts(inputs: readonly SnapshotFile[], wanted = SNAPSHOT_HINT): SnapshotRead {
   try {
-    return readAll(inputs, { ...reading, how: 'by-pieces' });
+    return readAll(inputs, { wanted, how: 'by-pieces' });
   } catch (error) {
-    if (error instanceof InvalidListItem) return readAll(inputs, { ...reading, how: 'whole' });
+    if (error instanceof InvalidListItem) return readAll(inputs, { wanted, how: 'whole' });
     throw error;
   }
 }
@@ -69,59 +70,55 @@ function readByPiecesOrWhole(inputs: readonly ListFile[], reading: Omit<Reading,
 interface Reading {
   readonly how: 'by-pieces' | 'whole';
   readonly wanted: string;
-  readonly isMerged: boolean;
 }
 
-function readAll(inputs: readonly ListFile[], reading: Reading): SnapshotRead {
+function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRead {
   const collected = new SnapshotCollector();
   const refused = new RefusedPods();
-  const isNew = reading.isMerged ? firstOfItsName() : (): boolean => true;
-  const warnings = inputs.flatMap((input) => collectFile(input, { ...reading, isNew }, collected, refused));
-  const classes = knownClasses(collected.priorityClasses);
-  const pods = collected.pods.map((pod) => resolvedPod(refused.marked(pod, classes), classes));
-  const podGroups = collected.podGroups.map((group) => resolvedGroup(group, classes));
-  const compositePodGroups = collected.compositePodGroups.map((group) => resolvedGroup(group, classes));
+  const warnings = inputs.flatMap((input) => collectFile(input, reading, collected, refused));
+  const nodes = [...collected.nodes.values()];
+  const stated = [...collected.pods.values()];
+  const priorityClasses = [...collected.priorityClasses.values()];
+  const classes = knownClasses(priorityClasses);
+  const admitted = (pod: SchedulingPod): Resolved<SchedulingPod> =>
+    resolvedPod(refused.marked(pod, classes), classes);
+  const pods = stated.map(admitted);
+  const workloads = [...collected.workloads.values()];
+  const podGroups = [...collected.podGroups.values()].map((group) => resolvedGroup(group, classes));
+  const compositePodGroups = [...collected.compositePodGroups.values()].map((group) =>
+    resolvedGroup(group, classes),
+  );
   return {
     snapshot: {
-      nodes: collected.nodes,
+      nodes,
       pods: pods.map(({ value }) => value),
-      budgets: collected.budgets,
-      priorityClasses: collected.priorityClasses,
+      budgets: [...collected.budgets.values()],
+      priorityClasses,
       podGroups: podGroups.map(({ value }) => value),
       compositePodGroups: compositePodGroups.map(({ value }) => value),
       namespaces: collected.namespaces,
       podSelectors: collected.podSelectors,
       images: collected.images,
-      storage: collected.storage,
+      storage: withCreatedClaims(collected.storage, collected.createdClaims),
       devices: collected.devices.collected(),
     },
-    templates: collected.templates.map((pod) => resolvedPod(refused.marked(pod, classes), classes).value),
+    workloads: workloads.map((one) => ({ ...one, template: admitted(one.template).value })),
     warnings: [
       ...refused.manifests.warnings,
       ...warnings,
-      ...limitRangeWarnings(collected.limitRanges, [...collected.pods, ...collected.templates]),
+      ...limitRangeWarnings(collected.limitRanges, [...stated, ...workloads.map(({ template }) => template)]),
       ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
       ...defaultClassWarnings(classes),
-      ...budgetWarnings(collected),
-      ...unknownNodes(collected),
-      ...saturatedAmounts(collected.nodes, collected.pods),
+      ...budgetWarnings([...collected.budgetsWithoutStatus]),
+      ...unknownNodes(nodes, stated),
+      ...saturatedAmounts(nodes, stated),
     ],
   };
 }
 
-function firstOfItsName(): (object: ManifestObject) => boolean {
-  const seen = new Set<string>();
-  return (object) => {
-    const key = `${object.kind} ${displayName(object)?.replace(/^default\//, '')}`;
-    const isNew = !seen.has(key);
-    seen.add(key);
-    return isNew;
-  };
-}
-
 function collectFile(
-  input: ListFile,
-  { how, wanted, isNew }: Reading & { readonly isNew: (object: ManifestObject) => boolean },
+  input: SnapshotFile,
+  { how, wanted }: Reading,
   collected: SnapshotCollector,
   refused: RefusedPods,
 ): readonly Warning[] {
@@ -134,11 +131,13 @@ function collectFile(
     placed({ input, document, wanted }, () => {
       for (const stated of objectsOf(document.value, wanted, items)) {
         const object = refused.manifests.named(stated);
-        if (!isNew(object)) continue;
-        const pods = object.kind === 'Pod' ? collected.pods : collected.templates;
-        const next = pods.length;
-        if (!addNamed(collected, object)) skipped.push(leftOutLabel(object));
-        refused.check({ file: input.file, document, object }, pods[next]);
+        const added = withName(object, () => collected.add(object, input));
+        if (added === 'unused') skipped.push(leftOutLabel(object));
+        if (added !== 'superseded')
+          refused.check(
+            { file: input.file, document, object },
+            typeof added === 'string' ? undefined : added,
+          );
       }
     });
   }
@@ -165,9 +164,9 @@ function placed(
 }
 
 /** Prefixes errors with the object's name, if it has one. */
-function addNamed(collected: SnapshotCollector, object: ManifestObject): boolean {
+function withName<T>(object: ManifestObject, read: () => T): T {
   try {
-    return collected.add(object);
+    return read();
   } catch (error) {
     const called = displayName(object);
     if (!(error instanceof FieldFault) || called === undefined) throw error;
@@ -183,14 +182,14 @@ function displayName({ value }: ManifestObject): string | undefined {
 }
 
 /** The scheduler reads only a budget's status, which a manifest does not have. */
-function budgetWarnings({ budgetsWithoutStatus: names }: SnapshotCollector): readonly Warning[] {
+function budgetWarnings(names: readonly string[]): readonly Warning[] {
   if (names.length === 0) return [];
   const message = `a PodDisruptionBudget without a status allows no disruption, whatever its spec says (${truncatedList(names)}); export it from the cluster, or add status.disruptionsAllowed`;
   return [warning('budget-without-status', message)];
 }
 
 /** Pods on nodes that the snapshot does not contain: they count in groups and budgets, and hold nothing of any node. */
-function unknownNodes({ nodes, pods }: SnapshotCollector): readonly Warning[] {
+function unknownNodes(nodes: readonly ClusterNode[], pods: readonly Pod[]): readonly Warning[] {
   const known = new Set(nodes.map(({ name }) => name));
   const elsewhere = pods.filter(({ nodeName }) => nodeName !== undefined && !known.has(nodeName));
   if (elsewhere.length === 0) return [];

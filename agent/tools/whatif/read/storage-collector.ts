@@ -11,8 +11,9 @@ import type {
   VolumeAttachment,
   VolumeProperties,
 } from '#agent/model/storage.ts';
-import type { Fields } from '#agent/observe/files/fields.ts';
-import { namespacedName, requiredName } from '#agent/observe/files/manifest-objects.ts';
+import { Fields } from '#agent/observe/files/fields.ts';
+import { type ManifestObject, namespacedName, requiredName } from '#agent/observe/files/manifest-objects.ts';
+import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
 import { quantityToInteger, ZERO } from '#config/numbers/quantity.ts';
 import { readLabelSelector, readNodeTerms } from './selectors.ts';
 
@@ -76,6 +77,34 @@ export class StorageCollector implements ClusterStorage {
   }
 }
 
+/** The storage once these claims have been created, unless they exist, and admission has given out the default class. */
+export function withCreatedClaims(
+  storage: ClusterStorage,
+  created: readonly ManifestObject[],
+): ClusterStorage {
+  const [defaultClass] = [...storage.classes.values()]
+    .filter(({ defaultSinceMs }) => defaultSinceMs !== undefined)
+    .sort(NEWEST_DEFAULT_FIRST);
+  const claims = [
+    ...created.map(({ value, path }) => readClaim(new Fields(value, path))),
+    ...storage.claims.values(),
+  ];
+  const admitted = (claim: PersistentVolumeClaim): PersistentVolumeClaim =>
+    claim.takesDefaultClass ? { ...claim, storageClassName: defaultClass?.name } : claim;
+  return { ...storage, claims: new Map(claims.map((claim) => [podName(claim), admitted(claim)])) };
+}
+
+/** The same claims. Throws FieldFault if one is malformed. */
+export function checkedClaims(claims: readonly ManifestObject[]): readonly ManifestObject[] {
+  for (const { value, path } of claims) readClaim(new Fields(value, path));
+  return claims;
+}
+
+const NEWEST_DEFAULT_FIRST = orderedBy<StorageClass>(
+  reversed(byNumber(({ defaultSinceMs = 0 }) => defaultSinceMs)),
+  byText(({ name }) => name),
+);
+
 function readProperties(object: Fields, size: Fields): VolumeProperties {
   const metadata = object.map('metadata');
   const spec = object.map('spec');
@@ -94,9 +123,13 @@ function readProperties(object: Fields, size: Fields): VolumeProperties {
 
 function readClaim(object: Fields): PersistentVolumeClaim {
   const spec = object.map('spec');
+  const properties = readProperties(object, spec.map('resources').map('requests'));
   return {
     ...namespacedName(object, 'PersistentVolumeClaim'),
-    ...readProperties(object, spec.map('resources').map('requests')),
+    ...properties,
+    takesDefaultClass:
+      (properties.storageClassName ?? spec.text('volumeName')) === undefined &&
+      spec.plain('storageClassName') !== '',
     volumeName: spec.text('volumeName'),
     selector: readLabelSelector(spec, 'selector'),
     selectedNode: object.map('metadata').map('annotations').text('volume.kubernetes.io/selected-node'),
@@ -135,6 +168,10 @@ function readCsiVolume(spec: Fields): CsiVolume | undefined {
 function readClass(name: string, object: Fields): StorageClass {
   const provisioner = object.text('provisioner');
   const migrated = MIGRATED_DISKS.find((disk) => `kubernetes.io/${disk.provisioner}` === provisioner);
+  const metadata = object.map('metadata');
+  const isDefault = ['storageclass.kubernetes.io', 'storageclass.beta.kubernetes.io'].some(
+    (prefix) => metadata.map('annotations').plain(`${prefix}/is-default-class`) === 'true',
+  );
   const nodeTerms = object.maps('allowedTopologies').map((term) => ({
     matchExpressions: term
       .maps('matchLabelExpressions')
@@ -146,6 +183,7 @@ function readClass(name: string, object: Fields): StorageClass {
     provisioner:
       provisioner === 'kubernetes.io/no-provisioner' ? undefined : (migrated?.driver ?? provisioner),
     waitsForConsumer: object.text('volumeBindingMode') === 'WaitForFirstConsumer',
+    defaultSinceMs: isDefault ? (metadata.timeMs('creationTimestamp') ?? Number.MAX_SAFE_INTEGER) : undefined,
     nodeTerms: nodeTerms.length === 0 ? undefined : nodeTerms,
   };
 }

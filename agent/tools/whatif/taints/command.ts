@@ -8,6 +8,7 @@ import { nodeObjectOf } from '#agent/inputs/machine.ts';
 import type { LoadContext } from '#agent/inputs/params.ts';
 import { type Io, reportWarnings, type Screen } from '#agent/io.ts';
 import type { NodeObject, Taint } from '#agent/model/node.ts';
+import { readNodeText } from '#agent/observe/manifests/node-object.ts';
 import { counted } from '#agent/text/human.ts';
 import { visible } from '#agent/text/visible.ts';
 import { podsOnNode } from '#agent/tools/shared/list-pods.ts';
@@ -41,6 +42,11 @@ const OPTIONS = {
     describe: 'A file with the Node: kubectl get node NAME -o json',
   },
   pods: POD_OPTIONS.pods,
+  offline: {
+    type: 'boolean',
+    default: false,
+    describe: 'Use the given files alone; without --node, the pods run on a node that has no taints yet',
+  },
   add: {
     type: 'string',
     array: true,
@@ -203,15 +209,22 @@ async function simulateTaints(args: TaintsArguments, context: LoadContext): Prom
   const edits = editsOf(args);
   const plugins = args.enableAdmissionPlugins?.split(',').map(pluginNamed) ?? [];
   const { machine, files, pods: listed } = await withClusterObjects(params, context);
-  const node = nodeObjectOf(machine, undefined);
-  if (node === undefined)
-    throw new Failure(EXIT.usage, 'taints needs a Node; use --from-cluster NODE or --node FILE');
+  const given = nodeObjectOf(machine, undefined);
+  if (given === undefined && !args.offline)
+    throw new Failure(
+      EXIT.usage,
+      'taints needs a Node; use --from-cluster NODE or --node FILE, or --offline for a node without taints',
+    );
   const podSource = listed.text ?? listed.source;
   const read =
     podSource === undefined
       ? { pods: [], warnings: [] }
-      : await podsOnNode(podSource, files, node, context, listed.moreFiles);
-  const pods = read.pods.map((pod) =>
+      : await podsOnNode(podSource, files, given ?? { name: args.nodeName }, context, listed.moreFiles);
+  const node =
+    given ?? blankNode(args.nodeName ?? read.pods.find(({ nodeName }) => nodeName !== undefined)?.nodeName);
+  // No pod could name a node that is made up, so all of them run on it.
+  const placed = given === undefined ? read.pods.map((pod) => ({ ...pod, nodeName: node.name })) : read.pods;
+  const pods = placed.map((pod) =>
     plugins.reduce(withAdmissionPlugin, args.withDefaults ? withAutomaticTolerations(pod) : pod),
   );
   const report = taintReport(node, pods, edits);
@@ -225,6 +238,13 @@ async function simulateTaints(args: TaintsArguments, context: LoadContext): Prom
       ...(found?.warnings ?? []),
     ],
   };
+}
+
+function blankNode(name = 'example'): NodeObject {
+  return readNodeText({
+    file: name,
+    text: JSON.stringify({ apiVersion: 'v1', kind: 'Node', metadata: { name } }),
+  });
 }
 
 /** Removing the taint does not uncordon the node, which a user may not expect. */

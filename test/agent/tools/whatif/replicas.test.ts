@@ -81,11 +81,11 @@ describe('preempt --pod FILE', () => {
     });
   });
 
-  it('counts the replicas that run, and answers for one more pod if all do', async () => {
+  it('counts the replicas that run, and takes the manifest for an update if all do', async () => {
     const pods = [running('api-5d-a', '700Mi', { labels: { ...labels, 'pod-template-hash': '5d' } })];
     expect((await ask(deployment(2, '700Mi'), pods)).plan().replica).toEqual({ number: 1, of: 1 });
-    const { replica, warnings } = (await ask(deployment(1, '700Mi'), pods)).plan();
-    expect([replica, warnings.map(({ code }) => code)]).toEqual([undefined, ['one-replica']]);
+    const { assumptions } = (await ask(deployment(1, '700Mi'), pods)).plan();
+    expect(assumptions).toContainEqual(expect.stringContaining('its pod template has changed'));
   });
 
   it('does not count a pod that only has its labels', async () => {

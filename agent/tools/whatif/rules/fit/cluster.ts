@@ -38,6 +38,15 @@ export function withPodBound(cluster: Cluster, pod: SchedulingPod, nodeName: str
   return { ...changed, assumed: [...cluster.assumed, bound] };
 }
 
+/** The cluster after some of its pods have terminated. */
+export function withPodsGone(cluster: Cluster, gone: readonly SchedulingPod[]): Cluster {
+  return withNodes(
+    cluster,
+    gone.map(({ nodeName }) => nodeName),
+    ({ pods }) => ({ pods: pods.filter((one) => !gone.includes(one)) }),
+  );
+}
+
 /** The cluster with a pod's nomination moved to a node, or cleared. */
 export function withNomination(cluster: Cluster, pod: SchedulingPod, nodeName: string | undefined): Cluster {
   const cleared = withNodes(cluster, [pod.nominatedNodeName], ({ nominated }) => ({

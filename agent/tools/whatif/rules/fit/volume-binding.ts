@@ -32,6 +32,7 @@ export function claimsOf(
 /** Decides whether a node can reach a pod's bound volumes, and find or provision one for each of its other claims. */
 export class VolumeBinder {
   readonly #storage: ClusterStorage;
+  readonly #nodes: readonly ClusterNode[];
   readonly #claims: readonly PersistentVolumeClaim[];
   readonly #caveats: Caveats;
   /** What pods ahead in the queue have bound. */
@@ -43,6 +44,7 @@ export class VolumeBinder {
 
   constructor(cluster: Cluster, claims: readonly PersistentVolumeClaim[], caveats: Caveats) {
     this.#storage = cluster.snapshot.storage;
+    this.#nodes = cluster.snapshot.nodes;
     this.#claims = claims;
     this.#caveats = caveats;
     if (claims.every(({ volumeName }) => volumeName !== undefined)) return;
@@ -50,6 +52,7 @@ export class VolumeBinder {
       const node = cluster.nodes.get(pod.nodeName ?? '')?.node;
       if (node !== undefined) for (const claim of claimsOf(pod, this.#storage)) this.#assume(claim, node);
     }
+    this.#doubtSharedClaims(cluster);
   }
 
   /** One message for each claim that cannot be used on the node. */
@@ -59,6 +62,17 @@ export class VolumeBinder {
       const conflict = this.#conflict(claim, node, taken);
       return conflict === undefined ? [] : `the volume claim ${podName(claim)} ${conflict}`;
     });
+  }
+
+  /** Which nodes will reach a volume that is yet to be provisioned for another pod is up to its provisioner. */
+  #doubtSharedClaims({ nodes }: Cluster): void {
+    const nominated = [...nodes.values()].flatMap((node) => node.nominated).filter(isNewlyNominated);
+    const awaited = new Set(nominated.flatMap((pod) => claimsOf(pod, this.#storage)));
+    for (const claim of this.#claims.filter(({ volumeName }) => volumeName === undefined)) {
+      if (!awaited.has(claim) && !this.#assumedNodes.has(claim)) continue;
+      const detail = `it shares the claim ${podName(claim)} with a pod ahead, and the nodes that will reach its volume are not known yet`;
+      this.#caveats.unknown('volumes', detail, awaited.has(claim) ? 'either' : 'helps');
+    }
   }
 
   #assume(claim: PersistentVolumeClaim, node: ClusterNode): void {
@@ -90,14 +104,16 @@ export class VolumeBinder {
     node: ClusterNode,
     taken: Set<PersistentVolume>,
   ): string | undefined {
-    if (claim.storageClassName === undefined) return 'is not bound yet, and names no StorageClass';
+    if (claim.storageClassName === undefined) return this.#classlessConflict(claim);
     const storageClass = this.#storage.classes.get(claim.storageClassName);
     if (storageClass === undefined) {
       this.#caveats.missing('volumes', `StorageClass ${claim.storageClassName}`, STORAGE_KINDS_HINT);
       return undefined;
     }
     if (!storageClass.waitsForConsumer)
-      return 'is not bound yet, and its StorageClass binds before scheduling';
+      return isNew(claim)
+        ? this.#immediateConflict(claim, storageClass)
+        : 'is not bound yet, and its StorageClass binds before scheduling';
     const selectedNode = claim.selectedNode ?? this.#assumedNodes.get(claim);
     if (selectedNode !== undefined && selectedNode !== node.name)
       return `is being provisioned for ${selectedNode}`;
@@ -105,6 +121,33 @@ export class VolumeBinder {
     if (volume === undefined) return this.#provisioningConflict(claim, storageClass, node);
     taken.add(volume);
     this.#caveats.assumptions.add(NOT_SCORED);
+    return undefined;
+  }
+
+  #classlessConflict(claim: PersistentVolumeClaim): string | undefined {
+    if (isNew(claim) && this.#candidatesFor(claim).length > 0) return this.#immediateConflict(claim);
+    if (!isNew(claim) || !claim.takesDefaultClass || this.#storage.classes.size > 0)
+      return 'is not bound yet, and names no StorageClass';
+    this.#caveats.missing('volumes', 'default StorageClass', STORAGE_KINDS_HINT);
+    return undefined;
+  }
+
+  /** A new claim that does not wait for its pod is bound within seconds, to a volume that may lie anywhere. */
+  #immediateConflict(claim: PersistentVolumeClaim, storageClass?: StorageClass): string | undefined {
+    const existing = this.#candidatesFor(claim);
+    if (existing.length === 0 && storageClass?.provisioner === undefined)
+      return 'has no available volume, and its StorageClass has no provisioner';
+    const mayBeOutOfReach =
+      existing.length > 0
+        ? existing.some((volume) => this.#nodes.some((node) => boundConflict(volume, node) !== undefined))
+        : storageClass?.nodeTerms !== undefined ||
+          new Set(this.#nodes.map(({ labels }) => labels.get(`${STABLE_PREFIX}zone`))).size > 1;
+    if (mayBeOutOfReach)
+      this.#caveats.unknown(
+        'volumes',
+        `the new claim ${podName(claim)} is bound before scheduling, to a volume that only some nodes may reach (create the claim first)`,
+      );
+    else this.#caveats.assumptions.add('new claims are bound at once, to volumes that every node can reach');
     return undefined;
   }
 
@@ -146,6 +189,16 @@ export class VolumeBinder {
     );
     return hasCapacity ? undefined : `exceeds the free capacity of StorageClass ${name} on this node`;
   }
+}
+
+/** Whether it was nominated in this simulation, and not in the snapshot. */
+function isNewlyNominated({ nominatedNodeName }: SchedulingPod): boolean {
+  return nominatedNodeName === undefined;
+}
+
+/** The API server gives every claim a phase. */
+function isNew({ phase }: PersistentVolumeClaim): boolean {
+  return phase === undefined;
 }
 
 const NOT_SCORED =

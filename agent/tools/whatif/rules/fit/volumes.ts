@@ -13,11 +13,6 @@ export function volumeFilters(pod: SchedulingPod, cluster: Cluster, caveats: Cav
   const disk = pod.inlineStorage?.find((source) => source !== 'csi');
   if (disk !== undefined)
     caveats.unknown('volumes', `conflicts and limits of inline ${disk} volumes are not modelled`);
-  if (pod.hasClaimTemplates === true)
-    caveats.unknown(
-      'volumes',
-      'the claims of its volumeClaimTemplates depend on the replica (pass one of its pods with --pod)',
-    );
   for (const name of pod.volumeClaims ?? []) {
     const key = `${pod.namespace}/${name}`;
     if (!storage.claims.has(key))

@@ -1,7 +1,9 @@
 import { podName } from '#agent/decide/pods/pod.ts';
+import { asReleaseAdmits } from '#agent/decide/pods/pod-defaults.ts';
 import { creationRefusal, priorityOf } from '#agent/decide/pods/priority.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { byNumber, reversed } from '#agent/text/ordered-by.ts';
+import { parseMinor } from '#config/kubelet/version.ts';
 import { type Parsed, parsed, refused } from '#config/result.ts';
 import { nodeWarnings } from '../fit/node-fit.ts';
 import { amountText } from '../fit/node-resources.ts';
@@ -34,7 +36,7 @@ export function planKubeletPreemption(
   if (rejection !== undefined) return refused(rejection);
   const why = notPending(pod, nodeName);
   return why === undefined
-    ? parsed(planFor(pod, node, snapshot))
+    ? parsed(planFor(asReleaseAdmits(pod, parseMinor(node.kubeletVersion ?? '')), node, snapshot))
     : refused(`pod ${label} is not awaiting admission on node ${nodeName}: ${why}; choose a pod that is`);
 }
 

@@ -2,12 +2,13 @@
 
 import { isFinished, podName } from '#agent/decide/pods/pod.ts';
 import { isReplicaOf } from '#agent/decide/pods/templates.ts';
-import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { type Parsed, parsed } from '#config/result.ts';
 import { nodeFailures } from '../fit/node-fit.ts';
 import type { PreemptionOutcome, PreemptionPlan } from './preemption-plan.ts';
-import { JUST_CREATED } from './replicas.ts';
+import { JUST_CREATED, type Planner, victimsWith } from './replicas.ts';
+import { type WorkloadChange, withoutPods, withPods } from './workload-change.ts';
 
 /** Worst first, with the words for the nodes that have the outcome. */
 const SETBACKS: readonly (readonly [PreemptionOutcome, string])[] = [
@@ -17,17 +18,15 @@ const SETBACKS: readonly (readonly [PreemptionOutcome, string])[] = [
   ['planned', 'preempts on'],
 ];
 
-type Planner = (newPods: readonly SchedulingPod[]) => Parsed<PreemptionPlan>;
+type PodsPlanner = (newPods: readonly SchedulingPod[]) => Parsed<PreemptionPlan>;
 
 /**
- * Tries a pod on each eligible node that has none. If all have one, each is replaced, as in a rollout. The plan is that of the
- * node with the worst outcome, and its queue has the pods of the other nodes that lack room.
+ * Tries a pod on each eligible node that has none, or whose pod is replaced. The plan is that of the node with the worst
+ * outcome, and its queue has the pods of the other nodes that lack room. Undefined if no pod is created.
  */
-export function planDaemonSet(
-  template: SchedulingPod,
-  snapshot: ClusterSnapshot,
-  planOn: (cluster: ClusterSnapshot) => Parsed<PreemptionPlan>,
-): Parsed<PreemptionPlan> {
+export function planDaemonSet(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPlan> | undefined {
+  const { snapshot, state, rollout } = change;
+  const template = { ...(change.newPods[0] ?? change.template), name: change.template.name };
   const eligible = snapshot.nodes
     .filter((node) => nodeFailures(template, node).length === 0)
     .map(({ name }) => name)
@@ -37,12 +36,15 @@ export function planDaemonSet(
     own.filter((pod) => !pod.terminating && !isFinished(pod)).map(({ nodeName }) => nodeName),
   );
   const unserved = eligible.filter((node) => !served.has(node));
-  const targets = unserved.length > 0 ? unserved : eligible;
-  const replaced = new Set(
-    own.filter(({ nodeName }) => nodeName === undefined || targets.includes(nodeName)),
+  const isRollout =
+    rollout !== 'none' && (state === 'changed' || (state === 'unknown' && unserved.length === 0));
+  const targets = isRollout ? eligible : unserved;
+  if (targets.length === 0 && eligible.length > 0) return undefined;
+  const replaced = own.filter(
+    ({ nodeName }) =>
+      nodeName === undefined || unserved.includes(nodeName) || (isRollout && rollout === 'old-first'),
   );
-  const others = snapshot.pods.filter((pod) => !replaced.has(pod));
-  const planWith: Planner = (newPods) => planOn({ ...snapshot, pods: [...others, ...newPods] });
+  const planWith: PodsPlanner = (newPods) => planOn(withPods(withoutPods(snapshot, replaced), newPods));
 
   // One cycle finds all the nodes with room. Without an eligible node, it also says what excludes each.
   const anywhere = planWith([template]);
@@ -55,8 +57,18 @@ export function planDaemonSet(
   const roomy = new Set(mayCompete(template) ? [] : anywhere.value.scores?.map(({ node }) => node));
   const doubtful = targets.filter((node) => !roomy.has(node));
   const count = targets.length === 1 ? '1 node' : `${targets.length} nodes`;
-  const need = `the DaemonSet ${unserved.length > 0 ? 'needs a new pod' : 'replaces its pod'} on ${count}`;
-  return planWorstNode(template, doubtful.length > 0 ? doubtful : targets.slice(0, 1), need, planWith);
+  const surge =
+    isRollout && rollout === 'new-first' ? ', where the old pod stays until the new one runs' : '';
+  const need = `the DaemonSet ${isRollout ? 'replaces its pod' : 'needs a new pod'} on ${count}${surge}`;
+  const ownPods = new Map(change.newPods.map((pod, index) => [snapshot.nodes[index]?.name, pod]));
+  const podFor = (node: string): SchedulingPod =>
+    pinnedTo(node, { ...(ownPods.get(node) ?? template), name: template.name });
+  const plan = planWorstNode(podFor, doubtful.length > 0 ? doubtful : targets.slice(0, 1), need, planWith);
+  // A rollout stops at the first node where the pod stays pending, and takes the nodes in no particular order.
+  const mayStop = isRollout && plan.ok && plan.value.outcome !== 'planned';
+  return mayStop && plan.value.workloadVictims?.length !== 0
+    ? parsed({ ...plan.value, workloadVictims: undefined })
+    : plan;
 }
 
 /** Whether its pod on one node can keep its pod off another. */
@@ -70,18 +82,17 @@ function mayCompete({
 }
 
 function planWorstNode(
-  template: SchedulingPod,
+  podFor: (node: string) => SchedulingPod,
   nodes: readonly string[],
   need: string,
-  planWith: Planner,
+  planWith: PodsPlanner,
 ): Parsed<PreemptionPlan> {
-  const sibling = (node: string): SchedulingPod => ({
-    ...pinnedTo(node, template),
-    name: `${template.name}#${node}`,
-    createdAt: JUST_CREATED,
-  });
+  const sibling = (node: string): SchedulingPod => {
+    const pod = podFor(node);
+    return { ...pod, name: `${pod.name}#${node}`, createdAt: JUST_CREATED };
+  };
   const planFor = (node: string): Parsed<PreemptionPlan> =>
-    planWith([...nodes.filter((other) => other !== node).map(sibling), pinnedTo(node, template)]);
+    planWith([...nodes.filter((other) => other !== node).map(sibling), podFor(node)]);
   const last = nodes.at(-1) ?? '';
   const survey = planFor(last);
   if (!survey.ok) return survey;
@@ -100,6 +111,7 @@ function planWorstNode(
   const cause = outcome === 'not-known' || outcome === 'not-eligible' ? `; ${reason}` : '';
   return parsed({
     ...plan.value,
+    workloadVictims: victimsWith(plan.value, nodes.map(sibling)),
     reason: `${need}, and ${summary || 'finds room there'}${cause}`,
     candidates: plan.value.candidates.filter(({ node }) => node === worst),
     rejectedNodes: plan.value.rejectedNodes?.filter(({ node }) => node === worst),

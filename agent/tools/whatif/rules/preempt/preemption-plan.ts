@@ -111,6 +111,8 @@ export interface PreemptionCandidate {
 export interface PreemptionPlan {
   /** For a manifest of a workload: which of its new replicas the plan is for. The earlier ones are in `queue`. */
   readonly replica?: { readonly number: number; readonly of: number };
+  /** For a workload: the pods that its new pods preempt in all, as `namespace/name`. Absent if that is not known. */
+  readonly workloadVictims?: readonly string[];
   readonly outcome: PreemptionOutcome;
   readonly reason: string;
   /** The node that the scheduler picks, with or without preemption. Null for groups, and if there is none. */

@@ -2,7 +2,7 @@ import { podName } from '#agent/decide/pods/pod.ts';
 import { creationRefusal, priorityOf } from '#agent/decide/pods/priority.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { byNumber, orderedBy, reversed } from '#agent/text/ordered-by.ts';
-import { type Cluster, withNomination, withPodBound, withPreemption } from '../fit/cluster.ts';
+import { type Cluster, withNomination, withPodBound, withPodsGone, withPreemption } from '../fit/cluster.ts';
 import { keyOf } from '../fit/filter.ts';
 import { isQueued } from '../fit/node-fit.ts';
 import { bestNodes } from '../score/score-nodes.ts';
@@ -117,7 +117,9 @@ function clusterAfter(cycle: Cycle): Cluster {
     case 'not-needed':
       return withPodBound(cluster, pod, cycle.node.name);
     case 'planned':
-      return withPreemption(cluster, pod, cycle.node.name, victimsOf(cycle));
+      return pod.isAwaited === true
+        ? withPodBound(withPodsGone(cluster, victimsOf(cycle)), pod, cycle.node.name)
+        : withPreemption(cluster, pod, cycle.node.name, victimsOf(cycle));
     case 'no-candidate':
       return withNomination(cluster, pod, undefined);
     case 'not-eligible':

@@ -1,59 +1,67 @@
-// Whether all the replicas of a manifest fit. They are queued one after another.
+// Whether all the new replicas of a workload fit. They are queued one after another.
 
-import { isFinished } from '#agent/decide/pods/pod.ts';
-import { isReplicaOf } from '#agent/decide/pods/templates.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { warning } from '#cgroup/warning.ts';
-import type { Parsed } from '#config/result.ts';
+import { type Parsed, parsed } from '#config/result.ts';
 import type { PreemptionOutcome, PreemptionPlan } from './preemption-plan.ts';
+import { type WorkloadChange, withPods } from './workload-change.ts';
 
 export const ONE_REPLICA = warning(
   'one-replica',
   'the result is for one new pod of this workload; further replicas were not simulated',
 );
 
-const MAX_REPLICAS = 1000;
+export const MAX_REPLICAS = 1000;
 /** After every pod that exists, and before one that has no time of creation. */
 export const JUST_CREATED: bigint = 1n << 100n;
 
-/** How many replicas a workload lacks; undefined if it lacks none, or if that cannot be told. */
-export function missingReplicas(template: SchedulingPod, { pods }: ClusterSnapshot): number | undefined {
-  if (template.replicas === undefined) return undefined;
-  const running = pods.filter((pod) => isReplicaOf(pod, template) && !pod.terminating && !isFinished(pod));
-  const missing = template.replicas - running.length;
-  return missing >= 1 ? missing : undefined;
-}
+/** Plans for the pod that has the workload's name. */
+export type Planner = (snapshot: ClusterSnapshot) => Parsed<PreemptionPlan>;
 
-/** The plan for the first replica that gets no node, else for the last that is tried. */
+/** The plan for the first replica that gets no node, else for the last that preempts, else for the last that is tried. */
 export function planReplicas(
-  template: SchedulingPod,
-  count: number,
-  planWith: (newPods: readonly SchedulingPod[]) => Parsed<PreemptionPlan>,
+  { template: { name }, newPods, count }: Pick<WorkloadChange, 'template' | 'newPods' | 'count'>,
+  snapshot: ClusterSnapshot,
+  planOn: Planner,
 ): Parsed<PreemptionPlan> {
-  const tried = Math.min(count, MAX_REPLICAS);
-  const earlier = Array.from({ length: tried - 1 }, (_, index) => ({
-    ...template,
-    name: `${template.name}#${index + 1}`,
+  const queued = newPods.map((pod, index) => ({
+    ...pod,
+    name: `${name}#${index + 1}`,
     createdAt: JUST_CREATED + BigInt(index),
   }));
   const planOf = (index: number): Parsed<PreemptionPlan> => {
-    const plan = planWith([...earlier.slice(0, index), template]);
+    const asked = newPods.slice(index, index + 1).map((pod) => ({ ...pod, name }));
+    const plan = planOn(withPods(snapshot, [...queued.slice(0, index), ...asked]));
     if (!plan.ok) return plan;
     // A higher priority for one replica would only take the room of another.
     const advice = plan.value.advice?.filter(({ kind }) => index === 0 || kind !== 'priority');
-    return { ...plan, value: { ...plan.value, advice, replica: { number: index + 1, of: count } } };
+    const workloadVictims = victimsWith(plan.value, queued);
+    return parsed({ ...plan.value, advice, replica: { number: index + 1, of: count }, workloadVictims });
   };
-  const last = planOf(tried - 1);
+  const last = planOf(newPods.length - 1);
   if (!last.ok) return last;
-  const queued = new Map(last.value.queue?.map(({ name, outcome }) => [name, outcome]));
-  const unplaced = earlier.findIndex(({ name }) => isUnplaced(queued.get(name)));
-  if (unplaced !== -1) return planOf(unplaced);
-  if (tried === count || isUnplaced(last.value.outcome)) return last;
+  const ahead = new Map(last.value.queue?.map((pod) => [podName(pod), pod.outcome]));
+  const outcomes = [...queued.slice(0, -1).map((pod) => ahead.get(podName(pod))), last.value.outcome];
+  const index = outcomes.some(isUnplaced) ? outcomes.findIndex(isUnplaced) : outcomes.lastIndexOf('planned');
+  const plan = index === -1 || index === newPods.length - 1 ? last : planOf(index);
+  if (!plan.ok || newPods.length === count || isUnplaced(plan.value.outcome)) return plan;
   const untried = warning(
     'replicas-not-simulated',
-    `only the first ${tried} of ${count} new replicas were simulated; the others may not fit`,
+    `only the first ${newPods.length} of ${count} new replicas were simulated; the others may not fit`,
   );
-  return { ...last, value: { ...last.value, warnings: [untried, ...last.value.warnings] } };
+  return parsed({ ...plan.value, warnings: [untried, ...plan.value.warnings] });
+}
+
+/** The victims of a plan and of the `siblings` ahead of its pod, each once; undefined if they cannot be told. */
+export function victimsWith(
+  { outcome, victims, queue = [] }: PreemptionPlan,
+  siblings: readonly SchedulingPod[],
+): readonly string[] | undefined {
+  const names = new Set(siblings.map(podName));
+  const ahead = queue.filter((pod) => names.has(podName(pod)));
+  if (outcome === 'not-known' || ahead.some((pod) => pod.outcome === 'not-known')) return undefined;
+  return [...new Set([...ahead.flatMap((pod) => pod.victims), ...victims.map(podName)])].sort();
 }
 
 function isUnplaced(outcome: PreemptionOutcome | undefined): boolean {

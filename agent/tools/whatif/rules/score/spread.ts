@@ -65,7 +65,7 @@ function defaultConstraints(scoring: Scoring): readonly SpreadConstraint[] {
   ];
 }
 
-/** A Deployment stands for its ReplicaSet when its template is asked about. */
+/** A Deployment stands for its ReplicaSet, which also selects by the template's hash, when its template is asked about. */
 const SPREAD_CONTROLLERS = ['Deployment', 'ReplicaSet', 'StatefulSet', 'ReplicationController'];
 
 function siblingSelector({ pod, cluster, caveats }: Scoring): LabelSelector {
@@ -82,8 +82,10 @@ function siblingSelector({ pod, cluster, caveats }: Scoring): LabelSelector {
       `default topology spreading does not apply to its replicas, since the snapshot does not contain its ${controllerKind}`,
     );
   }
+  const isOfDeployment = owners.some(({ kind }) => kind === 'Deployment');
+  const revision = [...pod.labels].filter(([key]) => isOfDeployment && key === 'pod-template-hash');
   return {
-    matchLabels: new Map(owners.flatMap(({ selector }) => [...selector.matchLabels])),
+    matchLabels: new Map([...owners.flatMap(({ selector }) => [...selector.matchLabels]), ...revision]),
     matchExpressions: owners.flatMap(({ selector }) => selector.matchExpressions),
   };
 }

@@ -180,7 +180,8 @@ describe('a pod is not said to fit', () => {
         ],
       },
     };
-    const { templates } = readSnapshotTexts([{ file: 'set.json', text: JSON.stringify(set) }]);
+    const { workloads } = readSnapshotTexts([{ file: 'set.json', text: JSON.stringify(set) }]);
+    const templates = workloads.map(({ template }) => template);
     expect(planFor({ ...snapshotOf(node), pods: templates })).toMatchObject({
       outcome: 'not-known',
       notModelled: ['volumes'],

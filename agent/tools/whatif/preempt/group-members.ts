@@ -1,0 +1,60 @@
+// A group that does not exist yet: the replicas of its workloads are its members.
+
+import { GroupTree } from '#agent/decide/pods/group-tree.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { workloadLabel } from '#agent/decide/pods/templates.ts';
+import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import { type Parsed, parsed } from '#config/result.ts';
+import type { SnapshotWorkload } from '../read/collector.ts';
+import type { SnapshotRead } from '../read/read-snapshot.ts';
+import { changeOf } from '../read/workload-change.ts';
+import { emptyGroupPlan } from '../rules/group/group-plan.ts';
+import type { PodReference } from '../rules/preempt/pending-pod.ts';
+import { ROLLOUT } from '../rules/preempt/plan-workload.ts';
+import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
+import { JUST_CREATED, type Planner } from '../rules/preempt/replicas.ts';
+import { isInSteps, startOf, withPods } from '../rules/preempt/workload-change.ts';
+
+/** Of one workload. A gang cannot be judged by a part of its members. */
+const MAX_MEMBERS = 10_000;
+
+/** The group at the top of the hierarchy that a workload's pods belong to, if the snapshot has it. */
+export function rootGroupOf(
+  { template }: SnapshotWorkload,
+  snapshot: ClusterSnapshot,
+): PodReference | undefined {
+  const root = new GroupTree(snapshot).groupsOf(template).at(-1);
+  return root && { namespace: root.namespace, name: root.name };
+}
+
+/** Plans on the snapshot with the new pods of the group's workloads. */
+export function planWithMembers(
+  group: PodReference,
+  read: SnapshotRead,
+  planOn: Planner,
+): Parsed<PreemptionPlan> {
+  const tree = new GroupTree(read.snapshot);
+  const workloads = read.workloads.filter(
+    ({ isToApply, template }) =>
+      isToApply && tree.groupsOf(template).some((one) => podName(one) === podName(group)),
+  );
+  let { snapshot } = read;
+  for (const workload of workloads) {
+    const change = changeOf(workload, snapshot, MAX_MEMBERS);
+    const label = workloadLabel(workload.template);
+    if (isInSteps(change))
+      return unknown(ROLLOUT, `the result depends on the rolling update of ${label}, which is not simulated`);
+    if (workload.template.controllerKind === 'DaemonSet' || change.count > MAX_MEMBERS)
+      return unknown(
+        'its members',
+        `the members of ${label} are not simulated (create it, and ask about its pods)`,
+      );
+    const members = change.newPods.map((pod, index) => ({ ...pod, createdAt: JUST_CREATED + BigInt(index) }));
+    snapshot = withPods(startOf(change), members);
+  }
+  return planOn(snapshot);
+}
+
+function unknown(subject: string, reason: string): Parsed<PreemptionPlan> {
+  return parsed({ ...emptyGroupPlan('not-known', reason), notModelled: [subject], warnings: [] });
+}

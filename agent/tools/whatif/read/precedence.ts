@@ -1,0 +1,66 @@
+import { FieldFault, Fields } from '#agent/observe/files/fields.ts';
+import { type ManifestObject, namespacedName } from '#agent/observe/files/manifest-objects.ts';
+import { isFromCluster } from '#agent/observe/manifests/manifest-check.ts';
+import { isPodOrWorkload } from '#agent/observe/pods/workloads.ts';
+
+/** The file that an object is read from. */
+export interface Origin {
+  readonly file: string;
+  /** The file is about to be applied, wherever its objects were copied from. */
+  readonly isManifest?: boolean;
+}
+
+/** Whether an object is something to apply, and not something that a cluster has. */
+export function isToApply(object: ManifestObject, { isManifest }: Origin): boolean {
+  return isManifest === true || !isFromCluster(object);
+}
+
+/** These may be repeated within a file. */
+function isRepeatable(kind: string): boolean {
+  return kind === 'Service' || (kind !== 'Pod' && isPodOrWorkload(kind));
+}
+
+/**
+ * Decides between objects of one kind and name. A manifest's pod or workload takes the place of the cluster's. Of any other
+ * object the cluster's counts, since it has a status. Otherwise the first counts.
+ */
+export class Precedence {
+  /** By kind and namespace, then by name. */
+  readonly #seen = new Map<string, Map<string, { readonly rank: number; readonly origin: Origin }>>();
+
+  /** Whether the object counts, in place of any earlier one. Throws FieldFault if a snapshot's file has it twice. */
+  admits(object: ManifestObject, origin: Origin): boolean {
+    const { kind, value, path } = object;
+    const { namespace, name } = namespacedName(new Fields(value, path), kind);
+    // Charts give a namespace to objects that have none.
+    const place = CLUSTER_SCOPED.has(kind) ? kind : `${kind} ${namespace}`;
+    const names =
+      this.#seen.get(place) ?? new Map<string, { readonly rank: number; readonly origin: Origin }>();
+    const rank = Number(origin.isManifest === true) + Number(isToApply(object, origin));
+    const earlier = names.get(name);
+    if (
+      earlier?.origin === origin &&
+      earlier.rank === rank &&
+      origin.isManifest !== true &&
+      !isRepeatable(kind)
+    ) {
+      throw new FieldFault(
+        [...path, 'metadata', 'name'],
+        'it is defined twice; each object may appear only once in a snapshot',
+      );
+    }
+    if (earlier !== undefined && (isPodOrWorkload(kind) ? rank <= earlier.rank : rank >= earlier.rank))
+      return false;
+    this.#seen.set(place, names.set(name, { rank, origin }));
+    return true;
+  }
+}
+
+const CLUSTER_SCOPED: ReadonlySet<string> = new Set([
+  'Namespace',
+  'PriorityClass',
+  'PersistentVolume',
+  'StorageClass',
+  'CSIDriver',
+  'DeviceClass',
+]);

@@ -1,0 +1,48 @@
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+
+/**
+ * How a controller replaces pods when their template changes.
+ * - `none`: it does not.
+ * - `old-first`: the old pods have gone before the new ones are created.
+ * - `new-first`: an old pod stays until its successor runs.
+ * - `in-turn`: one pod after another is deleted and created again.
+ * - `gradual`: old and new pods overlap, in a way that depends on how fast they start and stop.
+ */
+export type Rollout = 'none' | 'old-first' | 'new-first' | 'in-turn' | 'gradual';
+
+/** Whether a manifest's pod template is the cluster's. */
+export type TemplateState = 'same' | 'changed' | 'unknown';
+
+/** The pods that a workload is about to create and to replace. */
+export interface WorkloadChange {
+  /** Named after the workload. */
+  readonly template: SchedulingPod;
+  /** How many pods are created. */
+  readonly count: number;
+  /** The first of them, in order. A DaemonSet has one that stands for all, or, if it has claims, one for each node. */
+  readonly newPods: readonly SchedulingPod[];
+  readonly oldPods: readonly SchedulingPod[];
+  readonly rollout: Rollout;
+  readonly state: TemplateState;
+  /** The cluster with the volume claims of the new pods. */
+  readonly snapshot: ClusterSnapshot;
+}
+
+/** The cluster when the first new pod is created. */
+export function startOf({ snapshot, oldPods, rollout }: WorkloadChange): ClusterSnapshot {
+  return rollout === 'old-first' ? withoutPods(snapshot, oldPods) : snapshot;
+}
+
+/** Whether the room for a new pod depends on how far the rollout has come. */
+export function isInSteps({ oldPods, rollout }: WorkloadChange): boolean {
+  return oldPods.length > 0 && (rollout === 'gradual' || rollout === 'in-turn');
+}
+
+export function withPods(snapshot: ClusterSnapshot, pods: readonly SchedulingPod[]): ClusterSnapshot {
+  return { ...snapshot, pods: [...snapshot.pods, ...pods] };
+}
+
+export function withoutPods(snapshot: ClusterSnapshot, pods: readonly SchedulingPod[]): ClusterSnapshot {
+  const gone = new Set(pods);
+  return { ...snapshot, pods: snapshot.pods.filter((pod) => !gone.has(pod)) };
+}

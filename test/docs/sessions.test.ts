@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest';
+import { expectReadmeSession, expectSession, sessionsIn } from './sessions.ts';
+
+it("the README's commands print what it shows, and only the two warnings that it announces", () => {
+  const announced: unknown = expect.stringContaining('add --protection safe');
+  expect(expectReadmeSession('.')).toEqual([announced, announced]);
+});
+
+it.each(['what-if'])('the examples in the guide to %s print what it shows, and no warning', (page) => {
+  const sessions = sessionsIn(`docs/guide/${page}.md`);
+  expect(sessions).not.toEqual([]);
+  // 1 is the answer "no".
+  expect(expectSession(sessions.join(''), '.', [0, 1])).toEqual([]);
+});
