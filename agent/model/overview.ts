@@ -68,6 +68,8 @@ const next = z.object({
   when: text,
   /** What keeps nodeqos from doing it, such as dry-run, and whether a kubelet would evict; null: neither. */
   caveat: text.nullable(),
+  /** No threshold is near, for the kubelet either, so the pod is only the first in line. */
+  isCalm: z.boolean().optional(),
 });
 
 const verdict: z.ZodType<VerdictEntry> = z.object({
@@ -189,6 +191,8 @@ const OVERVIEW = z.object({
   /** The share of the last ten seconds in which some task waited for memory (PSI). */
   stallPercent: known,
   conditions: listOf(z.enum(NODE_CONDITIONS)),
+  /** Those of them whose thresholds are no longer met. Absent if there are none. */
+  clearing: listOf(z.object({ condition: z.enum(NODE_CONDITIONS), inMs: number })).optional(),
   next,
   /** As every command gives it. `next` is for another signal only while this evicts no pod. */
   verdict: verdict.optional(),

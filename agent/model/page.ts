@@ -24,18 +24,18 @@ export type PageOrigin =
       readonly moment: number;
     };
 
-/** memory.available, as thresholds are compared with it. */
+/** The memory signals, as thresholds are compared with them. null: it was not observed. */
 export interface MemorySample {
   readonly atMs: number;
-  /** null: it was not observed. */
   readonly availableBytes: number | null;
+  readonly allocatableBytes: number | null;
 }
 
 export interface PageDecision {
   readonly atMs: number;
   readonly text: string;
-  /** Set for an eviction: `namespace/name`, and the key of its report, if there is one. */
-  readonly eviction?: { readonly pod: string; readonly report?: string };
+  /** Set for an eviction: `namespace/name`, the signal or other cause, and the key of its report, if there is one. */
+  readonly eviction?: { readonly pod: string; readonly cause: string; readonly report?: string };
 }
 
 /** The Memory QoS values that differ from their desired ones. */

@@ -23,6 +23,20 @@ export function growingPods({ next, pods }: NodeOverview): readonly OverviewPod[
     .slice(0, MAX_NAMED);
 }
 
+/** The node's conditions. One whose cause has passed says when it ends. */
+export function conditionLabels({
+  conditions,
+  clearing = [],
+}: NodeOverview): readonly { readonly label: string; readonly isClearing: boolean }[] {
+  return conditions.map((condition) => {
+    const inMs = clearing.find((one) => one.condition === condition)?.inMs;
+    if (inMs === undefined) return { label: condition, isClearing: false };
+    const seconds = Math.ceil(inMs / 1000);
+    const left = seconds < 60 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
+    return { label: `${condition} clears in ${left}`, isClearing: true };
+  });
+}
+
 export interface NamedContainer extends OverviewContainer {
   /** `namespace/name`. */
   readonly pod: string;

@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import type { Browser } from 'playwright-core';
@@ -9,6 +10,7 @@ import { container, podDocument } from '../fakes/cluster/pods.ts';
 import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { BuiltNode } from '../fakes/node/built-node.ts';
 import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../fakes/program/hostile-names.ts';
+import { run } from '../fakes/program/run-command.ts';
 import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
 import { CHROMIUM, DESKTOP, expectUsable, launch, openTab, shows, tabTo } from './browser.ts';
 import { demoNight } from './night.ts';
@@ -100,6 +102,47 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       await shows(page, '#decisions', /flour-report\S* was evicted/);
     }),
   );
+
+  it('tells one story before, during and after a leak, and leaves its pictures in reports/', async () => {
+    const place = new TempFolder();
+    onTestFinished(() => {
+      place.remove();
+    });
+    const [root, socket] = [place.path('node'), place.path('page.sock')];
+    const kubelet = `${readFileSync('examples/kubelet.yaml', 'utf8')}kubeReserved: {memory: 1Gi}\n`;
+    const inputs = ['--pods', 'examples/pods', '--kubelet-config', place.write('kubelet.yaml', kubelet)];
+    await run('fake-tree', '--dir', root, '--memory-capacity', '8Gi', ...inputs);
+    started(
+      'run',
+      '--root',
+      root,
+      '--profile',
+      'protect',
+      '--enforce',
+      '--listen',
+      'none',
+      '--page',
+      `unix:${socket}`,
+    );
+    const url = await forwarded(socket);
+    await expect.poll(async () => (await fetch(`${url}snapshot`)).ok, { timeout: 120_000 }).toBe(true);
+    const { page, faults } = await openTab(browser, url);
+    const picture = (name: string) => page.screenshot({ path: `reports/page-${name}.png` });
+    await shows(page, '#next', /No pressure\s+Nothing at risk/);
+    await picture('calm');
+
+    started('fake-tree', '--dir', root, '--grow', 'batch');
+    await shows(page, '#next', /Next to be evicted.*Growing\s+default\/batch/s);
+    await picture('leak');
+
+    await shows(page, '#decisions', 'was evicted for allocatableMemory.available');
+    await shows(page, '#badges', /MemoryPressure clears in \d+ (?:min|s)/);
+    await shows(page, '#history-title', 'allocatableMemory.available');
+    await shows(page, '#next', /No pressure\s+Nothing at risk/);
+    await picture('after');
+    await expectUsable(page);
+    expect(faults).toEqual([]);
+  });
 
   it('shows hostile names as text, live and from a capture', async () => {
     const names = Object.values(HOSTILE_NAMES);

@@ -12,15 +12,23 @@ interface Step {
   readonly shown: readonly string[];
 }
 
+function sessionsOf(page: string): readonly (readonly Step[])[] {
+  return [...page.matchAll(/```console\n(.*?)```/gs)].map(([, session = '']) =>
+    session
+      .replaceAll('\\\n', '')
+      .split(/^\$ /m)
+      .slice(1)
+      .map((step) => {
+        const [command = '', ...shown] = step.trimEnd().split('\n');
+        return { command, shown };
+      }),
+  );
+}
+
 /** The README's alias and its fake tree, then its session with the daemon. */
 function stepsOf(readme: string): readonly Step[] {
-  const [first = [], second = []] = [...readme.matchAll(/```console\n(.*?)```/gs)].map(([, session = '']) =>
-    session.replaceAll('\\\n', '').split(/^\$ /m).slice(1),
-  );
-  return [...first.slice(0, 2), ...second].map((step) => {
-    const [command = '', ...shown] = step.trimEnd().split('\n');
-    return { command, shown };
-  });
+  const [first = [], second = []] = sessionsOf(readme);
+  return [...first.slice(0, 2), ...second];
 }
 
 /** Types each command into one bash, and waits for what the README shows of its output. Returns all output. */
@@ -81,5 +89,25 @@ it.concurrent.for([
     expect(JSON.parse(readFileSync(place.path('tree/pods.json'), 'utf8'))).toMatchObject({
       items: left.map((name) => ({ metadata: { name } })),
     });
+  },
+);
+
+it.concurrent.for([
+  { example: 'a leak', index: 0, victim: 'web' },
+  { example: 'a peak', index: 1, victim: 'batch' },
+])(
+  'in the guide to eviction, $example costs $victim',
+  async ({ index, victim }, { expect, onTestFinished }) => {
+    const place = new TempFolder();
+    onTestFinished(() => {
+      place.remove();
+    });
+    const guide = readFileSync('docs/guide/eviction.md', 'utf8')
+      .replaceAll('/dev/shm/node', place.path('tree'))
+      .replaceAll(/grew by \d.*/g, 'grew by');
+    const [node = [], agent = [], ...examples] = sessionsOf(guide);
+    const alias = stepsOf(readFileSync('README.md', 'utf8')).slice(0, 1);
+    const output = await typed([...alias, ...node, ...agent, ...(examples[index] ?? [])]);
+    expect(output.match(/(?<=evicting default\/)\w+/g)).toEqual([victim]);
   },
 );

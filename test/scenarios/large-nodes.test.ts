@@ -61,6 +61,28 @@ describe('a raised vm.watermark_scale_factor', () => {
   });
 });
 
+describe('free pages on the per-CPU lists', () => {
+  const withLists = (availableBytes: number, listBytes: number) =>
+    largeNode({
+      'proc/meminfo': meminfo({ MemAvailable: availableBytes }),
+      'proc/zoneinfo': `Node 0, zone Normal\n  pagesets\n${`    cpu: 0\n      count: ${listBytes / 2 / 4096}\n`.repeat(2)}`,
+    });
+
+  it('are available, so no pod is evicted for them', async () => {
+    const node = await withLists(100 * MI, 4 * GI);
+    expect(await node.eviction(honest(node))).toBeUndefined();
+    expect(signalOf(await node.ask('status'))).toMatchObject({ honestBytes: 4 * GI + 100 * MI });
+  });
+
+  it('do not hide a real shortage, and are left out while memory is plentiful', async () => {
+    const short = await withLists(100 * MI, 100 * MI);
+    expect(await short.eviction(honest(short))).toMatchObject({ name: 'db', honestBytes: 200 * MI });
+    expect(signalOf(await (await withLists(100 * GI, GI)).ask('status'))).toMatchObject({
+      honestBytes: 100 * GI,
+    });
+  });
+});
+
 describe('4Gi of reclaimable slab, of which half counts as available', () => {
   const withSlab = (dentries: string, cacheBytes: number, more = {}) => {
     const ofPods = stat({ slab_reclaimable: 4 * GI, inactive_file: cacheBytes });

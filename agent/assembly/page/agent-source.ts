@@ -55,13 +55,14 @@ function memoryUntil(
   tick: TickRecord,
 ): readonly MemorySample[] {
   const earlier = history.samples
-    .map((sample) => ({
-      atMs: Math.floor(wallClockMs(tick, sample.atMs)),
-      availableBytes: sample.availableBytes,
-    }))
+    .map((sample) => ({ ...sample, atMs: Math.floor(wallClockMs(tick, sample.atMs)) }))
     .filter((sample) => sample.atMs < atMs);
-  const now = signals.find(({ signal }) => signal === 'memory.available');
-  return [...earlier, { atMs, availableBytes: now?.available ?? null }];
+  const now = (name: string): number | null =>
+    signals.find(({ signal }) => signal === name)?.available ?? null;
+  return [
+    ...earlier,
+    { atMs, availableBytes: now('memory.available'), allocatableBytes: now('allocatableMemory.available') },
+  ];
 }
 
 /** Evictions from before a restart are known from the audit log. */

@@ -6,12 +6,14 @@ import type {
   OverviewAgent,
   OverviewCgroup,
   OverviewPod,
+  OverviewSignal,
   RecentActions,
 } from '#agent/model/overview.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import type { Assumption } from '#agent/model/verdict.ts';
 import { orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
+import type { Signal } from '#config/signal.ts';
 import { candidateOf } from '../eviction/ranking/candidate.ts';
 import { groundsOf } from '../eviction/ranking/entries.ts';
 import { podKey } from '../eviction/state/state.ts';
@@ -34,7 +36,7 @@ import {
   verdictEntry,
   whyBefore,
 } from './queue.ts';
-import { changePerMinute, type Sample } from './rates.ts';
+import { changePerMinute, MIN_LEAK_SPAN_MS, type Sample, samplesBehind } from './rates.ts';
 import { overviewSignals, type Trends } from './signals.ts';
 
 /** What an overview is made from. One line of a trace is enough; what is left out is shown as unknown. */
@@ -62,11 +64,16 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
   const queue = shownQueue(served, situation);
   const { signal, pod, why } = queue === served ? verdict : verdictEntry(queue);
   const cgroups = tree === undefined ? new Map<string, OverviewCgroup>() : overviewCgroups(tree);
-  const pods = overviewPods(queue, cgroups, inputs);
+  const signals = overviewSignals(observation.readings, outlooks, inputs);
+  const pods = overviewPods(queue, cgroups, inputs, growthWindow(signals, signal, inputs));
+  const ofKubelet = kubeletCaveat(outlooks, observation, policy);
+  const isCalm =
+    outlooks.length > 0 && outlooks.every(({ severity }) => severity === 'ok') && ofKubelet === null;
   return {
     ...givenFields(inputs),
-    signals: overviewSignals(observation.readings, outlooks, inputs),
+    signals,
     conditions,
+    ...clearingConditions(situation),
     next: {
       signal,
       severity: queue.outlook?.severity ?? 'ok',
@@ -75,15 +82,42 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
       when: `${whenText(queue.outlook, inputs.state !== undefined)}${lookaheadText(queue.outlook, observation.readings, policy)}`,
       caveat: joinedCaveats(
         queue === served ? null : `no pod is evicted for ${verdict.signal}: ${verdict.why}`,
-        kubeletCaveat(outlooks, observation, policy),
+        ofKubelet,
         caveatOf(queue, inputs),
       ),
+      isCalm,
     },
     verdict,
     assumes,
     pods,
     tiers: tree === undefined ? [] : overviewTiers(pods, cgroups, tree.layout),
   };
+}
+
+/** A condition outlasts its cause by the pressure transition period. */
+function clearingConditions(situation: Situation): Pick<NodeOverview, 'clearing'> {
+  const { conditions, conditionSeenMs, observation, policy } = situation;
+  const clearing = conditions.flatMap((condition) => {
+    const sinceMs = observation.atMs - (conditionSeenMs.get(condition) ?? observation.atMs);
+    return sinceMs > 0 ? { condition, inMs: policy.pressureTransitionPeriodMs - sinceMs } : [];
+  });
+  return clearing.length === 0 ? {} : { clearing };
+}
+
+/** The samples behind the fall of the memory signal, which covers only the last seconds in a fast leak. */
+function growthWindow(
+  signals: readonly OverviewSignal[],
+  urgent: Signal,
+  { samples = [], state }: OverviewInputs,
+): readonly Sample[] {
+  const signal = starvedResource(urgent) === 'memory' ? urgent : 'memory.available';
+  const ratePerMinute = signals.find((one) => one.signal === signal)?.changePerMinute ?? 0;
+  if (ratePerMinute >= 0) return [];
+  const ofAgent = (state?.history.samples ?? []).map(({ atMs, leftBytes, heldBytes }) => ({
+    atMs,
+    values: { get: (name: string) => (name === signal ? leftBytes.get(signal) : heldBytes.get(name)) },
+  }));
+  return samplesBehind(ratePerMinute, signal, [samples, ofAgent]);
 }
 
 /** A full disk for which no pod can be evicted may last for days, and must not hide who is next for memory. */
@@ -131,6 +165,7 @@ function overviewPods(
   judged: EvictionQueue,
   cgroups: ReadonlyMap<string, OverviewCgroup>,
   { observation: { usage = new Map(), atMs }, tree, samples = [], containers = [] }: OverviewInputs,
+  window: readonly Sample[],
 ): readonly OverviewPod[] {
   const { queue, next, rules } = judged;
   const ranking = queue.toSorted(
@@ -167,7 +202,11 @@ function overviewPods(
       workingSetBytes: numberOrNull(memory.usage),
       requestBytes: Number(memory.request ?? 0n),
       overRequestBytes: memory.usage === undefined ? null : Number(memory.over),
-      changeBytesPerMinute: pod.cgroupUid === undefined ? null : changePerMinute(samples, pod.cgroupUid),
+      changeBytesPerMinute:
+        pod.cgroupUid === undefined
+          ? null
+          : (changePerMinute(window, pod.cgroupUid, MIN_LEAK_SPAN_MS) ??
+            changePerMinute(samples, pod.cgroupUid)),
       ...cgroupFields(pod, tree, cgroups, samples),
       containers: containersByPod.get(podKey(pod)) ?? [],
     };

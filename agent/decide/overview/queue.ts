@@ -37,13 +37,15 @@ export interface DecisionInputs {
 export interface Situation extends Context {
   readonly outlooks: readonly ThresholdOutlook[];
   readonly conditions: readonly NodeCondition[];
+  /** When a threshold of each was last met. */
+  readonly conditionSeenMs: ReadonlyMap<NodeCondition, number>;
 }
 
 /** Without an agent's state, the observation is taken for that of a first tick. */
 export function situationOf(inputs: DecisionInputs & Omit<Trends, 'memoryTrend'>): Situation {
   const { policy, state: before = INITIAL_EVICTION_STATE } = inputs;
   const observation = countedObservation(inputs);
-  const { statuses, conditions, firstSeenMs, pastGrace, history } = evaluateThresholds(
+  const { statuses, conditions, conditionSeenMs, firstSeenMs, pastGrace, history } = evaluateThresholds(
     before,
     observation,
     policy,
@@ -51,7 +53,7 @@ export function situationOf(inputs: DecisionInputs & Omit<Trends, 'memoryTrend'>
   const state = inputs.state ?? { ...before, firstSeenMs, pastGrace, history, layout: observation.layout };
   const trends = { ...inputs, memoryTrend: before.history.trend };
   const outlooks = thresholdOutlooks(statuses, observation, trends, before.history.samples);
-  return { state, observation, policy, outlooks, conditions };
+  return { state, observation, policy, outlooks, conditions, conditionSeenMs };
 }
 
 /** The observation with its memory counted as the policy says. */
@@ -113,7 +115,7 @@ export function verdictEntry({ queue, next, skipReason, rules, outlook }: Evicti
     starvedResource(rules.signal) === 'memory' &&
     next.firstBy !== 'growth' &&
     next.firstBy !== 'stand-in';
-  const why = `${whyFirst(next, others, rules)}${isPlainOrder ? "; this is the kubelet's order, and a pod that starts growing beyond its request would come first" : ''}`;
+  const why = `${whyFirst(next, others, rules)}${isPlainOrder ? '; a pod that grows beyond its request would come first' : ''}`;
   return { ...occasion, pod: podName(next.pod), reason: null, why };
 }
 

@@ -2,6 +2,8 @@ import { MINUTE_MS } from '#config/numbers/duration.ts';
 
 /** Over a shorter time, noise would be blown up to a minute. */
 export const MIN_SPAN_MS = 2000;
+/** A fast leak stands out from noise sooner. */
+export const MIN_LEAK_SPAN_MS = 250;
 const KEEP_EVERY_MS = 5000;
 /** It takes this many samples to see that a value keeps falling, so the first ones are kept closer together. */
 const FIRST_SAMPLES = 4;
@@ -10,7 +12,7 @@ const KEEP_FIRST_EVERY_MS = 1000;
 /** Named values at one moment. */
 export interface Sample {
   readonly atMs: number;
-  readonly values: ReadonlyMap<string, bigint>;
+  readonly values: Pick<ReadonlyMap<string, bigint>, 'get'>;
 }
 
 /** Adds a sample to those of about the last minute, oldest first. The one before it stays however old it is. */
@@ -23,12 +25,36 @@ export function withOverviewSample(samples: readonly Sample[], sample: Sample): 
 }
 
 /** How much a value changes in a minute; null until it has been seen for long enough. */
-export function changePerMinute(samples: readonly Sample[], name: string): number | null {
-  const [first, last] = [samples.find(({ values }) => values.has(name)), samples.at(-1)];
-  if (first === undefined || last === undefined || last.atMs - first.atMs < MIN_SPAN_MS) return null;
+export function changePerMinute(
+  samples: readonly Sample[],
+  name: string,
+  minSpanMs = MIN_SPAN_MS,
+): number | null {
+  const [first, last] = [samples.find(({ values }) => values.get(name) !== undefined), samples.at(-1)];
+  if (first === undefined || last === undefined || last.atMs - first.atMs < minSpanMs) return null;
   const [from, to] = [first.values.get(name), last.values.get(name)];
   if (from === undefined || to === undefined) return null;
   return Math.round((Number(to - from) * MINUTE_MS) / (last.atMs - first.atMs));
+}
+
+/** Rates that differ by less than this share read as the same. */
+const TOLERANCE = 0.1;
+
+/**
+ * The latest samples over which a value has changed at this rate, or most nearly so. Of several, the longest of the first
+ * series is taken. What is shown beside the rate is measured over them, so that the figures add up.
+ */
+export function samplesBehind(
+  ratePerMinute: number,
+  name: string,
+  series: readonly (readonly Sample[])[],
+): readonly Sample[] {
+  const windows = series.flatMap((samples) => samples.map((_, from) => samples.slice(from)));
+  const errors = windows.map((window) =>
+    Math.abs((changePerMinute(window, name, MIN_LEAK_SPAN_MS) ?? Infinity) - ratePerMinute),
+  );
+  const allowed = Math.max(TOLERANCE * Math.abs(ratePerMinute), Math.min(...errors));
+  return windows[errors.findIndex((error) => error <= allowed)] ?? [];
 }
 
 /** Whether a value keeps falling, however unevenly: no one step makes up most of its fall, and no rise undoes much of it. */

@@ -98,8 +98,10 @@ function nextGraceEndMs({ thresholds }: EvictionDecision): number {
 function endingOf({ withheld, thresholds }: EvictionDecision, available: bigint, evicted: number): Ending {
   const left = humanBytes(available);
   const blocker = withheld.find(({ signal }) => signal === SIGNAL);
+  // The simulated fall belongs to no pod, which does not mean that a service is growing.
+  const why = blocker?.reason === 'outside-pods' ? 'no pod is left that may be evicted' : blocker?.why;
   if (blocker !== undefined)
-    return { conclusion: `Memory stays short at ${left}: ${blocker.why}.`, reason: blocker.reason };
+    return { conclusion: `Memory stays short at ${left}: ${why}.`, reason: blocker.reason };
   if (thresholds.some(({ isDeferred }) => isDeferred === true))
     return ending(`At ${left}, a pod is evicted only once the node stalls or memory is running out.`);
   return ending(

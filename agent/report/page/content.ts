@@ -29,7 +29,7 @@ export function evictionDecision(
   return {
     atMs,
     text: `${what ?? `could not be evicted (${outcome})`} for ${cause}${instead}`,
-    eviction: report === undefined ? { pod } : { pod, report },
+    eviction: report === undefined ? { pod, cause } : { pod, cause, report },
   };
 }
 

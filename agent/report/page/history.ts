@@ -1,18 +1,28 @@
 import { usable } from '#agent/decide/signals/own-pages.ts';
 import type { Readings } from '#agent/model/node.ts';
 import type { MemorySample } from '#agent/model/page.ts';
+import type { Signal } from '#config/signal.ts';
 
 /** About one for each pixel of the chart. */
 export const CHART_SAMPLES = 1440;
 
 export function memorySample(atMs: number, readings: Readings): MemorySample {
-  const reading = readings.get('memory.available');
-  return { atMs, availableBytes: reading === undefined ? null : Number(usable(reading)) };
+  const bytesOf = (signal: Signal): number | null => {
+    const reading = readings.get(signal);
+    return reading === undefined ? null : Number(usable(reading));
+  };
+  return {
+    atMs,
+    availableBytes: bytesOf('memory.available'),
+    allocatableBytes: bytesOf('allocatableMemory.available'),
+  };
 }
 
-/** Whether less memory is available in `a`. Any reading counts as lower than none. */
+/** Whether less memory is available in `a`, by the lower of its signals. Any reading counts as lower than none. */
 export function isLower(a: MemorySample, b: MemorySample): boolean {
-  return (a.availableBytes ?? Infinity) < (b.availableBytes ?? Infinity);
+  const least = (one: MemorySample): number =>
+    Math.min(one.availableBytes ?? Infinity, one.allocatableBytes ?? Infinity);
+  return least(a) < least(b);
 }
 
 /**

@@ -249,10 +249,15 @@ export class MemoryQosReconciler {
   #compare(wanted: CachedDesired, atMs: number): PostponedLowerings & { readonly lasting: Differences } {
     const { tree } = this.#deps;
     const journal = this.#limits?.journal.journal;
+    // The desired values come first, since they decide which files are read.
     const values = this.#removed.addTo(this.#postponed.applyTo(wanted, journal, tree), journal, tree);
+    // A floor changes what is desired of a file, which all later steps compare with.
     const read = withServiceFloors(this.#cache.differences(values, atMs), journal, tree);
+    // The next two add writes that only correct the journal. They come before the steps that take writes away, so that a
+    // temporary memory.high, or one that must wait, is not written for the journal's sake either.
     const due = this.#rules.mode === 'enforce' ? refreshRecords(read, values, wanted, journal) : read;
     const lasting = keepTemporaryValues(endFormerThrottles(due, values, journal), journal, tree);
+    // Writes that merely wait go last: `lasting` keeps them, so that the drift alarm does not take them for another writer's.
     const outdated = outdatedThrottles(lasting.differing, wanted, journal, tree);
     const { differences, held } = postponeLowerings(withoutWrites(lasting, outdated), wanted.notLowered);
     return { lasting, differences, held: new Set([...held, ...outdated]) };

@@ -137,7 +137,7 @@ const SCENES: readonly Scene[] = [
   },
   {
     title: 'Stop a memory leak',
-    intro: `The agent starts with the recommended profile. Then ${LEAK.pod} begins to leak ${LEAK.mibPerSecond}Mi a second. The pods that rank first are not growing, so evicting them would not help.`,
+    intro: `The agent starts with the recommended profile, whose threshold lies 200Mi above the kubelet's so that it acts first. Then ${LEAK.pod} begins to leak ${LEAK.mibPerSecond}Mi a second. The pods that rank first are not growing, so evicting them would not help.`,
     argv: ['run', '--profile', 'protect', '--enforce', '--listen', 'none'],
     shown: /evict(?:ing|ed) \S+\/.*/gm,
     play: playLeak,

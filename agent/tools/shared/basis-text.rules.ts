@@ -33,7 +33,7 @@ export function basisLines(thresholds: readonly Listed[]): readonly string[] {
 function ruleText(thresholds: readonly Listed[], capacityBytes: bigint): string {
   return [
     `Below it, a pod over its request that has grown by ${humanBytes(MIN_GAIN_BYTES)} is evicted once the OOM killer or the kubelet's threshold is near, or the node stalls.`,
-    'A large pod of lower priority may be evicted in its place.',
+    'Pods of lower priority may be evicted in its place.',
     'For that decision, page cache that system services are using, or pods within their requests, does not count as available.',
     ...thresholds
       .filter(({ signal, type }) => signal === 'memory.available' && type === 'soft')

@@ -7,7 +7,7 @@ import type {
   OverviewSignal,
   OverviewThreshold,
 } from '#agent/model/overview.ts';
-import { growingPods, slowedContainers } from '#agent/text/highlights.ts';
+import { conditionLabels, growingPods, slowedContainers } from '#agent/text/highlights.ts';
 import { counted } from '#agent/text/human.ts';
 import { assumptionsText } from '#agent/text/verdict.ts';
 import { bytesText, countText, SEVERITY_COLOURS, signedBytesText, timeText } from './amounts.ts';
@@ -31,13 +31,16 @@ const WIDE_COLUMNS = 130;
 const TREND_WIDTH = 12;
 
 /** The node, whose view this is, the node's conditions and the time. */
-export function titleLine({ nodeName, agent, conditions, atMs }: NodeOverview, width: number): Line {
+export function titleLine(overview: NodeOverview, width: number): Line {
+  const { nodeName, agent, atMs } = overview;
   const time = text(` ${timeText(atMs)} UTC `);
   const title = joined([
     text(' nodeqos top', 'bold'),
     cut(text(nodeName ?? '', 'bold'), Math.floor(width / 4), 6),
     text(viewText(agent)),
-    text(conditions.join(' '), 'bold', 'red'),
+    ...conditionLabels(overview).map(({ label, isClearing }) =>
+      isClearing ? text(label) : text(label, 'bold', 'red'),
+    ),
   ]);
   return styled([...padded(title, Math.max(0, width - widthOf(time))), ...time], 'inverse');
 }
@@ -49,7 +52,7 @@ function viewText(agent: OverviewAgent | null): string {
 /** The answer that the screen is opened for. */
 export function nextEvictionLines(overview: NodeOverview, width: number): readonly Line[] {
   const { next, assumes, pods } = overview;
-  const { pod, why, when, caveat, severity } = next;
+  const { pod, why, when, caveat, severity, isCalm = false } = next;
   const named = (name: string, what: Line): Line => [
     ...cut(text(name), Math.max(20, width - 16 - widthOf(what)), 16),
     ...what,
@@ -61,10 +64,15 @@ export function nextEvictionLines(overview: NodeOverview, width: number): readon
     named(one.name, text(` ${one.what}`, SEVERITY_COLOURS[one.severity])),
   );
   const colour = SEVERITY_COLOURS[severity];
-  const badge = [...text(' EVICTED NEXT ', 'bold', 'inverse', colour), ...text(' ')];
+  const badge = [
+    ...text(isCalm ? ' NOTHING AT RISK ' : ' EVICTED NEXT ', 'bold', 'inverse', colour),
+    ...text(' '),
+  ];
+  const lead = isCalm ? text('first in a shortage: ') : [];
+  const victim = text(pod ?? 'no pod', 'bold', ...(isCalm ? [] : [colour]));
   const label = (word: string): Line => padded(text(`${word}  `, 'dim'), widthOf(badge), 'right');
   return [
-    [...badge, ...cut(text(pod ?? 'no pod', 'bold', colour), width - widthOf(badge), 6)],
+    [...badge, ...lead, ...cut(victim, width - widthOf([...badge, ...lead]), 6)],
     ...labelled(label('why'), text(why), width, 3),
     ...labelled(
       label(pod === null ? 'due' : 'when'),
@@ -72,7 +80,7 @@ export function nextEvictionLines(overview: NodeOverview, width: number): readon
       width,
       2,
     ),
-    ...(caveat === null ? [] : labelled(label('but'), text(caveat, 'cyan'), width)),
+    ...(caveat === null ? [] : labelled(label('but'), text(caveat, 'cyan'), width, 2)),
     ...(assumes.length === 0
       ? []
       : labelled(label('assumed'), text(assumptionsText(assumes), 'dim'), width, 2)),

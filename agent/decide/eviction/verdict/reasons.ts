@@ -190,7 +190,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
   }),
   'within-request': () => ({
     why: 'eviction.withinRequests is never',
-    label: 'spared by eviction.withinRequests: never',
+    label: 'within request',
   }),
   'owner-limit': ({ owner, count, windowMs }) => ({
     why:
@@ -223,7 +223,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
   'unlisted-pods': () => ({
     why: 'the pod list is incomplete, and the cause may be a pod that is missing from it; check pods.source',
     ofPod: 'the cause may be a pod that is missing from the pod list',
-    label: 'spared while the list is incomplete',
+    label: 'exempt while the list is incomplete',
   }),
 
   'same-sample': () => ({ why: 'no new sample since the last tick', waitsFor: 'sample' }),
@@ -273,7 +273,7 @@ function shieldedBy({ pod, behind }: SkipReasonOf<'stand-in'>): Wording {
     return wordingOf(behind);
   const state = behind.kind === 'terminating' ? 'is terminating' : 'was evicted';
   return {
-    why: `${pod} ${state} and still uses more than its request; pods within their requests are spared`,
+    why: `${pod} ${state} and still uses more than its request; pods within their requests are not evicted`,
   };
 }
 

@@ -199,7 +199,7 @@ function positionIn(judged: EvictionQueue, pod: Pod): readonly QueuePosition[] {
   if (!isRelevant && rules.signal !== 'memory.available') return [];
   const verdict = verdictEntry(judged);
   if (entry.skipReason?.kind === 'within-request') {
-    const grounds = `it ${consumption(entry.candidate, rules)}, and such pods are spared (eviction.withinRequests: never)`;
+    const grounds = `it ${consumption(entry.candidate, rules)}, and such pods are not evicted (eviction.withinRequests: never)`;
     return [{ verdict, position: undefined, grounds }];
   }
   if (entry.skipReason !== undefined)

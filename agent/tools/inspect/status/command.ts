@@ -184,7 +184,7 @@ function honestNotes(memory: SignalEntry, isNested: boolean): readonly string[] 
     ? `the node is a container: what is left of its ${room}, or on its host if that is less`
     : `MemAvailable${corrections} less protected page cache`;
   return [
-    `Honest availability: ${humanBytes(honestBytes)} (${what})${use}`,
+    `Free or reclaimable: ${humanBytes(honestBytes)} (${what})${use}`,
     ...(swappableBytes === undefined ? [] : [`Swap: pods could swap out ${humanBytes(swappableBytes)} more`]),
   ];
 }

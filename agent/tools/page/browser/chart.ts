@@ -5,6 +5,8 @@ import { counted } from '#agent/text/human.ts';
 import { byId, key, show } from './dom.ts';
 import { axisTime, bytes, time } from './format.ts';
 
+const NODE = 'memory.available';
+const PODS = 'allocatableMemory.available';
 const HEIGHT = 220;
 const FONT = '12px system-ui, sans-serif';
 const BYTE_STEPS = Array.from({ length: 50 }, (_, index) => 2 ** (index + 10));
@@ -12,16 +14,19 @@ const TIME_STEPS_MS = [1, 2, 5, 10, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21_
   (seconds) => seconds * 1000,
 );
 
+type Point = Pick<MemorySample, 'atMs' | 'availableBytes'>;
+
 /** The part of a snapshot that lies in the chosen time span. */
 interface ChartData {
   readonly origin: PageOrigin;
   readonly atMs: number;
-  readonly samples: readonly MemorySample[];
+  readonly signal: string;
+  readonly samples: readonly Point[];
   readonly thresholds: readonly OverviewThreshold[];
-  readonly evictions: readonly { readonly atMs: number; readonly pod: string }[];
+  readonly evictions: readonly { readonly atMs: number; readonly pod: string; readonly cause: string }[];
 }
 
-/** memory.available over time, with thresholds and evictions. Returns the function that updates it. */
+/** A memory signal over time, with thresholds and evictions. Returns the function that updates it. */
 export function chartPanel(first: PageSnapshot): (snapshot: PageSnapshot) => void {
   const container = byId('chart', HTMLElement);
   const span = byId('span', HTMLSelectElement);
@@ -34,7 +39,8 @@ export function chartPanel(first: PageSnapshot): (snapshot: PageSnapshot) => voi
   );
   const render = (): void => {
     data = chartData(snapshot, Number(span.value));
-    const { samples, thresholds, origin } = data;
+    const { signal, samples, thresholds, origin } = data;
+    show('history-title', `Available memory (${signal})`);
     plot.setData([samples.map(({ atMs }) => atMs), samples.map(({ availableBytes }) => availableBytes)]);
     show(
       'chart-legend',
@@ -62,14 +68,26 @@ function chartData({ origin, overview, memory, decisions }: PageSnapshot, spanMs
   const reachMs = origin.kind === 'trace' ? spanMs / 2 : spanMs;
   const isInSpan = (atMs: number): boolean =>
     Math.abs(atMs - overview.atMs) <= reachMs && atMs >= (memory[0]?.atMs ?? Infinity);
+  const evictions = decisions.flatMap(({ atMs, eviction }) =>
+    eviction !== undefined && isInSpan(atMs) ? [{ atMs, ...eviction }] : [],
+  );
+  const { next } = overview;
+  // The present shortage, else the last one, else the next.
+  const concerned = [
+    ...(next.severity === 'ok' ? [] : [next.signal]),
+    ...evictions.map(({ cause }) => cause),
+    next.signal,
+  ];
+  const signal = concerned.find((one) => one === NODE || one === PODS) ?? NODE;
   return {
     origin,
     atMs: overview.atMs,
-    samples: memory.filter(({ atMs }) => isInSpan(atMs)),
-    thresholds: overview.signals.find(({ signal }) => signal === 'memory.available')?.thresholds ?? [],
-    evictions: decisions.flatMap(({ atMs, eviction }) =>
-      eviction !== undefined && isInSpan(atMs) ? [{ atMs, pod: eviction.pod }] : [],
-    ),
+    signal,
+    samples: memory
+      .filter(({ atMs }) => isInSpan(atMs))
+      .map((one) => (signal === PODS ? { atMs: one.atMs, availableBytes: one.allocatableBytes } : one)),
+    thresholds: overview.signals.find((one) => one.signal === signal)?.thresholds ?? [],
+    evictions,
   };
 }
 
@@ -162,18 +180,21 @@ function drawMarks(plot: uPlot, { thresholds, evictions, origin, atMs }: ChartDa
 }
 
 /** What is under the pointer, or else the chart in words. */
-function caption(plot: uPlot, { samples, evictions, origin }: ChartData): string {
-  const describe = ({ atMs, availableBytes }: MemorySample): string =>
+function caption(plot: uPlot, { signal, samples, evictions, origin }: ChartData): string {
+  const describe = ({ atMs, availableBytes }: Point): string =>
     `${bytes(availableBytes)} at ${time(atMs, origin)}`;
   const { idx, left = 0 } = plot.cursor;
   const pointed = typeof idx === 'number' ? samples[idx] : undefined;
   if (pointed !== undefined) {
     const nearby = evictions.filter(({ atMs }) => Math.abs(plot.valToPos(atMs, 'x') - left) < 8);
-    return [describe(pointed), ...nearby.map(({ pod }) => `decision to evict ${pod}`)].join(' · ');
+    return [
+      describe(pointed),
+      ...nearby.map(({ pod, cause }) => `decision to evict ${pod} for ${cause}`),
+    ].join(' · ');
   }
   const least = Math.min(...samples.map(({ availableBytes }) => availableBytes ?? Infinity));
   const lowest = samples.find(({ availableBytes }) => availableBytes === least);
-  if (lowest === undefined) return 'memory.available was not observed in this span.';
+  if (lowest === undefined) return `${signal} was not observed in this span.`;
   return `Lowest: ${describe(lowest)} · ${counted(BigInt(evictions.length), 'decision', 'decisions')} to evict`;
 }
 

@@ -1,7 +1,7 @@
 import { amountText } from '#agent/decide/signals/usage.ts';
 import type { NodeOverview, OverviewSignal, OverviewThreshold } from '#agent/model/overview.ts';
 import type { PageSnapshot } from '#agent/model/page.ts';
-import { growingPods, slowedContainers } from '#agent/text/highlights.ts';
+import { conditionLabels, growingPods, slowedContainers } from '#agent/text/highlights.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import { assumptionsText } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
@@ -9,11 +9,12 @@ import { byId, type Child, h, layer, show } from './dom.ts';
 import { bytes } from './format.ts';
 
 const URGENCY = { ok: 'No pressure', near: 'Close to a threshold', met: 'Under pressure' } as const;
+const CALM = 'Nothing at risk';
 const EVICTIONS = { on: 'evictions on', dry: 'evictions dry-run', off: 'evictions off' } as const;
 
 /** The top of the page: which node this is, who is evicted next, and the signals. */
 export function showSummary({ origin, overview }: PageSnapshot): void {
-  const { agent, conditions, next, warnings } = overview;
+  const { agent, next, warnings } = overview;
   const name = overview.nodeName ?? (origin.kind === 'agent' ? '' : origin.file);
   const urgency = overview.signals.length === 0 ? 'No signal is observed' : URGENCY[next.severity];
   document.title = visible(`${urgency} · nodeqos ${name}`);
@@ -23,13 +24,24 @@ export function showSummary({ origin, overview }: PageSnapshot): void {
   show(
     'badges',
     ...modes.map((mode) => h('span.badge', mode)),
-    ...conditions.map((one) => h('span.badge.met', one)),
+    ...conditionLabels(overview).map(({ label, isClearing }) =>
+      h(isClearing ? 'span.badge' : 'span.badge.met', label),
+    ),
   );
-  show('announcement', `${urgency}. Next to be evicted: ${next.pod ?? 'no pod'}.`);
+  show(
+    'announcement',
+    next.isCalm === true
+      ? `${urgency}. ${CALM}.`
+      : `${urgency}. Next to be evicted: ${next.pod ?? 'no pod'}.`,
+  );
   byId('next', HTMLElement).className = `card wide ${overview.signals.length === 0 ? 'near' : next.severity}`;
   show(
     'next',
-    h('div.heading', h('h2', 'Next to be evicted'), h('span.badge', urgency)),
+    h(
+      'div.heading',
+      h('h2', next.isCalm === true ? 'Evictions' : 'Next to be evicted'),
+      h('span.badge', urgency),
+    ),
     ...nextEviction(overview),
   );
   show('signals', ...signals(overview));
@@ -38,7 +50,7 @@ export function showSummary({ origin, overview }: PageSnapshot): void {
 
 function nextEviction(overview: NodeOverview): readonly Child[] {
   const { next, assumes, pods } = overview;
-  const { pod, why, when, caveat } = next;
+  const { pod, why, when, caveat, isCalm = false } = next;
   const list = (term: string, items: readonly HTMLElement[]): readonly Child[] =>
     items.length === 0 ? [] : [h('dt', term), h('dd', ...items)];
   const growing = growingPods(overview).map(({ namespace, name, changeBytesPerMinute }) =>
@@ -54,9 +66,10 @@ function nextEviction(overview: NodeOverview): readonly Child[] {
   const fact = (term: string, text: string | null): readonly Child[] =>
     text === null ? [] : [h('dt', term), h('dd', text)];
   return [
-    h('p.victim', pod ?? 'No pod can be evicted'),
+    h('p.victim', isCalm ? CALM : (pod ?? 'No pod can be evicted')),
     h(
       'dl',
+      ...fact('First', isCalm && pod !== null ? `${pod} would be evicted in a shortage` : null),
       ...fact('Why', why),
       ...fact('When', pod === null ? null : when),
       ...fact('But', caveat),

@@ -57,6 +57,46 @@ it.each([
   expect(signals).toMatchObject([{ changePerMinute: rateMib * 2 ** 20, thresholds: [{ crossedInMs }] }]);
 });
 
+it('measures the growth of pods over the same seconds as a fast fall of memory', () => {
+  const samples = [-60, -30, -3, -2, -1, 0].map((second) => {
+    const leakedMib = 100 * Math.max(0, second + 3);
+    const { observation } = overviewInputs([pod('hog', 100 + leakedMib)], `${3000 - leakedMib}Mi`);
+    return overviewSample({ ...observation, atMs: second * 1000 }, undefined);
+  });
+  const lastSeconds = samples
+    .slice(2)
+    .map(({ atMs, values }) => ({ atMs, bytes: values.get('memory.available') ?? 0n }));
+  const history = {
+    ...INITIAL_EVICTION_STATE.history,
+    trend: new Map([['memory.available', lastSeconds] as const]),
+  };
+  const { signals, pods, next } = nodeOverview({
+    ...overviewInputs([pod('hog', 400)], '2700Mi'),
+    policy: policyOf([HARD]),
+    state: { ...INITIAL_EVICTION_STATE, history },
+    samples,
+  });
+  expect([signals[0]?.changePerMinute, pods[0]?.changeBytesPerMinute]).toEqual([
+    -6000 * 2 ** 20,
+    6000 * 2 ** 20,
+  ]);
+  expect(next.isCalm).toBe(false);
+});
+
+it('says when a condition clears, once its threshold is no longer met', () => {
+  const state = {
+    ...INITIAL_EVICTION_STATE,
+    conditionSeenMs: new Map([['MemoryPressure', -60_000] as const]),
+  };
+  const policy = { ...policyOf([HARD]), pressureTransitionPeriodMs: 300_000 };
+  const at = (available: string) => nodeOverview({ ...overviewInputs(PODS, available), policy, state });
+  expect(at('8Gi')).toMatchObject({
+    clearing: [{ condition: 'MemoryPressure', inMs: 240_000 }],
+    next: { isCalm: true },
+  });
+  expect(at('1Mi').clearing).toBeUndefined();
+});
+
 it('says what the usage leaves out under honest availability', () => {
   const accounting = {
     availability: 'honest',
