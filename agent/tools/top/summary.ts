@@ -80,7 +80,7 @@ export function nextEvictionLines(overview: NodeOverview, width: number): readon
       width,
       2,
     ),
-    ...(caveat === null ? [] : labelled(label('but'), text(caveat, 'cyan'), width, 2)),
+    ...(caveat === null ? [] : labelled(label('but'), text(caveat, 'cyan'), width)),
     ...(assumes.length === 0
       ? []
       : labelled(label('assumed'), text(assumptionsText(assumes), 'dim'), width, 2)),

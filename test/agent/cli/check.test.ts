@@ -170,11 +170,11 @@ describe('check', () => {
     ]);
   });
 
-  it("asks for nodeqos' header in a file that has only its keys", async () => {
+  it("takes a file that has only nodeqos' keys for a drop-in", async () => {
     const io = new RecordingIo();
     const file = write('snippet.yaml', 'eviction: {budgetRefused: retry}\n');
-    expect(await runProgram(['check', file, '--root', root], io)).toBe(1);
-    expect(io.outText).toContain('write NodeQosConfiguration');
+    expect(await runProgram(['check', file, '--root', root], io)).toBe(0);
+    expect(io.outText).toContain('valid');
   });
 
   it('exits 1 with every error of both files, nodeqos.yaml first', async () => {
@@ -232,7 +232,7 @@ describe('check', () => {
     expect((JSON.parse(io.outText) as ConfigReport).effective?.evictionThresholds.length).toBe(6);
   });
 
-  it('warns of a Node that is not there or is none, without which the agent will not start', async () => {
+  it('rejects a Node that is not there, and warns of one that is none', async () => {
     const config = write('nodeqos.yaml', `${NODEQOS}taints: {evict: true, node: /etc/node.yaml}\n`);
     const warned = async () => {
       const [status, { warnings }] = await report({ kubeletConfig: write('k.yaml', KUBELET), config });
@@ -248,7 +248,7 @@ describe('check', () => {
         },
       ],
     ];
-    expect(await warned()).toEqual(told('there is no such file; check the path'));
+    expect(await warned()).toEqual([1, []]);
     write('etc/node.yaml', 'kind: Pod');
     expect(await warned()).toEqual(told('expected a v1 Node, but this is a Pod'));
     write('etc/node.yaml', 'kind: Node\nmetadata: {name: n1}\n');

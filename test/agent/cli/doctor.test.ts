@@ -153,7 +153,7 @@ describe('doctor', () => {
       'ok: v1.36.0',
       'no: there are no credentials: /nowhere/config',
     ]);
-    expect(told(all, 'throttling')).toMatch(/^yes: /);
+    expect(told(all, 'throttling')).toMatch(/^no: .*kubelet\.tokenFile: there is no file/);
   });
 
   it('recognises its own values by the journal', async () => {

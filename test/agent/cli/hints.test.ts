@@ -182,6 +182,7 @@ describe('following a hint', () => {
     mkdirSync(`${root}/proc/77`);
     place.write('node/proc/77/comm', 'kubelet\n');
     place.write('node/proc/77/cmdline', '/usr/bin/kubelet\0');
+    place.write('node/node.yaml', 'kind: Node\nmetadata: {name: n1}\n');
   });
   afterAll(() => {
     place.remove();

@@ -145,7 +145,7 @@ describe('nodeqos run --page', () => {
     const get = await serving(node, 'run', '--root', node.root, '--listen', 'none', '--page');
     const { decisions, memory, overview } = JSON.parse(await get('/snapshot')) as PageSnapshot;
     expect(decisions.flatMap(({ eviction }) => eviction ?? [])).toEqual([
-      { pod: 'default/hog', report: 'hog' },
+      { pod: 'default/hog', cause: 'allocatableMemory.available', report: 'hog' },
     ]);
     expect(memory.at(-1)?.availableBytes).toBe(overview.signals[0]?.available);
     expect(await get('/report.txt?pod=hog')).toContain('default/hog');

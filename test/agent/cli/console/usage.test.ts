@@ -48,7 +48,7 @@ describe('a command line that is invalid', () => {
     ['plan -o xml', '--output xml: give one of table, json, yaml, diff, sh'],
     [
       'plan --reservation-policy tiered',
-      '--reservation-policy tiered (did you mean TieredReservation?): give one of None, TieredReservation',
+      '--reservation-policy tiered (did you mean TieredReservation?): give one of None, TieredReservation, Soft',
     ],
     ['plan --protection \u001b[31m', '--protection \\u001b[31m: give one of kubelet, safe'],
     ['plan --output', '--output needs a value'],

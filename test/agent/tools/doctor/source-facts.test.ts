@@ -45,7 +45,7 @@ describe('the sources of a node', () => {
     ['pods: {source: "file:/srv/none.yaml"}', '69 missing: NODE/srv/none.yaml is not there'],
     ['pods: {source: "file:/srv"}', '0 ok: file:NODE/srv'],
     ['pods: {source: "dir:/srv"}', '0 ok: dir:NODE/srv'],
-    ['pods: {source: "dir:/srv/"}', '0 ok: dir:NODE/srv/'],
+    ['pods: {source: "dir:/srv/"}', '0 ok: dir:NODE/srv'],
     ['pods: {source: "dir:/none"}', '69 missing: NODE/none is not there'],
     ['pods: {source: "dir:/srv/token"}', '69 missing: NODE/srv/token is not a readable directory'],
     ['pods: {source: "cri:/nowhere/c.sock"}', '69 missing: /nowhere/c.sock is not a visible socket'],

@@ -325,6 +325,8 @@ describe('taints', () => {
   it('needs a node', async () => {
     const io = new RecordingIo();
     expect(await runProgram(['taints'], io)).toBe(64);
-    expect(io.stderr).toBe('nodeqos: taints needs a Node; use --from-cluster NODE or --node FILE\n');
+    expect(io.stderr).toBe(
+      'nodeqos: taints needs a Node; use --from-cluster NODE or --node FILE, or --offline for a node without taints\n',
+    );
   });
 });

@@ -19,7 +19,7 @@ describe('the driver and systemd', () => {
       'two drivers',
       'cgroup-driver',
       { systemd: { driver: { found: 'cgroupfs', configured: 'systemd', isStated: true, used: 'cgroupfs' } } },
-      'warning: the tree is laid out by cgroupfs, KubeletConfiguration says systemd | nodeqos uses cgroupfs; pods of the other one are not seen | set cgroupDriver of the kubelet and of the runtime to the same value',
+      'warning: the tree is laid out by cgroupfs, KubeletConfiguration says systemd | nodeqos uses cgroupfs; pods of the other one are not seen | choose the driver in the container runtime, and remove cgroupDriver; only a runtime that does not report its driver, such as containerd 1.7, needs the same value there',
     ],
     [
       'no pods, and a configuration',

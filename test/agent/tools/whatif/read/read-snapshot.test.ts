@@ -199,7 +199,7 @@ describe('what is refused', () => {
       '{"kind":',
       'f1:1:9: is not YAML: Flow map must end with a }; fix this line or the one before it',
     ],
-    ['a pod without name', 'kind: Pod\n', 'f1:1:1: metadata.name: a pod needs a name'],
+    ['a pod without name', 'kind: Pod\n', 'f1:1:1: metadata.name: a Pod needs a name'],
     ['a node without name', 'kind: Node\n', 'f1:1:1: metadata.name: a Node needs a name'],
     [
       'a pod that is defined twice',
@@ -275,11 +275,12 @@ describe('what is refused', () => {
     expect(failure(() => read(text))).toEqual([65, sentence]);
   });
 
-  it('a name that is in two files', () => {
+  it('a name that one file has twice, but not one that two files have', () => {
     const text = 'kind: Node\nmetadata: {name: n1}\n';
-    expect(failure(() => read(text, text))).toEqual([
+    expect(read(text, text).snapshot.nodes).toHaveLength(1);
+    expect(failure(() => read(`${text}---\n${text}`))).toEqual([
       65,
-      'f2:2:12: metadata.name: Node n1: it is defined twice; each object may appear only once in a snapshot',
+      'f1:5:12: metadata.name: Node n1: it is defined twice; each object may appear only once in a snapshot',
     ]);
   });
 });

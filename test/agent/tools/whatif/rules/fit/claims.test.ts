@@ -85,7 +85,16 @@ describe('volume claims', () => {
       ],
       'not-needed a',
     ],
-    ['immediate binding', [claim('c'), storageClass({ volumeBindingMode: 'Immediate' })], 'no-candidate'],
+    [
+      'immediate binding that has not happened',
+      [{ ...claim('c'), status: { phase: 'Pending' } }, storageClass({ volumeBindingMode: 'Immediate' })],
+      'no-candidate',
+    ],
+    [
+      'immediate binding of a new claim',
+      [claim('c'), storageClass({ volumeBindingMode: 'Immediate' })],
+      'not-known',
+    ],
     ['provisioning', [claim('c'), storageClass()], 'not-needed a b'],
     ['an available volume', [claim('c'), manual, volume('v')], 'not-needed b'],
     [
