@@ -160,7 +160,7 @@ async function commonJs(text) {
   const url = text.includes('import.meta')
     ? "const chunkUrl=require('node:url').pathToFileURL(__filename).href;"
     : '';
-  const { code } = await transform(linkedByValue(withDeferredChunks(text)), {
+  const { code } = await transform(withDeferredChunks(text), {
     ...TARGET,
     // The first step has warned of our own code.
     logLevel: 'error',
@@ -179,23 +179,6 @@ async function commonJs(text) {
 /** esbuild starts a chunk only for `import()`, which `deferImports` therefore writes where it means `require()`. */
 function withDeferredChunks(text) {
   return text.replace(/\brequireNow\(import\(("[^"]+")\)\)/g, 'require($1)');
-}
-
-/**
- * Turns the imports and exports between chunks into plain constants. esbuild would keep them live with two getters each,
- * which V8 cannot inline: every use of another chunk's function would pay for them.
- */
-function linkedByValue(text) {
-  return text
-    .replace(
-      /^import \{([\w$,\s]+)\} from ("\.\/[^"]+\.cjs");$/gm,
-      (_, names, chunk) => `const {${names.replaceAll(' as ', ': ')}} = require(${chunk});`,
-    )
-    .replace(
-      /^export \{([\w$,\s]+)\};$/m,
-      (_, names) =>
-        `module.exports = { __esModule: true, ${names.replace(/(\S+) as ([\w$]+)/g, '$2: $1')} };`,
-    );
 }
 
 function entryText() {

@@ -57,11 +57,7 @@ export function loadConfiguration(
   const kubeletReading = readKubeletInputs(kubeletTexts, 'lenient');
   const kubelet = validSettings(kubeletReading.settings, kubeletReading.errors);
 
-  // A fetched /configz has been announced with its request.
-  const announced = files.kubeletText && `${files.kubeletText.file}: `;
-  for (const note of kubeletReading.notes ?? []) {
-    if (announced === undefined || !note.startsWith(announced)) context.warn(note);
-  }
+  for (const note of unannounced(kubeletReading.notes ?? [], files)) context.warn(note);
   // The flags of k3s come later, with its Node, and may override whatever its drop-ins lack.
   const awaitsFlags = files.areMounted === true && (kubeletTexts.flags ?? kubeletTexts.main) === undefined;
   for (const finding of [...nodeqosReading.warnings, ...(awaitsFlags ? [] : kubeletReading.warnings)])
@@ -76,6 +72,11 @@ export function loadConfiguration(
     files: { kubelet: kubeletTexts.main?.file, nodeqos: nodeqosTexts.main?.file },
     texts: { kubelet: kubeletTexts, nodeqos: nodeqosTexts },
   };
+}
+
+/** A fetched /configz has been announced with its request. */
+function unannounced(notes: readonly string[], { kubeletText }: ConfigurationFiles): readonly string[] {
+  return notes.filter((note) => kubeletText === undefined || !note.startsWith(`${kubeletText.file}: `));
 }
 
 /** Under `protect`, `pods.source: auto` is the API server if one is known, since evictions go there. */

@@ -26,13 +26,12 @@ export function startupFaults(layers: Layers, circumstances: Circumstances): Fau
   const { version, isLenient, isRunning, isRedacted } = circumstances;
   const minor = rulesMinor(version);
   const { unknown, broken } = faultsIn(layers, minor, isRedacted);
-  const stated = [layers.main ?? {}, ...(layers.dropIns ?? []), layers.flags];
   const ofLogs = faultIf(
     !isRedacted && /^[^/]/.test(textAt(layers.main, 'podLogsDir')),
     'podLogsDir',
     "is relative, so pod logs are written under this file's directory (in a drop-in, the kubelet would fail to start); write an absolute path",
   );
-  const warnings = [...ofLogs, ...(isLenient || isRedacted ? [] : expectedRefusals(stated, minor))];
+  const warnings = [...ofLogs, ...(isLenient || isRedacted ? [] : expectedRefusals(statedIn(layers), minor))];
   if ((isRunning || isRedacted) && version?.source !== 'option')
     return { errors: [], warnings: [...warnings, ...unknown, ...broken] };
   if (version?.minor === minor) return { errors: [...unknown, ...broken], warnings };
@@ -49,6 +48,10 @@ export function startupFaults(layers: Layers, circumstances: Circumstances): Fau
   return isLenient || accepting.some((other) => other.unknown.length < unknown.length)
     ? { errors: [], warnings: [...warnings, ...unknown, ...hinted] }
     : { errors: hinted, warnings: [...warnings, ...unknown] };
+}
+
+function statedIn({ main = {}, dropIns = [], flags }: Layers): Parameters<typeof expectedRefusals>[0] {
+  return [main, ...dropIns, flags];
 }
 
 /** Names the releases that would start. Those that are older than the field start only because they ignore it. */

@@ -30,7 +30,8 @@ const KEYS = Object.keys(PATHS) as Key[];
 async function fullNode(): Promise<BuiltNode> {
   const pods = [runningPod('web', '100Mi'), runningPod('db', '1Gi')];
   const node = await BuiltNode.of({ pods, usage: { 'web/app': '2Gi', 'db/app': '900Mi' } });
-  const available = (await node.ask('status')).signals[0]?.available ?? 0;
+  const { signals } = await node.ask('status');
+  const available = signals.find(({ signal }) => signal === 'memory.available')?.available ?? 0;
   node.edit('sys/fs/cgroup/memory.stat', (text) =>
     text.replace(/^anon (\d+)/m, (_, bytes) => `anon ${Number(bytes) + available - 40 * MI}`),
   );
@@ -135,10 +136,11 @@ describe('a file that is named', () => {
   it('is waited for, and read as soon as it appears', async () => {
     const node = await fullNode();
     configure(node, 'kubeletConfiguration.file', '/etc/kubelet/late.yaml');
-    const log = await logOf(node, () => {
+    const appears = () => {
       expect(node.cgroupValue('memory.low')).toBe(0);
       renameSync(`${node.root}/etc/kubelet/main.yaml`, `${node.root}/etc/kubelet/late.yaml`);
-    });
+    };
+    const log = await logOf(node, appears, ({ agent }) => agent.idle());
     expect([log, node.cgroupValue('memory.low')]).toEqual([expect.stringContaining('recovered'), 1124 * MI]);
   });
 

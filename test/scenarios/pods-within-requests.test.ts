@@ -231,7 +231,7 @@ describe('a pod within its request', () => {
     shop.node.policy = { ...shop.node.policy, withinRequests: 'never' };
     await shop.run(20);
     expect(shop.ended).toEqual(['batch']);
-    expect(shop.log.at(-1)).toContain('1 spared by eviction.withinRequests: never');
+    expect(shop.log.at(-1)).toContain('1 within request');
   });
 });
 

@@ -28,6 +28,11 @@ export function fresh(readings: Readings, atMs: number, maxAgeMs: number): Readi
   );
 }
 
+/** The pods' usage is as old as the node's memory, or without that as the oldest reading. */
+export function isUsageStale(all: Readings | undefined, usable: Readings): boolean {
+  return (all?.size ?? 0) > usable.size && !usable.has('memory.available');
+}
+
 export function isOnNewList(name: string, look: CachedPods | undefined, policy: EvictionPolicy): boolean {
   if (look?.pods === undefined || look.ageMs > policy.maxPodListAgeMs) return false;
   return look.pods.some((pod) => nameOf(pod) === name && !isFinished(pod));

@@ -35,6 +35,7 @@ import {
   isOver,
   isOverLimit,
   isShort,
+  isUsageStale,
   stillOwed,
 } from './reference-rules.ts';
 
@@ -177,14 +178,15 @@ export class Reference {
       else this.#samplesMs.set(signal, reading.atMs);
     }
     const sinceMs = new Map(this.#sinceMs);
+    const isWanted =
+      past.length > 0 || [...this.pending.values()].some(({ goneAtMs }) => goneAtMs === undefined);
     return {
       past: past.map(({ id }) => id).sort(),
       sinceMs,
       conditions,
       victim,
       isOpen: this.#isOpen,
-      needsUsage:
-        past.length > 0 || [...this.pending.values()].some(({ goneAtMs }) => goneAtMs === undefined),
+      needsUsage: isWanted && !isUsageStale(seen.signals[0]?.look.readings, readings),
     };
   }
 

@@ -45,7 +45,7 @@ function podOf(pod: Fields): Pod {
   const status = pod.map('status');
   const priority = spec.integer('priority', 32);
   const grace = spec.integer('terminationGracePeriodSeconds', 64);
-  const podLevel = podLevelOf(spec);
+  const { podLevel, statedPodLevel } = podLevelOf(spec, status);
   const hostPorts = readHostPorts(spec);
   const statusRequests = readStatusRequests(status);
   const resize = pendingResizeReason(status);
@@ -85,8 +85,8 @@ function podOf(pod: Fields): Pod {
       controllerApiVersion: controller?.text('apiVersion'),
       templateContainers: controller && readTemplateContainers(metadata.plain('managedFields'), containers),
       reportedQosClass: qosClassOf(status.text('qosClass')),
-      podLevel: podLevel && podLevel.requests.size + podLevel.limits.size > 0 ? podLevel : undefined,
-      statedPodLevel: status.has('qosClass') ? undefined : podLevel,
+      podLevel,
+      statedPodLevel,
       hostPorts: hostPorts.length === 0 ? undefined : hostPorts,
       isResizeInfeasible: resize === 'Infeasible' || undefined,
       isResizeDeferred: resize === 'Deferred' || undefined,
@@ -147,10 +147,15 @@ function qosClassOf(text: string | undefined): QosClass | undefined {
   return text === 'Guaranteed' || text === 'Burstable' || text === 'BestEffort' ? text : undefined;
 }
 
-function podLevelOf(spec: Fields): ResourceRequirements | undefined {
-  if (!spec.has('resources')) return undefined;
+/** A pod whose status has a class has been given its defaults by an API server. */
+function podLevelOf(spec: Fields, status: Fields): Pick<Pod, 'podLevel' | 'statedPodLevel'> {
+  if (!spec.has('resources')) return {};
   const resources = spec.map('resources');
-  return { requests: podLevelOnly(resources, 'requests'), limits: podLevelOnly(resources, 'limits') };
+  const stated = { requests: podLevelOnly(resources, 'requests'), limits: podLevelOnly(resources, 'limits') };
+  return {
+    podLevel: stated.requests.size + stated.limits.size > 0 ? stated : undefined,
+    statedPodLevel: status.has('qosClass') ? undefined : stated,
+  };
 }
 
 function podLevelOnly(resources: Fields, key: 'requests' | 'limits'): ResourceRequirements['requests'] {

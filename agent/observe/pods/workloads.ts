@@ -56,7 +56,7 @@ export function templatePod(object: ManifestObject, replica: Replica = {}): Mani
 }
 
 /** The pod template as it is written. Throws FieldFault. */
-export function templateOf({ kind, value, path }: ManifestObject): Fields | undefined {
+function templateOf({ kind, value, path }: ManifestObject): Fields | undefined {
   return TEMPLATE_PATHS.get(kind)?.reduce((fields, key) => fields.map(key), new Fields(value, path));
 }
 

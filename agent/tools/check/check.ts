@@ -99,6 +99,11 @@ export async function checkConfiguration(params: CheckParams, context: LoadConte
   }
 }
 
+/** The memory of a workstation on which a file is checked says nothing about the node that it is for. */
+function unlessWorkstation(root: InputRoot | undefined, hasKubepods: boolean): InputRoot | undefined {
+  return root?.kind === 'host' && !hasKubepods ? undefined : root;
+}
+
 function checkFiles(
   params: NodeParams,
   own: ConfigurationTexts,
@@ -115,8 +120,7 @@ function checkFiles(
   const kubelet = readKubeletInputs(inputs, 'strict');
   const cgroupRoot = kubelet.settings?.cgroupRoot ?? '/';
   const driver = root && detectDriver(root.cgroups, cgroupRoot);
-  // The memory of a workstation on which a file is checked says nothing about the node that it is for.
-  const node = root?.kind === 'host' && driver === undefined ? undefined : root;
+  const node = unlessWorkstation(root, driver !== undefined);
   const missing = missingCgroups(kubelet.settings, driver, node);
   const sources = {
     root: node,

@@ -299,11 +299,7 @@ const DOCTOR_HINTS: readonly Hint[] = [
     { settings: { listen: `unix:${root}/a.sock` } },
   ],
   ['set readOnlyPort: 0', kubeletHas('readOnlyPort: 10255'), kubeletHas('readOnlyPort: 0')],
-  [
-    'set cgroupDriver of the kubelet',
-    kubeletHas('cgroupDriver: cgroupfs'),
-    kubeletHas('cgroupDriver: systemd'),
-  ],
+  ['and remove cgroupDriver', kubeletHas('cgroupDriver: cgroupfs'), kubeletHas('cgroupDriver: systemd')],
   ['profile: protect turns it on', {}, { settings: { profile: 'protect' } }],
 ];
 

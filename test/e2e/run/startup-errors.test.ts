@@ -124,8 +124,12 @@ describe('run that does not start', () => {
     [78, 'pods: {source: "kubelet:ftp://b"}', 'the kubelet URL is not valid; use https://HOST:10250'],
     [78, 'stats: {source: "kubelet:b"}', 'the kubelet URL is not valid; use https://HOST:10250'],
     // What is missing may come: the service tries again.
-    [66, 'pods: {source: "file:/none"}', 'NODE/none: there is no such file; check the path'],
-    [66, 'pods: {source: "dir:/none"}', 'NODE/none: there is no such directory; check the path after dir:'],
+    [66, 'pods: {source: "file:/none"}', 'NODE/sources.yaml:3:8: pods.source: there is no file NODE/none'],
+    [
+      66,
+      'pods: {source: "dir:/none"}',
+      'NODE/sources.yaml:3:8: pods.source: there is no directory NODE/none',
+    ],
   ])('%i: %s', async (status, text, sentence) => {
     const config = on.node.write('sources.yaml', `${head}${text}\n`);
     expect(await refusal(status, '--config', config)).toContain(`nodeqos: ${sentence}`);

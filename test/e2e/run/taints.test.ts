@@ -126,7 +126,9 @@ describe.concurrent('run on a node with a NoExecute taint', () => {
       on.configure('taints: {evict: true, node: /etc/nodeqos/none.yaml}');
       const refused = on.start(['--once']);
       expect((await refused.ended).code).toBe(66);
-      expect(refused.stderr).toContain('etc/nodeqos/none.yaml: there is no such file; check the path');
+      expect(refused.stderr).toMatch(
+        /taints\.node: there is no file \S*etc\/nodeqos\/none\.yaml; check the path/,
+      );
     }),
   );
 

@@ -10,7 +10,7 @@ import { RecordingIo } from './recording-io.ts';
 /** Runs the agent through two ticks, a minute apart, after its start and after each change. Returns its log. */
 export async function logOf(
   node: BuiltNode,
-  ...changes: readonly ((daemon: Daemon) => void)[]
+  ...changes: readonly ((daemon: Daemon) => unknown)[]
 ): Promise<string> {
   const io = new RecordingIo();
   io.err = io.out.bind(io);
@@ -22,7 +22,7 @@ export async function logOf(
   await runDaemon(daemon, async () => {
     const beforeTick = betweenTicks(daemon);
     for (const change of [undefined, ...changes].flatMap((one) => [one, undefined])) {
-      change?.(daemon);
+      await change?.(daemon);
       await beforeTick();
       await daemon.agent.tick();
       skippedMs += 60_000;

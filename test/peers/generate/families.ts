@@ -1,4 +1,4 @@
-import type { CaseCluster, Manifest } from '../case.ts';
+import type { CaseCluster } from '../case.ts';
 import {
   affinity,
   antiAffinity,
@@ -31,7 +31,7 @@ import {
   withoutRequests,
 } from './pod-states.ts';
 import { exclusiveVolume, unboundClaims, volumeLimits, zonalVolume } from './volumes.ts';
-import { workloadCase } from './workloads.ts';
+import { type WorkloadCluster, workloadCase } from './workloads.ts';
 
 type Feature = (draft: Draft) => void;
 
@@ -54,7 +54,7 @@ export interface Family {
   readonly peer: 'scheduler' | 'controllers' | 'taint-controller';
   /** The number of cases in a full run. */
   readonly fullCount: number;
-  readonly generate: (dice: Dice) => Omit<Params, 'name'>;
+  readonly generate: (dice: Dice) => WorkloadCluster;
 }
 
 export const FAMILIES: readonly Family[] = [
@@ -171,11 +171,8 @@ function taintedNode(dice: Dice): CaseCluster {
 }
 
 /** A cluster that has not been put to a peer yet. */
-export interface Params extends CaseCluster {
+export interface Params extends WorkloadCluster {
   readonly name: string;
-  /** A manifest to apply, whose last object is a workload, and the version of it that is applied beforehand. */
-  readonly applied?: readonly Manifest[];
-  readonly installed?: readonly Manifest[];
 }
 
 /** The same question for the same family and seed. */

@@ -1,12 +1,24 @@
 // A workload to apply to a small cluster, which may already run another version of it.
 
-import { type CaseNode, type CasePod, HOSTNAME, type Labels, type Manifest } from '../case.ts';
+import {
+  type CaseCluster,
+  type CaseNode,
+  type CasePod,
+  HOSTNAME,
+  type Labels,
+  type Manifest,
+} from '../case.ts';
 import { type Dice, timestamp, ZONE, ZONES } from './draft.ts';
-import type { Params } from './families.ts';
 
 export const WORKLOAD_NAMESPACE = 'c';
 const PRIORITY = 100;
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
+
+/** The last object of a manifest is its workload. `installed` is the version that is applied beforehand. */
+export interface WorkloadCluster extends CaseCluster {
+  readonly applied?: readonly Manifest[];
+  readonly installed?: readonly Manifest[];
+}
 
 type Kind = 'Deployment' | 'Job' | 'StatefulSet' | 'DaemonSet';
 
@@ -24,7 +36,7 @@ interface Traits {
   readonly podSpec: object;
 }
 
-export function workloadCase(dice: Dice): Omit<Params, 'name'> {
+export function workloadCase(dice: Dice): WorkloadCluster {
   const kind = dice.one<Kind>(['Deployment', 'Job', 'StatefulSet', 'DaemonSet']);
   const { nodes, pods } = neighbourhood(dice);
   const storage = dice.chance(kind === 'StatefulSet' ? 0.8 : 0.3) ? storageOf(dice, kind) : undefined;

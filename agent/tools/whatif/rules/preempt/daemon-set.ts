@@ -25,8 +25,47 @@ type PodsPlanner = (newPods: readonly SchedulingPod[]) => Parsed<PreemptionPlan>
  * outcome, and its queue has the pods of the other nodes that lack room. Undefined if no pod is created.
  */
 export function planDaemonSet(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPlan> | undefined {
-  const { snapshot, state, rollout } = change;
+  const { snapshot } = change;
   const template = { ...(change.newPods[0] ?? change.template), name: change.template.name };
+  const work = workOf(change);
+  if (work === undefined) return undefined;
+  const { targets, replaced, isRollout } = work;
+  const planWith: PodsPlanner = (newPods) => planOn(withPods(withoutPods(snapshot, replaced), newPods));
+
+  // One cycle finds all the nodes with room. Without an eligible node, it also says what excludes each.
+  const anywhere = planWith([template]);
+  if (
+    !anywhere.ok ||
+    targets.length === 0 ||
+    (template.schedulingGates ?? template.podGroupName) !== undefined
+  )
+    return anywhere;
+  const roomy = new Set(mayCompete(template) ? [] : anywhere.value.scores?.map(({ node }) => node));
+  const doubtful = targets.filter((node) => !roomy.has(node));
+  const ownPods = new Map(change.newPods.map((pod, index) => [snapshot.nodes[index]?.name, pod]));
+  const podFor = (node: string): SchedulingPod =>
+    pinnedTo(node, { ...(ownPods.get(node) ?? template), name: template.name });
+  const plan = planWorstNode(
+    podFor,
+    doubtful.length > 0 ? doubtful : targets.slice(0, 1),
+    needText(work, change),
+    planWith,
+  );
+  // A rollout stops at the first node where the pod stays pending, and takes the nodes in no particular order.
+  const mayStop = isRollout && plan.ok && plan.value.outcome !== 'planned';
+  return mayStop && plan.value.workloadVictims?.length !== 0
+    ? parsed({ ...plan.value, workloadVictims: undefined })
+    : plan;
+}
+
+/** The nodes that get a new pod, and the pods that have gone by then. */
+interface Work {
+  readonly targets: readonly string[];
+  readonly replaced: readonly SchedulingPod[];
+  readonly isRollout: boolean;
+}
+
+function workOf({ template, snapshot, state, rollout }: WorkloadChange): Work | undefined {
   const eligible = snapshot.nodes
     .filter((node) => nodeFailures(template, node).length === 0)
     .map(({ name }) => name)
@@ -44,31 +83,14 @@ export function planDaemonSet(change: WorkloadChange, planOn: Planner): Parsed<P
     ({ nodeName }) =>
       nodeName === undefined || unserved.includes(nodeName) || (isRollout && rollout === 'old-first'),
   );
-  const planWith: PodsPlanner = (newPods) => planOn(withPods(withoutPods(snapshot, replaced), newPods));
+  return { targets, replaced, isRollout };
+}
 
-  // One cycle finds all the nodes with room. Without an eligible node, it also says what excludes each.
-  const anywhere = planWith([template]);
-  if (
-    !anywhere.ok ||
-    targets.length === 0 ||
-    (template.schedulingGates ?? template.podGroupName) !== undefined
-  )
-    return anywhere;
-  const roomy = new Set(mayCompete(template) ? [] : anywhere.value.scores?.map(({ node }) => node));
-  const doubtful = targets.filter((node) => !roomy.has(node));
+function needText({ targets, isRollout }: Work, { rollout }: WorkloadChange): string {
   const count = targets.length === 1 ? '1 node' : `${targets.length} nodes`;
-  const surge =
-    isRollout && rollout === 'new-first' ? ', where the old pod stays until the new one runs' : '';
-  const need = `the DaemonSet ${isRollout ? 'replaces its pod' : 'needs a new pod'} on ${count}${surge}`;
-  const ownPods = new Map(change.newPods.map((pod, index) => [snapshot.nodes[index]?.name, pod]));
-  const podFor = (node: string): SchedulingPod =>
-    pinnedTo(node, { ...(ownPods.get(node) ?? template), name: template.name });
-  const plan = planWorstNode(podFor, doubtful.length > 0 ? doubtful : targets.slice(0, 1), need, planWith);
-  // A rollout stops at the first node where the pod stays pending, and takes the nodes in no particular order.
-  const mayStop = isRollout && plan.ok && plan.value.outcome !== 'planned';
-  return mayStop && plan.value.workloadVictims?.length !== 0
-    ? parsed({ ...plan.value, workloadVictims: undefined })
-    : plan;
+  if (!isRollout) return `the DaemonSet needs a new pod on ${count}`;
+  const surge = rollout === 'new-first' ? ', where the old pod stays until the new one runs' : '';
+  return `the DaemonSet replaces its pod on ${count}${surge}`;
 }
 
 /** Whether its pod on one node can keep its pod off another. */
