@@ -60,7 +60,11 @@ export function loadConfiguration(
   for (const note of unannounced(kubeletReading.notes ?? [], files)) context.warn(note);
   // The flags of k3s come later, with its Node, and may override whatever its drop-ins lack.
   const awaitsFlags = files.areMounted === true && (kubeletTexts.flags ?? kubeletTexts.main) === undefined;
-  for (const finding of [...nodeqosReading.warnings, ...(awaitsFlags ? [] : kubeletReading.warnings)])
+  for (const finding of [
+    ...(nodeqosTexts.skipped ?? []),
+    ...nodeqosReading.warnings,
+    ...(awaitsFlags ? [] : kubeletReading.warnings),
+  ])
     context.warn(formatFinding(finding));
   // Otherwise the Node may stand in, and `withPublishedKubelet` says so.
   const hasStandIn =

@@ -1,4 +1,5 @@
 import { type Fault, type Faults, faultIf } from '../finding.ts';
+import type { PlainRecord } from '../text/plain-value.ts';
 import { addedAfter, withoutLaterFields } from './fields.ts';
 import { expectedRefusals, gateConflicts, unknownGates } from './gates.ts';
 import { type Layers, mergeLayers } from './merge.ts';
@@ -50,7 +51,7 @@ export function startupFaults(layers: Layers, circumstances: Circumstances): Fau
     : { errors: hinted, warnings: [...warnings, ...unknown] };
 }
 
-function statedIn({ main = {}, dropIns = [], flags }: Layers): Parameters<typeof expectedRefusals>[0] {
+function statedIn({ main = {}, dropIns = [], flags }: Layers): readonly PlainRecord[] {
   return [main, ...dropIns, flags];
 }
 

@@ -2,6 +2,7 @@
 // evict a pod.
 
 import { readdirSync, renameSync } from 'node:fs';
+import { dirname } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Daemon } from '#agent/assembly/agent/daemon.ts';
@@ -167,4 +168,17 @@ describe('check of a drop-in on its own', () => {
     const checked = await node.run('check', node.json('80-own.yaml', dropIn));
     expect([checked.status, checked.stdout]).toEqual([status, expect.stringContaining(text)]);
   });
+});
+
+it('check reads a directory of drop-ins, takes a mistyped key for one of its own, and warns of a wrong suffix', async () => {
+  const node = await fullNode();
+  const typo = node.write('copy/nodeqos.yaml.d/10.yaml', 'evicton: {enabled: false}');
+  for (const path of [dirname(typo), node.write('typo.yaml', 'evicton: {enabled: false}')])
+    expect(await run('check', path)).toMatchObject({
+      status: 1,
+      stdout: expect.stringContaining('did you mean eviction?'),
+    });
+  node.write('etc/nodeqos/nodeqos.yaml.d/10-off.yml', 'mode: dry-run');
+  expect((await node.run('check')).stdout).toMatch(/10-off\.yml: is not read/);
+  expect(await logOf(node)).toMatch(/10-off\.yml: is not read/);
 });

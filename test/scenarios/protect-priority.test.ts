@@ -111,3 +111,12 @@ it('the record says how much a pod really grew, although little of it is over it
     live({ left: 1100, seconds: 20, pods: { app } }).evicted[0]?.order.candidates[0]?.firstBecause,
   ).toContain('grew by 1000Mi');
 });
+
+it('the record says so if a cause has gained too much for pods of lower priority to make room', () => {
+  const because = (pods: Life['pods']) =>
+    live({ left: 320, seconds: 90, pods }).evicted[0]?.order.candidates[0]?.firstBecause;
+  expect(because({ small: SMALL, db: database(40) })).toMatch(
+    /Mi in all, too much for pods of lower priority/,
+  );
+  expect(because({ db: database(40) })).not.toContain('lower priority');
+});

@@ -2,6 +2,7 @@ import { lstatSync } from 'node:fs';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { type FileTree, rootRelative } from '#cgroup/tree/file-tree.ts';
 import type { Finding, TextFile } from '#config/finding.ts';
+import { defined } from '#config/text/defined.ts';
 import { failedRead, HOST_PATHS, type InputTree, readInputFile } from './input-file.ts';
 
 /** The configuration files given on the command line, as host paths. */
@@ -17,13 +18,13 @@ interface ConfigurationFileOptions {
 export interface ConfigurationTexts {
   readonly main?: TextFile;
   readonly dropIns: readonly TextFile[];
+  /** What looks like a drop-in but is not read. Absent if there is none. */
+  readonly skipped?: readonly Finding[];
 }
 
 export interface KubeletFiles extends ConfigurationTexts {
   /** Set for a drop-in directory without drop-ins. */
   readonly hasDropInDirectory?: boolean;
-  /** Linked directories, which the kubelet does not enter. */
-  readonly skipped?: readonly Finding[];
 }
 
 /** Where the kubelet's configuration is: paths inside the root. */
@@ -42,12 +43,15 @@ export function readNodeQosFiles(options: ConfigurationFileOptions): Configurati
   if (options.config !== undefined) return withNodeQosDropIns(readInputFile(options.config));
   return options.root === undefined
     ? { dropIns: [] }
-    : withMain(readIfThere(options.root, NODEQOS_FILE), nodeqosDropIns(options.root, `${NODEQOS_FILE}.d`));
+    : {
+        ...defined({ main: readIfThere(options.root, NODEQOS_FILE) }),
+        ...nodeqosDropIns(options.root, `${NODEQOS_FILE}.d`),
+      };
 }
 
 /** A nodeqos.yaml on this machine with the drop-ins next to it. */
 export function withNodeQosDropIns(main: TextFile): ConfigurationTexts {
-  return { main, dropIns: nodeqosDropIns(HOST_PATHS, `${main.file}.d`) };
+  return { main, ...nodeqosDropIns(HOST_PATHS, `${main.file}.d`) };
 }
 
 /**
@@ -58,7 +62,8 @@ export function readKubeletFiles(options: ConfigurationFileOptions, places: Kube
   const { root, kubeletConfig, kubeletConfigDir } = options;
   const own = (): TextFile | undefined =>
     places.file === undefined ? undefined : root && readIfThere(root, rootRelative(places.file));
-  const texts = withMain(kubeletConfig === undefined ? own() : readInputFile(kubeletConfig), []);
+  const main = kubeletConfig === undefined ? own() : readInputFile(kubeletConfig);
+  const texts = { ...defined({ main }), dropIns: [] };
   if (kubeletConfigDir !== undefined) {
     const named = kubeletDropIns(HOST_PATHS, kubeletConfigDir);
     if (named === undefined)
@@ -68,10 +73,6 @@ export function readKubeletFiles(options: ConfigurationFileOptions, places: Kube
   return root === undefined || places.dropInDir === undefined
     ? texts
     : { ...texts, ...kubeletDropIns(root, rootRelative(places.dropInDir)) };
-}
-
-function withMain(main: TextFile | undefined, dropIns: readonly TextFile[]): ConfigurationTexts {
-  return main === undefined ? { dropIns } : { main, dropIns };
 }
 
 function readIfThere(tree: InputTree, path: string): TextFile | undefined {
@@ -88,11 +89,16 @@ function list(
   return listing.kind === 'read' ? listing : undefined;
 }
 
-function nodeqosDropIns(tree: InputTree, directory: string): readonly TextFile[] {
-  return (list(tree, directory)?.files ?? [])
-    .filter((name) => name.endsWith('.yaml'))
-    .sort()
-    .map((name) => readInputFile(`${directory}/${name}`, tree));
+export function nodeqosDropIns(tree: InputTree, directory: string): ConfigurationTexts {
+  const paths = (list(tree, directory)?.files ?? []).toSorted().map((name) => `${directory}/${name}`);
+  const message = 'is not read, because the name of a drop-in has to end in .yaml; rename it';
+  const skipped = paths
+    .filter((path) => /\.(?:yml|json|conf)$/.test(path))
+    .map((path) => ({ file: tree.nameOf(path), path: '', message }));
+  return {
+    dropIns: paths.filter((path) => path.endsWith('.yaml')).map((path) => readInputFile(path, tree)),
+    ...(skipped.length > 0 && { skipped }),
+  };
 }
 
 const LINKED_DIRECTORY =

@@ -1,7 +1,8 @@
 import type { Fields } from '../files/fields.ts';
+import { isZero } from '../pods/workloads.ts';
 import { LABEL_SELECTOR, LABELS } from './placement-shapes.ts';
 import { CLAIM_SPEC, METADATA, POD_SPEC, PREEMPTION_POLICY, TEMPLATE_METADATA } from './pod-shape.ts';
-import { type Check, integer, type Mistake, mistake, type Shape } from './shape.ts';
+import { type Check, integer, type Mistake, mistake, oneOf, type Shape, text } from './shape.ts';
 
 function object(spec: Shape, metadata = METADATA): Shape {
   return { fields: { metadata, spec }, others: 'apiVersion kind status', required: ['spec'] };
@@ -49,17 +50,66 @@ const CRON_JOB_SPEC: Shape = {
 
 const ROLLOUT = 'minReadySeconds revisionHistoryLimit';
 
-const STATEFUL_SET_SPEC = workloadSpec(
-  `${ROLLOUT} replicas serviceName podManagementPolicy updateStrategy persistentVolumeClaimRetentionPolicy ordinals`,
-  { volumeClaimTemplates: [object(CLAIM_SPEC, TEMPLATE_METADATA)] },
-);
-
 const COUNT_OR_PERCENT: Check = (owner, key) => {
   const value = owner.plain(key);
   if (typeof value !== 'string') return integer(0)(owner, key);
   const isPercent = /^\d+%$/.test(value) && Number.parseInt(value, 10) <= 100;
   return mistake(owner, key, !isPercent && 'write a number without quotes, or a percentage up to 100%');
 };
+
+/** A Deployment's surge may exceed 100%. */
+const SURGE: Check = (owner, key) =>
+  typeof owner.plain(key) === 'string'
+    ? mistake(
+        owner,
+        key,
+        !/^\d+%$/.test(owner.text(key) ?? '') && 'write a number without quotes, or a percentage',
+      )
+    : integer(0)(owner, key);
+
+const BOUNDS: Shape = { fields: { maxSurge: SURGE, maxUnavailable: COUNT_OR_PERCENT } };
+const NO_STEP = 'maxSurge and maxUnavailable cannot both be 0; raise one';
+
+const DEPLOYMENT_STRATEGY: Shape = {
+  fields: { type: text(oneOf('RollingUpdate', 'Recreate')), rollingUpdate: BOUNDS },
+  rule: (strategy) => {
+    const bounds = strategy.map('rollingUpdate');
+    if (strategy.text('type') === 'Recreate')
+      return mistake(
+        strategy,
+        'rollingUpdate',
+        strategy.has('rollingUpdate') && 'Recreate takes none; remove it',
+      );
+    const isStuck = ['maxSurge', 'maxUnavailable'].every((key) => isZero(bounds.plain(key)) === true);
+    return mistake(bounds, 'maxUnavailable', isStuck && NO_STEP);
+  },
+};
+
+/** By default, maxSurge is 0 and maxUnavailable is 1. */
+const DAEMON_SET_STRATEGY: Shape = {
+  fields: { type: text(oneOf('RollingUpdate', 'OnDelete')), rollingUpdate: BOUNDS },
+  rule: (strategy) => {
+    const bounds = strategy.map('rollingUpdate');
+    const surges = isZero(bounds.plain('maxSurge')) === false;
+    const keepsOld = isZero(bounds.plain('maxUnavailable')) === true;
+    if (strategy.text('type') === 'OnDelete' || surges === keepsOld) return [];
+    return surges
+      ? mistake(bounds, 'maxSurge', 'a DaemonSet that surges needs maxUnavailable: 0; add that')
+      : mistake(bounds, 'maxUnavailable', NO_STEP);
+  },
+};
+
+const STATEFUL_SET_SPEC = workloadSpec(
+  `${ROLLOUT} replicas serviceName persistentVolumeClaimRetentionPolicy ordinals`,
+  {
+    podManagementPolicy: text(oneOf('OrderedReady', 'Parallel')),
+    updateStrategy: {
+      fields: { type: text(oneOf('RollingUpdate', 'OnDelete', 'Recreate')) },
+      others: 'rollingUpdate',
+    },
+    volumeClaimTemplates: [object(CLAIM_SPEC, TEMPLATE_METADATA)],
+  },
+);
 
 const BUDGET_SPEC: Shape = {
   fields: { selector: LABEL_SELECTOR, minAvailable: COUNT_OR_PERCENT, maxUnavailable: COUNT_OR_PERCENT },
@@ -83,12 +133,17 @@ export const OBJECT_SHAPES: ReadonlyMap<string, readonly [apiVersion: string, sh
   ['Pod', ['v1', { ...object(POD_SPEC), others: 'apiVersion kind status nodeqos' }]],
   [
     'Deployment',
-    ['apps/v1', object(workloadSpec(`${ROLLOUT} replicas strategy paused progressDeadlineSeconds`))],
+    [
+      'apps/v1',
+      object(
+        workloadSpec(`${ROLLOUT} replicas paused progressDeadlineSeconds`, { strategy: DEPLOYMENT_STRATEGY }),
+      ),
+    ],
   ],
   ['ReplicaSet', ['apps/v1', object(workloadSpec('replicas minReadySeconds'))]],
   ['ReplicationController', ['v1', object(workloadSpec('replicas minReadySeconds', { selector: LABELS }))]],
   ['StatefulSet', ['apps/v1', object(STATEFUL_SET_SPEC)]],
-  ['DaemonSet', ['apps/v1', object(workloadSpec(`${ROLLOUT} updateStrategy`))]],
+  ['DaemonSet', ['apps/v1', object(workloadSpec(ROLLOUT, { updateStrategy: DAEMON_SET_STRATEGY }))]],
   ['Job', ['batch/v1', object(JOB_SPEC)]],
   ['CronJob', ['batch/v1', object(CRON_JOB_SPEC)]],
   ['PersistentVolumeClaim', ['v1', object(CLAIM_SPEC)]],

@@ -200,6 +200,11 @@ function parallelismOf(job: ManifestObject): number {
   return Math.min(count('parallelism', 1), count('completions', Infinity));
 }
 
+/** Of a rollout's bound, which is a number or a percentage; undefined if it is not stated. */
+export function isZero(value: PlainValue | undefined): boolean | undefined {
+  return value === undefined || typeof value === 'object' ? undefined : /^0%?$/.test(String(value));
+}
+
 /** What a warning calls an object that is left out: its kind, and also its name if it looks like a workload. */
 export function leftOutLabel({ kind, value }: ManifestObject): string {
   const label = unlessMalformed(() => {

@@ -144,6 +144,7 @@ function checkFiles(
     },
     withFindings(nodeqosReading, unfound, node === undefined && params.files.nodeqos !== undefined, [
       ...(unfound.some(({ path }) => path === 'taints.node') ? [] : taintWarnings(nodeqos.taints, root, own)),
+      ...(own.skipped ?? []),
       ...behindKubeletFindings(kubelet.settings, nodeqos, facts, own),
     ]),
     node && readHiddenMemory(node),

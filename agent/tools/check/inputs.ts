@@ -3,8 +3,13 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import { nodeqosConfigurationTexts, withProfileOption } from '#agent/inputs/configuration.ts';
 import type { ConfigurationFiles } from '#agent/inputs/params.ts';
 import type { InputRoot } from '#agent/inputs/root.ts';
-import { type ConfigurationTexts, withNodeQosDropIns } from '#agent/observe/files/configuration-files.ts';
+import {
+  type ConfigurationTexts,
+  nodeqosDropIns,
+  withNodeQosDropIns,
+} from '#agent/observe/files/configuration-files.ts';
 import { HOST_PATHS, readInputFile } from '#agent/observe/files/input-file.ts';
+import { likelyWord } from '#agent/text/near-names.ts';
 import type { TextFile } from '#config/finding.ts';
 import { textAt } from '#config/kubelet/values.ts';
 import { NODEQOS_SCHEMA } from '#config/nodeqos/schema.ts';
@@ -18,7 +23,7 @@ interface CheckInputs {
 }
 
 /**
- * What `check FILE` stands for: a directory of kubelet drop-ins, a nodeqos.yaml or one of its drop-ins, or else a kubelet
+ * What `check FILE` stands for: a directory of kubelet drop-ins, a nodeqos.yaml or its drop-ins, or else a kubelet
  * configuration. The node's nodeqos.yaml is left out then, since it would override what the file says. Throws Failure 64, 66 and 77.
  */
 export function checkInputs(
@@ -33,6 +38,11 @@ export function checkInputs(
   };
   const nodeqos = nodeqosConfigurationTexts(files, undefined);
   if (HOST_PATHS.readDirectory(path).kind === 'read') {
+    if (basename(path) === 'nodeqos.yaml.d') {
+      rejectOption('--config', files.nodeqos);
+      const dropIns = nodeqosDropIns(HOST_PATHS, path.replace(/\/+$/, ''));
+      return { files: { ...files, nodeqos: path }, nodeqos: withProfileOption(dropIns, files) };
+    }
     rejectOption('--kubelet-config-dir', files.kubeletDropIns);
     return { files: { ...files, kubeletDropIns: path }, nodeqos };
   }
@@ -58,7 +68,9 @@ function nodeqosRole(input: TextFile): 'main' | 'drop-in' | undefined {
   if (identity !== '') return /nodeqos/i.test(identity) ? 'main' : undefined;
   if (basename(input.file).includes('nodeqos.yaml')) return 'main';
   const keys = Object.keys(asRecord(value) ?? {});
-  const known = keys.filter((key) => key in NODEQOS_SCHEMA.shape);
+  const known = keys.filter(
+    (key) => key in NODEQOS_SCHEMA.shape || likelyWord(key, Object.keys(NODEQOS_SCHEMA.shape)) !== undefined,
+  );
   const isMostlyKnown = known.length > 0 && known.length * 2 >= keys.length;
   return isMostlyKnown || input.file.includes('nodeqos.yaml.d/') ? 'drop-in' : undefined;
 }

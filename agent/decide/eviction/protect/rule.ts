@@ -58,6 +58,8 @@ export type Assessment = { readonly isDue: boolean } & (
       readonly spared: readonly Pod[];
       /** The pod that would have made room if its budget had allowed that, or if there had been time. */
       readonly held: Candidate | undefined;
+      /** There are pods of lower priority, but they hold too little to make room. */
+      readonly hasOutgrownOthers: boolean;
     }
 );
 
@@ -85,7 +87,17 @@ export function assess(shortage: MemoryShortage): Assessment {
   if (again !== undefined) return { isDue, reason: 'spared-before', victim: again, cause };
 
   // 4. Otherwise the cause goes.
-  return { isDue, reason: 'growth', victim: cause, cause, held, spared: spared.map(({ pod }) => pod) };
+  const hasOutgrownOthers =
+    held === undefined && alternativesTo(cause, shortage).some((one) => hasLowerPriority(one, cause));
+  return {
+    isDue,
+    reason: 'growth',
+    victim: cause,
+    cause,
+    held,
+    hasOutgrownOthers,
+    spared: spared.map(({ pod }) => pod),
+  };
 }
 
 /**

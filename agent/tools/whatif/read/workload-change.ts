@@ -6,7 +6,13 @@ import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Container } from '#agent/model/pod.ts';
 import { Fields } from '#agent/observe/files/fields.ts';
 import { type ManifestObject, unlessMalformed } from '#agent/observe/files/manifest-objects.ts';
-import { createdClaims, replicaName, replicasOf, templatePod } from '#agent/observe/pods/workloads.ts';
+import {
+  createdClaims,
+  isZero,
+  replicaName,
+  replicasOf,
+  templatePod,
+} from '#agent/observe/pods/workloads.ts';
 import { byNumber } from '#agent/text/ordered-by.ts';
 import { compareQuantities, ZERO } from '#config/numbers/quantity.ts';
 import type { PlainValue } from '#config/text/plain-value.ts';
@@ -110,11 +116,6 @@ function rolloutOf(object: ManifestObject, wanted: number, running: number): Rol
   return ['Deployment', 'StatefulSet', 'DaemonSet'].includes(kind)
     ? (unlessMalformed(read) ?? 'gradual')
     : 'none';
-}
-
-/** Of a number or a percentage; undefined if it is not stated. */
-function isZero(value: PlainValue | undefined): boolean | undefined {
-  return value === undefined || typeof value === 'object' ? undefined : /^0%?$/.test(String(value));
 }
 
 /** A StatefulSet fills the gaps among its ordinals. */

@@ -189,6 +189,22 @@ describe('an update', () => {
     },
   );
 
+  it.each([
+    ['Deployment', { strategy: { type: 'recreate' } }, 'did you mean Recreate?'],
+    ['Deployment', { strategy: { type: 'Recreate', rollingUpdate: {} } }, 'Recreate takes none'],
+    [
+      'Deployment',
+      { strategy: { rollingUpdate: { maxSurge: 0, maxUnavailable: '0%' } } },
+      'cannot both be 0',
+    ],
+    ['DaemonSet', { updateStrategy: { rollingUpdate: { maxSurge: 1 } } }, 'needs maxUnavailable: 0'],
+    ['StatefulSet', { podManagementPolicy: 'parallel' }, 'did you mean Parallel?'],
+  ])('of a %s with %j is rejected', async (kind, strategy, message) => {
+    const manifest = file([workload(kind, spec('1Gi'), strategy)]);
+    const { status, stderr } = await run('preempt', '--snapshot', file([A]), '--pod', manifest);
+    expect([status, stderr]).toEqual([65, expect.stringContaining(message)]);
+  });
+
   it("without a number of replicas keeps the autoscaler's", async () => {
     const cluster = [A, ...installed(workload('Deployment', spec('1Gi'), { replicas: 3 }), 'aaa')];
     expect(await apply(cluster, workload('Deployment', spec('2Gi'), recreate))).toBe('no-candidate');

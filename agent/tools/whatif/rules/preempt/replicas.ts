@@ -34,8 +34,7 @@ export function planReplicas(
     const asked = newPods.slice(index, index + 1).map((pod) => ({ ...pod, name }));
     const plan = planOn(withPods(snapshot, [...queued.slice(0, index), ...asked]));
     if (!plan.ok) return plan;
-    // A higher priority for one replica would only take the room of another.
-    const advice = plan.value.advice?.filter(({ kind }) => index === 0 || kind !== 'priority');
+    const advice = index === 0 ? plan.value.advice : adviceAfterSiblings(plan.value);
     const workloadVictims = victimsWith(plan.value, queued);
     return parsed({ ...plan.value, advice, replica: { number: index + 1, of: count }, workloadVictims });
   };
@@ -51,6 +50,20 @@ export function planReplicas(
     `only the first ${newPods.length} of ${count} new replicas were simulated; the others may not fit`,
   );
   return parsed({ ...plan.value, warnings: [untried, ...plan.value.warnings] });
+}
+
+/**
+ * Changes are tried on one pod, after its siblings have taken their places unchanged. So finding none proves nothing, and a higher
+ * priority would only take a sibling's room.
+ */
+function adviceAfterSiblings({ advice = [] }: PreemptionPlan): PreemptionPlan['advice'] {
+  const useful = advice
+    .filter(({ kind }) => kind !== 'priority')
+    .map((one) => ({
+      ...one,
+      result: `${one.result} (tried on this replica only; ask again with the changed manifest)`,
+    }));
+  return useful.length === 0 ? undefined : useful;
 }
 
 /** The victims of a plan and of the `siblings` ahead of its pod, each once; undefined if they cannot be told. */
