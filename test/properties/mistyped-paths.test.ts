@@ -180,5 +180,7 @@ it('check reads a directory of drop-ins, takes a mistyped key for one of its own
     });
   node.write('etc/nodeqos/nodeqos.yaml.d/10-off.yml', 'mode: dry-run');
   expect((await node.run('check')).stdout).toMatch(/10-off\.yml: is not read/);
-  expect(await logOf(node)).toMatch(/10-off\.yml: is not read/);
+  expect((await node.run('plan')).warnings).toContainEqual(
+    expect.stringContaining('10-off.yml: is not read'),
+  );
 });

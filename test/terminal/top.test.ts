@@ -87,7 +87,11 @@ describe.skipIf(lacking('top in tmux', { tmux: 'tmux' }))('top in tmux', () => {
     top();
     await tmux.shows(/agent: enforce/, /wrote .*memory\./);
     on.kernel.use(FLOUR.leaf, 300);
-    await tmux.shows(/ago {2}evicted +bakery\/flour/, /EVICTED NEXT {2}bakery\/orders/);
+    await tmux.shows(
+      /ago {2}evicted +bakery\/flour/,
+      /first in a shortage: bakery\/orders/,
+      /MemoryPressure clears in \d min/,
+    );
     await agent.kill();
     await tmux.shows(/own view/, /but {2}no agent runs here/, /evicted +bakery\/flour/);
     await on.started([]);

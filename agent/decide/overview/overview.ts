@@ -65,7 +65,7 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
   const { signal, pod, why } = queue === served ? verdict : verdictEntry(queue);
   const cgroups = tree === undefined ? new Map<string, OverviewCgroup>() : overviewCgroups(tree);
   const signals = overviewSignals(observation.readings, outlooks, inputs);
-  const pods = overviewPods(queue, cgroups, inputs, growthWindow(signals, signal, inputs));
+  const pods = overviewPods(queue, cgroups, inputs, growthRates(signals, signal, inputs));
   const ofKubelet = kubeletCaveat(outlooks, observation, policy);
   const isCalm =
     outlooks.length > 0 && outlooks.every(({ severity }) => severity === 'ok') && ofKubelet === null;
@@ -104,20 +104,27 @@ function clearingConditions(situation: Situation): Pick<NodeOverview, 'clearing'
   return clearing.length === 0 ? {} : { clearing };
 }
 
-/** The samples behind the fall of the memory signal, which covers only the last seconds in a fast leak. */
-function growthWindow(
+/** A pod's change in a minute, by its cgroup UID. */
+type GrowthRates = (uid: string) => number | null;
+
+/** Growth is measured over the same time as the fall of memory, which is only the last seconds in a fast leak. */
+function growthRates(
   signals: readonly OverviewSignal[],
   urgent: Signal,
   { samples = [], state }: OverviewInputs,
-): readonly Sample[] {
+): GrowthRates {
   const signal = starvedResource(urgent) === 'memory' ? urgent : 'memory.available';
   const ratePerMinute = signals.find((one) => one.signal === signal)?.changePerMinute ?? 0;
-  if (ratePerMinute >= 0) return [];
+  if (ratePerMinute >= 0) return (uid) => changePerMinute(samples, uid);
   const ofAgent = (state?.history.samples ?? []).map(({ atMs, leftBytes, heldBytes }) => ({
     atMs,
     values: { get: (name: string) => (name === signal ? leftBytes.get(signal) : heldBytes.get(name)) },
   }));
-  return samplesBehind(ratePerMinute, signal, [samples, ofAgent]);
+  const window = samplesBehind(ratePerMinute, signal, [samples, ofAgent]);
+  // The pods have not been read often enough since the fall began.
+  if ((changePerMinute(window, signal, MIN_LEAK_SPAN_MS) ?? ratePerMinute) > ratePerMinute / 2)
+    return () => null;
+  return (uid) => changePerMinute(window, uid, MIN_LEAK_SPAN_MS) ?? changePerMinute(samples, uid);
 }
 
 /** A full disk for which no pod can be evicted may last for days, and must not hide who is next for memory. */
@@ -165,7 +172,7 @@ function overviewPods(
   judged: EvictionQueue,
   cgroups: ReadonlyMap<string, OverviewCgroup>,
   { observation: { usage = new Map(), atMs }, tree, samples = [], containers = [] }: OverviewInputs,
-  window: readonly Sample[],
+  growthOf: GrowthRates,
 ): readonly OverviewPod[] {
   const { queue, next, rules } = judged;
   const ranking = queue.toSorted(
@@ -202,11 +209,7 @@ function overviewPods(
       workingSetBytes: numberOrNull(memory.usage),
       requestBytes: Number(memory.request ?? 0n),
       overRequestBytes: memory.usage === undefined ? null : Number(memory.over),
-      changeBytesPerMinute:
-        pod.cgroupUid === undefined
-          ? null
-          : (changePerMinute(window, pod.cgroupUid, MIN_LEAK_SPAN_MS) ??
-            changePerMinute(samples, pod.cgroupUid)),
+      changeBytesPerMinute: pod.cgroupUid === undefined ? null : growthOf(pod.cgroupUid),
       ...cgroupFields(pod, tree, cgroups, samples),
       containers: containersByPod.get(podKey(pod)) ?? [],
     };

@@ -50,8 +50,7 @@ export const fakeTreeCommand = defineCommand({
       type: 'string',
       demandOption: true,
       requiresArg: true,
-      describe:
-        'Target directory: empty, or an existing fake node, which keeps its settings; --pods resets its usage',
+      describe: 'An empty directory, or a fake node, which keeps its settings and, without --pods, its usage',
     },
     replicas: {
       type: 'boolean',

@@ -34,14 +34,15 @@ const TREND_WIDTH = 12;
 export function titleLine(overview: NodeOverview, width: number): Line {
   const { nodeName, agent, atMs } = overview;
   const time = text(` ${timeText(atMs)} UTC `);
-  const title = joined([
-    text(' nodeqos top', 'bold'),
+  const facts = joined([
     cut(text(nodeName ?? '', 'bold'), Math.floor(width / 4), 6),
     text(viewText(agent)),
     ...conditionLabels(overview).map(({ label, isClearing }) =>
       isClearing ? text(label) : text(label, 'bold', 'red'),
     ),
   ]);
+  const named = joined([text(' nodeqos top', 'bold'), facts]);
+  const title = widthOf([...named, ...time]) <= width ? named : [...text(' '), ...facts];
   return styled([...padded(title, Math.max(0, width - widthOf(time))), ...time], 'inverse');
 }
 
