@@ -16,6 +16,8 @@ class Play {
   broken: string | undefined;
   #firstRequestMs = Infinity;
   #mishapAtMs = Infinity;
+  /** A pod was asked to go after the second leak had become a cause. */
+  #isSecondLeakMet = false;
   #frozenMs = 0;
   readonly #done: string[] = [];
 
@@ -37,6 +39,7 @@ class Play {
       const [verb, pod = ''] = deed.split(' ');
       if (verb === 'POST' || verb === 'DELETE') {
         this.#firstRequestMs = Math.min(this.#firstRequestMs, nowMs);
+        this.#isSecondLeakMet ||= node.pod('second').racer.usedMib >= 600;
         this.broken ??= this.#ofRequest(pod, nowMs);
       }
       this.#done.push(deed);
@@ -74,8 +77,11 @@ class Play {
     if (setup === 'soft' && mishap !== 'second leak' && victims.some(isInGrace))
       return "a second pod is taken before the victim's grace period is cut";
     const isFirstForCause = pod === 'cause' && !this.#has('POST cause');
+    // Where nodeqos may not kill, a kubelet that is late with the victim would be as late with the cause.
+    const isKubeletLate = setup === 'api' && victims.some(isInGrace);
     if (
       isFirstForCause &&
+      !isKubeletLate &&
       mibPerSecond <= 10 &&
       mishap !== 'second leak' &&
       this.node.leftMib < MIN_LEFT_MIB[this.#story.budgetRefused]
@@ -84,16 +90,18 @@ class Play {
     return undefined;
   }
 
+  /** Room may be made for it too. Once the first cause is evicted, the agent waits for that memory, as after any eviction. */
+  #isSecondLeakIgnored(): boolean {
+    return (
+      this.node.pod('second').racer.usedMib > 610 && !this.#isSecondLeakMet && !this.#has('accept cause')
+    );
+  }
+
   /** Memory may run out only if evictions are stopped, or if nodeqos may not kill and has evicted what it could. */
   #ofNoMemory(): string | undefined {
     const { mishap, setup, answer, victims } = this.#story;
     if (this.#mishapAtMs < Infinity && (mishap === 'stop file' || mishap === 'dry-run')) return undefined;
-    if (setup === 'api')
-      return mishap === 'second leak' &&
-        this.node.pod('second').racer.usedMib > 610 &&
-        !this.#has('POST second')
-        ? 'another leak is not stopped'
-        : undefined;
+    if (setup === 'api') return this.#isSecondLeakIgnored() ? 'another leak is not stopped' : undefined;
     // The lookahead allows for a prompt answer and the kubelet's two seconds, and no more.
     const isDelayed =
       answer !== 'prompt' || mishap === 'restart' || victims.some(({ hasVolume }) => hasVolume);

@@ -4,7 +4,9 @@ import { play } from './play.ts';
 import { storyOf } from './story.ts';
 
 const SEEDS = Array.from({ length: sized(60, 400) }, (_, at) => at + 1);
+/** The agent restarts while a fast cause is frozen. */
+const RESTARTS = [103, 123];
 
-it.each(SEEDS)('making room keeps its guarantees: seed %i', async (seed) => {
+it.each([...new Set([...SEEDS, ...RESTARTS])])('making room keeps its guarantees: seed %i', async (seed) => {
   expect(await play(storyOf(seed))).toBeUndefined();
 });

@@ -247,7 +247,9 @@ function withVictim(room: Room, { pod, roomFor, usage }: EvictionOrder, askedAtM
   const isSmall = heldBytes < roomFor.gainedBytes;
   const victim = { key, askedAtMs, heldBytes, isSmall, hasMemoryVolume: hasMemoryVolume(pod) };
   const victims = [...room.victims.filter((one) => one.key !== key), victim];
-  return { ...room, bytesPerMs: roomFor.bytesPerMs, victims, step: 'ask' };
+  // An agent that has just started has not measured a pace yet.
+  const bytesPerMs = roomFor.bytesPerMs > 0 ? roomFor.bytesPerMs : room.bytesPerMs;
+  return { ...room, bytesPerMs, victims, step: 'ask' };
 }
 
 /**
