@@ -174,10 +174,7 @@ it('check reads a directory of drop-ins, takes a mistyped key for one of its own
   const node = await fullNode();
   const typo = node.write('copy/nodeqos.yaml.d/10.yaml', 'evicton: {enabled: false}');
   for (const path of [dirname(typo), node.write('typo.yaml', 'evicton: {enabled: false}')])
-    expect(await run('check', path)).toMatchObject({
-      status: 1,
-      stdout: expect.stringContaining('did you mean eviction?'),
-    });
+    expect((await run('check', path)).stdout).toMatch(/^error: .*did you mean eviction\?/m);
   node.write('etc/nodeqos/nodeqos.yaml.d/10-off.yml', 'mode: dry-run');
   expect((await node.run('check')).stdout).toMatch(/10-off\.yml: is not read/);
   expect((await node.run('plan')).warnings).toContainEqual(

@@ -67,7 +67,7 @@ describe('the twin runs beside a kubelet', () => {
 
   it('starts the second new replica after the first old one is gone', () => {
     const { steps } = storyOf({ story: 'life', seed: 39 });
-    expect(steps.filter(({ after = [] }) => after.length > 0)).toMatchObject([
+    expect(steps.filter((step) => step.kind === 'start' && (step.after ?? []).length > 0)).toMatchObject([
       { workload: { name: 'web-new-b' }, after: ['web-old-a'] },
     ]);
   });

@@ -91,7 +91,7 @@ class Worker {
   }
 
   async #guestFor({ kernel, system, isLarge }: Batch): Promise<GuestProcess> {
-    const kind = `${kernel} ${system} ${isLarge}`;
+    const kind = [kernel, system, isLarge].join(' ');
     if (this.#machine?.kind === kind && this.#machine.guest.end === undefined) return this.#machine.guest;
     await this.stop();
     mkdirSync(this.#folder);

@@ -114,6 +114,7 @@ export function unboundClaims({ dice, objects, wanted }: Draft): void {
     kind: 'PersistentVolumeClaim',
     metadata: { namespace: 'a', name: `new-${index}` },
     spec: { ...common, resources: { requests: size() } },
+    status: { phase: 'Pending' },
   }));
   objects.push(storageClass, ...volumes, ...claims);
   for (const { metadata } of claims) mount(wanted, metadata.name);

@@ -97,9 +97,24 @@ describe('a cause', () => {
   });
 
   it.each([
-    ['a reload', (node: RacingNode) => node.step.thaw()],
-    ['a restart', (node: RacingNode) => node.restart(200)],
-    ['systemd', (node: RacingNode) => node.kernel.thaw(node.pod('db').cgroup)],
+    [
+      'a reload',
+      (node: RacingNode) => {
+        node.step.thaw();
+      },
+    ],
+    [
+      'a restart',
+      (node: RacingNode) => {
+        node.restart(200);
+      },
+    ],
+    [
+      'systemd',
+      (node: RacingNode) => {
+        node.kernel.thaw(node.pod('db').cgroup);
+      },
+    ],
   ])('that is thawed by %s is frozen again, within the same bound', async (_, thaw) => {
     const node = Object.assign(growingAt(100), { kubeletMs: 20_000 });
     await node.runUntil(() => node.done.includes('accept batch'));
@@ -219,7 +234,8 @@ describe('while a pod makes room', () => {
   it.each([{ kubeletMs: 20_000 }, { answerMs: 4000 }])(
     'it is killed before the freeze would end, at %j',
     async (delay) => {
-      const node = Object.assign(growingAt(100), delay);
+      const node = growingAt(100);
+      Object.assign(node, delay);
       await node.runUntil(() => node.done.includes('thaw db'));
       expect(await deeds(node, 0)).toBe('freeze db, POST batch, kill batch/app, thaw db');
       expect(node.timeOf('kill batch/app') - node.timeOf('freeze db')).toBeCloseTo(4000, -2);
