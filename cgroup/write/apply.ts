@@ -15,6 +15,8 @@ export interface LimitWrite extends LimitTarget {
   readonly isService?: true;
   /** What a running kubelet sets for the pod's present size. */
   readonly ofKubelet?: string;
+  /** The value to restore, if the one that is replaced may be for another size. */
+  readonly afterResize?: string;
 }
 
 /** Setting a service's MemoryLow through systemd would replace the administrator's, and needs more privilege. */
@@ -115,6 +117,7 @@ export async function prepareWrites<W extends LimitWrite>(
         ...(write.isService && { isService: true }),
         memoryMax,
         ofKubelet: write.ofKubelet,
+        afterResize: write.afterResize,
       });
       const text = `${desired}\n`;
       prepared.push({

@@ -20,5 +20,10 @@ export function besideKubelet(
     followUsage: (atMs, left) => desired.followUsage?.(atMs, left)?.filter(isOurs),
     warnings: [...warnings, ...(desired.warnings ?? [])],
     ofKubelet: new Map(pods.flatMap((pod) => kubeletValues(pod, { ...inputs, policy }))),
+    resizing: new Set(
+      pods
+        .filter(({ isResizing }) => isResizing === true)
+        .flatMap((pod) => [pod, ...pod.containers].map(({ cgroup }) => cgroup)),
+    ),
   };
 }

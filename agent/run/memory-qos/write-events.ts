@@ -8,7 +8,7 @@ import type { WriteResult } from '#cgroup/write/apply.ts';
 import type { Drift } from '#cgroup/write/drift.ts';
 import { ownerField } from '#cgroup/write/journal-record.ts';
 import type { LocatedEntry } from '#cgroup/write/reconcile.ts';
-import { memoryMaxOf, type PodSizes } from '#cgroup/write/resizes.ts';
+import { kubeletsOriginal, memoryMaxOf, type PodSizes } from '#cgroup/write/resizes.ts';
 import type { EventReporter } from '../event-reporter.ts';
 
 /** The pod and container that a plan entry belongs to. */
@@ -71,7 +71,7 @@ export function requestedWrite(
           reason,
           isAdjustment,
           isService: entry.isService,
-          ofKubelet: sizes.ofKubelet?.get(targetKey(entry)),
+          ...kubeletsOriginal(entry, sizes),
           memoryMax: file === 'memory.high' && desired !== 'max' ? memoryMaxOf(cgroup, tree) : undefined,
         },
       ];

@@ -213,6 +213,26 @@ it.each([1, 3])(
   },
 );
 
+it.each([
+  [200, true],
+  [200, false],
+  [400, true],
+  [400, false],
+])(
+  'reset restores a smaller request that the pod list showed first (limit %i, the agent still runs: %s)',
+  async (limitMib, isRunning) => {
+    const { tick, resize, get, reset } = await beside('tiered', OWN_FACTOR);
+    const granted = web(100, limitMib, 400);
+    const conditions = [{ type: 'PodResizeInProgress', status: 'True' }];
+    await tick({ ...granted, status: { ...granted.status, conditions } });
+    resize(100, limitMib);
+    if (isRunning) await tick(web(100, limitMib));
+    await reset();
+    expect(get(`${APP}/memory.low`)).toBe(100);
+    expect(get(HIGH)).toBeGreaterThanOrEqual(100 + 0.9 * (limitMib - 100));
+  },
+);
+
 it('a removed swap setting gives way to the value for the present size', async () => {
   const { node, tick, resize, get, set } = await beside('default', { swap: 'NoSwap' });
   const swap = `${APP}/memory.swap.max`;
