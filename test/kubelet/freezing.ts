@@ -151,12 +151,12 @@ export async function killedAtRandom(node: LeakingNode, seed: number, pods: numb
     const begin = random.chance(0.25) ? [FALL] : ['hang_api', FALL, 'until_frozen', ...answer];
     const end = [`nap ${seconds}`, 'signal_agent KILL', 'frozen', 'unsqueeze', 'free_api'];
     const frozen = await node.steps('find_agent', ...begin, ...end);
-    await node.until('the agent is back', async () => (await node.records('start')).length > runs);
+    // Its successor keeps the pod frozen until it is ready to evict.
+    await node.untilAgentTicks(runs);
     assert.equal(await node.steps('frozen'), '');
     console.log(
       `killed ${seconds} s after ${begin.length > 1 ? 'the freeze' : 'the fall'}, ${frozen === '' ? 'no' : 'a'} pod frozen`,
     );
-    await node.untilAgentTicks(runs);
   };
   for (let index = 0; index < pods; index += 1) {
     await node.stageHog(`hog-${index}`);
