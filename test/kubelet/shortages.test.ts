@@ -17,10 +17,13 @@ const ALLOCATABLE: Shortage = {
     rmdir gone`,
 };
 
-/** Lowers the limit, since forking thousands of processes would take minutes here. */
+/**
+ * Lowers the limit, since forking thousands of processes would take minutes here. It stays above the threshold of 1,000, which
+ * nodeqos would otherwise ignore as impossible.
+ */
 const PIDS: Shortage = {
   signal: 'pid.available',
-  cause: ({ node }) => `echo ${node.rlimit.curproc + 500} >/proc/sys/kernel/threads-max`,
+  cause: ({ node }) => `echo ${node.rlimit.curproc + 950} >/proc/sys/kernel/threads-max`,
 };
 
 const hard = (value: string, signal = 'memory.available'): object => ({ evictionHard: { [signal]: value } });
