@@ -28,12 +28,12 @@ const OWN_FACTOR = { throttlingFactor: 0.5 };
 
 const fixture = (name: string): string => readFileSync(`test/fixtures/kubelet/${name}`, 'utf8');
 
-function web(requestMib: number, limitMib: number, limitInForceMib = limitMib) {
+function web(requestMib: number, limitMib: number, limitInForceMib = limitMib, status = {}) {
   const requests = { memory: `${requestMib}Mi` };
   const resources = { requests, limits: { memory: `${limitInForceMib}Mi` } };
   return runningPod('web', '0', {
     spec: { containers: [container('app', requests, { memory: `${limitMib}Mi` })] },
-    status: { containerStatuses: [{ name: 'app', containerID: 'containerd://c', resources }] },
+    status: { containerStatuses: [{ name: 'app', containerID: 'containerd://c', resources }], ...status },
   });
 }
 
@@ -222,9 +222,7 @@ it.each([
   'reset restores a smaller request that the pod list showed first (limit %i, the agent still runs: %s)',
   async (limitMib, isRunning) => {
     const { tick, resize, get, reset } = await beside('tiered', OWN_FACTOR);
-    const granted = web(100, limitMib, 400);
-    const conditions = [{ type: 'PodResizeInProgress', status: 'True' }];
-    await tick({ ...granted, status: { ...granted.status, conditions } });
+    await tick(web(100, limitMib, 400, { conditions: [{ type: 'PodResizeInProgress', status: 'True' }] }));
     resize(100, limitMib);
     if (isRunning) await tick(web(100, limitMib));
     await reset();
