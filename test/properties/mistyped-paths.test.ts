@@ -173,8 +173,11 @@ describe('check of a drop-in on its own', () => {
 it('check reads a directory of drop-ins, takes a mistyped key for one of its own, and warns of a wrong suffix', async () => {
   const node = await fullNode();
   const typo = node.write('copy/nodeqos.yaml.d/10.yaml', 'evicton: {enabled: false}');
-  for (const path of [dirname(typo), node.write('typo.yaml', 'evicton: {enabled: false}')])
-    expect((await run('check', path)).stdout).toMatch(/^error: .*did you mean eviction\?/m);
+  for (const path of [dirname(typo), node.write('typo.yaml', 'evicton: {enabled: false}')]) {
+    const { status, stdout } = await run('check', path);
+    expect(status).toBe(1);
+    expect(stdout).toMatch(/^error: .*did you mean eviction\?/m);
+  }
   node.write('etc/nodeqos/nodeqos.yaml.d/10-off.yml', 'mode: dry-run');
   expect((await node.run('check')).stdout).toMatch(/10-off\.yml: is not read/);
   expect((await node.run('plan')).warnings).toContainEqual(
