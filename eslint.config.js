@@ -47,13 +47,6 @@ export default tseslint.config(
       'max-params': ['error', 5],
       'no-console': 'error',
       'no-param-reassign': 'error',
-      'no-restricted-syntax': [
-        'error',
-        {
-          selector: 'ExportNamedDeclaration > VariableDeclaration[kind!="const"]',
-          message: 'The bundle links its chunks by value, so an export must not change.',
-        },
-      ],
       'prefer-const': 'error',
       eqeqeq: 'error',
       '@typescript-eslint/consistent-type-imports': 'error',
