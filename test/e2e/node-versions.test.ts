@@ -14,7 +14,7 @@ const PODS = {
   },
 };
 
-describe('the bundle alone, on every Node line that it promises', () => {
+describe('the bundle alone, on the Node lines that it promises', () => {
   let folder = '';
   let expected = '';
   const plan = (node: string) =>

@@ -130,7 +130,7 @@ describe.skipIf(lacking('installing with npm', { git: 'git' }))('npm', { timeout
     expectReadmeSession(clone);
   });
 
-  it('installs a working program globally', async () => {
+  it.runIf(IS_FULL)('installs a working program globally', async () => {
     const prefix = emptyFolder('global');
     await output(prefix, 'npm', 'install', '--global', '--prefix', prefix, tarball);
     expectRuns(prefix, 'bin/nodeqos');

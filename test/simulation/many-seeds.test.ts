@@ -12,8 +12,7 @@ const SEEDS = [
 ];
 
 /** The other seeds are played only while something in MET is missing. */
-const isAlwaysPlayed = (seed: number): boolean =>
-  IS_FULL || seed <= 20 || faults.some((fault) => fault.seed === seed);
+const isAlwaysPlayed = (seed: number): boolean => IS_FULL || faults.some((fault) => fault.seed === seed);
 
 const SPARED = [
   'being-freed',

@@ -11,7 +11,7 @@ import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 import { sized } from '#test/tools/sizes.ts';
 
 /** How often `run` is killed in all, and the seed of when. */
-const KILLS = Number(process.env['NODEQOS_KILLS'] ?? sized(15, 100));
+const KILLS = Number(process.env['NODEQOS_KILLS'] ?? sized(10, 100));
 const SEED = Number(process.env['NODEQOS_SEED'] ?? 1);
 console.warn(`run is killed ${KILLS} times, seed ${SEED} (NODEQOS_KILLS, NODEQOS_SEED)`);
 

@@ -3,7 +3,7 @@ import { sized } from '#test/tools/sizes.ts';
 import { play } from './play.ts';
 import { storyOf } from './story.ts';
 
-const SEEDS = Array.from({ length: sized(60, 400) }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: sized(30, 400) }, (_, at) => at + 1);
 /** The agent restarts while a fast cause is frozen. */
 const RESTARTS = [103, 123];
 

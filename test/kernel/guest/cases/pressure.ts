@@ -116,10 +116,12 @@ export const PRESSURE_CASES: readonly KernelCase[] = [
   {
     name: 'round after round with a trigger on memory pressure the pod that takes memory goes',
     kernels: ['qemu-6.12'],
+    isFullOnly: true,
     run: (notes) => onNode((node) => latencies(node, true, notes)),
   },
   {
     name: 'round after round without the native part, and so without a trigger, the pod that takes memory goes',
+    isFullOnly: true,
     run: (notes) => onNode((node) => latencies(node, false, notes)),
   },
 ];

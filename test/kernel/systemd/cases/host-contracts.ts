@@ -146,6 +146,7 @@ async function replacedMountIsReported(node: TestNode): Promise<void> {
 export const HOST_CONTRACT_CASES: readonly KernelCase[] = [
   {
     name: 'the polkit rule covers a cgroupRoot and reserved slices, and a denied unit affects no other',
+    isFullOnly: true,
     run: () => onService(ruleCoversThePlan),
   },
   {

@@ -63,6 +63,7 @@ async function thereAndBack(service: Service, notes: Notes): Promise<void> {
 export const UPGRADE_CASES: readonly KernelCase[] = [
   {
     name: 'upgrade: the pinned cache and the throttles of 0.2.0 give way to memory.low, 0.2.0 takes over again, and reset restores every byte',
+    isFullOnly: true,
     run: (notes) => onService((service) => thereAndBack(service, notes)),
   },
 ];
