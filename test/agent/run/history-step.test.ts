@@ -7,7 +7,6 @@ import type { Pod } from '#agent/model/pod.ts';
 import { readHistoryFile } from '#agent/observe/sizing/history-files.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { DAY_MS, MI, mi, podNamed, WatchedNode } from '#test/fakes/program/watched-node.ts';
-import { IS_FULL } from '#test/tools/sizes.ts';
 
 describe('the history of a container', () => {
   it('has a peak of two seconds, also at a limit where memory.current stands still', async () => {
@@ -293,42 +292,37 @@ describe('the stored history', () => {
     expect(node.troubles).toEqual([expect.stringContaining('the sizes of containers are not stored')]);
   });
 
-  it.runIf(IS_FULL)(
-    'stays within its bounds for ten days of 500 pods with churn, and keeps a nightly job',
-    async () => {
-      const node = new WatchedNode();
-      const long = 'x'.repeat(40);
-      for (let index = 0; index < 100; index += 1)
-        node.add(podNamed(`lasting-${long}-${index}`), { anon: 50 });
-      // 400 one-off pods are replaced six times a day, which is more than a day keeps.
-      for (let hour = 0; hour < 240; hour += 4) {
-        const pods = Array.from({ length: 400 }, (_, index) => ({
-          ...ONE_OFF,
-          ...oneOff(`run-${long}-${hour}-${index}`),
-        }));
-        if (hour % 24 === 0) pods.push(podNamed(`backup-${hour}`, 'Job', `backup-${29_000_000 + hour}`));
-        for (const pod of pods) node.add(pod, { anon: pod.controllerKind === 'Job' ? 500 - hour : 20 });
-        await node.tick(1, 4 * 3_600_000 - 1000);
-        for (const { name } of pods) node.remove(name);
-        await node.tick();
-      }
+  it('stays within its bounds for ten days of 500 pods with churn, and keeps a nightly job', async () => {
+    const node = new WatchedNode();
+    const long = 'x'.repeat(40);
+    for (let index = 0; index < 100; index += 1) node.add(podNamed(`lasting-${long}-${index}`), { anon: 50 });
+    // 400 one-off pods are replaced six times a day, which is more than a day keeps.
+    for (let hour = 0; hour < 240; hour += 4) {
+      const pods = Array.from({ length: 400 }, (_, index) => ({
+        ...ONE_OFF,
+        ...oneOff(`run-${long}-${hour}-${index}`),
+      }));
+      if (hour % 24 === 0) pods.push(podNamed(`backup-${hour}`, 'Job', `backup-${29_000_000 + hour}`));
+      for (const pod of pods) node.add(pod, { anon: pod.controllerKind === 'Job' ? 500 - hour : 20 });
+      await node.tick(1, 4 * 3_600_000 - 1000);
+      for (const { name } of pods) node.remove(name);
       await node.tick();
-      const stored = await node.stored();
-      const files = readdirSync(node.directory);
-      expect(files).toHaveLength(KEPT_DAYS);
-      expect(files[0]).toContain(dayOf(20_009 * DAY_MS, KEPT_DAYS - 1));
-      for (const name of files) {
-        expect(readHistoryFile(diskTree(node.directory), name).histories.length).toBeLessThanOrEqual(
-          MAX_CONTAINERS,
-        );
-        expect(statSync(`${node.directory}/${name}`).size).toBeLessThan(MI);
-      }
-      expect(Object.keys(stored).filter((name) => name.startsWith('lasting'))).toHaveLength(100);
-      // That of the first two nights is forgotten.
-      expect(stored['backup']).toMatchObject({ kind: 'CronJob', heldBytes: mi(500 - 48) });
-    },
-    120_000,
-  );
+    }
+    await node.tick();
+    const stored = await node.stored();
+    const files = readdirSync(node.directory);
+    expect(files).toHaveLength(KEPT_DAYS);
+    expect(files[0]).toContain(dayOf(20_009 * DAY_MS, KEPT_DAYS - 1));
+    for (const name of files) {
+      expect(readHistoryFile(diskTree(node.directory), name).histories.length).toBeLessThanOrEqual(
+        MAX_CONTAINERS,
+      );
+      expect(statSync(`${node.directory}/${name}`).size).toBeLessThan(MI);
+    }
+    expect(Object.keys(stored).filter((name) => name.startsWith('lasting'))).toHaveLength(100);
+    // That of the first two nights is forgotten.
+    expect(stored['backup']).toMatchObject({ kind: 'CronJob', heldBytes: mi(500 - 48) });
+  }, 120_000);
 });
 
 const ONE_OFF = podNamed('run', 'Workflow');
