@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT_PARTITION } from './disk-image.ts';
@@ -32,7 +33,7 @@ export function umlCommand(
   return {
     argv: [
       ...['taskset', '--cpu-list', String(cpus[slot % cpus.length])],
-      ...['env', `--chdir=${kernel}`, `LD_LIBRARY_PATH=${kernel}/lib`],
+      ...['env', `--chdir=${kernel}`, `LD_LIBRARY_PATH=${kernel}/lib`, ...preloadForAmx(folder)],
       ...['./linux', `guest.modules=${kernel}/modules`, `mem=${memoryMib}M`, `uml_dir=${folder}`, 'umid=uml'],
       ...[`ubd0=${join(folder, 'root.cow')},${root}`, `ubd1r=${app}`],
       ...['con=null', 'ssl=null', 'ssl0=null,fd:1', 'ssl1=fd:3'],
@@ -43,6 +44,22 @@ export function umlCommand(
     ],
     env: { TMPDIR: canHoldMemory('/dev/shm', memoryMib) ? '/dev/shm' : folder },
   };
+}
+
+/** See whole-xstate.c. */
+function preloadForAmx(folder: string): readonly string[] {
+  if (!/\bamx_tile\b/.test(readFileSync('/proc/cpuinfo', 'utf8'))) return [];
+  const library = join(folder, 'whole-xstate.so');
+  execFileSync('gcc', [
+    '-O2',
+    '-Wall',
+    '-shared',
+    '-fPIC',
+    '-o',
+    library,
+    'test/kernel/machine/whole-xstate.c',
+  ]);
+  return [`LD_PRELOAD=${library}`];
 }
 
 function allowedCpus(): readonly number[] {
