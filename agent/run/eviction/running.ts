@@ -8,8 +8,6 @@ import type { CgroupIdentity, Clock, EvictionTarget, Evictor } from '#agent/port
 import type { Enforcement } from './enforcement.ts';
 import type { RoomView } from './room-keeper.ts';
 
-const NOT_IN_TIME = 'the request got no answer before the OOM killer was near';
-
 /** An eviction that is handed to an evictor. */
 export interface StartedEviction {
   readonly order: EvictionOrder;
@@ -62,7 +60,6 @@ interface Run {
   readonly enforcement: Enforcement | undefined;
   readonly warnings: string[];
   isAnswered: boolean;
-  isGivenUp: boolean;
   isOomKilled: boolean;
   isEmptied: boolean;
 }
@@ -98,7 +95,6 @@ export class RunningEvictions {
           : new GraceTimer(order.cause, gracePeriodSeconds * 1000, trend, this.#deps.clock),
       warnings: [],
       isAnswered: evictor.name !== 'api' && evictor.name !== 'cri',
-      isGivenUp: false,
       isOomKilled: this.#oomKilled.has(key),
       isEmptied: false,
     };
@@ -123,11 +119,9 @@ export class RunningEvictions {
       mayRetry: () => (room === undefined ? enforcement?.holdsGrowth === true : room.step() === 'ask'),
       onWarning: (message) => warnings.push(message),
     };
-    const returned = await evictor
+    const outcome = await evictor
       .evict(target, over.signal)
       .catch((error: unknown) => failed(evictor, error));
-    const outcome: EvictionOutcome =
-      run.isGivenUp && returned.kind !== 'gone' ? { kind: 'refused', why: NOT_IN_TIME } : returned;
     over.abort();
     const enforced = enforcement === undefined ? undefined : await enforcement.end();
     if (this.#runs.get(podKey(order.pod)) !== run) return;
@@ -151,14 +145,9 @@ export class RunningEvictions {
     for (const { grace } of this.#runs.values()) grace?.update(trend);
   }
 
-  /** Breaks off the requests that their rooms have given up. Unless `mayEvict`, no eviction sends a further request. */
+  /** Unless `mayEvict`, no eviction sends a further request. */
   reviewRequests(mayEvict: boolean): void {
     this.#mayEvict = mayEvict;
-    for (const run of this.#runs.values()) {
-      if (run.isAnswered || run.started.room?.step() !== 'evict-cause') continue;
-      run.isGivenUp = true;
-      run.over.abort();
-    }
   }
 
   /** Marks the evictions whose pods had an OOM kill since the previous tick, including any that this tick is about to start. */

@@ -138,7 +138,6 @@ export function failuresAfter(
   const budget = outcome.kind === 'refused' ? outcome.budget : undefined;
   const failure = {
     kind,
-    ...(budget && { byBudget: true as const }),
     pod: podName(pod),
     why: outcome.why,
     atMs,

@@ -7,16 +7,19 @@ import type { Signal, Threshold } from '#config/signal.ts';
 import { comesInTime } from '../pending/in-time.ts';
 import { within } from '../pending/limits.ts';
 import { pendingAmount, shortfall } from '../pending/pending.ts';
-import { hasVictim } from '../protect/room.ts';
+import { wasAskedForRoom } from '../protect/room.ts';
 import { isMet } from '../thresholds/thresholds.ts';
 import type { Context, Outlook, Shortage } from './context.ts';
 import type { SkipReason } from './reasons.ts';
 
-/** Blocks evictions while an eviction request is in flight, or until the next retry if the API server or the runtime is down. */
-export function unanswered({ state: { outage, rooms }, observation }: Context): SkipReason | undefined {
-  // A webhook may fail only for the pod that was to make room, so the cause is tried when it can wait no longer.
-  const isGivenUp = rooms.some((room) => room.step === 'evict-cause' && hasVictim(room, outage?.key ?? ''));
-  const isBackingOff = outage !== undefined && observation.atMs < outage.retryAtMs && !isGivenUp;
+/**
+ * Blocks evictions while an eviction request is in flight, or until the next retry if the API server or the runtime is down. A
+ * failed request to make room holds back only its own pod (`lastAttemptFailed`).
+ */
+export function unanswered({ state, observation }: Context): SkipReason | undefined {
+  const { outage } = state;
+  const isBackingOff =
+    outage !== undefined && observation.atMs < outage.retryAtMs && !wasAskedForRoom(outage.key, state);
   const pod = observation.unanswered ?? (isBackingOff ? outage.pod : undefined);
   return pod === undefined ? undefined : { kind: 'unanswered', pod };
 }

@@ -14,6 +14,7 @@ import { isEmptied, isMemoryBack } from '../pending/emptied.ts';
 import { graceLeftMs } from '../pending/in-time.ts';
 import { isSuccessor, ownerOf, within } from '../pending/limits.ts';
 import { isRefusalOld } from '../pending/retry.ts';
+import { wasAskedForRoom } from '../protect/room.ts';
 import { isCause } from '../ranking/candidate.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { podKey, usageOf } from '../state/state.ts';
@@ -68,15 +69,19 @@ function protectionOf(pod: Pod, policy: EvictionPolicy): Protection | undefined 
 
 /**
  * Skips a pod whose last eviction was refused or did not stop it, until a retry is due. An unreachable API server or runtime is
- * no reason to skip it.
+ * no reason to skip it, unless it was to make room and another pod may do that instead.
  */
 export function lastAttemptFailed(
   pod: Pod,
   { state, observation, policy, isRetry = false }: Context,
 ): SkipReason | undefined {
   const failure = state.failures.get(podKey(pod));
-  if (failure === undefined || failure.kind === 'unreachable') return undefined;
+  if (failure === undefined) return undefined;
   const { kind, why, retryAtMs } = failure;
+  if (kind === 'unreachable') {
+    const isHeld = wasAskedForRoom(podKey(pod), state) && observation.atMs < (state.outage?.retryAtMs ?? 0);
+    return isHeld ? { kind: 'refused', pod: failure.pod, why } : undefined;
+  }
   if (policy.retriesBudgets === true && retryAtMs !== undefined)
     return observation.atMs < retryAtMs ? { kind: 'retrying', pod: failure.pod, why } : undefined;
   const isDue =

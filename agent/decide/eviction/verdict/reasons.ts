@@ -46,8 +46,14 @@ type UnhandledShortage =
     }
   /** `pod` is growing, but may stop before an eviction is due (`may-fit`), or will reach its limit first (`bounded-growth`). */
   | { readonly kind: 'may-fit' | 'bounded-growth'; readonly pod: string }
-  /** A disruption budget keeps `held` from making room for `pod`, which grows slowly enough to wait for the kubelet. */
-  | { readonly kind: 'room-refused'; readonly pod: string; readonly held: string }
+  /** Only `held` could make room for `pod`, and the request to evict it was refused or has failed. */
+  | {
+      readonly kind: 'room-refused';
+      readonly pod: string;
+      readonly held: string;
+      readonly why: string;
+      readonly leftTo: LeftTo;
+    }
   | { readonly kind: 'room-awaited'; readonly pod: string; readonly victim: string };
 
 /** Who handles a shortage that has no cause. The last resort is nodeqos itself, on a host without a kubelet. */
@@ -150,8 +156,8 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
   'may-fit': ({ pod }) => ({
     why: `${pod} is using up the memory, but may stop in time, so no pod is evicted yet`,
   }),
-  'room-refused': ({ pod, held }) => ({
-    why: `a PodDisruptionBudget keeps ${held} from making room for ${pod}, so the shortage is left to the kubelet, which ignores budgets; ${pod} is evicted only if the OOM killer comes near`,
+  'room-refused': ({ pod, held, why, leftTo }) => ({
+    why: `no pod can make room for ${pod} now, so ${CONSEQUENCES[leftTo]}. The request to evict ${held} did not succeed: ${withoutFullStop(why)}`,
   }),
   'room-awaited': ({ pod, victim }) => ({
     why: `${victim} is making room for ${pod}, and its grace period has not ended yet`,

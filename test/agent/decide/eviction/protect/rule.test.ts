@@ -10,7 +10,7 @@ const low = (name: string, holds: number, priority = -1) => memoryPod(name, hold
 const small = (count: number, holds: number) =>
   Array.from({ length: count }, (_, at) => low(`small-${at}`, holds));
 const after = (count: number, isSmall: boolean) => ({
-  roomOf: () => ({ made: new Array(count).fill({ key: 'gone', isSmall }), isOutOfTime: false }),
+  evictedFor: () => new Array(count).fill({ key: 'gone', isSmall, priority: -1 }),
 });
 const peer = (name: string, holds: number) => memoryPod(name, holds, { priority: 100 });
 
@@ -49,9 +49,9 @@ function assessed(others: readonly UsedPod[], scene: Scene = {}) {
     },
     podsBytesPerMs: bytesPerMs,
     isStalled: false,
-    roomOf: () => ({ made: [], isOutOfTime: false }),
+    evictedFor: () => [],
     evictable: evictable.filter(({ pod }) => pod.name !== 'budgeted'),
-    evictableDespiteBudgets: evictable,
+    evictableOrHeld: evictable,
     heldBytes: (pod) => evictable.find((one) => one.pod === pod)?.usage ?? 0n,
     wasSpared: ({ name }) => name === 'old',
     ...scene,
@@ -111,25 +111,26 @@ describe('the rule of protect', () => {
     ['two of the three have gone', small(1, 50), after(2, true), 'small-0: lower-priority'],
     ['three have gone', small(3, 100), after(3, true), 'db: growth'],
     ['a large pod has gone', small(1, 50), after(1, false), 'db: growth'],
-    ['a budget holds the only lower pod', [low('budgeted', 900)], {}, 'nobody: budget'],
+    ['a budget holds the only lower pod', [low('budgeted', 900)], {}, 'nobody: held'],
     [
-      'the cause is too fast to wait for the kubelet',
+      'the OOM killer is near too',
       [low('budgeted', 900)],
-      { miPerSecond: 60 },
-      'db: growth',
+      { miPerSecond: 600, isStalled: true },
+      'nobody: held',
     ],
-    ['the kubelet is far from its threshold', [low('budgeted', 900)], { left: 132 }, 'db: growth'],
-    ['the node stalls above that threshold', [low('budgeted', 900)], { isStalled: true }, 'db: growth'],
-    [
-      'the time for making room has run out',
-      [low('batch', 900), peer('old', 900)],
-      { roomOf: () => ({ made: [], isOutOfTime: true }) },
-      'db: growth',
-    ],
+    ['the others are too small', [low('budgeted', 2000), ...small(2, 30)], {}, 'nobody: held'],
+    ['another is large enough', [low('budgeted', 2000), low('batch', 300)], {}, 'batch: lower-priority'],
+    ['the cause has outgrown the held pod', [low('budgeted', 299)], {}, 'db: growth'],
     ['the cause may not be evicted', [low('batch', 900)], { evictable: [] }, 'nobody: no-cause'],
   ])('names the victim if %s', (_, others, scene, expected) => {
     const { victim, reason } = assessed(others, scene);
     expect(`${victim?.pod.name ?? 'nobody'}: ${reason}`).toBe(expected);
+  });
+
+  it('names the refused pod of a group, although another would go first', () => {
+    expect(assessed([...small(2, 110), low('budgeted', 100)])).toMatchObject({
+      held: { pod: { name: 'budgeted' } },
+    });
   });
 
   it('counts as spared only the pods that rank before the cause and are further over their requests', () => {
