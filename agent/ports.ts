@@ -150,7 +150,7 @@ export interface EvictionTarget {
   readonly onDeleted?: () => void;
   /** Whether the API evictor should repeat a request at once if the server is busy, as it must while a pod is frozen. */
   readonly mayRetry?: () => boolean;
-  /** Whether the eviction is no longer wanted, as once the stop file exists. The API evictor then sends no further request. */
+  /** Whether the eviction is no longer wanted, as once the stop file exists. The API evictor then sends no request. */
   readonly isCancelled?: () => boolean;
   /** Called with what went wrong without ending the eviction. */
   readonly onWarning?: (message: string) => void;

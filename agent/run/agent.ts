@@ -121,7 +121,7 @@ export class Agent {
 
   /** Resolves when all evictions and writes have finished and their outcomes are recorded. */
   async idle(): Promise<void> {
-    await this.#deps.evictions.idle(this.#config.eviction.policy);
+    await this.#deps.evictions.idle();
     await this.#memoryQos.idle();
   }
 
@@ -211,21 +211,21 @@ export class Agent {
 
   /**
    * The time until the next tick. It is shorter while a signal is approaching or past its threshold, or if a sample of pod usage,
-   * an eviction for a taint, a step of making room or a reconciliation is due sooner.
+   * an eviction for a taint, a freeze or a kill, or a reconciliation is due sooner.
    */
   #nextWakeMs({ atMs, signals, pods }: Observed, { thresholds }: EvictionDecision): number {
     const { eviction, intervals } = this.#config;
-    const { state, taints, isMakingRoom } = this.#deps.evictions;
+    const { state, taints, nextTickInMs: untilEnforcingMs } = this.#deps.evictions;
     const now = { atMs, readings: signals.readings, memAvailableBytes: signals.memAvailableBytes };
     const untilDueMs = Math.min(
       nextSampleInMs(state.history, now, eviction.policy),
-      isMakingRoom ? 0 : Infinity,
       taints.nextAtMs - atMs,
       this.#memoryQos.nextAtMs(pods.pods) - atMs,
     );
     return Math.min(
       nextTickInMs({ before: this.#last, now }, thresholds, intervals),
       Math.max(intervals.minIntervalMs, untilDueMs),
+      untilEnforcingMs,
     );
   }
 }

@@ -22,10 +22,10 @@ export class Wakeup {
   };
 
   /** Ends the current sleep even during its first `minMs`. Call it when memory is running out. */
-  wakeNow(): void {
+  readonly wakeNow = (): void => {
     this.wake();
     this.#end?.();
-  }
+  };
 
   /** Like `wake`, but also lets the sleep's first `recoveryMs` pass. It is for routine changes, such as pods that come and go. */
   readonly wakeSoon = (): void => {

@@ -91,7 +91,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     const { node, asked } = nodeWith(() => (isThere ? TERMINATING : podNotFound('web')));
     node.inode = undefined;
     node.pods = [pod('web', { terminating: true }), pod('db')];
-    node.turn.adopt([left]);
+    node.turn.adopt({ pending: [left] });
     await node.look(5);
     isThere = false;
     await node.look(7);
@@ -108,7 +108,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     node.available = available;
     node.pods = [pod('web')];
     node.used = new Map([['uid-web', 300n * MI]]);
-    node.turn.adopt([left]);
+    node.turn.adopt({ pending: [left] });
     await node.look(5);
     expect(node.told[0]).toMatch(/^refused web: .* decides again$/);
     expect(asked).toEqual(requests);
@@ -117,7 +117,7 @@ describe('an eviction that a former run had begun through the API server', () =>
   it('is awaited even if its pod is protected by now, since it cannot be undone', async () => {
     const { node, asked } = nodeWith(() => podNotFound('web'));
     node.pods = [pod('web', { terminating: true, priority: 2_000_000_000 })];
-    node.turn.adopt([left]);
+    node.turn.adopt({ pending: [left] });
     await node.look(5);
     await node.look(6);
     expect(node.told).toEqual(['gone web']);
@@ -131,7 +131,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     };
     const { node, asked } = nodeWith(() => podNotFound('web'));
     node.pods = [pod('web', { terminating: true })];
-    node.turn.adopt([placed as PendingEviction]);
+    node.turn.adopt({ pending: [placed as PendingEviction] });
     await node.look(5);
     expect(asked).toEqual(['GET web']);
     const called: string[] = [];
@@ -143,7 +143,7 @@ describe('an eviction that a former run had begun through the API server', () =>
       },
     }));
     other.pods = [pod('web')];
-    other.turn.adopt([placed as PendingEviction]);
+    other.turn.adopt({ pending: [placed as PendingEviction] });
     await other.look(5);
     await other.look(6);
     expect(called).toEqual([]);
@@ -154,7 +154,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     const node = new ShortNode(() => ({ name: 'cgroup', evict: () => Promise.resolve({ kind: 'gone' }) }));
     node.policy = policyOf([THRESHOLD], { protected: { namespaces: ['shop'], labels: new Map() } });
     node.pods = [pod('web')];
-    node.turn.adopt([left]);
+    node.turn.adopt({ pending: [left] });
     await node.look(5);
     expect(node.told).toEqual([expect.stringMatching(/^refused web: .*protects the namespace shop/)]);
   });
@@ -171,7 +171,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     node.available = '15Gi';
     node.pods = [pod('web', { terminating: true })];
     node.used = new Map([['uid-web', 300n * MI]]);
-    node.turn.adopt([left]);
+    node.turn.adopt({ pending: [left] });
     await node.look(5);
     await node.look(6);
     expect(called).toEqual([]);

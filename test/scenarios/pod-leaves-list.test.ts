@@ -118,14 +118,14 @@ describe('an eviction of a former run whose pod is on no list', () => {
   it('counts no more: the exit time of the pod is unknown', async () => {
     const { node } = waitingNode();
     node.pods = [DB];
-    node.turn.adopt([left]);
+    node.turn.adopt({ pending: [left] });
     await node.look(5);
     expect(node.told).toEqual(['evicting db']);
   });
   it('counts ten seconds from when the previous run saw it exit', async () => {
     const { node } = waitingNode();
     node.pods = [DB];
-    node.turn.adopt([{ ...left, goneAtMs: 2000 }]);
+    node.turn.adopt({ pending: [{ ...left, goneAtMs: 2000 }] });
     await node.look(10.9);
     expect(node.told).toEqual([]);
     await node.look(11);

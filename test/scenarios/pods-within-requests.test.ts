@@ -301,17 +301,19 @@ it('does not report a resumed eviction as failed while it is pending', async () 
     available: 0n,
     capacity: MI,
   } as const;
-  shop.node.turn.adopt([
-    {
-      namespace: 'shop',
-      name: 'hog',
-      uid: 'hog',
-      evictedAtMs: -20_000,
-      gracePeriodSeconds: 1,
-      usage: undefined,
-      unfinished: { cause },
-    },
-  ]);
+  shop.node.turn.adopt({
+    pending: [
+      {
+        namespace: 'shop',
+        name: 'hog',
+        uid: 'hog',
+        evictedAtMs: -20_000,
+        gracePeriodSeconds: 1,
+        usage: undefined,
+        unfinished: { cause },
+      },
+    ],
+  });
   const failures = () =>
     shop.log.filter(
       (line) => !line.startsWith('no eviction for') && line.includes('is still running after its eviction'),

@@ -305,20 +305,8 @@ describe('under the profile protect', () => {
     }).evicted;
     expect(left).toBeGreaterThan(120);
     expect(left).toBeLessThanOrEqual(132);
-    expect(order.isSteady).toBeUndefined();
     expect(order.candidates[0]).toMatchObject({ name: 'leaker', firstBy: 'growth' });
     expect(order.candidates[0]?.why).toMatch(/it grew by \d+Mi in .*first to be evicted/);
-  });
-
-  it('a cause that stopped growing two seconds ago is not frozen', () => {
-    const { evicted } = live({
-      left: 500,
-      pods: {
-        job: { holds: rising(150, 0, 150) },
-        db: { holds: (second) => rising(300, 0, 400)(second - 2), request: 400 },
-      },
-    });
-    expect(evicted).toMatchObject([{ name: 'job', order: { isSteady: true } }]);
   });
 
   it.each([

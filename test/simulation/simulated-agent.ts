@@ -114,12 +114,12 @@ export class SimulatedAgent {
     this.#evictions = new EvictionStep({
       clock: this.#clock,
       reporter,
-      pending: { save: (pending, recent) => this.#save(pending, recent) },
+      pending: { save: ({ pending, recent = [] }) => this.#save(pending, recent) },
       ...(kernel && { freezer: this.#freezer() }),
       stopFile: () => this.#reader.stopFile(),
       trace: () => undefined,
       wake: () => {
-        this.#wakeup.wake();
+        this.#wakeup.wakeNow();
       },
       signal: this.#stopping.signal,
     });
@@ -167,7 +167,7 @@ export class SimulatedAgent {
   async #run(): Promise<void> {
     const { ledger, time, kernel } = this.#parts;
     if (kernel !== undefined) await this.#thawLeftovers();
-    this.#evictions.adopt(ledger.stored, ledger.storedRecent);
+    this.#evictions.adopt({ pending: ledger.stored, recent: ledger.storedRecent });
     await runLoop({
       agent: this.#agent,
       clock: this.#clock,

@@ -28,6 +28,7 @@ const RETRY_DELAY_MS = { min: 500, max: 1000 } as const;
 const MS_PER_SECOND = 1000;
 const NOT_DELETED =
   'the API server answered that it was evicted, and has not deleted it; a mutating webhook may have made the eviction a dry run';
+const CANCELLED = 'the eviction was no longer due or allowed when its request was to be sent';
 const BUDGET_REMEDY =
   "eviction.budgetRefused: delete would end it, as the kubelet's own evictions ignore budgets";
 
@@ -110,6 +111,7 @@ class ApiEviction {
 
   /** Returns undefined once the server has accepted the eviction. */
   async #requestEviction(): Promise<EvictionOutcome | undefined> {
+    if (this.#target.isCancelled?.() === true) return refused(CANCELLED);
     const verdict = this.#signal.aborted ? undefined : await this.#askWithRetries();
     if (verdict === undefined || (this.#signal.aborted && verdict.kind === 'unreachable')) {
       return stillThere('the agent stopped before the API server had answered');

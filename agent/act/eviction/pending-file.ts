@@ -1,11 +1,11 @@
 import * as z from 'zod';
-import type { PendingEviction, RecentEviction } from '#agent/model/eviction.ts';
-import type { Room } from '#agent/model/room.ts';
+import type { StoredEvictions } from '#agent/model/enforcement.ts';
 import { readTextFile } from '#cgroup/disk/bounded-read.ts';
 import { failureOf, makeStateDirectory, replaceDurably } from '#cgroup/disk/state-files.ts';
 import { errorCode, systemErrorMessage } from '#cgroup/disk/system-error.ts';
 import { lenient, parseAs } from '#config/text/json-schemas.ts';
 import {
+  parseLedger,
   parsePending,
   parseRecent,
   parseRoom,
@@ -15,11 +15,7 @@ import {
 } from './pending-record.ts';
 
 /** What a previous run left. `error`: the file was unusable, so its evictions may be unknown. */
-export interface PendingRead {
-  readonly pending: readonly PendingEviction[];
-  /** What counts towards the limits; absent if nothing does. */
-  readonly recent?: readonly RecentEviction[];
-  readonly rooms?: readonly Room[];
+export interface PendingRead extends StoredEvictions {
   readonly error?: string;
 }
 
@@ -29,8 +25,40 @@ const CONTENT = z.object({
   bootId: z.unknown().optional(),
   pending: z.array(z.unknown().transform(parsePending)),
   recent: lenient(z.array(z.unknown()).transform((all) => all.flatMap((one) => parseRecent(one) ?? []))),
-  rooms: lenient(z.array(z.unknown()).transform((all) => all.flatMap((one) => parseRoom(one) ?? []))),
+  rooms: lenient(z.array(z.unknown())),
+  freezes: z.unknown().optional(),
 });
+
+export function printStored(
+  { pending, recent = [], rooms = [], freezes }: StoredEvictions,
+  bootId: string | null,
+): string {
+  const content = {
+    schemaVersion: SCHEMA_VERSION,
+    bootId,
+    pending: pending.map(printPending),
+    ...(recent.length === 0 ? {} : { recent: recent.map(printRecent) }),
+    ...(rooms.length === 0 ? {} : { rooms: rooms.map(printRoom) }),
+    ...(freezes === undefined || freezes.accounts.length + freezes.refused.length === 0 ? {} : { freezes }),
+  };
+  return `${JSON.stringify(content)}\n`;
+}
+
+/** What was stored in this boot, or what is wrong with the file. */
+export function parseStored(text: string, bootId: string | null): StoredEvictions | string {
+  const content = parseAs(CONTENT, text);
+  if (content === undefined) return 'is damaged';
+  const { pending, recent, rooms, freezes } = content;
+  if (content.schemaVersion !== SCHEMA_VERSION) return 'was written by another version of nodeqos';
+  if (!pending.every((one) => one !== undefined)) return 'is damaged';
+  if (content.bootId !== bootId) return { pending: [] };
+  return {
+    pending,
+    recent,
+    rooms: rooms?.flatMap((one) => parseRoom(one) ?? []),
+    freezes: parseLedger(freezes, rooms),
+  };
+}
 
 /** The file of pending evictions in a state directory. */
 export function pendingPath(stateDirectory: string): string {
@@ -63,42 +91,20 @@ export class PendingFile {
       const code = errorCode(error);
       return code === 'ENOENT' ? { pending: [] } : { pending: [], error: systemErrorMessage(path, code) };
     }
-    const unusable = (why: string): PendingRead => ({
-      pending: [],
-      error: `${path} ${why}; the evictions recorded in it are ignored`,
-    });
-    const content = parseAs(CONTENT, text);
-    if (content === undefined) return unusable('is damaged');
-    const { schemaVersion, bootId, pending, recent, rooms } = content;
-    if (schemaVersion !== SCHEMA_VERSION) return unusable('was written by another version of nodeqos');
-    if (!pending.every((one) => one !== undefined)) return unusable('is damaged');
-    return bootId === this.#bootId ? { pending, recent, rooms } : { pending: [] };
+    const read = parseStored(text, this.#bootId);
+    return typeof read === 'string'
+      ? { pending: [], error: `${path} ${read}; the evictions recorded in it are ignored` }
+      : read;
   }
 
   /** Replaces the file durably if its content has changed; calls are serialised. Returns an error message on failure. */
-  save(
-    pending: readonly PendingEviction[],
-    recent: readonly RecentEviction[] = [],
-    rooms: readonly Room[] = [],
-  ): Promise<string | undefined> {
-    const saved = this.#queue.then(() => this.#replace(pending, recent, rooms));
+  save(stored: StoredEvictions): Promise<string | undefined> {
+    const saved = this.#queue.then(() => this.#replace(printStored(stored, this.#bootId)));
     this.#queue = saved;
     return saved;
   }
 
-  async #replace(
-    pending: readonly PendingEviction[],
-    recent: readonly RecentEviction[],
-    rooms: readonly Room[],
-  ): Promise<string | undefined> {
-    const content = {
-      schemaVersion: SCHEMA_VERSION,
-      bootId: this.#bootId,
-      pending: pending.map(printPending),
-      ...(recent.length === 0 ? {} : { recent: recent.map(printRecent) }),
-      ...(rooms.length === 0 ? {} : { rooms: rooms.map(printRoom) }),
-    };
-    const text = `${JSON.stringify(content)}\n`;
+  async #replace(text: string): Promise<string | undefined> {
     if (text === this.#saved) {
       return undefined;
     }

@@ -1,9 +1,10 @@
 // The entries of pending.json. One schema writes and reads each, so a field that is not listed here is not stored.
 import * as z from 'zod';
+import type { FreezeLedger } from '#agent/model/enforcement.ts';
 import { type PendingEviction, type RecentEviction, STORAGE_LIMITS } from '#agent/model/eviction.ts';
 import { MEMORY_DETAILS } from '#agent/model/node.ts';
 import { USAGE_NUMBERS } from '#agent/model/pod.ts';
-import { ROOM_STEPS, type Room } from '#agent/model/room.ts';
+import type { Room } from '#agent/model/room.ts';
 import { SIGNALS } from '#config/signal.ts';
 import { digits, lenient } from '#config/text/json-schemas.ts';
 
@@ -74,24 +75,24 @@ const RECENT = z.object({ key: z.string(), atMs: z.number(), owner: lenient(z.st
 const ROOM = z.object({
   cause: z.string(),
   since: z.object({ atMs: z.number(), bytes: integer }),
-  signal,
   lastEvictionAtMs: z.number(),
   bytesPerMs: z.number(),
-  askingSinceMs: lenient(z.number()),
-  isHeldByBudget: lenient(z.literal(true)),
-  frozenMs: z.number(),
-  frozenSinceMs: lenient(z.number()),
-  victims: z.array(
-    z.object({
-      key: z.string(),
-      askedAtMs: z.number(),
-      heldBytes: integer,
-      isSmall: flag,
-      hasMemoryVolume: flag,
-    }),
-  ),
-  step: z.enum(ROOM_STEPS),
+  victims: z.array(z.object({ key: z.string(), isSmall: flag })),
 });
+
+const frozenTime = { frozenMs: z.number(), frozenSinceMs: lenient(z.number()) };
+
+const LEDGER = z.object({
+  accounts: z.array(z.object({ key: z.string(), isOwn: flag, ...frozenTime })),
+  refused: z.array(z.string()),
+  evictingAtMs: z.number(),
+  shortAtMs: z.number(),
+});
+
+/** 0.6.0 has no ledger, and keeps the time of a cause's freezes in its room. */
+const ROOMS_WITH_FREEZES = z
+  .array(z.object({ cause: z.string(), lastEvictionAtMs: z.number(), ...frozenTime }))
+  .nonempty();
 
 /** Never throws, since it runs on the way to a signal. */
 export function printPending(pending: PendingEviction): object | undefined {
@@ -118,4 +119,17 @@ export function printRoom(room: Room): object | undefined {
 
 export function parseRoom(value: unknown): Room | undefined {
   return ROOM.safeParse(value).data;
+}
+
+export function parseLedger(value: unknown, rooms: unknown): FreezeLedger | undefined {
+  const older = ROOMS_WITH_FREEZES.safeParse(rooms).data;
+  if (older === undefined) return LEDGER.safeParse(value).data;
+  const evictingAtMs = Math.max(...older.map(({ lastEvictionAtMs }) => lastEvictionAtMs));
+  const accounts = older.map(({ cause: key, frozenMs, frozenSinceMs }) => ({
+    key,
+    isOwn: false,
+    frozenMs,
+    frozenSinceMs,
+  }));
+  return { accounts, refused: [], evictingAtMs, shortAtMs: evictingAtMs };
 }

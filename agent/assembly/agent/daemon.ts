@@ -227,7 +227,7 @@ export class Daemon {
       reporter: this.reporter,
       pending: this.pending,
       trace: (observation) => this.trace?.(observation),
-      wake: wakeup.wake,
+      wake: wakeup.wakeNow,
       stopFile: () => findStopFile(this.stateDirectory),
       signal: this.stopping.signal,
     });

@@ -1,6 +1,5 @@
 import { statSync } from 'node:fs';
 import { hostProcesses } from '#agent/act/eviction/processes.ts';
-import { inheritedRooms } from '#agent/decide/eviction/protect/room.ts';
 import { alwaysMetWarnings } from '#agent/decide/eviction/thresholds/thresholds.ts';
 import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { planWarnings } from '#agent/decide/memory-qos/plan-warnings.ts';
@@ -125,11 +124,7 @@ export async function reportStart(daemon: Daemon): Promise<void> {
   await reporter.event({ kind: 'start', pid: process.pid, version: VERSION, host, evictionMode });
   await daemon.modeReporter.report(agent.config);
   const left = daemon.pending.read();
-  daemon.evictions.adopt(
-    left.pending,
-    left.recent,
-    inheritedRooms(left.rooms ?? [], daemon.leftFrozen.rooms),
-  );
+  daemon.evictions.adopt(left, daemon.leftFrozen.rooms);
   await daemon.access.ensure(agent.config.mode);
   await reporter.reportFailure('pending', left.error);
   await daemon.reportConfiguration();

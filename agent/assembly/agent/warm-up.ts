@@ -1,5 +1,5 @@
 import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
-import { printPending, printRecent } from '#agent/act/eviction/pending-record.ts';
+import { printStored } from '#agent/act/eviction/pending-file.ts';
 import { openPodCgroup, processesIn } from '#agent/act/eviction/pod-cgroup.ts';
 import type { Processes } from '#agent/act/eviction/processes.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
@@ -87,8 +87,8 @@ export async function rehearseEviction(configured: EvictionPolicy, clock: Clock)
     clock,
     reporter: new EventReporter([sink], clock, 'enforce'),
     pending: {
-      save: (pending, recent) => {
-        written.push(JSON.stringify([pending.map(printPending), recent.map(printRecent)]));
+      save: (stored) => {
+        written.push(printStored(stored, null));
         return Promise.resolve(undefined);
       },
     },
@@ -102,7 +102,7 @@ export async function rehearseEviction(configured: EvictionPolicy, clock: Clock)
   const reader = pretendNode();
   const atMs = clock.nowMs();
   await evictions.run({ atMs, signals: reader.signals(atMs), pods: reader.pods(atMs) }, reader, rules);
-  await evictions.idle(policy);
+  await evictions.idle();
   return written;
 }
 

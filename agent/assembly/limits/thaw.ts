@@ -2,7 +2,7 @@ import { FrozenRecords } from '#agent/act/eviction/frozen-records.ts';
 import { PendingFile } from '#agent/act/eviction/pending-file.ts';
 import { thawLeftBehind } from '#agent/act/eviction/terminate.ts';
 import { childController } from '#agent/deadline.ts';
-import { MAX_FREEZE_MS } from '#agent/decide/eviction/grace.ts';
+import { MAX_FREEZE_MS } from '#agent/decide/eviction/enforcement/ledger.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
 import type { Room } from '#agent/model/room.ts';
 import { readBootId } from '#agent/observe/node/machine.ts';

@@ -75,11 +75,6 @@ export function apiGraceMs(pod: Pod, askedSeconds: number, killed: Kill | undefi
  * How long the kubelet may take to stop a pod whose grace period is 1 s, counting a preStop hook and the kubelet's 2 s minimum.
  */
 const KUBELET_ENDS_WITHIN_MS = 5000;
-/**
- * While memory is not running out, nodeqos waits this long for the kubelet, so that the pod still gets its preStop hook and
- * SIGTERM.
- */
-const OVERDUE_AFTER_MS = 8000;
 /** nodeqos stops waiting for the kubelet if memory would run out within this time, which covers one more tick and a kill. */
 const MIN_LASTING_MS = 1500;
 /**
@@ -92,12 +87,6 @@ const FALL_SPAN_MS = 1000;
 export function isSlowLeak(bytesPerMs: number, leftBytes: bigint): boolean {
   return bytesPerMs * KUBELET_ENDS_WITHIN_MS < Number(leftBytes);
 }
-
-/**
- * The longest freeze of a pod for its own eviction, and of a cause for all the room that is made for it in one shortage. It is
- * short, so that a pod that is thawed again has not lost a leader-election lease or been restarted meanwhile.
- */
-export const MAX_FREEZE_MS = 5000;
 
 /**
  * Whether memory would run out before the kubelet has stopped the evicted pod. If that pod leaks slowly (`isSlow`), this looks
@@ -118,42 +107,6 @@ export function wouldRunOut(
     const spanMs = Math.max(FALL_SPAN_MS, now.atMs - atMs);
     return fallBytes > NOISE_BYTES && (Number(fallBytes) * neededMs) / spanMs > Number(now.bytes);
   });
-}
-
-/** An eviction for a hard memory threshold that the API server has accepted. */
-export interface AcceptedEviction {
-  readonly signal: Signal;
-  readonly sinceAcceptedMs: number;
-  /** The pod's cgroup is frozen, so the pod can neither grow nor handle SIGTERM. */
-  readonly isFrozen: boolean;
-  /** The pod was already terminating. The kubelet keeps to its original grace period, so only a kill can shorten that. */
-  readonly cutsGrace: boolean;
-  readonly isSlow?: boolean;
-  /** Set while the cause that the pod makes room for is frozen. The trend then says nothing, and protect/room.ts decides. */
-  readonly isOutOfTime?: boolean;
-}
-
-/** How long killed containers may take to exit. */
-export const EXIT_WITHIN_MS = 1000;
-
-/** Why nodeqos has to kill the pod's containers now; undefined if the kubelet can still do it in time. */
-export function killReason(eviction: AcceptedEviction, trend: MemoryTrend): Kill['because'] | undefined {
-  const { signal, sinceAcceptedMs, isFrozen, cutsGrace, isSlow, isOutOfTime } = eviction;
-  if (isFrozen || (isOutOfTime ?? wouldRunOut(trend, signal, sinceAcceptedMs, isSlow))) return 'running-out';
-  if (sinceAcceptedMs < killDueAfterMs(cutsGrace)) return undefined;
-  return cutsGrace ? 'grace-cut' : 'overdue';
-}
-
-/** The longest time from the API server's acceptance to the kill, even if memory is not running out. */
-export function killDueAfterMs(cutsGrace: boolean): number {
-  return cutsGrace ? IMMEDIATE_GRACE_SECONDS * 1000 : OVERDUE_AFTER_MS;
-}
-
-/** While the evicted pod is frozen, another pod is frozen too if it grows by more than 1/8 of the memory that was left. */
-const ALONGSIDE_SHARE = 8n;
-
-export function leaksAlongside(grownBytes: bigint, leftBytes: bigint): boolean {
-  return grownBytes > NOISE_BYTES && grownBytes * ALONGSIDE_SHARE > leftBytes;
 }
 
 /** The grace period the API grants when a delete request specifies none. */

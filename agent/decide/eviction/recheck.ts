@@ -1,5 +1,11 @@
-import type { PressureOrder } from '#agent/model/eviction.ts';
-import { isOverdue } from './pending/pending.ts';
+import { type EvictionOrder, isEarly, type PressureOrder } from '#agent/model/eviction.ts';
+import { MEMORY_SIGNALS, NOISE_BYTES } from '../signals/memory-trend.ts';
+import { isFrozen, unfrozenBytesPerMs } from './enforcement/ledger.ts';
+import { isGrowing } from './history/gain.ts';
+import { isOverdue, listedPods } from './pending/pending.ts';
+import { headroomOf } from './protect/headroom.ts';
+import { untilDue } from './protect/rule.ts';
+import { pendingOf, podKey } from './state/state.ts';
 import { isMet } from './thresholds/thresholds.ts';
 import type { Context } from './verdict/context.ts';
 import { beingFreed, outlookOf } from './verdict/node-checks.ts';
@@ -29,4 +35,34 @@ export function recheckEviction(
     policy,
   });
   return beingFreed(outlook);
+}
+
+/** Whether the request of an eviction that has started may still be sent. Memory that has come back only by noise changes nothing. */
+export function isStillDue(order: EvictionOrder, context: Context): boolean {
+  const { state, observation, policy } = context;
+  const { cause, roomFor, pod } = order;
+  if (cause.kind !== 'threshold') return true;
+  const { threshold, expectedGrowthBytes = 0n } = cause;
+  const reading = observation.readings.get(threshold.signal);
+  if (reading === undefined || hasCauseGone(order, context)) return false;
+  const { samples, stalled } = state.history;
+  const growing = roomFor?.pod ?? pod;
+  if (isEarly(cause) && !isGrowing(growing, samples) && !isFrozen(growing, state)) return false;
+  const noiseBytes = MEMORY_SIGNALS.includes(threshold.signal) ? NOISE_BYTES : 0n;
+  const isBelow = isMet(
+    threshold,
+    { ...reading, expectedGrowthBytes: expectedGrowthBytes + noiseBytes },
+    true,
+  );
+  if (threshold.basis === undefined || isEarly(cause)) return isBelow;
+  if (isBelow && (policy.isLastResort === true || stalled.includes(threshold.signal))) return true;
+  return untilDue(headroomOf(threshold, reading, samples, -noiseBytes), unfrozenBytesPerMs(state)).bytes < 0n;
+}
+
+/** Whether the pod that an eviction makes room for has left the node, or is about to. */
+export function hasCauseGone({ roomFor }: EvictionOrder, { state, observation, policy }: Context): boolean {
+  if (roomFor === undefined) return false;
+  const key = podKey(roomFor.pod);
+  const isTerminating = observation.pods.some((pod) => pod.terminating && podKey(pod) === key);
+  return isTerminating || pendingOf(key, state) !== undefined || !listedPods(observation, policy)(key);
 }

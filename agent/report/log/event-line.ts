@@ -259,7 +259,7 @@ function enforcedClauses(
     ...(killed === undefined ? [] : [`nodeqos killed its containers ${KILLS[killed.because]}`]),
     ...alsoFrozen.map(
       (one) =>
-        `${podName(one.pod)} ${one.pod === roomFor?.pod ? 'was meanwhile' : 'was growing too, and was'} frozen for ${humanDuration(one.frozenMs)}`,
+        `${podName(one.pod)} ${one.pod.uid === roomFor?.pod.uid ? 'was meanwhile' : 'was growing too, and was'} frozen for ${humanDuration(one.frozenMs)}`,
     ),
   ];
 }

@@ -1,8 +1,11 @@
 import { signalOf } from '#agent/decide/eviction/choose.ts';
+import { apiGraceMs } from '#agent/decide/eviction/grace.ts';
 import { type EvictionState, podKey } from '#agent/decide/eviction/state/state.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
 import type {
+  Enforced,
   EvictionDecision,
   EvictionOutcome,
   PendingEviction,
@@ -13,6 +16,7 @@ import { withoutFullStop } from '#agent/text/sentences.ts';
 import { conditionOf, type NodeCondition } from '#config/signal.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import type { EvictionRules } from './rules.ts';
+import type { EndedEviction } from './running.ts';
 
 /** Reports the results of decisions once per change, instead of repeating the same line on every tick. */
 export class EvictionNotices {
@@ -153,6 +157,30 @@ export class EvictionNotices {
       }
     }
   }
+}
+
+/** The record of an eviction that has ended, or that a stopping agent hands over to the next one. */
+export function outcomeEvent(
+  ended: EndedEviction,
+  enforced: Enforced | undefined,
+  isStopping: boolean,
+): AgentEvent {
+  const { order, outcome, evictor, reactionMs, gracePeriodSeconds } = ended;
+  const warnings = [...(ended.warnings ?? []), ...(enforced?.failures ?? [])];
+  const wasAsked = outcome.kind === 'gone' || outcome.kind === 'still-there';
+  const grantedMs =
+    evictor.name === 'api'
+      ? apiGraceMs(order.pod, gracePeriodSeconds, enforced?.killed)
+      : ended.graceGrantedMs;
+  return {
+    ...{ kind: 'eviction', order, evictor: evictor.name, outcome, reactionMs, enforced },
+    tookMs: ended.endedAtMs - ended.startedAtMs,
+    graceGrantedMs: wasAsked ? grantedMs : undefined,
+    isOomKilled: ended.isOomKilled || undefined,
+    warnings: warnings.length === 0 ? undefined : warnings,
+    isFallback: ended.isFallback || undefined,
+    isHandedOver: (isStopping && outcome.kind === 'still-there') || undefined,
+  };
 }
 
 export function dryOutcome(because: string | undefined): EvictionOutcome {

@@ -12,7 +12,6 @@ import type { EvictionOutcome, PendingEviction } from '#agent/model/eviction.ts'
 import type { Observation } from '#agent/model/observation.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { NodeReader } from '#agent/ports.ts';
-import type { RoomView } from './room-keeper.ts';
 import type { EvictionRules, PodListAt } from './rules.ts';
 import type { StartedEviction } from './running.ts';
 
@@ -32,7 +31,6 @@ interface ResumeContext {
   readonly observation: Observation;
   readonly reader: NodeReader;
   readonly rules: EvictionRules;
-  viewOf(cause: Pod): RoomView;
 }
 
 /**
@@ -101,9 +99,8 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
       candidates: [],
       message: RESUMED_MESSAGE,
       cause: unfinished.cause,
-      isSteady: cause && true,
+      roomFor: cause && { pod: cause, reason: 'lower-priority' },
     },
-    room: cause && context.viewOf(cause),
     evictor,
     place,
     gracePeriodSeconds: Math.max(0, Math.ceil(graceLeftMs(pending, atMs) / 1000)),

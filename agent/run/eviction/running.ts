@@ -1,12 +1,15 @@
 import { childController } from '#agent/deadline.ts';
-import { apiGraceMs, mustCutGrace } from '#agent/decide/eviction/grace.ts';
+import { mustCutGrace } from '#agent/decide/eviction/grace.ts';
 import { podKey } from '#agent/decide/eviction/state/state.ts';
 import type { MemoryTrend } from '#agent/decide/signals/memory-trend.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
-import type { Enforced, EvictionOrder, EvictionOutcome, EvictionTrigger } from '#agent/model/eviction.ts';
+import type { Victim } from '#agent/model/enforcement.ts';
+import type { EvictionOrder, EvictionOutcome, EvictionTrigger } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import type { CgroupIdentity, Clock, EvictionTarget, Evictor } from '#agent/ports.ts';
-import type { Enforcement } from './enforcement.ts';
-import type { RoomView } from './room-keeper.ts';
+
+/** A request to make room that the API server puts off is repeated for this long, which leaves time to ask another pod. */
+const ANSWER_WITHIN_MS = 3500;
 
 /** An eviction that is handed to an evictor. */
 export interface StartedEviction {
@@ -19,11 +22,9 @@ export interface StartedEviction {
   /** When the eviction first began. It is before `startedAtMs` if an earlier run of the agent began it. */
   readonly evictedAtMs: number;
   readonly isFallback?: boolean;
-  /** An earlier run of the agent began the eviction, but the API server never accepted it, so it is cancelled. */
+  /** It was cancelled before the API server had accepted it, and says nothing about the pod. */
   readonly isWithdrawn?: true;
   readonly timeoutMs?: number;
-  /** Set if the pod makes room for a cause. */
-  readonly room?: RoomView;
   /**
    * The time from when the threshold was met (and its grace period over) until the evictor was called. Undefined if no threshold
    * was met, and for a retried or resumed eviction.
@@ -34,9 +35,8 @@ export interface StartedEviction {
 export interface EndedEviction extends StartedEviction {
   readonly outcome: EvictionOutcome;
   readonly endedAtMs: number;
-  /** The time that the pod was actually given to shut down; undefined if the request failed or the time is unknown. */
-  readonly graceGrantedMs: number | undefined;
-  readonly enforced?: Enforced;
+  /** The time that an evictor other than the API server's gave the pod to shut down. */
+  readonly graceGrantedMs?: number;
   readonly isOomKilled?: boolean;
   /** Whether `takeEmptied` has already reported that the pod's containers exited. */
   readonly isEmptied?: boolean;
@@ -45,10 +45,16 @@ export interface EndedEviction extends StartedEviction {
 
 export interface RunningDependencies {
   readonly clock: Clock;
-  /** Called when an eviction ends, since a decision may be waiting for that. */
+  /** Starts the next tick at once. Called when an eviction is accepted or ends, since a kill or a decision may be waiting. */
   wake(): void;
   /** Aborted on shutdown. */
   readonly signal: AbortSignal;
+}
+
+/** What a request to the API server has to know while it waits to be sent, or to be repeated. */
+interface RequestQuestions {
+  isWanted(order: EvictionOrder): boolean;
+  holdsPodsFrozen(order: EvictionOrder): boolean;
 }
 
 /** An eviction whose evictor has not returned yet. */
@@ -57,36 +63,34 @@ interface Run {
   /** Aborted when the evictor returns, when a more urgent eviction of the same pod takes over, or on shutdown. */
   readonly over: AbortController;
   readonly grace: GraceTimer | undefined;
-  readonly enforcement: Enforcement | undefined;
   readonly warnings: string[];
+  stage: Victim['stage'];
   isAnswered: boolean;
+  isCancelled: boolean;
   isOomKilled: boolean;
-  isEmptied: boolean;
 }
 
 /** Evictions that run in the background, since a pod may take its whole grace period to terminate. */
 export class RunningEvictions {
-  readonly #deps: RunningDependencies;
+  readonly #deps: RunningDependencies & RequestQuestions;
   /** Keyed by `podKey`. */
   readonly #runs = new Map<string, Run>();
   readonly #work = new Set<Promise<void>>();
   #ended: EndedEviction[] = [];
   /** The pods in which this tick has found an OOM kill. */
   #oomKilled: ReadonlySet<string> = new Set();
-  #mayEvict = true;
 
-  constructor(deps: RunningDependencies) {
+  constructor(deps: RunningDependencies & RequestQuestions) {
     this.#deps = deps;
   }
 
   /** Calls the evictor without waiting for it. An earlier eviction of the same pod ends without an outcome of its own. */
-  start(started: StartedEviction, trend: MemoryTrend, enforcement?: Enforcement): void {
+  start(started: StartedEviction, trend: MemoryTrend): void {
     const { evictor, order, gracePeriodSeconds } = started;
     const key = podKey(order.pod);
     this.#runs.get(key)?.over.abort();
     const run: Run = {
       started,
-      enforcement,
       over: childController(this.#deps.signal),
       // The API evictor cannot cut a grace period short, because it is the kubelet that terminates the pod.
       grace:
@@ -94,9 +98,10 @@ export class RunningEvictions {
           ? undefined
           : new GraceTimer(order.cause, gracePeriodSeconds * 1000, trend, this.#deps.clock),
       warnings: [],
+      stage: 'asked',
       isAnswered: evictor.name !== 'api' && evictor.name !== 'cri',
+      isCancelled: false,
       isOomKilled: this.#oomKilled.has(key),
-      isEmptied: false,
     };
     this.#runs.set(key, run);
     const work = this.#evict(run).then(() => {
@@ -106,35 +111,40 @@ export class RunningEvictions {
   }
 
   async #evict(run: Run): Promise<void> {
-    const { started, grace, enforcement, over, warnings } = run;
-    const { evictor, order, place, gracePeriodSeconds, timeoutMs, room } = started;
+    const deps = this.#deps;
+    const { started, grace, over, warnings } = run;
+    const { evictor, order, place, gracePeriodSeconds, timeoutMs } = started;
     const target: EvictionTarget = {
       ...{ pod: order.pod, place, gracePeriodSeconds, timeoutMs },
       graceCut: grace && grace.cut,
       onAnswer: () => {
         run.isAnswered = true;
       },
-      onDeleted: () => enforcement?.accepted(),
-      isCancelled: () => !this.#mayEvict || room?.step() === 'end',
-      mayRetry: () => (room === undefined ? enforcement?.holdsGrowth === true : room.step() === 'ask'),
+      onDeleted: () => {
+        markTerminating(run);
+        deps.wake();
+      },
+      isCancelled: () => (run.isCancelled ||= !deps.isWanted(order)),
+      mayRetry: () => (order.roomFor === undefined ? deps.holdsPodsFrozen(order) : !this.#isLate(run)),
       onWarning: (message) => warnings.push(message),
     };
     const outcome = await evictor
       .evict(target, over.signal)
       .catch((error: unknown) => failed(evictor, error));
     over.abort();
-    const enforced = enforcement === undefined ? undefined : await enforcement.end();
     if (this.#runs.get(podKey(order.pod)) !== run) return;
     this.#runs.delete(podKey(order.pod));
-    const wasAsked = outcome.kind === 'gone' || outcome.kind === 'still-there';
-    const grantedMs = grace?.grantedMs ?? apiGraceMs(order.pod, gracePeriodSeconds, enforced?.killed);
     this.#ended.push({
-      ...{ ...started, outcome, enforced, isOomKilled: run.isOomKilled, isEmptied: run.isEmptied },
-      warnings: [...warnings, ...(enforced?.failures ?? [])],
-      graceGrantedMs: wasAsked ? grantedMs : undefined,
-      endedAtMs: this.#deps.clock.nowMs(),
+      ...{ ...started, outcome, warnings, isOomKilled: run.isOomKilled, isEmptied: run.stage === 'exited' },
+      isWithdrawn: run.isCancelled || undefined,
+      graceGrantedMs: grace?.grantedMs,
+      endedAtMs: deps.clock.nowMs(),
     });
-    this.#deps.wake();
+    deps.wake();
+  }
+
+  #isLate({ started, isAnswered }: Run): boolean {
+    return !isAnswered && this.#deps.clock.nowMs() - started.startedAtMs >= ANSWER_WITHIN_MS;
   }
 
   /**
@@ -145,9 +155,11 @@ export class RunningEvictions {
     for (const { grace } of this.#runs.values()) grace?.update(trend);
   }
 
-  /** Unless `mayEvict`, no eviction sends a further request. */
-  reviewRequests(mayEvict: boolean): void {
-    this.#mayEvict = mayEvict;
+  /** The pod list can show a deletion long before a busy API server has answered the request. */
+  noteDeletions(pods: readonly Pod[]): void {
+    for (const [key, run] of this.#runs)
+      if (run.started.evictor.name === 'api' && pods.some((pod) => pod.terminating && podKey(pod) === key))
+        markTerminating(run);
   }
 
   /** Marks the evictions whose pods had an OOM kill since the previous tick, including any that this tick is about to start. */
@@ -160,19 +172,17 @@ export class RunningEvictions {
     );
   }
 
-  /** The evictions in progress, except those whose containers `takeEmptied` has reported as exited. */
-  get started(): readonly StartedEviction[] {
-    return [...this.#runs.values()].flatMap(({ started, isEmptied }) => (isEmptied ? [] : started));
+  get started(): readonly (StartedEviction & Pick<Run, 'stage'>)[] {
+    return [...this.#runs.values()].map(({ started, stage }) => ({ ...started, stage }));
   }
 
-  /** The evictions whose killed containers have exited since the previous call. They only await the kubelet's confirmation. */
-  takeEmptied(): readonly (StartedEviction & { readonly emptiedAtMs: number })[] {
-    return [...this.#runs.values()].flatMap((run) => {
-      const emptiedAtMs = run.enforcement?.emptiedAtMs;
-      if (run.isEmptied || emptiedAtMs === undefined) return [];
-      run.isEmptied = true;
-      return { ...run.started, emptiedAtMs };
-    });
+  /** The evictions whose containers have exited since the previous call. They only await the kubelet's confirmation. */
+  takeEmptied(hasExited: (order: EvictionOrder) => boolean): readonly StartedEviction[] {
+    const emptied = [...this.#runs.values()].filter(
+      ({ stage, started }) => stage === 'terminating' && hasExited(started.order),
+    );
+    for (const run of emptied) run.stage = 'exited';
+    return emptied.map(({ started }) => started);
   }
 
   /** An eviction whose request is still in flight, or that has failed since the last call to `take`. */
@@ -183,7 +193,7 @@ export class RunningEvictions {
 
   /** Queues the outcome of an eviction that needed no evictor. */
   end(started: StartedEviction, outcome: EvictionOutcome): void {
-    this.#ended.push({ ...started, outcome, graceGrantedMs: undefined, endedAtMs: this.#deps.clock.nowMs() });
+    this.#ended.push({ ...started, outcome, endedAtMs: this.#deps.clock.nowMs() });
   }
 
   /** The evictions that have ended since the previous call. */
@@ -197,6 +207,11 @@ export class RunningEvictions {
   async idle(): Promise<void> {
     await Promise.all(this.#work);
   }
+}
+
+function markTerminating(run: Run): void {
+  run.isAnswered = true;
+  if (run.stage === 'asked') run.stage = 'terminating';
 }
 
 function failed(evictor: Evictor, error: unknown): EvictionOutcome {

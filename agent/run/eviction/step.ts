@@ -1,7 +1,9 @@
 import { finishesWithin } from '#agent/deadline.ts';
 import { signalOf } from '#agent/decide/eviction/choose.ts';
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
-import { isHardMemory, wouldRunOut } from '#agent/decide/eviction/grace.ts';
+import { ENFORCING_TICK_MS, enforce } from '#agent/decide/eviction/enforcement/enforce.ts';
+import { inheritedLedger } from '#agent/decide/eviction/enforcement/ledger.ts';
+import { hardMemorySignal, isHardMemory, wouldRunOut } from '#agent/decide/eviction/grace.ts';
 import { isLookingAhead } from '#agent/decide/eviction/lookahead.ts';
 import {
   evictionEnded,
@@ -13,18 +15,14 @@ import {
 import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
 import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
 import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
-import { followRooms, type Means, withEviction } from '#agent/decide/eviction/protect/room.ts';
+import { newestRooms, withRoom } from '#agent/decide/eviction/protect/room.ts';
 import { withoutImagined, withSpared } from '#agent/decide/eviction/protect/spared.ts';
-import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
+import { isStillDue, recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
-import {
-  type EvictionState,
-  INITIAL_EVICTION_STATE,
-  podKey,
-  roomOf,
-} from '#agent/decide/eviction/state/state.ts';
+import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
 import { hasStorageLimits } from '#agent/decide/eviction/storage-limits.ts';
 import { reactionMs } from '#agent/decide/eviction/thresholds/evaluate.ts';
+import type { Context } from '#agent/decide/eviction/verdict/context.ts';
 import { unanswered } from '#agent/decide/eviction/verdict/node-checks.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { neededUsage } from '#agent/decide/pacing/pod-usage.ts';
@@ -37,42 +35,31 @@ import {
 } from '#agent/decide/signals/memory-trend.ts';
 import { freshReadings, isUsageFresh } from '#agent/decide/signals/plausibility.ts';
 import type { Mitigations } from '#agent/mitigation/mitigations.ts';
+import { EMPTY_LEDGER, type StoredEvictions } from '#agent/model/enforcement.ts';
 import type {
   EvictionDecision,
   EvictionOrder,
   PendingEviction,
   PressureOrder,
-  RecentEviction,
   ThresholdStatus,
 } from '#agent/model/eviction.ts';
 import type { Observation } from '#agent/model/observation.ts';
-import type { Pod, UsageByUid } from '#agent/model/pod.ts';
+import type { UsageByUid } from '#agent/model/pod.ts';
 import type { Room } from '#agent/model/room.ts';
-import type { NodeReader } from '#agent/ports.ts';
-import type { EventReporter } from '../event-reporter.ts';
+import type { Freezer, NodeReader } from '#agent/ports.ts';
 import { DeferredTrace } from './deferred-trace.ts';
-import { Enforcements, type EnforcementsDependencies, isAllowed } from './enforcements.ts';
 import { withEvidence, withVictimsInFull } from './evidence.ts';
-import { EvictionNotices } from './notices.ts';
+import { Keeper } from './keeper.ts';
+import { EvictionNotices, outcomeEvent } from './notices.ts';
 import { InheritedEvictions } from './resume.ts';
-import { RoomKeeper, type RoomView } from './room-keeper.ts';
-import { type EvictionRules, podList, type TickInput } from './rules.ts';
-import { type RunningDependencies, RunningEvictions } from './running.ts';
+import { type EvictionRules, type PodListAt, podList, type TickInput } from './rules.ts';
+import { type RunningDependencies, RunningEvictions, type StartedEviction } from './running.ts';
+import { type SavingDependencies, saveEvictions } from './save.ts';
 import { TaintEvictionStep } from './taint-step.ts';
 
-/** Persists started evictions, so that a restarted agent does not evict more pods for the same shortage. */
-interface PendingStore {
-  /** Resolves once the evictions are on disk, or with an error message. */
-  save(
-    pending: readonly PendingEviction[],
-    recent: readonly RecentEviction[],
-    rooms: readonly Room[],
-  ): Promise<string | undefined>;
-}
-
-export interface EvictionDependencies extends RunningDependencies, EnforcementsDependencies {
-  readonly reporter: EventReporter;
-  readonly pending: PendingStore;
+export interface EvictionDependencies extends RunningDependencies, SavingDependencies {
+  /** Without a freezer, nothing is frozen or killed. */
+  readonly freezer?: Freezer;
   /** Reclaims memory before an eviction, and detects pods that are stuck at memory.high, if those features are on. */
   readonly mitigations?: Mitigations;
   /** The path of the file that an operator creates to stop all evictions; undefined if it does not exist. */
@@ -85,25 +72,21 @@ interface Tick {
   readonly observation: Observation;
   readonly reader: NodeReader;
   readonly rules: EvictionRules;
+  /** Memory is below a hard threshold. */
+  readonly isShort: boolean;
 }
-
-/** How long an eviction waits for its pending record to reach the disk. */
-const SAVE_TIMEOUT_MS = 1000;
-/** A save is reported if it takes this much longer still. */
-const SLOW_SAVE_MS = 10_000;
 
 /** The part of a tick that evicts. It starts at most one new eviction and never waits for it to end. See `run`. */
 export class EvictionStep {
   #state: EvictionState = INITIAL_EVICTION_STATE;
-  #observation: Observation | undefined;
+  #tick: Tick | undefined;
   /** The last second of the history, with this tick's readings, which the history gets only when the tick decides. */
   #trend: MemoryTrend = new Map();
   readonly #trace: DeferredTrace;
   readonly #deps: EvictionDependencies;
   readonly #notices: EvictionNotices;
   readonly #running: RunningEvictions;
-  readonly #enforcements: Enforcements;
-  readonly #rooms: RoomKeeper;
+  readonly #keeper: Keeper | undefined;
   /** Evictions for NoExecute taints. */
   readonly taints: TaintEvictionStep;
   #inherited = new InheritedEvictions([]);
@@ -112,9 +95,13 @@ export class EvictionStep {
     this.#deps = deps;
     this.#trace = new DeferredTrace((observation) => deps.trace(observation));
     this.#notices = new EvictionNotices(deps.reporter);
-    this.#running = new RunningEvictions(deps);
-    this.#enforcements = new Enforcements(deps);
-    this.#rooms = new RoomKeeper(deps);
+    this.#running = new RunningEvictions({
+      ...deps,
+      isWanted: (order) => this.#isWanted(order),
+      holdsPodsFrozen: (order) =>
+        this.#state.victims.some((one) => one.order === order && one.freeze !== undefined),
+    });
+    this.#keeper = deps.freezer && new Keeper({ ...deps, freezer: deps.freezer });
     this.taints = new TaintEvictionStep(deps);
   }
 
@@ -124,7 +111,7 @@ export class EvictionStep {
 
   /** What the last decision was made from. */
   get observation(): Observation | undefined {
-    return this.#observation;
+    return this.#tick?.observation;
   }
 
   /** Evictions in progress, and those whose pod is gone but whose signal has not recovered yet. */
@@ -132,9 +119,12 @@ export class EvictionStep {
     return [...this.#inherited.awaitingPodList, ...this.#state.pending];
   }
 
-  /** Whether room is being made for a pod. Its next step then depends on the time, so ticks must be frequent. */
-  get isMakingRoom(): boolean {
-    return this.#state.rooms.some(({ step }) => step !== 'end');
+  /** The longest time until the next tick. Freezes and kills depend on the time, and only a tick decides them. */
+  get nextTickInMs(): number {
+    const isBusy = this.#state.victims.some(
+      ({ stage, freeze }) => stage !== 'exited' || freeze !== undefined,
+    );
+    return isBusy ? ENFORCING_TICK_MS : Infinity;
   }
 
   /** Sets `isStuck` on the pods that are to be evicted first because they are stalled at memory.high. */
@@ -144,17 +134,19 @@ export class EvictionStep {
 
   /** Thaws every frozen pod at once, as for a reload. The next tick freezes it again for the rest of its time. */
   thaw(): void {
-    this.#rooms.thaw();
-    this.#enforcements.thaw();
+    this.#keeper?.thaw();
   }
 
-  /** Takes the evictions that an earlier run of the agent stored. */
+  /** Takes what an earlier run of the agent stored, and the rooms in the records of the pods that it left frozen. */
   adopt(
-    pending: readonly PendingEviction[],
-    recent: readonly RecentEviction[] = [],
-    rooms: readonly Room[] = [],
+    { pending, recent = [], rooms = [], freezes = EMPTY_LEDGER }: StoredEvictions,
+    leftFrozen: readonly Room[] = [],
   ): void {
-    this.#state = { ...this.#state, recent, rooms };
+    const causes = leftFrozen.map(({ cause }) => cause);
+    this.#state = {
+      ...{ ...this.#state, recent, rooms: newestRooms([...leftFrozen, ...rooms]) },
+      freezes: inheritedLedger(freezes, causes, this.#deps.clock.nowMs()),
+    };
     this.#inherited = new InheritedEvictions(pending);
   }
 
@@ -166,25 +158,12 @@ export class EvictionStep {
     // 1. React to falling memory, before anything is awaited.
     const isUrgent = this.#followMemory(input, rules);
     const stopFile = this.#deps.stopFile?.();
-    const means = this.#means(rules, stopFile);
-    const hasRoom = (pod: Pod): boolean => roomOf(pod, this.#state)?.victims[0] !== undefined;
-    if (!isAllowed({ rules, stopFile })) this.#rooms.thaw();
-    this.#running.reviewRequests(means.mayEvict);
-    this.#enforcements.review({
-      trend: this.#trend,
-      pods: input.pods.pods ?? [],
-      reader,
-      rules,
-      stopFile,
-      hasRoom,
-    });
 
     // 2. Catch up on evictions that are under way, an earlier run's included.
     if (rules.evictions === 'on') this.#state = withoutImagined(this.#state);
     this.#running.noteOomKills(input.oomKills ?? []);
     this.#resumeInherited(input, reader, rules, stopFile);
-    await this.#recordOutcomes(policy);
-    this.#state = syncRunningEvictions(this.#state, this.#running.started, podList(input), policy);
+    await this.#recordOutcomes(podList(input), policy);
 
     // 3. Observe.
     const { mitigations } = this.#deps;
@@ -193,26 +172,26 @@ export class EvictionStep {
     if (rules.isTraced) await reporter.reportFailure('trace', this.#trace.add(observation, isUrgent));
 
     // 4. Decide, and report overdue pods and changed conditions.
-    const { state, decision, failed } = decideEviction(this.#state, observation, policy, means);
-    const isSaveDue = failed.length > 0 || freezesOf(state) !== freezesOf(this.#state);
+    const { state, decision, failed } = decideEviction(this.#state, observation, policy);
     this.#state = state;
-    this.#observation = observation;
-    void this.#keepRooms(observation, reader, means);
-    this.#enforcements.follow(decision.thresholds);
+    const isShort = decision.thresholds.some(
+      ({ threshold, met, isDeferred }) => isHardMemory(threshold) && (met === true || isDeferred === true),
+    );
+    const tick = { observation, reader, rules, isShort };
+    this.#tick = tick;
     await this.#notices.overdue(this.#withoutRunning(failed), state);
-    if (isSaveDue) await this.#save();
+    if (failed.length > 0) await this.#save();
     await this.#notices.conditions(decision);
 
-    // 5. Recheck and evict, unless reclaiming memory is tried first.
+    // 5. Recheck and evict, unless reclaiming memory is tried first. Then freeze, thaw and kill.
     const { memAvailableBytes } = input.signals;
-    const tick = { state, observation, policy, decision, reader, memAvailableBytes };
-    const withheld = mitigations?.reclaimInstead(tick) ?? decision.withheld;
+    const decided = { state, observation, policy, decision, reader, memAvailableBytes };
+    const withheld = mitigations?.reclaimInstead(decided) ?? decision.withheld;
     const result = await this.#recheckAndEvict(
       withEvidence(withVictimsInFull({ ...decision, withheld }, reader, policy), input, clock),
-      observation,
-      reader,
-      rules,
+      tick,
     );
+    if (await this.#enforce(tick)) await this.#save();
     mitigations?.review(result, observation, policy);
 
     // 6. Report what was not evicted, and why.
@@ -228,17 +207,27 @@ export class EvictionStep {
     const isSlotTaken =
       rules.evictions === 'on' && (result.evictions.length > 0 || unanswered(context) !== undefined);
     const order = await this.taints.run({ ...input, reader, rules, context, isSlotTaken });
-    if (order !== undefined && rules.newKubelet?.() === undefined)
-      await this.#start(order, { observation, reader, rules }, []);
+    if (order !== undefined && rules.newKubelet?.() === undefined) await this.#start(order, tick, []);
     return result;
   }
 
-  /** Resolves when every started eviction has ended and is recorded. */
-  async idle(policy: EvictionPolicy): Promise<void> {
-    this.#deps.reporter.hurry(undefined);
+  /** Resolves when every started eviction has ended and is recorded. Call it after the last tick. */
+  async idle(): Promise<void> {
+    const { reporter, clock } = this.#deps;
+    reporter.hurry(undefined);
     this.#trace.flush();
-    await this.#running.idle();
-    await this.#recordOutcomes(policy);
+    const tick = this.#tick;
+    if (tick === undefined) return;
+    const catchUp = async (): Promise<void> => {
+      await this.#recordOutcomes({ ...tick.observation, atMs: clock.nowMs() }, tick.rules.policy);
+      if (await this.#enforce(tick)) await this.#save();
+    };
+    // After the single tick of `--once`, a victim may still have to be killed.
+    const ended = this.#running.idle();
+    while (this.#state.victims.length > 0 && !(await finishesWithin(ended, ENFORCING_TICK_MS, clock)))
+      await catchUp();
+    await ended;
+    await catchUp();
   }
 
   /**
@@ -254,45 +243,66 @@ export class EvictionStep {
     );
     this.#running.reviewGraces(this.#trend);
     const budgetMs = evictions === 'on' ? diskBudgetMs(this.#trend, policy.thresholds) : undefined;
-    // If a pod may have to be frozen, do not wait for disk writes at all.
-    const mayFreeze =
-      mayKill === true &&
-      policy.thresholds.some((one) => isHardMemory(one) && wouldRunOut(this.#trend, one.signal));
-    this.#deps.reporter.hurry(mayFreeze ? 0 : budgetMs);
-    return budgetMs !== undefined;
+    // If a pod may have to be frozen or killed, do not wait for disk writes at all. After a freeze the trend does not show that.
+    const { victims, rooms } = this.#state;
+    const isRunningOut = policy.thresholds.some(
+      (one) => isHardMemory(one) && wouldRunOut(this.#trend, one.signal),
+    );
+    const isEnforcing = mayKill === true && (isRunningOut || victims.length + rooms.length > 0);
+    this.#deps.reporter.hurry(isEnforcing ? 0 : budgetMs);
+    return isEnforcing || budgetMs !== undefined;
   }
 
-  #means(rules: EvictionRules, stopFile: string | undefined): Means {
-    const mayFreeze = isAllowed({ rules, stopFile }) && rules.evictor.name === 'api';
-    return {
-      mayEvict: rules.evictions === 'on' && stopFile === undefined,
-      mayFreeze: (cause) => mayFreeze && this.#rooms.canFreeze(cause),
+  /** Makes an eviction's pod a victim, if nodeqos may freeze and kill for it. Returns whether it did. */
+  #addVictim(
+    { order, evictor, place }: Pick<StartedEviction, 'order' | 'evictor' | 'place'>,
+    rules: EvictionRules,
+    cutsGrace: boolean,
+  ): boolean {
+    const signal = hardMemorySignal(order.cause);
+    const isAllowed = this.#keeper !== undefined && rules.mayKill === true && evictor.name === 'api';
+    if (!isAllowed || signal === undefined || place === undefined) return false;
+    const others = this.#state.victims.filter((one) => podKey(one.order.pod) !== podKey(order.pod));
+    this.#state = {
+      ...this.#state,
+      victims: [...others, { order, signal, place, cutsGrace, stage: 'asked' }],
     };
+    return true;
   }
 
-  /** Carries out what the rooms say. Resolves once a cause that is to be frozen is, or after a short timeout. */
-  #keepRooms({ pods }: Observation, reader: NodeReader, { mayEvict }: Means): Promise<void> {
-    const frozen = this.#rooms.follow(this.#state.rooms, pods, reader);
-    if (this.#state.rooms.length > 0) {
-      this.#running.reviewRequests(mayEvict);
-      this.#enforcements.reviewAgain();
-    }
-    return frozen;
+  /** Decides what is frozen and killed, and has the keeper do it. Resolves with whether a pod was frozen or thawed. */
+  async #enforce({ observation, reader, rules, isShort }: Tick): Promise<boolean> {
+    const keeper = this.#keeper;
+    if (keeper === undefined) return false;
+    const { clock, signal } = this.#deps;
+    const before = this.#state;
+    const isAllowed =
+      before.victims.length > 0 &&
+      rules.mayKill === true &&
+      !signal.aborted &&
+      this.#deps.stopFile?.() === undefined;
+    this.#state = enforce(
+      { state: before, observation: { ...observation, atMs: clock.nowMs() }, policy: rules.policy },
+      { isAllowed, isShort, hasFailed: (pod, victim) => keeper.hasFailed(pod, victim) },
+    );
+    await keeper.match(this.#state.victims, reader);
+    return frozenIn(before) !== frozenIn(this.#state);
   }
 
-  /** Records the eviction in its cause's room. If the pod is to make room, takes the room's first step. */
-  #askForRoom(
-    order: EvictionOrder,
-    { observation, reader, rules }: Tick,
-  ): { readonly room: RoomView; readonly held: Promise<void> } | undefined {
+  /** Whether a request may be sent right now, which can be seconds after the decision. */
+  #isWanted(order: EvictionOrder): boolean {
+    const tick = this.#tick;
+    if (tick === undefined || this.#deps.stopFile?.() !== undefined) return false;
+    return (
+      order.cause.kind === 'taint' || (tick.rules.evictions === 'on' && isStillDue(order, this.#reread(tick)))
+    );
+  }
+
+  /** The context of a tick, with the signals as they are now. */
+  #reread({ observation, reader, rules }: Tick): Context {
     const atMs = this.#deps.clock.nowMs();
-    this.#state = withEviction(this.#state, order, atMs);
-    if (order.roomFor === undefined) return undefined;
-    const asking = { ...observation, atMs, unanswered: podName(order.pod) };
-    const means = this.#means(rules, observation.stopFile);
-    const rooms = followRooms({ state: this.#state, observation: asking, policy: rules.policy }, means);
-    this.#state = { ...this.#state, rooms };
-    return { room: this.#rooms.viewOf(order.roomFor.pod), held: this.#keepRooms(asking, reader, means) };
+    const readings = freshReadings(reader.signals(atMs).readings, atMs, rules.maxSampleAgeMs);
+    return { state: this.#state, observation: { ...observation, readings, atMs }, policy: rules.policy };
   }
 
   #resumeInherited(
@@ -306,51 +316,54 @@ export class EvictionStep {
     if (rules.evictions !== 'on') return;
     const { readings, layout } = input.signals;
     const observation = { ...podList(input), readings, layout, usage: undefined, stopFile };
-    const viewOf = (cause: Pod): RoomView => this.#rooms.viewOf(cause);
-    const context = { state: this.#state, observation, reader, rules, viewOf };
-    for (const { eviction, outcome } of this.#inherited.resume(context)) {
-      if (outcome !== undefined) this.#running.end(eviction, outcome);
-      else this.#running.start(eviction, this.#trend, this.#enforcements.begin(eviction, true)?.enforcement);
+    for (const { eviction, outcome } of this.#inherited.resume({
+      state: this.#state,
+      observation,
+      reader,
+      rules,
+    })) {
+      if (outcome !== undefined) {
+        this.#running.end(eviction, outcome);
+        continue;
+      }
+      // The pod is terminating because of this eviction, so it has no earlier grace period to cut short.
+      if (this.#addVictim(eviction, rules, false)) this.#deps.reporter.hurry(0);
+      this.#running.start(eviction, this.#trend);
     }
   }
 
-  async #recordOutcomes(policy: EvictionPolicy): Promise<void> {
+  async #recordOutcomes(list: PodListAt, policy: EvictionPolicy): Promise<void> {
     const { reporter, signal } = this.#deps;
+    this.#running.noteDeletions(list.pods);
     // A pod whose killed containers have exited has released its memory. Treat it as gone without waiting for the kubelet to
     // clean up, so that its memory no longer counts as about to be freed.
-    const emptied = this.#running.takeEmptied();
-    for (const { order, startedAtMs, emptiedAtMs: atMs } of emptied) {
+    for (const { order, startedAtMs } of this.#running.takeEmptied(
+      (one) => this.#keeper?.hasExited(one) === true,
+    )) {
       const awaitsUnmount = hasMemoryVolume(order.pod);
-      const end = { outcome: { kind: 'gone' }, atMs, startedAtMs, awaitsUnmount } as const;
+      const end = { outcome: { kind: 'gone' }, atMs: list.atMs, startedAtMs, awaitsUnmount } as const;
       this.#state = evictionEnded(this.#state, order, end, policy);
     }
     const ended = this.#running.take();
-    for (const eviction of ended) {
-      const { order, outcome, startedAtMs, endedAtMs, isFallback = false } = eviction;
-      const { enforced, isOomKilled = false, warnings = [] } = eviction;
+    for (const {
+      order,
+      outcome,
+      startedAtMs,
+      endedAtMs: atMs,
+      isFallback,
+      isEmptied,
+      isWithdrawn,
+    } of ended) {
       // An eviction that a shutdown interrupts has not failed: the next run resumes it.
-      if (!signal.aborted && eviction.isEmptied !== true) {
-        const end = { outcome, atMs: endedAtMs, startedAtMs, isFallback };
-        this.#state =
-          eviction.isWithdrawn === true
-            ? evictionWithdrawn(this.#state, order)
-            : evictionEnded(this.#state, order, end, policy);
-      }
-      await reporter.event({
-        kind: 'eviction',
-        order,
-        evictor: eviction.evictor.name,
-        outcome,
-        reactionMs: eviction.reactionMs,
-        tookMs: endedAtMs - startedAtMs,
-        graceGrantedMs: eviction.graceGrantedMs,
-        enforced,
-        isOomKilled: isOomKilled || undefined,
-        warnings: warnings.length === 0 ? undefined : warnings,
-        isFallback: isFallback || undefined,
-        isHandedOver: signal.aborted && outcome.kind === 'still-there' ? true : undefined,
-      });
+      if (signal.aborted || isEmptied === true) continue;
+      this.#state =
+        isWithdrawn === true
+          ? evictionWithdrawn(this.#state, order)
+          : evictionEnded(this.#state, order, { outcome, atMs, startedAtMs, isFallback }, policy);
     }
+    this.#state = syncRunningEvictions(this.#state, this.#running.started, list, policy);
+    for (const one of ended)
+      await reporter.event(outcomeEvent(one, this.#keeper?.report(one.order), signal.aborted));
     if (ended.length > 0 && !signal.aborted) await this.#save();
   }
 
@@ -388,22 +401,12 @@ export class EvictionStep {
    * Rechecks each eviction against fresh readings and, if evictions are on, starts it. One that fails the recheck or waits for
    * memory reclaim is returned in `withheld` instead. None is started if a kubelet has just appeared on the node.
    */
-  async #recheckAndEvict(
-    decision: EvictionDecision,
-    observation: Observation,
-    reader: NodeReader,
-    rules: EvictionRules,
-  ): Promise<EvictionDecision> {
+  async #recheckAndEvict(decision: EvictionDecision, tick: Tick): Promise<EvictionDecision> {
+    const { observation, reader, rules } = tick;
     const confirmed: PressureOrder[] = [];
     const withheld = [...decision.withheld];
     for (const order of decision.evictions) {
-      const atMs = this.#deps.clock.nowMs();
-      const readings = freshReadings(reader.signals(atMs).readings, atMs, rules.maxSampleAgeMs);
-      const fresh = {
-        state: this.#state,
-        observation: { ...observation, readings, atMs },
-        policy: rules.policy,
-      };
+      const fresh = this.#reread(tick);
       const skipReason =
         recheckEviction(order, fresh) ??
         this.#deps.mitigations?.reclaimFirst(order, { ...fresh, decision, reader });
@@ -418,14 +421,14 @@ export class EvictionStep {
         continue;
       }
       this.#state = evictionCounted(this.#state, order.pod, observation, rules.policy);
-      await this.#start(order, { observation, reader, rules }, decision.thresholds);
+      await this.#start(order, tick, decision.thresholds);
     }
     return { ...decision, evictions: confirmed, withheld };
   }
 
   async #start(decided: EvictionOrder, tick: Tick, thresholds: readonly ThresholdStatus[]): Promise<void> {
     const { clock, reporter } = this.#deps;
-    const { evictor: configured, fallbacks = [], policy, mayKill } = tick.rules;
+    const { evictor: configured, fallbacks = [], policy } = tick.rules;
     const place = tick.reader.placeOf(decided.pod);
     const startedAtMs = clock.nowMs();
     const { order, fallback, timeoutMs } = planAttempt(this.#state, decided, {
@@ -434,15 +437,17 @@ export class EvictionStep {
     });
     const isFallback = fallback !== undefined;
     const evictor = (isFallback ? fallbacks[fallback] : undefined) ?? configured;
-    this.#state = withResumeInfo(evictionStarted(this.#state, order, startedAtMs), order, place);
-    const { room, held } = this.#askForRoom(order, tick) ?? {};
-    const { enforcement, frozen } = this.#enforcements.begin({ order, evictor, place, room }) ?? {};
-    if (mayKill === true) {
-      await held;
-      await frozen;
-      const isFrozen = enforcement?.holdsGrowth === true;
-      reporter.hurry(isFrozen ? MIN_DISK_BUDGET_MS : diskBudgetMs(this.#trend, policy.thresholds));
-    }
+    this.#state = withRoom(
+      withResumeInfo(evictionStarted(this.#state, order, startedAtMs), order, place),
+      order,
+      startedAtMs,
+    );
+    this.#addVictim({ order, evictor, place }, tick.rules, order.pod.terminating);
+    await this.#enforce(tick);
+    const { victims } = this.#state;
+    const isPressed = victims.some((one) => one.freeze !== undefined || one.order !== order);
+    if (tick.rules.mayKill === true)
+      reporter.hurry(isPressed ? MIN_DISK_BUDGET_MS : diskBudgetMs(this.#trend, policy.thresholds));
     // Write the audit record before saving the pending eviction. A restarted agent can resume a saved eviction, but cannot write
     // its audit record, because the ranking is not saved.
     await reporter.event({
@@ -456,37 +461,21 @@ export class EvictionStep {
     const { gracePeriodSeconds } = order;
     this.#running.start(
       {
-        ...{ order, evictor, place, gracePeriodSeconds, startedAtMs, isFallback, timeoutMs, room },
+        ...{ order, evictor, place, gracePeriodSeconds, startedAtMs, isFallback, timeoutMs },
         evictedAtMs: startedAtMs,
         reactionMs: order.retry === undefined ? reactionMs(order, thresholds, clock.nowMs()) : undefined,
       },
       this.#trend,
-      enforcement,
     );
+    if (victims.length > 0) reporter.hurry(0);
   }
 
-  /**
-   * Saves the pending evictions. The wait is limited, because a memory shortage can stall the disk when an eviction is urgent.
-   */
-  async #save(): Promise<void> {
-    await this.#deps.reporter.withinBudget(this.#saveOrWarn());
-  }
-
-  async #saveOrWarn(): Promise<void> {
-    const { pending, reporter, clock } = this.#deps;
-    const saving = pending
-      .save(this.#state.pending, this.#state.recent, this.#state.rooms)
-      .then((error) => reporter.reportFailure('pending', error));
-    if (await finishesWithin(saving, SAVE_TIMEOUT_MS, clock)) return;
-    // A shortage often stalls the disk for a second or two, which is not worth an error.
-    void finishesWithin(saving, SLOW_SAVE_MS, clock).then(async (isSaved) => {
-      if (!isSaved)
-        await reporter.reportFailure('pending', 'pending evictions are not saved yet: the disk is slow');
-    });
+  #save(): Promise<void> {
+    return saveEvictions(this.#state, this.#deps);
   }
 }
 
-/** Changes when a cause is frozen or thawed, which a restarted agent has to know. */
-function freezesOf({ rooms }: EvictionState): string {
-  return rooms.flatMap(({ cause, frozenSinceMs }) => (frozenSinceMs === undefined ? [] : cause)).join();
+/** Changes when a pod is frozen or thawed, which a restarted agent has to know. */
+function frozenIn({ freezes }: EvictionState): string {
+  return freezes.accounts.map(({ frozenSinceMs }) => frozenSinceMs).join();
 }

@@ -1,37 +1,38 @@
-import { type ApiEvictorOptions, createApiEvictor } from '#agent/act/eviction/evict-api.ts';
-import { CgroupFreezer } from '#agent/act/eviction/freezer.ts';
-import { childController } from '#agent/deadline.ts';
+import type { ApiEvictorOptions } from '#agent/act/eviction/evict-api.ts';
+import type { TickIntervals } from '#agent/decide/pacing/tick-interval.ts';
 import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
-import type { CgroupIdentity, NodeReader } from '#agent/ports.ts';
-import { auditRecord } from '#agent/report/audit/audit-record.ts';
-import { eventLine } from '#agent/report/log/event-line.ts';
-import { EventReporter } from '#agent/run/event-reporter.ts';
-import type { EvictionStep } from '#agent/run/eviction/step.ts';
+import type { CgroupIdentity, Clock, NodeReader } from '#agent/ports.ts';
 import { answered, noAnswer, podNotFound } from '../api-server/scripted-api.ts';
 import { BUDGET, TOLD } from '../api-server/scripted-eviction.ts';
 import { FakeClock } from '../clocks/fake-clock.ts';
 import { container, podOf } from '../cluster/pods.ts';
 import { FakeKernel, type KernelLimits } from '../kernel/fake-kernel.ts';
-import { evictionStep } from './agent-wiring.ts';
 import { hard, readingsOf } from './eviction.ts';
 import { policyOf } from './policy.ts';
+import { RacingAgent } from './racing-agent.ts';
 
 const MIB = 2 ** 20;
-const STEP_MS = 10;
-const TICK_MS = 50;
+const NO_SIGNAL = new AbortController().signal;
 
 /** A pod with one container, which ignores SIGTERM. */
 export interface Racer {
   readonly name: string;
   usedMib: number;
   mibPerSecond: number;
+  /** It stops growing at this size. */
+  readonly peakMib?: number;
   readonly requestMib?: number;
+  readonly limitMib?: number;
   readonly priority?: number;
   /** It holds its memory in a memory-backed volume, which stays charged after its container has exited, for `unmountMs`. */
   readonly hasVolume?: boolean;
+  /** From the acceptance until it is gone, if that differs from the node's `kubeletMs`. */
+  readonly kubeletMs?: number;
+  /** It is stuck in the kernel, so not even SIGKILL ends it. */
+  readonly isStuck?: boolean;
   /** When its kubelet ends it; set once it is terminating. */
   endsAtMs?: number;
 }
@@ -41,25 +42,29 @@ interface Placed extends CgroupIdentity {
   readonly uid: string;
 }
 
-/** A node with leaking pods, a kubelet and an API server, and the agent's evictions on it. Its hard threshold is 300Mi. */
+/** A node with leaking pods, a kubelet and an API server, and the agent on it. Its hard threshold is 300Mi. */
 export class RacingNode {
   readonly kernel: FakeKernel;
   readonly clock = new FakeClock();
-  readonly stopping = new AbortController();
-  step: EvictionStep;
+  readonly reader = this.#reader();
   /** Audit records of kind `eviction`. */
   readonly records: object[] = [];
   readonly lines: string[] = [];
-  /** The cgroups that are on record as frozen. */
-  readonly onRecord = new Set<string>();
+  /** The cgroups that are on record as frozen, each with its room. */
+  readonly onRecord = new Map<string, object | undefined>();
   /** The pods that a budget protects. */
   readonly protectedPods = new Set<string>();
   /** The pods whose evictions a webhook turns into dry runs. */
   readonly dryRunPods = new Set<string>();
-  /** The pods whose evictions a webhook holds for so many milliseconds, and then answers so. */
-  readonly webhooks = new Map<string, readonly [number, ApiAnswer]>();
+  /** The pods whose evictions a webhook holds for so many milliseconds, and then answers so or lets pass. */
+  readonly webhooks = new Map<string, readonly [number, ApiAnswer?]>();
+  agent: RacingAgent;
+  pendingText = '{"schemaVersion":1,"bootId":null,"pending":[]}';
   policy = policyOf([hard('memory.available', '300Mi')], { withinRequests: 'never' });
   budgetRefused: ApiEvictorOptions['budgetRefused'] = 'pass-over';
+  intervals: TickIntervals = { intervalMs: 50, minIntervalMs: 50 };
+  /** Usage moves in steps of this length. */
+  stepMs = 10;
   answerMs = 300;
   /** How long reading a pod takes. */
   readMs = 0;
@@ -67,23 +72,23 @@ export class RacingNode {
   faults: (ApiAnswer | Error)[] = [];
   /** From the acceptance until the pod is gone. */
   kubeletMs = 3000;
-  /** How long an audit record or the pending file takes. */
+  /** How long an audit record or the pending file takes, and the record of a freeze. */
   diskMs = 0;
+  recordMs = 0;
   recordFailure: string | undefined;
   unmountMs = 1500;
   mayKill = true;
   evictions: 'on' | 'dry' = 'on';
   stopFile: string | undefined;
-  oomKills: readonly OomKill[] = [];
+  oomKills: OomKill[] = [];
   leastLeftMib = Number.POSITIVE_INFINITY;
   readonly #capacityMib: number;
   readonly #placed: readonly Placed[];
   readonly #exitedAtMs = new Map<Racer, number>();
-  #ticking: Promise<void> | undefined;
-  /** Ends the agent's present process. */
-  #process = childController(this.stopping.signal);
-  #stored: Parameters<EvictionStep['adopt']> = [[]];
-  #startsAtMs = 0;
+  readonly #timeline: (readonly [number, string])[] = [];
+  readonly #killed = new Set<string>();
+  #listed = { key: '', pods: [] as readonly Pod[] };
+  #running: Promise<void> | undefined;
 
   constructor(leftMib: number, racers: readonly Racer[], limits: KernelLimits = {}) {
     const kernel = new FakeKernel(limits);
@@ -94,66 +99,50 @@ export class RacingNode {
       const cgroup = `kubepods/burstable/pod${uid}`;
       const inode = kernel.cgroup(cgroup);
       kernel.cgroup(`${cgroup}/sandbox`, { pid: 10 + index });
-      kernel.cgroup(`${cgroup}/app`, { pid: 20 + index, diesInMs: 100 });
+      kernel.cgroup(`${cgroup}/app`, { pid: 20 + index, diesInMs: racer.isStuck ? undefined : 100 });
       return { racer: { ...racer }, uid, cgroup, inode };
     });
-    this.step = this.#newStep();
+    this.agent = new RacingAgent(this);
   }
 
-  /** The agent ends without saving anything more, and its successor starts so much later. */
-  restart(downMs: number): void {
-    this.#process.abort();
-    this.#process = childController(this.stopping.signal);
-    this.#startsAtMs = this.clock.nowMs() + downMs;
-    this.step = this.#newStep();
-    this.step.adopt(...this.#stored);
+  /** The agent gets this signal, and its successor is ready so much later. */
+  restart(signal: 'SIGTERM' | 'SIGKILL', downMs: number): void {
+    if (signal === 'SIGTERM') this.agent.stop();
+    else this.agent.kill();
+    this.agent = new RacingAgent(this);
+    this.#running = this.agent.run(downMs);
   }
 
-  #newStep(): EvictionStep {
-    const { clock, stopping, onRecord, kernel } = this;
-    const { signal } = this.#process;
-    const disk = () => clock.sleep(this.diskMs, stopping.signal).then(() => undefined);
-    const event = async (timed: Parameters<typeof auditRecord>[0]): Promise<void> => {
-      if (timed.event.kind === 'eviction') this.records.push(auditRecord(timed));
-      this.lines.push(eventLine(timed).line);
-      if (this.diskMs > 0) await disk();
-    };
-    const freezer = new CgroupFreezer({
-      control: () => kernel.control,
-      processes: kernel.processes,
-      clock,
-      records: {
-        add: ({ cgroup }) => {
-          if (this.recordFailure === undefined) onRecord.add(cgroup);
-          this.#note(`record ${cgroup}`);
-          return Promise.resolve(this.recordFailure);
-        },
-        remove: ({ cgroup }) => Promise.resolve(void onRecord.delete(cgroup)),
-      },
-      onThawFailure: (why) => this.lines.push(why),
-    });
-    const save = (...stored: Parameters<EvictionStep['adopt']>) => {
-      if (!signal.aborted) this.#stored = stored;
-      return this.diskMs > 0 ? disk() : Promise.resolve(undefined);
-    };
-    return evictionStep({
-      ...{ clock, freezer, signal },
-      reporter: new EventReporter([{ name: 'audit', event }], clock, 'enforce'),
-      pending: { save },
-      stopFile: () => this.stopFile,
-    });
+  thawLeftFrozen(): void {
+    for (const cgroup of this.onRecord.keys()) {
+      if (this.kernel.isFrozen(cgroup)) this.note(`thaw ${cgroup}`);
+      this.kernel.thaw(cgroup);
+    }
+    this.onRecord.clear();
   }
 
-  /** What was done, such as `freeze leaker` or `kill leaker/app`, with its milliseconds. */
+  /** What was done, such as `freeze leaker` or `kill leaker/app`, with its milliseconds. A repeated kill is left out. */
   get timeline(): readonly (readonly [number, string])[] {
-    return this.kernel.log.map((line) => {
+    for (const line of this.kernel.log.splice(0)) {
       const named = this.#placed.reduce((text, { cgroup, racer }) => text.replace(cgroup, racer.name), line);
-      return [Number.parseInt(named, 10), named.slice(named.indexOf(' ') + 1)];
-    });
+      const what = named.slice(named.indexOf(' ') + 1);
+      if (!this.#killed.has(what)) this.#timeline.push([Number.parseInt(named, 10), what]);
+      if (what.startsWith('kill')) this.#killed.add(what);
+    }
+    return this.#timeline;
   }
 
   get done(): readonly string[] {
     return this.timeline.map(([, what]) => what);
+  }
+
+  /** The pods whose evictions were accepted. */
+  get evicted(): readonly string[] {
+    return this.done.flatMap((what) => /^accept (.*)/.exec(what)?.[1] ?? []);
+  }
+
+  get story(): string {
+    return this.timeline.map((one) => one.join(' ')).join(', ');
   }
 
   timeOf(what: string): number {
@@ -166,14 +155,19 @@ export class RacingNode {
     return found;
   }
 
+  isFrozen(name: string): boolean {
+    return this.kernel.isFrozen(this.pod(name).cgroup);
+  }
+
   async runUntil(isOver: () => boolean): Promise<void> {
-    this.#ticking ??= this.#tickUntilStopped();
+    this.#running ??= this.agent.run();
+    const endMs = this.clock.nowMs() + 150_000;
     while (!isOver()) {
-      if (this.clock.nowMs() > 120_000) throw new Error(`it never came to that: ${this.done.join(', ')}`);
-      await this.kernel.sleep(STEP_MS, new AbortController().signal);
+      if (this.clock.nowMs() > endMs) throw new Error(`it never came to that: ${this.story}`);
+      await this.kernel.sleep(this.stepMs, NO_SIGNAL);
       for (const placed of this.#placed) this.#live(placed);
       this.leastLeftMib = Math.min(this.leastLeftMib, this.leftMib);
-      await this.clock.advance(STEP_MS);
+      await this.clock.advance(this.stepMs);
     }
   }
 
@@ -186,54 +180,12 @@ export class RacingNode {
     return this.#placed.reduce((left, { racer }) => left - racer.usedMib, this.#capacityMib);
   }
 
-  #note(what: string): void {
+  note(what: string): void {
     this.kernel.log.push(`${this.kernel.nowMs()} ${what}`);
   }
 
-  #live({ racer, cgroup }: Placed): void {
-    const { kernel } = this;
-    const nowMs = this.clock.nowMs();
-    if (this.#isGone(racer)) kernel.remove(cgroup);
-    if (!kernel.isPopulated(`${cgroup}/app`)) {
-      const exitedAtMs = this.#exitedAtMs.get(racer) ?? nowMs;
-      this.#exitedAtMs.set(racer, exitedAtMs);
-      if (racer.hasVolume !== true || nowMs - exitedAtMs >= this.unmountMs) racer.usedMib = 0;
-    } else if (!kernel.isFrozen(cgroup) && !kernel.log.some((line) => line.endsWith(`kill ${cgroup}/app`)))
-      racer.usedMib += Math.min((racer.mibPerSecond * STEP_MS) / 1000, this.leftMib);
-  }
-
-  #isGone({ endsAtMs = Number.POSITIVE_INFINITY }: Racer): boolean {
-    return this.clock.nowMs() >= endsAtMs;
-  }
-
-  async #tickUntilStopped(): Promise<void> {
-    const { clock, stopping } = this;
-    const reader = this.#reader();
-    while (!stopping.signal.aborted) {
-      if (clock.nowMs() < this.#startsAtMs)
-        await clock.sleep(this.#startsAtMs - clock.nowMs(), stopping.signal);
-      const { policy, mayKill, evictions, budgetRefused, oomKills } = this;
-      this.oomKills = [];
-      const evictor = createApiEvictor({ client: this.#client(), clock, budgetRefused });
-      const rules = {
-        policy,
-        evictor,
-        mayKill: mayKill && evictions === 'on',
-        evictions,
-        maxSampleAgeMs: 3000,
-        isTraced: false,
-      } as const;
-      const atMs = clock.nowMs();
-      await this.step.run(
-        { atMs, signals: reader.signals(atMs), pods: reader.pods(atMs), oomKills },
-        reader,
-        rules,
-      );
-      await clock.sleep(TICK_MS, stopping.signal);
-    }
-  }
-
-  #client(): ApiClient {
+  /** The API server, for a process with this clock. */
+  client(clock: Clock): ApiClient {
     const request = async (
       method: string,
       path: string,
@@ -241,14 +193,14 @@ export class RacingNode {
       signal: AbortSignal,
     ): Promise<ApiAnswer> => {
       const { racer, uid, cgroup } = this.pod(path.split('/')[6] ?? '');
-      if (method === 'GET' && this.readMs > 0) await this.clock.sleep(this.readMs, signal);
+      if (method === 'GET' && this.readMs > 0) await clock.sleep(this.readMs, signal);
       if (method === 'GET')
         return this.#isGone(racer)
           ? podNotFound(racer.name)
           : answered({ metadata: { uid, ...deletionOf(racer) } });
-      this.#note(`${method} ${cgroup}`);
+      this.note(`${method} ${cgroup}`);
       const [answerMs = this.answerMs, ofWebhook] = this.webhooks.get(racer.name) ?? [];
-      await this.clock.sleep(answerMs, signal);
+      await clock.sleep(answerMs, signal);
       if (signal.aborted) throw noAnswer('it was broken off');
       if (method === 'PATCH') return TOLD;
       if (method === 'POST' && this.protectedPods.has(racer.name)) return BUDGET;
@@ -256,8 +208,8 @@ export class RacingNode {
       if (fault instanceof Error) throw fault;
       if (fault !== undefined) return fault;
       if (this.dryRunPods.has(racer.name)) return TOLD;
-      this.#note(`accept ${cgroup}`);
-      racer.endsAtMs ??= this.clock.nowMs() + this.kubeletMs;
+      this.note(`accept ${cgroup}`);
+      racer.endsAtMs ??= this.clock.nowMs() + (racer.kubeletMs ?? this.kubeletMs);
       return TOLD;
     };
     return {
@@ -266,6 +218,27 @@ export class RacingNode {
       request,
       watch: () => Promise.resolve({ kind: 'closed' }),
     };
+  }
+
+  #live({ racer, cgroup }: Placed): void {
+    const { kernel } = this;
+    const nowMs = this.clock.nowMs();
+    if (this.#isGone(racer)) kernel.remove(cgroup);
+    if (racer.endsAtMs !== undefined && !kernel.isPopulated(`${cgroup}/app`)) {
+      const exitedAtMs = this.#exitedAtMs.get(racer) ?? nowMs;
+      this.#exitedAtMs.set(racer, exitedAtMs);
+      if (racer.hasVolume !== true || nowMs - exitedAtMs >= this.unmountMs) racer.usedMib = 0;
+    } else if (
+      !kernel.isFrozen(cgroup) &&
+      (racer.endsAtMs === undefined || !this.done.includes(`kill ${racer.name}/app`))
+    ) {
+      const untilPeakMib = Math.max(0, (racer.peakMib ?? Infinity) - racer.usedMib);
+      racer.usedMib += Math.min((racer.mibPerSecond * this.stepMs) / 1000, untilPeakMib, this.leftMib);
+    }
+  }
+
+  #isGone({ endsAtMs = Number.POSITIVE_INFINITY, isStuck = false }: Racer): boolean {
+    return !isStuck && this.clock.nowMs() >= endsAtMs;
   }
 
   #reader(): NodeReader {
@@ -278,10 +251,18 @@ export class RacingNode {
     return {
       signals: (nowMs) => ({
         readings: countedReadings(readingsOf({ 'memory.available': left() }, nowMs), this.policy.accounting),
+        memAvailableBytes: bytes(this.leftMib),
         layout: 'single',
         unavailableReasons: [],
       }),
-      pods: () => ({ pods: listed().map(podOfRacer), ageMs: 0 }),
+      memAvailableBytes: () => bytes(this.leftMib),
+      pods: () => {
+        const key = listed()
+          .map(({ racer }) => `${racer.name} ${racer.endsAtMs}`)
+          .join();
+        if (key !== this.#listed.key) this.#listed = { key, pods: listed().map(podOfRacer) };
+        return { pods: this.#listed.pods, ageMs: 0 };
+      },
       usage: () =>
         new Map(
           listed().map(({ uid, racer }) => [uid, { memoryWorkingSetBytes: bytes(racer.usedMib + 0.25) }]),
@@ -297,17 +278,18 @@ function deletionOf({ endsAtMs }: Racer): { readonly deletionTimestamp?: string 
 }
 
 function podOfRacer({ uid, racer }: Placed): Pod {
-  const { name, requestMib = 10, priority = 0, hasVolume } = racer;
+  const { name, requestMib = 10, limitMib, priority = 0, hasVolume } = racer;
   return podOf({
-    metadata: {
-      name,
-      namespace: 'shop',
-      uid,
-      ...deletionOf(racer),
-    },
+    metadata: { name, namespace: 'shop', uid, ...deletionOf(racer) },
     spec: {
       priority,
-      containers: [container('app', { memory: `${requestMib}Mi` })],
+      containers: [
+        container(
+          'app',
+          { memory: `${requestMib}Mi` },
+          limitMib === undefined ? undefined : { memory: `${limitMib}Mi` },
+        ),
+      ],
       volumes: hasVolume ? [{ name: 'shm', emptyDir: { medium: 'Memory' } }] : [],
     },
     status: { phase: 'Running', containerStatuses: [{ name: 'app', containerID: 'containerd://app' }] },

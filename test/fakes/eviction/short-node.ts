@@ -36,7 +36,7 @@ export class ShortNode {
     this.turn = evictionStep({
       ...{ clock, reporter },
       pending: {
-        save: (pending) => {
+        save: ({ pending }) => {
           this.saved = pending;
           return Promise.resolve(undefined);
         },

@@ -71,7 +71,7 @@ export class TaintedNode {
       clock,
       reporter,
       pending: {
-        save: (pending) => {
+        save: ({ pending }) => {
           this.saved = pending;
           return Promise.resolve(undefined);
         },

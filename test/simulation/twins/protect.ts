@@ -75,7 +75,7 @@ async function runAgent(twin: Twin, watcher: Watcher, untilMs: number): Promise<
     pending: { save: () => Promise.resolve(undefined) },
     freezer: freezerOf(twin, watcher, lifeline, clock),
     trace: () => undefined,
-    wake: wakeup.wake,
+    wake: wakeup.wakeNow,
     signal,
   });
   const processStatus = () => ({ ...STATUS, configurationError: undefined, configurationLoadedAtMs: 0 });

@@ -144,6 +144,15 @@ export function isGrowing(pod: Pod, samples: readonly GrowthSample[]): boolean {
   return spans.some(([from, to]) => to.bytes - from.bytes > GROWING.minBytes);
 }
 
+/** How much a pod's usage has risen in the last second, or in an average second if its previous sample is older. */
+export function lastSecondBytes(pod: Pod, samples: readonly GrowthSample[]): bigint {
+  const { windowMs } = GROWING;
+  const rises = recentSpans(podHistory(samples, pod), windowMs).map(
+    ([from, to]) => (Number(to.bytes - from.bytes) * windowMs) / Math.max(windowMs, to.atMs - from.atMs),
+  );
+  return BigInt(Math.round(Math.max(0, ...rises)));
+}
+
 /** Pairs the latest sample with each sample in the window, and with the previous sample however old that is. */
 function recentSpans<T extends Pick<Sample, 'atMs'>>(
   history: readonly T[],

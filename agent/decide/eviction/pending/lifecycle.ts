@@ -1,9 +1,10 @@
 import { availableInForce } from '#agent/decide/signals/own-pages.ts';
+import type { Victim } from '#agent/model/enforcement.ts';
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '#agent/model/eviction.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { withSpared } from '../protect/spared.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
-import { type EvictionState, podKey } from '../state/state.ts';
+import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
 import { uncounted } from './limits.ts';
 import { isOverdue, listedKeys } from './pending.ts';
 import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter, overdueFailure } from './retry.ts';
@@ -97,7 +98,7 @@ function settlingEviction(
   { outcome, atMs, awaitsUnmount }: AttemptEnd,
 ): readonly PendingEviction[] {
   const key = podKey(order.pod);
-  const known = state.pending.find((eviction) => podKey(eviction) === key);
+  const known = pendingOf(key, state);
   if (known?.goneAtMs !== undefined) return [known];
   // If the eviction had already timed out (its pod is in backoff), make it pending again: the memory was freed only now.
   const late = state.backOffUntilMs.has(key) ? pendingEviction(order, atMs) : undefined;
@@ -112,18 +113,28 @@ interface RunningEviction {
   readonly place: UnfinishedEviction['place'] | undefined;
   /** When the eviction was started, by this or a previous run of the agent. */
   readonly evictedAtMs: number;
+  readonly stage: Victim['stage'];
 }
 
-/** Reconciles `state.pending` with the evictions whose evictor has not returned yet. */
+/** Reconciles `state.pending` and `state.victims` with the evictions whose evictor has not returned yet. */
 export function syncRunningEvictions(
   state: EvictionState,
   running: readonly RunningEviction[],
   { atMs, pods, podsAgeMs = 0 }: Pick<Observation, 'atMs' | 'pods' | 'podsAgeMs'>,
   policy: EvictionPolicy,
 ): EvictionState {
-  if (running.length === 0) return state;
+  if (running.length + state.victims.length === 0) return state;
   const listed = podsAgeMs > policy.maxPodListAgeMs ? new Set<string>() : listedKeys(pods);
-  return running.reduce((before, one) => syncRunning(before, one, { atMs, listed }, policy), state);
+  const victims = state.victims.map((victim) => {
+    const { stage = 'ended' } = running.find(({ order }) => order === victim.order) ?? {};
+    return { ...victim, stage, acceptedAtMs: victim.acceptedAtMs ?? (stage === 'asked' ? undefined : atMs) };
+  });
+  return running
+    .filter(({ stage }) => stage !== 'exited')
+    .reduce<EvictionState>((before, one) => syncRunning(before, one, { atMs, listed }, policy), {
+      ...state,
+      victims,
+    });
 }
 
 function syncRunning(
@@ -134,7 +145,7 @@ function syncRunning(
 ): EvictionState {
   const key = podKey(running.order.pod);
   const isBack = listed.has(key);
-  const known = state.pending.find((eviction) => podKey(eviction) === key);
+  const known = pendingOf(key, state);
   if (known !== undefined && (known.goneAtMs === undefined || !isBack)) return state;
   const { place, evictedAtMs } = running;
   const order = { ...running.order, usage: known?.usage ?? running.order.usage };

@@ -182,8 +182,3 @@ export function overdueFailure(
 export function isRefusalOld(failure: EvictionFailure | undefined, atMs: number): boolean {
   return failure?.kind === 'refused' && atMs - failure.atMs >= MAX_BACKOFF_MS;
 }
-
-/** Whether any eviction was refused in the last few seconds. */
-export function followsRefusal({ failures }: EvictionState, atMs: number): boolean {
-  return [...failures.values()].some((one) => one.kind === 'refused' && !isRefusalOld(one, atMs));
-}

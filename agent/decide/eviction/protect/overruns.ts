@@ -2,7 +2,7 @@
 
 import type { Readings } from '#agent/model/node.ts';
 import type { Signal } from '#config/signal.ts';
-import { podsBytesPerMs } from '../history/gain.ts';
+import { unfrozenBytesPerMs } from '../enforcement/ledger.ts';
 import type { GrowthSample } from '../history/history.ts';
 import { cacheInUseBytes } from '../history/samples.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
@@ -19,7 +19,7 @@ export function overrunSignals(context: Context): readonly Signal[] {
   if (samples.at(-1)?.atMs !== observation.atMs) return [];
   return withinMargin(samples, observation.readings, policy).flatMap(({ threshold, reading }) => {
     const headroom = headroomOf(threshold, reading, samples);
-    if (untilDue(headroom, podsBytesPerMs(samples)).bytes >= 0n) return [];
+    if (untilDue(headroom, unfrozenBytesPerMs(state)).bytes >= 0n) return [];
     // Low memory alone is not enough: a pod must be growing, or the kubelet's own threshold must be crossed.
     const kubeletEvicts = policy.isLastResort !== true && (headroom.toKubeletBytes ?? 0n) < 0n;
     const { signal } = threshold;

@@ -17,7 +17,7 @@ import { isRefusalOld } from '../pending/retry.ts';
 import { wasAskedForRoom } from '../protect/room.ts';
 import { isCause } from '../ranking/candidate.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
-import { podKey, usageOf } from '../state/state.ts';
+import { pendingOf, podKey, usageOf } from '../state/state.ts';
 import type { Backlog, Context, PodContext, Shortage } from './context.ts';
 import type { Protection, SkipReason } from './reasons.ts';
 
@@ -91,9 +91,9 @@ export function lastAttemptFailed(
 
 /** Skips a pod that is terminating or was just evicted. Even if it has exited, a stale pod list may still contain it. */
 export function leaving(pod: Pod, context: Context): SkipReason | undefined {
-  const { pending, failures, backOffUntilMs, recent } = context.state;
+  const { failures, backOffUntilMs, recent } = context.state;
   const key = podKey(pod);
-  const eviction = pending.find((one) => podKey(one) === key);
+  const eviction = pendingOf(key, context.state);
   if (eviction !== undefined && eviction.goneAtMs === undefined) return { kind: 'evicted' };
   const containers = containersState(pod, context);
   // An evicted pod whose containers were restarted can be evicted again.

@@ -10,7 +10,7 @@ import { MAX_SLOWER, recentlyGrownBytes } from '../history/rise.ts';
 import { untilLimitBytes } from '../history/samples.ts';
 import { hasLongGrace } from '../pending/in-time.ts';
 import { type Candidate, isCause, isWithinRequest } from '../ranking/candidate.ts';
-import { podKey, usageOf } from '../state/state.ts';
+import { pendingOf, podKey, usageOf } from '../state/state.ts';
 import type { RankingContext, Shortage, SkippedEntry } from './context.ts';
 import { isExempt, isRunning, leaving, usageIn } from './pod-checks.ts';
 import type { SkipReason } from './reasons.ts';
@@ -27,7 +27,7 @@ export function leavingInTime(candidate: Candidate, context: RankingContext): Sk
   const skipReason = leaving(pod, context);
   if (skipReason === undefined || skipReason.kind === 'backoff') return skipReason;
   const { signal, threshold, state, observation, policy, awaited } = context;
-  const eviction = state.pending.find((one) => podKey(one) === podKey(pod));
+  const eviction = pendingOf(podKey(pod), state);
   // If something other than nodeqos is deleting the pod, assume that its grace period is too long to wait for.
   const isTooLong =
     eviction === undefined || (hasLongGrace(eviction, observation.atMs) && !awaited.includes(eviction));

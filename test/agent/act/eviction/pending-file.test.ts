@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { PendingFile, pendingPath } from '#agent/act/eviction/pending-file.ts';
+import { PendingFile, parseStored, pendingPath } from '#agent/act/eviction/pending-file.ts';
 import { parsePending, printPending } from '#agent/act/eviction/pending-record.ts';
 import type { EvictionTrigger, PendingEviction } from '#agent/model/eviction.ts';
 import { SIGNALS, type Threshold } from '#config/signal.ts';
@@ -65,50 +65,61 @@ afterEach(() => {
 
 describe('pending evictions on disk', () => {
   it('are what was saved, for the same boot', async () => {
-    expect(await new PendingFile(folder, 'boot-1').save([WEB, BARE])).toBeUndefined();
+    expect(await new PendingFile(folder, 'boot-1').save({ pending: [WEB, BARE] })).toBeUndefined();
     expect(new PendingFile(folder, 'boot-1').read()).toEqual({ pending: [WEB, BARE] });
     expect(statSync(pendingPath(folder)).mode & 0o777).toBe(0o600);
     expect(readdirSync(folder)).toEqual(['pending.json']);
   });
 
-  it('keep the room that is being made for a cause', async () => {
-    const victim = {
-      key: 'batch',
-      askedAtMs: 900,
-      heldBytes: 100n << 20n,
-      isSmall: true,
-      hasMemoryVolume: false,
+  const ROOM = {
+    cause: 'db',
+    since: { atMs: 100, bytes: 500n << 20n },
+    bytesPerMs: 41_943.04,
+    lastEvictionAtMs: 900,
+  };
+  const ACCOUNT = { key: 'db', isOwn: false, frozenMs: 2300, frozenSinceMs: 950 };
+
+  it('keep the room that is being made for a cause, and how long it was frozen', async () => {
+    const stored = {
+      pending: [BARE],
+      rooms: [{ ...ROOM, victims: [{ key: 'batch', isSmall: true, priority: -10 }] }],
+      freezes: { accounts: [ACCOUNT], refused: ['held'], evictingAtMs: 950, shortAtMs: 960 },
     };
+    await new PendingFile(folder, 'boot-1').save(stored);
+    expect(new PendingFile(folder, 'boot-1').read()).toEqual(stored);
+  });
+
+  it.each(['ask', 'wait', 'kill', 'evict-cause', 'end'])('include a room of 0.6.0 at its step %s', (step) => {
+    const victims = [
+      { key: 'batch', askedAtMs: 900, heldBytes: '104857600', isSmall: true, hasMemoryVolume: false },
+    ];
     const room = {
-      ...{
-        cause: 'db',
-        since: { atMs: 100, bytes: 500n << 20n },
-        signal: THRESHOLD.signal,
-        bytesPerMs: 41_943.04,
-      },
-      ...{
-        askingSinceMs: 900,
-        isHeldByBudget: true,
-        lastEvictionAtMs: 900,
-        frozenMs: 2300,
-        frozenSinceMs: 950,
-        victims: [victim],
-        step: 'ask',
-      },
+      ...{ ...ROOM, since: { atMs: 100, bytes: '524288000' }, signal: 'memory.available', victims, step },
+      ...{ askingSinceMs: 900, isHeldByBudget: true, frozenMs: 2300, frozenSinceMs: 950 },
     };
-    await new PendingFile(folder, 'boot-1').save([BARE], [], [room]);
-    expect(new PendingFile(folder, 'boot-1').read()).toEqual({ pending: [BARE], rooms: [room] });
+    expect(
+      parseStored(
+        JSON.stringify({ schemaVersion: 1, bootId: 'boot-1', pending: [], rooms: [room] }),
+        'boot-1',
+      ),
+    ).toEqual({
+      pending: [],
+      rooms: [{ ...ROOM, victims: [{ key: 'batch', isSmall: true }] }],
+      freezes: { accounts: [ACCOUNT], refused: [], evictingAtMs: 900, shortAtMs: 900 },
+    });
   });
 
   it('are saved for a threshold that the profile has derived', async () => {
     const basis = { kubeletBytes: 100n, marginBytes: 200n, restingBytes: 100n };
     const unfinished = { ...WEB.unfinished, cause: { ...CAUSE, threshold: { ...THRESHOLD, basis } } };
-    expect(await new PendingFile(folder, 'boot-1').save([{ ...WEB, unfinished }])).toBeUndefined();
+    expect(
+      await new PendingFile(folder, 'boot-1').save({ pending: [{ ...WEB, unfinished }] }),
+    ).toBeUndefined();
     expect(new PendingFile(folder, 'boot-1').read()).toEqual({ pending: [WEB] });
   });
 
   it('are none after another boot, whose pods ended with it', async () => {
-    await new PendingFile(folder, 'boot-1').save([WEB]);
+    await new PendingFile(folder, 'boot-1').save({ pending: [WEB] });
     expect(new PendingFile(folder, 'boot-2').read()).toEqual({ pending: [] });
     expect(new PendingFile(folder, null).read()).toEqual({ pending: [] });
   });
@@ -120,17 +131,21 @@ describe('pending evictions on disk', () => {
 
   it('are what was saved last, however many are saved at once', async () => {
     const file = new PendingFile(folder, 'boot-1');
-    await Promise.all([file.save([WEB]), file.save([WEB, BARE]), file.save([BARE])]);
+    await Promise.all([
+      file.save({ pending: [WEB] }),
+      file.save({ pending: [WEB, BARE] }),
+      file.save({ pending: [BARE] }),
+    ]);
     expect(file.read()).toEqual({ pending: [BARE] });
   });
 
   it('are not written again when nothing has changed', async () => {
     const file = new PendingFile(folder, 'boot-1');
-    await file.save([WEB]);
+    await file.save({ pending: [WEB] });
     const before = statSync(pendingPath(folder)).ino;
-    await file.save([WEB]);
+    await file.save({ pending: [WEB] });
     expect(statSync(pendingPath(folder)).ino).toBe(before);
-    await file.save([]);
+    await file.save({ pending: [] });
     expect(statSync(pendingPath(folder)).ino).not.toBe(before);
     expect(file.read()).toEqual({ pending: [] });
   });
@@ -139,15 +154,17 @@ describe('pending evictions on disk', () => {
     mkdirSync(folder, { recursive: true });
     mkdirSync(pendingPath(folder));
     const file = new PendingFile(folder, 'boot-1');
-    expect(await file.save([WEB])).toBe(`${pendingPath(folder)}: it is a directory; move it away`);
+    expect(await file.save({ pending: [WEB] })).toBe(
+      `${pendingPath(folder)}: it is a directory; move it away`,
+    );
     rmSync(pendingPath(folder), { recursive: true });
-    expect(await file.save([WEB])).toBeUndefined();
+    expect(await file.save({ pending: [WEB] })).toBeUndefined();
     expect(file.read()).toEqual({ pending: [WEB] });
   });
 
   it.skipIf(process.getuid?.() === 0)('are told of when they cannot be read', async () => {
     const file = new PendingFile(folder, 'boot-1');
-    await file.save([WEB]);
+    await file.save({ pending: [WEB] });
     chmodSync(pendingPath(folder), 0);
     expect(file.read().error).toContain('permission denied');
   });

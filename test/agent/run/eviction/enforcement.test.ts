@@ -203,14 +203,14 @@ describe('a frozen pod is released untouched', () => {
   it('after five seconds without an answer, and is killed if the API accepts later', async () => {
     const node = leakAt(100);
     node.answerMs = 6000;
-    expect(await untilRecorded(node)).toMatchObject({ frozenMs: 5000, killedBecause: 'running-out' });
+    expect(await untilRecorded(node)).toMatchObject({ frozenMs: 4800, killedBecause: 'running-out' });
     expect(node.done).toEqual([...FROZEN, 'thaw leaker', 'accept leaker', 'kill leaker/app']);
   });
 
   it('within the signal that stops the agent', async () => {
     const node = leakAt(100);
     await untilAsked(node);
-    node.stopping.abort();
+    node.agent.stop();
     expect(node.done).toEqual([...FROZEN, 'thaw leaker']);
     await node.runFor(6000);
     expect(node.done).toEqual([...FROZEN, 'thaw leaker']);
@@ -219,7 +219,7 @@ describe('a frozen pod is released untouched', () => {
   it('before a reload', async () => {
     const node = leakAt(100);
     await untilAsked(node);
-    node.step.thaw();
+    node.agent.step.thaw();
     expect(node.done).toEqual([...FROZEN, 'thaw leaker']);
   });
 
@@ -390,14 +390,14 @@ describe('a busy API server', () => {
     expect(node.done).toEqual([...FROZEN, ...KILLED]);
   });
 
-  it('keeps the victim frozen for five seconds and other leakers for three, and nobody is killed', async () => {
+  it('keeps the victim and other leakers frozen for under five seconds, and nobody is killed', async () => {
     const node = new RacingNode(
       500,
       ['a', 'b'].map((name) => ({ name, usedMib: 300, mibPerSecond: 100 })),
     );
     node.faults = Array.from({ length: 20 }, () => failure(429));
-    expect(await untilRecorded(node)).toMatchObject({ name: 'a', outcome: 'unreachable', frozenMs: 5000 });
-    expect(node.timeOf('thaw b') - node.timeOf('freeze a')).toBe(3000);
+    expect(await untilRecorded(node)).toMatchObject({ name: 'a', outcome: 'unreachable', frozenMs: 4800 });
+    expect(node.timeOf('thaw b')).toBe(node.timeOf('thaw a'));
     expect(node.done.filter((what) => /POST|kill/.test(what))).toEqual(new Array(7).fill('POST a'));
   });
 

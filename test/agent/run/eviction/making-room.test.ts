@@ -1,5 +1,4 @@
-import { assert, describe, expect, it, onTestFinished } from 'vitest';
-import { inheritedRooms } from '#agent/decide/eviction/protect/room.ts';
+import { describe, expect, it } from 'vitest';
 import { derivedThresholds } from '#config/eviction/derived.ts';
 import { refusal } from '#test/fakes/api-server/scripted-api.ts';
 import { BUDGET } from '#test/fakes/api-server/scripted-eviction.ts';
@@ -19,9 +18,6 @@ function growingAt(mibPerSecond: number, ...others: Racer[]): RacingNode {
 function beside(neighbours: Racer[], mibPerSecond: number, leftMib = 600): RacingNode {
   const db = { name: 'db', usedMib: 500, requestMib: 500, mibPerSecond, priority: 1000 };
   const node = new RacingNode(leftMib, [db, ...neighbours]);
-  onTestFinished(() => {
-    node.stopping.abort();
-  });
   const thresholds = derivedThresholds([hard('memory.available', '100Mi')], NODE, 'kubelet');
   node.policy = { ...node.policy, thresholds, evictsCause: true };
   node.kubeletMs = 2000;
@@ -34,15 +30,14 @@ async function deeds(node: RacingNode, records = 1) {
   return node.done.filter((what) => !/^(record|accept)/.test(what)).join(', ');
 }
 
-const evicted = (node: RacingNode) => node.done.flatMap((what) => /^accept (.*)/.exec(what)?.[1] ?? []);
 const asked = (node: RacingNode) => node.runUntil(() => node.done.some((what) => what.startsWith('POST')));
 
 async function peak(node: RacingNode, mib: number) {
   const { racer } = node.pod('db');
-  await node.runUntil(() => racer.usedMib >= 500 + mib || evicted(node).includes('db'));
+  await node.runUntil(() => racer.usedMib >= 500 + mib || node.evicted.includes('db'));
   racer.mibPerSecond = 0;
   await node.runFor(3000);
-  return evicted(node);
+  return node.evicted;
 }
 
 describe('small pods of low priority', () => {
@@ -67,7 +62,7 @@ describe('a cause', () => {
     const node = growingAt(100);
     node.pod('db').racer.endsAtMs = 30_000;
     await node.runFor(7000);
-    expect([evicted(node), node.done.includes('kill db/app')]).toEqual([[], true]);
+    expect([node.evicted, node.done.includes('kill db/app')]).toEqual([[], true]);
   });
 
   it("stays frozen until the victim's volume is unmounted", async () => {
@@ -100,13 +95,13 @@ describe('a cause', () => {
     [
       'a reload',
       (node: RacingNode) => {
-        node.step.thaw();
+        node.agent.step.thaw();
       },
     ],
     [
       'a restart',
       (node: RacingNode) => {
-        node.restart(200);
+        node.restart('SIGTERM', 200);
       },
     ],
     [
@@ -124,7 +119,7 @@ describe('a cause', () => {
     expect(node.kernel.isFrozen(node.pod('db').cgroup)).toBe(true);
     await node.runFor(4000);
     expect(node.timeOf('kill batch/app') - node.timeOf('freeze db')).toBeCloseTo(4000, -2.5);
-    expect(evicted(node)).toEqual(['batch']);
+    expect(node.evicted).toEqual(['batch']);
   });
 
   it.each([
@@ -135,22 +130,19 @@ describe('a cause', () => {
     async (name, others) => {
       const node = beside(others, 100);
       await asked(node);
-      node.restart(300);
+      node.restart('SIGTERM', 300);
       await node.runFor(4000);
-      expect([evicted(node), node.leastLeftMib > 50]).toEqual([[name], true]);
+      expect([node.evicted, node.leastLeftMib > 50]).toEqual([[name], true]);
     },
   );
 
-  it('that a killed agent left frozen keeps its newest room, and half of its time', async () => {
-    const node = growingAt(100);
+  it('that a killed agent left frozen keeps its gain and half of its time, although pending.json was not saved', async () => {
+    const node = Object.assign(growingAt(100), { diskMs: 60_000, kubeletMs: 20_000 });
     await asked(node);
-    const [saved] = node.step.state.rooms;
-    assert(saved?.frozenSinceMs !== undefined);
-    const newer = { ...saved, lastEvictionAtMs: saved.lastEvictionAtMs + 1, victims: [], frozenMs: 1000 };
-    expect(inheritedRooms([saved], [])).toEqual([saved]);
-    expect(inheritedRooms([saved], [newer])).toEqual([
-      { ...newer, frozenMs: 3000, frozenSinceMs: undefined },
-    ]);
+    node.restart('SIGKILL', 6000);
+    await node.runUntil(() => node.done.includes('kill batch/app'));
+    expect(node.evicted).toEqual(['batch']);
+    expect(node.timeOf('kill batch/app') - node.timeOf('thaw db')).toBeCloseTo(1500, -2.5);
   });
 
   it('needs no frequent ticks once a shortage in which its victim was refused is over', async () => {
@@ -160,7 +152,7 @@ describe('a cause', () => {
     await node.runUntil(() => node.records.length > 0);
     Object.assign(node.pod('db').racer, { mibPerSecond: 0, usedMib: 500 });
     await node.runFor(3000);
-    expect(node.step.isMakingRoom).toBe(false);
+    expect(node.agent.step.nextTickInMs).toBe(Infinity);
   });
 });
 
@@ -186,11 +178,11 @@ describe('waiting for a victim', () => {
   it('does not hold up the eviction of another leak', async () => {
     const node = beside([BATCH, { name: 'leak', usedMib: 20, mibPerSecond: 0, priority: 1000 }], 10, 250);
     Object.assign(node, { mayKill: false, kubeletMs: 25_000 });
-    await node.runUntil(() => evicted(node).length > 0);
+    await node.runUntil(() => node.evicted.length > 0);
     node.pod('db').racer.mibPerSecond = 0;
     node.pod('leak').racer.mibPerSecond = 20;
     await node.runFor(12_000);
-    expect(evicted(node)).toEqual(['batch', 'leak']);
+    expect(node.evicted).toEqual(['batch', 'leak']);
   });
 
   it('ends at a hard threshold by cutting its grace period, not by taking the cause', async () => {
@@ -308,7 +300,7 @@ describe('if a budget refuses the pod that should make room', () => {
     await node.runUntil(() => node.leftMib < 60);
     node.pod('batch').racer.endsAtMs = node.clock.nowMs() + 4000;
     await node.runFor(8000);
-    expect(evicted(node)).toEqual([]);
+    expect(node.evicted).toEqual([]);
   });
 
   it.each([false, true])('a slow cause goes when the OOM killer is near (retry: %s)', async (retries) => {

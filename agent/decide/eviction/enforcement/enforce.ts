@@ -1,0 +1,185 @@
+// Says at each tick which pods are frozen and which victims are killed, where the kubelet would end a victim too late.
+// run/eviction/keeper.ts makes the node match that.
+//
+// The growing pods are frozen until the victim's memory is back, or their time is used up (ledger.ts). The victim is killed when
+// memory or that time would not last, but never before the API server shows it as terminating.
+
+import { hasMemoryVolume } from '#agent/decide/pods/pod.ts';
+import { bytesLeft, type MemoryTrend, NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
+import type { Freeze, Victim } from '#agent/model/enforcement.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { IMMEDIATE_GRACE_SECONDS, isSlowLeak, wouldRunOut } from '../grace.ts';
+import { isGrowing, lastSecondBytes, podHistory } from '../history/gain.ts';
+import { podUnreclaimableBytes } from '../history/samples.ts';
+import { hasCauseGone, isStillDue } from '../recheck.ts';
+import { type EvictionState, pendingOf, podKey, roomOf } from '../state/state.ts';
+import type { Context } from '../verdict/context.ts';
+import {
+  accountFor,
+  carriedOver,
+  freezeLeftMs,
+  isFrozen,
+  unfrozenBytesPerMs,
+  withFreezes,
+} from './ledger.ts';
+
+/** While there is a victim, ticks are at most this far apart. */
+export const ENFORCING_TICK_MS = 100;
+/** A freeze ends this early, so that a tick ends it rather than the keeper's timer. */
+const LAST_TICKS_MS = 2 * ENFORCING_TICK_MS;
+/** Memory that falls this soon after a freeze was decided may still be the frozen pods' doing. */
+const FREEZE_TAKES_MS = 50;
+/** How long killed containers may take to exit. */
+export const EXIT_WITHIN_MS = 1000;
+/** How long the kubelet may take to unmount a memory-backed volume after that. */
+const UNMOUNT_MS = 2000;
+/** While memory lasts, nodeqos waits this long for the kubelet, so that the pod still gets its preStop hook and SIGTERM. */
+const OVERDUE_AFTER_MS = 8000;
+/** A pod other than the cause is frozen if it takes more than 1/8 of the remaining memory in a second. */
+const ALONGSIDE_SHARE = 8n;
+
+export interface Circumstances {
+  /** The settings allow freezing and killing, and there is no stop file. */
+  readonly isAllowed: boolean;
+  /** Memory is below a hard threshold. */
+  readonly isShort: boolean;
+  /** Whether freezing this pod for this victim was tried, and has failed. */
+  hasFailed(pod: Pod, victim: Victim): boolean;
+}
+
+/** The state after one more tick, with each victim's `freeze` and `kill`. */
+export function enforce(before: Context, circumstances: Circumstances): EvictionState {
+  const { state, observation } = before;
+  const ledger = carriedOver(state, circumstances.isShort, observation.atMs);
+  // A pod stays frozen for as long as its own request is open, since nothing else can stop it.
+  const refused = state.victims
+    .filter(
+      ({ order, stage }) =>
+        state.failures.has(podKey(order.pod)) && (stage === 'ended' || order.roomFor !== undefined),
+    )
+    .map(({ order }) => podKey(order.pod));
+  const freezes = { ...ledger, refused: [...new Set([...ledger.refused, ...refused])] };
+  const context = { ...before, state: { ...state, freezes } };
+  const victims = state.victims
+    .map((victim): Victim => {
+      if (!circumstances.isAllowed) return { ...victim, freeze: undefined, kill: undefined };
+      const freeze = freezeFor(victim, context, circumstances);
+      return { ...victim, freeze, kill: killOf(victim, freeze, context, circumstances) };
+    })
+    .filter(({ stage, freeze }) => stage !== 'ended' || freeze !== undefined);
+  return { ...state, victims, freezes: withFreezes(freezes, victims, observation.atMs) };
+}
+
+function freezeFor(victim: Victim, context: Context, circumstances: Circumstances): Freeze | undefined {
+  const { state, observation } = context;
+  const { atMs } = observation;
+  const { order, stage, freeze } = victim;
+  const leftMs = (pod: Pod): number =>
+    circumstances.hasFailed(pod, victim) ? 0 : freezeLeftMs(state.freezes, accountFor(pod, victim), atMs);
+  const cause = order.roomFor?.pod ?? order.pod;
+  if (
+    leftMs(cause) <= LAST_TICKS_MS ||
+    state.freezes.refused.includes(podKey(order.pod)) ||
+    !isAwaited(victim, context)
+  )
+    return undefined;
+  const pods = [...(mayBeGrowing(cause, context) ? [cause] : []), ...growingAlongside(victim, cause, context)]
+    // A victim that is terminating is killed instead. The runtime could not clean up its frozen sandbox.
+    .filter((pod) => (stage === 'asked' || !accountFor(pod, victim).isOwn) && leftMs(pod) > LAST_TICKS_MS);
+  if (pods.length === 0 || !(pods.some((pod) => isFrozen(pod, state)) || isTooFast(victim, context)))
+    return undefined;
+  const { sinceMs = atMs, bytesPerMs = unfrozenBytesPerMs(state) } = freeze ?? {};
+  return { pods, sinceMs, bytesPerMs, untilMs: atMs + Math.min(...pods.map(leftMs)) };
+}
+
+/** Whether the victim's memory is still needed, and still to come. That of a volume shows only in the signal. */
+function isAwaited({ order, stage }: Victim, context: Context): boolean {
+  if (stage === 'asked') return isStillDue(order, context);
+  if (hasCauseGone(order, context)) return false;
+  if (stage === 'terminating') return true;
+  const { shortage } = pendingOf(podKey(order.pod), context.state) ?? {};
+  return (
+    hasMemoryVolume(order.pod) &&
+    shortage !== undefined &&
+    shortage.back * 10n < podUnreclaimableBytes(order.usage) * 9n
+  );
+}
+
+/** Only `profile: protect` keeps a history of each pod, and an agent that has just started has none yet. */
+function mayBeGrowing(pod: Pod, { state, policy }: Context): boolean {
+  const { samples } = state.history;
+  return (
+    policy.evictsCause !== true ||
+    podHistory(samples, pod).length < 2 ||
+    isGrowing(pod, samples) ||
+    isFrozen(pod, state)
+  );
+}
+
+/** The other fast growers among the pods that were next in line: those that may be evicted, and exceed their requests. */
+function growingAlongside(victim: Victim, cause: Pod, { state, observation }: Context): readonly Pod[] {
+  const inLine = new Set(
+    victim.order.candidates.flatMap(({ uid, evictable, overRequest }) =>
+      evictable && (overRequest ?? 0n) > 0n ? uid : [],
+    ),
+  );
+  const otherVictims = state.victims.flatMap((one) => (one === victim ? [] : podKey(one.order.pod)));
+  for (const key of [podKey(cause), ...otherVictims, ...state.freezes.refused]) inLine.delete(key);
+  const leftBytes = bytesLeft(state.history.trend, victim.signal) ?? 0n;
+  return observation.pods.filter((pod) => {
+    if (!inLine.has(podKey(pod))) return false;
+    const grownBytes = lastSecondBytes(pod, state.history.samples);
+    return isFrozen(pod, state) || (grownBytes > NOISE_BYTES && grownBytes * ALONGSIDE_SHARE > leftBytes);
+  });
+}
+
+/** Whether memory would run out before the kubelet has ended the victim, by its recent fall or by the cause's known pace. */
+function isTooFast(
+  { order, signal, acceptedAtMs }: Victim,
+  { state, observation: { atMs } }: Context,
+): boolean {
+  const { trend } = state.history;
+  const room = order.roomFor && roomOf(order.roomFor.pod, state);
+  const leftBytes = bytesLeft(trend, signal);
+  return (
+    (room !== undefined && leftBytes !== undefined && !isSlowLeak(room.bytesPerMs, leftBytes)) ||
+    wouldRunOut(trend, signal, atMs - (acceptedAtMs ?? atMs), order.isSlow)
+  );
+}
+
+/** A kill stays in force, since the kubelet may restart a container before it has seen the deletion. */
+function killOf(
+  victim: Victim,
+  freeze: Freeze | undefined,
+  context: Context,
+  circumstances: Circumstances,
+): Victim['kill'] {
+  const { order, stage, acceptedAtMs, cutsGrace, kill } = victim;
+  const { atMs } = context.observation;
+  if (acceptedAtMs === undefined || stage === 'ended') return undefined;
+  if (kill !== undefined) return kill;
+  // A frozen pod cannot handle SIGTERM.
+  const wasFrozen = victim.freeze?.pods.some((pod) => accountFor(pod, victim).isOwn) === true;
+  if (wasFrozen && !circumstances.hasFailed(order.pod, victim))
+    return { because: 'running-out', graceMs: 0, atMs };
+  const graceMs = atMs - acceptedAtMs;
+  const releaseMs = EXIT_WITHIN_MS + (hasMemoryVolume(order.pod) ? UNMOUNT_MS : 0);
+  const isFreezeEnding = freeze !== undefined && freeze.untilMs - atMs <= releaseMs;
+  if (isFreezeEnding || keepsRunningOut(victim, freeze, graceMs, context.state.history.trend))
+    return { because: 'running-out', graceMs, atMs };
+  if (graceMs < (cutsGrace ? IMMEDIATE_GRACE_SECONDS * 1000 : OVERDUE_AFTER_MS)) return undefined;
+  return { because: cutsGrace ? 'grace-cut' : 'overdue', graceMs, atMs };
+}
+
+/** While the pod that the victim makes room for is frozen, only the fall since then counts. */
+function keepsRunningOut(
+  { order, signal }: Victim,
+  freeze: Freeze | undefined,
+  graceMs: number,
+  trend: MemoryTrend,
+): boolean {
+  if (freeze === undefined || order.roomFor === undefined)
+    return wouldRunOut(trend, signal, graceMs, order.isSlow);
+  const samples = trend.get(signal)?.filter(({ atMs }) => atMs > freeze.sinceMs + FREEZE_TAKES_MS) ?? [];
+  return wouldRunOut(new Map([[signal, samples]]), signal, 0, true);
+}

@@ -1,0 +1,99 @@
+// Keeps count of how long each pod has been frozen in a shortage.
+
+import type { FreezeAccount, FreezeLedger, Victim } from '#agent/model/enforcement.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { podsBytesPerMs } from '../history/gain.ts';
+import { SAME_SHORTAGE_MS } from '../protect/room.ts';
+import { type EvictionState, podKey } from '../state/state.ts';
+
+/**
+ * How long a pod may be frozen for other pods in one shortage, and again for its own eviction. It is short, so that a pod that is
+ * thawed again has not lost a leader-election lease or been restarted meanwhile.
+ */
+export const MAX_FREEZE_MS = 5000;
+/** A refusal is forgotten once the threshold has been clear for this long. A shorter recovery may be the effect of a freeze. */
+const CLEAR_MS = 30_000;
+
+type AccountName = Pick<FreezeAccount, 'key' | 'isOwn'>;
+
+/** The account that a pod's freeze for this victim is charged to. */
+export function accountFor(pod: Pod, { order }: Victim): AccountName {
+  return { key: podKey(pod), isOwn: podKey(pod) === podKey(order.pod) };
+}
+
+export function freezeLeftMs({ accounts }: FreezeLedger, name: AccountName, atMs: number): number {
+  const account = accounts.find((one) => isSame(one, name));
+  return MAX_FREEZE_MS - (account === undefined ? 0 : closed(account, atMs).frozenMs);
+}
+
+/** Whether the last tick left the pod frozen. It then only seems to have stopped growing. */
+export function isFrozen(pod: Pod, { freezes }: EvictionState): boolean {
+  return freezes.accounts.some(
+    ({ key, frozenSinceMs }) => key === podKey(pod) && frozenSinceMs !== undefined,
+  );
+}
+
+/** How fast the pods' usage is rising, or would be if none of them were frozen. */
+export function unfrozenBytesPerMs({ victims, history }: EvictionState): number {
+  return Math.max(podsBytesPerMs(history.samples), ...victims.map(({ freeze }) => freeze?.bytesPerMs ?? 0));
+}
+
+/** Forgets what belongs to a shortage that is over, and notes whether the present one continues. */
+export function carriedOver(
+  { freezes, victims }: EvictionState,
+  isShort: boolean,
+  atMs: number,
+): FreezeLedger {
+  return {
+    accounts: atMs - freezes.evictingAtMs < SAME_SHORTAGE_MS ? freezes.accounts : [],
+    refused: atMs - freezes.shortAtMs < CLEAR_MS ? freezes.refused : [],
+    evictingAtMs: victims.length > 0 ? atMs : freezes.evictingAtMs,
+    shortAtMs: victims.length > 0 || isShort ? atMs : freezes.shortAtMs,
+  };
+}
+
+/** Opens the accounts of the pods that are frozen for these victims, and closes all others. */
+export function withFreezes(ledger: FreezeLedger, victims: readonly Victim[], atMs: number): FreezeLedger {
+  const frozen = victims.flatMap((victim) => victim.freeze?.pods.map((pod) => accountFor(pod, victim)) ?? []);
+  const accounts = withAccounts(ledger.accounts, frozen).map((one) =>
+    frozen.some((name) => isSame(name, one))
+      ? { ...one, frozenSinceMs: one.frozenSinceMs ?? atMs }
+      : closed(one, atMs),
+  );
+  return { ...ledger, accounts };
+}
+
+/**
+ * The ledger of an agent that has ended. If that was killed during a freeze, the freeze has outlasted its bound, but evicting its
+ * pod would be worse than freezing it again. It counts as half of the time that was left, so that repeated kills cannot renew it.
+ * The causes in `leftFrozen` count too, since a freeze does not wait until the ledger is saved.
+ */
+export function inheritedLedger(
+  saved: FreezeLedger,
+  leftFrozen: readonly string[],
+  atMs: number,
+): FreezeLedger {
+  const causes = leftFrozen.map((key) => ({ key, isOwn: false }));
+  const wasCutOff = (one: FreezeAccount): boolean =>
+    one.frozenSinceMs !== undefined || causes.some((name) => isSame(name, one));
+  const accounts = withAccounts(saved.accounts, causes).map((one) =>
+    wasCutOff(one) ? { ...one, frozenMs: (one.frozenMs + MAX_FREEZE_MS) / 2, frozenSinceMs: undefined } : one,
+  );
+  return { ...saved, accounts, evictingAtMs: causes.length > 0 ? atMs : saved.evictingAtMs };
+}
+
+function withAccounts(
+  accounts: readonly FreezeAccount[],
+  names: readonly AccountName[],
+): readonly FreezeAccount[] {
+  const all = [...accounts, ...names.map((name) => ({ ...name, frozenMs: 0 }))];
+  return all.filter((one, index) => all.findIndex((other) => isSame(one, other)) === index);
+}
+
+function closed({ frozenSinceMs, ...account }: FreezeAccount, atMs: number): FreezeAccount {
+  return { ...account, frozenMs: account.frozenMs + atMs - (frozenSinceMs ?? atMs) };
+}
+
+function isSame(one: AccountName, other: AccountName): boolean {
+  return one.key === other.key && one.isOwn === other.isOwn;
+}

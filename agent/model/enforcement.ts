@@ -1,0 +1,62 @@
+import type { Signal } from '#config/signal.ts';
+import type { EvictionOrder, Kill, PendingEviction, RecentEviction } from './eviction.ts';
+import type { Pod } from './pod.ts';
+import type { Room } from './room.ts';
+
+/** A pod that is being evicted through the API server at a hard memory threshold. nodeqos may freeze pods for it, and kill it. */
+export interface Victim {
+  readonly order: EvictionOrder;
+  readonly signal: Signal;
+  readonly place: { readonly cgroup: string; readonly inode: bigint };
+  /** The pod was already terminating. The kubelet keeps to its original grace period, so only a kill can shorten that. */
+  readonly cutsGrace: boolean;
+  /** It is `terminating` once the API server shows that. It has `exited` when its containers have, and `ended` with its outcome. */
+  readonly stage: 'asked' | 'terminating' | 'exited' | 'ended';
+  /** When it was first seen terminating. */
+  readonly acceptedAtMs?: number;
+  readonly freeze?: Freeze;
+  /** Set while its containers are to be killed. `atMs` is when that began. */
+  readonly kill?: Kill & { readonly atMs: number };
+}
+
+/** The pods that are frozen until a victim's memory is back. */
+export interface Freeze {
+  readonly pods: readonly Pod[];
+  readonly sinceMs: number;
+  /** When the first of them has used up its time. */
+  readonly untilMs: number;
+  /** How fast memory was falling before, and will be again after the thaw. */
+  readonly bytesPerMs: number;
+}
+
+/** What bounds the freezes of one shortage. It is stored, so pods are given by `podKey`. */
+export interface FreezeLedger {
+  readonly accounts: readonly FreezeAccount[];
+  /** The pods whose evictions were refused or have failed. Asking them again freezes nobody. */
+  readonly refused: readonly string[];
+  /** When there last was a victim. */
+  readonly evictingAtMs: number;
+  /** When there last was a victim, or memory was below a hard threshold. */
+  readonly shortAtMs: number;
+}
+
+/** How long a pod has been frozen, either for its own eviction or for those of other pods. */
+export interface FreezeAccount {
+  readonly key: string;
+  readonly isOwn: boolean;
+  /** The length of the freezes that have ended. */
+  readonly frozenMs: number;
+  /** Set while the pod is frozen. */
+  readonly frozenSinceMs?: number;
+}
+
+export const EMPTY_LEDGER: FreezeLedger = { accounts: [], refused: [], evictingAtMs: 0, shortAtMs: 0 };
+
+/** What an agent leaves to the next one, in pending.json. */
+export interface StoredEvictions {
+  readonly pending: readonly PendingEviction[];
+  /** What counts towards the limits. */
+  readonly recent?: readonly RecentEviction[];
+  readonly rooms?: readonly Room[];
+  readonly freezes?: FreezeLedger;
+}

@@ -1,0 +1,155 @@
+// Freezes, thaws and kills pods as decide/eviction/enforcement/enforce.ts says, and keeps a record of what was really done.
+
+import { childController, finishesWithin } from '#agent/deadline.ts';
+import { podKey } from '#agent/decide/eviction/state/state.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { Victim } from '#agent/model/enforcement.ts';
+import type { Enforced, EvictionOrder, Kill } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import type { Clock, Freezer, NodeReader, PlacedPod } from '#agent/ports.ts';
+
+/** How long a tick waits for a freeze, which is recorded on disk first. After that the request is sent, and the freeze follows. */
+const RECORD_WITHIN_MS = 100;
+
+export interface KeeperDependencies {
+  readonly freezer: Freezer;
+  readonly clock: Clock;
+  /** Aborted on shutdown, which thaws every pod. */
+  readonly signal: AbortSignal;
+}
+
+/** What has been done for one victim. */
+interface Deeds {
+  readonly target: PlacedPod;
+  /** By `podKey`. */
+  readonly frozen: Map<string, Frozen>;
+  readonly failures: Set<string>;
+  killed?: Kill;
+  isKilling?: boolean;
+}
+
+interface Frozen {
+  readonly pod: Pod;
+  /** Aborting it thaws the pod. */
+  hold?: AbortController;
+  hasFailed?: true;
+  /** The length of the freezes that have ended; absent if none took effect. */
+  frozenMs?: number;
+  frozenSinceMs?: number;
+}
+
+export class Keeper {
+  readonly #deps: KeeperDependencies;
+  readonly #deeds = new WeakMap<EvictionOrder, Deeds>();
+  #holds: readonly AbortController[] = [];
+  #timer: AbortController | undefined;
+
+  constructor(deps: KeeperDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Makes the node match the victims, without waiting for anything. Resolves once new freezes have taken effect, or are late. */
+  async match(victims: readonly Victim[], reader: NodeReader): Promise<void> {
+    const { freezer, clock } = this.#deps;
+    const freezing: Promise<void>[] = [];
+    const holds = victims.flatMap((victim) => {
+      const deeds = this.#deedsOf(victim);
+      if (victim.kill !== undefined) void this.#kill(deeds, victim.kill);
+      return (victim.freeze?.pods ?? []).flatMap((pod) => {
+        const frozen = deeds.frozen.get(podKey(pod)) ?? { pod };
+        deeds.frozen.set(podKey(pod), frozen);
+        if (frozen.hold?.signal.aborted !== false) freezing.push(this.#freeze(frozen, deeds, reader));
+        return frozen.hold ?? [];
+      });
+    });
+    // Thaw last, so that a pod that is now frozen for another victim does not run in between.
+    for (const hold of this.#holds) if (!holds.includes(hold)) hold.abort();
+    this.#holds = holds;
+    freezer.refreeze();
+    this.#thawAt(Math.min(...victims.map(({ freeze }) => freeze?.untilMs ?? Infinity)));
+    if (freezing.length > 0) await finishesWithin(Promise.all(freezing), RECORD_WITHIN_MS, clock);
+  }
+
+  /** Thaws every pod, synchronously. The next tick freezes again those that still have time. */
+  thaw(): void {
+    for (const hold of this.#holds) hold.abort();
+  }
+
+  hasFailed(pod: Pod, { order }: Victim): boolean {
+    return this.#deeds.get(order)?.frozen.get(podKey(pod))?.hasFailed === true;
+  }
+
+  /** Whether the containers of a victim have exited that was killed, or that pods were frozen for. */
+  hasExited(order: EvictionOrder): boolean {
+    const deeds = this.#deeds.get(order);
+    if (deeds === undefined || (deeds.killed === undefined && deeds.frozen.size === 0)) return false;
+    return !this.#deps.freezer.isRunning(deeds.target);
+  }
+
+  /** What was frozen and killed for this eviction so far; undefined if it never had a victim here. */
+  report(order: EvictionOrder): Enforced | undefined {
+    const deeds = this.#deeds.get(order);
+    if (deeds === undefined) return undefined;
+    const nowMs = this.#deps.clock.nowMs();
+    const frozen = [...deeds.frozen.values()].flatMap(({ pod, frozenMs, frozenSinceMs = nowMs }) =>
+      frozenMs === undefined ? [] : { pod, frozenMs: frozenMs + nowMs - frozenSinceMs },
+    );
+    const own = frozen.find(({ pod }) => podKey(pod) === podKey(order.pod));
+    const alsoFrozen = frozen.filter((one) => one !== own);
+    return { frozenMs: own?.frozenMs, killed: deeds.killed, alsoFrozen, failures: [...deeds.failures] };
+  }
+
+  #deedsOf({ order, place }: Victim): Deeds {
+    const deeds = this.#deeds.get(order) ?? {
+      target: { pod: order.pod, place },
+      frozen: new Map(),
+      failures: new Set(),
+    };
+    this.#deeds.set(order, deeds);
+    return deeds;
+  }
+
+  /** The only timer. It keeps the bound of a freeze even if no tick comes. */
+  #thawAt(atMs: number): void {
+    const { clock, signal } = this.#deps;
+    this.#timer?.abort();
+    if (atMs === Infinity) return;
+    const timer = childController(signal);
+    this.#timer = timer;
+    void clock.sleep(Math.max(0, atMs - clock.nowMs()), timer.signal).then(() => {
+      if (!timer.signal.aborted) this.thaw();
+    });
+  }
+
+  async #freeze(frozen: Frozen, { target, failures }: Deeds, reader: NodeReader): Promise<void> {
+    const { freezer, clock, signal } = this.#deps;
+    const { pod } = frozen;
+    const isOwn = podKey(pod) === podKey(target.pod);
+    const place = isOwn ? target.place : reader.placeOf(pod);
+    const hold = childController(signal);
+    frozen.hold = hold;
+    const failure = place ? await freezer.freeze({ pod, place }, hold.signal) : 'it has no cgroup';
+    if (failure !== undefined) failures.add(`${isOwn ? 'it' : podName(pod)} was not frozen: ${failure}`);
+    if (hold.signal.aborted) return;
+    if (failure !== undefined) {
+      frozen.hasFailed = true;
+      hold.abort();
+      return;
+    }
+    const [beforeMs, sinceMs] = [frozen.frozenMs ?? 0, clock.nowMs()];
+    Object.assign(frozen, { frozenMs: beforeMs, frozenSinceMs: sinceMs });
+    hold.signal.addEventListener('abort', () => {
+      Object.assign(frozen, { frozenMs: beforeMs + clock.nowMs() - sinceMs, frozenSinceMs: undefined });
+    });
+  }
+
+  async #kill(deeds: Deeds, { because, graceMs }: Kill): Promise<void> {
+    const { freezer, signal } = this.#deps;
+    if (deeds.isKilling === true || signal.aborted || !freezer.isRunning(deeds.target)) return;
+    deeds.isKilling = true;
+    const failure = await freezer.kill(deeds.target);
+    deeds.isKilling = false;
+    if (failure === undefined) deeds.killed ??= { because, graceMs };
+    else deeds.failures.add(`it was not killed: ${failure}`);
+  }
+}

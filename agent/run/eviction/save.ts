@@ -1,0 +1,29 @@
+import { finishesWithin } from '#agent/deadline.ts';
+import type { StoredEvictions } from '#agent/model/enforcement.ts';
+import type { Clock } from '#agent/ports.ts';
+import type { EventReporter } from '../event-reporter.ts';
+
+/** How long an eviction waits for its pending record to reach the disk. */
+const SAVE_TIMEOUT_MS = 1000;
+/** A save is reported if it takes this much longer still. A shortage often stalls the disk for a second or two. */
+const SLOW_SAVE_MS = 10_000;
+
+export interface SavingDependencies {
+  readonly clock: Clock;
+  readonly reporter: EventReporter;
+  /** `save` resolves once the evictions are on disk, or with an error message. */
+  readonly pending: { save(stored: StoredEvictions): Promise<string | undefined> };
+}
+
+/** Saves the evictions, so that a restarted agent does not evict more pods for the same shortage. Waits only for a limited time. */
+export async function saveEvictions(
+  stored: StoredEvictions,
+  { pending, reporter, clock }: SavingDependencies,
+): Promise<void> {
+  const saving = pending.save(stored).then((error) => reporter.reportFailure('pending', error));
+  void finishesWithin(saving, SAVE_TIMEOUT_MS + SLOW_SAVE_MS, clock).then(async (isSaved) => {
+    if (!isSaved)
+      await reporter.reportFailure('pending', 'pending evictions are not saved yet: the disk is slow');
+  });
+  await reporter.withinBudget(finishesWithin(saving, SAVE_TIMEOUT_MS, clock));
+}

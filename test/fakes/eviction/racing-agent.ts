@@ -1,0 +1,151 @@
+// One process of the agent on a RacingNode: the real start, loop, evictor and freezer. Its files are kept in memory, as text.
+import { setMaxListeners } from 'node:events';
+import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
+import { CgroupFreezer } from '#agent/act/eviction/freezer.ts';
+import { parseStored, printStored } from '#agent/act/eviction/pending-file.ts';
+import { parseRoom, printRoom } from '#agent/act/eviction/pending-record.ts';
+import { roomOf } from '#agent/decide/eviction/state/state.ts';
+import type { TimedEvent } from '#agent/model/agent-event.ts';
+import type { Clock } from '#agent/ports.ts';
+import { auditRecord } from '#agent/report/audit/audit-record.ts';
+import { eventLine } from '#agent/report/log/event-line.ts';
+import { serviceManager } from '#agent/report/sd-notify.ts';
+import { type ActiveConfiguration, Agent } from '#agent/run/agent.ts';
+import { EventReporter } from '#agent/run/event-reporter.ts';
+import type { EvictionStep } from '#agent/run/eviction/step.ts';
+import { runLoop } from '#agent/run/loop.ts';
+import { Wakeup } from '#agent/run/wakeup.ts';
+import { evictionStep, processStatus } from './agent-wiring.ts';
+import type { RacingNode } from './racing-node.ts';
+
+const NEVER = new Promise<never>(() => undefined);
+
+export class RacingAgent {
+  readonly step: EvictionStep;
+  readonly #node: RacingNode;
+  readonly #stopping = new AbortController();
+  readonly #reporter: EventReporter;
+  readonly #wakeup: Wakeup;
+  /** A killed process never wakes up again. */
+  readonly #clock: Clock;
+  #isKilled = false;
+
+  constructor(node: RacingNode) {
+    this.#node = node;
+    const { signal } = this.#stopping;
+    setMaxListeners(0, signal);
+    const clock: Clock = {
+      nowMs: () => node.clock.nowMs(),
+      wallMs: () => node.clock.wallMs(),
+      sleep: (ms, over) => node.clock.sleep(ms, over).then(() => (this.#isKilled ? NEVER : undefined)),
+    };
+    this.#clock = clock;
+    this.#wakeup = new Wakeup(clock);
+    this.#reporter = new EventReporter(
+      [{ name: 'audit', event: (timed) => this.#audit(timed) }],
+      clock,
+      'enforce',
+    );
+    this.step = evictionStep({
+      ...{ clock, signal, reporter: this.#reporter, freezer: this.#freezer(), wake: this.#wakeup.wakeNow },
+      stopFile: () => node.stopFile,
+      pending: {
+        save: async (stored) => {
+          await this.#disk(node.diskMs);
+          node.pendingText = printStored(stored, null);
+          return undefined;
+        },
+      },
+    });
+  }
+
+  /** Takes over what the last process left, thaws its pods, and ticks until it is stopped. */
+  async run(downMs = 0): Promise<void> {
+    const [node, clock, { signal }] = [this.#node, this.#clock, this.#stopping];
+    if (downMs > 0) await clock.sleep(downMs, signal);
+    const stored = parseStored(node.pendingText, null);
+    if (typeof stored === 'string') throw new Error(`pending.json ${stored}`);
+    this.step.adopt(
+      stored,
+      [...node.onRecord.values()].flatMap((room) => parseRoom(room) ?? []),
+    );
+    node.thawLeftFrozen();
+    const oomKills = () => node.oomKills.splice(0);
+    const agent = new Agent(
+      { clock, reporter: this.#reporter, evictions: this.step, processStatus, oomKills },
+      this.#config(),
+    );
+    const betweenTicks = () => {
+      agent.use(this.#config());
+      return Promise.resolve(false);
+    };
+    const manager = serviceManager({}, { whyUnavailable: 'a test' });
+    await runLoop({
+      agent,
+      clock,
+      wakeup: this.#wakeup,
+      manager,
+      signal,
+      isHealthy: () => true,
+      betweenTicks,
+    });
+    await agent.idle();
+  }
+
+  /** As SIGTERM does. */
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  kill(): void {
+    this.#isKilled = true;
+  }
+
+  #config(): ActiveConfiguration {
+    const [node, clock] = [this.#node, this.#clock];
+    const { policy, evictions, budgetRefused, intervals, reader } = node;
+    const evictor = createApiEvictor({ client: node.client(clock), clock, budgetRefused });
+    const mayKill = node.mayKill && evictions === 'on';
+    return {
+      ...{
+        mode: 'enforce',
+        reader,
+        intervals,
+        memoryQos: undefined,
+        evictionsBecause: undefined,
+        tiers: () => [],
+      },
+      eviction: { policy, evictor, mayKill, evictions, maxSampleAgeMs: 3000, isTraced: false },
+      remoteInputs: { pods: true, statistics: false },
+    };
+  }
+
+  async #audit(timed: TimedEvent): Promise<void> {
+    if (timed.event.kind === 'eviction') this.#node.records.push(auditRecord(timed));
+    this.#node.lines.push(eventLine(timed).line);
+    await this.#disk(this.#node.diskMs);
+  }
+
+  async #disk(ms: number): Promise<void> {
+    if (ms > 0) await this.#clock.sleep(ms, new AbortController().signal);
+  }
+
+  #freezer(): CgroupFreezer {
+    const node = this.#node;
+    const { kernel, onRecord } = node;
+    return new CgroupFreezer({
+      ...{ control: () => kernel.control, processes: kernel.processes, clock: this.#clock },
+      roomOf: (pod) => roomOf(pod, this.step.state),
+      records: {
+        add: async ({ cgroup }, room) => {
+          node.note(`record ${cgroup}`);
+          await this.#disk(node.recordMs);
+          if (node.recordFailure === undefined) onRecord.set(cgroup, room && printRoom(room));
+          return node.recordFailure;
+        },
+        remove: ({ cgroup }) => Promise.resolve(void onRecord.delete(cgroup)),
+      },
+      onThawFailure: (why) => node.lines.push(why),
+    });
+  }
+}
