@@ -16,6 +16,8 @@ export interface Room {
 
 export interface RoomVictim {
   readonly key: string;
+  /** Absent in what 0.6.0 has stored. */
+  readonly priority?: number;
   /** It held less than the cause had gained, so it went as one of several small pods. */
   readonly isSmall: boolean;
 }

@@ -77,7 +77,7 @@ const ROOM = z.object({
   since: z.object({ atMs: z.number(), bytes: integer }),
   lastEvictionAtMs: z.number(),
   bytesPerMs: z.number(),
-  victims: z.array(z.object({ key: z.string(), isSmall: flag })),
+  victims: z.array(z.object({ key: z.string(), priority: lenient(z.number()), isSmall: flag })),
 });
 
 const frozenTime = { frozenMs: z.number(), frozenSinceMs: lenient(z.number()) };

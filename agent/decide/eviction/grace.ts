@@ -1,5 +1,6 @@
 import type { EvictionTrigger, Kill } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import { MIB } from '#config/numbers/bytes.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 import {
   bytesLeft,
@@ -77,6 +78,8 @@ export function apiGraceMs(pod: Pod, askedSeconds: number, killed: Kill | undefi
 const KUBELET_ENDS_WITHIN_MS = 5000;
 /** nodeqos stops waiting for the kubelet if memory would run out within this time, which covers one more tick and a kill. */
 const MIN_LASTING_MS = 1500;
+/** With less than this left, memory hardly falls any further: the node reclaims and stalls until the OOM killer strikes. */
+const EXHAUSTED_BYTES = 25n * MIB;
 /**
  * A drop in available memory is averaged over at least this time, because the kernel's counters move in steps and starting a
  * preStop hook briefly uses memory.
@@ -101,6 +104,7 @@ export function wouldRunOut(
   const samples = trend.get(signal) ?? [];
   const now = samples.at(-1);
   if (now === undefined) return false;
+  if (now.bytes < EXHAUSTED_BYTES) return true;
   const neededMs = Math.max(MIN_LASTING_MS, isSlow ? 0 : KUBELET_ENDS_WITHIN_MS - sinceAcceptedMs);
   return samples.some(({ atMs, bytes }) => {
     const fallBytes = bytes - now.bytes;

@@ -1,5 +1,6 @@
 import { childController } from '#agent/deadline.ts';
 import { mustCutGrace } from '#agent/decide/eviction/grace.ts';
+import { ANSWER_WITHIN_MS } from '#agent/decide/eviction/pending/retry.ts';
 import { podKey } from '#agent/decide/eviction/state/state.ts';
 import type { MemoryTrend } from '#agent/decide/signals/memory-trend.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
@@ -7,9 +8,6 @@ import type { Victim } from '#agent/model/enforcement.ts';
 import type { EvictionOrder, EvictionOutcome, EvictionTrigger } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { CgroupIdentity, Clock, EvictionTarget, Evictor } from '#agent/ports.ts';
-
-/** A request to make room that the API server puts off is repeated for this long, which leaves time to ask another pod. */
-const ANSWER_WITHIN_MS = 3500;
 
 /** An eviction that is handed to an evictor. */
 export interface StartedEviction {
@@ -143,8 +141,17 @@ export class RunningEvictions {
     deps.wake();
   }
 
-  #isLate({ started, isAnswered }: Run): boolean {
-    return !isAnswered && this.#deps.clock.nowMs() - started.startedAtMs >= ANSWER_WITHIN_MS;
+  /** A threshold that the user states would take the next pod over its request instead, so there only a request for room has a deadline. */
+  #isLate({ started: { order, evictor, startedAtMs }, isAnswered }: Run): boolean {
+    const isByRule =
+      order.roomFor !== undefined ||
+      (order.cause.kind === 'threshold' && order.cause.threshold.basis !== undefined);
+    return (
+      isByRule &&
+      evictor.name === 'api' &&
+      !isAnswered &&
+      this.#deps.clock.nowMs() - startedAtMs >= ANSWER_WITHIN_MS
+    );
   }
 
   /**
@@ -172,8 +179,12 @@ export class RunningEvictions {
     );
   }
 
-  get started(): readonly (StartedEviction & Pick<Run, 'stage'>)[] {
-    return [...this.#runs.values()].map(({ started, stage }) => ({ ...started, stage }));
+  get started(): readonly (StartedEviction & Pick<Run, 'stage'> & { readonly isLate: boolean })[] {
+    return [...this.#runs.values()].map((run) => ({
+      ...run.started,
+      stage: run.stage,
+      isLate: this.#isLate(run),
+    }));
   }
 
   /** The evictions whose containers have exited since the previous call. They only await the kubelet's confirmation. */
@@ -185,9 +196,11 @@ export class RunningEvictions {
     return emptied.map(({ started }) => started);
   }
 
-  /** An eviction whose request is still in flight, or that has failed since the last call to `take`. */
-  get unanswered(): StartedEviction | undefined {
-    const asking = [...this.#runs.values()].find(({ isAnswered }) => !isAnswered);
+  /** An eviction whose request is in flight and does not count as failed yet, or that has failed since the last call to `take`. */
+  unanswered(isFailed: (key: string) => boolean): StartedEviction | undefined {
+    const asking = [...this.#runs.values()].find(
+      (run) => !run.isAnswered && !isFailed(podKey(run.started.order.pod)),
+    );
     return asking?.started ?? this.#ended.find(({ outcome }) => outcome.kind !== 'gone');
   }
 

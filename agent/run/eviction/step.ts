@@ -375,7 +375,8 @@ export class EvictionStep {
     const checksStorage = reader.isWithoutStorage !== true && hasStorageLimits(list ?? [], rules.policy);
     const detail = checksStorage && needed !== 'full' ? 'totals' : needed;
     const readsUsage = detail !== undefined && list !== undefined && isUsageFresh(signals.readings, readings);
-    const asked = this.#running.unanswered?.order.pod;
+    const asked = this.#running.unanswered((key) => this.#state.failures.get(key)?.kind === 'unanswered')
+      ?.order.pod;
     const unlistedPods = readsUsage && detail !== 'memory' ? (reader.unlistedPods?.(list) ?? 0) : 0;
     const usageNow = readsUsage ? this.markStuck(reader.usage(list, detail)) : undefined;
     return {

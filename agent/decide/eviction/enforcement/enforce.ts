@@ -30,7 +30,7 @@ const LAST_TICKS_MS = 2 * ENFORCING_TICK_MS;
 /** Memory that falls this soon after a freeze was decided may still be the frozen pods' doing. */
 const FREEZE_TAKES_MS = 50;
 /** How long killed containers may take to exit. */
-export const EXIT_WITHIN_MS = 1000;
+const EXIT_WITHIN_MS = 1000;
 /** How long the kubelet may take to unmount a memory-backed volume after that. */
 const UNMOUNT_MS = 2000;
 /** While memory lasts, nodeqos waits this long for the kubelet, so that the pod still gets its preStop hook and SIGTERM. */
@@ -182,4 +182,11 @@ function keepsRunningOut(
     return wouldRunOut(trend, signal, graceMs, order.isSlow);
   const samples = trend.get(signal)?.filter(({ atMs }) => atMs > freeze.sinceMs + FREEZE_TAKES_MS) ?? [];
   return wouldRunOut(new Map([[signal, samples]]), signal, 0, true);
+}
+
+/** Whether a pod's memory comes back before the node's runs out: nodeqos can still kill it, or has just done so. */
+export function isKilledInTime(key: string, { state, observation, policy }: Context): boolean {
+  const { stage, kill } = state.victims.find(({ order }) => podKey(order.pod) === key) ?? {};
+  const sinceKillMs = observation.atMs - (kill?.atMs ?? observation.atMs);
+  return stage === 'terminating' && sinceKillMs < EXIT_WITHIN_MS && policy.neverKills !== true;
 }

@@ -1,3 +1,4 @@
+import { podName } from '#agent/decide/pods/pod.ts';
 import { availableInForce } from '#agent/decide/signals/own-pages.ts';
 import type { Victim } from '#agent/model/enforcement.ts';
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '#agent/model/eviction.ts';
@@ -7,7 +8,14 @@ import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
 import { uncounted } from './limits.ts';
 import { isOverdue, listedKeys } from './pending.ts';
-import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter, overdueFailure } from './retry.ts';
+import {
+  ANSWER_WITHIN_MS,
+  type AttemptEnd,
+  failuresAfter,
+  isEvictorFailure,
+  outageAfter,
+  overdueFailure,
+} from './retry.ts';
 
 /**
  * Records a started eviction as pending, so that the pod's usage counts as about to be freed. Do not call it in dry-run or when
@@ -88,7 +96,8 @@ export function evictionEnded(
 /** Removes an eviction that was cancelled before it affected the pod, and stops counting it towards eviction.limits. */
 export function evictionWithdrawn(state: EvictionState, { pod, cause }: EvictionOrder): EvictionState {
   const recent = cause.kind === 'taint' ? state.recent : uncounted(state.recent, pod);
-  return { ...state, pending: others(state, pod), recent };
+  const failures = new Map([...state.failures].filter(([key]) => key !== podKey(pod)));
+  return { ...state, pending: others(state, pod), recent, failures };
 }
 
 /** A successful threshold eviction stays pending a little longer, because the kernel's node-wide counters lag. */
@@ -114,6 +123,8 @@ interface RunningEviction {
   /** When the eviction was started, by this or a previous run of the agent. */
   readonly evictedAtMs: number;
   readonly stage: Victim['stage'];
+  /** Its request counts as failed, since it has had no answer in time. */
+  readonly isLate: boolean;
 }
 
 /** Reconciles `state.pending` and `state.victims` with the evictions whose evictor has not returned yet. */
@@ -144,6 +155,7 @@ function syncRunning(
   policy: EvictionPolicy,
 ): EvictionState {
   const key = podKey(running.order.pod);
+  if (running.isLate) return withoutAnswer(state, running.order, atMs);
   const isBack = listed.has(key);
   const known = pendingOf(key, state);
   if (known !== undefined && (known.goneAtMs === undefined || !isBack)) return state;
@@ -161,6 +173,17 @@ function syncRunning(
     ...state,
     backOffUntilMs,
     failures: new Map(state.failures).set(key, overdueFailure(again, atMs)),
+  };
+}
+
+/** The pod's memory is no longer awaited. It still counts towards eviction.limits, since the request may yet be accepted. */
+function withoutAnswer(state: EvictionState, { pod }: EvictionOrder, atMs: number): EvictionState {
+  const why = `the API server has not accepted it within ${ANSWER_WITHIN_MS / 1000} s`;
+  const failure = { kind: 'unanswered', pod: podName(pod), why, atMs, attempts: 1 } as const;
+  return {
+    ...state,
+    pending: others(state, pod),
+    failures: new Map(state.failures).set(podKey(pod), failure),
   };
 }
 

@@ -78,8 +78,10 @@ export function lastAttemptFailed(
   const failure = state.failures.get(podKey(pod));
   if (failure === undefined) return undefined;
   const { kind, why, retryAtMs } = failure;
-  if (kind === 'unreachable') {
-    const isHeld = wasAskedForRoom(podKey(pod), state) && observation.atMs < (state.outage?.retryAtMs ?? 0);
+  if (kind === 'unreachable' || kind === 'unanswered') {
+    const isHeld =
+      kind === 'unanswered' ||
+      (wasAskedForRoom(podKey(pod), state) && observation.atMs < (state.outage?.retryAtMs ?? 0));
     return isHeld ? { kind: 'refused', pod: failure.pod, why } : undefined;
   }
   if (policy.retriesBudgets === true && retryAtMs !== undefined)
