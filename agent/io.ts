@@ -53,6 +53,8 @@ export interface Keyboard {
 export interface SignalControl {
   /** From now on the first signal aborts `Io.signal`; a second one ends the process. */
   catch(): void;
+  /** Leaves signals to their default action again, until the next `catch`. One that was caught ends the process now. */
+  release(): Promise<void>;
   /** While `mustFinish` holds, cleaning up matters more than ending promptly: no deadline, and signals stay caught. */
   waiveDeadlineWhile(mustFinish: () => boolean): void;
   /** Resolves `ms` after a caught signal, or after this call if that is later; never while the deadline is waived. */

@@ -5,10 +5,13 @@ import { runProgram } from './program.ts';
 
 /** Runs the command line of this process. Sets exitCode instead of calling exit(), so that stdout is flushed first. */
 export async function main(): Promise<void> {
-  // Before the agent's code is loaded, which would grow the heap and start the compilers.
-  if (process.argv[2] === 'run' && !process.argv.includes('--once'))
-    (await import('./assembly/agent/v8-flags.ts')).tuneV8ForDaemon();
   const io = processIo(process);
+  if (process.argv[2] === 'run') {
+    // A signal has to wait until the agent knows whether an earlier one has left a pod frozen.
+    io.signals?.catch();
+    // Before the agent's code is loaded, which would grow the heap and start the compilers.
+    if (!process.argv.includes('--once')) (await import('./assembly/agent/v8-flags.ts')).tuneV8ForDaemon();
+  }
   const status = await runProgram(process.argv.slice(2), io);
   // Set early, since the deadline after a signal may expire while output is being flushed.
   process.exitCode = status;

@@ -49,6 +49,7 @@ export async function runDaemon(daemon: Daemon, runTicks: () => Promise<void>): 
     stopping.abort();
   };
   io.signal.addEventListener('abort', stop, { once: true });
+  if (io.signal.aborted) stop();
   // It thaws frozen pods, which a crash or a second signal must not skip.
   process.once('exit', stop);
   io.signals?.waiveDeadlineWhile(() => resetsOnStop(daemon));

@@ -18,6 +18,7 @@ import { loadRoot } from '#agent/inputs/root.ts';
 import { treeWarnings } from '#agent/inputs/tree-warnings.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
 import { loadNative } from '#agent/native/load-native.ts';
+import { SlowInput, withQuickInputsOnly } from '#agent/observe/files/slow-input.ts';
 import { isPlainDirectory } from '#agent/observe/node/cgroup2.ts';
 import { hostFactsOf } from '#agent/observe/node/host.ts';
 import { KubeletDetector } from '#agent/observe/node/kubelet-process.ts';
@@ -39,7 +40,7 @@ import {
 import type { Signal } from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
 import { chooseLimitWriter, type LimitWriterChoice } from '../limits/limit-writer.ts';
-import { findLeftFrozen, thawLeftFrozen } from '../limits/thaw.ts';
+import { findLeftFrozen, type LeftFrozen, thawLeftFrozen } from '../limits/thaw.ts';
 import { takeBackLeftLoans } from '../memory-qos/left-loans.ts';
 import { Daemon } from './daemon.ts';
 import { reportedEvictionMode } from './eviction-mode.ts';
@@ -47,6 +48,8 @@ import {
   type AgentEnvironment,
   type AgentEvictionMode,
   type AgentInputs,
+  type AgentSettings,
+  type AgentSources,
   closeClients,
   openSources,
   readSettings,
@@ -76,10 +79,13 @@ export async function createDaemon(params: RunParams, io: Io, clock: Clock = sys
     kubelet: new KubeletDetector(root, clock),
     processes: root.kind === 'host' && !root.isFake ? hostProcesses(native) : undefined,
   };
-  await takeBackLeftLoans(env);
-  const read = await readOrThaw(env);
-  const leftFrozen = findLeftFrozen(env, settingsInForce(read.node.nodeqos, params));
+  const { settings, leftFrozen } = await readSettingsOrThaw(env);
+  let opened: AgentSources | undefined;
   try {
+    opened = await openSources(settings, env);
+    // Only a frozen pod is worth delaying a signal for, and files of pods can take long to read.
+    if (leftFrozen.isEmpty || !opened.pods.isRemote) await thawAndRelease(leftFrozen.thaw, io);
+    const read = withEvictionMode(opened, env);
     const nodeWatch = new NodeWatch(env);
     const [failure] = await Promise.all([
       read.pods.first(),
@@ -96,23 +102,39 @@ export async function createDaemon(params: RunParams, io: Io, clock: Clock = sys
     return new Daemon(env, withEvictionMode(inputs, env), nodeWatch, leftFrozen);
   } catch (error) {
     // An open watch would keep the process from exiting, for example when another run holds the lock.
-    closeClients(read);
+    if (opened !== undefined) closeClients(opened);
     await leftFrozen.thaw();
     throw error;
   }
 }
 
-/** A mistake that ends this start must not keep a pod frozen. Throws Failure. */
-async function readOrThaw(env: AgentEnvironment): Promise<AgentInputs> {
-  try {
-    return withEvictionMode(await openSources(readSettings(env), env), env);
-  } catch (error) {
-    const { mode, stateDir } = salvagedForUndo(env.params.files, env.root);
-    await thawLeftFrozen(env, { mode: env.params.mode ?? mode, stateDir }).catch((second: unknown) => {
-      if (!(second instanceof Failure)) throw second;
-    });
+/** Neither a mistake that ends this start nor a signal during a slow read may keep a pod frozen. Throws Failure. */
+async function readSettingsOrThaw(
+  env: AgentEnvironment,
+): Promise<{ readonly settings: AgentSettings; readonly leftFrozen: LeftFrozen }> {
+  const read = async (): Promise<AgentSettings> => {
+    await takeBackLeftLoans(env);
+    return readSettings(env);
+  };
+  const thaw = async (): Promise<void> => {
+    try {
+      const { mode, stateDir } = await withQuickInputsOnly(() => salvagedForUndo(env.params.files, env.root));
+      await thawLeftFrozen(env, { mode: env.params.mode ?? mode, stateDir });
+    } catch (error) {
+      if (!(error instanceof Failure || error instanceof SlowInput)) throw error;
+    }
+  };
+  const settings = await withQuickInputsOnly(read).catch(async (error: unknown) => {
+    await thawAndRelease(thaw, env.io);
+    if (error instanceof SlowInput) return await read();
     throw error;
-  }
+  });
+  return { settings, leftFrozen: findLeftFrozen(env, settingsInForce(settings.node.nodeqos, env.params)) };
+}
+
+async function thawAndRelease(thaw: () => Promise<void>, { signals }: Io): Promise<void> {
+  await thaw();
+  await signals?.release();
 }
 
 /** Prints the startup warnings, records the start, and takes over the evictions that an earlier run left pending. */

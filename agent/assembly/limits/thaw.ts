@@ -1,4 +1,4 @@
-import { FrozenRecords } from '#agent/act/eviction/frozen-records.ts';
+import { FrozenRecords, type LeftRecord } from '#agent/act/eviction/frozen-records.ts';
 import { PendingFile } from '#agent/act/eviction/pending-file.ts';
 import { thawLeftBehind } from '#agent/act/eviction/terminate.ts';
 import { childController } from '#agent/deadline.ts';
@@ -9,6 +9,7 @@ import { readBootId } from '#agent/observe/node/machine.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
 import type { CgroupIdentity, Clock } from '#agent/ports.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
+import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { closeMount, openMount } from '#cgroup/disk/mount.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
@@ -25,6 +26,7 @@ interface Starting {
 
 /** The pods that a starting agent finds frozen. */
 export interface LeftFrozen {
+  readonly isEmpty: boolean;
   /** The rooms of those that were causes. */
   readonly rooms: readonly Room[];
   /** Thaws them, once. */
@@ -33,15 +35,17 @@ export interface LeftFrozen {
 
 /**
  * Such a pod was using up the memory, so it stays frozen until this run is ready to evict and calls `thaw`. If the start is slow,
- * as without an API server, it is thawed before that. Throws Failure.
+ * as without an API server, or a signal comes, it is thawed before that. Throws Failure.
  */
 export function findLeftFrozen(env: Starting, settings: Settings): LeftFrozen {
   const { root, io, clock } = env;
   const { stateDirectory } = writablePaths(root, settings.stateDir);
-  const { records } = new FrozenRecords(stateDirectory, readBootId(root.files) ?? null).list();
+  const bootId = readBootId(root.files) ?? null;
+  const { records } = new FrozenRecords(stateDirectory, bootId).list();
   const timer = childController(io.signal);
   const thawed = clock.sleep(MAX_FREEZE_MS, timer.signal).then(() => thawLeftFrozen(env, settings));
   return {
+    isEmpty: placesIn(records, stateDirectory, bootId).every((place) => !isFrozen(root, place)),
     rooms: records.flatMap(({ room }) => room ?? []),
     thaw: () => {
       timer.abort();
@@ -76,26 +80,33 @@ export async function thawLeftovers(
   const bootId = readBootId(root.files) ?? null;
   const store = new FrozenRecords(paths.stateDirectory, bootId);
   const { records, problems } = store.list();
-  // The cgroup evictor freezes a pod for a moment too, once its eviction is pending.
-  const { pending } = new PendingFile(paths.stateDirectory, bootId).read();
-  const places = [
-    ...records.map(({ place }) => place),
-    ...pending.map(({ unfinished }) => unfinished?.place),
-  ];
   const unknown = problems.map((problem) => warning('frozen-pods-unknown', problem));
   const warnings: Warning[] = [];
   const stillFrozen = new Set<bigint>();
-  for (const place of places) {
-    if (place === undefined || stillFrozen.has(place.inode) || !isFrozen(root, place)) continue;
+  for (const place of placesIn(records, paths.stateDirectory, bootId)) {
+    if (stillFrozen.has(place.inode) || !isFrozen(root, place)) continue;
     const why = isDryRun ? 'this is a dry run' : await thaw(root, paths, place);
     if (why !== undefined) stillFrozen.add(place.inode);
     warnings.push(frozenWarning(root, place, why));
   }
   if (isDryRun) return { warnings, unknown, hasFailed: false };
-  for (const { path, place } of records) {
+  // An agent that is running freezes its pods again, and relies on its records.
+  const lock = readLockStatus(paths.stateDirectory);
+  const isInUse = lock.kind === 'held' && lock.command === 'run' && lock.pid !== process.pid;
+  for (const { path, place } of isInUse ? [] : records) {
     if (place === undefined || !stillFrozen.has(place.inode)) await store.discard(path);
   }
   return { warnings, unknown, hasFailed: stillFrozen.size > 0 };
+}
+
+/** The cgroups that may be frozen. The cgroup evictor freezes a pod for a moment too, once its eviction is pending. */
+function placesIn(
+  records: readonly LeftRecord[],
+  stateDirectory: string,
+  bootId: string | null,
+): readonly CgroupIdentity[] {
+  const { pending } = new PendingFile(stateDirectory, bootId).read();
+  return [...records, ...pending.map(({ unfinished }) => unfinished)].flatMap((one) => one?.place ?? []);
 }
 
 function isFrozen({ cgroups }: NodeRoot, { cgroup, inode }: CgroupIdentity): boolean {

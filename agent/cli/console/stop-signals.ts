@@ -34,6 +34,14 @@ export class StopSignals implements SignalControl {
     for (const name of NAMES) this.#owner.on(name, this.#caught);
   }
 
+  async release(): Promise<void> {
+    // A signal that is caught but not yet delivered would be lost with its handler. Two turns have a poll between them.
+    await nextTurn();
+    await nextTurn();
+    if (this.signal.aborted) this.#die();
+    this.#stopCatching();
+  }
+
   waiveDeadlineWhile(mustFinish: () => boolean): void {
     this.#mustFinish = mustFinish;
   }
@@ -53,11 +61,7 @@ export class StopSignals implements SignalControl {
       if (!(error instanceof SlowInput)) throw error;
     }
     beforeSlow?.();
-    // A signal that is caught but not yet delivered would be lost with its handler. Two turns have a poll between them.
-    await nextTurn();
-    await nextTurn();
-    if (this.signal.aborted) this.#die();
-    this.#release();
+    await this.release();
     try {
       return await read();
     } finally {
@@ -68,7 +72,7 @@ export class StopSignals implements SignalControl {
   }
 
   readonly #caught = (name: NodeJS.Signals): void => {
-    this.#release();
+    this.#stopCatching();
     this.#stop.abort(name);
     void this.overdue(DEADLINE_MS).then(() => {
       // exit() joins the thread pool, so it would hang on a write that blocks in the kernel, or on a name lookup.
@@ -80,7 +84,7 @@ export class StopSignals implements SignalControl {
     });
   };
 
-  #release(): void {
+  #stopCatching(): void {
     this.#isCatching = false;
     for (const name of NAMES) this.#owner.off(name, this.#caught);
   }

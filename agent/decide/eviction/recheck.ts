@@ -5,7 +5,7 @@ import { isGrowing } from './history/gain.ts';
 import { isOverdue, listedPods } from './pending/pending.ts';
 import { headroomOf } from './protect/headroom.ts';
 import { untilDue } from './protect/rule.ts';
-import { pendingOf, podKey } from './state/state.ts';
+import { isTerminating, pendingOf, podKey } from './state/state.ts';
 import { isMet } from './thresholds/thresholds.ts';
 import type { Context } from './verdict/context.ts';
 import { beingFreed, outlookOf } from './verdict/node-checks.ts';
@@ -63,6 +63,9 @@ export function isStillDue(order: EvictionOrder, context: Context): boolean {
 export function hasCauseGone({ roomFor }: EvictionOrder, { state, observation, policy }: Context): boolean {
   if (roomFor === undefined) return false;
   const key = podKey(roomFor.pod);
-  const isTerminating = observation.pods.some((pod) => pod.terminating && podKey(pod) === key);
-  return isTerminating || pendingOf(key, state) !== undefined || !listedPods(observation, policy)(key);
+  return (
+    isTerminating(key, observation.pods) ||
+    pendingOf(key, state) !== undefined ||
+    !listedPods(observation, policy)(key)
+  );
 }

@@ -1,7 +1,7 @@
 import { childController } from '#agent/deadline.ts';
 import { mustCutGrace } from '#agent/decide/eviction/grace.ts';
 import { ANSWER_WITHIN_MS } from '#agent/decide/eviction/pending/retry.ts';
-import { podKey } from '#agent/decide/eviction/state/state.ts';
+import { isTerminating, podKey } from '#agent/decide/eviction/state/state.ts';
 import type { MemoryTrend } from '#agent/decide/signals/memory-trend.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
 import type { Victim } from '#agent/model/enforcement.ts';
@@ -165,8 +165,7 @@ export class RunningEvictions {
   /** The pod list can show a deletion long before a busy API server has answered the request. */
   noteDeletions(pods: readonly Pod[]): void {
     for (const [key, run] of this.#runs)
-      if (run.started.evictor.name === 'api' && pods.some((pod) => pod.terminating && podKey(pod) === key))
-        markTerminating(run);
+      if (run.started.evictor.name === 'api' && isTerminating(key, pods)) markTerminating(run);
   }
 
   /** Marks the evictions whose pods had an OOM kill since the previous tick, including any that this tick is about to start. */

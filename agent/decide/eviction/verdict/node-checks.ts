@@ -8,18 +8,22 @@ import { comesInTime } from '../pending/in-time.ts';
 import { within } from '../pending/limits.ts';
 import { pendingAmount, shortfall } from '../pending/pending.ts';
 import { wasAskedForRoom } from '../protect/room.ts';
+import { isTerminating } from '../state/state.ts';
 import { isMet } from '../thresholds/thresholds.ts';
 import type { Context, Outlook, Shortage } from './context.ts';
 import type { SkipReason } from './reasons.ts';
 
 /**
  * Blocks evictions while an eviction request is in flight, or until the next retry if the API server or the runtime is down. A
- * failed request to make room holds back only its own pod (`lastAttemptFailed`).
+ * failed request to make room holds back only its own pod (`lastAttemptFailed`). One whose answer was merely lost holds back none.
  */
-export function unanswered({ state, observation }: Context): SkipReason | undefined {
+export function unanswered({ state, observation, policy }: Context): SkipReason | undefined {
   const { outage } = state;
   const isBackingOff =
-    outage !== undefined && observation.atMs < outage.retryAtMs && !wasAskedForRoom(outage.key, state);
+    outage !== undefined &&
+    observation.atMs < outage.retryAtMs &&
+    !wasAskedForRoom(outage.key, state) &&
+    !(policy.evictsCause === true && isTerminating(outage.key, observation.pods));
   const pod = observation.unanswered ?? (isBackingOff ? outage.pod : undefined);
   return pod === undefined ? undefined : { kind: 'unanswered', pod };
 }

@@ -82,7 +82,7 @@ export function lastAttemptFailed(
     const isHeld =
       kind === 'unanswered' ||
       (wasAskedForRoom(podKey(pod), state) && observation.atMs < (state.outage?.retryAtMs ?? 0));
-    return isHeld ? { kind: 'refused', pod: failure.pod, why } : undefined;
+    return isHeld && !pod.terminating ? { kind: 'refused', pod: failure.pod, why } : undefined;
   }
   if (policy.retriesBudgets === true && retryAtMs !== undefined)
     return observation.atMs < retryAtMs ? { kind: 'retrying', pod: failure.pod, why } : undefined;
