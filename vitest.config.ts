@@ -56,7 +56,7 @@ const bundleSimulations: Plugin = {
   name: 'bundle-simulations',
   enforce: 'pre',
   async load(id) {
-    if (!/\/test\/simulation\/(?:simulation|many-seeds|twins\/twins|room\/room)\.test\.ts$/.test(id))
+    if (!/\/test\/simulation\/(?:simulation|many-seeds|twins\/twins|grid\/grid)\.test\.ts$/.test(id))
       return undefined;
     const { outputFiles } = await build({
       entryPoints: [id],

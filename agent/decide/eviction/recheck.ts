@@ -1,10 +1,12 @@
+// Judges an eviction again: just before it starts, and while its request is open.
+
 import { type EvictionOrder, isEarly, type PressureOrder } from '#agent/model/eviction.ts';
 import { MEMORY_SIGNALS, NOISE_BYTES } from '../signals/memory-trend.ts';
 import { isFrozen, unfrozenBytesPerMs } from './enforcement/ledger.ts';
 import { isGrowing } from './history/gain.ts';
 import { isOverdue, listedPods } from './pending/pending.ts';
-import { headroomOf } from './protect/headroom.ts';
-import { untilDue } from './protect/rule.ts';
+import { headroomOf, untilOomMarginBytes } from './protect/headroom.ts';
+import { mayStepBack, untilDue } from './protect/rule.ts';
 import { isTerminating, pendingOf, podKey } from './state/state.ts';
 import { isMet } from './thresholds/thresholds.ts';
 import type { Context } from './verdict/context.ts';
@@ -57,6 +59,31 @@ export function isStillDue(order: EvictionOrder, context: Context): boolean {
   if (threshold.basis === undefined || isEarly(cause)) return isBelow;
   if (isBelow && (policy.isLastResort === true || stalled.includes(threshold.signal))) return true;
   return untilDue(headroomOf(threshold, reading, samples, -noiseBytes), unfrozenBytesPerMs(state)).bytes < 0n;
+}
+
+/** A request that is open for this long counts as failed, which leaves time to ask another pod during one freeze. */
+const ANSWER_WITHIN_MS = 3500;
+/** The time that a first request gets if the cause is about to be evicted in its place. */
+const LAST_ANSWER_MS = 500;
+
+/** Whether a request of the rule of `profile: protect` that is still open counts as failed. */
+export function isLate(
+  order: EvictionOrder,
+  openMs: number,
+  { state, observation, policy }: Context,
+): boolean {
+  const { cause, roomFor } = order;
+  if (cause.kind !== 'threshold' || (roomFor === undefined && cause.threshold.basis === undefined))
+    return false;
+  if (openMs >= ANSWER_WITHIN_MS) return true;
+  const reading = observation.readings.get(cause.threshold.signal);
+  if (roomFor === undefined || reading === undefined || mayStepBack(cause.threshold, policy)) return false;
+  const headroom = headroomOf(cause.threshold, reading, state.history.samples);
+  return (
+    (openMs >= LAST_ANSWER_MS || order.retry !== undefined) &&
+    !isFrozen(roomFor.pod, state) &&
+    untilOomMarginBytes(headroom, unfrozenBytesPerMs(state)) < 0n
+  );
 }
 
 /** Whether the pod that an eviction makes room for has left the node, or is about to. */

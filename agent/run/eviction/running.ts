@@ -1,6 +1,5 @@
 import { childController } from '#agent/deadline.ts';
 import { mustCutGrace } from '#agent/decide/eviction/grace.ts';
-import { ANSWER_WITHIN_MS } from '#agent/decide/eviction/pending/retry.ts';
 import { isTerminating, podKey } from '#agent/decide/eviction/state/state.ts';
 import type { MemoryTrend } from '#agent/decide/signals/memory-trend.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
@@ -52,6 +51,7 @@ export interface RunningDependencies {
 /** What a request to the API server has to know while it waits to be sent, or to be repeated. */
 interface RequestQuestions {
   isWanted(order: EvictionOrder): boolean;
+  isLate(order: EvictionOrder, openMs: number): boolean;
   holdsPodsFrozen(order: EvictionOrder): boolean;
 }
 
@@ -64,6 +64,8 @@ interface Run {
   readonly warnings: string[];
   stage: Victim['stage'];
   isAnswered: boolean;
+  /** Its request counts as failed, although it is still open. */
+  isLate: boolean;
   isCancelled: boolean;
   isOomKilled: boolean;
 }
@@ -98,6 +100,7 @@ export class RunningEvictions {
       warnings: [],
       stage: 'asked',
       isAnswered: evictor.name !== 'api' && evictor.name !== 'cri',
+      isLate: false,
       isCancelled: false,
       isOomKilled: this.#oomKilled.has(key),
     };
@@ -123,7 +126,7 @@ export class RunningEvictions {
         deps.wake();
       },
       isCancelled: () => (run.isCancelled ||= !deps.isWanted(order)),
-      mayRetry: () => (order.roomFor === undefined ? deps.holdsPodsFrozen(order) : !this.#isLate(run)),
+      mayRetry: () => (order.roomFor === undefined ? deps.holdsPodsFrozen(order) : !run.isLate),
       onWarning: (message) => warnings.push(message),
     };
     const outcome = await evictor
@@ -141,19 +144,6 @@ export class RunningEvictions {
     deps.wake();
   }
 
-  /** A threshold that the user states would take the next pod over its request instead, so there only a request for room has a deadline. */
-  #isLate({ started: { order, evictor, startedAtMs }, isAnswered }: Run): boolean {
-    const isByRule =
-      order.roomFor !== undefined ||
-      (order.cause.kind === 'threshold' && order.cause.threshold.basis !== undefined);
-    return (
-      isByRule &&
-      evictor.name === 'api' &&
-      !isAnswered &&
-      this.#deps.clock.nowMs() - startedAtMs >= ANSWER_WITHIN_MS
-    );
-  }
-
   /**
    * Cuts grace periods short where available memory is falling, or would run out before they end. This applies only to evictions
    * for a hard memory threshold that do not go through the API server.
@@ -162,10 +152,15 @@ export class RunningEvictions {
     for (const { grace } of this.#runs.values()) grace?.update(trend);
   }
 
-  /** The pod list can show a deletion long before a busy API server has answered the request. */
-  noteDeletions(pods: readonly Pod[]): void {
-    for (const [key, run] of this.#runs)
-      if (run.started.evictor.name === 'api' && isTerminating(key, pods)) markTerminating(run);
+  /** Follows the open requests to the API server. The pod list can show a deletion long before a busy server has answered. */
+  reviewRequests(pods: readonly Pod[]): void {
+    for (const [key, run] of this.#runs) {
+      const { evictor, order, startedAtMs } = run.started;
+      if (evictor.name !== 'api') continue;
+      if (isTerminating(key, pods)) markTerminating(run);
+      run.isLate =
+        !run.isAnswered && (run.isLate || this.#deps.isLate(order, this.#deps.clock.nowMs() - startedAtMs));
+    }
   }
 
   /** Marks the evictions whose pods had an OOM kill since the previous tick, including any that this tick is about to start. */
@@ -178,12 +173,8 @@ export class RunningEvictions {
     );
   }
 
-  get started(): readonly (StartedEviction & Pick<Run, 'stage'> & { readonly isLate: boolean })[] {
-    return [...this.#runs.values()].map((run) => ({
-      ...run.started,
-      stage: run.stage,
-      isLate: this.#isLate(run),
-    }));
+  get started(): readonly (StartedEviction & Pick<Run, 'stage' | 'isLate'>)[] {
+    return [...this.#runs.values()].map(({ started, stage, isLate }) => ({ ...started, stage, isLate }));
   }
 
   /** The evictions whose containers have exited since the previous call. They only await the kubelet's confirmation. */
@@ -196,10 +187,8 @@ export class RunningEvictions {
   }
 
   /** An eviction whose request is in flight and does not count as failed yet, or that has failed since the last call to `take`. */
-  unanswered(isFailed: (key: string) => boolean): StartedEviction | undefined {
-    const asking = [...this.#runs.values()].find(
-      (run) => !run.isAnswered && !isFailed(podKey(run.started.order.pod)),
-    );
+  get unanswered(): StartedEviction | undefined {
+    const asking = [...this.#runs.values()].find(({ isAnswered, isLate }) => !isAnswered && !isLate);
     return asking?.started ?? this.#ended.find(({ outcome }) => outcome.kind !== 'gone');
   }
 

@@ -17,7 +17,7 @@ import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
 import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
 import { newestRooms, withRoom } from '#agent/decide/eviction/protect/room.ts';
 import { withoutImagined, withSpared } from '#agent/decide/eviction/protect/spared.ts';
-import { isStillDue, recheckEviction } from '#agent/decide/eviction/recheck.ts';
+import { isLate, isStillDue, recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
 import { hasStorageLimits } from '#agent/decide/eviction/storage-limits.ts';
@@ -98,6 +98,8 @@ export class EvictionStep {
     this.#running = new RunningEvictions({
       ...deps,
       isWanted: (order) => this.#isWanted(order),
+      isLate: (order, openMs) =>
+        this.#tick !== undefined && isLate(order, openMs, this.#contextOf(this.#tick)),
       holdsPodsFrozen: (order) =>
         this.#state.victims.some((one) => one.order === order && one.freeze !== undefined),
     });
@@ -271,21 +273,17 @@ export class EvictionStep {
   }
 
   /** Decides what is frozen and killed, and has the keeper do it. Resolves with whether a pod was frozen or thawed. */
-  async #enforce({ observation, reader, rules, isShort }: Tick): Promise<boolean> {
+  async #enforce(tick: Tick): Promise<boolean> {
     const keeper = this.#keeper;
     if (keeper === undefined) return false;
-    const { clock, signal } = this.#deps;
     const before = this.#state;
-    const isAllowed =
-      before.victims.length > 0 &&
-      rules.mayKill === true &&
-      !signal.aborted &&
-      this.#deps.stopFile?.() === undefined;
-    this.#state = enforce(
-      { state: before, observation: { ...observation, atMs: clock.nowMs() }, policy: rules.policy },
-      { isAllowed, isShort, hasFailed: (pod, victim) => keeper.hasFailed(pod, victim) },
-    );
-    await keeper.match(this.#state.victims, reader);
+    const mayKill = tick.rules.mayKill === true && !this.#deps.signal.aborted;
+    this.#state = enforce(this.#contextOf(tick), {
+      isAllowed: mayKill && before.victims.length > 0 && this.#deps.stopFile?.() === undefined,
+      isShort: tick.isShort,
+      hasFailed: (pod, victim) => keeper.hasFailed(pod, victim),
+    });
+    await keeper.match(this.#state.victims, tick.reader);
     return frozenIn(before) !== frozenIn(this.#state);
   }
 
@@ -298,11 +296,18 @@ export class EvictionStep {
     );
   }
 
-  /** The context of a tick, with the signals as they are now. */
-  #reread({ observation, reader, rules }: Tick): Context {
+  #contextOf({ observation, rules }: Tick, readings = observation.readings): Context {
     const atMs = this.#deps.clock.nowMs();
-    const readings = freshReadings(reader.signals(atMs).readings, atMs, rules.maxSampleAgeMs);
     return { state: this.#state, observation: { ...observation, readings, atMs }, policy: rules.policy };
+  }
+
+  /** The context of a tick, with the signals as they are now. */
+  #reread(tick: Tick): Context {
+    const atMs = this.#deps.clock.nowMs();
+    return this.#contextOf(
+      tick,
+      freshReadings(tick.reader.signals(atMs).readings, atMs, tick.rules.maxSampleAgeMs),
+    );
   }
 
   #resumeInherited(
@@ -334,7 +339,7 @@ export class EvictionStep {
 
   async #recordOutcomes(list: PodListAt, policy: EvictionPolicy): Promise<void> {
     const { reporter, signal } = this.#deps;
-    this.#running.noteDeletions(list.pods);
+    this.#running.reviewRequests(list.pods);
     // A pod whose killed containers have exited has released its memory. Treat it as gone without waiting for the kubelet to
     // clean up, so that its memory no longer counts as about to be freed.
     for (const { order, startedAtMs } of this.#running.takeEmptied(
@@ -375,8 +380,7 @@ export class EvictionStep {
     const checksStorage = reader.isWithoutStorage !== true && hasStorageLimits(list ?? [], rules.policy);
     const detail = checksStorage && needed !== 'full' ? 'totals' : needed;
     const readsUsage = detail !== undefined && list !== undefined && isUsageFresh(signals.readings, readings);
-    const asked = this.#running.unanswered((key) => this.#state.failures.get(key)?.kind === 'unanswered')
-      ?.order.pod;
+    const asked = this.#running.unanswered?.order.pod;
     const unlistedPods = readsUsage && detail !== 'memory' ? (reader.unlistedPods?.(list) ?? 0) : 0;
     const usageNow = readsUsage ? this.markStuck(reader.usage(list, detail)) : undefined;
     return {

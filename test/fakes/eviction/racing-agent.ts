@@ -29,6 +29,8 @@ export class RacingAgent {
   /** A killed process never wakes up again. */
   readonly #clock: Clock;
   #isKilled = false;
+  #isHanging = false;
+  #isReloadRequested = false;
 
   constructor(node: RacingNode) {
     this.#node = node;
@@ -76,8 +78,10 @@ export class RacingAgent {
       this.#config(),
     );
     const betweenTicks = () => {
+      if (this.#isReloadRequested) this.step.thaw();
+      this.#isReloadRequested = false;
       agent.use(this.#config());
-      return Promise.resolve(false);
+      return this.#isHanging ? NEVER : Promise.resolve(false);
     };
     const manager = serviceManager({}, { whyUnavailable: 'a test' });
     await runLoop({
@@ -92,9 +96,20 @@ export class RacingAgent {
     await agent.idle();
   }
 
+  /** The next tick has the node's present settings. */
+  reload(): void {
+    this.#isReloadRequested = true;
+    this.#wakeup.wake();
+  }
+
   /** As SIGTERM does. */
   stop(): void {
     this.#stopping.abort();
+  }
+
+  /** No further tick starts, but its timers run. */
+  hang(): void {
+    this.#isHanging = true;
   }
 
   kill(): void {

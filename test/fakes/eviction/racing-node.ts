@@ -22,7 +22,8 @@ export interface Racer {
   readonly name: string;
   usedMib: number;
   mibPerSecond: number;
-  /** It stops growing at this size. */
+  /** It grows from this time on, and up to this size. */
+  readonly growsFromMs?: number;
   readonly peakMib?: number;
   readonly requestMib?: number;
   readonly limitMib?: number;
@@ -155,6 +156,10 @@ export class RacingNode {
     return found;
   }
 
+  get racers(): readonly Racer[] {
+    return this.#placed.map(({ racer }) => racer);
+  }
+
   isFrozen(name: string): boolean {
     return this.kernel.isFrozen(this.pod(name).cgroup);
   }
@@ -204,7 +209,7 @@ export class RacingNode {
       if (signal.aborted) throw noAnswer('it was broken off');
       if (method === 'PATCH') return TOLD;
       if (method === 'POST' && this.protectedPods.has(racer.name)) return BUDGET;
-      const fault = ofWebhook ?? this.faults.shift();
+      const fault = (method === 'POST' ? ofWebhook : undefined) ?? this.faults.shift();
       if (fault instanceof Error) throw fault;
       if (fault !== undefined) return fault;
       if (this.dryRunPods.has(racer.name)) return TOLD;
@@ -232,7 +237,8 @@ export class RacingNode {
       !kernel.isFrozen(cgroup) &&
       (racer.endsAtMs === undefined || !this.done.includes(`kill ${racer.name}/app`))
     ) {
-      const untilPeakMib = Math.max(0, (racer.peakMib ?? Infinity) - racer.usedMib);
+      const untilPeakMib =
+        nowMs < (racer.growsFromMs ?? 0) ? 0 : Math.max(0, (racer.peakMib ?? Infinity) - racer.usedMib);
       racer.usedMib += Math.min((racer.mibPerSecond * this.stepMs) / 1000, untilPeakMib, this.leftMib);
     }
   }

@@ -8,8 +8,9 @@ import { hasMemoryVolume } from '#agent/decide/pods/pod.ts';
 import { bytesLeft, type MemoryTrend, NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
 import type { Freeze, Victim } from '#agent/model/enforcement.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import { greatest } from '#config/numbers/bytes.ts';
 import { IMMEDIATE_GRACE_SECONDS, isSlowLeak, wouldRunOut } from '../grace.ts';
-import { isGrowing, lastSecondBytes, podHistory } from '../history/gain.ts';
+import { isGrowing, podHistory, recentBytesPerMs } from '../history/gain.ts';
 import { podUnreclaimableBytes } from '../history/samples.ts';
 import { hasCauseGone, isStillDue } from '../recheck.ts';
 import { type EvictionState, pendingOf, podKey, roomOf } from '../state/state.ts';
@@ -35,8 +36,8 @@ const EXIT_WITHIN_MS = 1000;
 const UNMOUNT_MS = 2000;
 /** While memory lasts, nodeqos waits this long for the kubelet, so that the pod still gets its preStop hook and SIGTERM. */
 const OVERDUE_AFTER_MS = 8000;
-/** A pod other than the cause is frozen if it takes more than 1/8 of the remaining memory in a second. */
-const ALONGSIDE_SHARE = 8n;
+/** A pod other than the cause is frozen if it would use up the memory within this time on its own. */
+const ALONGSIDE_MS = 8000;
 
 export interface Circumstances {
   /** The settings allow freezing and killing, and there is no stop file. */
@@ -125,12 +126,11 @@ function growingAlongside(victim: Victim, cause: Pod, { state, observation }: Co
   );
   const otherVictims = state.victims.flatMap((one) => (one === victim ? [] : podKey(one.order.pod)));
   for (const key of [podKey(cause), ...otherVictims, ...state.freezes.refused]) inLine.delete(key);
-  const leftBytes = bytesLeft(state.history.trend, victim.signal) ?? 0n;
-  return observation.pods.filter((pod) => {
-    if (!inLine.has(podKey(pod))) return false;
-    const grownBytes = lastSecondBytes(pod, state.history.samples);
-    return isFrozen(pod, state) || (grownBytes > NOISE_BYTES && grownBytes * ALONGSIDE_SHARE > leftBytes);
-  });
+  // However little is left, a pod that moves by no more than noise in a second is not frozen.
+  const leftBytes = greatest(8n * NOISE_BYTES, bytesLeft(state.history.trend, victim.signal) ?? 0n);
+  const isFast = (pod: Pod): boolean =>
+    recentBytesPerMs(pod, state.history.samples) * ALONGSIDE_MS > Number(leftBytes);
+  return observation.pods.filter((pod) => inLine.has(podKey(pod)) && (isFrozen(pod, state) || isFast(pod)));
 }
 
 /** Whether memory would run out before the kubelet has ended the victim, by its recent fall or by the cause's known pace. */
@@ -163,12 +163,17 @@ function killOf(
   if (wasFrozen && !circumstances.hasFailed(order.pod, victim))
     return { because: 'running-out', graceMs: 0, atMs };
   const graceMs = atMs - acceptedAtMs;
-  const releaseMs = EXIT_WITHIN_MS + (hasMemoryVolume(order.pod) ? UNMOUNT_MS : 0);
-  const isFreezeEnding = freeze !== undefined && freeze.untilMs - atMs <= releaseMs;
+  const isFreezeEnding = freeze !== undefined && freeze.untilMs - atMs <= releaseMs(victim);
   if (isFreezeEnding || keepsRunningOut(victim, freeze, graceMs, context.state.history.trend))
     return { because: 'running-out', graceMs, atMs };
   if (graceMs < (cutsGrace ? IMMEDIATE_GRACE_SECONDS * 1000 : OVERDUE_AFTER_MS)) return undefined;
   return { because: cutsGrace ? 'grace-cut' : 'overdue', graceMs, atMs };
+}
+
+/** How long before the end of a freeze the victim is killed. A small pod with a volume leaves the next one as much time. */
+function releaseMs({ order }: Victim): number {
+  if (!hasMemoryVolume(order.pod)) return EXIT_WITHIN_MS;
+  return (EXIT_WITHIN_MS + UNMOUNT_MS) * (order.room?.victims[0]?.isSmall === true ? 2 : 1);
 }
 
 /** While the pod that the victim makes room for is frozen, only the fall since then counts. */

@@ -144,13 +144,10 @@ export function isGrowing(pod: Pod, samples: readonly GrowthSample[]): boolean {
   return spans.some(([from, to]) => to.bytes - from.bytes > GROWING.minBytes);
 }
 
-/** How much a pod's usage has risen in the last second, or in an average second if its previous sample is older. */
-export function lastSecondBytes(pod: Pod, samples: readonly GrowthSample[]): bigint {
-  const { windowMs } = GROWING;
-  const rises = recentSpans(podHistory(samples, pod), windowMs).map(
-    ([from, to]) => (Number(to.bytes - from.bytes) * windowMs) / Math.max(windowMs, to.atMs - from.atMs),
-  );
-  return BigInt(Math.round(Math.max(0, ...rises)));
+/** How fast a pod's usage has risen in the last second. The oldest sample of that second may be only half a second old. */
+export function recentBytesPerMs(pod: Pod, samples: readonly GrowthSample[]): number {
+  const spans = recentSpans(podHistory(samples, pod), GROWING.windowMs);
+  return Math.max(0, ...spans.map(([from, to]) => bytesPerMs(from, to, GROWING.windowMs / 2)));
 }
 
 /** Pairs the latest sample with each sample in the window, and with the previous sample however old that is. */
@@ -165,6 +162,6 @@ function recentSpans<T extends Pick<Sample, 'atMs'>>(
     .map((one) => [one, now]);
 }
 
-function bytesPerMs(from: Sample, to: Sample): number {
-  return Number(to.bytes - from.bytes) / Math.max(PACE.minSpanMs, to.atMs - from.atMs);
+function bytesPerMs(from: Sample, to: Sample, minSpanMs: number = PACE.minSpanMs): number {
+  return Number(to.bytes - from.bytes) / Math.max(minSpanMs, to.atMs - from.atMs);
 }

@@ -8,14 +8,7 @@ import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
 import { uncounted } from './limits.ts';
 import { isOverdue, listedKeys } from './pending.ts';
-import {
-  ANSWER_WITHIN_MS,
-  type AttemptEnd,
-  failuresAfter,
-  isEvictorFailure,
-  outageAfter,
-  overdueFailure,
-} from './retry.ts';
+import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter, overdueFailure } from './retry.ts';
 
 /**
  * Records a started eviction as pending, so that the pod's usage counts as about to be freed. Do not call it in dry-run or when
@@ -178,7 +171,7 @@ function syncRunning(
 
 /** The pod's memory is no longer awaited. It still counts towards eviction.limits, since the request may yet be accepted. */
 function withoutAnswer(state: EvictionState, { pod }: EvictionOrder, atMs: number): EvictionState {
-  const why = `the API server has not accepted it within ${ANSWER_WITHIN_MS / 1000} s`;
+  const why = 'the API server has not accepted it in time';
   const failure = { kind: 'unanswered', pod: podName(pod), why, atMs, attempts: 1 } as const;
   return {
     ...state,

@@ -52,6 +52,7 @@ export function updatePending(
   return {
     pending: unsettled
       .filter((eviction) => !isOverdue(eviction, atMs))
+      .map((eviction) => (policy.evictsCause === true ? withBaseline(eviction, observation) : eviction))
       .map((eviction) => withExpected(withLatestUsage(eviction, usage), observation, policy)),
     backOffUntilMs: new Map([...held, ...failedUntil]),
     failed,
@@ -166,6 +167,23 @@ export function shortfall(threshold: Threshold, reading: SignalReading): bigint 
   // waits to see the effect of one eviction.
   const left = threshold.type === 'hard' ? usableWithReserve(reading) : usable(reading);
   return amountIn(threshold.value, reading.capacity) - left;
+}
+
+/** An inherited eviction does not know how much of its memory other pods have taken since, so its prediction starts from now. */
+function withBaseline(
+  eviction: PendingEviction,
+  { readings, usageNow: podUsage }: Observation,
+): PendingEviction {
+  const { shortage } = eviction;
+  const reading = shortage && readings.get(shortage.signal);
+  if (
+    shortage === undefined ||
+    shortage.podUsage !== undefined ||
+    reading === undefined ||
+    podUsage === undefined
+  )
+    return eviction;
+  return { ...eviction, shortage: { ...shortage, podUsage, available: availableInForce(reading) } };
 }
 
 /**

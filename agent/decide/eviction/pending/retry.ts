@@ -28,9 +28,6 @@ const MIN_TIMEOUT_MS = 2000;
 /** After this long without another attempt, an outage is forgotten and a pod's retry count starts over. */
 const STALE_AFTER_MS = 30_000;
 
-/** Under `profile: protect`, a request that is open for this long counts as failed. That leaves time to ask another pod during one freeze. */
-export const ANSWER_WITHIN_MS = 3500;
-
 /** How an eviction is to be tried. */
 export interface Attempt {
   /** The eviction to carry out, marked as a retry if an attempt has recently failed. */

@@ -12,6 +12,7 @@ import {
   nodeWithPods,
 } from '#test/fakes/node/node-with-pods.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
+import { RunningNodeqos, until } from '#test/fakes/program/running-nodeqos.ts';
 
 let node: NodeFolder;
 
@@ -107,6 +108,17 @@ describe('a pod that a killed agent left frozen', () => {
   ])('is thawed although %s', async (_, status, arrange) => {
     arrange();
     expect([(await reset()).status, freezeOf(BURSTABLE_POD)]).toEqual([status, '0']);
+  });
+
+  it.each([
+    ['reset', () => reset('--thaw-only')],
+    ['a second start', () => runOnce('--enforce')],
+  ])('keeps its record through %s while an agent runs, which will freeze it again', async (_, command) => {
+    const agent = new RunningNodeqos(['run', '--dry-run', '--listen', 'none', ...argumentsFor(node)]);
+    onTestFinished(() => void agent.child.kill('SIGKILL'));
+    await until(() => agent.stderr.includes('is not thawed'));
+    await command();
+    expect([freezeOf(BURSTABLE_POD), records().length]).toEqual(['0', 1]);
   });
 
   it('is not mistaken for a new cgroup of the same name', async () => {

@@ -1,0 +1,191 @@
+import { describe, expect, it } from 'vitest';
+import { db, deedsOf, K3S, protect, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+
+const BATCH = steady('batch', 2000);
+
+describe('a victim that is terminating', () => {
+  it('is killed when memory is used up, although that no longer falls', async () => {
+    const node = Object.assign(protect(250, [{ name: 'leak', usedMib: 100, mibPerSecond: 5 }], K3S), {
+      kubeletMs: 60_000,
+    });
+    await node.runUntil(() => node.done.includes('kill leak/app'));
+    expect(node.leftMib).toBeCloseTo(25, 0);
+  });
+
+  it('is killed as soon as the pod list shows it, although its freeze is over and its status does not come', async () => {
+    const node = protect(600, [{ name: 'leak', usedMib: 100, mibPerSecond: 100 }]);
+    Object.assign(node, { answerMs: 5200, readMs: 20_000 });
+    await node.runUntil(() => node.done.includes('kill leak/app'));
+    expect(node.timeOf('kill leak/app') - node.timeOf('accept leak')).toBeLessThanOrEqual(50);
+  });
+
+  it('is killed without waiting for the disk', async () => {
+    const killedAtMs = async (diskMs: number) => {
+      const node = Object.assign(protect(250, [db(5), BATCH], K3S), { kubeletMs: 60_000 });
+      await node.runUntil(() => node.evicted.length > 0);
+      node.diskMs = diskMs;
+      await node.runUntil(() => node.leftMib < 26);
+      node.oomKills = [{ cgroup: 'system.slice/other.service', processes: 1, isInferred: false }];
+      await node.runUntil(() => node.done.includes('kill batch/app'));
+      return node.timeOf('kill batch/app');
+    };
+    expect(await killedAtMs(60_000)).toBe(await killedAtMs(0));
+  });
+
+  it.each([
+    ['a cause', [{ name: 'batch', usedMib: 100, mibPerSecond: 100 }]],
+    ['a pod that makes room', [db(100), BATCH]],
+  ])('is killed although the answer to its request was lost: %s', async (_, racers) => {
+    const node = protect(600, racers);
+    node.faults = [new Error('the connection was reset')];
+    await node.runUntil(() => node.done.some((what) => what.startsWith('thaw')));
+    node.pod('batch').racer.endsAtMs = Infinity;
+    await node.runFor(200);
+    expect(node.done).toContain('kill batch/app');
+  });
+
+  it('is killed by the agent that takes over', async () => {
+    const node = Object.assign(protect(600, [db(100), BATCH]), { kubeletMs: 60_000 });
+    await node.runUntil(() => node.evicted.length > 0);
+    node.restart('SIGKILL', 1000);
+    await node.runUntil(() => node.leftMib > 2000);
+    expect(deedsOf(node)).toBe('freeze db, POST batch, thaw db, freeze db, kill batch/app, thaw db');
+  });
+
+  it('is not waited for again by an agent that starts after its memory is back', async () => {
+    const node = protect(400, [db(200), steady('batch', 700)]);
+    await node.runUntil(() => node.done.includes('thaw db'));
+    await node.runFor(1000);
+    node.restart('SIGKILL', 100);
+    await node.runUntil(() => node.evicted.includes('db'));
+    expect(node.leastLeftMib).toBeGreaterThan(50);
+  });
+
+  it('is waited for by a second cause as long as nodeqos can kill it', async () => {
+    const node = Object.assign(protect(500, [db(4), db(4, { name: 'db-2' }), BATCH], K3S), {
+      kubeletMs: 60_000,
+      recordFailure: 'the disk is full',
+    });
+    await node.runUntil(() => node.leftMib > 2000);
+    expect(node.evicted).toEqual(['batch']);
+  });
+
+  it('is given up by a second cause a second after a kill that does not end it', async () => {
+    const node = protect(600, [db(50), db(50, { name: 'db-2' }), { ...BATCH, isStuck: true }]);
+    await node.runUntil(() => node.evicted.length > 1);
+    expect(node.evicted).toEqual(['batch', 'db-2']);
+  });
+});
+
+describe('pods that are frozen for the same victim', () => {
+  it.each([2000, 3500, 60_000])(
+    'thaw together, and only it goes, if the kubelet needs %i ms',
+    async (kubeletMs) => {
+      const causes = ['db', 'db-2'].map((name) => db(100, { name, peakMib: 1100 }));
+      const node = Object.assign(protect(800, [...causes, BATCH]), { kubeletMs });
+      await node.runFor(11_000);
+      expect([node.evicted, node.timeOf('thaw db-2')]).toEqual([['batch'], node.timeOf('thaw db')]);
+      await node.runUntil(() => node.records.length > 0);
+      expect(node.records).toMatchObject([{ alsoFrozen: [{ name: 'db' }, { name: 'db-2' }] }]);
+    },
+  );
+
+  it('have it killed early enough for the one with the least time left', async () => {
+    const node = protect(400, [
+      db(100),
+      db(500, { name: 'db-2', growsFromMs: 12_000 }),
+      steady('a', 1001),
+      steady('b', 1000, { kubeletMs: 60_000 }),
+    ]);
+    await node.runUntil(() => node.done.includes('kill b/app'));
+    await node.runFor(500);
+    expect(node.timeOf('kill b/app') - node.timeOf('POST b')).toBeCloseTo(2000, -2.3);
+    expect([node.evicted, node.isFrozen('db'), node.isFrozen('db-2')]).toEqual([['a', 'b'], false, false]);
+  });
+
+  it('do not include one that would need over eight seconds to use up the memory', async () => {
+    const others = [
+      steady('slow', 100, { priority: 1000, mibPerSecond: 14 }),
+      steady('quick', 100, { priority: 1000, mibPerSecond: 18 }),
+    ];
+    const node = protect(600, [db(100), BATCH, ...others]);
+    await untilAsked(node);
+    expect(deedsOf(node)).toBe('freeze db, freeze quick, POST batch');
+  });
+
+  it('include the victim if that is growing, so it is killed at once', async () => {
+    const node = protect(600, [db(100), { ...BATCH, mibPerSecond: 20 }]);
+    await node.runUntil(() => node.records.length > 0);
+    expect(deedsOf(node)).toBe('freeze db, freeze batch, POST batch, kill batch/app, thaw batch, thaw db');
+  });
+
+  it('are thawed in time although no tick comes', async () => {
+    const node = Object.assign(protect(600, [db(100), BATCH]), { kubeletMs: 60_000 });
+    await node.runUntil(() => node.evicted.length > 0);
+    node.agent.hang();
+    await node.runUntil(() => node.done.includes('thaw db'));
+    expect([node.timeOf('thaw db') - node.timeOf('freeze db'), node.done.includes('kill batch/app')]).toEqual(
+      [5000, false],
+    );
+  });
+
+  it('are followed closely although the configured ticks are rare', async () => {
+    const node = Object.assign(protect(600, [db(100), BATCH]), { kubeletMs: 60_000 });
+    await untilAsked(node);
+    node.intervals = { intervalMs: 10_000, minIntervalMs: 3000 };
+    await node.runUntil(() => node.done.includes('thaw db'));
+    expect(node.timeOf('kill batch/app') - node.timeOf('freeze db')).toBeCloseTo(4050, -2.1);
+  });
+});
+
+describe("a cause's five seconds", () => {
+  it('begin anew two minutes after the last eviction', async () => {
+    const lower = ['a', 'b', 'c'].map((name) => steady(name, 2000, { kubeletMs: 60_000 }));
+    const node = protect(400, [db(0), ...lower, steady('filler', 0, { requestMib: 9000 })]);
+    const frozenMsAfter = async (calmMs: number) => {
+      Object.assign(node.pod('db').racer, { mibPerSecond: 0 });
+      await node.runFor(calmMs);
+      node.pod('filler').racer.usedMib += node.leftMib - 400;
+      await node.runFor(2000);
+      node.pod('db').racer.mibPerSecond = 100;
+      const before = node.timeline.length;
+      await node.runUntil(() => node.leftMib > 1000);
+      await node.runFor(200);
+      const times = node.timeline.slice(before).filter(([, what]) => /^(freeze|thaw) db/.test(what));
+      return Math.round(((times[1]?.[0] ?? 0) - (times[0]?.[0] ?? 0)) / 1000);
+    };
+    node.intervals = { intervalMs: 1000, minIntervalMs: 50, pollMemory: true };
+    expect([await frozenMsAfter(0), await frozenMsAfter(100_000), await frozenMsAfter(149_000)]).toEqual([
+      4, 0, 4,
+    ]);
+  });
+
+  it('are enough for two small victims with memory-backed volumes', async () => {
+    const node = protect(700, [
+      db(400, { peakMib: 1900 }),
+      ...['a', 'b'].map((name) => steady(name, 500, { hasVolume: true })),
+    ]);
+    await node.runFor(10_000);
+    expect([node.evicted, node.leastLeftMib > 50], node.story).toEqual([['a', 'b'], true]);
+  });
+
+  it('leave it five more for its own eviction', async () => {
+    const node = protect(400, [db(100), steady('batch', 300, { kubeletMs: 60_000 })]);
+    node.webhooks.set('db', [4500]);
+    await node.runUntil(() => node.done.includes('kill db/app'));
+    expect([deedsOf(node), node.leastLeftMib > 100]).toEqual([
+      'freeze db, POST batch, kill batch/app, thaw db, freeze db, POST db, kill db/app, thaw db',
+      true,
+    ]);
+  });
+});
+
+it('a cause that has stopped growing is not frozen while room is made for it', async () => {
+  const node = protect(800, [
+    db(200, { peakMib: 900 }),
+    BATCH,
+    steady('api', 0, { requestMib: 900, mibPerSecond: 100, growsFromMs: 3000 }),
+  ]);
+  await node.runUntil(() => node.records.length > 0);
+  expect(deedsOf(node)).toBe('POST batch, kill batch/app');
+});

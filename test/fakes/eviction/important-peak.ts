@@ -1,0 +1,34 @@
+// Nodes on which a database of high priority grows under `profile: protect`.
+import { derivedThresholds } from '#config/eviction/derived.ts';
+import { hard } from './eviction.ts';
+import { type Racer, RacingNode } from './racing-node.ts';
+
+const NODE = { hasKubelet: true, capacityBytes: 8n << 30n };
+/** An eviction is due at 132Mi, and without a threshold of the kubelet at about 50Mi. */
+export const KUBEADM = derivedThresholds([hard('memory.available', '100Mi')], NODE, 'kubelet');
+export const K3S = derivedThresholds([], NODE, 'kubelet');
+
+/** It starts at its request of 500Mi. */
+export function db(mibPerSecond: number, more: Partial<Racer> = {}): Racer {
+  return { name: 'db', usedMib: 500, requestMib: 500, priority: 1000, mibPerSecond, ...more };
+}
+
+export function steady(name: string, usedMib: number, more: Partial<Racer> = {}): Racer {
+  return { name, usedMib, mibPerSecond: 0, ...more };
+}
+
+/** The API server answers at once, and the kubelet ends a pod two seconds later. */
+export function protect(leftMib: number, racers: readonly Racer[], thresholds = KUBEADM): RacingNode {
+  const node = Object.assign(new RacingNode(leftMib, racers), { kubeletMs: 2000, answerMs: 20 });
+  node.policy = { ...node.policy, thresholds, evictsCause: true };
+  return node;
+}
+
+export async function untilAsked(node: RacingNode): Promise<void> {
+  await node.runUntil(() => node.done.some((what) => what.startsWith('POST')));
+}
+
+/** The requests, freezes, kills and thaws so far. */
+export function deedsOf(node: RacingNode): string {
+  return node.done.filter((what) => !/^(record|accept)/.test(what)).join(', ');
+}

@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest';
+import { IS_FULL, sized } from '#test/tools/sizes.ts';
+import { play } from './play.ts';
+import { GRID, type Scene, sceneOf } from './scenes.ts';
+
+const SCENES_PER_TEST = 50;
+
+const sample = (count: number, isVaried: boolean) =>
+  Array.from({ length: count }, (_, at) => sceneOf(at + 1, isVaried));
+
+function inBatches(scenes: readonly Scene[]) {
+  return Array.from({ length: Math.ceil(scenes.length / SCENES_PER_TEST) }, (_, at) => ({
+    from: at * SCENES_PER_TEST,
+    batch: scenes.slice(at * SCENES_PER_TEST, (at + 1) * SCENES_PER_TEST),
+  }));
+}
+
+async function keepsTheContract({ batch }: { batch: readonly Scene[] }) {
+  for (const scene of batch) expect(await play(scene)).toBeUndefined();
+}
+
+it.each(inBatches(IS_FULL ? GRID : sample(200, false)))(
+  'the grid keeps the contract, from scene $from',
+  keepsTheContract,
+);
+
+it.each(inBatches(sample(sized(150, 4000), true)))(
+  'varied scenes keep the contract, from scene $from',
+  keepsTheContract,
+);
