@@ -7,7 +7,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { FrozenRecords } from '#agent/act/eviction/frozen-records.ts';
 import { BURSTABLE_POD, nodeWithPods } from '#test/fakes/node/node-with-pods.ts';
-import { RunningNodeqos, until } from '#test/fakes/program/running-nodeqos.ts';
+import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 
 /** The API server of this node accepts connections and never answers. */
 async function nodeWithFrozenPod() {
@@ -56,13 +56,13 @@ it.each(['SIGTERM', 'SIGINT'] as const)(
   },
 );
 
-it('so does a signal that comes while the program is still being loaded', async () => {
+it('so does a signal that comes at the very beginning of the start', async () => {
   const { start, isFrozen } = await nodeWithFrozenPod();
   const agent = start();
-  // Node.js catches SIGTERM itself from early on, but not SIGHUP.
+  // Node.js itself catches SIGTERM from early on, so the agent's first step shows only by SIGHUP.
   const caught = () =>
     BigInt(`0x${/SigCgt:\s*(\S+)/.exec(readFileSync(`/proc/${agent.child.pid}/status`, 'utf8'))?.[1]}`);
-  await until(() => (caught() & 1n) === 1n);
+  await agent.until(() => (caught() & 1n) === 1n, 'it catches SIGHUP');
   agent.child.kill('SIGTERM');
   await agent.ended;
   expect(isFrozen()).toBe(false);
@@ -72,7 +72,7 @@ it('the pod is thawed before a read that no signal handler could interrupt', asy
   const { node, start, isFrozen } = await nodeWithFrozenPod();
   execFileSync('mkfifo', [node.path('pipe')]);
   const agent = start('--kubelet-config', node.path('pipe'));
-  await until(() => !isFrozen());
+  await agent.until(() => !isFrozen(), 'the pod is thawed');
   agent.child.kill('SIGTERM');
   expect(await agent.ended).toMatchObject({ signal: 'SIGTERM' });
 });

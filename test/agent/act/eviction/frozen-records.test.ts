@@ -30,17 +30,23 @@ describe('the record of a frozen pod', () => {
     expect(readdirSync(directory)).toEqual([]);
   });
 
-  it("keeps a cause's room for the next agent, in its stored format", async () => {
-    const room =
-      '{"cause":"u1","since":{"atMs":100,"bytes":"524288000"},"signal":"memory.available","lastEvictionAtMs":900,"bytesPerMs":40000,"frozenMs":0,"frozenSinceMs":900,"victims":[{"key":"u2","askedAtMs":900,"heldBytes":"104857600","isSmall":true,"hasMemoryVolume":false}],"step":"ask"}';
-    const sample = SAMPLE.replace('}', `,"room":${room}}`);
-    writeFileSync(path, sample);
-    const [left] = records.list().records;
-    expect(left?.room).toMatchObject({ since: { bytes: 524288000n }, victims: [{ key: 'u2' }] });
-    await records.remove(PLACE);
-    await records.add(PLACE, left?.room);
-    expect(readFileSync(path, 'utf8')).toBe(sample);
-  });
+  const ROOM =
+    '{"cause":"u1","since":{"atMs":100,"bytes":"524288000"},"lastEvictionAtMs":900,"bytesPerMs":40000,"victims":[{"key":"u2","isSmall":true}]}';
+  const ROOM_OF_0_6_0 =
+    '{"cause":"u1","since":{"atMs":100,"bytes":"524288000"},"signal":"memory.available","lastEvictionAtMs":900,"bytesPerMs":40000,"frozenMs":0,"frozenSinceMs":900,"victims":[{"key":"u2","askedAtMs":900,"heldBytes":"104857600","isSmall":true,"hasMemoryVolume":false}],"step":"ask"}';
+  const withRoom = (room: string) => SAMPLE.replace('}', `,"room":${room}}`);
+
+  it.each([ROOM, ROOM_OF_0_6_0])(
+    "keeps a cause's room for the next agent, in its stored format",
+    async (room) => {
+      writeFileSync(path, withRoom(room));
+      const [left] = records.list().records;
+      expect(left?.room).toMatchObject({ since: { bytes: 524288000n }, victims: [{ key: 'u2' }] });
+      await records.remove(PLACE);
+      await records.add(PLACE, left?.room);
+      expect(readFileSync(path, 'utf8')).toBe(withRoom(ROOM));
+    },
+  );
 
   it('serves again if it could not be removed', async () => {
     writeFileSync(path, SAMPLE);

@@ -12,7 +12,7 @@ import {
   nodeWithPods,
 } from '#test/fakes/node/node-with-pods.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
-import { RunningNodeqos, until } from '#test/fakes/program/running-nodeqos.ts';
+import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 
 let node: NodeFolder;
 
@@ -116,7 +116,7 @@ describe('a pod that a killed agent left frozen', () => {
   ])('keeps its record through %s while an agent runs, which will freeze it again', async (_, command) => {
     const agent = new RunningNodeqos(['run', '--dry-run', '--listen', 'none', ...argumentsFor(node)]);
     onTestFinished(() => void agent.child.kill('SIGKILL'));
-    await until(() => agent.stderr.includes('is not thawed'));
+    await agent.says('is not thawed');
     await command();
     expect([freezeOf(BURSTABLE_POD), records().length]).toEqual(['0', 1]);
   });

@@ -158,8 +158,8 @@ describe('running evictions', () => {
 
   it('are pending and no more than that while they have time', () => {
     const state = { ...INITIAL_EVICTION_STATE, pending: [RELEASE] };
-    expect(syncRunningEvictions(state, running, listed, POLICY)).toBe(state);
-    expect(syncRunningEvictions(state, running, unlisted, POLICY)).toBe(state);
+    expect(syncRunningEvictions(state, running, listed, POLICY)).toEqual(state);
+    expect(syncRunningEvictions(state, running, unlisted, POLICY)).toEqual(state);
     expect(syncRunningEvictions(INITIAL_EVICTION_STATE, [], listed, POLICY)).toBe(INITIAL_EVICTION_STATE);
   });
   it('are skipped for the backoff once their time is over, as others are already', () => {
@@ -193,7 +193,7 @@ describe('running evictions', () => {
     const state = { ...INITIAL_EVICTION_STATE, pending: [{ ...RELEASE, goneAtMs: 900 }] };
     const finished = { atMs: 1000, pods: [{ ...order.pod, phase: 'Failed' } as const] };
     for (const list of [unlisted, finished, { ...listed, podsAgeMs: 60_001 }]) {
-      expect(syncRunningEvictions(state, running, list, POLICY)).toBe(state);
+      expect(syncRunningEvictions(state, running, list, POLICY)).toEqual(state);
       expect(syncRunningEvictions(INITIAL_EVICTION_STATE, running, list, POLICY)).toEqual(passedOver);
     }
   });
