@@ -225,6 +225,7 @@ export const STORIES = {
   'slow-levels': peakBeside(THREE_LEVELS, 5),
   'fast-levels': peakBeside(THREE_LEVELS, 40),
   'slow-peak-budget': peakBeside(HELD_BY_BUDGET, 5),
+  'fast-peak-budget': peakBeside(HELD_BY_BUDGET, 40),
   'killed-agent': { ...peakBeside([SCAVENGER], 40), killsAgent: true },
   'slow-burst': burst(20, 32_000),
   'fast-burst': burst(100, 16_000),

@@ -116,7 +116,7 @@ describe('a pod that a killed agent left frozen', () => {
   ])('keeps its record through %s while an agent runs, which will freeze it again', async (_, command) => {
     const agent = new RunningNodeqos(['run', '--dry-run', '--listen', 'none', ...argumentsFor(node)]);
     onTestFinished(() => void agent.child.kill('SIGKILL'));
-    await agent.says('is not thawed');
+    await agent.says('starts (dry-run');
     await command();
     expect([freezeOf(BURSTABLE_POD), records().length]).toEqual(['0', 1]);
   });
